@@ -80,7 +80,7 @@ function importRules(name: Name) {
 
 const importDirections = names.map(
   (name): OxlintOverride => ({
-    files: [`packages/${name}/src/**/*.ts`],
+    files: [`packages/${name}/src/**/*.{ts,tsx}`],
     rules: { 'no-restricted-imports': ['error', { patterns: importRules(name) }] },
   }),
 );
@@ -208,14 +208,7 @@ export default defineConfig({
       rules: { 'max-lines-per-function': 'off', 'typescript/no-non-null-assertion': 'off' },
     },
     {
-      files: [
-        'packages/cli/src/**',
-        'packages/dashboard/public/**',
-        'scripts/**',
-        'bench/**',
-        'test/**',
-        '**/*.test.ts',
-      ],
+      files: ['packages/cli/src/**', 'scripts/**', 'bench/**', 'test/**', '**/*.test.ts'],
       rules: { 'no-console': 'off' },
     },
   ],

@@ -8,17 +8,29 @@ catalog:
   '@aws-sdk/client-dynamodb': 3.1189.0
   '@aws-sdk/credential-provider-node': 3.973.2
   '@biomejs/biome': 2.6.8
+  '@codemirror/autocomplete': 6.20.4
+  '@codemirror/commands': 6.11.2
+  '@codemirror/lang-yaml': 6.1.3
+  '@codemirror/language': 6.13.1
+  '@codemirror/lint': 6.9.8
+  '@codemirror/merge': 6.13.0
+  '@codemirror/search': 6.7.3
+  '@codemirror/state': 6.7.6
+  '@codemirror/view': 6.44.3
   '@fastify/swagger': 9.9.3
   '@fastify/swagger-ui': 6.1.3
   '@grpc/grpc-js': 1.14.7
   '@grpc/proto-loader': 0.8.1
+  '@lezer/highlight': 1.2.5
   '@peculiar/x509': 2.2.0
+  '@preact/signals': 2.12.0
   '@types/dns-packet': 5.6.5
   '@types/node': 26.6.6
   '@types/oidc-provider': 9.13.1
   '@types/ws': 8.18.2
   ajv: 8.20.0
   apache-md5: 1.1.8
+  axe-core: 4.14.1
   bcryptjs: 3.0.3
   cli-table3: 0.6.5
   commander: 15.1.0
@@ -37,6 +49,7 @@ catalog:
   oxlint-tsgolint: 7.0.2007
   pino: 10.4.0
   playwright-core: 1.65.1
+  preact: 11.3.0
   prom-client: 15.1.3
   re2js: 2.10.0
   reflect-metadata: 0.2.2

@@ -1,7 +1,7 @@
 /**
  * Sets up a clone: installs the pinned Node.js and pnpm into `.tools/` and the locked dependencies into
- * `node_modules/`. An npm installation already has its dependencies and only needs Node.js. FLOTILLA_NODEJS selects a
- * different Node.js.
+ * `node_modules/`, and builds the dashboard. An npm installation already has those and only needs Node.js.
+ * FLOTILLA_NODEJS selects a different Node.js.
  *
  * This script must run on plain Node 20 with npm, so it imports only built-in modules. Every entry point calls it
  * (`./flotilla`, `scripts/with-node`, `scripts/test.mjs`), so it is fast and prints nothing if everything is installed.
@@ -24,6 +24,7 @@ import {
 import { homedir, userInfo } from 'node:os';
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { buildDashboard, isDashboardCurrent } from './dashboard.mjs';
 import { withLock } from './lock.mjs';
 
 /** The proxy uses internals of Node.js that are known to work in this version. */
@@ -264,6 +265,16 @@ async function provideDependencies(need) {
   }
 }
 
+function provideDashboard() {
+  try {
+    buildDashboard(nodeBinary);
+  } catch (error) {
+    throw new SetupError(
+      `the dashboard could not be built (${error.code ?? `exit code ${error.status}`}); see the output above.`,
+    );
+  }
+}
+
 function prepareTools() {
   try {
     mkdirSync(tools, { recursive: true });
@@ -287,6 +298,7 @@ export async function bootstrap(need = 'everything') {
     node: chosenNode === undefined && !hasPinnedNode(),
     pnpm: needs('pnpm') && !pnpmIsGood(want, have),
     dependencies: needs('runtime') && !dependenciesAreGood(want, have, need),
+    dashboard: needs('runtime') && !isDashboardCurrent(),
   });
   if (!Object.values(lacks(stamp())).includes(true)) return;
   prepareTools();
@@ -303,11 +315,13 @@ export async function bootstrap(need = 'everything') {
       missing.pnpm && providePnpm(want.pnpm).then(() => done({ pnpm: want.pnpm })),
     ]);
     for (const { reason } of fetched) if (reason !== undefined) throw reason;
-    if (!missing.dependencies) return;
-    // Keep the development dependencies if they are already installed.
-    const kind = need === 'runtime' && have.lockfile === undefined ? 'runtime' : 'everything';
-    await provideDependencies(kind);
-    done(kind === 'runtime' ? { runtime: want.lockfile } : { lockfile: want.lockfile });
+    if (missing.dependencies) {
+      // Keep the development dependencies if they are already installed.
+      const kind = need === 'runtime' && have.lockfile === undefined ? 'runtime' : 'everything';
+      await provideDependencies(kind);
+      done(kind === 'runtime' ? { runtime: want.lockfile } : { lockfile: want.lockfile });
+    }
+    if (missing.dashboard) provideDashboard();
   });
 }
 

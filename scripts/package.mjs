@@ -18,7 +18,7 @@ const ENTRIES = [
   'packages/raft/src/index.ts',
 ];
 /** Static files that a node reads at runtime. */
-const FILES = ['packages/dashboard/public', 'packages/store/src/etcd/etcd.proto'];
+const FILES = ['packages/dashboard/dist', 'packages/store/src/etcd/etcd.proto'];
 /** Packages that users can import. Each gets a manifest that exports its included entry points. */
 const LIBRARIES = ['raft'];
 

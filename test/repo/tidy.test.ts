@@ -95,17 +95,10 @@ const BANS: Readonly<Record<string, Ban>> = {
     where: inSources,
     inComments: true,
   },
-  'value in the dashboard has the type any': {
-    pattern: /@\w+ \{[^\n]*?(?<=[{<,|(:>] ?)(any\b|\*(?=[},>]))/,
-    fix: 'derive the type from ApiResponse of @flotilla/shared/api, or use unknown',
-    where: (path) => path.startsWith('packages/dashboard/public/'),
-    inComments: true,
-  },
   'comment repeats a type': {
     pattern: new RegExp(`^\\s*\\*\\s*@(${word('par', 'am')}|${word('ret', 'urns')})\\b`),
     fix: 'remove the tag; explain the reason instead',
-    // The dashboard is plain JavaScript, so it needs JSDoc types.
-    where: (path) => inSources(path) && !path.startsWith('packages/dashboard/public/'),
+    where: inSources,
     inComments: true,
   },
   'pure folder uses clocks, randomness, timers or I/O': {

@@ -4,7 +4,7 @@ import { dirname, join, relative, resolve } from 'node:path';
 
 export const root = resolve(import.meta.dirname, '../..');
 
-const IGNORED = new Set(['node_modules', '.git', '.tools', '.flotilla', 'coverage', 'vendor']);
+const IGNORED = new Set(['node_modules', '.git', '.tools', '.flotilla', 'coverage', 'dist', 'vendor']);
 
 /** Lists all files below a directory as sorted paths relative to the repository root. */
 export function filesBelow(directory: string): string[] {
@@ -24,7 +24,7 @@ export const read = (path: string): string => readFileSync(join(root, path), 'ut
 /** A suite is a part of a test file, which imports it. */
 export const isTest = (path: string): boolean => /\.(test|suite)\.ts$/.test(path);
 
-export const sourceFiles = (): string[] => filesBelow('packages').filter((path) => /\/src\/.*\.ts$/.test(path));
+export const sourceFiles = (): string[] => filesBelow('packages').filter((path) => /\/src\/.*\.tsx?$/.test(path));
 
 /** Lists all handwritten code: sources, tests, benchmarks and scripts. */
 export const codeFiles = (): string[] => [

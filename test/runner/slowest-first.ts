@@ -15,7 +15,6 @@ const SLOWEST = [
   'test/interop/clients.test.ts',
   'test/long/kernel-engine.test.ts',
   'test/integration/external-store.test.ts',
-  'test/integration/dashboard.test.ts',
   'test/integration/membership.test.ts',
   'test/integration/cli.test.ts',
   'test/integration/production.test.ts',

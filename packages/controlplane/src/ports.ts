@@ -137,10 +137,12 @@ export type OpenExternalLog = (
 
 /** A static file that the API serves, such as a file of the dashboard. */
 export interface StaticPage {
-  /** The URL path, such as `/` or `/app.js`. */
+  /** The URL path, such as `/` or `/mark.svg`. */
   readonly path: string;
   readonly type: string;
-  readonly body: string | Buffer;
+  readonly body: Buffer;
+  /** The body is compressed with gzip, and the path changes whenever the content does. */
+  readonly isAsset: boolean;
 }
 
 export interface ControlLinks {

@@ -2,6 +2,8 @@
  * Serves the dashboard's files from memory. They require no token: the dashboard is an ordinary API client and sends a
  * token with its own requests.
  */
+import { promisify } from 'node:util';
+import { gunzip } from 'node:zlib';
 import type { FastifyInstance } from 'fastify';
 import type { ApiContext } from '../context.ts';
 
@@ -12,16 +14,23 @@ const DASHBOARD_POLICY =
 export const API_PAGE_POLICY =
   "default-src 'self'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; frame-ancestors 'none'";
 
+/** Browsers accept gzip, but a proxy in between may remove the header or refuse the coding with `q=0`. */
+const ACCEPTS_GZIP = /\bgzip\b(?!\s*;\s*q=0(\.0*)?\s*(,|$))/i;
+
 export function dashboardRoutes(app: FastifyInstance, context: ApiContext): void {
-  for (const { path, type, body } of context.pages) {
-    app.get(path, { schema: { hide: true } }, (_request, reply) =>
-      reply
+  for (const { path, type, body, isAsset } of context.pages) {
+    app.get(path, { schema: { hide: true } }, async (request, reply) => {
+      void reply
         .type(type)
-        .header('cache-control', 'no-cache')
+        .header('cache-control', isAsset ? 'max-age=31536000, immutable' : 'no-cache')
         .header('x-content-type-options', 'nosniff')
         .header('referrer-policy', 'no-referrer')
-        .header('content-security-policy', DASHBOARD_POLICY)
-        .send(body),
-    );
+        .header('content-security-policy', DASHBOARD_POLICY);
+      if (!isAsset) return body;
+      void reply.header('vary', 'accept-encoding');
+      if (!ACCEPTS_GZIP.test(request.headers['accept-encoding'] ?? '')) return promisify(gunzip)(body);
+      void reply.header('content-encoding', 'gzip');
+      return body;
+    });
   }
 }

@@ -1,0 +1,38 @@
+/** How the states of nodes and backends are named, so that all pages agree with each other and with the banner. */
+import type { BackendHealth, MemberStatus } from '@flotilla/shared/api';
+import type { Tone } from '../ui/labels.tsx';
+
+export interface State {
+  readonly tone: Tone;
+  readonly word: string;
+}
+
+export const backendKey = (pool: string, backend: string): string => `${pool}/${backend}`;
+
+export const isDown = ({ verdict, avoidedHere }: Pick<BackendHealth, 'verdict' | 'avoidedHere'>): boolean =>
+  (verdict !== 'up' && verdict !== 'unknown') || avoidedHere;
+
+/** Returns the state of a backend. `health` is undefined if the backend was added after the last poll. */
+export function backendState(health: BackendHealth | undefined): State {
+  if (health === undefined) return { tone: 'quiet', word: 'unknown' };
+  if (health.state === 'maintenance') return { tone: 'quiet', word: 'maintenance' };
+  if (isDown(health)) return { tone: 'bad', word: health.avoidedHere ? 'avoided' : health.verdict };
+  if (health.state === 'draining') return { tone: 'warn', word: 'draining' };
+  return health.verdict === 'up' ? { tone: 'good', word: 'up' } : { tone: 'quiet', word: 'unknown' };
+}
+
+/** Returns the names of the pools in which all backends are down. */
+export function poolsDown(health: readonly BackendHealth[]): string[] {
+  const alive = new Set(health.filter((item) => !isDown(item)).map(({ pool }) => pool));
+  return [...new Set(health.map(({ pool }) => pool))].filter((pool) => !alive.has(pool));
+}
+
+/** Returns the state of a node. Without a quorum, nodes still carry traffic, but none is presented as healthy. */
+export function nodeState({ alive, drain, witness, ready }: MemberStatus, hasQuorum: boolean): State {
+  if (!alive) return { tone: 'bad', word: hasQuorum ? 'down' : 'unreachable' };
+  if (drain?.fence) return { tone: 'warn', word: drain.fence.healing ? 'healing' : 'fenced' };
+  if (drain !== null) return { tone: 'warn', word: drain.phase === 'drained' ? 'drained' : 'draining' };
+  if (!hasQuorum) return { tone: 'warn', word: 'no quorum' };
+  if (witness) return { tone: 'good', word: 'witness' };
+  return ready ? { tone: 'good', word: 'ready' } : { tone: 'warn', word: 'not ready' };
+}

@@ -1,0 +1,117 @@
+/** Summarizes the state of the cluster for the banner: what is wrong, what it means and what to do. */
+import type { ApiResponse, BackendHealth, MemberStatus } from '@flotilla/shared/api';
+import { count, duration, listed } from '../ui/format.ts';
+import { isDown, poolsDown } from './health.ts';
+import type { ClusterState } from './state.ts';
+
+/** These limit the height of the banner. The pages have the full lists. */
+const POOLS_NAMED_COUNT = 3;
+const BACKENDS_NAMED_COUNT = 3;
+const NODES_NAMED_COUNT = 5;
+
+type Pool = Pick<ApiResponse<'GET /v1/pools/:name'>, 'name' | 'failOpen' | 'backends'>;
+
+export interface Summary {
+  readonly tone: 'good' | 'warn' | 'bad';
+  readonly title: string;
+  readonly details: readonly string[];
+}
+
+const named = (names: readonly string[]): string =>
+  names.length <= NODES_NAMED_COUNT ? listed(names) : count(names.length, 'node');
+
+/** Returns the pools whose settings `summary` needs. */
+export const namedPools = (health: readonly BackendHealth[]): string[] => poolsDown(health).slice(0, POOLS_NAMED_COUNT);
+
+export function summary({ status, members, health }: Omit<ClusterState, 'role'>, pools: readonly Pool[]): Summary {
+  const gone = members.filter(({ alive }) => !alive).map(({ id }) => id);
+  const others = [...backendProblems(health, pools), ...status.warnings];
+  if (!status.quorum)
+    return {
+      tone: 'bad',
+      title: `No quorum${gone.length === 0 ? '' : `: ${status.node.id} cannot reach ${named(gone)}`}`,
+      details: [
+        `Traffic continues with the state from ${duration(status.staleMs ?? 0)} ago. This node avoids backends that it cannot reach.`,
+        'Changes are refused until a majority is available again. Start the missing nodes or repair the network, and the cluster recovers automatically.',
+        ...others,
+      ],
+    };
+  const problems = [...nodeProblems(members), ...others];
+  if (gone.length > 0)
+    return {
+      tone: 'warn',
+      title: `${named(gone)} ${gone.length === 1 ? 'is' : 'are'} down`,
+      details: [
+        `The other nodes handle the traffic. Start ${named(gone)} again. If the machine is lost, remove the node on the Nodes page.`,
+        ...problems,
+      ],
+    };
+  if (status.revision === 0 && health.length === 0)
+    return {
+      tone: 'warn',
+      title: 'No configuration yet',
+      details: ['The nodes are running and waiting for their first listener and pool.', ...status.warnings],
+    };
+  if (problems.length > 0) return { tone: 'warn', title: 'Needs attention', details: problems };
+  const ready = members.filter((member) => member.ready).length;
+  return {
+    tone: 'good',
+    title: `Healthy: ${count(ready, 'node')} ready, ${count(health.length, 'backend')} up`,
+    details: [],
+  };
+}
+
+/** Describes the first items, and counts the rest. */
+function firstOf<T>(
+  items: readonly T[],
+  most: number,
+  describe: (item: T) => string,
+  rest: (count: number) => string,
+): string[] {
+  const lines = items.slice(0, most).map(describe);
+  return items.length > most ? [...lines, `… and ${rest(items.length - most)}`] : lines;
+}
+
+function nodeProblems(members: readonly MemberStatus[]): string[] {
+  const describe = ({ id, drain, reasons }: MemberStatus): string => {
+    if (drain === null || drain.fence) return `${id} is not ready: ${drain?.reason ?? reasons.join('; ')}`;
+    return drain.phase === 'drained'
+      ? `${id} is out of service (drained). Return it to service on the Nodes page.`
+      : `${id} is being drained. The Nodes page shows the progress.`;
+  };
+  const troubled = members.filter(({ alive, ready, witness }) => alive && !ready && !witness);
+  return firstOf(troubled, NODES_NAMED_COUNT, describe, (rest) => `${count(rest, 'more node')} not in service`);
+}
+
+function poolDownText(name: string, pools: readonly Pool[], health: readonly BackendHealth[]): string {
+  const problem = `All backends of pool ${name} are down`;
+  const pool = pools.find((item) => item.name === name);
+  if (pool === undefined) return `${problem}.`;
+  // `failOpen` ignores verdicts, but not states and weights.
+  const excluded = new Set(
+    pool.backends.filter(({ state, weight }) => state !== 'enabled' || weight === 0).map(({ id }) => id),
+  );
+  return pool.failOpen && health.some((item) => item.pool === name && !excluded.has(item.backend))
+    ? `${problem}; requests are still sent to them because failOpen is set.`
+    : `${problem}; its requests fail with 503.`;
+}
+
+function backendProblems(health: readonly BackendHealth[], pools: readonly Pool[]): string[] {
+  const dead = new Set(poolsDown(health));
+  const describe = ({ pool, backend, verdict, reason, avoidedHere }: BackendHealth): string =>
+    avoidedHere ? `This node avoids ${pool}/${backend}` : `${pool}/${backend} is ${verdict}: ${reason}`;
+  return [
+    ...firstOf(
+      [...dead],
+      POOLS_NAMED_COUNT,
+      (name) => poolDownText(name, pools, health),
+      (rest) => `${count(rest, 'more pool')} down`,
+    ),
+    ...firstOf(
+      health.filter((item) => isDown(item) && !dead.has(item.pool)),
+      BACKENDS_NAMED_COUNT,
+      describe,
+      (rest) => `${count(rest, 'more backend')} down`,
+    ),
+  ];
+}

@@ -1,0 +1,77 @@
+/** The topology of the cluster and the current traffic on its parts, for the map and the tables. */
+import type { CurrentTraffic, Topology, Usage } from '@flotilla/shared/api';
+import type { ComponentChildren } from 'preact';
+import { useMemo } from 'preact/hooks';
+import { LOCAL } from '../api/client.ts';
+import { type Polled, usePoll } from '../api/poll.ts';
+import { figure, latency, percent } from '../ui/format.ts';
+import type { Column } from '../ui/table.tsx';
+import { backendKey } from './health.ts';
+
+export const useTopology = (): Polled<Topology> => usePoll('GET /v1/topology', { query: LOCAL });
+
+/** Looks up the traffic of a part. The result is undefined while the traffic has not loaded. */
+export interface TrafficIndex extends Polled<CurrentTraffic> {
+  listener(name: string): Usage | undefined;
+  route(listener: string, key: string): Usage | undefined;
+  pool(name: string): Usage | undefined;
+  backend(pool: string, id: string): Usage | undefined;
+}
+
+const IDLE: Usage = { requests: 0, errors: 0, p50Ms: null, p99Ms: null, queued: 0 };
+
+export function useTraffic(): TrafficIndex {
+  const { data, error } = usePoll('GET /v1/traffic');
+  return useMemo(() => {
+    const index = <T extends Usage>(items: readonly T[] | undefined, keyOf: (item: T) => string) => {
+      const byKey = new Map(items?.map((item) => [keyOf(item), item]));
+      return (key: string) => (items === undefined ? undefined : (byKey.get(key) ?? IDLE));
+    };
+    const routes = index(data?.routes, ({ listener, route }) => `${listener}/${route}`);
+    const backends = index(data?.backends, ({ pool, backend }) => backendKey(pool, backend));
+    return {
+      data,
+      error,
+      listener: index(data?.listeners, ({ listener }) => listener),
+      route: (listener, key) => routes(`${listener}/${key}`),
+      pool: index(data?.pools, ({ pool }) => pool),
+      backend: (pool, id) => backends(backendKey(pool, id)),
+    };
+  }, [data, error]);
+}
+
+/** Returns the columns for request rate, errors, latency and queue length. */
+export function usageColumns<Row>(usageOf: (row: Row) => Usage | undefined): Column<Row>[] {
+  const column = (
+    head: Pick<Column<Row>, 'id' | 'title' | 'help'>,
+    field: keyof Usage,
+    show: (value: number, usage: Usage) => ComponentChildren,
+  ): Column<Row> => ({
+    ...head,
+    numeric: true,
+    sortBy: (row) => usageOf(row)?.[field] ?? null,
+    cell: (row) => {
+      const usage = usageOf(row);
+      const value = usage?.[field] ?? null;
+      if (usage === undefined || value === null) return <span class="quiet">–</span>;
+      return value === 0 ? <span class="quiet">0</span> : show(value, usage);
+    },
+  });
+  return [
+    column({ id: 'rate', title: 'Requests/s', help: 'On all nodes together' }, 'requests', figure),
+    column(
+      { id: 'errors', title: 'Errors/s', help: 'Failed requests, and their share' },
+      'errors',
+      (value, { requests }) => (
+        <span class="bad">
+          {figure(value)} <small>({percent(value / Math.max(requests, value))})</small>
+        </span>
+      ),
+    ),
+    column({ id: 'p50', title: 'p50', help: 'Median latency' }, 'p50Ms', latency),
+    column({ id: 'p99', title: 'p99', help: '99th percentile of the latency' }, 'p99Ms', latency),
+    column({ id: 'queued', title: 'Queue', help: 'Requests that wait for a backend' }, 'queued', (value) => (
+      <span class="warn">{figure(value)}</span>
+    )),
+  ];
+}

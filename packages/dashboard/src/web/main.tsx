@@ -1,0 +1,6 @@
+/** The entry point of the dashboard in the browser. */
+import { render } from 'preact';
+import { App } from './shell/app.tsx';
+
+const root = document.getElementById('app');
+if (root !== null) render(<App />, root);

@@ -1,0 +1,4 @@
+/** The Failures page. */
+import { PageHeader } from '../../ui/page.tsx';
+
+export const FailuresPage = () => <PageHeader title="Failures" />;

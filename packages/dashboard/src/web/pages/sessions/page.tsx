@@ -1,0 +1,4 @@
+/** The Sessions page. */
+import { PageHeader } from '../../ui/page.tsx';
+
+export const SessionsPage = () => <PageHeader title="Sessions" />;

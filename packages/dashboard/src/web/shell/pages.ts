@@ -1,0 +1,55 @@
+/** The pages of the dashboard, in the order of the navigation. */
+import type { FunctionComponent } from 'preact';
+import { isDown } from '../cluster/health.ts';
+import type { ClusterState, Role } from '../cluster/state.ts';
+import { BackendsPage } from '../pages/backends/page.tsx';
+import { CertificatesPage } from '../pages/certificates/page.tsx';
+import { ConfigPage } from '../pages/config/page.tsx';
+import { EventsPage } from '../pages/events/page.tsx';
+import { ExplainPage } from '../pages/explain/page.tsx';
+import { FailuresPage } from '../pages/failures/page.tsx';
+import { LimitsPage } from '../pages/limits/page.tsx';
+import { MapPage } from '../pages/map/page.tsx';
+import { NodesPage } from '../pages/nodes/page.tsx';
+import { OverviewPage } from '../pages/overview/page.tsx';
+import { RoutesPage } from '../pages/routes/page.tsx';
+import { SessionsPage } from '../pages/sessions/page.tsx';
+
+export interface Page {
+  /** The path in the URL hash. */
+  readonly name: string;
+  readonly title: string;
+  readonly component: FunctionComponent;
+  /** The heading of the group that starts with this page. */
+  readonly group?: string;
+  /** The role that is needed to read the page's data. */
+  readonly role?: Role;
+  /** Counts the problems that the page shows. */
+  readonly problems?: (cluster: ClusterState) => number;
+}
+
+export const PAGES: readonly Page[] = [
+  { name: '', title: 'Overview', component: OverviewPage },
+  { name: 'map', title: 'Map', component: MapPage },
+  { name: 'routes', title: 'Routes', component: RoutesPage, group: 'Traffic' },
+  {
+    name: 'backends',
+    title: 'Backends',
+    component: BackendsPage,
+    problems: ({ health }) => health.filter(isDown).length,
+  },
+  { name: 'certificates', title: 'Certificates', component: CertificatesPage },
+  { name: 'limits', title: 'Rate limits', component: LimitsPage },
+  { name: 'sessions', title: 'Sessions', component: SessionsPage },
+  { name: 'failures', title: 'Failed requests', component: FailuresPage, group: 'Diagnosis', role: 'operator' },
+  { name: 'explain', title: 'Explain', component: ExplainPage },
+  { name: 'events', title: 'Events', component: EventsPage },
+  {
+    name: 'nodes',
+    title: 'Nodes',
+    component: NodesPage,
+    group: 'Cluster',
+    problems: ({ members }) => members.filter(({ alive }) => !alive).length,
+  },
+  { name: 'config', title: 'Configuration', component: ConfigPage },
+];

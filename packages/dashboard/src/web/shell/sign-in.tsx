@@ -1,0 +1,54 @@
+/** The sign-in form, which replaces the page if the node requires a token. */
+import { useEffect, useRef } from 'preact/hooks';
+import { type ApiError, errorText } from '../api/client.ts';
+import { resetPolling } from '../api/poll.ts';
+import { setToken, token } from '../api/token.ts';
+import { Notice } from '../ui/page.tsx';
+
+export function SignIn({ error }: { error: ApiError }) {
+  const field = useRef<HTMLInputElement>(null);
+  useEffect(() => {
+    document.title = 'Sign in · Flotilla';
+    field.current?.focus();
+  }, []);
+  const submit = (event: SubmitEvent) => {
+    event.preventDefault();
+    setToken(field.current?.value.trim().replace(/^Bearer\s+/i, '') ?? '');
+    resetPolling();
+  };
+  return (
+    <main id="login">
+      <form class="panel" onSubmit={submit}>
+        <h1>
+          <img src="/mark.svg" alt="" width="26" height="26" /> Sign in to Flotilla
+        </h1>
+        {/* The hint of the API is written for programs, so a wrong token gets a message of its own. */}
+        {token.value !== null && (
+          <Notice tone="bad">
+            {error.status === 401 ? 'Invalid token. Check that you copied all of it.' : errorText(error)}
+          </Notice>
+        )}
+        <label>
+          API token
+          {/* Other characters cannot be sent in a header. */}
+          <input
+            id="token"
+            ref={field}
+            type="password"
+            autocomplete="current-password"
+            pattern="[ -~]+"
+            title="A token has only ASCII characters."
+            required
+          />
+        </label>
+        <button type="submit" class="primary">
+          Sign in
+        </button>
+        <p class="hint">
+          The token is kept in this tab until you close it. Tokens are defined in the <code>apiTokens</code> node
+          setting.
+        </p>
+      </form>
+    </main>
+  );
+}

@@ -1,0 +1,42 @@
+/** Small inline components. Every state has a symbol and a word, so that color is never the only cue. */
+import type { ResourceOwner } from '@flotilla/shared/api';
+import type { ComponentChildren } from 'preact';
+import { clock } from './format.ts';
+
+export type Tone = 'good' | 'warn' | 'bad' | 'quiet';
+
+const SIGNS: Readonly<Record<Tone, string>> = { good: '●', warn: '▲', bad: '✕', quiet: '○' };
+
+export const Sign = ({ tone }: { tone: Tone }) => (
+  <span class={`sign ${tone}`} aria-hidden="true">
+    {SIGNS[tone]}
+  </span>
+);
+
+export const Badge = ({ tone, title, children }: { tone: Tone; title?: string; children: ComponentChildren }) => (
+  <span class={`badge ${tone}`} title={title}>
+    <Sign tone={tone} />
+    {children}
+  </span>
+);
+
+export function Time({ ms }: { ms: number }) {
+  const iso = new Date(ms).toISOString();
+  return (
+    <time class="num" dateTime={iso} title={iso}>
+      {clock(ms)}
+    </time>
+  );
+}
+
+const PROVIDER_NAMES: Readonly<Record<string, string>> = { kubernetes: 'Kubernetes', docker: 'Docker', dns: 'DNS' };
+
+/** Names the source of a resource. Resources without a provider are part of the configuration file. */
+export const ownerName = (owner: ResourceOwner | undefined): string =>
+  owner === undefined ? 'File' : (PROVIDER_NAMES[owner.provider] ?? owner.provider);
+
+export const Owner = ({ owner }: { owner: ResourceOwner | undefined }) => (
+  <span class="tag owner" title={owner?.object ?? 'Part of the configuration'}>
+    {ownerName(owner)}
+  </span>
+);

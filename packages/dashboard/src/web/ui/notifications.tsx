@@ -1,0 +1,121 @@
+/** Runs changes, reports their results and offers to undo them. The messages take their own space below the page. */
+import { signal } from '@preact/signals';
+import { useEffect, useRef } from 'preact/hooks';
+import { ApiError, errorText } from '../api/client.ts';
+import { refreshAll } from '../api/poll.ts';
+import { Sign } from './labels.tsx';
+
+const SUCCESS_SHOWN_MS = 30_000;
+const SUCCESSES_MAX_COUNT = 3;
+const DETAILS_MAX_COUNT = 8;
+
+interface Success {
+  readonly id: number;
+  readonly text: string;
+  readonly undo: (() => Promise<unknown>) | undefined;
+}
+
+const successes = signal<readonly Success[]>([]);
+/** Only the error of the latest action is shown. */
+const failure = signal<{ readonly error: unknown } | null>(null);
+let lastId = 0;
+
+export interface Change<T> {
+  readonly run: () => Promise<T>;
+  /** The message after a success. */
+  readonly done: string;
+  readonly undo?: ((result: T) => Promise<unknown>) | undefined;
+  readonly undone?: string;
+}
+
+/** Runs a change and reports its result. Resolves to true if it succeeded. */
+export async function perform<T>({ run, done, undo, undone = 'Undone.' }: Change<T>): Promise<boolean> {
+  clearError();
+  try {
+    const result = await run();
+    const revert = undo && (() => perform({ run: () => undo(result), done: undone }));
+    successes.value = [...successes.peek(), { id: ++lastId, text: done, undo: revert }].slice(-SUCCESSES_MAX_COUNT);
+    return true;
+  } catch (error) {
+    showError(error);
+    return false;
+  } finally {
+    refreshAll();
+  }
+}
+
+/** Reports a failed action, until the next action, a change of page, or the recovery of the cluster. */
+export function showError(error: unknown): void {
+  failure.value = { error };
+}
+
+export function clearError(): void {
+  failure.value = null;
+}
+
+const DismissButton = ({ onClick }: { onClick: () => void }) => (
+  <button type="button" class="plain" aria-label="Dismiss" onClick={onClick}>
+    ✕
+  </button>
+);
+
+function SuccessMessage({ id, text, undo }: Success) {
+  const element = useRef<HTMLDivElement>(null);
+  const dismiss = () => {
+    successes.value = successes.peek().filter((other) => other.id !== id);
+  };
+  useEffect(() => {
+    const timer = setInterval(() => {
+      if (element.current?.matches(':hover, :focus-within') !== true) dismiss();
+    }, SUCCESS_SHOWN_MS);
+    return () => clearInterval(timer);
+  }, []);
+  const revert = () => {
+    dismiss();
+    void undo?.();
+  };
+  return (
+    <div class="notification" ref={element}>
+      <Sign tone="good" />
+      <div>{text}</div>
+      {undo !== undefined && (
+        <button type="button" class="primary" onClick={revert}>
+          Undo
+        </button>
+      )}
+      <DismissButton onClick={dismiss} />
+    </div>
+  );
+}
+
+function ErrorMessage({ error }: { error: unknown }) {
+  const details = error instanceof ApiError ? error.details : [];
+  return (
+    <div class="notification failed" role="alert">
+      <Sign tone="bad" />
+      <div>
+        {errorText(error)}
+        {details.length > 0 && (
+          <ul>
+            {details.slice(0, DETAILS_MAX_COUNT).map(({ path, message }) => (
+              <li>{`${path}: ${message}`}</li>
+            ))}
+            {details.length > DETAILS_MAX_COUNT && <li>… and {details.length - DETAILS_MAX_COUNT} more</li>}
+          </ul>
+        )}
+      </div>
+      <DismissButton onClick={clearError} />
+    </div>
+  );
+}
+
+export const Notifications = () => (
+  <section id="notifications" aria-label="Results of changes">
+    <div role="status">
+      {successes.value.map((success) => (
+        <SuccessMessage key={success.id} {...success} />
+      ))}
+    </div>
+    {failure.value !== null && <ErrorMessage error={failure.value.error} />}
+  </section>
+);

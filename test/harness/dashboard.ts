@@ -1,0 +1,118 @@
+/** A cluster and a browser that the tests of one file share, and the checks that every page must pass. */
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import type { AxeResults } from 'axe-core';
+import type { Locator, Page } from 'playwright-core';
+import { afterAll, afterEach, beforeAll, expect } from 'vitest';
+import { waitFor } from '@flotilla/shared/testing';
+import { type ApiCall, apiOf } from './api.ts';
+import { hasBrowser, type OpenBrowser, openBrowser } from './browser.ts';
+import { Cluster, type ClusterNode, type ClusterOptions } from './cluster.ts';
+
+export type Role = 'viewer' | 'operator' | 'admin';
+
+export const tokenOf = (role: Role): string => `a-long-enough-token-for-the-${role}`;
+
+export interface DashboardOptions extends ClusterOptions {
+  /** Gives the nodes a token for each role. */
+  readonly hasTokens?: boolean;
+}
+
+export class Dashboard {
+  cluster!: Cluster;
+  /** The first node, which serves the page. */
+  node!: ClusterNode;
+  /** Calls the API of that node as an administrator. */
+  call!: ApiCall;
+  page!: Page;
+  #browser: OpenBrowser | undefined;
+  #errors: readonly string[] = [];
+  readonly #foreignUrls: string[] = [];
+  readonly #hasTokens: boolean;
+
+  /** Registers the hooks of the test file. The cluster has one node unless `options` says otherwise. */
+  constructor({ hasTokens = false, ...options }: DashboardOptions = {}) {
+    this.#hasTokens = hasTokens;
+    if (!hasBrowser) return;
+    const apiTokens = (['viewer', 'operator', 'admin'] as const).map((role) => `${role}:${tokenOf(role)}`).join();
+    const settings = { ...(hasTokens ? { apiTokens } : {}), ...options.settings };
+    beforeAll(async () => {
+      this.#browser = await openBrowser();
+      this.cluster = await Cluster.start({ nodes: 1, ...options, settings });
+      this.node = this.cluster.nodes[0]!;
+      this.call = apiOf(`http://${this.node.api}`, hasTokens ? { authorization: `Bearer ${tokenOf('admin')}` } : {});
+      ({ page: this.page, errors: this.#errors } = await this.#browser.open(`http://${this.node.api}/live`));
+      this.page.on('request', (request) => {
+        const { protocol, hostname } = new URL(request.url());
+        if (protocol.startsWith('http') && hostname !== '127.0.0.1') this.#foreignUrls.push(request.url());
+      });
+    });
+    afterEach(() => {
+      expect(this.#errors, 'errors in the browser').toEqual([]);
+      expect(this.#foreignUrls, 'requests to other hosts').toEqual([]);
+    });
+    afterAll(async () => {
+      await this.#browser?.close();
+      await this.cluster?.[Symbol.asyncDispose]();
+    });
+  }
+
+  /** Loads a page such as `backends?sort=-rate` afresh, and waits for its heading. */
+  async open(path: string, role: Role = 'admin'): Promise<Page> {
+    const { page } = this;
+    if (this.#hasTokens) await page.evaluate(`sessionStorage.setItem('flotilla-token', '${tokenOf(role)}')`);
+    // Changing only the hash would not load the document again.
+    await page.goto('about:blank');
+    await page.goto(`http://${this.node.api}/#/${path}`);
+    await page.locator('main h1').waitFor();
+    return page;
+  }
+
+  /** Clicks a button of the open dialog. */
+  press(label: string): Promise<void> {
+    return this.page.getByRole('dialog').getByRole('button', { name: label, exact: true }).click();
+  }
+
+  notification(text: string | RegExp): Locator {
+    return this.page.locator('.notification', { hasText: text });
+  }
+
+  undo(text: string | RegExp): Promise<void> {
+    return this.notification(text).getByRole('button', { name: 'Undo' }).click();
+  }
+
+  /**
+   * Checks what is shown now: axe must find nothing, and on a phone nothing may be wider than the screen. The second
+   * run of axe covers both the narrow layout and the dark colors.
+   */
+  async expectAccessible(): Promise<void> {
+    const { page } = this;
+    const size = page.viewportSize()!;
+    expect(await axeViolations(page), 'in the light theme').toEqual([]);
+    await page.emulateMedia({ colorScheme: 'dark' });
+    await page.setViewportSize({ width: 390, height: 800 });
+    try {
+      const overflow = `Math.max(...[...document.querySelectorAll('html, main, dialog')].map((e) => e.scrollWidth - e.clientWidth))`;
+      // Charts adapt to the new width in the next frames.
+      await waitFor('the page to fit into 390 px', async () => (await page.evaluate(overflow)) === 0);
+      expect(await axeViolations(page), 'in the dark theme at 390 px').toEqual([]);
+    } finally {
+      await page.emulateMedia({ colorScheme: 'light' });
+      await page.setViewportSize(size);
+    }
+  }
+}
+
+export const waitForCount = (locator: Locator, count: number): Promise<boolean> =>
+  waitFor(`${count} of ${locator}`, async () => (await locator.count()) === count);
+
+const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
+
+async function axeViolations(page: Page): Promise<string[]> {
+  if (await page.evaluate('window.axe === undefined')) await page.evaluate(AXE);
+  const run = `axe.run({ resultTypes: ['violations'], preload: false }).then(({ violations }) => violations)`;
+  const violations = await page.evaluate<AxeResults['violations']>(run);
+  return violations.flatMap(({ id, nodes }) =>
+    nodes.map(({ html, failureSummary }) => `${id}: ${html}: ${failureSummary}`),
+  );
+}
