@@ -15,7 +15,7 @@ const BROWSERS = [
 const FLAGS =
   '--no-sandbox --disable-gpu --disable-quic --no-first-run --disable-background-networking --disable-component-update --disable-sync';
 /** The time limit of each action on a page. Some wait for an election or a traffic sample. */
-const ACTION_TIMEOUT_MS = 60_000;
+const ACTION_TIMEOUT_MS = Number(process.env['FLOTILLA_TEST_ACTION_MS'] ?? 60_000);
 const browser = BROWSERS.find((path) => existsSync(path));
 
 /** Browser tests are skipped if no browser is installed. */
