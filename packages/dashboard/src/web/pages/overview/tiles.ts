@@ -1,0 +1,106 @@
+/** The key figures of the overview. They come from the same state as the banner, and never contradict it. */
+import type { BackendHealth, MemberStatus, NodeStatus } from '@flotilla/shared/api';
+import { isDown, nodeState } from '../../cluster/health.ts';
+import { compareNames, count, figure } from '../../ui/format.ts';
+import type { Tone } from '../../ui/labels.tsx';
+
+/** Up to this many nodes keep their positions. With more, those that need attention come first. */
+const NODES_IN_ORDER_COUNT = 8;
+const WORST_FIRST: readonly Tone[] = ['bad', 'warn', 'quiet', 'good'];
+
+export interface Facts {
+  readonly status: Pick<NodeStatus, 'quorum' | 'leader' | 'term' | 'revision'> & {
+    readonly node: Pick<NodeStatus['node'], 'id'>;
+  };
+  readonly members: readonly MemberStatus[];
+  readonly health: readonly Pick<BackendHealth, 'pool' | 'verdict' | 'avoidedHere'>[];
+}
+
+export interface Tile {
+  readonly title: string;
+  readonly value: string;
+  readonly detail: string;
+  readonly link: string;
+  /** Set if the value is a problem. */
+  readonly tone: 'warn' | 'bad' | null;
+}
+
+export interface NodeCard {
+  readonly id: string;
+  readonly tone: Tone;
+  readonly word: string;
+  readonly isLeader: boolean;
+  readonly detail: string;
+}
+
+/** Providers add resources without creating a revision. A node is ready only if it has a listener. */
+export const isUnconfigured = ({ status, members, health }: Facts): boolean =>
+  status.revision === 0 && health.length === 0 && !members.some(({ ready }) => ready);
+
+/** A node remembers its last leader for a moment after it has lost the quorum. */
+const leaderOf = ({ quorum, leader }: Facts['status']): string | undefined => (quorum ? leader?.id : undefined);
+
+function shareTone(good: number, all: number): Tile['tone'] {
+  if (good === all) return null;
+  return good === 0 ? 'bad' : 'warn';
+}
+
+function nodesTile(facts: Facts): Tile {
+  const { status, members } = facts;
+  const link = '#/nodes';
+  const detail = `connected to ${status.node.id}`;
+  // The member list is replicated, so without a quorum it can list dead nodes as ready.
+  if (!status.quorum) return { title: 'Nodes', value: 'no quorum', detail, link, tone: 'bad' };
+  const serving = members.filter(({ witness }) => !witness);
+  const ready = serving.filter((member) => nodeState(member, true).tone === 'good').length;
+  const witnesses = members.length - serving.length;
+  return {
+    title: 'Nodes ready',
+    value: `${ready} of ${serving.length}`,
+    detail: witnesses === 0 ? detail : `and ${count(witnesses, 'witness', 'witnesses')}; ${detail}`,
+    link,
+    tone: isUnconfigured(facts) ? null : shareTone(ready, serving.length),
+  };
+}
+
+function backendsTile({ status, health }: Facts): Tile {
+  const up = health.filter((item) => !isDown(item)).length;
+  const pools = count(new Set(health.map(({ pool }) => pool)).size, 'pool');
+  return {
+    title: 'Backends up',
+    value: `${figure(up)} of ${figure(health.length)}`,
+    detail: status.quorum ? `in ${pools}` : `in ${pools}, as seen by ${status.node.id}`,
+    link: up < health.length ? '#/backends?show=down' : '#/backends',
+    tone: shareTone(up, health.length),
+  };
+}
+
+function leaderTile({ status }: Facts): Tile {
+  const leader = leaderOf(status);
+  return leader === undefined
+    ? { title: 'Leader', value: 'none', detail: 'changes are refused', link: '#/nodes', tone: 'bad' }
+    : { title: 'Leader', value: leader, detail: `term ${status.term}`, link: '#/nodes', tone: null };
+}
+
+function configurationTile(facts: Facts): Tile {
+  const { revision, quorum } = facts.status;
+  const tile = { title: 'Configuration', link: '#/config', tone: null };
+  if (isUnconfigured(facts)) return { ...tile, value: 'empty', detail: 'revision 0' };
+  if (revision === 0) return { ...tile, value: 'from providers', detail: 'no file applied', link: '#/map' };
+  return { ...tile, value: `revision ${revision}`, detail: quorum ? 'the same on all nodes' : 'as last agreed' };
+}
+
+export const tiles = (facts: Facts): Tile[] =>
+  [nodesTile, backendsTile, leaderTile, configurationTile].map((tileOf) => tileOf(facts));
+
+export function nodeCards({ status, members }: Facts): NodeCard[] {
+  const cards = members.map((member) => {
+    const isLeader = member.id === leaderOf(status);
+    const open = member.drain?.connections ?? 0;
+    const role = isLeader ? 'leader' : '';
+    const detail = open > 0 ? `${count(open, 'connection')} left` : role;
+    return { id: member.id, ...nodeState(member, status.quorum), isLeader, detail };
+  });
+  const rank = ({ tone }: NodeCard) => (cards.length > NODES_IN_ORDER_COUNT ? WORST_FIRST.indexOf(tone) : 0);
+  return cards.toSorted((a, b) => rank(a) - rank(b) || compareNames(a.id, b.id));
+}
