@@ -70,6 +70,8 @@ export const ERRORS_LOGGED_PER_SECOND_COUNT = 10;
 export const FAILURES_REPORTED_PER_SECOND_COUNT = 100;
 /** Maximum number of backends whose counters are sent in one message to the control thread. */
 export const STATS_PART_BACKENDS_COUNT = 256;
+/** The same for routes. */
+export const STATS_PART_ROUTES_COUNT = 256;
 /** Rate limit per thread for trace spans, even if clients request sampling. */
 export const SPANS_PER_SECOND_COUNT = 500;
 /** Maximum number of interim (1xx) responses to one request. */

@@ -278,7 +278,7 @@ export class Publisher {
         link.statsParts.push(message.stats);
         if (message.hasMore === true) break;
         link.lastStats = joinStats(link.statsParts.splice(0));
-        this.#stats.onResponse(message.id);
+        for (const id of [message.id, ...(message.otherIds ?? [])]) this.#stats.onResponse(id);
         break;
       case 'route-counts':
         for (const events of this.#subscribers) events.onRouteCounts?.(message.routes);

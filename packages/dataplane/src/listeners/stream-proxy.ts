@@ -7,7 +7,7 @@
 import type { Accepted, ClientConnection } from '../base/connection.ts';
 import type { Timer } from '../base/timers.ts';
 import { SocketWriter } from '../http1/socket-writer.ts';
-import type { Pool } from '../routing/table.ts';
+import type { Pool, RouteTable } from '../routing/table.ts';
 import { receive } from '../wire/receive.ts';
 import type { DialedWire, Receiver, Wire } from '../wire/wire.ts';
 import { parseClientHello } from './client-hello.ts';
@@ -25,6 +25,7 @@ export class StreamProxy implements ClientConnection {
   #idleMs = 0;
   #backendCheck: Timer | null = null;
   #serverName = '';
+  #matchedRoute: RouteTable | null = null;
   /** Client data that arrived before the backend connection was established. */
   readonly #early: Buffer[] = [];
   #clientEnded = false;
@@ -89,8 +90,8 @@ export class StreamProxy implements ClientConnection {
     this.#serverName = serverName;
     // Stop reading until the backend connection is established.
     socket.pause();
-    const route = listener.table().matchSni(serverName);
-    const pool = route?.pool(() => context.random()) ?? null;
+    this.#matchedRoute = listener.table().matchSni(serverName);
+    const pool = this.#matchedRoute?.pool(() => context.random()) ?? null;
     if (pool === null) {
       this.#fail('no-route');
       return;
@@ -200,6 +201,9 @@ export class StreamProxy implements ClientConnection {
     if (hadError || !this.#clientEnded || this.#reason !== '') socket?.destroy();
     else if (socket !== null) this.#flushAndClose(socket);
     if (backend !== null) listener.stats.request(backend.pool, backend.id, 0, context.nowMs() - this.#startedMs);
+    const route = this.#matchedRoute;
+    if (route !== null && backend !== null) listener.stats.route(route).request(0, 0);
+    if (route !== null && this.#reason !== '') listener.stats.route(route).streamError();
     logStream(context, listener.table().spec, {
       client: endpoints.clientIp,
       serverName: this.#serverName,

@@ -14,7 +14,7 @@ import type { DataplaneContext } from '../base/context.ts';
 import type { Timer } from '../base/timers.ts';
 import type { ListenerStats } from '../metrics/stats-recorder.ts';
 import { canonicalAddress, clientNetwork } from '../routing/address.ts';
-import type { Backend, ListenerTable } from '../routing/table.ts';
+import type { Backend, ListenerTable, RouteTable } from '../routing/table.ts';
 import type { DatagramPeer } from '../wire/datagram-socket.ts';
 import type { Admission } from './admission.ts';
 import { portMapping } from './backend-port.ts';
@@ -27,6 +27,7 @@ export interface UdpSession {
   readonly listener: UdpListener;
   readonly peer: DatagramPeer;
   readonly onEnd: () => void;
+  readonly route: RouteTable;
   readonly backend: Backend;
   readonly backendPort: number;
   socket: Socket;
@@ -66,7 +67,7 @@ export class UdpListener {
     if (this.#access.update(table.spec))
       for (const session of this.#sessions) {
         if (this.#access.admits(session.client)) continue;
-        this.stats.error(CLIENT_DENIED);
+        this.#countError(CLIENT_DENIED, session.route);
         this.#end(session, CLIENT_DENIED);
       }
     return '';
@@ -91,7 +92,7 @@ export class UdpListener {
   destroyConnections(): number {
     const count = this.#sessions.size;
     for (const session of this.#sessions) {
-      this.stats.error('drain-deadline');
+      this.#countError('drain-deadline', session.route);
       this.#end(session);
     }
     return count;
@@ -119,16 +120,17 @@ export class UdpListener {
       return null;
     }
     const network = clientNetwork(client);
-    const pool = this.#table.matchSni('')?.pool(() => this.#context.random()) ?? null;
+    const route = this.#table.matchSni('');
+    const pool = route?.pool(() => this.#context.random()) ?? null;
     const backend = pool === null ? null : chooseByAddress(this.#context, pool, pickByAddress(client));
     const backendPort = backend === null ? null : portMapping(this.#table.spec, port)(backend.port);
-    if (backend === null || backendPort === null) {
-      this.stats.error(pool === null ? 'no-route' : 'no-backend');
+    if (route === null || backend === null || backendPort === null) {
+      this.#countError(pool === null ? 'no-route' : 'no-backend', route);
       return null;
     }
     if (!this.#admission.enterClient(this.name, network, maxConnectionsPerClient)) {
       this.#context.limitCounters.connectionRefused(this.name, network);
-      this.stats.error('max-connections-per-client');
+      this.#countError('max-connections-per-client', route);
       return null;
     }
     const family = isIPv6(backend.host) ? 6 : 4;
@@ -137,6 +139,7 @@ export class UdpListener {
       listener: this,
       peer,
       onEnd,
+      route,
       backend,
       backendPort,
       socket: createSocket({ type: `udp${family}` }),
@@ -154,6 +157,11 @@ export class UdpListener {
     this.#sessions.add(session);
     this.#connect(session);
     return session;
+  }
+
+  #countError(reason: string, route: RouteTable | null): void {
+    this.stats.error(reason);
+    if (route !== null) this.stats.route(route).streamError();
   }
 
   #connect(session: UdpSession): void {
@@ -203,6 +211,7 @@ export class UdpListener {
     this.#admission.leaveClient(this.name, session.network);
     this.stats.open--;
     this.stats.request(session.backend.pool, session.backend.id, 0, this.#context.nowMs() - session.startedMs);
+    this.stats.route(session.route).request(0, 0);
     logStream(this.#context, this.#table.spec, { ...session, serverName: '', reason });
     session.onEnd();
   }

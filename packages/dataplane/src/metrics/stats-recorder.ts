@@ -6,17 +6,16 @@
  * decrease.
  */
 import { DURATION_BUCKETS_SECONDS, joinStats } from '@flotilla/shared';
-import type { ProxyStats } from '@flotilla/shared';
-import { STATS_PART_BACKENDS_COUNT } from '../limits.ts';
+import type { ProxyStats, RouteCounts } from '@flotilla/shared';
+import { STATS_PART_BACKENDS_COUNT, STATS_PART_ROUTES_COUNT } from '../limits.ts';
+import { bucketOf, FINAL_STATUS_MIN } from './duration-buckets.ts';
+import { type CountedRoute, countersOf, type RouteCounters, takeCounts } from './route-counters.ts';
 
 const CODE_CLASSES = ['none', '1xx', '2xx', '3xx', '4xx', '5xx'] as const;
-const BUCKETS_MS = DURATION_BUCKETS_SECONDS.map((seconds) => seconds * 1000);
 /** The index of the first duration bucket in a backend's counts, which start with the status classes. */
 const FIRST_BUCKET = CODE_CLASSES.length;
-/** Lower statuses denote upgrades (101) and layer 4 streams (0). */
-const FINAL_STATUS_MIN = 200;
 
-const newCounts = (): number[] => Array.from({ length: FIRST_BUCKET + BUCKETS_MS.length + 1 }, () => 0);
+const newCounts = (): number[] => Array.from({ length: FIRST_BUCKET + DURATION_BUCKETS_SECONDS.length + 1 }, () => 0);
 
 class PoolStats {
   readonly backends = new Map<string, number[]>();
@@ -33,6 +32,8 @@ export class ListenerStats {
   readonly errors = new Map<string, number>();
   /** Event counts by filter name. */
   readonly filters = new Map<string, Map<string, number>>();
+  /** The routes with traffic since the previous report. */
+  readonly activeRoutes: RouteCounters[] = [];
 
   /**
    * Records a finished request or stream. `pool` and `backend` are '' if none was chosen. `status` is 0 for TCP, TLS
@@ -52,11 +53,20 @@ export class ListenerStats {
     // A status above 599 counts as 5xx (RFC 9110 §15).
     const at = Math.min((status / 100) | 0, CODE_CLASSES.length - 1);
     counts[at] = (counts[at] as number) + 1;
-    let bucket = 0;
-    while (bucket < BUCKETS_MS.length && durationMs > (BUCKETS_MS[bucket] as number)) bucket++;
+    const bucket = bucketOf(durationMs);
     const timed = status < FINAL_STATUS_MIN ? stats.streams : counts;
     timed[FIRST_BUCKET + bucket] = (timed[FIRST_BUCKET + bucket] as number) + 1;
     stats.sumMs += durationMs;
+  }
+
+  /** Returns the counters of one of the listener's routes, and includes them in the next report. */
+  route(route: CountedRoute): RouteCounters {
+    const counters = countersOf(route);
+    if (!counters.isListed) {
+      counters.isListed = true;
+      this.activeRoutes.push(counters);
+    }
+    return counters;
   }
 
   error(reason: string): void {
@@ -90,6 +100,15 @@ export class StatsRecorder {
   /** Registers a callback that provides gauges, such as the size of a table, for each snapshot. */
   addGauges(read: () => ProxyStats['gauges']): void {
     this.#gauges.add(read);
+  }
+
+  /** Yields the traffic of the routes since the previous call, in parts. The caller must consume all of them. */
+  *takeRouteCounts(): Generator<RouteCounts> {
+    for (const [name, { activeRoutes }] of this.#listeners) {
+      const routes = activeRoutes.splice(0);
+      for (let start = 0; start < routes.length; start += STATS_PART_ROUTES_COUNT)
+        yield takeCounts(name, routes.slice(start, start + STATS_PART_ROUTES_COUNT));
+    }
   }
 
   /** Yields all counters in parts that each take about a millisecond to copy to another thread. */

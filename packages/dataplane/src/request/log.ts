@@ -11,11 +11,12 @@ import { spanOf } from './span.ts';
 import { traceId } from './trace-context.ts';
 
 export function log(exchange: Exchange, bytesOut: number): void {
-  const { client, engine, pool, backend, status, reason } = exchange;
+  const { client, engine, route, pool, backend, status, reason } = exchange;
   const { context } = engine;
   const durationMs = context.nowMs() - exchange.startedMs;
   const { stats } = client;
   stats.request(pool === null ? '' : pool.spec.name, backend === null ? '' : backend.id, status, durationMs);
+  if (route !== null) stats.route(route).request(status, durationMs);
   stats.bytesIn += exchange.bytesIn;
   stats.bytesOut += bytesOut;
   if (reason !== '') stats.error(reason);

@@ -1,6 +1,7 @@
 /** A compiled route: its match conditions and the weighted choice among its pools. */
 import { routeReadsPath, type RouteSpec } from '@flotilla/shared';
 import { weightedRandom } from '../balancing/weighted-random.ts';
+import type { RouteCounters } from '../metrics/route-counters.ts';
 import { Conditions } from './conditions.ts';
 import type { Pool, Pools, RouteTable } from './table.ts';
 
@@ -20,6 +21,7 @@ export class CompiledRoute implements RouteTable {
   readonly spec: RouteSpec;
   readonly match: Conditions;
   readonly readsPath: boolean;
+  counters: RouteCounters | null = null;
   readonly #shares: readonly Share[];
   readonly #newest: NewestPools;
   readonly #choose: ((random: () => number) => number) | null;

@@ -4,7 +4,8 @@
  * A request looks up its route and pool once and keeps them until it ends, so it never sees a partial change. State
  * that must survive a change (in-flight counts, pooled connections, suspicion) lives in {@link BackendRuntime}.
  */
-import type { BackendSpec, ListenerSpec, PoolSpec, RouteSpec, RoutingSnapshot, UpstreamSpec } from '@flotilla/shared';
+import type { BackendSpec, ListenerSpec, PoolSpec, RoutingSnapshot, UpstreamSpec } from '@flotilla/shared';
+import type { CountedRoute } from '../metrics/route-counters.ts';
 import type { AlgorithmKind } from './algorithms.ts';
 import type { Certificates } from './certificate-store.ts';
 import type { Challenges } from './challenges.ts';
@@ -54,8 +55,7 @@ export interface ResolvedRoute {
   readonly route: RouteTable | null;
 }
 
-export interface RouteTable {
-  readonly spec: RouteSpec;
+export interface RouteTable extends CountedRoute {
   readonly match: Conditions;
   /** Chooses a pool by the split's weights. Returns null if all weights are 0 or the route does not target a pool. */
   pool(random: () => number): Pool | null;

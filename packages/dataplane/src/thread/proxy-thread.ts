@@ -42,6 +42,7 @@ import { Drain } from './drain.ts';
 import { Overload, type ShedThresholds } from './overload.ts';
 import { protocols } from './protocol-table.ts';
 import { SpanLog } from './span-log.ts';
+import { StatsReporter } from './stats-reporter.ts';
 import { runInSteps } from './steps.ts';
 
 export function runProxyThread(data: ProxyThreadData, supervisorPort: MessagePort, shed?: ShedThresholds): void {
@@ -55,6 +56,7 @@ class ProxyThread {
   readonly #overload: Overload;
   readonly #timers = new Timers(undefined, (delayMs) => this.#overload.recordDelay(delayMs));
   readonly #stats = new StatsRecorder();
+  readonly #reporter = new StatsReporter(this.#stats, (message) => this.#link.send(message));
   readonly #log;
   readonly #link: ControlLink;
   readonly #traces = new Traces(
@@ -230,7 +232,7 @@ class ProxyThread {
         this.#traces.replace(message.traces);
         return;
       case 'collect':
-        return runInSteps(this.#sendStats(message.id));
+        return this.#reporter.collect(message.id);
       default:
         this.#log.warn({ message }, 'unknown message from the control thread');
     }
@@ -242,13 +244,6 @@ class ProxyThread {
       const { done } = steps.next();
       if (this.#routing.table().listeners !== listeners) this.#reconcileListeners();
       if (done === true) return;
-    }
-  }
-
-  *#sendStats(id: number): Generator<void> {
-    for (const part of this.#stats.parts()) {
-      this.#link.send({ type: 'stats', id, ...part });
-      if (part.hasMore) yield;
     }
   }
 

@@ -7,16 +7,19 @@ import type { Timers } from '../base/timers.ts';
 import { ERROR } from '../http1/errors.ts';
 import type { HttpError } from '../http1/errors.ts';
 import { PENDING_DEFAULT_MAX_COUNT, QUEUE_POLL_MS } from '../limits.ts';
+import { type CountedQueue, type RequestPath, trackQueue } from './queue-lengths.ts';
 import { Sweeper } from './sweeper.ts';
 
 export interface QueuedRequest {
+  readonly exchange: RequestPath;
   /** Tries to choose a backend again. Returns false if all are still full. */
   findBackend(): boolean;
   leaveQueue(): void;
   fail(error: HttpError): void;
 }
 
-export class PoolQueue {
+export class PoolQueue implements CountedQueue {
+  readonly isForOneBackend = false;
   readonly #timers: Timers;
   readonly #sweeper: Sweeper;
   /** Waiting requests and their deadlines, oldest first. */
@@ -32,10 +35,15 @@ export class PoolQueue {
     return this.#waiting.size;
   }
 
+  paths(): Iterable<RequestPath> {
+    return this.#waiting.keys().map(({ exchange }) => exchange);
+  }
+
   add(request: QueuedRequest, { maxPending, queueTimeoutMs }: UpstreamSpec, backendCount: number): void {
     if (this.#waiting.size >= (maxPending || PENDING_DEFAULT_MAX_COUNT) * backendCount)
       return request.fail(ERROR.queueFull);
     this.#waiting.set(request, this.#timers.nowMs + queueTimeoutMs);
+    trackQueue(this);
     this.#sweeper.after(QUEUE_POLL_MS);
   }
 

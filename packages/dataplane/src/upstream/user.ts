@@ -8,6 +8,7 @@ import type { HttpError } from '../http1/errors.ts';
 import type { ResponseHead } from '../http1/head.ts';
 import type { MessageWriter } from '../http1/message-writer.ts';
 import type { Wire } from '../wire/wire.ts';
+import type { RequestPath } from './queue-lengths.ts';
 
 /** How the body of a response ends (RFC 9112 §6.3). */
 export type BodyFraming = 'none' | 'length' | 'chunked' | 'close';
@@ -65,7 +66,7 @@ export type ReuseCheck = (typeof REUSE_CHECK)[keyof typeof REUSE_CHECK];
 
 export interface UpstreamUser extends BodySink {
   /** `own` is the connection reserved for this client, if there is one. */
-  readonly exchange: { readonly own: { readonly connection: UpstreamHandle } | null };
+  readonly exchange: RequestPath & { readonly own: { readonly connection: UpstreamHandle } | null };
   readonly reuseCheck: ReuseCheck;
   /** The request method, which affects how the response is framed. */
   readonly method: string;

@@ -8,6 +8,7 @@ import { PENDING_DEFAULT_MAX_COUNT, QUEUE_POLL_MS } from '../limits.ts';
 import type { BackendRuntime } from '../routing/table.ts';
 import { ReconnectProbe } from './reconnect-probe.ts';
 import type { PoolSettings } from './pool-settings.ts';
+import { type CountedQueue, type RequestPath, trackQueue } from './queue-lengths.ts';
 import { Sweeper } from './sweeper.ts';
 import type { UpstreamUser } from './user.ts';
 
@@ -25,7 +26,8 @@ export interface WaitingQueueOptions {
   serve(user: UpstreamUser): void;
 }
 
-export class WaitingQueue {
+export class WaitingQueue implements CountedQueue {
+  readonly isForOneBackend = true;
   readonly #settings: PoolSettings;
   readonly #options: WaitingQueueOptions;
   readonly #waiting: Waiting[] = [];
@@ -43,6 +45,10 @@ export class WaitingQueue {
     return this.#waiting.length;
   }
 
+  paths(): Iterable<RequestPath> {
+    return this.#waiting.map(({ user }) => user.exchange);
+  }
+
   /** Returns true if the backend has capacity now. Otherwise queues the user, or fails it if the queue is full. */
   admits(user: UpstreamUser): boolean {
     if (this.#hasRoom()) return true;
@@ -53,6 +59,7 @@ export class WaitingQueue {
       return false;
     }
     this.#waiting.push({ user, deadlineMs: this.#options.timers.nowMs + queueTimeoutMs });
+    trackQueue(this);
     this.#sweepSoon();
     return false;
   }

@@ -56,11 +56,15 @@ export const TopologySchema = object({
 });
 
 const usageFields = {
-  requests: number('Per second. For TCP, TLS and UDP: connections and flows per second.'),
-  errors: number('Failed requests per second.'),
+  requests: number('Finished requests per second. For TCP, TLS and UDP: connections and flows that reached a backend.'),
+  errors: number(
+    'Responses with a status of 500 or more, per second. For the listeners and routes of TCP, TLS and UDP: errors of any reason, which can exceed `requests`.',
+  ),
   p50Ms: nullable(number(), 'Median latency, or null without responses.'),
   p99Ms: nullable(number(), '99th percentile of the latency, or null without responses.'),
-  queued: integer('Requests that are waiting now for a backend with free capacity.'),
+  queued: integer(
+    'Requests that are waiting now for free capacity. For a backend: only those that cannot use another one.',
+  ),
 };
 const UsageSchema = object(usageFields);
 

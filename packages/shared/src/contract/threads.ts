@@ -135,7 +135,14 @@ export type ProxyToControl =
       readonly error: string;
     }
   /** The counters of many pools come in several messages. All but the last have `hasMore`. */
-  | { readonly type: 'stats'; readonly id: number; readonly stats: ProxyStats; readonly hasMore?: boolean }
+  | {
+      readonly type: 'stats';
+      readonly id: number;
+      /** The IDs of other `collect` messages that this also answers. */
+      readonly otherIds?: readonly number[];
+      readonly stats: ProxyStats;
+      readonly hasMore?: boolean;
+    }
   /** Sent in response to `collect`, before `stats`. */
   | { readonly type: 'route-counts'; readonly routes: RouteCounts }
   | { readonly type: 'outlier'; readonly pool: string; readonly backend: string; readonly consecutiveErrors: number }

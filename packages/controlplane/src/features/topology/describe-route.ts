@@ -90,5 +90,5 @@ function responseText(action: RouteSpec['action']): string {
   const { status, location, scheme, host, port, path } = action;
   const origin = `${scheme ?? '%{scheme}'}://${host ?? '%{host}'}${port === undefined ? '' : `:${port}`}`;
   const isSameOrigin = scheme === null && host === null && port === undefined;
-  return `${status} ${location ?? `${isSameOrigin ? '' : origin}${path ?? '%{path}'}`}`;
+  return `${status} ${location ?? `${isSameOrigin ? '' : origin}${path ?? '%{target}'}`}`;
 }

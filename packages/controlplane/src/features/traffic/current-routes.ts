@@ -6,6 +6,7 @@ import { ReadQuery } from '../../api/exchange.ts';
 import { fanOut, type PeerResult } from '../../api/fan-out.ts';
 import { addRoute } from '../../api/route.ts';
 import { seriesPeerTimeoutMs } from '../../limits.ts';
+import { peerErrors } from '../traces/peer-errors.ts';
 import { currentView, isNodeTraffic } from './current-view.ts';
 
 /** A result is shared for this long, so that the cost does not grow with the number of open dashboards. */
@@ -50,23 +51,18 @@ async function clusterTraffic(
 ): Promise<CurrentTraffic> {
   const call = { method: 'GET', path: '/v1/traffic/own', timeoutMs: seriesPeerTimeoutMs } as const;
   const [own, results] = await Promise.all([measured, fanOut(context, request, call)]);
-  const peers = context.views
-    .members()
-    .filter(({ id, witness }) => !witness && id !== context.nodeId)
-    .map(({ id }) => ({ id, ...peerTraffic(results.find((result) => result.id === id)) }));
-  const failed = own === null ? [{ id: context.nodeId, error: NOT_MEASURED }] : [];
+  const checked = results.map((result) =>
+    result.error !== null || isNodeTraffic(result.response)
+      ? (result as PeerResult<NodeTraffic>)
+      : { ...result, response: null, error: 'unknown response' },
+  );
+  // A witness has no traffic that could be missing.
+  const witnesses = new Set(context.views.members().flatMap(({ id, witness }) => (witness ? [id] : [])));
+  const peers = peerErrors(context, checked).filter(({ id }) => !witnesses.has(id));
   return {
-    ...currentView([own, ...peers.map(({ traffic }) => traffic)].filter((traffic) => traffic !== null)),
-    nodes: [...peers.map(({ id, error }) => ({ id, error })), ...failed],
+    ...currentView([own, ...checked.map(({ response }) => response)].filter((traffic) => traffic !== null)),
+    nodes: own === null ? [...peers, { id: context.nodeId, error: NOT_MEASURED }] : peers,
   };
-}
-
-function peerTraffic(result: PeerResult<unknown> | undefined): { traffic: NodeTraffic | null; error: string | null } {
-  if (result === undefined) return { traffic: null, error: 'down' };
-  const { response, error, code } = result;
-  if (code === 'NOT_FOUND') return { traffic: null, error: 'its version does not report current traffic; upgrade it' };
-  if (error === null && isNodeTraffic(response)) return { traffic: response, error };
-  return { traffic: null, error: error ?? 'unknown response' };
 }
 
 /** Wraps a function so that its result is reused while it is pending, and for `REUSE_MS` afterwards. */

@@ -1,0 +1,136 @@
+/** Tests how samples become the current traffic of a node, and how that of several nodes is merged. */
+import { DURATION_BUCKETS_SECONDS, type NodeTraffic, type ProxyStats, routeId, routeSpec } from '@flotilla/shared';
+import { NEWEST_LEVEL, type RouteConfig, RouteSchema, validateItem } from '@flotilla/shared/schema';
+import { expect, it } from 'vitest';
+import { BUCKETS_COUNT } from '../../metrics/load.ts';
+import { NO_STATS } from '../../testing/proxy-thread.ts';
+import { currentView, isNodeTraffic } from './current-view.ts';
+import type { Totals } from './traffic-counts.ts';
+import { TrafficWindow } from './traffic-window.ts';
+
+const ROUTE = (validateItem(RouteSchema, NEWEST_LEVEL, { pool: 'api' }) as { value: RouteConfig }).value;
+const newWindow = () => new TrafficWindow((name) => ({ protocol: name === 'web' ? 'http' : 'tcp', routes: [ROUTE] }));
+
+/** A histogram whose responses are all in the bucket that ends at `seconds`. */
+const histogram = (seconds: number, count: number): number[] =>
+  Array.from({ length: BUCKETS_COUNT }, (_, at) => (DURATION_BUCKETS_SECONDS[at] === seconds ? count : 0));
+const totals = (stats: Partial<ProxyStats>): Totals => ({ proxied: [{ ...NO_STATS, ...stats }], kernel: [] });
+const served = (count: number): Totals => totals({ requests: [['web', 'api', 'b1', '2xx', count]] });
+const routeCounts = (count: number) => ({
+  keys: ['web/r'],
+  counts: Uint32Array.of(count, 0, ...histogram(0.01, count)),
+});
+
+/** The traffic of a node that was idle until `windowMs` ago. */
+function nodeTraffic(stats: Partial<ProxyStats>, windowMs = 10_000): NodeTraffic {
+  const window = newWindow();
+  window.addSample({ atMs: 0, ...totals({}) });
+  return window.read(windowMs, totals(stats))!;
+}
+
+it.each([
+  [20_100, 10_100],
+  [22_400, 12_400],
+  [22_600, 7_600],
+  [24_900, 9_900],
+])('reports a steady rate on the first request at %d ms, over %d ms', (nowMs, windowMs) => {
+  const window = newWindow();
+  for (let atMs = 0; atMs < nowMs; atMs += 5_000) {
+    window.addRoutes(routeCounts(500), atMs);
+    window.addSample({ atMs, ...served(atMs / 10) });
+  }
+  window.addRoutes(routeCounts((nowMs % 5_000) / 10), nowMs);
+  const rate = [{ requests: 100 }];
+  const view = currentView([window.read(nowMs, served(nowMs / 10))!]);
+  expect(view).toMatchObject({ windowMs, listeners: rate, routes: rate, pools: rate, backends: rate });
+});
+
+it('ignores what the proxy threads counted before the control thread started', () => {
+  const window = newWindow();
+  window.addRoutes(routeCounts(9_000), 0);
+  expect(currentView([window.read(1, served(9_000))!])).toMatchObject({ listeners: [], routes: [], backends: [] });
+  window.addRoutes(routeCounts(4), 2_000);
+  const rate = [{ requests: 2 }];
+  expect(currentView([window.read(2_001, served(9_004))!])).toMatchObject({ listeners: rate, routes: rate });
+});
+
+it('forgets a route ten seconds after its last request', () => {
+  const window = newWindow();
+  window.addSample({ atMs: 0, ...served(0) });
+  window.addRoutes(routeCounts(7), 5_000);
+  for (const atMs of [5_000, 10_000, 15_000]) window.addSample({ atMs, ...served(7) });
+  expect(currentView([window.read(15_001, served(7))!])).toMatchObject({ listeners: [], routes: [], backends: [] });
+});
+
+it('uses the latest samples while a proxy thread does not respond, and gives up after half a minute', () => {
+  const window = newWindow();
+  for (const atMs of [0, 5_000, 10_000]) window.addSample({ atMs, ...served(atMs / 10) });
+  window.addRoutes(routeCounts(9_000), 15_000);
+  expect(currentView([window.read(21_000, null)!])).toMatchObject({ listeners: [{ requests: 100 }], routes: [] });
+  expect(window.read(41_000, null)).toBeNull();
+});
+
+it('attributes the connections of the kernel engine to its route, without spikes or negative rates', () => {
+  const kernel = (count: number): Totals => ({
+    proxied: [],
+    kernel: totals({ requests: [['db', 'api', 'b1', '', count]] }).proxied,
+  });
+  const viewOf = (first: Totals, last: Totals) => {
+    const window = newWindow();
+    window.addSample({ atMs: 0, ...first });
+    return currentView([window.read(10_000, last)!]);
+  };
+  expect(viewOf(kernel(50), kernel(80)).routes).toMatchObject([{ route: routeId(routeSpec(ROUTE)), requests: 3 }]);
+  for (const first of [totals({}), kernel(9_999)])
+    expect(viewOf(first, kernel(80))).toMatchObject({ listeners: [], routes: [], pools: [] });
+});
+
+it('counts 5xx responses and the errors of streams, and sums queues and filter events', () => {
+  const view = currentView([
+    nodeTraffic({
+      requests: [
+        ['web', 'api', 'b1', '4xx', 10],
+        ['web', 'api', 'b1', '5xx', 20],
+        ['web', 'api', '', '5xx', 30],
+        ['web', '', '', '4xx', 40],
+      ],
+      errors: [
+        ['web', 'no-backend', 30],
+        ['db', 'no-backend', 50],
+      ],
+      queued: [
+        ['web', 'r', 'api', 'b1', 2],
+        ['web', 'r', 'api', '', 5],
+      ],
+      filters: [['web', 'plugin:geo', 'eu/de', 5]],
+    }),
+  ]);
+  expect(view).toMatchObject({
+    listeners: [
+      { listener: 'web', requests: 10, errors: 5, queued: 7 },
+      { listener: 'db', requests: 0, errors: 5, p50Ms: null },
+    ],
+    routes: [{ listener: 'web', route: 'r', requests: 0, queued: 7 }],
+    pools: [{ pool: 'api', requests: 6, errors: 5, queued: 7 }],
+    backends: [{ pool: 'api', backend: 'b1', requests: 3, errors: 2, queued: 2 }],
+    filters: [{ listener: 'web', filter: 'plugin:geo', event: 'eu/de', rate: 0.5 }],
+  });
+});
+
+it('sums the rates of nodes with different windows, and merges their histograms', () => {
+  const node = (seconds: number, count: number, windowMs: number) =>
+    nodeTraffic(
+      { requests: [['web', 'api', 'b1', '2xx', count]], latencies: [['api', 'b1', histogram(seconds, count)]] },
+      windowMs,
+    );
+  const [backend] = currentView([node(0.001, 980, 10_000), node(1, 20, 2_000)]).backends;
+  expect(backend).toMatchObject({ requests: 108, p50Ms: 0.755, p99Ms: 750 });
+});
+
+it('rejects malformed responses of peers', () => {
+  const valid = nodeTraffic(served(1).proxied[0]!);
+  expect(isNodeTraffic(JSON.parse(JSON.stringify(valid)))).toBe(true);
+  const changes = [{ windowMs: '1' }, { routes: null }, { backends: { a: [-1, 0, 0, 0] } }, { filters: { a: [] } }];
+  for (const response of [null, 'text', ...changes.map((change) => ({ ...valid, ...change }))])
+    expect(isNodeTraffic(response)).toBe(false);
+});

@@ -1,0 +1,69 @@
+/**
+ * The traffic of one route since the previous report.
+ *
+ * The counters belong to the compiled route and are released with it. Because each report resets them, a route that is
+ * compiled again can start from zero, and the control thread sums old and new counts under the same ID.
+ */
+import { ROUTE_COUNTS_LENGTH, type RouteCounts, routeId, type RouteSpec } from '@flotilla/shared';
+import { bucketOf, FINAL_STATUS_MIN } from './duration-buckets.ts';
+
+const REQUESTS = 0;
+const ERRORS = 1;
+const FIRST_BUCKET = 2;
+const ERROR_STATUS_MIN = 500;
+
+export interface CountedRoute {
+  readonly spec: RouteSpec;
+  /** Null until the route has traffic. */
+  counters: RouteCounters | null;
+}
+
+export function countersOf(route: CountedRoute): RouteCounters {
+  return (route.counters ??= new RouteCounters(route.spec));
+}
+
+export class RouteCounters {
+  /** True while the counters are in their listener's list for the next report. */
+  isListed = false;
+  readonly #counts = new Array<number>(ROUTE_COUNTS_LENGTH).fill(0);
+  readonly #spec: RouteSpec;
+  #id = '';
+
+  constructor(spec: RouteSpec) {
+    this.#spec = spec;
+  }
+
+  /** Computed for the first report, so that no request waits for it. */
+  get id(): string {
+    return (this.#id ||= routeId(this.#spec));
+  }
+
+  /** Records a finished request or stream. `status` is 0 for TCP, TLS and UDP. */
+  request(status: number, durationMs: number): void {
+    this.#count(REQUESTS);
+    if (status >= ERROR_STATUS_MIN) this.#count(ERRORS);
+    if (status >= FINAL_STATUS_MIN) this.#count(FIRST_BUCKET + bucketOf(durationMs));
+  }
+
+  /** Records a failed connection or flow. */
+  streamError(): void {
+    this.#count(ERRORS);
+  }
+
+  moveTo(target: Uint32Array, offset: number): void {
+    target.set(this.#counts, offset);
+    this.#counts.fill(0);
+    this.isListed = false;
+  }
+
+  #count(index: number): void {
+    this.#counts[index] = (this.#counts[index] as number) + 1;
+  }
+}
+
+/** Returns the counts of some routes of a listener, and resets them. */
+export function takeCounts(listener: string, routes: readonly RouteCounters[]): RouteCounts {
+  const counts = new Uint32Array(routes.length * ROUTE_COUNTS_LENGTH);
+  for (const [position, route] of routes.entries()) route.moveTo(counts, position * ROUTE_COUNTS_LENGTH);
+  return { keys: routes.map(({ id }) => `${listener}/${id}`), counts };
+}

@@ -1,0 +1,53 @@
+/** Sends a thread's statistics to the control thread in small messages, and serves requests in between. */
+import type { ProxyToControl } from '@flotilla/shared';
+import { STATS_PART_ROUTES_COUNT } from '../limits.ts';
+import type { StatsRecorder } from '../metrics/stats-recorder.ts';
+import { queueLengths } from '../upstream/queue-lengths.ts';
+import { runInSteps } from './steps.ts';
+
+export class StatsReporter {
+  readonly #stats: StatsRecorder;
+  readonly #send: (message: ProxyToControl) => void;
+  /** The IDs of the `collect` messages that wait for the next report. */
+  readonly #requested: number[] = [];
+  #isReporting = false;
+
+  constructor(stats: StatsRecorder, send: (message: ProxyToControl) => void) {
+    this.#stats = stats;
+    this.#send = send;
+  }
+
+  /** Reports never overlap: the control thread joins consecutive parts, and would count interleaved ones twice. */
+  collect(id: number): Promise<void> | undefined {
+    this.#requested.push(id);
+    return this.#isReporting ? undefined : runInSteps(this.#reportAll());
+  }
+
+  *#reportAll(): Generator<void> {
+    this.#isReporting = true;
+    try {
+      // One report answers everything that has waited for it, so that frequent scrapes cannot build up a backlog.
+      for (let id = this.#requested.pop(); id !== undefined; id = this.#requested.pop())
+        yield* this.#report(id, this.#requested.splice(0));
+    } finally {
+      this.#isReporting = false;
+    }
+  }
+
+  *#report(id: number, otherIds: readonly number[]): Generator<void> {
+    let routesCount = 0;
+    for (const routes of this.#stats.takeRouteCounts()) {
+      this.#send({ type: 'route-counts', routes });
+      routesCount += routes.keys.length;
+      if (routesCount < STATS_PART_ROUTES_COUNT) continue;
+      routesCount = 0;
+      yield;
+    }
+    for (const { stats, hasMore } of this.#stats.parts()) {
+      if (hasMore) {
+        this.#send({ type: 'stats', id, stats, hasMore });
+        yield;
+      } else this.#send({ type: 'stats', id, otherIds, stats: { ...stats, queued: queueLengths() }, hasMore });
+    }
+  }
+}
