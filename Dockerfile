@@ -18,8 +18,19 @@ COPY packages/store/package.json packages/store/
 COPY test/package.json test/
 COPY bench/package.json bench/
 RUN npm install --global --no-audit --no-fund "$(node -p 'require("./package.json").packageManager')" \
- && pnpm install --prod --frozen-lockfile --reporter=append-only --store-dir /tmp/store --filter '@flotilla/cli...'
+ && pnpm install --prod --frozen-lockfile --reporter=append-only --store-dir /tmp/store \
+    --filter '@flotilla/cli...' --filter '!@flotilla/dashboard'
+
+# The image gets only the built dashboard, without the bundler and the libraries.
+FROM dependencies AS dashboard
+RUN pnpm install --prod --frozen-lockfile --reporter=append-only --store-dir /tmp/store --filter @flotilla/dashboard
+COPY tsconfig.json ./
+COPY packages/dashboard packages/dashboard
+RUN node packages/dashboard/src/build.ts /tmp/dashboard
+
+FROM dependencies AS workspace
 COPY . ./
+COPY --from=dashboard /tmp/dashboard packages/dashboard/dist
 # Record the commit that nodes report. The build context has just enough of .git for that, and the image has none of it.
 RUN node -e "import('./packages/node/src/commit.ts').then(({ commitOf }) => fs.writeFileSync('COMMIT', commitOf('.') ?? ''))" \
  && rm -rf .git
@@ -30,7 +41,7 @@ ENV NODE_ENV=production \
     UV_THREADPOOL_SIZE=16 \
     NODE_COMPILE_CACHE=/var/cache/flotilla \
     FLOTILLA_DATA_DIR=/var/lib/flotilla
-COPY --from=dependencies /opt/flotilla /opt/flotilla
+COPY --from=workspace /opt/flotilla /opt/flotilla
 RUN install -d -o node -g node /var/lib/flotilla /var/cache/flotilla
 USER node
 # Fill the compile cache. Otherwise every start, and every health check, would strip the types of the sources again. The

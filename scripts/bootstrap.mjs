@@ -250,28 +250,15 @@ async function providePnpm(version) {
   writeFileSync(pnpmShim, shim, { mode: 0o755 });
 }
 
-async function provideDependencies(need) {
+/** Installs the locked dependencies of the workspace in `directory`. `choice` has further options for pnpm. */
+export async function installPackages(directory, choice) {
   log('installing dependencies …');
   const flags = ['install', '--frozen-lockfile', '--reporter=append-only', '--config.confirmModulesPurge=false'];
-  const choice = need === 'runtime' ? ['--prod', '--filter', '@flotilla/cli...'] : [];
   try {
-    await run(nodeBinary, [pnpmEntry, ...flags, ...choice], {
-      cwd: root,
-      env: toolEnvironment(nodeBinary),
-    });
+    await run(nodeBinary, [pnpmEntry, ...flags, ...choice], { cwd: directory, env: toolEnvironment(nodeBinary) });
   } catch (error) {
     throw new SetupError(`pnpm could not install the dependencies (${error.message}); see its output above.
   If the lockfile is outdated, run ./scripts/with-node pnpm install. If the network is down, try again later.`);
-  }
-}
-
-function provideDashboard() {
-  try {
-    buildDashboard(nodeBinary);
-  } catch (error) {
-    throw new SetupError(
-      `the dashboard could not be built (${error.code ?? `exit code ${error.status}`}); see the output above.`,
-    );
   }
 }
 
@@ -285,12 +272,8 @@ function prepareTools() {
   }
 }
 
-/**
- * Updates `.tools/` and `node_modules/` to match this checkout.
- *
- * @type {(need?: string) => Promise<void>}
- */
-export async function bootstrap(need = 'everything') {
+/** Updates `.tools/` and `node_modules/` to match this checkout. */
+async function provideTools(need) {
   if (chosenNode !== undefined) checkChosenNode();
   const want = wanted();
   const needs = (part) => NEEDS.indexOf(part) <= (isClone ? NEEDS.indexOf(need) : 0);
@@ -298,7 +281,6 @@ export async function bootstrap(need = 'everything') {
     node: chosenNode === undefined && !hasPinnedNode(),
     pnpm: needs('pnpm') && !pnpmIsGood(want, have),
     dependencies: needs('runtime') && !dependenciesAreGood(want, have, need),
-    dashboard: needs('runtime') && !isDashboardCurrent(),
   });
   if (!Object.values(lacks(stamp())).includes(true)) return;
   prepareTools();
@@ -315,14 +297,37 @@ export async function bootstrap(need = 'everything') {
       missing.pnpm && providePnpm(want.pnpm).then(() => done({ pnpm: want.pnpm })),
     ]);
     for (const { reason } of fetched) if (reason !== undefined) throw reason;
-    if (missing.dependencies) {
-      // Keep the development dependencies if they are already installed.
-      const kind = need === 'runtime' && have.lockfile === undefined ? 'runtime' : 'everything';
-      await provideDependencies(kind);
-      done(kind === 'runtime' ? { runtime: want.lockfile } : { lockfile: want.lockfile });
-    }
-    if (missing.dashboard) provideDashboard();
+    if (!missing.dependencies) return;
+    // Keep the development dependencies if they are already installed.
+    const kind = need === 'runtime' && have.lockfile === undefined ? 'runtime' : 'everything';
+    await installPackages(root, kind === 'runtime' ? ['--prod', '--filter', '@flotilla/cli...'] : []);
+    done(kind === 'runtime' ? { runtime: want.lockfile } : { lockfile: want.lockfile });
   });
+}
+
+async function provideDashboard() {
+  if (isDashboardCurrent()) return;
+  prepareTools();
+  await withLock(join(tools, 'lock'), log, async () => {
+    if (isDashboardCurrent()) return;
+    try {
+      buildDashboard(nodeBinary);
+    } catch (error) {
+      throw new SetupError(`the dashboard could not be built: ${error.message}`);
+    }
+  });
+}
+
+async function bootstrap(need = 'everything') {
+  await provideTools(need);
+  if (!isClone || NEEDS.indexOf(need) < NEEDS.indexOf('runtime')) return;
+  try {
+    await provideDashboard();
+  } catch (error) {
+    // A node must start and carry traffic even without a current dashboard.
+    if (need !== 'runtime') throw error;
+    log(`${error.message}\n  Continuing without a current dashboard.`);
+  }
 }
 
 /** Runs the setup. On failure, prints a message and exits with 69 (EX_UNAVAILABLE). */

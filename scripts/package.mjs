@@ -5,10 +5,12 @@
  *
  * npm runs it as the `prepare` script, for `npm pack` and for git dependencies. It needs the clone's pinned Node.js.
  */
-import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
+import { tmpdir } from 'node:os';
 import { dirname, join, relative, resolve } from 'node:path';
-import { root } from './bootstrap.mjs';
+import { bootstrapOrExit, installPackages, root } from './bootstrap.mjs';
 
 /** Entry points, including the threads that are started by path. All other files are found through imports. */
 const ENTRIES = [
@@ -18,7 +20,12 @@ const ENTRIES = [
   'packages/raft/src/index.ts',
 ];
 /** Static files that a node reads at runtime. */
-const FILES = ['packages/dashboard/dist', 'packages/store/src/etcd/etcd.proto'];
+const FILES = ['packages/store/src/etcd/etcd.proto'];
+/** What pnpm needs to install the libraries of the dashboard, and the sources to build it. */
+const DASHBOARD_INPUTS = [
+  ...['package.json', 'pnpm-lock.yaml', 'pnpm-workspace.yaml', 'tsconfig.json', 'packages/shared/package.json'],
+  ...['package.json', 'tsconfig.json', 'public', 'src'].map((path) => `packages/dashboard/${path}`),
+];
 /** Packages that users can import. Each gets a manifest that exports its included entry points. */
 const LIBRARIES = ['raft'];
 
@@ -75,6 +82,23 @@ function writePluginTypes() {
   write('packages/plugin/package.json', JSON.stringify({ ...publicManifest('package.json'), ...own }, null, 2));
 }
 
+/**
+ * Builds the dashboard in a temporary workspace, with the locked versions of its libraries. The clone itself may have
+ * no dependencies, or those that npm installed for a git dependency.
+ */
+async function writeDashboard() {
+  await bootstrapOrExit('pnpm');
+  const workspace = mkdtempSync(join(tmpdir(), 'flotilla-dashboard-'));
+  try {
+    for (const path of DASHBOARD_INPUTS) cpSync(join(root, path), join(workspace, path), { recursive: true });
+    await installPackages(workspace, ['--prod', '--filter', '@flotilla/dashboard', '--ignore-scripts']);
+    const script = join(workspace, 'packages/dashboard/src/build.ts');
+    execFileSync(process.execPath, [script, join(dist, 'packages/dashboard/dist')], { stdio: ['ignore', 2, 2] });
+  } finally {
+    rmSync(workspace, { recursive: true, force: true });
+  }
+}
+
 async function build() {
   rmSync(dist, { recursive: true, force: true });
   // `convert` adds newly found imports to the set during this loop.
@@ -82,8 +106,8 @@ async function build() {
     if (path.endsWith('.json')) write(path, JSON.stringify(publicManifest(path), null, 2));
     else convert(path);
   }
-  const isRead = (path) => !path.endsWith('.d.ts');
-  for (const path of FILES) cpSync(join(root, path), join(dist, path), { recursive: true, filter: isRead });
+  for (const path of FILES) cpSync(join(root, path), join(dist, path));
+  await writeDashboard();
   for (const name of LIBRARIES) {
     const entries = Object.entries(manifestOf(name).exports)
       .filter(([, file]) => taken.has(join('packages', name, file)))

@@ -8,6 +8,7 @@ import { FatalError, rounds, waitFor } from '@flotilla/shared/testing';
 import { runCombined } from '../chaos/schedule.ts';
 import { Compose, composeCommand } from '../harness/compose.ts';
 import type { ComposeDocument, ComposeNode } from '../harness/compose.ts';
+import { expectDashboardServed } from '../harness/dashboard-files.ts';
 import { SeededRandom } from '../harness/random.ts';
 import { Traffic } from '../harness/traffic.ts';
 import { Writer } from '../harness/writer.ts';
@@ -106,6 +107,8 @@ describe.skipIf(command === null)('a cluster of containers', () => {
     const leader = await cluster.leader();
     return cluster.nodes.find((node) => node !== leader)!;
   };
+
+  it('serves the dashboard from the image', () => expectDashboardServed(cluster.nodes[0]!.call));
 
   it('rejects an API request without the token', async () => {
     const response = await fetch(`http://127.0.0.1:${7401 + 5_000}/v1/members`);

@@ -10,6 +10,8 @@ import { delimiter, join } from 'node:path';
 import { runReadmeExample } from '@flotilla/raft/testing';
 import { freePorts, NodeLog, waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { apiOf } from '../harness/api.ts';
+import { expectDashboardServed } from '../harness/dashboard-files.ts';
 import { freeDemoShift } from '../harness/demo-ports.ts';
 import { REPOSITORY } from '../harness/process.ts';
 
@@ -86,6 +88,7 @@ describe.skipIf(!hasRegistry())('an installation by npm', () => {
       const command = /^ {2}npx (flotilla status --server \S+)/m.exec(output)?.[1];
       expect(command, output).toBeDefined();
       expect(run(folder, 'npx', ...(command ?? '').split(' '))).toMatch(/n1[\s\S]+n2[\s\S]+n3/);
+      await expectDashboardServed(apiOf(/Dashboard: (\S+)\//.exec(output)?.[1] ?? ''));
     } finally {
       // Signal the whole process group, as Ctrl-C does.
       process.kill(-(demo.pid ?? 0), 'SIGINT');

@@ -50,7 +50,7 @@ const registryUrl = (): string => `http://127.0.0.1:${(registry.address() as Add
 beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), 'flotilla-nodejs-'));
   installed = join(directory, '.tools/node/bin/node');
-  for (const file of ['flotilla', 'package.json', 'scripts/bootstrap.mjs', 'scripts/lock.mjs'])
+  for (const file of ['flotilla', 'package.json', 'scripts/bootstrap.mjs', 'scripts/dashboard.mjs', 'scripts/lock.mjs'])
     cpSync(join(root, file), join(directory, file));
   [served, isDownloadCut, downloadsCount] = [fakeNode(PINNED), false, 0];
   registry = createServer(({ url = '' }, response) => {

@@ -10,8 +10,8 @@ import type { Manifest } from './workspace.ts';
 
 const { catalog } = parse(read('pnpm-workspace.yaml')) as { catalog: Record<string, string> };
 const root = JSON.parse(read('package.json')) as Manifest;
-/** Development-only packages that are not part of the npm package. */
-const NOT_PACKED = new Set(['simulator']);
+/** The simulator is not part of the npm package, and the libraries of the dashboard are bundled into its files. */
+const NOT_PACKED = new Set(['simulator', 'dashboard']);
 
 describe('package.json', () => {
   test('lists the dependencies of all published packages at their catalog versions', () => {

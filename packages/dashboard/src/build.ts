@@ -53,9 +53,9 @@ async function buildInto(directory: string): Promise<void> {
   for (const { fileName, code } of [...chunks, { fileName: cssName, code: css }])
     writeFileSync(join(directory, 'assets', `${fileName}.gz`), gzipSync(code, { level: 9 }));
   const tags = [
-    `<link rel="stylesheet" href="/assets/${cssName}" />`,
-    ...main.imports.map((name) => `<link rel="modulepreload" href="/assets/${name}" />`),
-    `<script type="module" src="/assets/${main.fileName}"></script>`,
+    `<link rel="stylesheet" href="assets/${cssName}" />`,
+    ...main.imports.map((name) => `<link rel="modulepreload" href="assets/${name}" />`),
+    `<script type="module" src="assets/${main.fileName}"></script>`,
   ];
   const page = join(directory, 'index.html');
   writeFileSync(page, read(page).replace('<!-- assets -->', tags.join('\n    ')));

@@ -1,5 +1,6 @@
 /** Tests what all pages of the dashboard share: signing in, navigation with the keyboard, and the served files. */
 import { expect, it } from 'vitest';
+import { waitFor } from '@flotilla/shared/testing';
 import { hasBrowser } from '../../harness/browser.ts';
 import { Dashboard, tokenOf } from '../../harness/dashboard.ts';
 
@@ -26,4 +27,76 @@ it.runIf(hasBrowser)('asks for a token, rejects a wrong one and never puts it in
   await page.getByRole('button', { name: 'Sign out' }).click();
   await page.getByLabel('API token').waitFor();
   expect(await page.evaluate('sessionStorage.length')).toBe(0);
+});
+
+it.runIf(hasBrowser)('gives the token to the API documentation', async () => {
+  const page = await dashboard.open('', 'viewer');
+  await page.getByRole('link', { name: 'API', exact: true }).click();
+  await page.locator('.topbar a.link img').waitFor();
+  expect(await page.title()).toBe('Flotilla API');
+});
+
+it.runIf(hasBrowser)('opens every page with the keyboard, and moves the focus to its content', async () => {
+  const page = await dashboard.open('');
+  const focused = () => page.evaluate('document.activeElement.id || document.activeElement.textContent');
+  await page.keyboard.press('Tab');
+  expect(await focused()).toBe('Skip to content');
+  await page.keyboard.press('Enter');
+  expect(await focused()).toBe('page');
+
+  const links = page.getByRole('navigation', { name: 'Pages' }).getByRole('link');
+  const titles = await links.allTextContents();
+  expect(titles).toHaveLength(12);
+  for (const [index, title] of titles.slice(1).entries()) {
+    await links.nth(index).focus();
+    await page.keyboard.press('Tab');
+    await page.keyboard.press('Enter');
+    await page.getByRole('heading', { level: 1, name: title }).waitFor();
+    await page.locator('main:focus-within').waitFor();
+  }
+  await links.filter({ hasText: 'Routes' }).click();
+  await page.locator('main:focus-within input[type="search"]').first().waitFor();
+  await page.keyboard.type('/a/b');
+  expect(await page.locator('input[type="search"]:focus').inputValue()).toBe('a/b');
+});
+
+it.runIf(hasBrowser)('hides pages that the role may not read, and explains a link to one or to no page', async () => {
+  const page = await dashboard.open('failures', 'viewer');
+  await page.getByText('This page requires the role operator').waitFor();
+  expect(await page.getByRole('link', { name: 'Failed requests' }).count()).toBe(0);
+  await dashboard.open('constructor?%');
+  await page.getByText('This page does not exist').waitFor();
+});
+
+it.runIf(hasBrowser)('works below a path of a reverse proxy, with storage blocked in the browser', async () => {
+  const { call, node } = dashboard;
+  await call('PUT', '/v1/pools/nodes', { body: { backends: [{ id: 'n1', address: node.api }] } });
+  const routes = [{ match: { pathPrefix: '/admin/' }, rewrite: { pathPrefix: '/' }, pool: 'nodes' }];
+  expect((await call('PATCH', '/v1/listeners/web', { body: { routes } })).status).toBe(200);
+  const url = `http://127.0.0.1:${node.webPort}/admin/`;
+  await waitFor('the route', async () => (await (await fetch(url)).text()).includes('<title>Flotilla'));
+
+  await using page = await dashboard.page.context().newPage();
+  await page.addInitScript(`for (const name of ['localStorage', 'sessionStorage'])
+    Object.defineProperty(window, name, { get() { throw new DOMException('denied', 'SecurityError'); } });`);
+  await page.goto(`${url}#/config`);
+  await page.getByLabel('API token').fill(tokenOf('admin'));
+  await page.keyboard.press('Enter');
+  await page.locator('.cm-content', { hasText: '/admin/' }).waitFor();
+});
+
+it.runIf(hasBrowser)('lets browsers cache the assets but not the page, and compresses only if asked', async () => {
+  const page = await dashboard.call('GET', '/');
+  expect(page.headers.get('cache-control')).toBe('no-cache');
+  const path = `/${/assets\/main-[\w-]+\.js/.exec(page.body)?.[0]}`;
+  for (const [accepted, used] of [
+    ['gzip, br', 'gzip'],
+    ['identity', null],
+    ['gzip;q=0, br', null],
+  ] as const) {
+    const { headers, body } = await dashboard.call('GET', path, { headers: { 'accept-encoding': accepted } });
+    expect(headers.get('content-encoding'), accepted).toBe(used);
+    expect(headers.get('cache-control')).toContain('immutable');
+    expect(body).toContain('Skip to content');
+  }
 });

@@ -87,7 +87,8 @@ export async function fetchText(path: string, init: RequestInit = {}): Promise<T
   const signal = AbortSignal.timeout((init.method ?? 'GET') === 'GET' ? TIMEOUT_MS : WRITE_TIMEOUT_MS);
   let result: TextResponse;
   try {
-    const response = await fetch(path, { ...init, headers, cache: 'no-store', signal });
+    // The URL is relative, because a proxy may publish the dashboard below a path.
+    const response = await fetch(`.${path}`, { ...init, headers, cache: 'no-store', signal });
     result = { status: response.status, etag: response.headers.get('etag'), text: await response.text() };
   } catch {
     throw new ApiError(0, { message: 'this node is not responding' });

@@ -40,7 +40,7 @@ export function Navigation({ cluster }: { cluster: ClusterState | null }) {
   return (
     <header>
       <a class="brand" href="#/">
-        <img src="/mark.svg" alt="" width="26" height="26" />
+        <img src="mark.svg" alt="" width="26" height="26" />
         <span>
           <strong>Flotilla</strong>{' '}
           <small>{cluster && `${cluster.status.clusterName} · ${cluster.status.node.id}`}</small>
@@ -55,7 +55,7 @@ export function Navigation({ cluster }: { cluster: ClusterState | null }) {
         ))}
       </nav>
       <div class="tools">
-        <a href="/docs">API</a>
+        <a href="docs">API</a>
         <button type="button" class="plain" onClick={nextTheme}>
           Theme: {theme.value}
         </button>

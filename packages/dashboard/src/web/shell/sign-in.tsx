@@ -20,7 +20,7 @@ export function SignIn({ error }: { error: ApiError }) {
     <main id="login">
       <form class="panel" onSubmit={submit}>
         <h1>
-          <img src="/mark.svg" alt="" width="26" height="26" /> Sign in to Flotilla
+          <img src="mark.svg" alt="" width="26" height="26" /> Sign in to Flotilla
         </h1>
         {/* The hint of the API is written for programs, so a wrong token gets a message of its own. */}
         {token.value !== null && (
