@@ -359,12 +359,18 @@ importers:
       '@lezer/highlight':
         specifier: 'catalog:'
         version: 1.2.5
+      '@peculiar/x509':
+        specifier: 'catalog:'
+        version: 2.2.0
       '@preact/signals':
         specifier: 'catalog:'
         version: 2.12.0(preact@11.3.0)
       preact:
         specifier: 'catalog:'
         version: 11.3.0
+      reflect-metadata:
+        specifier: 'catalog:'
+        version: 0.2.2
       rolldown:
         specifier: 'catalog:'
         version: 1.2.19

@@ -17,7 +17,7 @@ const read = (path: string): string => readFileSync(path, 'utf8');
 
 /** Joins all stylesheets. Those of the pages come last, so that they can override the common rules. */
 function stylesheet(): string {
-  const own = ['shell', 'ui', 'cluster', 'pages'].flatMap((folder) =>
+  const own = ['shell', 'ui', 'cluster', 'changes', 'pages'].flatMap((folder) =>
     globSync(`${folder}/**/*.css`, { cwd: WEB }).toSorted(),
   );
   const charts = createRequire(import.meta.url).resolve('uplot/dist/uPlot.min.css');

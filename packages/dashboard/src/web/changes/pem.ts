@@ -1,0 +1,13 @@
+/** Finds the certificates in PEM text. */
+
+/** Also matches a block that has lost its last line, so that the damage is reported. */
+const BLOCK = /-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----[^-]*(?:-----END [A-Z0-9 ]*CERTIFICATE-----)?/g;
+
+/** Returns the certificates without white space in their content, so that equal ones compare equal. */
+export const certificateBlocks = (pem: string): string[] =>
+  (pem.match(BLOCK) ?? []).map((block) =>
+    block.replace(/(?<=CERTIFICATE-----)[^-]+/, (text) => text.replace(/\s/g, '')),
+  );
+
+export const hasOnlyCertificates = (text: string): boolean =>
+  text.trim() !== '' && text.replace(BLOCK, '').trim() === '';
