@@ -75,6 +75,7 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ['GET', '/v1/providers', 200],
   ['DELETE', '/v1/providers/{docker}', 200],
   ['GET', '/v1/caller', 200],
+  ['GET', '/v1/config/schema', 200],
   ['GET', '/v1/load', 200],
   ['GET', '/v1/plugins', 200],
   ['GET', '/v1/topology', 200],

@@ -2,7 +2,7 @@
  * The JSON response of every API endpoint. The OpenAPI document and the types of the server, the CLI and the dashboard
  * are all derived from this table.
  */
-import type { Static } from 'typebox';
+import Type, { type Static } from 'typebox';
 import { ERROR_CODES, type ErrorCode } from '../errors.ts';
 import { oneOf } from '../schema/build.ts';
 import { ACME_RESPONSES } from './acme.ts';
@@ -12,7 +12,7 @@ import * as config from './configuration.ts';
 import { ENROLLMENT_RESPONSES } from './enrollment.ts';
 import { AuditEntrySchema, ClusterEventSchema } from './events.ts';
 import { ExplanationSchema } from './explain.ts';
-import { array, boolean, integer, listFields, listOf, nullable, object, string } from './fields.ts';
+import { array, boolean, integer, listFields, listOf, map, nullable, object, string } from './fields.ts';
 import { PROVIDER_RESPONSES } from './providers.ts';
 import { RateLimitsSchema } from './rate-limits.ts';
 import { FlowStateSchema, LeaseSchema, leaseFields, SteeringStatusSchema } from './steering.ts';
@@ -56,6 +56,7 @@ export const RESPONSES = {
 
   'GET /v1/config': config.CompleteConfigSchema,
   'PUT /v1/config': writeOrDryRun,
+  'GET /v1/config/schema': map(Type.Unknown(), 'A JSON Schema (draft 7).'),
   'GET /v1/config/history': listOf(config.RevisionSchema),
   'GET /v1/config/history/:revision': config.RevisionDetailSchema,
   'POST /v1/config/rollback': writeOrDryRun,

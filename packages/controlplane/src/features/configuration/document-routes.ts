@@ -1,6 +1,7 @@
-/** Routes for the whole configuration: get, replace, history and rollback. */
-import { type Config, FlotillaError, type RevisionSummary } from '@flotilla/shared';
-import { closed, compact, ConfigSchema, DOCUMENT_MAX_BYTES, oneOf } from '@flotilla/shared/schema';
+/** Routes for the whole configuration: get, replace, schema, history and rollback. */
+import { FlotillaError, type RevisionSummary } from '@flotilla/shared';
+import { closed, compact, ConfigSchema, DOCUMENT_MAX_BYTES, oneOf, schemaAt } from '@flotilla/shared/schema';
+import { editorSchema, omitDefaults } from '@flotilla/shared/yaml';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import { addRoute } from '../../api/route.ts';
@@ -55,6 +56,10 @@ const RollbackBody = closed({
     }),
   ),
 });
+const GetQuery = closed({
+  ...ReadQuery.properties,
+  omitDefaults: Type.Optional(Type.Boolean({ description: 'Omit the fields that have their default value.' })),
+});
 const ReplaceQuery = closed({
   ...ConfigQuery.properties,
   keep: Type.Optional(
@@ -82,13 +87,24 @@ export function configRoutes(app: FastifyInstance, context: PluginContext): void
     'GET /v1/config',
     {
       config: { role: 'viewer' },
-      schema: { tags, summary: 'Get the configuration as JSON or YAML', querystring: ReadQuery },
+      schema: { tags, summary: 'Get the configuration as JSON or YAML', querystring: GetQuery },
     },
     async (request, reply) => {
       const host = await fresh(context, request, reply);
       void reply.header('etag', etag(host.revision)).header('vary', 'accept');
-      return sendDocument(request, reply, redactConfig(readConfig(host.state, clusterLevel(host.state))));
+      const document = redactConfig(readConfig(host.state, clusterLevel(host.state)));
+      const isShort = (request.query as { omitDefaults?: boolean }).omitDefaults === true;
+      return sendDocument(request, reply, isShort ? (omitDefaults(ConfigSchema, document) as object) : document);
     },
+  );
+  addRoute(
+    app,
+    'GET /v1/config/schema',
+    {
+      config: { role: 'viewer' },
+      schema: { tags, summary: "Get a JSON Schema for editors, with the fields of the cluster's feature level" },
+    },
+    () => editorSchema(schemaAt(ConfigSchema, clusterLevel(context.host().state))),
   );
   addRoute(
     app,
@@ -212,13 +228,9 @@ async function write(
   return commit(context, request, reply, last);
 }
 
-async function sendDocument(
-  request: FastifyRequest,
-  reply: FastifyReply,
-  document: Config,
-): Promise<Config | FastifyReply> {
+async function sendDocument(request: FastifyRequest, reply: FastifyReply, document: object): Promise<FastifyReply> {
   const accept = request.headers.accept ?? '';
-  if (!/application\/(x-)?yaml|text\/yaml/i.test(accept)) return document;
+  if (!/application\/(x-)?yaml|text\/yaml/i.test(accept)) return reply.send(document);
   const text = await toYaml(document);
   return reply.type('application/yaml; charset=utf-8').send(text);
 }
