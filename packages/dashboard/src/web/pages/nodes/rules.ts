@@ -1,0 +1,77 @@
+/**
+ * Predicts whether the API will accept an action on a node, so that the page can explain a refusal in advance. The API
+ * checks again, with newer information.
+ */
+import type { MemberStatus } from '@flotilla/shared/api';
+import { count } from '../../ui/format.ts';
+import { type ClusterView, majorityOf } from './node-text.ts';
+
+export type ActionName = 'drain' | 'return' | 'lead' | 'restart' | 'stop' | 'remove';
+
+type Rule = (member: MemberStatus, view: ClusterView) => string | null;
+
+/** Counts the voters that are left without a node. */
+export function remainingVoters(id: string, { members }: ClusterView): { total: number; alive: number } {
+  const voters = members.filter((other) => other.id !== id && other.voter);
+  return { total: voters.length, alive: voters.filter(({ alive }) => alive).length };
+}
+
+const quorum: Rule = (_, { status }) => {
+  if (status.quorum) return null;
+  return `Not possible ${status.store === null ? 'without a quorum' : `while ${status.store.name} cannot be used`}.`;
+};
+
+const running: Rule = ({ id, alive }) => (alive ? null : `${id} does not respond.`);
+
+const drained: Rule = ({ drain }) => {
+  if (drain === null) return 'Drain it first.';
+  return drain.phase === 'drained' ? null : 'Wait until the drain has finished.';
+};
+
+const removable: Rule = ({ id, voter }, view) => {
+  if (view.members.length < 2) return 'The last node cannot be removed.';
+  const { total, alive } = remainingVoters(id, view);
+  if (view.status.store !== null || !voter || alive >= majorityOf(total)) return null;
+  return `Only ${alive} of the other ${count(total, 'voting node')} would be running. Start or remove the others first.`;
+};
+
+/** The first rule that objects gives the reason. Restarting and stopping do not write to the log. */
+const RULES: Readonly<Record<ActionName, readonly Rule[]>> = {
+  drain: [quorum, running, ({ drain }) => (drain === null ? null : 'It is already out of service.')],
+  return: [
+    quorum,
+    ({ drain }) => (drain === null ? 'It is not drained.' : null),
+    ({ drain }) => (drain?.fence ? 'It is fenced, because its state differs from that of the other nodes.' : null),
+  ],
+  lead: [
+    quorum,
+    running,
+    ({ id }, { status }) => (status.leader?.id === id ? 'It is already the leader.' : null),
+    ({ voter }) => (voter ? null : 'It does not vote until it has caught up.'),
+  ],
+  restart: [running, drained],
+  stop: [running, drained],
+  remove: [quorum, removable],
+};
+
+/** Returns why an action is not possible now, or null if it is. */
+export function obstacle(action: ActionName, member: MemberStatus, view: ClusterView): string | null {
+  if (view.isStale) return `${view.status.node.id}, which serves this page, does not respond.`;
+  return RULES[action].map((rule) => rule(member, view)).find((reason) => reason !== null) ?? null;
+}
+
+/** Returns why the API drains a node only if it is forced to, or null if the drain is safe. */
+export function drainRisk(id: string, { members, status }: ClusterView): string | null {
+  const others = members.filter((other) => other.id !== id);
+  const remaining = others.filter(({ alive, drain }) => alive && drain === null);
+  if (!remaining.some(({ operational }) => operational))
+    return 'No other node is ready, so new clients will not be served.';
+  const busy = others.find(({ drain }) => drain !== null && drain.phase !== 'drained');
+  if (busy !== undefined) return `${busy.id} is still being drained. Nodes should be drained one at a time.`;
+  if (remaining.length >= majorityOf(members.length)) return null;
+  const left = `Only ${remaining.length} of ${count(members.length, 'node')} would stay in service.`;
+  return status.store === null ? `${left} Stopping the drained nodes would end the quorum.` : left;
+}
+
+/** Returns the one of two opposite actions that applies to a node. */
+export const serviceAction = ({ drain }: MemberStatus): ActionName => (drain === null ? 'drain' : 'return');
