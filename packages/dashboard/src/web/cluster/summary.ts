@@ -23,6 +23,14 @@ const named = (names: readonly string[]): string =>
 /** Returns the pools whose settings `summary` needs. */
 export const namedPools = (health: readonly BackendHealth[]): string[] => poolsDown(health).slice(0, POOLS_NAMED_COUNT);
 
+/** Providers add resources without creating a revision. A node is ready only if it has a listener. */
+export const isUnconfigured = (cluster: {
+  readonly status: { readonly revision: number };
+  readonly members: readonly MemberStatus[];
+  readonly health: readonly unknown[];
+}): boolean =>
+  cluster.status.revision === 0 && cluster.health.length === 0 && !cluster.members.some(({ ready }) => ready);
+
 export function summary({ status, members, health }: Omit<ClusterState, 'role'>, pools: readonly Pool[]): Summary {
   const gone = members.filter(({ alive }) => !alive).map(({ id }) => id);
   const others = [...backendProblems(health, pools), ...status.warnings];
@@ -46,7 +54,7 @@ export function summary({ status, members, health }: Omit<ClusterState, 'role'>,
         ...problems,
       ],
     };
-  if (status.revision === 0 && health.length === 0)
+  if (isUnconfigured({ status, members, health }))
     return {
       tone: 'warn',
       title: 'No configuration yet',

@@ -2,6 +2,7 @@
 import { useEffect, useErrorBoundary, useMemo, useRef } from 'preact/hooks';
 import { type ApiError, errorText, LOCAL } from '../api/client.ts';
 import { rejection, usePoll } from '../api/poll.ts';
+import { trackColors } from '../cluster/colors.tsx';
 import { ClusterContext, type ClusterState, hasRole, useCluster } from '../cluster/state.ts';
 import { ConfirmationDialog } from '../ui/dialog.tsx';
 import { clock } from '../ui/format.ts';
@@ -44,6 +45,8 @@ function useClusterState(): Loaded {
         : null,
     [caller.data, status.data, members.data, health.data],
   );
+  // This is not an effect, because the pages ask for colors while they render.
+  useMemo(() => cluster && trackColors(cluster), [cluster?.members, cluster?.health]);
   const first = caller.data === undefined ? caller : status;
   return { cluster, error: first.error ?? members.error ?? health.error, isUnreachable: first.error?.status === 0 };
 }

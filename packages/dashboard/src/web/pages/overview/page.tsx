@@ -2,11 +2,13 @@
 import { LOCAL } from '../../api/client.ts';
 import { usePoll } from '../../api/poll.ts';
 import { useCluster, useRole } from '../../cluster/state.ts';
+import { isUnconfigured } from '../../cluster/summary.ts';
 import { Badge, Sign } from '../../ui/labels.tsx';
 import { LoadState, PageHeader } from '../../ui/page.tsx';
 import { EventList } from '../events/event-list.tsx';
+import { Charts } from './charts.tsx';
 import { Steering } from './steering.tsx';
-import { isUnconfigured, type NodeCard, nodeCards, type Tile, tiles } from './tiles.ts';
+import { type NodeCard, nodeCards, type Tile, tiles } from './tiles.ts';
 
 const EVENTS_SHOWN_COUNT = 12;
 
@@ -76,7 +78,7 @@ export function OverviewPage() {
           <TileLink {...tile} />
         ))}
       </div>
-      {isUnconfigured(cluster) && <FirstSteps />}
+      {isUnconfigured(cluster) ? <FirstSteps /> : <Charts />}
       <section id="nodes">
         <h2>Nodes</h2>
         <div class="overview-nodes">

@@ -1,6 +1,7 @@
 /** The key figures of the overview. They come from the same state as the banner, and never contradict it. */
 import type { BackendHealth, MemberStatus, NodeStatus } from '@flotilla/shared/api';
 import { isDown, nodeState } from '../../cluster/health.ts';
+import { isUnconfigured } from '../../cluster/summary.ts';
 import { compareNames, count, figure } from '../../ui/format.ts';
 import type { Tone } from '../../ui/labels.tsx';
 
@@ -32,10 +33,6 @@ export interface NodeCard {
   readonly isLeader: boolean;
   readonly detail: string;
 }
-
-/** Providers add resources without creating a revision. A node is ready only if it has a listener. */
-export const isUnconfigured = ({ status, members, health }: Facts): boolean =>
-  status.revision === 0 && health.length === 0 && !members.some(({ ready }) => ready);
 
 /** A node remembers its last leader for a moment after it has lost the quorum. */
 const leaderOf = ({ quorum, leader }: Facts['status']): string | undefined => (quorum ? leader?.id : undefined);
