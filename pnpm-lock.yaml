@@ -30,9 +30,6 @@ catalogs:
     '@codemirror/lint':
       specifier: 6.9.8
       version: 6.9.8
-    '@codemirror/merge':
-      specifier: 6.13.0
-      version: 6.13.0
     '@codemirror/search':
       specifier: 6.7.3
       version: 6.7.3
@@ -93,6 +90,9 @@ catalogs:
     commander:
       specifier: 15.1.0
       version: 15.1.0
+    diff:
+      specifier: 9.0.0
+      version: 9.0.0
     dns-packet:
       specifier: 5.6.1
       version: 5.6.1
@@ -344,9 +344,6 @@ importers:
       '@codemirror/lint':
         specifier: 'catalog:'
         version: 6.9.8
-      '@codemirror/merge':
-        specifier: 'catalog:'
-        version: 6.13.0
       '@codemirror/search':
         specifier: 'catalog:'
         version: 6.7.3
@@ -365,6 +362,12 @@ importers:
       '@preact/signals':
         specifier: 'catalog:'
         version: 2.12.0(preact@11.3.0)
+      diff:
+        specifier: 'catalog:'
+        version: 9.0.0
+      js-yaml:
+        specifier: 'catalog:'
+        version: 5.6.1
       preact:
         specifier: 'catalog:'
         version: 11.3.0
@@ -764,9 +767,6 @@ packages:
 
   '@codemirror/lint@6.9.8':
     resolution: {integrity: sha512-qNvtcE73xUto/D1RvtgSRI4A1Hg8ekxlvtZpjHpdpisLBnhyu82EUEJMEgaxkjuQCA8vqnrylENWKOsEDCOHcw==}
-
-  '@codemirror/merge@6.13.0':
-    resolution: {integrity: sha512-JiGYUH7C3o+dDNdc3k8Rcn3aCkczWn3RgonF7n8Psy2S5YRlPFx60NRgcCoO69SVP9lxqDiedqHWt9dNP1dUWw==}
 
   '@codemirror/search@6.7.3':
     resolution: {integrity: sha512-pD3bONMUhzkg4+cTpk3mkh3UAveJbZ5fhqPlRhYsP7mgBPEGhyy+8aUvy7Nggsc8MlZMkS1SKGzC7iFGh4YkUw==}
@@ -1921,6 +1921,10 @@ packages:
     resolution: {integrity: sha512-Btj2BOOO83o3WyH59e8MgXsxEQVcarkUOpEYrubB0urwnN10yQ364rsiByU11nZlqWYZm05i/of7io4mzihBtQ==}
     engines: {node: '>=8'}
 
+  diff@9.0.0:
+    resolution: {integrity: sha512-svtcdpS8CgJyqAjEQIXdb3OjhFVVYjzGAPO8WGCmRbrml64SPw/jJD4GoE98aR7r25A0XcgrK3F02yw9R/vhQw==}
+    engines: {node: '>=0.3.1'}
+
   dns-packet@5.6.1:
     resolution: {integrity: sha512-l4gcSouhcgIKRvyy99RNVOgxXiicE+2jZoNmaNmZ6JXiGajBOJAesk1OBlJuM5k2c+eudGdLxDqXuPCKIj6kpw==}
     engines: {node: '>=6'}
@@ -2971,14 +2975,6 @@ snapshots:
       '@codemirror/view': 6.44.3
       crelt: 1.0.7
 
-  '@codemirror/merge@6.13.0':
-    dependencies:
-      '@codemirror/language': 6.13.1
-      '@codemirror/state': 6.7.6
-      '@codemirror/view': 6.44.3
-      '@lezer/highlight': 1.2.5
-      style-mod: 4.1.5
-
   '@codemirror/search@6.7.3':
     dependencies:
       '@codemirror/state': 6.7.6
@@ -3916,6 +3912,8 @@ snapshots:
   destroy@1.2.0: {}
 
   detect-libc@2.1.2: {}
+
+  diff@9.0.0: {}
 
   dns-packet@5.6.1:
     dependencies:

@@ -13,7 +13,6 @@ catalog:
   '@codemirror/lang-yaml': 6.1.3
   '@codemirror/language': 6.13.1
   '@codemirror/lint': 6.9.8
-  '@codemirror/merge': 6.13.0
   '@codemirror/search': 6.7.3
   '@codemirror/state': 6.7.6
   '@codemirror/view': 6.44.3
@@ -34,6 +33,7 @@ catalog:
   bcryptjs: 3.0.3
   cli-table3: 0.6.5
   commander: 15.1.0
+  diff: 9.0.0
   dns-packet: 5.6.1
   dynalite: 4.0.0
   fast-check: 4.10.2
