@@ -84,9 +84,14 @@ export const CurrentTrafficSchema = object(
   'The sum over all nodes that responded. Parts without traffic are omitted.',
 );
 
-const counts = map(
-  array(integer()),
-  'Requests, errors, queued requests, one bit for each latency bucket that is not empty, and the counts of these buckets.',
+const counts = array(
+  object({
+    key: string(),
+    counts: array(
+      integer(),
+      'Requests, errors, queued requests, one bit for each latency bucket that is not empty, and the counts of these buckets.',
+    ),
+  }),
 );
 
 export const NodeTrafficSchema = object(

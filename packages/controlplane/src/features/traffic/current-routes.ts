@@ -60,7 +60,7 @@ async function clusterTraffic(
   const witnesses = new Set(context.views.members().flatMap(({ id, witness }) => (witness ? [id] : [])));
   const peers = peerErrors(context, checked).filter(({ id }) => !witnesses.has(id));
   return {
-    ...currentView([own, ...checked.map(({ response }) => response)].filter((traffic) => traffic !== null)),
+    ...(await currentView([own, ...checked.map(({ response }) => response)].filter((traffic) => traffic !== null))),
     nodes: own === null ? [...peers, { id: context.nodeId, error: NOT_MEASURED }] : peers,
   };
 }

@@ -1,7 +1,9 @@
 /** Merges the current traffic of several nodes: sums their rates, and computes percentiles from the summed histograms. */
 import type { CurrentTraffic, NodeTraffic, Usage } from '@flotilla/shared';
 import { isPacked, Load } from '../../metrics/load.ts';
+import { forEachInSteps, mapInSteps } from './in-steps.ts';
 import { rounded } from './series-view.ts';
+import { parentOf } from './traffic-counts.ts';
 
 /** Just after a node has started, a few requests in a short window must not look like a high rate. */
 const WINDOW_MIN_MS = 1_000;
@@ -34,33 +36,35 @@ class Sum {
 }
 
 const secondsOf = ({ windowMs }: NodeTraffic): number => Math.max(windowMs, WINDOW_MIN_MS) / 1000;
-const parentOf = (key: string): string => key.slice(0, key.indexOf('/'));
 const childOf = (key: string): string => key.slice(key.indexOf('/') + 1);
 
-export function currentView(nodes: readonly NodeTraffic[]): Omit<CurrentTraffic, 'nodes'> {
-  const sums = (rowsOf: (node: NodeTraffic) => Rows, groupOf = (key: string) => key): [string, Sum][] => {
+export async function currentView(nodes: readonly NodeTraffic[]): Promise<Omit<CurrentTraffic, 'nodes'>> {
+  const sums = async (rowsOf: (node: NodeTraffic) => Rows, groupOf = (key: string) => key) => {
     const groups = new Map<string, Sum>();
     for (const node of nodes)
-      for (const [key, packed] of Object.entries(rowsOf(node))) {
+      await forEachInSteps(rowsOf(node), ({ key, counts }) => {
         const group = groupOf(key);
         let sum = groups.get(group);
         if (sum === undefined) groups.set(group, (sum = new Sum()));
-        sum.add(packed, secondsOf(node));
-      }
-    return [...groups];
+        sum.add(counts, secondsOf(node));
+      });
+    return groups;
   };
   return {
     windowMs: Math.max(0, ...nodes.map(({ windowMs }) => windowMs)),
-    listeners: sums((node) => node.listeners).map(([listener, sum]) => ({ listener, ...sum.usage() })),
-    routes: sums((node) => node.routes).map(([key, sum]) => ({
+    listeners: await mapInSteps(await sums((node) => node.listeners), ([listener, sum]) => ({
+      listener,
+      ...sum.usage(),
+    })),
+    routes: await mapInSteps(await sums((node) => node.routes), ([key, sum]) => ({
       listener: parentOf(key),
       route: childOf(key),
       ...sum.usage(),
     })),
-    pools: sums((node) => node.backends, parentOf).map(([pool, sum]) => ({ pool, ...sum.usage() })),
-    backends: sums((node) => node.backends)
-      .filter(([key]) => !key.endsWith('/'))
-      .map(([key, sum]) => ({ pool: parentOf(key), backend: childOf(key), ...sum.usage() })),
+    pools: await mapInSteps(await sums((node) => node.backends, parentOf), ([pool, sum]) => ({ pool, ...sum.usage() })),
+    backends: await mapInSteps(await sums((node) => node.backends), ([key, sum]) =>
+      key.endsWith('/') ? null : { pool: parentOf(key), backend: childOf(key), ...sum.usage() },
+    ),
     filters: filterRates(nodes),
   };
 }
@@ -80,11 +84,12 @@ function filterRates(nodes: readonly NodeTraffic[]): CurrentTraffic['filters'] {
 /** Validates a peer's response. An unrelated server may be listening at the peer's address. */
 export function isNodeTraffic(response: unknown): response is NodeTraffic {
   const { windowMs, listeners, routes, backends, filters } = (response ?? {}) as Record<keyof NodeTraffic, unknown>;
-  const hasOnly = (map: unknown, isValid: (value: unknown) => boolean): boolean =>
-    typeof map === 'object' && map !== null && Object.values(map).every(isValid);
+  const isRow = (row: Partial<Rows[number]> | null): boolean => typeof row?.key === 'string' && isPacked(row.counts);
   return (
     Number.isSafeInteger(windowMs) &&
-    [listeners, routes, backends].every((rows) => hasOnly(rows, isPacked)) &&
-    hasOnly(filters, Number.isSafeInteger)
+    [listeners, routes, backends].every((rows) => Array.isArray(rows) && rows.every(isRow)) &&
+    typeof filters === 'object' &&
+    filters !== null &&
+    Object.values(filters).every(Number.isSafeInteger)
   );
 }

@@ -21,11 +21,13 @@ const routeCounts = (count: number) => ({
   counts: Uint32Array.of(count, 0, ...histogram(0.01, count)),
 });
 
+const merged = async (nodes: Promise<NodeTraffic | null>[]) => currentView((await Promise.all(nodes)) as NodeTraffic[]);
+
 /** The traffic of a node that was idle until `windowMs` ago. */
-function nodeTraffic(stats: Partial<ProxyStats>, windowMs = 10_000): NodeTraffic {
+function nodeTraffic(stats: Partial<ProxyStats>, windowMs = 10_000) {
   const window = newWindow();
   window.addSample({ atMs: 0, ...totals({}) });
-  return window.read(windowMs, totals(stats))!;
+  return window.read(windowMs, totals(stats));
 }
 
 it.each([
@@ -33,7 +35,7 @@ it.each([
   [22_400, 12_400],
   [22_600, 7_600],
   [24_900, 9_900],
-])('reports a steady rate on the first request at %d ms, over %d ms', (nowMs, windowMs) => {
+])('reports a steady rate on the first request at %d ms, over %d ms', async (nowMs, windowMs) => {
   const window = newWindow();
   for (let atMs = 0; atMs < nowMs; atMs += 5_000) {
     window.addRoutes(routeCounts(500), atMs);
@@ -41,36 +43,36 @@ it.each([
   }
   window.addRoutes(routeCounts((nowMs % 5_000) / 10), nowMs);
   const rate = [{ requests: 100 }];
-  const view = currentView([window.read(nowMs, served(nowMs / 10))!]);
+  const view = await merged([window.read(nowMs, served(nowMs / 10))]);
   expect(view).toMatchObject({ windowMs, listeners: rate, routes: rate, pools: rate, backends: rate });
 });
 
-it('ignores what the proxy threads counted before the control thread started', () => {
+it('ignores what the proxy threads counted before the control thread started', async () => {
   const window = newWindow();
   window.addRoutes(routeCounts(9_000), 0);
-  expect(currentView([window.read(1, served(9_000))!])).toMatchObject({ listeners: [], routes: [], backends: [] });
+  expect(await merged([window.read(1, served(9_000))])).toMatchObject({ listeners: [], routes: [], backends: [] });
   window.addRoutes(routeCounts(4), 2_000);
   const rate = [{ requests: 2 }];
-  expect(currentView([window.read(2_001, served(9_004))!])).toMatchObject({ listeners: rate, routes: rate });
+  expect(await merged([window.read(2_001, served(9_004))])).toMatchObject({ listeners: rate, routes: rate });
 });
 
-it('forgets a route ten seconds after its last request', () => {
+it('forgets a route ten seconds after its last request', async () => {
   const window = newWindow();
   window.addSample({ atMs: 0, ...served(0) });
   window.addRoutes(routeCounts(7), 5_000);
   for (const atMs of [5_000, 10_000, 15_000]) window.addSample({ atMs, ...served(7) });
-  expect(currentView([window.read(15_001, served(7))!])).toMatchObject({ listeners: [], routes: [], backends: [] });
+  expect(await merged([window.read(15_001, served(7))])).toMatchObject({ listeners: [], routes: [], backends: [] });
 });
 
-it('uses the latest samples while a proxy thread does not respond, and gives up after half a minute', () => {
+it('uses the latest samples while a proxy thread does not respond, and gives up after half a minute', async () => {
   const window = newWindow();
   for (const atMs of [0, 5_000, 10_000]) window.addSample({ atMs, ...served(atMs / 10) });
   window.addRoutes(routeCounts(9_000), 15_000);
-  expect(currentView([window.read(21_000, null)!])).toMatchObject({ listeners: [{ requests: 100 }], routes: [] });
-  expect(window.read(41_000, null)).toBeNull();
+  expect(await merged([window.read(21_000, null)])).toMatchObject({ listeners: [{ requests: 100 }], routes: [] });
+  expect(await window.read(41_000, null)).toBeNull();
 });
 
-it('attributes the connections of the kernel engine to its route, without spikes or negative rates', () => {
+it('attributes the connections of the kernel engine to its route, without spikes or negative rates', async () => {
   const kernel = (count: number): Totals => ({
     proxied: [],
     kernel: totals({ requests: [['db', 'api', 'b1', '', count]] }).proxied,
@@ -78,15 +80,17 @@ it('attributes the connections of the kernel engine to its route, without spikes
   const viewOf = (first: Totals, last: Totals) => {
     const window = newWindow();
     window.addSample({ atMs: 0, ...first });
-    return currentView([window.read(10_000, last)!]);
+    return merged([window.read(10_000, last)]);
   };
-  expect(viewOf(kernel(50), kernel(80)).routes).toMatchObject([{ route: routeId(routeSpec(ROUTE)), requests: 3 }]);
+  expect((await viewOf(kernel(50), kernel(80))).routes).toMatchObject([
+    { route: routeId(routeSpec(ROUTE)), requests: 3 },
+  ]);
   for (const first of [totals({}), kernel(9_999)])
-    expect(viewOf(first, kernel(80))).toMatchObject({ listeners: [], routes: [], pools: [] });
+    expect(await viewOf(first, kernel(80))).toMatchObject({ listeners: [], routes: [], pools: [] });
 });
 
-it('counts 5xx responses and the errors of streams, and sums queues and filter events', () => {
-  const view = currentView([
+it('counts 5xx responses and the errors of streams, and sums queues and filter events', async () => {
+  const view = await merged([
     nodeTraffic({
       requests: [
         ['web', 'api', 'b1', '4xx', 10],
@@ -117,20 +121,25 @@ it('counts 5xx responses and the errors of streams, and sums queues and filter e
   });
 });
 
-it('sums the rates of nodes with different windows, and merges their histograms', () => {
+it('sums the rates of nodes with different windows, and merges their histograms', async () => {
   const node = (seconds: number, count: number, windowMs: number) =>
     nodeTraffic(
       { requests: [['web', 'api', 'b1', '2xx', count]], latencies: [['api', 'b1', histogram(seconds, count)]] },
       windowMs,
     );
-  const [backend] = currentView([node(0.001, 980, 10_000), node(1, 20, 2_000)]).backends;
+  const [backend] = (await merged([node(0.001, 980, 10_000), node(1, 20, 2_000)])).backends;
   expect(backend).toMatchObject({ requests: 108, p50Ms: 0.755, p99Ms: 750 });
 });
 
-it('rejects malformed responses of peers', () => {
-  const valid = nodeTraffic(served(1).proxied[0]!);
+it('rejects malformed responses of peers', async () => {
+  const valid = await nodeTraffic(served(1).proxied[0]!);
   expect(isNodeTraffic(JSON.parse(JSON.stringify(valid)))).toBe(true);
-  const changes = [{ windowMs: '1' }, { routes: null }, { backends: { a: [-1, 0, 0, 0] } }, { filters: { a: [] } }];
+  const changes = [
+    { windowMs: '1' },
+    { routes: null },
+    { backends: [{ key: 'a', counts: [-1, 0, 0, 0] }] },
+    { filters: { a: [] } },
+  ];
   for (const response of [null, 'text', ...changes.map((change) => ({ ...valid, ...change }))])
     expect(isNodeTraffic(response)).toBe(false);
 });

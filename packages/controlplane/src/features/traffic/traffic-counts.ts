@@ -12,6 +12,7 @@ import {
   type StoredListener,
 } from '@flotilla/shared';
 import { BUCKETS_COUNT, Load } from '../../metrics/load.ts';
+import { forEachInSteps, mapInSteps } from './in-steps.ts';
 import { isStreamListener } from './series-intake.ts';
 
 export type ListenerLookup = (name: string) => Pick<StoredListener, 'protocol' | 'routes'> | undefined;
@@ -29,6 +30,18 @@ interface Period {
   readonly routes: readonly RouteCounts[];
 }
 
+interface RouteRow {
+  readonly key: string;
+  readonly counts: Uint32Array;
+  /** The offset of the route's numbers in `counts`. */
+  readonly at: number;
+}
+
+function* routeRows(reports: readonly RouteCounts[]): Generator<RouteRow> {
+  for (const { keys, counts } of reports)
+    for (const [position, key] of keys.entries()) yield { key, counts, at: position * ROUTE_COUNTS_LENGTH };
+}
+
 /** Loads by key. Their field `connections` holds the number of queued requests. */
 class Loads extends Map<string, Load> {
   of(key: string): Load {
@@ -37,15 +50,13 @@ class Loads extends Map<string, Load> {
     return load;
   }
 
-  packed(): Record<string, readonly number[]> {
-    const rows: [string, number[]][] = [];
-    for (const [key, load] of this) {
+  rows(): Promise<NodeTraffic['routes']> {
+    return mapInSteps(this, ([key, load]) => {
       // The kernel's counters restart when its rules are replaced.
       load.requests = Math.max(0, load.requests);
       load.errors = Math.max(0, load.errors);
-      if (!load.isIdle) rows.push([key, load.packed()]);
-    }
-    return Object.fromEntries(rows);
+      return load.isIdle ? null : { key, counts: load.packed() };
+    });
   }
 }
 
@@ -55,27 +66,25 @@ class Counts {
   readonly backends = new Loads();
   readonly filters = new Map<string, number>();
 
-  addTotals({ requests, latencies, filters = [] }: ProxyStats, sign: number): void {
-    for (const [listener, pool, backend, codeClass, count] of requests) {
+  async addTotals({ requests, latencies, filters = [] }: ProxyStats, sign: number): Promise<void> {
+    await forEachInSteps(requests, ([listener, pool, backend, codeClass, count]) => {
       addRequests(this.listeners.of(listener), sign * count, codeClass === '5xx');
       if (pool !== '') addRequests(this.backends.of(`${pool}/${backend}`), sign * count, codeClass === '5xx');
-    }
-    for (const [pool, backend, buckets] of latencies)
-      addBuckets(this.backends.of(`${pool}/${backend}`), buckets, 0, sign);
+    });
+    await forEachInSteps(latencies, ([pool, backend, buckets]) =>
+      addBuckets(this.backends.of(`${pool}/${backend}`), buckets, 0, sign),
+    );
     for (const [listener, filter, event, count] of filters) {
       const key = `${listener}/${filter}/${event}`;
       this.filters.set(key, (this.filters.get(key) ?? 0) + sign * count);
     }
   }
 
-  addRoutes({ keys, counts }: RouteCounts): void {
-    for (const [position, key] of keys.entries()) {
-      const at = position * ROUTE_COUNTS_LENGTH;
-      const load = this.routes.of(key);
-      load.requests += counts[at] ?? 0;
-      load.errors += counts[at + 1] ?? 0;
-      addBuckets(load, counts, at + 2, 1);
-    }
+  addRoute({ key, counts, at }: RouteRow): void {
+    const load = this.routes.of(key);
+    load.requests += counts[at] ?? 0;
+    load.errors += counts[at + 1] ?? 0;
+    addBuckets(load, counts, at + 2, 1);
   }
 
   addQueued({ queued = [] }: ProxyStats): void {
@@ -87,19 +96,19 @@ class Counts {
   }
 }
 
-export function countTraffic(period: Period, listenerOf: ListenerLookup): Omit<NodeTraffic, 'windowMs'> {
+export async function countTraffic(period: Period, listenerOf: ListenerLookup): Promise<Omit<NodeTraffic, 'windowMs'>> {
   const { first, last } = period;
   const counts = new Counts();
   // Without a baseline, everything that the kernel has ever counted would appear as a spike.
   const hasKernel = first.kernel.length > 0;
   for (const [{ proxied, kernel }, sign] of [[last, 1] as const, [first, -1] as const]) {
     for (const stats of proxied) {
-      counts.addTotals(stats, sign);
+      await counts.addTotals(stats, sign);
       for (const [listener, , count] of stats.errors)
         if (isStreamListener(listenerOf(listener))) counts.listeners.of(listener).errors += sign * count;
     }
     for (const stats of hasKernel ? kernel : []) {
-      counts.addTotals(stats, sign);
+      await counts.addTotals(stats, sign);
       for (const [listener, , , , count] of stats.requests) {
         // The kernel engine uses only the first route.
         const route = listenerOf(listener)?.routes[0];
@@ -107,18 +116,22 @@ export function countTraffic(period: Period, listenerOf: ListenerLookup): Omit<N
       }
     }
   }
-  for (const routes of period.routes) counts.addRoutes(routes);
+  await forEachInSteps(routeRows(period.routes), (row) => counts.addRoute(row));
   // The listeners' own histograms include the lifetimes of WebSockets, which say nothing about latency.
-  for (const [key, { buckets }] of counts.routes)
-    addBuckets(counts.listeners.of(key.slice(0, key.indexOf('/'))), buckets, 0, 1);
+  await forEachInSteps(counts.routes, ([key, { buckets }]) =>
+    addBuckets(counts.listeners.of(parentOf(key)), buckets, 0, 1),
+  );
   for (const stats of last.proxied) counts.addQueued(stats);
   return {
-    listeners: counts.listeners.packed(),
-    routes: counts.routes.packed(),
-    backends: counts.backends.packed(),
+    listeners: await counts.listeners.rows(),
+    routes: await counts.routes.rows(),
+    backends: await counts.backends.rows(),
     filters: Object.fromEntries([...counts.filters].filter(([, count]) => count > 0)),
   };
 }
+
+/** Returns the part of a key before its first slash. */
+export const parentOf = (key: string): string => key.slice(0, key.indexOf('/'));
 
 function addRequests(load: Load, count: number, areErrors: boolean): void {
   load.requests += count;

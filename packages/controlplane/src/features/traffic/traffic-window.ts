@@ -39,7 +39,7 @@ export class TrafficWindow {
    * Returns the traffic up to `current`. If that is null because a proxy thread did not respond, the window ends with the
    * latest sample instead. Returns null if there is no recent one.
    */
-  read(nowMs: number, current: Totals | null): NodeTraffic | null {
+  async read(nowMs: number, current: Totals | null): Promise<NodeTraffic | null> {
     this.#prune(nowMs);
     const last = current === null ? this.#samples.at(-1) : { ...current, atMs: nowMs };
     if (last === undefined) return null;
@@ -47,7 +47,10 @@ export class TrafficWindow {
     if (this.#samples.length === 0) this.#samples.push(last);
     const [first = last] = this.#samples;
     const routes = this.#routes.filter(({ atMs }) => atMs > first.atMs && atMs <= last.atMs);
-    return { windowMs: Math.round(last.atMs - first.atMs), ...countTraffic({ first, last, routes }, this.#listener) };
+    return {
+      windowMs: Math.round(last.atMs - first.atMs),
+      ...(await countTraffic({ first, last, routes }, this.#listener)),
+    };
   }
 
   /** Drops everything before the sample whose age is closest to the length of the window. */
