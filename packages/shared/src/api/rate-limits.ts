@@ -40,7 +40,10 @@ const RateLimitSchema = object({
   admittedRate: nullable(number(), 'Requests within the limit, per second in `windowMs`. Null for connections.'),
   exceededRate: number('Requests or connections over the limit, per second in `windowMs`.'),
   exceededCount: integer('Requests or connections over the limit in `historyMs`.'),
-  keys: nullable(array(KeyCountSchema), 'Up to 20 keys that exceeded the limit most often. Null for the role viewer.'),
+  keys: nullable(
+    array(KeyCountSchema),
+    'Up to 20 keys that exceeded the limit most often. Up to 10 are chosen from those that exceed it now. Null for the role viewer.',
+  ),
   countError: integer('The most by which the count of a key is too low. It is 0 unless there are very many keys.'),
 });
 

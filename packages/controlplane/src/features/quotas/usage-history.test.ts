@@ -2,7 +2,7 @@
 import type { LimitUsage } from '@flotilla/shared';
 import { expect, it } from 'vitest';
 import { HISTORY_MS, UsageHistory } from './usage-history.ts';
-import { sumUsage } from './usage-sum.ts';
+import { shownKeys, sumUsage } from './usage-sum.ts';
 
 function report(id: string, counts: Record<string, number>, admitted = 0): LimitUsage {
   const keys = Object.entries(counts).map(([value, n]) => [{ type: 'client', value, sha256: null }, n] as const);
@@ -63,6 +63,14 @@ it('keeps few keys for each limit if thousands of limits are exceeded', () => {
   const usages = history.read(0);
   expect(usages.filter(({ keys }) => keys[0]?.value === 'top')).toHaveLength(2_000);
   expect(usages.flatMap(({ keys }) => keys).length).toBeLessThanOrEqual(4_000);
+});
+
+it('shows a key that is limited now, although many keys with higher counts have stopped', () => {
+  const history = new UsageHistory();
+  for (const atMs of [0, 1_000]) history.add([report('a', distinct('earlier', 30))], 1_000, atMs);
+  history.add([report('a', { now: 1 })], 1_000, 60_000);
+  const keys = shownKeys(history.read(60_000)[0]!.keys);
+  expect(keys.map(({ count }) => count)).toEqual([...Array(19).fill(2), 1]);
 });
 
 it('adds the counts and errors of several nodes, and takes the latest time of a key', () => {

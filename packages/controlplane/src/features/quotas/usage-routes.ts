@@ -10,7 +10,7 @@ import { addRoute } from '../../api/route.ts';
 import { peerErrors } from '../traces/peer-errors.ts';
 import type { LimitCatalog, LimitDescription } from './limit-catalog.ts';
 import { HISTORY_MS, RATE_WINDOW_MS, type UsageHistory } from './usage-history.ts';
-import { NO_USAGE, sumUsage, type Usage } from './usage-sum.ts';
+import { NO_USAGE, shownKeys, sumUsage, type Usage } from './usage-sum.ts';
 
 interface UsageContext extends ApiContext {
   readonly catalog: LimitCatalog;
@@ -18,7 +18,6 @@ interface UsageContext extends ApiContext {
 }
 
 const OWN_PATH = '/v1/rate-limits/own';
-const KEYS_SHOWN_COUNT = 20;
 
 const RateLimitsQuery = closed({
   limit: Type.Optional(Type.Integer({ minimum: 1, description: 'The most items to return. Default: all.' })),
@@ -72,7 +71,7 @@ function statusOf(limit: LimitDescription, usage: Usage, hasKeys: boolean): Rate
     admittedRate: limit.type === 'connections' ? null : rounded(admittedRate),
     exceededRate: rounded(exceededRate),
     exceededCount,
-    keys: hasKeys ? keys.slice(0, KEYS_SHOWN_COUNT) : null,
+    keys: hasKeys ? shownKeys(keys) : null,
     countError,
   };
 }

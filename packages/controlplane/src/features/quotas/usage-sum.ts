@@ -1,6 +1,9 @@
 /** Adds up the use of limits from several periods or nodes. */
 import { capacityOfEach, type LimitedKey, type LimitedKeyCount } from '@flotilla/shared';
 
+const KEYS_SHOWN_COUNT = 20;
+const RECENT_MS = 5_000;
+
 /** The fields are those of `RateLimitStatus`. Nodes send this to each other, so they must keep their meaning. */
 export interface Usage {
   readonly id: string;
@@ -35,6 +38,16 @@ export function sumUsage(parts: readonly Usage[]): Usage[] {
       countError: sum('countError') + (keys[capacity]?.count ?? 0),
     };
   });
+}
+
+/**
+ * Selects from keys that are sorted by count. Up to half are keys that exceed the limit now, so that clients that have
+ * stopped do not hide them.
+ */
+export function shownKeys(keys: readonly LimitedKeyCount[]): LimitedKeyCount[] {
+  const recent = keys.filter(({ lastSeenAgoMs }) => lastSeenAgoMs < RECENT_MS).slice(0, KEYS_SHOWN_COUNT / 2);
+  const others = keys.filter((key) => !recent.includes(key)).slice(0, KEYS_SHOWN_COUNT - recent.length);
+  return [...recent, ...others].sort((a, b) => b.count - a.count);
 }
 
 function sumKeys(keys: readonly LimitedKeyCount[]): LimitedKeyCount[] {

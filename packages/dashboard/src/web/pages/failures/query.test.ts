@@ -1,0 +1,32 @@
+/** Tests how pasted IDs and typed filters become a query. */
+import { expect, it } from 'vitest';
+import { requestIdOf, searchOf } from './query.ts';
+
+const TRACE_ID = '4bf92f3577b34da6a3ce929d0e0e4736';
+
+it.each([
+  ['  abc \r\n', 'abc'],
+  ['X-Request-Id: abc', 'abc'],
+  ['< x-request-id:abc', 'abc'],
+  ['x-request-id\tabc', 'abc'],
+  ['Request ID: abc', 'abc'],
+  ['"clientRequestId": "abc",', 'abc'],
+  ['trace_id=abc', 'abc'],
+  ['a\u200bbc', 'abc'],
+  [`traceparent: 00-${TRACE_ID}-00f067aa0ba902b7-01`, TRACE_ID],
+  ['urn:uuid:1234', 'urn:uuid:1234'],
+  ['X-Amzn-Trace-Id: Root=1-abc', 'Root=1-abc'],
+  ['request-id-7', 'request-id-7'],
+  ['X-Request-Id:', ''],
+])('extracts the ID from %j', (pasted, id) => {
+  expect(requestIdOf(pasted)).toBe(id);
+});
+
+it.each([
+  [{ pool: ' api ', host: ' ', status: '502' }, { pool: 'api', status: '502' }, false],
+  [{ pool: 'api', status: '50' }, { pool: 'api' }, true],
+  [{ status: '404' }, {}, true],
+  [{ requestId: 'x'.repeat(300) }, { requestId: 'x'.repeat(256) }, false],
+])('sends only filters that the API accepts (%#)', (parameters: Record<string, string>, query, isStatusInvalid) => {
+  expect(searchOf((name) => parameters[name] ?? '')).toEqual({ query, isStatusInvalid });
+});

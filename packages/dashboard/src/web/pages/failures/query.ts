@@ -1,0 +1,46 @@
+/** Turns what the user has typed or pasted into a query for `GET /v1/failures`. */
+
+export const FILTERS = [
+  { name: 'host', label: 'Host' },
+  { name: 'path', label: 'Path prefix' },
+  { name: 'pool', label: 'Pool' },
+  { name: 'backend', label: 'Backend' },
+  { name: 'status', label: 'Status' },
+  { name: 'client', label: 'Client address' },
+] as const;
+
+/** The API rejects longer values. */
+const TEXT_MAX_CHARS = 256;
+/** IDs can contain colons and equals signs, so only names that look like those of ID headers are removed. */
+const ID_NAME = /^(?:[<>]\s*)?["']?(?:[\w -]*(?:request|trace|correlation)[-_ ]?id|traceparent)["']?(?:\s*[:=]|\s)\s*/i;
+const QUOTED = /^(["'`])(.*)\1[,;.]?$/;
+const TRACEPARENT = /^[\da-f]{2}-([\da-f]{32})-[\da-f]{16}-[\da-f]{2}$/i;
+/** Chat and ticket systems insert these into long words. */
+const INVISIBLE = /[\u00ad\u200b-\u200f\u2060]/g;
+
+/** Extracts the ID from a header line, a field of a log line or a `traceparent`. */
+export function requestIdOf(pasted: string): string {
+  const id = pasted.replace(INVISIBLE, '').trim().replace(ID_NAME, '').replace(QUOTED, '$2');
+  return TRACEPARENT.exec(id)?.[1]?.toLowerCase() ?? id;
+}
+
+export interface Search {
+  /** Has only the filters that are set and valid. */
+  readonly query: Readonly<Record<string, string>>;
+  readonly isStatusInvalid: boolean;
+}
+
+/** `read` returns a parameter of the page. */
+export function searchOf(read: (name: string) => string): Search {
+  const status = read('status').trim();
+  const isStatusInvalid = status !== '' && !/^[5-9]\d\d$/.test(status);
+  const values = {
+    ...Object.fromEntries(FILTERS.map(({ name }) => [name, read(name).trim()])),
+    ...(isStatusInvalid && { status: '' }),
+    requestId: requestIdOf(read('requestId')),
+  };
+  const given = Object.entries(values).filter(([, value]) => value !== '');
+  // Cutting can split a surrogate pair, which cannot be encoded in a URL.
+  const cut = (value: string): string => Array.from(value).slice(0, TEXT_MAX_CHARS).join('');
+  return { query: Object.fromEntries(given.map(([name, value]) => [name, cut(value)])), isStatusInvalid };
+}

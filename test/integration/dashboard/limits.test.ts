@@ -1,0 +1,129 @@
+/** Tests the pages Rate limits and Failed requests in a browser. */
+import { hash } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { waitFor } from '@flotilla/shared/testing';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { hasBrowser } from '../../harness/browser.ts';
+import { Dashboard, waitForCount } from '../../harness/dashboard.ts';
+
+const SECRET = 'sk_live_0123456789abcdef0123456789';
+const MARKUP = '<img/src=x/onerror=alert(1)>';
+
+const backend = createServer((request, response) =>
+  request.url === '/reset' ? response.destroy() : response.writeHead(500).end(),
+);
+beforeAll(() => once(backend.listen(0, '127.0.0.1'), 'listening'));
+afterAll(() => backend.close().closeAllConnections());
+
+function document(): object {
+  const limited = (path: string, options: object) => ({
+    match: { path },
+    respond: { status: 200 },
+    filters: [{ type: 'rate-limit', requests: 1, perMs: 86_400_000, ...options }],
+  });
+  const routes = [
+    limited('/login', { name: 'login' }),
+    limited('/api', { name: 'trial', key: 'header:x-api-key', mode: 'count' }),
+    { match: { path: '/nowhere' }, pool: 'empty' },
+    { pool: 'app' },
+  ];
+  const backends = [{ id: 'b1', address: `127.0.0.1:${(backend.address() as AddressInfo).port}` }];
+  return {
+    listeners: [{ name: 'web', port: 8080, protocol: 'http', accessLog: { sampleRatio: 1 }, routes }],
+    pools: [
+      { name: 'app', health: { protocol: 'none' }, outlier: null, retry: { attempts: 0 }, backends },
+      { name: 'empty' },
+    ],
+  };
+}
+
+const dashboard = new Dashboard({ hasTokens: true, backends: 0, document });
+
+async function send(path: string, headers: Record<string, string> = {}): Promise<void> {
+  await (await fetch(`http://127.0.0.1:${dashboard.node.webPort}${path}`, { headers })).arrayBuffer();
+}
+
+/** Makes the page poll now, as it does when its tab becomes visible. */
+const poll = () => dashboard.page.evaluate(`document.dispatchEvent(new Event('visibilitychange'))`);
+
+it.runIf(hasBrowser)('lists limited clients without whole API keys, and sorts and searches them', async () => {
+  const page = await dashboard.open('limits', 'operator');
+  await page.getByText('No client is being limited').waitFor();
+  for (let sent = 0; sent < 3; sent++) await send('/login');
+  for (let sent = 0; sent < 5; sent++) await send('/api', { 'x-api-key': SECRET });
+  const table = page.getByRole('table', { name: 'Limited clients' });
+  const counts = async () => (await table.locator('td.col-count').allTextContents()).join();
+  await waitFor('the counts', async () => (await poll(), (await counts()) === '4,2'), { everyMs: 200 });
+  const [first, second] = await table.locator('tbody tr').allTextContents();
+  expect(first).toMatch(new RegExp(`sk_live_… ${hash('sha256', SECRET, 'hex').slice(0, 12)}trial.*Would (be|have)`));
+  expect(second).toMatch(/127\.0\.0\.1login \/login.*Limited/);
+  expect(await page.content()).not.toContain(SECRET.slice(8));
+  await dashboard.expectAccessible();
+
+  await table.getByRole('button', { name: 'Client' }).press('Enter');
+  await waitFor('the order by client', async () => (await counts()) === '2,4');
+  await page.getByRole('searchbox').fill('127.0.0');
+  await waitForCount(page.locator('tbody tr'), 2);
+  expect(await counts()).toBe('2');
+});
+
+it.runIf(hasBrowser)('shows a viewer the totals of the limits, but no clients', async () => {
+  const page = await dashboard.open('limits', 'viewer');
+  await page.getByText('Clients are shown only to operators').waitFor();
+  expect(await page.locator('td.col-count').allTextContents()).toEqual(['4', '2']);
+});
+
+it.runIf(hasBrowser)('finds a failed request by a pasted header line, and explains a missing ID', async () => {
+  const page = await dashboard.open('failures', 'operator');
+  await page.getByText('No failed requests since').waitFor();
+  await send('/pay', { 'x-request-id': MARKUP });
+  await send('/nowhere');
+  await send('/reset');
+  await page.getByRole('searchbox').fill(`  X-Request-Id: ${MARKUP} `);
+  const found = page.getByRole('region', { name: 'The failed request' });
+  expect(await found.textContent()).toMatch(/The backend itself responded with 500.*\/pay.*Wait for the response\d/);
+  expect(await found.textContent()).toContain(MARKUP);
+  expect(await found.getByRole('link', { name: 'b1' }).getAttribute('href')).toContain('backend=app%2Fb1');
+
+  await page.getByLabel('Pool').fill('empty');
+  const missing = page.locator('.failures-missing');
+  expect(await missing.textContent()).toMatch(/filters above also apply.*status of 500 or more.*last 10,000/);
+  expect(page.url()).toContain('pool=empty');
+});
+
+it.runIf(hasBrowser)('applies the filters of a link, and opens the details with the keyboard', async () => {
+  const page = await dashboard.open('failures?pool=app&backend=b1&host=127.0.0.1', 'operator');
+  await waitForCount(page.locator('tbody tr'), 2);
+  await dashboard.expectAccessible();
+  await page.getByRole('button', { name: 'Clear filters' }).press('Enter');
+  await waitForCount(page.locator('tbody tr'), 3);
+  const row = page.getByRole('button', { name: '/nowhere' });
+  for (const key of ['Tab', 'Tab', 'Enter']) await page.keyboard.press(key);
+  expect(await page.getByRole('dialog').textContent()).toContain('The pool had no available backend');
+  await dashboard.expectAccessible();
+  await page.keyboard.press('Escape');
+  await row.and(page.locator(':focus')).waitFor();
+});
+
+it.runIf(hasBrowser)('holds the list while text is selected, the pointer is on it, or it is paused', async () => {
+  const page = await dashboard.open('failures', 'operator');
+  const rows = page.locator('tbody tr');
+  await waitForCount(rows, 3);
+  const selection = `getSelection().selectAllChildren(document.querySelector('td.col-client'))`;
+  const holds = [
+    [() => page.evaluate(selection), () => page.evaluate('getSelection().empty()')],
+    [() => rows.first().hover(), () => page.locator('h1').hover()],
+    [() => page.getByRole('button', { name: 'Pause' }).click(), () => page.getByText('Show 1 new').click()],
+  ] as const;
+  for (const [round, [hold, release]] of holds.entries()) {
+    await hold();
+    await send('/more');
+    await poll();
+    await page.getByRole('button', { name: 'Show 1 new' }).waitFor();
+    expect(await rows.count()).toBe(3 + round);
+    await release();
+    await waitForCount(rows, 4 + round);
+  }
+});
