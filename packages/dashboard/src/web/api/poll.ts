@@ -12,7 +12,7 @@ const DEFAULT_INTERVAL_MS = 2000;
 const HIDDEN_INTERVAL_MS = 10_000;
 const RETRY_INTERVAL_MS = 1000;
 const REST_RATIO = 10;
-/** One slow response, for example while the node applies a large change, must not freeze the page for minutes. */
+/** Slow responses, for example while the node applies a large change, must not freeze the page for minutes. */
 const REST_MAX_MS = 15_000;
 /** An unused response stays cached this long, so that going back to a page shows it at once. */
 const CACHE_MS = 30_000;
@@ -40,6 +40,7 @@ class Poller {
   #timer: ReturnType<typeof setTimeout> | undefined;
   #isBusy = false;
   #isOutdated = false;
+  #lastDurationMs = 0;
 
   constructor(path: string) {
     this.#path = path;
@@ -74,6 +75,10 @@ class Poller {
     this.#isOutdated = false;
     const startMs = performance.now();
     const next = await this.#load();
+    // Only two slow responses in a row slow down the polling. A single stall is often the start of an incident.
+    const durationMs = performance.now() - startMs;
+    const restMs = Math.min(Math.min(durationMs, this.#lastDurationMs) * REST_RATIO, REST_MAX_MS);
+    this.#lastDurationMs = next.error === null ? durationMs : 0;
     this.#isBusy = false;
     const { data, error } = this.result.peek();
     if (next.data !== data || next.error?.message !== error?.message) this.result.value = next;
@@ -81,7 +86,6 @@ class Poller {
     if (this.#subscribers.size === 0) return;
     if (this.#isOutdated) return this.refresh();
     const wantedMs = Math.min(...[...this.#subscribers].map(({ everyMs }) => everyMs));
-    const restMs = Math.min((performance.now() - startMs) * REST_RATIO, REST_MAX_MS);
     const delayMs = next.error === null ? Math.max(wantedMs, restMs) : RETRY_INTERVAL_MS;
     this.#schedule(() => this.refresh(), Math.max(delayMs, document.hidden ? HIDDEN_INTERVAL_MS : 0));
   }

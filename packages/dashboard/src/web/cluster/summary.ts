@@ -31,16 +31,24 @@ export const isUnconfigured = (cluster: {
 }): boolean =>
   cluster.status.revision === 0 && cluster.health.length === 0 && !cluster.members.some(({ ready }) => ready);
 
+/** With an external log, the quorum does not depend on the other nodes. */
+function quorumLossCause({ node, store }: ClusterState['status'], gone: readonly string[]): string {
+  if (store !== null) return `: ${node.id} cannot use ${store.name}`;
+  return gone.length === 0 ? '' : `: ${node.id} cannot reach ${named(gone)}`;
+}
+
 export function summary({ status, members, health }: Omit<ClusterState, 'role'>, pools: readonly Pool[]): Summary {
   const gone = members.filter(({ alive }) => !alive).map(({ id }) => id);
   const others = [...backendProblems(health, pools), ...status.warnings];
   if (!status.quorum)
     return {
       tone: 'bad',
-      title: `No quorum${gone.length === 0 ? '' : `: ${status.node.id} cannot reach ${named(gone)}`}`,
+      title: `No quorum${quorumLossCause(status, gone)}`,
       details: [
         `Traffic continues with the state from ${duration(status.staleMs ?? 0)} ago. This node avoids backends that it cannot reach.`,
-        'Changes are refused until a majority is available again. Start the missing nodes or repair the network, and the cluster recovers automatically.',
+        status.store === null
+          ? 'Changes are refused until a majority is available again. Start the missing nodes or repair the network, and the cluster recovers automatically.'
+          : `Changes are refused until ${status.store.name} can be used again. Repair it or the network, and the cluster recovers automatically.`,
         ...others,
       ],
     };
