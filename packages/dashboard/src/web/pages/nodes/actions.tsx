@@ -1,7 +1,6 @@
 /** The actions on a node: who may use them, what is confirmed first, and how they are undone. */
 import type { MemberStatus } from '@flotilla/shared/api';
 import { signal } from '@preact/signals';
-import type { ComponentChildren } from 'preact';
 import { request } from '../../api/client.ts';
 import type { Role } from '../../cluster/state.ts';
 import { setParameters } from '../../shell/location.ts';
@@ -122,7 +121,7 @@ async function run(name: ActionName, member: MemberStatus, view: ClusterView): P
   const { id } = member;
   const { label, confirmation, change } = ACTIONS[name];
   const question = confirmation?.(id);
-  const body: ComponentChildren = [<ObstacleNotice action={name} id={id} />, question?.body];
+  const body = [<ObstacleNotice action={name} id={id} />, question?.body];
   const form = question === undefined ? new FormData() : await confirm({ ...question, body, action: label });
   if (form === null) return;
   // The node's dialog would block the notification with the result.
@@ -136,15 +135,18 @@ interface ActionButtonProps {
   readonly name: ActionName;
   readonly member: MemberStatus;
   readonly view: ClusterView;
+  /** Has no frame, for use in a table. */
+  readonly plain?: boolean;
 }
 
-export function ActionButton({ name, member, view }: ActionButtonProps) {
+export function ActionButton({ name, member, view, plain = false }: ActionButtonProps) {
   const { label, confirmation } = ACTIONS[name];
   const reason = busy.value.includes(member.id) ? 'Waiting for the previous action.' : obstacle(name, member, view);
   // A disabled button would lose the keyboard focus. The second click of a double click could hit another action.
   return (
     <button
       type="button"
+      class={plain ? 'plain' : undefined}
       aria-disabled={reason !== null}
       title={reason ?? undefined}
       onClick={({ detail }) => reason === null && detail < 2 && void run(name, member, view)}

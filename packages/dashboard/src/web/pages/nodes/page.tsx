@@ -65,8 +65,8 @@ const actionsColumn = (view: ClusterView): Column<NodeRow> => ({
   title: 'Actions',
   cell: ({ member }) => (
     <>
-      <ActionButton name={serviceAction(member)} member={member} view={view} />{' '}
-      <button type="button" onClick={() => setParameters({ node: member.id })}>
+      <ActionButton name={serviceAction(member)} member={member} view={view} plain />{' '}
+      <button type="button" class="plain" onClick={() => setParameters({ node: member.id })}>
         More …
       </button>
     </>
