@@ -25,8 +25,8 @@ const { values } = parseArgs({
 const [routesCount, backendsCount] = [Number(values.routes), Number(values.backends)];
 const ROUNDS_COUNT = 3;
 const CLIENTS_COUNT = 16;
-/** A node shares the result of `GET /v1/traffic` for a second. */
-const REUSE_MS = 1_100;
+/** A node shares the result of `GET /v1/traffic` for up to five seconds. */
+const REUSE_MS = 5_000;
 const CHANGE = { timeoutMs: 120_000 };
 
 const origin = createServer((_, response) => response.end());
@@ -93,7 +93,7 @@ try {
     await visitAllRoutes();
     const traffic = JSON.parse(String((await measure('traffic', '/v1/traffic')).body)) as CurrentTraffic;
     console.log(`${traffic.routes.length} routes and ${traffic.backends.length} backends have traffic`, traffic.nodes);
-    await sleep(REUSE_MS);
+    if (round < ROUNDS_COUNT) await sleep(REUSE_MS);
   }
 } finally {
   agent.destroy();

@@ -11,6 +11,8 @@ import { spanOf } from './span.ts';
 import { traceId } from './trace-context.ts';
 
 export function log(exchange: Exchange, bytesOut: number): void {
+  // A retry that finds no other backend leaves none chosen, but the failure belongs to the last one that was tried.
+  exchange.backend ??= exchange.tried.at(-1) ?? null;
   const { client, engine, route, pool, backend, status, reason } = exchange;
   const { context } = engine;
   const durationMs = context.nowMs() - exchange.startedMs;

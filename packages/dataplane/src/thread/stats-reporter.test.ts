@@ -95,6 +95,16 @@ test('counts a retried request once, with its final status', async () => {
   await expectTotals({ [idOf()]: counted(2) });
 });
 
+test('attributes a failure to its backend if there is no other one for the retry', async () => {
+  const { port } = await startApp((request) => void request.socket.resetAndDestroy());
+  proxy.addPool('resets', port, { retry: { ...poolSpec('resets').retry, on: ['reset'] } });
+  await applyHttp([{ pool: 'resets' }]);
+  expect((await send(proxy.port, '/')).status).toBe(502);
+  await expectTotals({ [idOf()]: counted(1, 1) });
+  expect((await proxy.thread.stats()).requests).toContainEqual(['web', 'resets', 'b1', '5xx', 1]);
+  expect(proxy.thread.of('failed')).toMatchObject([{ line: { backend: 'b1' } }]);
+});
+
 test('does not count the lifetime of a WebSocket as latency', async () => {
   const upgrade = 'Connection: Upgrade\r\nUpgrade: websocket\r\n\r\n';
   const backend = await RawBackend.start(() => `HTTP/1.1 101 Switching Protocols\r\n${upgrade}`);

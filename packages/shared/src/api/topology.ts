@@ -40,12 +40,16 @@ const ListenerSchema = object({
   owner,
 });
 
-const BackendSchema = object({ id: string(), address: string(), weight: integer(), state: backendState });
+const BackendSchema = object({ id: string(), address: string(), weight: integer(), state: backendState, owner });
 
 const PoolSchema = object({
   name: string(),
   algorithm: string(),
-  backends: array(BackendSchema, 'Including those from DNS and from providers.'),
+  affinity: nullable(string(), 'The type of session affinity, or null without any.'),
+  backends: array(
+    BackendSchema,
+    'Including those from DNS and from providers. These have an `owner`, unless their pool has one.',
+  ),
   owner,
 });
 

@@ -1,21 +1,52 @@
 /** Describes the pools and their backends. */
-import type { TopologyBackend, TopologyPool } from '@flotilla/shared';
-import { backendIds, backendKey, type ReadonlyState, servedNames } from '../../state-machine/index.ts';
-import { ownerOf } from '../providers/state/reads.ts';
+import type { TopologyPool } from '@flotilla/shared';
+import { backendIds, backendKey, type PoolRow, type ReadonlyState, servedNames } from '../../state-machine/index.ts';
+import type { BackendRow } from '../configuration/state/tables.ts';
+import { ownerOf, resourceKey } from '../providers/state/reads.ts';
+import { claimOwner, isRecord } from '../providers/state/reviewer.ts';
+import type { Owner } from '../providers/state/tables.ts';
 import { arrayJson, objectJson } from './json-pieces.ts';
+
+type OwnerLookup = (address: string) => Owner | undefined;
 
 export function poolsJson(state: ReadonlyState): Iterable<string> {
   const pools = servedNames(state, 'pools').flatMap((name) => {
     const row = state.pools.get(name);
     if (row === undefined) return [];
     const owner = ownerOf(state, { kind: 'pool', name });
-    const fields: Omit<TopologyPool, 'backends'> = { name, algorithm: row.algorithm, ...(owner && { owner }) };
-    const backends = backendIds(state, row).flatMap((id) => state.backends.get(backendKey(name, id))?.config ?? []);
-    return { fields, backends };
+    const backends = backendIds(state, row).flatMap((id) => state.backends.get(backendKey(name, id)) ?? []);
+    const hasOtherOwners = owner === undefined && backends.length > row.backends.length;
+    return { row, owner, backends, owners: hasOtherOwners ? backendOwners(state, row) : null };
   });
-  return arrayJson(pools, ({ fields, backends }) => objectJson(fields, 'backends', arrayJson(backends, backendJson)));
+  return arrayJson(pools, ({ row: { name, algorithm, affinity }, owner, backends, owners }) => {
+    const fields: Omit<TopologyPool, 'backends'> = {
+      name,
+      algorithm,
+      affinity: affinity?.type ?? null,
+      ...(owner && { owner }),
+    };
+    return objectJson(
+      fields,
+      'backends',
+      arrayJson(backends, (backend) => [backendJson(backend, owners)]),
+    );
+  });
 }
 
-function backendJson({ id, address, weight, state }: TopologyBackend): string[] {
-  return [JSON.stringify({ id, address, weight, state })];
+function backendJson(
+  { config: { id, address, weight, state }, discovered }: BackendRow,
+  owners: OwnerLookup | null,
+): string {
+  return JSON.stringify({ id, address, weight, state, owner: discovered && owners?.(address) });
+}
+
+/** Finds where the backends of a configured pool come from, for those that the configuration does not list. */
+function backendOwners(state: ReadonlyState, { name, discover }: PoolRow): OwnerLookup {
+  if (discover) return () => ({ provider: 'dns', object: discover.name });
+  const byAddress = new Map<unknown, Owner>();
+  for (const claim of state.submissions.get(resourceKey({ kind: 'endpoints', name }))?.claims ?? []) {
+    const endpoints: unknown[] = Array.isArray(claim.value) ? claim.value : [];
+    for (const endpoint of endpoints.filter(isRecord)) byAddress.set(endpoint['address'], claimOwner(claim));
+  }
+  return (address) => byAddress.get(address);
 }

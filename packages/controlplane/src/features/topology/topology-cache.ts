@@ -25,7 +25,10 @@ const LISTENERS: Part = {
   tables: ['listeners', 'providedRoutes', 'steering', 'allocations', 'owners', 'order'],
   json: listenersJson,
 };
-const POOLS: Part = { tables: ['pools', 'backends', 'discoveries', 'endpoints', 'owners', 'order'], json: poolsJson };
+const POOLS: Part = {
+  tables: ['pools', 'backends', 'discoveries', 'endpoints', 'submissions', 'owners', 'order'],
+  json: poolsJson,
+};
 
 function digestOf(state: ReadonlyState, { tables }: Part): string {
   return tables.map((name) => `${state[name].lo}.${state[name].hi}`).join();

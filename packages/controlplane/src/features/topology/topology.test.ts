@@ -88,6 +88,20 @@ it('changes with discovered backends, but not with verdicts', async () => {
   expect(tag()).not.toBe(firstTag);
   const backends = ['10.0.0.1:80', '10.0.0.9:80'].map((address) => ({ address, weight: 100, state: 'enabled' }));
   expect(await read()).toMatchObject({ revision: before.revision, pools: [{ name: 'api', backends }] });
+  const owners = (await read()).pools[0]!.backends.map(({ owner }) => owner);
+  expect(owners).toEqual([undefined, { provider: 'dns', object: 'pods.test' }]);
+});
+
+it('names the source of each endpoint that a provider adds to a configured pool', async () => {
+  const { run, read } = start([{ pool: 'api' }], { affinity: { type: 'cookie' } });
+  for (const [at, provider] of ['docker', 'kubernetes'].entries()) {
+    const value = [{ address: `10.1.0.${at}:80`, state: 'ready' }];
+    const put = [{ kind: 'endpoints', name: 'api', object: 'api', value, fingerprint: provider } as const];
+    run({ type: 'provider.update', provider, put, remove: [] });
+  }
+  const [pool] = (await read()).pools;
+  expect(pool!.backends.map(({ owner }) => owner?.provider)).toEqual([undefined, 'docker', 'kubernetes']);
+  expect(pool!.affinity).toBe('cookie');
 });
 
 it('pauses while it serializes many routes, and returns those that existed at the start', async () => {

@@ -9,8 +9,12 @@ import { seriesPeerTimeoutMs } from '../../limits.ts';
 import { peerErrors } from '../traces/peer-errors.ts';
 import { currentView, isNodeTraffic } from './current-view.ts';
 
-/** A result is shared for this long, so that the cost does not grow with the number of open dashboards. */
-const REUSE_MS = 1_000;
+/**
+ * A result is shared, so that the cost does not grow with the number of open dashboards. One that took long to compute is
+ * shared for longer.
+ */
+const REUSE_MIN_MS = 1_000;
+const REUSE_MAX_MS = 5_000;
 const NOT_MEASURED = 'its proxy threads do not report their counters';
 
 const tags = ['observation'];
@@ -65,9 +69,14 @@ async function clusterTraffic(
   };
 }
 
-/** Wraps a function so that its result is reused while it is pending, and for `REUSE_MS` afterwards. */
+/** Wraps a function so that its result is reused while it is pending, and for twice that time afterwards. */
 function shared<A extends unknown[], T>(compute: (...parameters: A) => Promise<T>): (...parameters: A) => Promise<T> {
   let result: Promise<T> | null = null;
-  const expire = (): void => void setTimeout(() => (result = null), REUSE_MS).unref();
-  return (...parameters) => (result ??= compute(...parameters).finally(expire));
+  return (...parameters) => {
+    const startMs = performance.now();
+    return (result ??= compute(...parameters).finally(() => {
+      const reuseMs = Math.min(REUSE_MAX_MS, Math.max(REUSE_MIN_MS, 2 * (performance.now() - startMs)));
+      setTimeout(() => (result = null), reuseMs).unref();
+    }));
+  };
 }
