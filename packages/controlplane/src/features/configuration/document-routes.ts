@@ -104,7 +104,7 @@ export function configRoutes(app: FastifyInstance, context: PluginContext): void
       config: { role: 'viewer' },
       schema: { tags, summary: "Get a JSON Schema for editors, with the fields of the cluster's feature level" },
     },
-    () => editorSchema(schemaAt(ConfigSchema, clusterLevel(context.host().state))),
+    (_request, reply) => reply.type('application/json').send(schemaText(clusterLevel(context.host().state))),
   );
   addRoute(
     app,
@@ -134,6 +134,15 @@ export function configRoutes(app: FastifyInstance, context: PluginContext): void
       return write(context, request, reply, rollbackDraft(context.host(), command));
     },
   );
+}
+
+const schemaTexts = new Map<number, string>();
+
+/** Deriving the schema is slow, and each open editor requests it after every change. */
+function schemaText(level: number): string {
+  const text = schemaTexts.get(level) ?? JSON.stringify(editorSchema(schemaAt(ConfigSchema, level)));
+  schemaTexts.set(level, text);
+  return text;
 }
 
 type RollbackRequest = Pick<ConfigRollback, 'revision' | 'keep'>;

@@ -1,4 +1,45 @@
-/** The Config page. */
-import { PageHeader } from '../../ui/page.tsx';
+/** The Configuration page: the editor, which is loaded on first use, and the history. */
+import type { FunctionComponent } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import { Revisions } from '../../changes/revisions.tsx';
+import { Notice, PageHeader } from '../../ui/page.tsx';
+import { storedDraft } from './draft-storage.ts';
 
-export const ConfigPage = () => <PageHeader title="Config" />;
+let Editor: FunctionComponent | undefined;
+
+function LazyEditor() {
+  const [state, setState] = useState<'loading' | 'loaded' | 'failed'>('loading');
+  useEffect(() => {
+    import('./editor.tsx').then(
+      (loaded) => {
+        ({ Editor } = loaded);
+        setState('loaded');
+      },
+      () => setState('failed'),
+    );
+  }, []);
+  if (Editor !== undefined) return <Editor />;
+  return (
+    <>
+      <PageHeader title="Configuration" />
+      {state === 'failed' ? (
+        <Notice tone="bad">
+          The editor could not be loaded. The node may be unreachable, or it may have been upgraded.{' '}
+          {storedDraft() !== null && 'Your draft is kept. '}
+          <button type="button" onClick={() => location.reload()}>
+            Reload the page
+          </button>
+        </Notice>
+      ) : (
+        <p class="hint loading config-placeholder">Loading …</p>
+      )}
+    </>
+  );
+}
+
+export const ConfigPage = () => (
+  <>
+    <LazyEditor />
+    <Revisions />
+  </>
+);
