@@ -1,0 +1,81 @@
+/** Shows an explanation: how the request reaches a node, its route and filters, and the backends that it can get. */
+import type { BackendCandidate, PoolExplanation } from '@flotilla/shared/api';
+import { Swatch } from '../../cluster/colors.tsx';
+import { href } from '../../shell/location.ts';
+import { percent } from '../../ui/format.ts';
+import { Badge } from '../../ui/labels.tsx';
+import { type Column, Table } from '../../ui/table.tsx';
+import { filterSentences, outcomeOf, poolTitle, responseSentence, steeringSentences } from './sentences.ts';
+import type { Explained } from './use-explanation.ts';
+
+const VERDICT_TONES = { up: 'good', unknown: 'quiet', down: 'bad', ejected: 'bad' } as const;
+
+function Pool({ explanation }: { explanation: PoolExplanation }) {
+  const { pool, why, choice, key, candidates } = explanation;
+  const columns: Column<BackendCandidate>[] = [
+    {
+      id: 'backend',
+      title: 'Backend',
+      cell: ({ backend }) => (
+        <>
+          <Swatch pool={pool} backend={backend} />
+          <strong>{backend}</strong>
+          {backend === choice && ' ← selected'}
+        </>
+      ),
+    },
+    { id: 'share', title: 'Share', numeric: true, cell: ({ shareRatio }) => percent(shareRatio) },
+    { id: 'verdict', title: 'Verdict', cell: ({ verdict }) => <Badge tone={VERDICT_TONES[verdict]}>{verdict}</Badge> },
+    { id: 'state', title: 'State', cell: ({ state }) => state },
+    { id: 'reason', title: 'Excluded because', cell: ({ reason }) => reason || null },
+  ];
+  return (
+    <section>
+      <h2>{`${poolTitle(explanation)}: ${choice ?? 'no fixed backend'}`}</h2>
+      <p class="hint">
+        {why}
+        {key !== '' && <bdi>. Key: {key}</bdi>}
+      </p>
+      {candidates.length > 0 && (
+        <Table label={`Backends of ${pool}`} columns={columns} rows={candidates} rowKey={({ backend }) => backend} />
+      )}
+    </section>
+  );
+}
+
+export function Result({ explained: { query, explanation, route }, url }: { explained: Explained; url: string }) {
+  const { tone, headline, detail } = outcomeOf(explanation);
+  const { applied, skipped } = filterSentences(explanation);
+  const response = responseSentence(explanation.action);
+  const { listener, method = 'GET', clientIp, header = [] } = query;
+  // The map follows a URL with a plain GET request, which could take another route.
+  const isPlain = method === 'GET' && clientIp === undefined && header.length === 0;
+  const onMap = isPlain ? { url, via: listener } : { listener, route: route?.key };
+  return (
+    <>
+      <div class="explain-summary panel">
+        <div role="status">
+          {steeringSentences(explanation).map((sentence) => (
+            <p>{sentence}</p>
+          ))}
+          <p>
+            <Badge tone={tone}>{headline}</Badge> <bdi>{detail}</bdi>
+          </p>
+          {applied !== '' && <p>{applied}</p>}
+          {skipped !== '' && <p class="quiet">{skipped}</p>}
+          {response !== '' && (
+            <p>
+              <bdi>{response}</bdi>
+            </p>
+          )}
+        </div>
+        <p class="quiet">
+          Listener {listener}. <a href={href('map', onMap)}>Show on the map</a>
+        </p>
+      </div>
+      {explanation.pools.map((pool) => (
+        <Pool key={pool.pool} explanation={pool} />
+      ))}
+    </>
+  );
+}

@@ -1,0 +1,61 @@
+/** Puts an explanation into words, for the Explain page and the map. */
+import type { Explanation, PoolExplanation } from '@flotilla/shared/api';
+import { figure, listed, percent } from '../../ui/format.ts';
+import type { Tone } from '../../ui/labels.tsx';
+
+/** A condition can list thousands of networks. */
+const CONDITION_MAX_CHARS = 160;
+
+function conditionsSentence(match: Explanation['match']): string {
+  const conditions = Object.entries(match ?? {})
+    .map(([name, value]) => `${name} ${JSON.stringify(value)}`)
+    .filter((text) => !/^\w+ (?:null|""|\[\])$/.test(text))
+    .map((text) => (text.length > CONDITION_MAX_CHARS ? `${text.slice(0, CONDITION_MAX_CHARS)}…` : text));
+  return conditions.length === 0 ? 'It matches all requests.' : `Conditions: ${conditions.join(', ')}.`;
+}
+
+export function outcomeOf({ route, refusal, match }: Explanation): { tone: Tone; headline: string; detail: string } {
+  if (refusal === 'client-denied') return { tone: 'bad', headline: 'The listener refuses this client.', detail: '' };
+  if (refusal === 'ambiguous-path')
+    return { tone: 'bad', headline: 'The path is ambiguous.', detail: 'The client gets status 400.' };
+  if (route < 0)
+    return { tone: 'bad', headline: 'No route matches.', detail: `The client gets an error (${refusal}).` };
+  return { tone: 'good', headline: `Route ${figure(route + 1)} matches.`, detail: conditionsSentence(match) };
+}
+
+/** Describes how the request reaches a node through DNS and virtual addresses. */
+export function steeringSentences({ resolvedBy: dns, reachedBy }: Explanation): string[] {
+  return [
+    ...(dns === null ? [] : [`${dns.name} resolves to ${listed(dns.answers) || 'nothing'}.`]),
+    ...reachedBy.map(({ address, holders }) => `${address.split('/')[0]} is held by ${listed(holders) || 'no node'}.`),
+  ];
+}
+
+/** A sentence is empty if there are no such filters. */
+export function filterSentences({ filters }: Explanation): { applied: string; skipped: string } {
+  const sentence = (start: string, isApplied: boolean): string => {
+    const names = filters.filter(({ applies }) => applies === isApplied).map(({ name, scope }) => `${name} (${scope})`);
+    return names.length === 0 ? '' : `${start}: ${names.join(', ')}.`;
+  };
+  return {
+    applied: sentence('Filters, in order', true),
+    skipped: sentence('Skipped because their conditions do not match', false),
+  };
+}
+
+/** Describes a response that the node generates itself, or returns ''. */
+export function responseSentence(action: Explanation['action']): string {
+  if (action === null || action.type === 'pool') return '';
+  const { type, status, ...target } = action;
+  if (type === 'respond') return `The node responds with status ${status}, without contacting a backend.`;
+  const parts = Object.entries(target).flatMap(([name, value]) => (value === null ? [] : [`${name} ${value}`]));
+  return `The node redirects with status ${status}: ${parts.join(', ')}`;
+}
+
+export const poolTitle = ({ pool, splitRatio }: PoolExplanation): string =>
+  splitRatio < 1 ? `Pool ${pool} (${percent(splitRatio)} of the requests)` : `Pool ${pool}`;
+
+export function poolSentence(pool: PoolExplanation): string {
+  const why = pool.why.replace(', with these shares', '');
+  return `${poolTitle(pool)}: ${pool.choice === null ? why : `backend ${pool.choice}, ${why}`}.`;
+}
