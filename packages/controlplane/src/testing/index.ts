@@ -7,3 +7,5 @@ export * from './proxy-thread.ts';
 export * from './test-backend.ts';
 export * from '../features/kubernetes/ingress/testing.ts';
 export { gatewayApi } from '../features/kubernetes/gateway/testing.ts';
+export * from '../features/docker/testing/containers.ts';
+export * from '../features/docker/testing/engine-server.ts';

@@ -1,6 +1,6 @@
 /** A table that can be sorted, shows long lists in pages, and stacks its cells on narrow screens. */
 import type { ComponentChildren } from 'preact';
-import { useRef, useState } from 'preact/hooks';
+import { useMemo, useRef, useState } from 'preact/hooks';
 import { parameter, setParameters } from '../shell/location.ts';
 import { figure } from './format.ts';
 import { holdOrder, sortRows, type SortValue } from './sort.ts';
@@ -34,6 +34,8 @@ interface TableProps<Row> {
   readonly sortParameter?: string;
   /** Describes the filters that selected the rows. If it changes, the table returns to its first page. */
   readonly filter?: string;
+  /** Keeps a table short that has other content below it. */
+  readonly pageRowsCount?: number;
 }
 
 const firstOrder = ({ id, numeric = false }: { id: string; numeric?: boolean }): string => (numeric ? `-${id}` : id);
@@ -88,8 +90,15 @@ function SortSelect<Row>({ columns, order, onSort }: SortProps<Row>) {
   );
 }
 
-function Pager({ page, total, onPage }: { page: number; total: number; onPage: (page: number) => void }) {
-  const end = Math.min((page + 1) * PAGE_ROWS_COUNT, total);
+interface PagerProps {
+  readonly page: number;
+  readonly size: number;
+  readonly total: number;
+  readonly onPage: (page: number) => void;
+}
+
+function Pager({ page, size, total, onPage }: PagerProps) {
+  const end = Math.min((page + 1) * size, total);
   // A disabled button would lose the keyboard focus.
   const button = (label: string, isEnabled: boolean, target: number) => (
     <button type="button" aria-disabled={!isEnabled} onClick={() => isEnabled && onPage(target)}>
@@ -98,7 +107,7 @@ function Pager({ page, total, onPage }: { page: number; total: number; onPage: (
   );
   return (
     <div class="bar pager">
-      <span class="num">{`${figure(page * PAGE_ROWS_COUNT + 1)}–${figure(end)} of ${figure(total)}`}</span>
+      <span class="num">{`${figure(page * size + 1)}–${figure(end)} of ${figure(total)}`}</span>
       {button('Previous', page > 0, page - 1)}
       {button('Next', end < total, page + 1)}
     </div>
@@ -116,16 +125,20 @@ export function Table<Row>({
   rowClass,
   sortParameter = 'sort',
   filter = '',
+  pageRowsCount: size = PAGE_ROWS_COUNT,
 }: TableProps<Row>) {
   const order = parameter(sortParameter);
   const view = `${order}\n${filter}`;
   const [position, setPosition] = useState({ view, page: 0 });
-  const lastPage = Math.max(0, Math.ceil(rows.length / PAGE_ROWS_COUNT) - 1);
+  const lastPage = Math.max(0, Math.ceil(rows.length / size) - 1);
   const page = position.view === view ? Math.min(position.page, lastPage) : 0;
 
   const sortBy = columns.find(({ id }) => id === order.replace(/^-/, ''))?.sortBy;
-  const sorted = sortBy === undefined ? rows : sortRows(rows, sortBy, order.startsWith('-'));
-  const wanted = sorted.slice(page * PAGE_ROWS_COUNT, (page + 1) * PAGE_ROWS_COUNT);
+  const sorted = useMemo(
+    () => (sortBy === undefined ? rows : sortRows(rows, sortBy, order.startsWith('-'))),
+    [rows, sortBy, order],
+  );
+  const wanted = sorted.slice(page * size, (page + 1) * size);
 
   // Live figures reorder the rows. That waits while the user is in the table, so that a click hits the intended row.
   const body = useRef<HTMLTableSectionElement>(null);
@@ -155,7 +168,9 @@ export function Table<Row>({
           </tbody>
         </table>
       </div>
-      {lastPage > 0 && <Pager page={page} total={rows.length} onPage={(next) => setPosition({ view, page: next })} />}
+      {lastPage > 0 && (
+        <Pager page={page} size={size} total={rows.length} onPage={(next) => setPosition({ view, page: next })} />
+      )}
     </div>
   );
 }

@@ -1,0 +1,145 @@
+/** The table of backends. */
+import { useMemo } from 'preact/hooks';
+import { usePoll } from '../../api/poll.ts';
+import { Swatch } from '../../cluster/colors.tsx';
+import { backendKey, backendState } from '../../cluster/health.ts';
+import { useRole } from '../../cluster/state.ts';
+import type { TrafficIndex } from '../../cluster/traffic.tsx';
+import { href, setParameters } from '../../shell/location.ts';
+import { figure, percent } from '../../ui/format.ts';
+import { Badge, Owner, type Tone } from '../../ui/labels.tsx';
+import { type Column, Table } from '../../ui/table.tsx';
+import { StateField, WeightField } from './controls.tsx';
+import { Detail, linkedUsageColumns } from './parts.tsx';
+import { type BackendRow, healthReason, isFailing, type PoolRow } from './rows.ts';
+
+const TONE_ORDER: readonly Tone[] = ['bad', 'warn', 'quiet', 'good'];
+
+const IDENTITY_COLUMNS: readonly Column<BackendRow>[] = [
+  {
+    id: 'backend',
+    title: 'Backend',
+    sortBy: ({ id }) => id,
+    cell: ({ key, pool, id, address }) => (
+      <>
+        <button
+          type="button"
+          class="link"
+          title="Show the health checks"
+          onClick={() => setParameters({ backend: key })}
+        >
+          <Swatch pool={pool} backend={id} />
+          {id}
+        </button>
+        <Detail text={address} />
+      </>
+    ),
+  },
+  {
+    id: 'pool',
+    title: 'Pool',
+    help: 'The pool, and where the backend is defined',
+    sortBy: ({ pool }) => pool,
+    cell: ({ pool, owner }) => (
+      <>
+        <a class="backends-name" href={href('backends', { pool })} title={pool}>
+          {pool}
+        </a>
+        <Owner owner={owner} />
+      </>
+    ),
+  },
+  {
+    id: 'health',
+    title: 'Health',
+    help: 'A majority of the nodes decides whether a backend is up',
+    sortBy: ({ health }) => TONE_ORDER.indexOf(backendState(health).tone),
+    cell: (row) => {
+      const { tone, word } = backendState(row.health);
+      return (
+        <>
+          <Badge tone={tone}>{word}</Badge>
+          <Detail text={healthReason(row)} />
+        </>
+      );
+    },
+  },
+];
+
+function loadColumns(traffic: TrafficIndex, open: ReadonlyMap<string, number>): Column<BackendRow>[] {
+  const shareOf = (row: BackendRow): number | null => {
+    const total = traffic.pool(row.pool)?.requests ?? 0;
+    // The share covers the recent past, so it would be misleading for a backend that is now out of service.
+    if (total === 0 || isFailing(row) || row.state === 'maintenance') return null;
+    return (traffic.backend(row.pool, row.id)?.requests ?? 0) / total;
+  };
+  const openOf = ({ key }: BackendRow): number => open.get(key) ?? 0;
+  return [
+    {
+      id: 'share',
+      title: 'Share',
+      help: "Share of the pool's requests",
+      numeric: true,
+      sortBy: shareOf,
+      cell: (row) => {
+        const share = shareOf(row);
+        return <span class={share === null ? 'quiet' : ''}>{share === null ? '–' : percent(share)}</span>;
+      },
+    },
+    {
+      id: 'open',
+      title: 'Open',
+      help: 'Open requests and tunnels, on this node only',
+      numeric: true,
+      sortBy: openOf,
+      cell: (row) => <span class={openOf(row) === 0 ? 'quiet' : ''}>{figure(openOf(row))}</span>,
+    },
+  ];
+}
+
+/** The API accepts these two changes for every backend, also for those from DNS and from providers. */
+function settingColumns(pools: ReadonlyMap<string, PoolRow>, canChange: boolean): Column<BackendRow>[] {
+  const cell = (Field: typeof WeightField, setting: 'weight' | 'state') => (row: BackendRow) => {
+    const pool = pools.get(row.pool);
+    return canChange && pool !== undefined ? <Field row={row} pool={pool} /> : row[setting];
+  };
+  const help = 'Applies to all nodes';
+  return [
+    {
+      id: 'weight',
+      title: 'Weight',
+      help,
+      numeric: true,
+      sortBy: (row) => row.weight,
+      cell: cell(WeightField, 'weight'),
+    },
+    { id: 'state', title: 'State', help, sortBy: (row) => row.state, cell: cell(StateField, 'state') },
+  ];
+}
+
+interface Props {
+  readonly rows: readonly BackendRow[];
+  readonly pools: ReadonlyMap<string, PoolRow>;
+  readonly traffic: TrafficIndex;
+  readonly filter: string;
+}
+
+export function BackendTable({ rows, pools, traffic, filter }: Props) {
+  const isOperator = useRole('operator');
+  const load = usePoll('GET /v1/load').data;
+  const columns = useMemo(() => {
+    const open = new Map(load?.items.map((item) => [backendKey(item.pool, item.backend), item.open]));
+    const failuresOf = ({ pool, id }: BackendRow) => ({ pool, backend: id });
+    return [
+      ...IDENTITY_COLUMNS,
+      ...linkedUsageColumns<BackendRow>(({ pool, id }) => traffic.backend(pool, id), isOperator ? failuresOf : null),
+      ...loadColumns(traffic, open),
+      ...settingColumns(pools, isOperator),
+    ];
+  }, [traffic, load, pools, isOperator]);
+  return (
+    <div id="backends" class="backends-table">
+      <Table label="Backends" columns={columns} rows={rows} rowKey={({ key }) => key} filter={filter} />
+    </div>
+  );
+}

@@ -1,0 +1,94 @@
+/** Combines the topology and the health of the cluster into rows for the tables of backends and pools. */
+import type { BackendHealth, ResourceOwner, TopologyBackend, TopologyPool } from '@flotilla/shared/api';
+import { backendKey, isDown, type State } from '../../cluster/health.ts';
+import { abbreviated, count, figure } from '../../ui/format.ts';
+
+export interface BackendRow extends TopologyBackend {
+  readonly key: string;
+  readonly pool: string;
+  readonly owner: ResourceOwner | undefined;
+  /** Undefined if the backend was added after the last poll. */
+  readonly health: BackendHealth | undefined;
+}
+
+export interface PoolRow extends Omit<TopologyPool, 'backends'> {
+  readonly backends: readonly BackendRow[];
+  /** The number of backends that get new requests. */
+  readonly availableCount: number;
+}
+
+export const isFailing = ({ health }: BackendRow): boolean => health !== undefined && isDown(health);
+const isInService = ({ state, weight }: TopologyBackend): boolean => state === 'enabled' && weight > 0;
+const isAvailable = (row: BackendRow): boolean => isInService(row) && !isFailing(row);
+
+export function poolRows(pools: readonly TopologyPool[], health: readonly BackendHealth[]): PoolRow[] {
+  const healthByKey = new Map(health.map((item) => [backendKey(item.pool, item.backend), item]));
+  return pools.map((pool) => {
+    const backends = pool.backends.map(({ id, address, weight, state, owner = pool.owner }) => {
+      const key = backendKey(pool.name, id);
+      return { key, pool: pool.name, id, address, weight, state, owner, health: healthByKey.get(key) };
+    });
+    return { ...pool, backends, availableCount: backends.filter(isAvailable).length };
+  });
+}
+
+/** Returns the state of a pool. A pool that is undefined was removed, and its routes follow with the next poll. */
+export function poolState(pool: PoolRow | undefined): State {
+  if (pool === undefined || pool.backends.length === 0) return { tone: 'bad', word: 'no backends' };
+  const { availableCount, backends } = pool;
+  const tone = availableCount === 0 ? 'bad' : availableCount < backends.length ? 'warn' : 'good';
+  return { tone, word: `${figure(availableCount)} of ${figure(backends.length)} available` };
+}
+
+/** Moves the rows with a problem to the front. Both groups keep their order. */
+export const problemsFirst = <Row>(rows: readonly Row[], hasProblem: (row: Row) => boolean): Row[] => [
+  ...rows.filter(hasProblem),
+  ...rows.filter((row) => !hasProblem(row)),
+];
+
+/** Returns the nodes whose checks fail although the backend passes on other nodes. */
+function dissenters({ health }: BackendRow): string[] {
+  const counted = health?.observers.filter(({ counts }) => counts) ?? [];
+  // In a large cluster, the passing observations are not loaded.
+  const passes = health?.verdict === 'up' || counted.some(({ ok }) => ok);
+  return passes ? counted.filter(({ ok }) => !ok).map(({ node }) => node) : [];
+}
+
+/** Returns the reason for the health of a backend, or '' if all nodes see it up. */
+export function healthReason(row: BackendRow): string {
+  const { health } = row;
+  if (health === undefined) return '';
+  if (health.avoidedHere) return `by this node; last verdict: ${health.verdict}`;
+  if (health.verdict !== 'up') return health.reason;
+  const nodes = dissenters(row);
+  return nodes.length === 0 ? '' : `fails on ${abbreviated(nodes, 2)}`;
+}
+
+/** The values of the URL parameter `show`. */
+export const SELECTIONS = [
+  { value: 'down', title: 'Down', includes: isFailing },
+  { value: 'differing', title: 'Nodes disagree', includes: (row: BackendRow) => dissenters(row).length > 0 },
+  { value: 'out', title: 'Out of service', includes: (row: BackendRow) => !isInService(row) },
+];
+
+export interface Impact {
+  /** No other backend of the pool is both up and in service. */
+  readonly isLast: boolean;
+  readonly text: string;
+}
+
+/** Describes what happens to the new requests of a pool without one of its backends. */
+export function impactOfRemoval({ name, backends }: PoolRow, id: string, failOpen: boolean): Impact {
+  const others = backends.filter((row) => row.id !== id && isInService(row));
+  const up = others.filter(isAvailable).map((row) => row.id);
+  if (up.length > 0)
+    return { isLast: false, text: `${count(up.length, 'backend remains', 'backends remain')}: ${abbreviated(up)}.` };
+  const result =
+    failOpen && others.length > 0
+      ? 'will be sent to backends that are down, because failOpen is set'
+      : 'will fail with 503';
+  return { isLast: true, text: `No other backend in pool ${name} is available. New requests ${result}.` };
+}
+
+/** Returns true if a text names the backend, and not only one whose name begins or ends alike. */
+export const mentions = (text: string, key: string): boolean => text.split(/[^\w/-]+/).includes(key);

@@ -1,0 +1,101 @@
+/** The table of routes. */
+import { useMemo } from 'preact/hooks';
+import { useRole } from '../../cluster/state.ts';
+import type { TrafficIndex } from '../../cluster/traffic.tsx';
+import { href } from '../../shell/location.ts';
+import { figure } from '../../ui/format.ts';
+import { Sign } from '../../ui/labels.tsx';
+import { type Column, Table } from '../../ui/table.tsx';
+import { Detail, linkedUsageColumns, OWNER_COLUMN } from '../backends/parts.tsx';
+import { type PoolRow, poolState } from '../backends/rows.ts';
+import { failureFilters, type RouteRow, targetText } from './rows.ts';
+
+export const FILTERS_COLUMN: Column<{ readonly filters: readonly string[] }> = {
+  id: 'filters',
+  title: 'Filters',
+  help: 'In the order in which they run',
+  sortBy: ({ filters }) => filters.join() || null,
+  cell: ({ filters }) => filters.map((filter) => <span class="tag routes-filter">{filter}</span>),
+};
+
+const matchCell = ({ listener, key, position, match, conditions }: RouteRow) => (
+  <div class="routes-match">
+    <span class="routes-position quiet num">{figure(position)}</span>
+    <div>
+      <a href={href('map', { listener, route: key })} title="Show on the map">
+        {match === '' ? <em>any request</em> : <bdi>{match}</bdi>}
+      </a>
+      {conditions.map((condition) => (
+        <Detail text={condition} />
+      ))}
+    </div>
+  </div>
+);
+
+function targetCell({ action, response, pools: targets }: RouteRow, pools: ReadonlyMap<string, PoolRow>) {
+  if (action !== 'pool')
+    return (
+      <>
+        <span class="quiet">{action}</span> <bdi>{response}</bdi>
+      </>
+    );
+  return targets.map(({ pool, percent }) => {
+    const { tone, word } = poolState(pools.get(pool));
+    return (
+      <div>
+        <a class="routes-pool" href={href('backends', { pool })} title={word}>
+          <Sign tone={tone} />
+          {pool}
+        </a>{' '}
+        {targets.length > 1 && <span class="routes-note num quiet">{percent} %</span>}{' '}
+        <small class={tone === 'good' ? 'visually-hidden' : `routes-note ${tone}`}>{word}</small>
+      </div>
+    );
+  });
+}
+
+interface Props {
+  readonly rows: readonly RouteRow[];
+  readonly pools: ReadonlyMap<string, PoolRow>;
+  readonly traffic: TrafficIndex;
+  readonly filter: string;
+}
+
+// Sorting thousands of texts is slow, and is repeated only if the function changes.
+const byMatch = ({ match }: RouteRow) => match || null;
+const byListener = ({ listener }: RouteRow) => listener;
+
+export function RouteTable({ rows, pools, traffic, filter }: Props) {
+  const isOperator = useRole('operator');
+  const columns = useMemo(
+    (): Column<RouteRow>[] => [
+      {
+        id: 'match',
+        title: 'Position and match',
+        help: 'A request takes the first route of its listener that matches',
+        sortBy: byMatch,
+        cell: matchCell,
+      },
+      { id: 'listener', title: 'Listener', sortBy: byListener, cell: byListener },
+      FILTERS_COLUMN,
+      { id: 'target', title: 'Target', sortBy: targetText, cell: (row) => targetCell(row, pools) },
+      OWNER_COLUMN,
+      ...linkedUsageColumns<RouteRow>(
+        ({ listener, key }) => traffic.route(listener, key),
+        isOperator ? failureFilters : null,
+      ),
+    ],
+    [pools, traffic, isOperator],
+  );
+  return (
+    <div id="routes" class="backends-table">
+      <Table
+        label="Routes"
+        columns={columns}
+        rows={rows}
+        rowKey={(row) => `${row.listener}/${row.key}`}
+        filter={filter}
+      />
+    </div>
+  );
+}
