@@ -86,11 +86,11 @@ it.runIf(hasBrowser)('shows discovered backends in the dashboard and changes the
   try {
     const page = await browser.context.newPage();
     await page.goto(`http://${cluster.nodes[0]?.api}/#/backends`);
-    await page.locator('h3', { hasText: `discovered as ${NAME}` }).waitFor();
-    const weight = page.locator(`tr[data-backend="${idOf(1)}"] input`);
+    await page.locator('#pools', { hasText: `discovered as ${NAME}` }).waitFor();
+    const weight = page.locator(`tr[data-key="api/${idOf(1)}"]`, { hasText: 'DNS' }).getByRole('spinbutton');
     await weight.fill('17');
     await weight.press('Enter');
-    await page.locator('.note', { hasText: `${idOf(1)}: weight 100 → 17` }).waitFor();
+    await page.locator('.notification', { hasText: `${idOf(1)}: weight 100 → 17` }).waitFor();
   } finally {
     await browser.close();
   }
