@@ -10,6 +10,7 @@ import type { ClusterNode } from './cluster.ts';
 const CHECK_INTERVAL_MS = 10_000;
 /** Generous, so that a busy machine does not make backends look unhealthy. */
 const CHECK_TIMEOUT_MS = 9_000;
+const ROUTES_COUNT = 10_000;
 const SIZES = {
   large: [600],
   middle: [100],
@@ -36,8 +37,16 @@ export function largeDocument(port: number, closed: number): object {
       };
     }),
   );
-  const routes = pools.map(({ name }) => ({ match: { pathPrefix: `/${name}` }, pool: name }));
-  return { listeners: [{ name: 'web', port: 8080, protocol: 'http', routes: [...routes, { pool: 'large' }] }], pools };
+  return { listeners: [{ name: 'web', port: 8080, protocol: 'http', routes: [{ pool: 'large' }] }], pools };
+}
+
+/** Builds a listener with 10,000 routes, four for each host. They lead to the small pools of `largeDocument`. */
+export function largeListener(): object {
+  const routes = Array.from({ length: ROUTES_COUNT }, (_, index) => ({
+    match: { host: `site-${Math.floor(index / 4)}.example.org`, pathPrefix: `/part-${index % 4}` },
+    pool: `small-${(index % SIZES.small.length) + 1}`,
+  }));
+  return { name: 'web', port: 8080, protocol: 'http', routes };
 }
 
 interface Items<T> {

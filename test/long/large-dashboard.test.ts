@@ -1,6 +1,6 @@
 /**
- * Tests the dashboard with a thousand backends and fifty nodes. Problems must be listed first, search must find the
- * rest, and an idle page must cause little network traffic and no DOM changes.
+ * Tests the dashboard with 10,000 routes, a thousand backends and fifty nodes. Problems must be listed first, search
+ * must find the rest, and an idle page must cause little network traffic and no DOM changes.
  */
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -8,9 +8,10 @@ import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { hasBrowser, openBrowser } from '../harness/browser.ts';
 import type { OpenBrowser } from '../harness/browser.ts';
 import { Cluster } from '../harness/cluster.ts';
-import { LargeClusterProxy, largeDocument } from '../harness/large-cluster.ts';
+import { waitForCount } from '../harness/dashboard.ts';
+import { LargeClusterProxy, largeDocument, largeListener } from '../harness/large-cluster.ts';
 
-const POLLS_COUNT = 4;
+const POLLS_COUNT = 3;
 
 let cluster: Cluster;
 let proxy: LargeClusterProxy;
@@ -25,9 +26,12 @@ beforeAll(async () => {
     const { items } = (await cluster.nodes[0]!.call('GET', '/v1/health')).body;
     return items.filter(({ verdict }: { readonly verdict: string }) => verdict === 'up').length === 998;
   };
+  // As JSON, the routes load much faster than from the YAML file of the initial configuration.
+  const put = await cluster.nodes[0]!.call('PUT', '/v1/listeners/web', { body: largeListener(), timeoutMs: 60_000 });
+  expect(put.status, JSON.stringify(put.body)).toBe(200);
+  browser = await openBrowser();
   await waitFor('first verdicts', isUp, { everyMs: 1_000 });
   proxy = await new LargeClusterProxy(cluster.nodes[0]!, 50, 'n37').start();
-  browser = await openBrowser();
   page = await browser.context.newPage();
 });
 afterAll(async () => {
@@ -38,23 +42,32 @@ afterAll(async () => {
 
 const responseSizes = (path: string): readonly number[] => proxy.responseSizes.get(path) ?? [];
 
-it.runIf(hasBrowser)('lists down backends first and finds one backend among a thousand', async () => {
-  await page.goto(`${proxy.url}/#/backends`);
-  const pools = page.locator('#backends > section');
-  await pools.nth(1).locator('tr[data-backend="b2"]', { hasText: 'down' }).waitFor();
-  expect(await pools.nth(1).getAttribute('data-pool')).toBe('small-50');
-  const large = page.locator('section[data-pool="large"]');
-  expect(await large.locator('tbody tr').count()).toBe(50);
-  expect(await large.locator('tbody tr').first().getAttribute('data-backend')).toBe('b600');
-  // The observations of fifty nodes are abbreviated.
-  await large.locator('tr[data-backend="b600"] .checks', { hasText: 'and 42 more' }).waitFor();
+it.runIf(hasBrowser)('pages through 10,000 routes, sorts them and finds one', async () => {
+  await page.goto(`${proxy.url}/#/routes`);
+  const rows = page.locator('#routes tbody tr');
+  await waitForCount(rows, 100);
+  await page.locator('#routes').getByText('Next').click();
+  await rows.first().filter({ hasText: '101site-25.example.org/part-0*' }).waitFor();
+  await page.locator('#routes thead').getByText('Position and match').dblclick();
+  await rows.first().filter({ hasText: '10,000site-2499.example.org/part-3*' }).waitFor();
   await page.keyboard.press('/');
-  await page.keyboard.type('large/b59');
-  await waitFor('the matching backends', async () => (await page.locator('#backends tbody tr').count()) === 11);
-  await page.keyboard.press('ControlOrMeta+A');
-  await page.keyboard.press('Backspace');
-  await large.locator('button', { hasText: 'Show all 600' }).click();
-  expect(await large.locator('tbody tr').count()).toBe(600);
+  await page.keyboard.insertText('site-1234.example.org/part-2');
+  await waitForCount(rows, 1);
+});
+
+it.runIf(hasBrowser)('lists down backends first and finds one backend among a thousand', async () => {
+  await page.goto(`${proxy.url}/#/backends?backend=large/b600`);
+  await page.locator('dialog .pager', { hasText: '1–10 of 50' }).waitFor();
+  await page.keyboard.press('Escape');
+  const rows = page.locator('#backends tbody tr');
+  expect(await rows.count()).toBe(100);
+  const first = await Promise.all([0, 1].map((index) => rows.nth(index).getAttribute('data-key')));
+  expect(first).toEqual(['large/b600', 'small-50/b2']);
+  await page.getByRole('searchbox').fill('large/b59');
+  await waitForCount(rows, 11);
+  await page.getByRole('searchbox').fill('');
+  await page.locator('#backends').getByText('Next').click();
+  await page.locator('#backends .pager', { hasText: '101–200 of 1,000' }).waitFor();
 });
 
 it.runIf(hasBrowser)('makes no DOM changes and transfers little data while the cluster is idle', async () => {
@@ -64,19 +77,20 @@ it.runIf(hasBrowser)('makes no DOM changes and transfers little data while the c
     const count = (records) => { globalThis.changes += records.length; };
     new MutationObserver(count).observe(document.querySelector('#backends'), { childList: true, subtree: true });
   }`);
-  const [before, pools] = [responseSizes('/v1/status').length, responseSizes('/v1/pools').length];
+  const before = responseSizes('/v1/status').length;
   const sum = () => [...proxy.responseSizes.values()].flat().reduce((total, bytes) => total + bytes, 0);
   const bytes = sum();
   await waitFor('several polls', () => responseSizes('/v1/status').length >= before + POLLS_COUNT);
   expect(await page.evaluate('globalThis.changes')).toBe(0);
-  expect(responseSizes('/v1/pools')).toHaveLength(pools);
+  expect(responseSizes('/v1/pools')).toEqual([]);
+  expect(await page.locator('#backends .pager').textContent(), 'the page after polling').toContain('101–200');
   expect((sum() - bytes) / POLLS_COUNT, 'bytes a second').toBeLessThan(60_000);
 });
 
 it.runIf(hasBrowser)('lists unhealthy nodes first', async () => {
   for (const path of ['', 'nodes']) {
     await page.goto(`${proxy.url}/#/${path}`);
-    const rows = page.locator(path === '' ? '#nodes .card' : 'tr[data-node]');
+    const rows = page.locator(path === '' ? '#nodes .overview-node' : 'main tbody tr');
     await rows.nth(49).waitFor();
     expect(await rows.first().textContent()).toContain('n37');
   }

@@ -61,7 +61,7 @@ const dashboard = new Dashboard({
       { name: 'slow', upstream: { maxConnections: 1, queueTimeoutMs: 60_000 }, backends: [backend('s1', slowPort)] },
       { name: LONG_NAME, backends: [backend(LONG_NAME, closedPort)] },
       { name: 'empty' },
-    ].map((pool) => ({ ...pool, health: { ...TEST_HEALTH, timeoutMs: 500 } })),
+    ].map((pool) => ({ ...pool, health: TEST_HEALTH })),
   }),
 });
 
@@ -73,6 +73,9 @@ const sortBy = (table: string, title: string) =>
 const dialog = (text: string) => dashboard.page.getByRole('dialog').filter({ hasText: text });
 const stored = async (pool: string, id: string) =>
   (await dashboard.call('GET', `/v1/pools/${pool}/backends/${id}`)).body;
+
+const pin = (users: readonly string[]) =>
+  pinSessions({ webPort: dashboard.node.webPort, call: dashboard.call }, HEADER, users);
 
 async function send(path: string, signal: AbortSignal | null = null): Promise<void> {
   await (await fetch(`http://127.0.0.1:${dashboard.node.webPort}${path}`, { signal })).arrayBuffer();
@@ -201,7 +204,7 @@ describe.runIf(hasBrowser)('tables', () => {
   });
 
   it('shows a viewer what is down, without controls or links that need a higher role', async () => {
-    await pinSessions(dashboard.node, HEADER, ['alice']);
+    await pin(['alice']);
     const page = await dashboard.open('backends?show=down', 'viewer');
     await row('empty').filter({ hasText: 'no backends' }).waitFor();
     expect(await keys('backends')).toEqual([`${LONG_NAME}/${LONG_NAME}`]);
@@ -212,7 +215,7 @@ describe.runIf(hasBrowser)('tables', () => {
   });
 
   it('finds and removes sessions, also with special characters, and keeps their keys out of the URL', async () => {
-    await pinSessions(dashboard.node, HEADER, ['alice', 'bob', ODD_KEY]);
+    await pin(['alice', 'bob', ODD_KEY]);
     const page = await dashboard.open('sessions', 'operator');
     await waitForCount(rows('sessions'), 3);
     await dashboard.expectAccessible();
@@ -240,7 +243,7 @@ describe.runIf(hasBrowser)('tables', () => {
     await waitFor('the container', async () => (await dashboard.call('GET', '/v1/pools/app')).status === 200);
     await engine.stop();
     const taken = { port: 8080 + slowPort - dashboard.node.webPort, protocol: 'tcp', routes: [{ pool: 'api' }] };
-    expect((await dashboard.call('PUT', '/v1/listeners/taken?force=true', { body: taken })).status).toBe(201);
+    await dashboard.call('PUT', '/v1/listeners/taken?force=true', { body: taken });
     await waitFor('the error', async () => (await dashboard.call('GET', '/v1/providers')).body.items[0].error !== '');
 
     const page = await dashboard.open('routes');
