@@ -124,6 +124,8 @@ describe.runIf(hasBrowser)('tables', () => {
     await sortBy('routes', 'Queue');
     await rows('routes').first().filter({ hasText: '/slow*' }).locator('.col-queued', { hasText: /^2$/ }).waitFor();
     await expectNoSidewaysScrolling();
+    await page.goto(`http://${dashboard.node.api}/#/backends?sort=-queued`);
+    await rows('backends').first().filter({ hasText: 's1' }).locator('.col-queued', { hasText: '2 shared' }).waitFor();
     holding.abort();
     await held;
   });

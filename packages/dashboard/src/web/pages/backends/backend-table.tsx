@@ -11,7 +11,7 @@ import { Badge, Owner, type Tone } from '../../ui/labels.tsx';
 import { type Column, Table } from '../../ui/table.tsx';
 import { StateField, WeightField } from './controls.tsx';
 import { Detail, linkedUsageColumns } from './parts.tsx';
-import { type BackendRow, healthReason, isFailing, type PoolRow } from './rows.ts';
+import { type BackendRow, healthReason, isAvailable, isFailing, type PoolRow, sharedQueues } from './rows.ts';
 
 const TONE_ORDER: readonly Tone[] = ['bad', 'warn', 'quiet', 'good'];
 
@@ -22,14 +22,9 @@ const IDENTITY_COLUMNS: readonly Column<BackendRow>[] = [
     sortBy: ({ id }) => id,
     cell: ({ key, pool, id, address }) => (
       <>
-        <button
-          type="button"
-          class="link"
-          title="Show the health checks"
-          onClick={() => setParameters({ backend: key })}
-        >
+        <button type="button" class="link" title={key} onClick={() => setParameters({ backend: key })}>
           <Swatch pool={pool} backend={id} />
-          {id}
+          <span>{id}</span>
         </button>
         <Detail text={address} />
       </>
@@ -42,9 +37,9 @@ const IDENTITY_COLUMNS: readonly Column<BackendRow>[] = [
     sortBy: ({ pool }) => pool,
     cell: ({ pool, owner }) => (
       <>
-        <a class="backends-name" href={href('backends', { pool })} title={pool}>
+        <a href={href('backends', { pool })} title={pool}>
           {pool}
-        </a>
+        </a>{' '}
         <Owner owner={owner} />
       </>
     ),
@@ -65,6 +60,29 @@ const IDENTITY_COLUMNS: readonly Column<BackendRow>[] = [
     },
   },
 ];
+
+/**
+ * Most requests wait in the queue of the pool, for whichever backend is free first. They count for every available
+ * backend, so that sorting by queue length finds the overloaded ones.
+ */
+function trafficColumns(traffic: TrafficIndex, isOperator: boolean): Column<BackendRow>[] {
+  const shared = sharedQueues(traffic.data ?? { pools: [], backends: [] });
+  const sharedOf = (row: BackendRow): number => (isAvailable(row) ? (shared.get(row.pool) ?? 0) : 0);
+  const usageOf = (row: BackendRow) => {
+    const usage = traffic.backend(row.pool, row.id);
+    return usage === undefined || sharedOf(row) === 0 ? usage : { ...usage, queued: usage.queued + sharedOf(row) };
+  };
+  const columns = linkedUsageColumns(usageOf, isOperator ? ({ pool, id }) => ({ pool, backend: id }) : null);
+  return columns.map((column) => {
+    if (column.id !== 'queued') return column;
+    const cell = (row: BackendRow) => (
+      <>
+        {column.cell(row)} {sharedOf(row) > 0 && <small>shared</small>}
+      </>
+    );
+    return { ...column, cell, help: 'Requests that wait for this backend, or for any backend of its pool (shared)' };
+  });
+}
 
 function loadColumns(traffic: TrafficIndex, open: ReadonlyMap<string, number>): Column<BackendRow>[] {
   const shareOf = (row: BackendRow): number | null => {
@@ -129,10 +147,9 @@ export function BackendTable({ rows, pools, traffic, filter }: Props) {
   const load = usePoll('GET /v1/load').data;
   const columns = useMemo(() => {
     const open = new Map(load?.items.map((item) => [backendKey(item.pool, item.backend), item.open]));
-    const failuresOf = ({ pool, id }: BackendRow) => ({ pool, backend: id });
     return [
       ...IDENTITY_COLUMNS,
-      ...linkedUsageColumns<BackendRow>(({ pool, id }) => traffic.backend(pool, id), isOperator ? failuresOf : null),
+      ...trafficColumns(traffic, isOperator),
       ...loadColumns(traffic, open),
       ...settingColumns(pools, isOperator),
     ];

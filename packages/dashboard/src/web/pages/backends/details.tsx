@@ -60,7 +60,7 @@ function Facts({ row: { address, weight, owner, health } }: { row: BackendRow })
     <dl class="facts">
       <dt>Health</dt>
       <dd>
-        <Badge tone={tone}>{word}</Badge> <bdi class="quiet">{health?.reason ?? 'Not checked yet.'}</bdi>
+        <Badge tone={tone}>{word}</Badge> <bdi class="quiet">({health?.reason || 'not checked yet'})</bdi>
       </dd>
       <dt>Address</dt>
       <dd>{address}</dd>

@@ -1,7 +1,7 @@
 /** Tests what the Backends page derives from the topology and the health checks. */
 import type { BackendHealth, TopologyBackend } from '@flotilla/shared/api';
 import { expect, it } from 'vitest';
-import { healthReason, impactOfRemoval, mentions, type PoolRow, poolRows, poolState, SELECTIONS } from './rows.ts';
+import { healthReason, impactOfRemoval, mentions, type PoolRow, poolRows, poolState, SELECTIONS, sharedQueues } from './rows.ts';
 
 type Backend = Partial<Pick<TopologyBackend, 'weight' | 'state'> & BackendHealth>;
 
@@ -16,7 +16,7 @@ function poolOf(...backends: readonly Backend[]): PoolRow {
   return poolRows([{ name: 'api', algorithm: 'round-robin', affinity: null, backends: all }], all)[0]!;
 }
 
-const seen = (node: string, ok: boolean, counts = true) => ({ node, ok, counts, at: 0, latencyMs: 1, detail: '', why: '' });
+const seen = (node: string, ok: boolean, counts = true) => ({ node, ok, counts, at: 0, latencyMs: 1, detail: 'refused', why: '' });
 
 it.each<[Backend[], string]>([
   [[], 'bad: no backends'],
@@ -32,8 +32,9 @@ it.each<[Backend, string, string[]]>([
   [{ observers: [seen('n1', true)] }, '', []],
   [{ observers: [seen('n2', false)] }, 'fails on n2', ['differing']],
   [{ observers: [seen('n2', false, false)] }, '', []],
-  [{ verdict: 'down', observers: [seen('n1', false)] }, 'why', ['down']],
-  [{ verdict: 'down', observers: [seen('n1', false), seen('n2', true)] }, 'why', ['down', 'differing']],
+  [{ verdict: 'down', observers: [seen('n1', false)] }, 'refused', ['down']],
+  [{ verdict: 'ejected', observers: [seen('n1', true)] }, 'why', ['down']],
+  [{ verdict: 'down', observers: [seen('n1', false), seen('n2', true)] }, 'refused', ['down', 'differing']],
   [{ avoidedHere: true }, 'by this node; last verdict: up', ['down']],
   [{ weight: 0 }, '', ['out']],
 ])('explains and selects the backend %j', (backend, reason, selections) => {
@@ -54,4 +55,10 @@ it.each<[Backend[], boolean, string]>([
 it('does not attribute the events of a backend with a similar name', () => {
   const texts = ['backend api/b1: weight 1 → 2', 'api/b10 down', 'old-api/b1 down', 'api/b1-new down'];
   expect(texts.filter((text) => mentions(text, 'api/b1'))).toEqual([texts[0]]);
+});
+
+it("leaves requests that wait for a particular backend out of the pool's shared queue", () => {
+  const usage = { pool: 'api', requests: 0, errors: 0, p50Ms: null, p99Ms: null };
+  const shared = sharedQueues({ pools: [{ ...usage, queued: 7 }], backends: [{ ...usage, backend: 'b1', queued: 2 }] });
+  expect(shared.get('api')).toBe(5);
 });

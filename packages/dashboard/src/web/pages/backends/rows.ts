@@ -1,5 +1,5 @@
 /** Combines the topology and the health of the cluster into rows for the tables of backends and pools. */
-import type { BackendHealth, ResourceOwner, TopologyBackend, TopologyPool } from '@flotilla/shared/api';
+import type { BackendHealth, CurrentTraffic, ResourceOwner, TopologyBackend, TopologyPool } from '@flotilla/shared/api';
 import { backendKey, isDown, type State } from '../../cluster/health.ts';
 import { abbreviated, count, figure } from '../../ui/format.ts';
 
@@ -19,7 +19,7 @@ export interface PoolRow extends Omit<TopologyPool, 'backends'> {
 
 export const isFailing = ({ health }: BackendRow): boolean => health !== undefined && isDown(health);
 const isInService = ({ state, weight }: TopologyBackend): boolean => state === 'enabled' && weight > 0;
-const isAvailable = (row: BackendRow): boolean => isInService(row) && !isFailing(row);
+export const isAvailable = (row: BackendRow): boolean => isInService(row) && !isFailing(row);
 
 export function poolRows(pools: readonly TopologyPool[], health: readonly BackendHealth[]): PoolRow[] {
   const healthByKey = new Map(health.map((item) => [backendKey(item.pool, item.backend), item]));
@@ -40,6 +40,13 @@ export function poolState(pool: PoolRow | undefined): State {
   return { tone, word: `${figure(availableCount)} of ${figure(backends.length)} available` };
 }
 
+/** Returns, by pool, how many requests wait for any of its backends and not for a particular one. */
+export function sharedQueues({ pools, backends }: Pick<CurrentTraffic, 'pools' | 'backends'>): Map<string, number> {
+  const shared = new Map(pools.map(({ pool, queued }) => [pool, queued]));
+  for (const { pool, queued } of backends) shared.set(pool, Math.max(0, (shared.get(pool) ?? 0) - queued));
+  return shared;
+}
+
 /** Moves the rows with a problem to the front. Both groups keep their order. */
 export const problemsFirst = <Row>(rows: readonly Row[], hasProblem: (row: Row) => boolean): Row[] => [
   ...rows.filter(hasProblem),
@@ -54,12 +61,14 @@ function dissenters({ health }: BackendRow): string[] {
   return passes ? counted.filter(({ ok }) => !ok).map(({ node }) => node) : [];
 }
 
-/** Returns the reason for the health of a backend, or '' if all nodes see it up. */
+/** Returns a short reason for the health of a backend, or '' if all nodes see it up. */
 export function healthReason(row: BackendRow): string {
   const { health } = row;
   if (health === undefined) return '';
   if (health.avoidedHere) return `by this node; last verdict: ${health.verdict}`;
-  if (health.verdict !== 'up') return health.reason;
+  // The reason of a verdict begins with the count of the votes, which would leave no room for the error.
+  const error = health.verdict === 'down' ? health.observers.find(({ ok, counts }) => counts && !ok) : undefined;
+  if (health.verdict !== 'up') return error?.detail ?? health.reason;
   const nodes = dissenters(row);
   return nodes.length === 0 ? '' : `fails on ${abbreviated(nodes, 2)}`;
 }

@@ -41,12 +41,13 @@ export function ListenerTable({ listeners, traffic, filter }: Props) {
   const errors = bindErrors([own, ...members.filter(({ id, alive }) => alive && id !== own.id)]);
   const nameCell = ({ name, routes }: TopologyListener) => (
     <>
-      <a href={href('routes', { listener: name })}>{name}</a> <small>{count(routes.length, 'route')}</small>
+      <a href={href('routes', { listener: name })}>{name}</a>
+      <Detail text={count(routes.length, 'route')} />
       {errors
         .get(name)
         ?.slice(0, ERRORS_SHOWN_COUNT)
         .map((error) => (
-          <small class="routes-error bad">
+          <small class="routes-line bad">
             <Sign tone="bad" />
             {error}
           </small>

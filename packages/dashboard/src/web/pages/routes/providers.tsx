@@ -40,7 +40,7 @@ function Provider({ name, reports }: { name: string; reports: readonly ProviderS
         {title} is {first.state}
         {on(reports.filter(({ state }) => state === first.state))} since {clock(first.since)}.
       </strong>{' '}
-      Its routes stay in use, but changes do not arrive. <bdi class="routes-error quiet">{first.error}</bdi>
+      Its routes stay in use, but changes do not arrive. <bdi class="routes-line quiet">{first.error}</bdi>
     </Notice>
   );
 }

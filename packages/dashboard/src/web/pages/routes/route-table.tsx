@@ -18,27 +18,35 @@ export const FILTERS_COLUMN: Column<{ readonly filters: readonly string[] }> = {
   cell: ({ filters }) => filters.map((filter) => <span class="tag routes-filter">{filter}</span>),
 };
 
-const matchCell = ({ listener, key, position, match, conditions }: RouteRow) => (
+const matchCell = ({ listener, key, position, host, path, match, conditions }: RouteRow) => (
   <div class="routes-match">
     <span class="routes-position quiet num">{figure(position)}</span>
     <div>
       <a href={href('map', { listener, route: key })} title="Show on the map">
-        {match === '' ? <em>any request</em> : <bdi>{match}</bdi>}
+        {match === '' && <em>{conditions.length === 0 ? 'everything' : 'any host and path'}</em>}
+        {host !== null && <bdi>{host}</bdi>}
+        {path !== null && <wbr />}
+        {path !== null && <bdi>{match.slice(host?.length)}</bdi>}
       </a>
       {conditions.map((condition) => (
-        <Detail text={condition} />
+        <small class="routes-line">
+          <bdi>{condition}</bdi>
+        </small>
       ))}
     </div>
   </div>
 );
 
 function targetCell({ action, response, pools: targets }: RouteRow, pools: ReadonlyMap<string, PoolRow>) {
-  if (action !== 'pool')
+  if (action !== 'pool') {
+    const [status, ...location] = response.split(' ');
     return (
       <>
-        <span class="quiet">{action}</span> <bdi>{response}</bdi>
+        {`${action} ${status}`}
+        <Detail text={location.join(' ')} />
       </>
     );
+  }
   return targets.map(({ pool, percent }) => {
     const { tone, word } = poolState(pools.get(pool));
     return (
