@@ -84,6 +84,8 @@ async function send(path: string, signal: AbortSignal | null = null): Promise<vo
 /** Changes the weight of a backend through the API, and waits until the page has polled it. */
 async function changeElsewhere(weight: number): Promise<void> {
   await dashboard.call('PATCH', '/v1/pools/slow/backends/s1', { body: { weight } });
+  // The page polls at once when its tab becomes visible, which saves waiting for the interval.
+  await dashboard.page.evaluate(`document.dispatchEvent(new Event('visibilitychange'))`);
   const field = dashboard.page.getByLabel('Weight of slow/s1');
   await waitFor('the next poll', async () => (await field.inputValue()) === `${weight}`);
 }
@@ -138,11 +140,12 @@ describe.runIf(hasBrowser)('tables', () => {
     await changeElsewhere(99);
     expect(await page.evaluate('getSelection().toString()')).toContain('127.0.0.1:');
 
-    // The row would move to the top, which must neither interrupt the typing nor save half of the number.
+    // The heaviest backend must wait for its move to the top, and half of a number must not be saved.
     await sortBy('backends', 'Weight');
     const field = page.getByLabel('Weight of api/b10');
     await field.fill('1');
     await changeElsewhere(500);
+    expect((await keys('backends')).at(-1)).toBe('slow/s1');
     await page.keyboard.type('7');
     expect((await stored('api', 'b10')).weight).toBe(100);
     await page.keyboard.press('Enter');
