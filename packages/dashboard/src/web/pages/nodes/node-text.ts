@@ -61,17 +61,22 @@ function detailsOf(member: MemberStatus, hasQuorum: boolean, nowMs: number): str
   return healed === null ? '' : `Replaced its state at ${clock(healed.at)}`;
 }
 
-export function nodeRow(member: MemberStatus, { status, isStale }: ClusterView, nowMs: number): NodeRow {
+function roleOf({ id, voter, role }: MemberStatus, status: ClusterView['status'], isCurrent: boolean): string {
+  if (!voter) return role === 'none' ? 'none' : 'learner';
+  if (!isCurrent) return status.store === null ? 'voter' : 'member';
+  // The leader is taken from the same response as the quorum, so that the two never contradict each other.
+  return status.leader?.id === id ? 'leader' : 'follower';
+}
+
+function nodeRow(member: MemberStatus, { status, isStale }: ClusterView, nowMs: number): NodeRow {
   const state = nodeState(member, status.quorum);
   const isCurrent = status.quorum && member.alive && !isStale;
-  // The leader is taken from the same response as the quorum, so that the two never contradict each other.
-  const voterRole = status.leader?.id === member.id ? 'leader' : 'follower';
   const behind = isCurrent && member.matchIndex !== null ? status.appliedIndex - member.matchIndex : null;
   return {
     member,
     state: isStale ? { tone: 'quiet', word: 'unknown' } : state,
     details: isStale ? `Last known state: ${state.word}` : detailsOf(member, status.quorum, nowMs),
-    role: !member.voter ? 'learner' : isCurrent ? voterRole : status.store === null ? 'voter' : 'member',
+    role: roleOf(member, status, isCurrent),
     behind: behind !== null && behind < BEHIND_SHOWN_COUNT ? 0 : behind,
   };
 }

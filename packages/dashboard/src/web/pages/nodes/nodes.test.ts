@@ -101,7 +101,7 @@ it.each([
   ['return', null, cluster([{ ...inDrain('drained'), ...DOWN }, {}, {}])],
   ['return', 'It is fenced, because its state differs from that of the other nodes.', cluster([FENCED, {}, {}])],
   ['lead', 'It is already the leader.', cluster([{}])],
-  ['lead', 'It does not vote until it has caught up.', cluster([{ voter: false }, {}])],
+  ['lead', 'Only a voting node can lead.', cluster([{ voter: false }, {}])],
   ['restart', 'Drain it first.', cluster([{}])],
   ['restart', 'Wait until the drain has finished.', cluster([inDrain('draining')])],
   ['restart', null, cluster([inDrain('drained'), DOWN, DOWN], NO_QUORUM)],

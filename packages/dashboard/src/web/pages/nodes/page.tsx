@@ -76,7 +76,7 @@ const actionsColumn = (view: ClusterView): Column<NodeRow> => ({
 function adviceText({ status, isStale }: ClusterView): string {
   if (isStale) return 'No action is possible until this node responds again.';
   if (status.quorum) return 'Drain a node before you restart or stop it.';
-  return 'For now, the only possible actions are to restart or stop a node that is already drained.';
+  return 'For now, you can only restart or stop drained nodes.';
 }
 
 export function NodesPage() {

@@ -47,7 +47,7 @@ const RULES: Readonly<Record<ActionName, readonly Rule[]>> = {
     quorum,
     running,
     ({ id }, { status }) => (status.leader?.id === id ? 'It is already the leader.' : null),
-    ({ voter }) => (voter ? null : 'It does not vote until it has caught up.'),
+    ({ voter }) => (voter ? null : 'Only a voting node can lead.'),
   ],
   restart: [running, drained],
   stop: [running, drained],
