@@ -5,6 +5,7 @@
 import 'reflect-metadata';
 import { createPrivateKey, createPublicKey, randomBytes, X509Certificate as NodeCertificate } from 'node:crypto';
 import { isIP } from 'node:net';
+import { issuerOf, subjectOf } from '@flotilla/shared/runtime';
 import {
   AuthorityKeyIdentifierExtension,
   BasicConstraintsExtension,
@@ -116,8 +117,8 @@ export function viewCertificate(certPem: string, caPem: string | null): Certific
   const certificate = new NodeCertificate(certPem);
   const endMs = Date.parse(certificate.validTo);
   return {
-    subject: certificate.subject.replaceAll('\n', ', '),
-    issuer: certificate.issuer.replaceAll('\n', ', '),
+    subject: subjectOf(certificate),
+    issuer: issuerOf(certificate),
     names: certificate.subjectAltName ?? '',
     validFrom: new Date(certificate.validFrom).toISOString(),
     validTo: new Date(endMs).toISOString(),

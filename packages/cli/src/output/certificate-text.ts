@@ -1,6 +1,6 @@
 /** Summarizes a certificate by its names and validity period. */
 import type { X509Certificate } from 'node:crypto';
-import { certificatesOf } from '@flotilla/shared/runtime';
+import { certificatesOf, subjectOf } from '@flotilla/shared/runtime';
 
 /** Maximum number of names to list. */
 const NAMED_COUNT = 3;
@@ -14,9 +14,10 @@ export function certificateText(pem: unknown): string {
   return `${namesOf(first)}, valid ${day(first.validFrom)} to ${day(first.validTo)}${more}`;
 }
 
-function namesOf({ subject, subjectAltName = '' }: X509Certificate): string {
+function namesOf(certificate: X509Certificate): string {
+  const { subjectAltName = '' } = certificate;
   const names = [...subjectAltName.matchAll(/(?:DNS|IP Address):([^,]+)/g)].map(([, name]) => name);
-  if (names.length === 0) return subject.replaceAll('\n', ', ');
+  if (names.length === 0) return subjectOf(certificate);
   const rest = names.length - NAMED_COUNT;
   return rest <= 0 ? names.join(', ') : `${names.slice(0, NAMED_COUNT).join(', ')} and ${rest} more`;
 }

@@ -4,7 +4,14 @@
  */
 import type { X509Certificate } from 'node:crypto';
 import type { CertificateAge } from '@flotilla/shared';
-import { CERTIFICATE_WARN_MS, certificatesOf, chainAdvice, chainEndMs, missingIssuer } from '@flotilla/shared/runtime';
+import {
+  CERTIFICATE_WARN_MS,
+  certificateLabel,
+  certificatesOf,
+  chainAdvice,
+  chainEndMs,
+  missingIssuer,
+} from '@flotilla/shared/runtime';
 import type { Credentials } from '../ports.ts';
 
 interface Validity {
@@ -136,5 +143,5 @@ function expiryWarning({ use, name, validTo, daysLeft }: CertificateAge): string
 }
 
 function validityOf(certificate: X509Certificate): Validity {
-  return { subject: certificate.subject.replaceAll('\n', ', '), endMs: Date.parse(certificate.validTo) };
+  return { subject: certificateLabel(certificate), endMs: Date.parse(certificate.validTo) };
 }

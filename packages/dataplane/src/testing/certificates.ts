@@ -2,6 +2,7 @@
 // The dependency injection container of the X.509 library requires this import to come first.
 import 'reflect-metadata';
 import { webcrypto } from 'node:crypto';
+import { isIP } from 'node:net';
 import {
   BasicConstraintsExtension,
   SubjectAlternativeNameExtension,
@@ -60,6 +61,7 @@ export class TestAuthority {
     return new TestAuthority(certificate, keys);
   }
 
+  /** An empty `commonName` gives an empty subject. `dnsNames` may include IP addresses. */
   async issue(
     commonName: string,
     dnsNames: readonly string[] = [commonName],
@@ -71,12 +73,16 @@ export class TestAuthority {
       ...VALID,
       notAfter,
       serialNumber: (++this.#serial).toString(16).padStart(4, '0'),
-      subject: `CN=${commonName}`,
+      subject: commonName === '' ? '' : `CN=${commonName}`,
       issuer: this.#certificate.subject,
       publicKey: keys.publicKey,
       signingKey: this.#keys.privateKey,
       signingAlgorithm: ALGORITHM,
-      extensions: [new SubjectAlternativeNameExtension(dnsNames.map((value) => ({ type: 'dns', value })))],
+      extensions: [
+        new SubjectAlternativeNameExtension(
+          dnsNames.map((value) => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value })),
+        ),
+      ],
     });
     const key = Buffer.from(await webcrypto.subtle.exportKey('pkcs8', keys.privateKey)).toString('base64');
     const lines = key.match(/.{1,64}/g)?.join('\n') ?? '';

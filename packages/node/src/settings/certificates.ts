@@ -5,7 +5,7 @@
 import { createSecureContext } from 'node:tls';
 import { X509Certificate } from 'node:crypto';
 import { errorText } from '@flotilla/shared';
-import { checkCertificates } from '@flotilla/shared/runtime';
+import { certificateLabel, checkCertificates, subjectOf } from '@flotilla/shared/runtime';
 import type { SettingKey } from './definitions.ts';
 import type { NodeSettings } from './types.ts';
 
@@ -53,8 +53,8 @@ export function renewalError({ nodeId, tls, store }: NodeSettings): string | nul
   if (tls === null) return null;
   const certificate = new X509Certificate(tls.cert);
   const names = (certificate.subjectAltName ?? '').split(', ');
-  const isNamed = names.includes(`DNS:${nodeId}`) || certificate.subject.split('\n').includes(`CN=${nodeId}`);
-  if (!isNamed) return `the certificate is for ${certificate.subject.replaceAll('\n', ', ')}, not for ${nodeId}`;
+  const isNamed = names.includes(`DNS:${nodeId}`) || subjectOf(certificate).split(', ').includes(`CN=${nodeId}`);
+  if (!isNamed) return `the certificate is for ${certificateLabel(certificate)}, not for ${nodeId}`;
   if (Date.parse(certificate.validTo) < Date.now()) return `the certificate expired on ${certificate.validTo}`;
   return null;
 }

@@ -17,7 +17,7 @@ export function missingIssuer(
   if (leaf === undefined) return null;
   const hasIssuer = [leaf, ...others, ...authorities].some((certificate) => isIssuerOf(certificate, leaf));
   if (hasIssuer || publicRoots(leaf.issuer).some((root) => isIssuerOf(root, leaf))) return null;
-  return oneLineName(leaf.issuer);
+  return issuerOf(leaf);
 }
 
 export function chainAdvice(missing: string): string {
@@ -27,7 +27,16 @@ export function chainAdvice(missing: string): string {
 const isIssuerOf = (issuer: X509Certificate, certificate: X509Certificate): boolean =>
   certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
 
-const oneLineName = (name: string): string => name.replaceAll('\n', ', ');
+/** Despite its types, Node.js returns undefined for an empty name. Many CAs issue certificates without a subject. */
+const oneLineName = (name: string | undefined): string => name?.replaceAll('\n', ', ') ?? '';
+
+export const subjectOf = (certificate: X509Certificate): string => oneLineName(certificate.subject);
+export const issuerOf = (certificate: X509Certificate): string => oneLineName(certificate.issuer);
+
+/** Names a certificate in a message: by its subject, or else by its first alternative name. */
+export function certificateLabel(certificate: X509Certificate): string {
+  return subjectOf(certificate) || (certificate.subjectAltName?.split(', ')[0] ?? '');
+}
 
 let roots: Map<string, X509Certificate[]> | null = null;
 

@@ -5,7 +5,7 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import { errorText, type ErrorDetail } from '../errors.ts';
-import { chainAdvice, missingIssuer } from './certificate-chain.ts';
+import { certificateLabel, chainAdvice, missingIssuer } from './certificate-chain.ts';
 import type { CertificateConfig } from './config.ts';
 
 const DAY_MS = 86_400_000;
@@ -46,8 +46,8 @@ export function checkCertificate(
   checkKey(certificate.keyPem, chain[0], `${path}.keyPem`, errors);
   if (errors.length === 0 && mayBeRejected(chain)) checkUsable(certificate, path, errors);
   const missing = missingIssuer(chain, authorities);
-  if (missing !== null)
-    warnings.push({ path: `${path}.certPem`, message: `"${nameOf(chain[0])}" ${chainAdvice(missing)}` });
+  if (chain[0] !== undefined && missing !== null)
+    warnings.push({ path: `${path}.certPem`, message: `"${certificateLabel(chain[0])}" ${chainAdvice(missing)}` });
   return { errors, warnings };
 }
 
@@ -89,7 +89,7 @@ function parseChain(pem: string, path: string, errors: ErrorDetail[]): X509Certi
 }
 
 function checkValidityPeriod(certificate: X509Certificate, path: string, nowMs: number, warnings: ErrorDetail[]): void {
-  const name = nameOf(certificate);
+  const name = certificateLabel(certificate);
   const endMs = Date.parse(certificate.validTo);
   if (endMs < nowMs) warnings.push({ path, message: `"${name}" expired on ${certificate.validTo}` });
   else if (endMs - nowMs < CERTIFICATE_WARN_MS)
@@ -98,8 +98,6 @@ function checkValidityPeriod(certificate: X509Certificate, path: string, nowMs: 
     warnings.push({ path, message: `"${name}" is not valid before ${certificate.validFrom}` });
   }
 }
-
-const nameOf = (certificate: X509Certificate | undefined): string => certificate?.subject.replaceAll('\n', ', ') ?? '';
 
 function checkKey(pem: string, leaf: X509Certificate | undefined, path: string, errors: ErrorDetail[]): void {
   let key: KeyObject;
