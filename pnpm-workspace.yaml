@@ -21,6 +21,7 @@ catalog:
   '@grpc/grpc-js': 1.14.7
   '@grpc/proto-loader': 0.8.1
   '@lezer/highlight': 1.2.5
+  '@noble/hashes': 2.5.1
   '@peculiar/x509': 2.2.0
   '@preact/signals': 2.12.0
   '@types/dns-packet': 5.6.5

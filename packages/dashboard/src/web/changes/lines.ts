@@ -4,20 +4,9 @@
  */
 import type { ConfigChange } from '@flotilla/shared/api';
 import { align, type Matching } from './align.ts';
-import {
-  choose,
-  type Field,
-  fieldsOf,
-  isDefault,
-  isEqual,
-  isObject,
-  isPem,
-  type Schema,
-  schemaAt,
-  type Value,
-  valueText,
-} from './fields.ts';
+import { type Field, fieldsOf, isDefault, isPem, type Value, valueText } from './fields.ts';
 import { certificateBlocks } from './pem.ts';
+import { isEqual, isObject, propertiesOf, type Schema, schemaAt } from './schema.ts';
 
 /** Lists of plain values up to this length are shown whole. */
 const SHORT_LIST_COUNT = 5;
@@ -57,7 +46,7 @@ function compare(place: Place, before: unknown, after: unknown): Line[] {
   if (after === undefined || (after === null && isNested(before))) return whole('removed', place, before);
   if (isObject(before) && isObject(after))
     return [...new Set([...Object.keys(before), ...Object.keys(after)])].flatMap((key) => {
-      const property = choose(schema, key in after ? after : before)?.properties?.[key];
+      const property = propertiesOf(schema, key in after ? after : before)?.get(key);
       return compare({ path: `${path}.${key}`, schema: property }, before[key], after[key]);
     });
   if (Array.isArray(before) && Array.isArray(after)) {
@@ -71,6 +60,8 @@ function compare(place: Place, before: unknown, after: unknown): Line[] {
 function whole(kind: 'added' | 'removed', { path, schema }: Place, value: unknown): Line[] {
   if (isDefault(schema, value)) return [];
   if (!isNested(value)) return [{ kind, path, [kind === 'added' ? 'after' : 'before']: valueText(value) }];
+  if (Array.isArray(value))
+    return compareLists({ path, schema }, kind === 'added' ? [] : value, kind === 'added' ? value : []);
   const isInPath = (field: Field) => ['name', 'id'].includes(field.path) && path.endsWith(`.${field.value}`);
   return [{ kind, path, fields: fieldsOf(schema, value).filter((field) => !isInPath(field)) }];
 }
@@ -112,9 +103,8 @@ function labelOf(item: unknown): string {
 }
 
 function compareLists({ path, schema }: Place, before: readonly unknown[], after: readonly unknown[]): Line[] {
-  const items = choose(schema, after)?.items;
   return align(before, after, ITEMS).flatMap(({ from, to, isMoved }): Line[] => {
-    const place = { path: `${path}[${to ?? from}]`, schema: items };
+    const place = { path: `${path}[${to ?? from}]`, schema: schema?.items };
     if (from === null) return whole('added', place, after[to ?? -1]);
     if (to === null) return whole('removed', place, before[from]);
     const label = labelOf(after[to]);

@@ -1,6 +1,7 @@
 /** Parses a certificate without `crypto.subtle`, which pages served over plain HTTP lack. Import this file lazily. */
 // The dependency injection container of the X.509 library requires this import to come first.
 import 'reflect-metadata';
+import { sha256 } from '@noble/hashes/sha2.js';
 import { SubjectAlternativeNameExtension, X509Certificate } from '@peculiar/x509';
 import { abbreviated } from '../ui/format.ts';
 
@@ -28,10 +29,13 @@ export function summarize(block: string): string | null {
     const certificate = new X509Certificate(der);
     const { notBefore, notAfter } = certificate;
     const state = notAfter.getTime() < Date.now() ? ' (expired)' : '';
-    // Names, dates and even serial numbers can be equal in different certificates.
-    const bytes = [...new Uint8Array(certificate.signature).subarray(-ID_BYTES)];
-    const id = bytes.map((byte) => byte.toString(16).padStart(2, '0')).join(':');
-    return `${namesOf(certificate)}, valid ${day(notBefore)} to ${day(notAfter)}${state}, signature …${id}`;
+    // Names, dates and even serial numbers can be equal in different certificates. OpenSSL prints the same fingerprint.
+    const bytes = [...sha256(new Uint8Array(certificate.rawData)).subarray(0, ID_BYTES)];
+    const id = bytes
+      .map((byte) => byte.toString(16).padStart(2, '0'))
+      .join(':')
+      .toUpperCase();
+    return `${namesOf(certificate)}, valid ${day(notBefore)} to ${day(notAfter)}${state}, SHA-256 ${id}…`;
   } catch {
     return null;
   }
