@@ -31,6 +31,8 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ['GET', '/v1/pools/{api}/backends', 200],
   ['GET', BACKEND, 200],
   ['GET', '/v1/certificates/{site}', 200],
+  ['GET', '/v1/certificate-status', 200],
+  ['GET', '/v1/certificate-status/{site}/chain', 200],
   ['PATCH', `${BACKEND}?dryRun=true`, 200, { body: { weight: 10 } }],
   ['PATCH', BACKEND, 412, { body: { weight: 1 }, headers: { 'if-match': '"1"' } }],
   ['PATCH', BACKEND, 200, { body: { weight: 90 } }],

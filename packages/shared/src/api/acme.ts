@@ -3,7 +3,7 @@ import type { Static } from 'typebox';
 import { oneOf } from '../schema/build.ts';
 import { boolean, integer, listOf, nullable, object, string, strings } from './fields.ts';
 
-const AcmeCertificateSchema = object({
+export const AcmeCertificateSchema = object({
   name: string(),
   domains: strings(),
   status: oneOf(

@@ -1,6 +1,7 @@
 /** The response schemas of the HTTP API, and their types. Clients import only the types, so they do not load TypeBox. */
 export type { AcmeCertificate } from './acme.ts';
 export type { BackendHealth, BackendLoad, DiscoveryStatus, StickySession } from './backends.ts';
+export type { CertificateStatus, ChainEntry } from './certificates.ts';
 export type {
   CertificateAge,
   DrainStatus,

@@ -7,6 +7,7 @@ import { ERROR_CODES, type ErrorCode } from '../errors.ts';
 import { oneOf } from '../schema/build.ts';
 import { ACME_RESPONSES } from './acme.ts';
 import { BackendHealthSchema, BackendLoadSchema, DiscoverySchema, SessionSchema } from './backends.ts';
+import { CERTIFICATE_RESPONSES } from './certificates.ts';
 import * as cluster from './cluster.ts';
 import * as config from './configuration.ts';
 import { ENROLLMENT_RESPONSES } from './enrollment.ts';
@@ -132,6 +133,7 @@ export const RESPONSES = {
   }),
   'POST /v1/traces/:id/end': traceOnAllNodes,
   ...ACME_RESPONSES,
+  ...CERTIFICATE_RESPONSES,
   ...ENROLLMENT_RESPONSES,
   ...PROVIDER_RESPONSES,
 } as const;

@@ -7,7 +7,7 @@ import type { ReadonlyState } from '../../state-machine/index.ts';
 import { nextAttemptMs } from './issuer.ts';
 import { WARNINGS_MAX_COUNT } from './limits.ts';
 import { isOverdue } from './renewal.ts';
-import { accountId, settingsOf } from './state/reads.ts';
+import { accountId, certificateId, settingsOf } from './state/reads.ts';
 import type { AcmeCertificateRow } from './state/tables.ts';
 
 const iso = (ms: number): string => new Date(ms).toISOString();
@@ -54,6 +54,20 @@ function viewOf(state: ReadonlyState, name: string, row: AcmeCertificateRow): Ac
 
 export function acmeViews(state: ReadonlyState, nowMs = Date.now()): AcmeCertificate[] {
   return entriesOf(state, nowMs).flatMap(([name, row]) => viewOf(state, name, row));
+}
+
+/** Returns undefined unless the entry has `acme` settings. */
+export function acmeViewOf(
+  state: ReadonlyState,
+  name: string,
+): { acme: AcmeCertificate; isOrdering: boolean } | undefined {
+  const settings = state.certificates.get(name)?.acme;
+  const id = settings === undefined ? '' : certificateId(settings);
+  const row = state.acmeCertificates.get(id);
+  if (row === undefined) return undefined;
+  const [acme] = viewOf(state, name, withOverdue(row, Date.now()));
+  const isRunning = (state.acmeOrders.get(id)?.attempt ?? 0) !== 0;
+  return acme && { acme, isOrdering: isRunning || (row.isRequested && row.fault === '') };
 }
 
 export function acmeWarnings(state: ReadonlyState, nowMs = Date.now()): string[] {
