@@ -1,0 +1,155 @@
+/** The dialog with all names of a certificate, its problems and its chain. */
+import type { CertificateStatus, ChainEntry } from '@flotilla/shared/api';
+import { LOCAL } from '../../api/client.ts';
+import { usePoll } from '../../api/poll.ts';
+import { Dialog } from '../../ui/dialog.tsx';
+import { count } from '../../ui/format.ts';
+import { ownerName } from '../../ui/labels.tsx';
+import { LoadState, Notice } from '../../ui/page.tsx';
+import { NextStep, renewalKind, StateBadge, Users, utcTime } from './cells.tsx';
+import { relativeTime, type Row } from './rows.ts';
+import { allNames } from './search.ts';
+
+const USERS_MAX_COUNT = 50;
+const CHAIN_POLL_MS = 5000;
+
+function Problems({ certificate: { acme, chain } }: { certificate: CertificateStatus }) {
+  return (
+    <>
+      {acme?.status === 'failing' && (
+        <Notice tone="warn">
+          {acme.attempts > 0 && `${count(acme.attempts, 'attempt')} so far. `}Last error: <bdi>{acme.fault}</bdi>
+        </Notice>
+      )}
+      {chain?.missingIssuer !== undefined && (
+        <Notice tone="warn">
+          The chain lacks the certificate of the issuer <bdi>“{chain.missingIssuer}”</bdi>, so many clients reject it.
+          Append the intermediate certificate, or add your private CA to the configuration.
+        </Notice>
+      )}
+    </>
+  );
+}
+
+function Renewal({ certificate }: { certificate: CertificateStatus }) {
+  const { acme, owner, name, kind } = certificate;
+  if (acme !== undefined)
+    return (
+      <>
+        {renewalKind(certificate)} (ACME), <NextStep certificate={certificate} />
+      </>
+    );
+  if (owner !== undefined) return <>{renewalKind(certificate)}: replace it at its source.</>;
+  if (kind === 'authority') return <>Manual: replace it in the configuration.</>;
+  return (
+    <>
+      Manual: replace it with <code>flotilla certs put {name}</code>.
+    </>
+  );
+}
+
+const entryItem = ({ subject, issuer, validFrom, validTo, key, serialNumber, fingerprint }: ChainEntry) => (
+  <li>
+    <strong>{subject === '' ? 'No subject' : <bdi>{subject}</bdi>}</strong>
+    <dl class="facts">
+      <dt>Issuer</dt>
+      <dd>{issuer === subject ? 'Itself' : <bdi>{issuer}</bdi>}</dd>
+      <dt>Valid</dt>
+      <dd class={Date.parse(validTo) < Date.now() ? 'bad' : ''}>
+        {utcTime(validFrom)} to {utcTime(validTo)}
+        {Date.parse(validTo) < Date.now() && ' (expired)'}
+      </dd>
+      <dt>Key</dt>
+      <dd>{key}</dd>
+      <dt>Serial</dt>
+      <dd>
+        <code>{serialNumber}</code>
+      </dd>
+      <dt>SHA-256</dt>
+      <dd>
+        <code>{fingerprint}</code>
+      </dd>
+    </dl>
+  </li>
+);
+
+function Chain({ certificate: { name, kind } }: { certificate: CertificateStatus }) {
+  const polled = usePoll('GET /v1/certificate-status/:name/chain', {
+    params: { name },
+    query: LOCAL,
+    everyMs: CHAIN_POLL_MS,
+  });
+  return (
+    <>
+      <h3>{kind === 'authority' ? 'Certificates in the bundle' : 'Chain'}</h3>
+      <LoadState {...polled} />
+      <ol class="certificates-chain">{polled.data?.items.map(entryItem)}</ol>
+    </>
+  );
+}
+
+function Expires({ chain: { validTo, expiresFirst } }: { chain: NonNullable<CertificateStatus['chain']> }) {
+  return (
+    <>
+      {utcTime(validTo)}, {relativeTime(Date.parse(validTo), Date.now())}
+      {expiresFirst !== undefined && (
+        <small class="certificates-second">
+          <bdi>{expiresFirst}</bdi> expires first.
+        </small>
+      )}
+    </>
+  );
+}
+
+export function Details({ row: { certificate, state }, onClose }: { row: Row; onClose: () => void }) {
+  const { name, kind, names, chain, owner, usedBy, acme } = certificate;
+  const all = allNames(certificate);
+  return (
+    <Dialog title={`${kind === 'authority' ? 'CA bundle' : 'Certificate'} ${name}`} onClose={onClose}>
+      <Problems certificate={certificate} />
+      <dl class="facts">
+        <dt>State</dt>
+        <dd>
+          <StateBadge state={state} />
+        </dd>
+        <dt>Expiry</dt>
+        <dd>{chain === null ? '–' : <Expires chain={chain} />}</dd>
+        <dt>Renewal</dt>
+        <dd>
+          <Renewal certificate={certificate} />
+        </dd>
+        {typeof acme?.account === 'string' && (
+          <>
+            <dt>Account</dt>
+            <dd>
+              <bdi>{acme.account}</bdi>
+            </dd>
+          </>
+        )}
+        <dt>Source</dt>
+        <dd>
+          {ownerName(owner)}
+          {owner !== undefined && <bdi>: {owner.object}</bdi>}
+        </dd>
+        <dt>Used by</dt>
+        <dd>
+          <Users users={usedBy} most={USERS_MAX_COUNT} />
+        </dd>
+      </dl>
+      {kind === 'certificate' && (
+        <>
+          <h3>{count(all.length, 'name')}</h3>
+          <ul class="certificates-all-names">
+            {all.map((each) => (
+              <li key={each}>
+                <bdi>{each}</bdi>
+                {!names.includes(each) && <small> (not issued yet)</small>}
+              </li>
+            ))}
+          </ul>
+        </>
+      )}
+      {chain !== null && <Chain certificate={certificate} />}
+    </Dialog>
+  );
+}
