@@ -3,15 +3,17 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import { connect } from 'node:tls';
-import { joinStats, type ListenerInput, ROUTE_COUNTS_LENGTH, routeId, routingUpdate } from '@flotilla/shared';
+import { type ListenerInput, type ProxyToControl, ROUTE_COUNTS_LENGTH, routeId, routingUpdate } from '@flotilla/shared';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
-import { STATS_PART_BACKENDS_COUNT } from '../limits.ts';
+import { STATS_PART_BACKENDS_COUNT, STATS_PART_ROUTES_COUNT } from '../limits.ts';
+import { StatsRecorder } from '../metrics/stats-recorder.ts';
 import { configuredSnapshot, send, startApp } from '../testing/configured-proxy.ts';
 import { startProxyThreads } from '../testing/proxy-threads.ts';
 import { RawBackend, rawClient } from '../testing/raw-tcp.ts';
 import { backendSpec, poolSpec, routeTo } from '../testing/snapshots.ts';
 import { startStreamBackend, StreamFixture } from '../testing/stream-fixture.ts';
+import { StatsReporter } from './stats-reporter.ts';
 
 type Match = Parameters<typeof routeTo>[1];
 type Totals = Record<string, { requests: number; errors: number; timed: number }>;
@@ -174,27 +176,33 @@ test.each([
   await expectQueued({});
 });
 
-test('reports each counter once if requests for the statistics of a large configuration overlap', async () => {
+test('reports more routes than fit into one message, from an update that left them encoded', async () => {
   const threads = startProxyThreads();
   onTestFinished(() => threads.close());
   const thread = threads.threads[0]!;
   const [port = 0] = await freePorts(1);
-  const names = Array.from({ length: STATS_PART_BACKENDS_COUNT + 1 }, (_, at) => `p${at}`);
+  const names = Array.from({ length: STATS_PART_ROUTES_COUNT + 1 }, (_, at) => `p${at}`);
   const routes = names.map((pool) => ({ match: { host: `${pool}.test` }, pool }));
   const snapshot = configuredSnapshot({ port, routes }, { pools: Object.fromEntries(names.map((name) => [name, 1])) });
   // Pools without backends respond at once. The update is large enough for the routes to stay encoded.
   thread.send({ type: 'snapshot', ...routingUpdate({ ...snapshot, pools: names.map((name) => poolSpec(name)) }) });
   await thread.active(snapshot.index);
   for (const name of names) await send(port, '/', { headers: { host: `${name}.test` } });
-
-  for (const id of [101, 102, 103]) thread.send({ type: 'collect', id });
-  const answered = () =>
-    thread.of('stats').flatMap(({ id, otherIds = [], hasMore }) => (hasMore ? [] : [...otherIds, id]));
-  await expect.poll(answered, { timeout: 10_000, interval: 5 }).toEqual([101, 102, 103]);
-  const parts = thread.of('stats');
-  const firstReport = parts.slice(0, parts.findIndex(({ hasMore }) => !hasMore) + 1);
-  expect(joinStats(firstReport.map(({ stats }) => stats)).requests).toHaveLength(names.length);
   expect(await totals(thread)).toEqual(
     Object.fromEntries(names.map((name) => [idOf({ host: `${name}.test` }), counted(1, 1)])),
   );
+});
+
+test('finishes a report of several parts before it answers all later requests with one more', async () => {
+  const stats = new StatsRecorder();
+  for (let at = 0; at <= STATS_PART_BACKENDS_COUNT; at++) stats.listener('web').request('app', `b${at}`, 200, 1);
+  const sent: ProxyToControl[] = [];
+  const reporter = new StatsReporter(stats, (message) => sent.push(message));
+  await Promise.all([1, 2, 3].map(async (id) => reporter.collect(id)));
+  expect(sent).toMatchObject([
+    { id: 1, hasMore: true },
+    { id: 1, hasMore: false, otherIds: [] },
+    { id: 3, hasMore: true },
+    { id: 3, hasMore: false, otherIds: [2] },
+  ]);
 });

@@ -7,7 +7,7 @@ const VALUE_MAX_CHARS = 80;
 
 export function describeRoute(route: RouteSpec): Omit<TopologyRoute, 'key' | 'owner'> {
   const { match, action, filters = [], passthrough } = route;
-  const { host, sni, path, pathPrefix, method, headers, ...extended } = match;
+  const { host, sni, path: _path, pathPrefix: _pathPrefix, method, headers, ...extended } = match;
   const hosts = [host, sni, patternText(match.hostRegex)];
   const paths = pathTexts(match);
   const header = Object.fromEntries(headers.map(({ name, value }) => [name, value]));
