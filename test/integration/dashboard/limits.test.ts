@@ -32,10 +32,7 @@ function document(): object {
   const backends = [{ id: 'b1', address: `127.0.0.1:${(backend.address() as AddressInfo).port}` }];
   return {
     listeners: [{ name: 'web', port: 8080, protocol: 'http', accessLog: { sampleRatio: 1 }, routes }],
-    pools: [
-      { name: 'app', health: { protocol: 'none' }, outlier: null, retry: { attempts: 0 }, backends },
-      { name: 'empty' },
-    ],
+    pools: [{ name: 'app', health: { protocol: 'none' }, outlier: null, backends }, { name: 'empty' }],
   };
 }
 

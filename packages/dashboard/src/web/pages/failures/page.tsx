@@ -46,13 +46,14 @@ function Filters({ isStatusInvalid }: { isStatusInvalid: boolean }) {
 
 interface LiveProps {
   readonly isPaused: boolean;
+  readonly isStale: boolean;
   /** The number of requests that have arrived while the list was held, or '' if there are none. */
   readonly waiting: string;
   readonly onPause: (isPaused: boolean) => void;
   readonly onShow: () => void;
 }
 
-function LiveControls({ isPaused, waiting, onPause, onShow }: LiveProps) {
+function LiveControls({ isPaused, isStale, waiting, onPause, onShow }: LiveProps) {
   const toggle = useRef<HTMLButtonElement>(null);
   function show(): void {
     // The button that was pressed disappears, which would lose the keyboard focus.
@@ -71,7 +72,7 @@ function LiveControls({ isPaused, waiting, onPause, onShow }: LiveProps) {
           Paused
         </Badge>
       ) : (
-        <Badge tone="good">Live</Badge>
+        <Badge tone={isStale ? 'warn' : 'good'}>{isStale ? 'Stale' : 'Live'}</Badge>
       )}
       <button type="button" ref={toggle} onClick={() => onPause(!isPaused)}>
         {isPaused ? 'Resume' : 'Pause'}
@@ -114,7 +115,13 @@ export function FailuresPage() {
     <div class="failures">
       <PageHeader title="Failed requests">
         <SearchField label="Request ID or trace ID" name="requestId" />
-        <LiveControls isPaused={isPaused} waiting={waiting} onPause={pause} onShow={held.release} />
+        <LiveControls
+          isPaused={isPaused}
+          isStale={polled.error !== null}
+          waiting={waiting}
+          onPause={pause}
+          onShow={held.release}
+        />
       </PageHeader>
       <Filters isStatusInvalid={isStatusInvalid} />
       <LoadState data={data} error={polled.error} />
