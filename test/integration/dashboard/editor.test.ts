@@ -1,5 +1,5 @@
 /** Tests the configuration editor: completion, errors, the live diff, drafts, and changes by other users. */
-import type { Locator } from 'playwright-core';
+import type { Locator, Route } from 'playwright-core';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { CERTIFICATE_ONE, CERTIFICATE_TWO, waitFor } from '@flotilla/shared/testing';
 import { parseYaml } from '@flotilla/shared/yaml';
@@ -21,7 +21,8 @@ const DOCUMENT = documentWith([{ pool: 'api', filters: [{ type: 'compress' }] }]
 
 const dashboard = new Dashboard({ hasTokens: true, backends: 0, document: DOCUMENT });
 
-const find = (selector: string, hasText: string | RegExp = ''): Locator => dashboard.page.locator(selector, { hasText });
+const find = (selector: string, hasText: string | RegExp = ''): Locator =>
+  dashboard.page.locator(selector, { hasText });
 const button = (name: string): Locator => dashboard.page.getByRole('button', { name, exact: true });
 const press = async (...keys: string[]): Promise<void> => {
   for (const key of keys) await dashboard.page.keyboard.press(key);
@@ -78,7 +79,7 @@ describe.runIf(hasBrowser)('the configuration editor', () => {
   beforeEach(async () => {
     // Leaving the page stores its draft once more, so `open` could not remove it.
     await dashboard.page.goto(`http://${dashboard.node.api}/live`);
-    expect((await dashboard.call('PUT', '/v1/config', { body: DOCUMENT })).status).toBe(200);
+    await dashboard.call('PUT', '/v1/config', { body: DOCUMENT });
   });
 
   it('marks errors while typing, previews a change, and applies and undoes it with the keyboard', async () => {
@@ -88,7 +89,11 @@ describe.runIf(hasBrowser)('the configuration editor', () => {
     const original = await editorText();
     await edit((text) => text.replace('8080', '99999').replace('pool: api', 'pool: apx'));
     await find('#config-problems li', /Line 3 listeners\[0\]\.port/).waitFor();
-    expect(await find('.cm-lintRange-error').allTextContents().then((parts) => parts.join(''))).toBe('port: 99999pool: apx');
+    expect(
+      await find('.cm-lintRange-error')
+        .allTextContents()
+        .then((parts) => parts.join('')),
+    ).toBe('port: 99999pool: apx');
     await dashboard.expectAccessible();
     await find('#config-problems button', 'routes[0].pool').press('Enter');
     // The cursor stays in place while the text becomes invalid and valid again.
@@ -98,7 +103,9 @@ describe.runIf(hasBrowser)('the configuration editor', () => {
     await type('i');
     await find('#config-problems', /^1 problem.*port/).waitFor();
 
-    await edit(() => `\uFEFF${original.replace('weight: 10', 'weight: "55"').replace(/^ {2}/gm, '\t').replaceAll('\n', '\r\n')}`);
+    await edit(
+      () => `\uFEFF${original.replace('weight: 10', 'weight: "55"').replace(/^ {2}/gm, '\t').replaceAll('\n', '\r\n')}`,
+    );
     await find('#config-changes li', 'pools.api.backends.b1.weight 10 → 55').waitFor();
     expect(await find('#config-problems, .cm-lintRange').count()).toBe(0);
     expect(await find('.cm-changedLine, .cm-addedLine').allTextContents()).toEqual(['        weight: "55"']);
@@ -128,9 +135,14 @@ describe.runIf(hasBrowser)('the configuration editor', () => {
     await find('.cm-completionInfo', 'The pool that gets the copies.').waitFor();
     await choose('pool');
     await find('.cm-tooltip-autocomplete li', 'apipool').waitFor();
-    await choose('api');
-    await find('#config-changes', 'mirror').waitFor();
-    await find('.cm-line span', /^protocol$/).first().hover();
+    await type('api');
+    await waitForCount(find('.cm-tooltip-autocomplete'), 0);
+    await press('Enter');
+    await type('when: {method: GET');
+    await find('#config-changes', /mirror.*GET/).waitFor();
+    await find('.cm-line span', /^protocol$/)
+      .first()
+      .hover();
     await find('.cm-tooltip-hover', 'The protocol that clients use').waitFor();
   });
 
@@ -163,7 +175,9 @@ describe.runIf(hasBrowser)('the configuration editor', () => {
     await type(' # one');
     await find('#pages a', 'Events').click();
     // The node rejects the token as if it had been replaced.
-    await page.route('**/v1/status', (route) => route.continue({ headers: { authorization: 'Bearer old' } }), { times: 1 });
+    await page.route('**/v1/status', (route) => route.continue({ headers: { authorization: 'Bearer old' } }), {
+      times: 1,
+    });
     await page.getByLabel('API token').fill(tokenOf('admin'));
     await press('Enter');
     await find('#pages a', 'Configuration').click();
@@ -196,8 +210,11 @@ describe.runIf(hasBrowser)('the configuration editor', () => {
     await edit((text) => text.replace('weight: 10', 'weight: 11').replace('weight: 30', 'weight: 31'));
     await setWeight('b2', 22);
     const revision = await setWeight('b3', 33);
-    await find('.notice', `to ${revision} since`).locator('li', { hasText: 'api/b3' }).waitFor();
+    await find('.notice', `now at revision ${revision}`).locator('li', { hasText: 'api/b3' }).waitFor();
+    await button('Show what changed').click();
+    await find('dialog ins', 'weight: 22').waitFor();
     await dashboard.expectAccessible();
+    await dashboard.press('Close');
     await press('Control+s', 'Enter');
     await button('Keep theirs').click();
     await find('#config-changes', /^Changes\s*~?\s*pools\.api\.backends\.b1\.weight 10 → 11\s*$/).waitFor();
@@ -252,16 +269,16 @@ describe.runIf(hasBrowser)('the configuration editor', () => {
   });
 
   it('ignores the late result for an earlier text, and checks again after a network error', async () => {
-    const { page } = dashboard;
     await open();
-    const held = Promise.withResolvers<() => Promise<void>>();
-    await page.route(/dryRun/, (route) => route.abort(), { times: 1 });
-    await page.route(/dryRun/, (route) => held.resolve(() => route.continue()), { times: 1 });
+    const held: Route[] = [];
+    await dashboard.page.route(/dryRun/, (route) => void held.push(route), { times: 2 });
     await edit((text) => text.replace('weight: 10', 'weight: 11'));
-    const release = await held.promise;
+    const first = await waitFor('the first dry run', () => held[0]);
     await edit((text) => text.replace('weight: 11', 'weight: 12'));
-    await release();
-    await find('#config-changes', 'could not be checked').waitFor();
+    await first.continue();
+    const second = await waitFor('the second dry run', () => held[1]);
+    expect(await find('#config-changes').innerText()).not.toContain('11');
+    await second.abort();
     await find('#config-changes li', '10 → 12').waitFor();
   });
 

@@ -46,6 +46,7 @@ function statusText({ draft, mayApply, hasQuorum }: Props): string {
   const start = revision === 0 ? 'There is no configuration yet. This is an example.' : subject;
   if (!hasQuorum) return `${start} It may be stale, and cannot be applied without a quorum.`;
   if (errorsCount > 0) return `${start} It has ${count(errorsCount, 'error')}.`;
+  if (verdict.kind === 'failed') return `${start} It could not be checked.`;
   if (verdict.kind === 'valid' && !verdict.result.changed) return `${start} There are no changes to apply.`;
   return `${start} Nothing changes until you apply it.`;
 }
@@ -113,7 +114,7 @@ function Workspace(props: Props) {
           </div>
         )}
       </PageHeader>
-      {isBehind && <ConcurrentChanges draft={draft} revision={running.revision} />}
+      {isBehind && <ConcurrentChanges draft={draft} running={running} />}
       <IncompleteDraft draft={draft} />
       <div class={mayApply ? 'config-workspace config-split' : 'config-workspace'}>
         <div class="panel config-editor">
@@ -130,7 +131,8 @@ function Workspace(props: Props) {
             </span>
             {mayApply && (
               <span class="config-keys">
-                <kbd>Ctrl+Space</kbd> suggests · <kbd>{MODIFIER}S</kbd> applies · <kbd>Esc</kbd>, <kbd>Tab</kbd> leaves
+                <kbd>Ctrl+Space</kbd> suggests · <kbd>{MODIFIER}S</kbd> applies · <kbd>Esc</kbd> then <kbd>Tab</kbd>{' '}
+                leaves
               </span>
             )}
           </div>

@@ -1,19 +1,35 @@
 /** The messages above the editor about changes by others and about what a reload loses. */
+import { useMemo, useState } from 'preact/hooks';
 import { LOCAL } from '../../api/client.ts';
 import { usePoll } from '../../api/poll.ts';
+import { Dialog } from '../../ui/dialog.tsx';
 import { count } from '../../ui/format.ts';
 import { clearError } from '../../ui/notifications.tsx';
 import { Notice } from '../../ui/page.tsx';
 import { discardDraft } from './apply.tsx';
 import type { Draft } from './draft.ts';
+import type { Snapshot } from './draft-storage.ts';
+import { HunkList } from './review.tsx';
+import { hunksOf } from './text/lines.ts';
 
 const REVISIONS_SHOWN_COUNT = 4;
 const REVISIONS_LOADED_COUNT = 100;
 
-export function ConcurrentChanges({ draft, revision }: { draft: Draft; revision: number }) {
-  const base = draft.base.value.revision;
+function TheirChanges({ base, running, onClose }: { base: Snapshot; running: Snapshot; onClose: () => void }) {
+  const hunks = useMemo(() => hunksOf(base.text, running.text), [base, running]);
+  return (
+    <Dialog title={`Changes from revision ${base.revision} to ${running.revision}`} onClose={onClose}>
+      {hunks.length === 0 && <p>The text is the same. Private keys or the values of secrets may have changed.</p>}
+      <HunkList hunks={hunks} />
+    </Dialog>
+  );
+}
+
+export function ConcurrentChanges({ draft, running }: { draft: Draft; running: Snapshot }) {
+  const base = draft.base.value;
+  const [showsChanges, setShowsChanges] = useState(false);
   const { data } = usePoll('GET /v1/config/history', { query: { ...LOCAL, limit: REVISIONS_LOADED_COUNT } });
-  const later = (data?.items ?? []).filter((row) => row.revision > base);
+  const later = (data?.items ?? []).filter((row) => row.revision > base.revision);
   const hiddenCount = later.length - REVISIONS_SHOWN_COUNT;
   const carryOver = () => {
     clearError();
@@ -22,10 +38,7 @@ export function ConcurrentChanges({ draft, revision }: { draft: Draft; revision:
   };
   return (
     <Notice tone="warn">
-      <strong>
-        The configuration has changed from revision {base} to {revision} since you began to edit.
-      </strong>{' '}
-      Carry your edits over to apply them without reverting these changes:
+      <strong>The configuration has changed since you began to edit.</strong> It is now at revision {running.revision}:
       <ul class="config-revisions">
         {later.slice(0, REVISIONS_SHOWN_COUNT).map(({ summary, author }) => (
           <li>
@@ -49,7 +62,11 @@ export function ConcurrentChanges({ draft, revision }: { draft: Draft; revision:
         <button type="button" onClick={() => void discardDraft(draft)}>
           Discard my edits …
         </button>
+        <button type="button" class="plain" onClick={() => setShowsChanges(true)}>
+          Show what changed
+        </button>
       </div>
+      {showsChanges && <TheirChanges base={base} running={running} onClose={() => setShowsChanges(false)} />}
     </Notice>
   );
 }

@@ -4,12 +4,10 @@ import { DiffView } from '../../changes/diff-view.tsx';
 import { count, figure } from '../../ui/format.ts';
 import { Sign } from '../../ui/labels.tsx';
 import type { Draft } from './draft.ts';
-import type { Hunk } from './text/lines.ts';
+import { excerpt, type Hunk } from './text/lines.ts';
 import type { Problem } from './text/problems.ts';
 
 const ITEMS_MAX_COUNT = 50;
-const HUNK_LINES_MAX_COUNT = 6;
-const LINE_MAX_CHARS = 200;
 const CHOICES = [
   ['mine', 'Keep mine'],
   ['theirs', 'Keep theirs'],
@@ -58,31 +56,37 @@ function Problems({ draft: { editor, checker } }: { draft: Draft }) {
   );
 }
 
-/** Leaves out the base64 of certificates and keys, including the short last line of a block. */
-function readable(lines: readonly string[]): string {
-  const isEncoded = (line = '') => /^\s*[\w+/=]+\s*$|-----(BEGIN|END) /.test(line);
-  const shown = lines.flatMap((line, at) => {
-    if (!isEncoded(line)) return [line.trimEnd().slice(0, LINE_MAX_CHARS)];
-    return isEncoded(lines[at - 1]) ? [] : ['(encoded data)'];
-  });
-  return [...shown.slice(0, HUNK_LINES_MAX_COUNT), ...(shown.length > HUNK_LINES_MAX_COUNT ? ['…'] : [])].join('\n');
+/** Lists changed lines. With `onJump`, each place is a button. */
+export function HunkList({ hunks, onJump }: { hunks: readonly Hunk[]; onJump?: (line: number) => void }) {
+  const item = ({ at, removed, added }: Hunk) => {
+    const [before, after] = [excerpt(removed), excerpt(added)];
+    const content = (
+      <span class="config-hunk">
+        <small>
+          Line {at + 1}
+          {before === '' && after === '' && ': only blank lines'}
+        </small>
+        {before !== '' && <del>{before}</del>}
+        {after !== '' && <ins>{after}</ins>}
+      </span>
+    );
+    if (onJump === undefined) return <li>{content}</li>;
+    return (
+      <li>
+        <button type="button" class="config-jump" onClick={() => onJump(at + 1)}>
+          {content}
+        </button>
+      </li>
+    );
+  };
+  return <Limited items={hunks} render={item} />;
 }
 
-/** Stands in for the node's diff, which a large document gets only on request. */
-function ChangedLines({ draft }: { draft: Draft }) {
-  const item = ({ at, removed, added }: Hunk) => (
-    <li>
-      <button type="button" class="config-jump" onClick={() => draft.editor.revealLine(at + 1)}>
-        <span>
-          <small>Line {at + 1}</small>
-          {removed.length > 0 && <del>{readable(removed)}</del>}
-          {added.length > 0 && <ins>{readable(added)}</ins>}
-        </span>
-      </button>
-    </li>
+/** Stands in for the node's diff, which needs a valid text, and which a large document gets only on request. */
+const ChangedLines = ({ draft }: { draft: Draft }) =>
+  draft.checker.problems.value.some(({ choices }) => choices !== undefined) ? null : (
+    <HunkList hunks={draft.hunks.value} onJump={(line) => draft.editor.revealLine(line)} />
   );
-  return <Limited items={draft.hunks.value} render={item} />;
-}
 
 function Changes({ draft, isBehind }: { draft: Draft; isBehind: boolean }) {
   const verdict = draft.checker.verdict.value;

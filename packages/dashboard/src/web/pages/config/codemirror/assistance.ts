@@ -40,12 +40,15 @@ export function assistance(schema: () => Schema): Extension {
     if (state.readOnly || (!explicit && context.matchBefore(TRIGGER) === null)) return null;
     const found = suggest(schema(), textOf(state.doc), pos);
     if (found === null) return null;
+    // After a complete value, Enter must start a new line.
+    const isComplete = (word: string): boolean => found.options.some(({ insert }) => insert === word);
+    if (!explicit && isComplete(state.sliceDoc(found.from, found.to))) return null;
     // Equal matches keep the order of the schema, in which related fields are together.
     const options = found.options.map((option, index) => ({
       ...completionOf(option),
       sortText: String(index).padStart(5, '0'),
     }));
-    return { from: found.from, to: found.to, options, validFor: WORD };
+    return { from: found.from, to: found.to, options, validFor: (word) => WORD.test(word) && !isComplete(word) };
   };
   return [
     autocompletion({

@@ -59,11 +59,14 @@ const layout = EditorView.theme({
   '.cm-panels-bottom': { borderTop: BORDER },
   '.cm-panel.cm-search': {
     padding: '0.3rem 2rem 0.3rem 0.5rem',
+    // It selects all matches, but the editor has only one selection.
+    '& [name=select]': { display: 'none' },
+    '& label::first-letter, & button::first-letter': { textTransform: 'uppercase' },
     '& label': { display: 'inline-block', fontSize: 'inherit' },
     '& input[type=checkbox]': { verticalAlign: 'middle', accentColor: 'var(--accent)' },
     '& [name=close]': { top: '0.4rem', width: '1.5rem', height: '1.5rem', color: 'inherit', cursor: 'pointer' },
   },
-  '.cm-textfield': control,
+  '.cm-textfield': { ...control, width: 'min(14rem, 40%)' },
   '.cm-button': { ...control, cursor: 'pointer', '&:active': { background: 'var(--raised)' } },
   '.cm-tooltip': {
     maxWidth: 'min(28rem, 90vw)',

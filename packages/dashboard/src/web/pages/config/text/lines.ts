@@ -110,3 +110,24 @@ export function conflictsIn(text: string): Conflict[] {
     return { from: index, to: index + whole.length, choices: { mine, theirs, both } };
   });
 }
+
+const EXCERPT_LINES_MAX_COUNT = 6;
+const EXCERPT_LINE_MAX_CHARS = 200;
+const ENCODED = /^\s*[\w+/=]{40,}\s*$|-----(BEGIN|END) /;
+/** The last line of base64 can be short. */
+const ENCODED_END = /^\s*[\w+/=]+\s*$/;
+
+/** Shortens lines for a preview: without their common indentation, and without the base64 of certificates and keys. */
+export function excerpt(lines: readonly string[]): string {
+  const shown: string[] = [];
+  let wasEncoded = false;
+  for (const line of lines) {
+    if (shown.length > EXCERPT_LINES_MAX_COUNT) break;
+    const isEncoded: boolean = ENCODED.test(line) || (wasEncoded && ENCODED_END.test(line));
+    if (isEncoded && !wasEncoded) shown.push(line.replace(/\S[^]*/, '(encoded data)'));
+    else if (!isEncoded && line.trim() !== '') shown.push(line.trimEnd().slice(0, EXCERPT_LINE_MAX_CHARS));
+    wasEncoded = isEncoded;
+  }
+  const indentation = Math.min(...shown.map((line) => line.search(/[^ ]|$/)));
+  return shown.map((line, at) => (at < EXCERPT_LINES_MAX_COUNT ? line.slice(indentation) : '…')).join('\n');
+}

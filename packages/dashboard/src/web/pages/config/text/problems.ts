@@ -11,6 +11,8 @@ export interface Problem extends Span {
   readonly choices?: Conflict['choices'];
 }
 
+const SYNTAX_CONTEXT_CHARS = 80;
+
 /** Returns the entry that the start of a path such as `.pools[0]["x.y"]` selects, and the rest of the path. */
 function stepInto({ kind, entries }: YamlNode, path: string): readonly [Entry | undefined, string] {
   const index = /^\[(\d+)\]/.exec(path);
@@ -34,16 +36,21 @@ export function spanOfPath(text: string, path: string): Span {
   return { from: span.from, to: Math.min(span.to, lineEnd(text, span.from)) };
 }
 
-/** Marks the rest of the line, or the whole line if nothing is left of it. */
+/** Marks the whole line unless it is long, because parsers notice an error only some characters after its cause. */
 function syntaxError(text: string, position: number, reason: string): Problem {
   const at = Math.min(position, Math.max(0, text.trimEnd().length - 1));
-  const to = lineEnd(text, at);
-  const from = at < to ? at : lineStart(text, at);
+  const [start, to] = [lineStart(text, at), lineEnd(text, at)];
+  const from = Math.max(start + text.slice(start, to).search(/[^ ]|$/), at - SYNTAX_CONTEXT_CHARS);
   return { from, to, severity: 'error', path: '', message: `Invalid YAML: ${reason}` };
 }
 
-/** Converts the message with which a node rejects a body that it cannot parse. */
+/**
+ * Locates the error in a text that a node could not parse. The node's message is the second choice, because for a line
+ * that is indented too far, it names the line before.
+ */
 export function rejectedSyntax(text: string, message: string): Problem {
+  const [local] = syntaxProblems(text);
+  if (local !== undefined) return local;
   const [first = ''] = message.replace(/^invalid YAML: /, '').split('\n', 1);
   const found = / at line (\d+), column (\d+)| \((\d+):(\d+)\)$/.exec(first);
   const [line, column] = [Number(found?.[1] ?? found?.[3] ?? 1), Number(found?.[2] ?? found?.[4] ?? 1)];

@@ -14,7 +14,9 @@ const filter = (type: string, fields: Record<string, Rule>): Rule =>
   object({ type: { anyOf: [{ const: type }] }, ...fields }, { description: `The ${type} filter.` });
 
 const schema = new Schema({
-  definitions: { health: object({ path: { default: '/' }, intervalMs: number(9), timeoutMs: number(5) }, { default: {} }) },
+  definitions: {
+    health: object({ path: { default: '/' }, intervalMs: number(9), timeoutMs: number(5) }, { default: {} }),
+  },
   ...object({
     routes: list(
       object({
@@ -50,7 +52,7 @@ it.each<[string, string, string[] | undefined]>([
   ['an unclosed flow map', 'pools:\n  - { name: a, ‸\n  - mode: a', ['mode', 'health', 'open']],
   ['a text with errors elsewhere', 'routes: [\noops\npools:\n  - mode: ‸', ['a', '1.2']],
   ['a flow value', 'pools: [{ open: ‸, name: a }]', ['true', 'false']],
-  ['a number', 'pools:\n- health:\n    intervalMs: ‸', ['9']],
+  ['a number', 'pools:\n- health:\n    intervalMs: ‸', []],
   ['a filter without a type', 'routes:\n- filters:\n  - ‸', ['type']],
   ['the type of a filter', 'routes:\n- filters:\n  - type: c‸', ['cors', 'deny']],
   ['a filter whose type follows', 'routes:\n- filters:\n  - ‸\n    type: Deny', ['status']],

@@ -17,7 +17,7 @@ export interface Suggestions extends Span {
 
 /** Stands for the word at the cursor, so that an empty line or an empty value has a place in the outline. */
 const PLACEHOLDER = '\uE000';
-const DEFAULT_MAX_CHARS = 40;
+const DEFAULT_MAX_CHARS = 28;
 /** The fields that refer to other resources by name, and the lists that define those names. */
 const REFERENCES: readonly (readonly [key: RegExp, list: readonly string[], noun: string])[] = [
   [/^pools?$/, ['pools'], 'pool'],
@@ -29,9 +29,12 @@ const NAME_PATTERN = '^[a-z0-9][a-z0-9-]{0,62}$';
 
 function defaultText({ default: value }: Rule): string {
   if (value === undefined || value === null) return '';
-  const text = typeof value === 'string' ? value : JSON.stringify(value);
-  return ['{}', '[]'].includes(text) ? '' : text;
+  if (Array.isArray(value)) return value.join(', ');
+  return typeof value === 'string' ? value : JSON.stringify(value).replace(/^\{\}$/, '');
 }
+
+const shortened = (text: string): string =>
+  text.length > DEFAULT_MAX_CHARS ? `${text.slice(0, DEFAULT_MAX_CHARS)}…` : text;
 
 function keySuggestions(schema: Schema, text: string, { parent, parentRule }: Step, hasColon: boolean): Suggestion[] {
   const present = new Set(parent.entries.map(({ key }) => key));
@@ -47,7 +50,7 @@ function keySuggestions(schema: Schema, text: string, { parent, parentRule }: St
     .map(([key, property]) => {
       const rule = schema.resolve(property);
       const isRequired = parentRule.required?.includes(key) === true;
-      const detail = isRequired ? 'required' : defaultText(rule).slice(0, DEFAULT_MAX_CHARS);
+      const detail = isRequired ? 'required' : shortened(defaultText(rule));
       return { label: key, insert: key + separator(rule), detail, description: explanation(schema, rule), isRequired };
     });
 }
@@ -79,10 +82,10 @@ function valueSuggestions(schema: Schema, text: string, trail: readonly Step[]):
     const names = (list?.entries ?? []).map(({ value }) => scalarText(text, field(value, 'name')?.value));
     return names.filter((name) => name !== '').map((name) => suggestion(name, noun));
   }
-  const fixed = choices.flatMap((choice) =>
+  // The default of a number is not suggested, because Enter after `10` would complete it to `100`.
+  return choices.flatMap((choice) =>
     valuesOf(choice).map((value) => suggestion(value, value === rule.default ? 'default' : '', choice.description)),
   );
-  return fixed.length > 0 || defaultText(rule) === '' ? fixed : [suggestion(rule.default, 'default')];
 }
 
 /** Returns null inside comments, quoted strings and values that have already begun with another word. */

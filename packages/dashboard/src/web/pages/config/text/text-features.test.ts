@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { dump, load } from 'js-yaml';
 import { expect, it } from 'vitest';
 import { withoutConfidential } from './confidential.ts';
-import { conflictsIn, editsBetween, merge } from './lines.ts';
+import { conflictsIn, editsBetween, excerpt, merge } from './lines.ts';
 import { edited, outline, type YamlNode } from './outline.ts';
 import { rejectedSyntax, spanOfPath } from './problems.ts';
 import { nextIndentation, repairPasted } from './whitespace.ts';
@@ -58,13 +58,19 @@ it.each([
 });
 
 it.each([
-  ['invalid YAML: Bad at line 3, column 5:\n\n  - name', 'name: a'],
+  ['invalid YAML: Bad at line 3, column 5:\n\n  - name', '- name: a'],
   ['invalid YAML: Bad (4:3)\n\n 4 |', '- name: b'],
-  ['invalid YAML: Bad at line 8, column 1', '2'],
+  ['invalid YAML: Bad at line 8, column 1', 'na.me: 2'],
   ['Bad', '# note'],
 ])('places the syntax error %j', (response, expected) => {
   const { from, to, message } = rejectedSyntax(DOCUMENT, response);
   expect([DOCUMENT.slice(from, to), message]).toEqual([expected, 'Invalid YAML: Bad']);
+});
+
+it('places the error for a line that is indented too far in that line', () => {
+  const text = 'a: 1\n  b: 2\nc: 3';
+  const { from, to } = rejectedSyntax(text, 'invalid YAML: Nested mappings are not allowed at line 1, column 4');
+  expect(text.slice(from, to)).toBe('b: 2');
 });
 
 const lines = (letters: string): string => letters.replace(/./g, '$&\n');
@@ -100,6 +106,12 @@ it('keeps a new field with its item if both sides of a conflict are kept', () =>
     { mine: base + item, theirs: base + field },
   ])
     expect(conflictsIn(merge(base, texts, 'revision 2'))[0]?.choices.both).toBe(field + item);
+});
+
+it('shows changed lines without base64', () => {
+  const block = ['-----BEGIN CERTIFICATE-----', 'A'.repeat(64), 'AB==', '-----END CERTIFICATE-----'];
+  const changed = ['  certPem: |\n', ...block.map((line) => `    ${line}\n`), '\n', '  word:\n'];
+  expect(excerpt(changed)).toBe('certPem: |\n  (encoded data)\nword:');
 });
 
 const EMPTIED = 'secrets:\n  - name: a\n    value: ""\n';
