@@ -102,10 +102,11 @@ function matchListener({ scheme, hostname, port }: Target, listeners: readonly L
   if (usable.length === 0) return { message: `No listener accepts ${scheme || 'http or https'}.`, choices: [] };
 
   // The API does not reveal port offsets, and ports can also be mapped in front of the nodes.
-  const alike = byAddress(usable, hostname).filter(({ protocol }) => protocol === protocols[0]);
+  const alike = usable.filter(({ protocol }) => protocol === protocols[0]);
   const offset = (listener: Listener): number => offsetFrom(listener, port ?? 0);
-  const near = byAddress(usable, hostname).filter((item) => offset(item) > 0 && offset(item) <= NEAR_OFFSET_MAX);
-  const listener = near.sort((a, b) => offset(a) - offset(b))[0] ?? (alike.length === 1 ? alike[0] : undefined);
+  const near = usable.filter((item) => offset(item) > 0 && offset(item) <= NEAR_OFFSET_MAX);
+  const [nearest] = byAddress(near, hostname).toSorted((a, b) => offset(a) - offset(b));
+  const listener = nearest ?? (alike.length === 1 ? alike[0] : undefined);
   if (hostname === '' || ports.length === 0)
     return { listener, message: listener ? '' : 'The URL has no port. Choose a listener.', choices: usable };
   const missing = `No listener is configured for port ${ports.join(' or ')}.`;

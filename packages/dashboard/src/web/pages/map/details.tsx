@@ -96,7 +96,7 @@ function contentOf({ subject, title, inputs, outputs }: Part, context: Context):
       return { facts, links };
     }
     case 'pool': {
-      const facts = { Algorithm: subject.pool.algorithm, 'Used by': titles(inputs) || 'no route' };
+      const facts = { Algorithm: subject.pool.algorithm, Affinity: subject.pool.affinity ?? '', 'Used by': titles(inputs) || 'no route' };
       const parameters = { pool: title };
       const links = { Backends: href('backends', parameters), Routes: href('routes', parameters) };
       return { facts, links: { ...links, 'Failed requests': failures(parameters) } };
@@ -144,7 +144,7 @@ export function Details({ box, filterEvents, onClose }: DetailsProps) {
     State: reading.status,
     ...usageFacts(reading.usage),
     ...facts,
-    [column === 'backend' ? 'Owner of the pool' : 'Owner']: owner && owner.filter(Boolean).join(': '),
+    Owner: owner && owner.filter(Boolean).join(': '),
   };
   return (
     <section class="map-details panel" aria-label="Details" tabIndex={0}>

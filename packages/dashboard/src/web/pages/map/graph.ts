@@ -56,6 +56,9 @@ export const ipOf = ({ address }: Pick<AddressPlacement, 'address'>): string => 
 export const shareOf = ({ pools }: TopologyRoute, name: string): number =>
   pools.reduce((sum, { pool, percent }) => (pool === name ? sum + percent / 100 : sum), 0);
 
+/** The parts of a redirect's location that repeat the request. */
+const UNCHANGED_PARTS = /%\{scheme\}:\/\/|%\{target\}$/g;
+
 function routeTitle({ host, path, conditions }: TopologyRoute): string {
   if (host === null) return path ?? (conditions.length === 0 ? 'All requests' : conditions.join(', '));
   return path?.startsWith('~') === true ? `${host} ${path}` : `${host}${path ?? ''}`;
@@ -63,7 +66,7 @@ function routeTitle({ host, path, conditions }: TopologyRoute): string {
 
 function routeNote({ host, path, conditions, action, response, pools }: TopologyRoute): string {
   const targets = pools.map(({ pool, percent }) => (pools.length === 1 ? pool : `${pool} ${percent} %`));
-  const outcome = action === 'pool' ? `→ ${targets.join(', ')}` : `${action} ${response}`;
+  const outcome = action === 'pool' ? `→ ${targets.join(', ')}` : `${action} ${response.replace(UNCHANGED_PARTS, '')}`;
   const isInTitle = host === null && path === null;
   return isInTitle || conditions.length === 0 ? outcome : `${conditions.join(', ')} ${outcome}`;
 }
@@ -137,8 +140,8 @@ export function buildGraph({ listeners, pools }: Topology, steering = NO_STEERIN
     const note = routes.length === 0 ? 'no route' : pool.algorithm;
     const parent = graph.add({ id: poolId(name), title: name, note, owner }, { kind: 'pool', pool }, routes);
     for (const backend of pool.backends) {
-      const description = { id: backendId(name, backend.id), title: backend.id, note: backend.address, owner };
-      graph.add(description, { kind: 'backend', pool, backend }, [parent]);
+      const description = { id: backendId(name, backend.id), title: backend.id, note: backend.address };
+      graph.add({ ...description, owner: backend.owner ?? owner }, { kind: 'backend', pool, backend }, [parent]);
     }
   }
   return graph;

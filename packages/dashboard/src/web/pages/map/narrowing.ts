@@ -22,7 +22,7 @@ function searchText({ subject, title, note, owner }: Part): string {
     case 'pool':
       return `${title} ${source}`;
     case 'backend':
-      return `${title} ${note}`;
+      return `${title} ${note} ${owner === undefined ? '' : source}`;
   }
 }
 

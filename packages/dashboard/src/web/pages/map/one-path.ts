@@ -16,7 +16,7 @@ export interface Step {
 
 /**
  * The path leads through the highlighted boxes. Without any, it keeps the boxes of `previous`, so that it does not
- * change while it is read, and starts at the worst problem.
+ * change while it is read, and starts with the worst or else the busiest.
  */
 export function onePath({ boxes, edges, selected, lit }: Model, previous: ReadonlySet<string>): Step[] {
   const score = (box: Box): number =>
@@ -24,10 +24,11 @@ export function onePath({ boxes, edges, selected, lit }: Model, previous: Readon
     Number(lit !== null && box.type === 'part') * 8 +
     Number(previous.has(box.id)) * 4 +
     severity(box.reading);
+  const rateOf = ({ reading }: Box): number => reading.usage?.requests ?? 0;
   const best = (options: readonly Box[]): Box[] =>
     options
       .filter((box) => lit === null || lit.has(box))
-      .sort((a, b) => score(b) - score(a))
+      .sort((a, b) => score(b) - score(a) || rateOf(b) - rateOf(a))
       .slice(0, 1);
   const inColumn = (name: Column) => boxes.filter(({ column }) => column === name);
   const childrenOf = (parents: readonly Box[]) => boxes.filter(({ parent }) => parent && parents.includes(parent));

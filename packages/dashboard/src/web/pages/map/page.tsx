@@ -33,7 +33,7 @@ function Toolbar() {
       <input
         class="map-url"
         aria-label="Follow a URL"
-        placeholder="Follow a URL, such as shop.example.com/cart"
+        placeholder="Follow a URL: example.com/cart"
         inputMode="url"
         autocapitalize="off"
         autocomplete="off"

@@ -11,7 +11,9 @@ import { severity } from './readings.ts';
 export function PathList({ details, ...view }: ViewProps & { details: ComponentChildren }) {
   const previous = useRef<ReadonlySet<string>>(new Set());
   const steps = onePath(view.model, previous.current);
-  previous.current = new Set(steps.flatMap(({ current }) => current.map(({ id }) => id)));
+  // The path is held only once the traffic has loaded, because it starts with the busiest boxes.
+  const measured = steps.flatMap(({ current }) => current).filter(({ reading }) => reading.usage !== undefined);
+  previous.current = new Set(measured.map(({ id }) => id));
   const [listed, setListed] = useState<Column | null>(null);
   const onClick = (box: Box): void => {
     setListed(box.type === 'part' ? null : box.column);
