@@ -90,7 +90,8 @@ it.runIf(hasBrowser)('explains routes, filters and the backend of a client, and 
 });
 
 it.runIf(hasBrowser)('is operated with the keyboard alone, as one tab stop', async () => {
-  const { page } = dashboard;
+  const page = await dashboard.open('map');
+  await box('listener:web').waitFor();
   await page.keyboard.press('/');
   await page.keyboard.type('canary');
   await waitForCount(page.locator('button.map-route'), 1);
@@ -99,8 +100,8 @@ it.runIf(hasBrowser)('is operated with the keyboard alone, as one tab stop', asy
     return page.locator(':focus').getAttribute('data-id');
   };
   // The grouping, the checkbox and "Show all" come before the map.
-  expect(await focusAfter('Tab', 'Tab', 'Tab', 'Tab')).toMatch(/^route:web/);
-  expect(await focusAfter('ArrowLeft', 'ArrowLeft')).toBe('port:web');
+  expect(await focusAfter('Tab', 'Tab', 'Tab', 'Tab')).toBe('listener:web');
+  expect(await focusAfter('ArrowLeft')).toBe('port:web');
   expect(await focusAfter(...Array<string>(5).fill('ArrowRight'), 'Enter')).toBe('backend:canary/b2');
   await details().getByRole('heading', { name: 'backend b2' }).waitFor();
   expect(await litTitles()).toEqual(['*:8080', 'web', '/api*', 'canary', 'b2']);
@@ -136,11 +137,12 @@ it.runIf(hasBrowser)('shows traffic, errors and owners, and keeps the selection 
   const NetworkSettings = { Networks: { front: { IPAddress: '127.0.0.1' } } };
   engine.put(container(2, labels, { NetworkSettings }), 'start');
   await route('app.example.com').filter({ hasText: 'Docker' }).click();
-  await details().filter({ hasText: /Docker: .*c2/ }).waitFor();
+  await details().filter({ hasText: 'Docker: containers of app' }).waitFor();
 });
 
 it.runIf(hasBrowser)('follows a URL with a port offset, also into a closed group after a change', async () => {
-  const { page, node } = dashboard;
+  const { node } = dashboard;
+  const page = await dashboard.open('map');
   const url = page.getByLabel('Follow a URL');
   await url.fill(`http://127.0.0.1:${node.webPort}/api/orders?id=7`);
   await trace('Pool canary (10 % of the requests)').waitFor();

@@ -9,5 +9,3 @@ export * from '../features/kubernetes/ingress/testing.ts';
 export { gatewayApi } from '../features/kubernetes/gateway/testing.ts';
 export * from '../features/docker/testing/containers.ts';
 export * from '../features/docker/testing/engine-server.ts';
-export { container } from '../features/docker/testing/containers.ts';
-export { EngineServer } from '../features/docker/testing/engine-server.ts';

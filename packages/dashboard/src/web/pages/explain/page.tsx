@@ -1,6 +1,6 @@
 /** The Explain page: shows where a request would be routed and why, without sending it. */
 import type { Topology } from '@flotilla/shared/api';
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import { errorText } from '../../api/client.ts';
 import { useTopology } from '../../cluster/traffic.tsx';
 import { parameter, setParameters } from '../../shell/location.ts';
@@ -18,6 +18,9 @@ const PLAIN_TEXT = { autocapitalize: 'off', autocomplete: 'off', spellcheck: fal
 type Extras = Pick<ExplainQuery, 'method' | 'clientIp' | 'header'>;
 
 function Form({ topology, onSubmit }: { topology: Topology; onSubmit: (extras: Extras) => void }) {
+  const submitted = parameter('url');
+  const [url, setUrl] = useState(submitted);
+  useEffect(() => setUrl(submitted), [submitted]);
   const submit = (event: SubmitEvent & { currentTarget: HTMLFormElement }): void => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
@@ -47,7 +50,8 @@ function Form({ topology, onSubmit }: { topology: Topology; onSubmit: (extras: E
           name="url"
           inputMode="url"
           placeholder="https://www.example.com/cart?item=7"
-          defaultValue={parameter('url')}
+          value={url}
+ onInput={({ currentTarget }) => setUrl(currentTarget.value)}
           {...PLAIN_TEXT}
         />
       </label>

@@ -14,13 +14,16 @@ function conditionsSentence(match: Explanation['match']): string {
   return conditions.length === 0 ? 'It matches all requests.' : `Conditions: ${conditions.join(', ')}.`;
 }
 
-export function outcomeOf({ route, refusal, match }: Explanation): { tone: Tone; headline: string; detail: string } {
+export function outcomeOf({ route, refusal, match, pools }: Explanation): { tone: Tone; headline: string; detail: string } {
   if (refusal === 'client-denied') return { tone: 'bad', headline: 'The listener refuses this client.', detail: '' };
   if (refusal === 'ambiguous-path')
     return { tone: 'bad', headline: 'The path is ambiguous.', detail: 'The client gets status 400.' };
   if (route < 0)
     return { tone: 'bad', headline: 'No route matches.', detail: `The client gets an error (${refusal}).` };
-  return { tone: 'good', headline: `Route ${figure(route + 1)} matches.`, detail: conditionsSentence(match) };
+  const isUnserved = ({ splitRatio, choice, deterministic }: PoolExplanation) =>
+    splitRatio > 0 && choice === null && deterministic;
+  const tone = pools.some(isUnserved) ? 'warn' : 'good';
+  return { tone, headline: `Route ${figure(route + 1)} matches.`, detail: conditionsSentence(match) };
 }
 
 /** Describes how the request reaches a node through DNS and virtual addresses. */

@@ -55,7 +55,7 @@ function Lines({ box, marks }: Pick<BoxProps, 'box' | 'marks'>) {
   // A backend names its owner only if that is not the owner of its pool.
   const hasOwner = subject?.kind === 'backend' ? subject.backend.owner !== undefined : column !== 'address';
   const owner = part !== undefined && hasOwner && <Owner owner={part.owner} />;
-  const state = <bdi class={hasProblem ? `map-text ${tone}` : 'map-text'}>{status} </bdi>;
+  const state = <bdi class={hasProblem && reading.hasOnlyErrors !== true ? `map-text ${tone}` : 'map-text'}>{status} </bdi>;
   const traffic = usage !== undefined && (
     <span class={usage.requests === 0 ? 'map-figure quiet' : 'map-figure map-rate'}>{rate(usage.requests)} </span>
   );
@@ -71,7 +71,6 @@ function Lines({ box, marks }: Pick<BoxProps, 'box' | 'marks'>) {
           {type === 'group' && <span aria-hidden="true">{box.isOpen ? '▾ ' : '▸ '}</span>}
           {title}{' '}
         </bdi>
-        {mark !== undefined && <span class="map-mark">{mark} </span>}
         {isTall ? column !== 'address' && errors : traffic}
       </span>
       <span class="map-line map-second">
@@ -79,6 +78,7 @@ function Lines({ box, marks }: Pick<BoxProps, 'box' | 'marks'>) {
         {type === 'group' && showsStatus && <span class="map-figure">{note}, </span>}
         {!isTall && showsStatus ? state : <bdi class="map-text">{note} </bdi>}
         {!isTall && errors}
+        {mark !== undefined && <span class="map-mark">{mark} </span>}
         {owner}
       </span>
       {isTall && (

@@ -110,8 +110,9 @@ describe('a small map', () => {
     ['route:web/v2', { down: ['canary/b0'] }, 'warn', 'canary: 0 of 1 up'],
     ['route:web/docs', { down: ['canary/b0'] }, 'good', ''],
     ['route:inner/admin', { down: ['admin/b0'] }, 'bad', 'admin: 0 of 1 up'],
-    ['listener:inner', { down: ['admin/b0'] }, 'bad', '1 route'],
-    ['listener:web', { down: ['shop/b0', 'shop/b1'] }, 'warn', '5 routes'],
+    ['listener:inner', { down: ['admin/b0'] }, 'bad', '1 failing'],
+    ['listener:web', { down: ['shop/b0', 'shop/b1'] }, 'warn', '1 failing'],
+    ['route:web/login', { rates: { api: [100, 5] } }, 'warn', 'api has errors'],
     ['route:web/cart', { rates: { cart: [1000, 1] } }, 'good', ''],
     ['route:web/cart', { rates: { cart: [100, 5] } }, 'warn', ''],
     ['route:web/cart', { rates: { cart: [0, 5] } }, 'bad', ''],
@@ -145,7 +146,7 @@ describe('a small map', () => {
     expect(addresses.map(({ title, note, reading }) => [title, note, reading.status])).toEqual([
       ['10.0.0.1', 'www.example.com', 'on n2'],
       ['10.0.0.2', 'two', 'no holder'],
-      ['[::1]:81', 'bind address', 'on each node'],
+      ['[::1]:81', 'bind address', 'all nodes'],
     ]);
   });
 

@@ -14,6 +14,8 @@ export interface Reading {
   readonly tone: Tone;
   /** A few words about the health. It does not mention errors, which have a figure of their own. */
   readonly status: string;
+  /** Set if the status is fine, and only failed requests make the tone worse. */
+  readonly hasOnlyErrors?: boolean;
   /** Undefined if it has not loaded, or is not measured. */
   readonly usage: Usage | undefined;
 }
@@ -55,11 +57,12 @@ export function portErrorsOf(
 }
 
 function withUsage(tone: Tone, status: string, usage: Usage | undefined): Reading {
-  if (usage === undefined || tone === 'bad') return { tone, status, usage };
+  const isFine = SEVERITY[tone] === 0;
+  if (isFine && usage !== undefined && usage.queued > 0)
+    return withUsage('warn', `${figure(usage.queued)} queued`, usage);
   const ratio = errorRatio(usage);
-  if (ratio >= BAD_ERROR_RATIO) return { tone: 'bad', status, usage };
-  if (usage.queued > 0 && tone !== 'warn') return { tone: 'warn', status: `${figure(usage.queued)} queued`, usage };
-  return { tone: ratio >= WARN_ERROR_RATIO ? 'warn' : tone, status, usage };
+  if (tone === 'bad' || ratio < WARN_ERROR_RATIO) return { tone, status, usage };
+  return { tone: ratio < BAD_ERROR_RATIO ? 'warn' : 'bad', status, usage, hasOnlyErrors: isFine };
 }
 
 function poolHealth(part: Part, healthOf: (backend: Part) => BackendHealth | undefined): [Tone, string] {
@@ -79,14 +82,17 @@ function routeHealth({ subject, outputs }: Part, read: Readings): [Tone, string]
   const used = outputs.length === 1 ? outputs : outputs.filter(({ title }) => shareOf(subject.route, title) > 0);
   if (used.length === 0) return ['bad', 'its pool does not exist'];
   const worst = used.reduce((a, b) => (severity(read(b)) > severity(read(a)) ? b : a));
-  if (severity(read(worst)) === 0) return ['good', ''];
-  return [used.every((pool) => read(pool).tone === 'bad') ? 'bad' : 'warn', `${worst.title}: ${read(worst).status}`];
+  const reading = read(worst);
+  if (severity(reading) === 0) return ['good', ''];
+  const status = reading.hasOnlyErrors === true ? `${worst.title} has errors` : `${worst.title}: ${reading.status}`;
+  return [used.every((pool) => read(pool).tone === 'bad') ? 'bad' : 'warn', status];
 }
 
 function listenerHealth({ outputs }: Part, read: Readings): [Tone, string] {
   if (outputs.length === 0) return ['quiet', 'no routes'];
-  if (!outputs.some((route) => severity(read(route)) > 0)) return ['good', count(outputs.length, 'route')];
-  return [outputs.every((route) => read(route).tone === 'bad') ? 'bad' : 'warn', count(outputs.length, 'route')];
+  const summary = summarize(outputs, read);
+  if (severity(summary) === 0) return ['good', count(outputs.length, 'route')];
+  return [outputs.every((route) => read(route).tone === 'bad') ? 'bad' : 'warn', summary.status];
 }
 
 export function readAll(graph: Graph, { traffic, health, portErrors }: Facts): Readings {
@@ -120,7 +126,7 @@ export function readAll(graph: Graph, { traffic, health, portErrors }: Facts): R
         if (holders !== undefined) return { tone: 'good', status: `on ${abbreviated(holders)}`, usage };
         const nodes = new Set(closed.get(first?.title ?? '')?.map(({ node }) => node));
         return nodes.size === 0
-          ? { tone: 'good', status: 'on each node', usage }
+          ? { tone: 'good', status: 'all nodes', usage }
           : { tone: 'bad', status: `not on ${abbreviated([...nodes])}`, usage };
       }
     }

@@ -10,16 +10,17 @@ import { NO_SELECTION } from './selection.ts';
 
 function Outcome({ explained: { explanation, query }, url }: { explained: Explained; url: string }) {
   const { tone, headline, detail } = outcomeOf(explanation);
-  const { applied, skipped } = filterSentences(explanation);
+  const { skipped } = filterSentences(explanation);
   const { action, pools } = explanation;
-  const sentences = [detail, applied, skipped, responseSentence(action), ...pools.map(poolSentence)];
+  // The boxes already show the conditions and the filters of a route.
+  const sentences = [explanation.route < 0 && detail, skipped, responseSentence(action), ...pools.map(poolSentence)];
   return (
     <p>
       <strong>
         <Badge tone={tone}>{headline}</Badge>
       </strong>{' '}
       Listener {query.listener}. <bdi>{sentences.filter(Boolean).join(' ')}</bdi>{' '}
-      <a href={href('explain', { listener: query.listener, url })}>Try other methods and headers</a>
+      <a href={href('explain', { listener: query.listener, url })}>Details</a>
     </p>
   );
 }
