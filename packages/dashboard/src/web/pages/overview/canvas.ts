@@ -10,8 +10,7 @@ const MARGIN_PX = { top: 8, right: 18, bottom: 18, left: 52 };
 const WIDTH_MIN_PX = 120;
 const FONT = '11px system-ui, sans-serif';
 const SECOND_MS = 1000;
-const MINUTE_S = 60;
-const TIME_TICKS_S = [15, 30, 60, 120, 300, 600];
+const TIME_TICKS_S = [60, 120, 300, 600];
 /** Other intervals, such as 2.5, give ticks that the short formats would round. */
 const VALUE_TICKS = Array.from({ length: 14 }, (_, power) =>
   [1, 2, 5].map((digit) => (digit * 10 ** power) / 1000),
@@ -22,7 +21,6 @@ const DIMMED_ALPHA = 0.15;
 const STRIPE_PX = 6;
 
 const MINUTES = new Intl.DateTimeFormat('en-GB', { timeStyle: 'short' });
-const SECONDS = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' });
 const COMPACT = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 });
 
 export interface Drawing {
@@ -143,16 +141,15 @@ export class ChartCanvas {
         {
           ...axis,
           size: MARGIN_PX.bottom,
-          space: (_chart, _index, min, max) => (max - min < 5 * MINUTE_S ? 90 : 56),
+          space: 56,
           incrs: TIME_TICKS_S,
           grid: { show: false },
-          values: (_chart, ticks, _index, _space, interval) =>
-            ticks.map((seconds) => (interval < MINUTE_S ? SECONDS : MINUTES).format(seconds * SECOND_MS)),
+          values: (_chart, ticks) => ticks.map((seconds) => MINUTES.format(seconds * SECOND_MS)),
         },
         {
           ...axis,
           size: MARGIN_PX.left,
-          space: (_chart, _index, _min, _max, heightPx) => Math.max(20, heightPx / 10),
+          space: (_chart, _index, _min, _max, heightPx) => Math.max(18, heightPx / 10),
           incrs: figure === 'connections' ? VALUE_TICKS.filter(Number.isInteger) : VALUE_TICKS,
           grid: { stroke: this.#resolve('var(--line)'), width: 1 },
           values: (_chart, ticks) => ticks.map((value) => tickText(figure, value)),

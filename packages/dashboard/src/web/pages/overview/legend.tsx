@@ -1,5 +1,5 @@
 /** The legend and the table of the charts. Both show the values at the cursor, and select a node or a backend. */
-import type { ComponentChildren } from 'preact';
+import { useEffect } from 'preact/hooks';
 import { setParameters } from '../../shell/location.ts';
 import { clock } from '../../ui/format.ts';
 import { type Column, Table } from '../../ui/table.tsx';
@@ -15,16 +15,21 @@ export function LineSwatch({ color, repeat }: Style) {
   return <span class={`swatch ${pattern}`} aria-hidden="true" style={{ backgroundColor: color }} />;
 }
 
-function LineName({ line, view, children }: { line: StyledLine; view: View; children?: ComponentChildren }) {
+function LineName({ line, view, value }: { line: StyledLine; view: View; value?: string }) {
   const { key, label, group, error } = line;
+  const [highlight, reset] = [() => view.highlight(key), () => view.highlight(null)];
+  // A button that is removed, for example with its dialog, reports neither the loss of the pointer nor of the focus.
+  useEffect(() => reset, []);
   const content = (
     <>
       <LineSwatch color={line.color} repeat={line.repeat} />
-      {label} {children} {error !== null && <small class="warn">{error}</small>}
+      {label}{' '}
+      <span class="num">
+        {value} {error !== null && <small class="warn">{error}</small>}
+      </span>
     </>
   );
   if (group === null) return <span class="chart-key">{content}</span>;
-  const [highlight, reset] = [() => view.highlight(key), () => view.highlight(null)];
   return (
     <button
       type="button"
@@ -52,9 +57,7 @@ export function Legend({ view, figure }: { view: View; figure: Figure }) {
       <div>
         {view.lines[group].length === 0 && <span class="chart-key quiet">No traffic yet</span>}
         {view.lines[group].map((line) => (
-          <LineName key={line.key} line={line} view={view}>
-            <span class="num">{textAt(line, figure, view)}</span>
-          </LineName>
+          <LineName key={line.key} line={line} view={view} value={textAt(line, figure, view)} />
         ))}
       </div>
     </div>

@@ -27,7 +27,7 @@ it('spreads 1,000 events over marks that do not overlap, and loses none', () => 
   const events = Array.from({ length: 1000 }, (_, index) => event(1000 - index * 0.9));
   const marks = marksOf(events, SPAN, 900);
   expect(marks.flatMap((mark) => mark.events)).toEqual(events.toReversed());
-  expect(marks.slice(1).filter((mark, index) => mark.timeMs - marks[index]!.timeMs < 28_000)).toEqual([]);
+  expect(marks.slice(1).filter((mark, index) => mark.timeMs - marks[index]!.timeMs < 32_000)).toEqual([]);
 });
 
 it('shows a failure among 200 other events', () => {

@@ -5,7 +5,7 @@ import { eventTone } from '../events/event-text.ts';
 import type { Span } from './history.ts';
 
 /** The minimum distance between two marks, which is more than the width of one. */
-const DISTANCE_PX = 28;
+const DISTANCE_PX = 32;
 const LISTED_COUNT = 5;
 /** Samples lag behind the clock. Events up to this many steps after the last one are shown at the right edge. */
 const LAG_STEPS = 3;

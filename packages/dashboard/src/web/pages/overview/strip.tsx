@@ -96,12 +96,12 @@ export function Strip({ view, tabIndex }: { view: View; tabIndex: number }) {
               role="option"
               class={`chart-mark ${mark.tone}`}
               style={{ left: positionOf(span, mark.timeMs) }}
-              aria-label={labelOf(mark)}
               aria-selected={mark === selected}
               onPointerEnter={() => select(mark)}
               onClick={() => select(mark)}
             >
-              {markText(mark)}
+              <span aria-hidden="true">{markText(mark)}</span>
+              <span class="visually-hidden">{labelOf(mark)}</span>
             </span>
           ))}
         </div>
