@@ -195,7 +195,7 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     const browser = await openBrowser();
     try {
       const { page, errors } = await browser.open(`http://${first.api}/`);
-      const row = page.locator(`tr[data-name="www.${ZONE}"]`);
+      const row = page.locator(`tr[data-key="www.${ZONE}"]`);
       await row.locator('.badge', { hasText: 'n1, n2' }).waitFor();
       expect(await row.locator('td[data-title="Excluded"]').innerText()).toBe('n3');
       await page.goto(`http://${first.api}/#/explain`);

@@ -4,6 +4,7 @@
  */
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { TrafficSeries } from '@flotilla/shared/api';
 import { FatalError, rounds, waitFor } from '@flotilla/shared/testing';
 import { hasBrowser, openBrowser } from '../harness/browser.ts';
 import type { OpenBrowser } from '../harness/browser.ts';
@@ -12,26 +13,11 @@ import type { ClusterNode } from '../harness/cluster.ts';
 import { Traffic } from '../harness/traffic.ts';
 
 type Column = readonly (number | null)[];
-interface Figures {
-  readonly requests: Column;
-  readonly errors: Column;
-  readonly connections: Column;
-  readonly p50Ms: Column;
-  readonly p99Ms: Column;
-}
-interface SeriesResponse {
-  readonly stepMs: number;
-  readonly firstMs: number;
-  readonly lastMs: number;
-  readonly total: Figures;
-  readonly nodes: readonly (Figures & { readonly id: string; readonly error: string | null; readonly share: Column })[];
-  readonly backends: readonly (Figures & { readonly backend: string; readonly share: Column })[];
-  readonly others: Figures | null;
-}
 
 /** A new sample appears only every five seconds. */
 const WAIT_OPTIONS = { timeoutMs: 60_000, everyMs: 1_000 };
 const TRAFFIC_PAUSE_MS = rounds(300, 25);
+const HIDDEN_STEPS = 4;
 let cluster: Cluster;
 let traffic: Traffic;
 let browser: OpenBrowser | undefined;
@@ -47,16 +33,16 @@ afterAll(async () => {
 });
 
 /** Waits for a response that includes every running node, because a node omits a peer that responds too slowly. */
-function series(node: ClusterNode, query = ''): Promise<SeriesResponse> {
+function series(node: ClusterNode, query = ''): Promise<TrafficSeries> {
   return waitFor('the samples of all running nodes', async () => {
     const { status, body } = await node.call('GET', `/v1/series${query}`);
     if (status !== 200) throw new FatalError(`status ${status}: ${JSON.stringify(body)}`);
-    const result = body as SeriesResponse;
+    const result = body as TrafficSeries;
     return result.nodes.every(({ id, error }) => error === null || !cluster.node(id).isRunning) ? result : null;
   });
 }
 
-const seriesOf = ({ nodes }: SeriesResponse, id: string) => nodes.find((node) => node.id === id)!;
+const seriesOf = ({ nodes }: TrafficSeries, id: string) => nodes.find((node) => node.id === id)!;
 const samples = (column: Column): number[] => column.filter((value) => value !== null);
 const last = (column: Column): number | null => column.at(-1) ?? null;
 
@@ -77,7 +63,7 @@ async function openCharts(node: ClusterNode): Promise<OpenPage> {
   return { page, errors };
 }
 
-let before: SeriesResponse;
+let before: TrafficSeries;
 it('reports traffic per node and per backend', async () => {
   const [n1, n2] = cluster.nodes as [ClusterNode, ClusterNode];
   before = await waitFor(
@@ -131,16 +117,16 @@ it.runIf(hasBrowser)(
     const late = await openCharts(cluster.nodes[1]!);
     for (const { page } of [early, late]) {
       await page.locator('#charts button', { hasText: /n3.*down/ }).waitFor();
-      await page.locator('#charts button', { hasText: /n1 [45]\d%/ }).waitFor();
+      await page.locator('#charts button', { hasText: /n1 [45]\d %/ }).waitFor();
     }
     const { page } = late;
     await page.locator('#charts button', { hasText: 'Table' }).click();
-    const row = page.locator('.charts-table tr', { hasText: 'n3' });
+    const row = page.locator('.chart-table tr', { hasText: 'n3' });
     await row.filter({ hasText: '–' }).waitFor();
-    await page.locator('.charts-grid').focus();
+    await page.getByRole('slider').first().focus();
     await waitFor('the moment before the loss', async () => {
       await page.keyboard.press('ArrowLeft');
-      return /\d%/.test((await row.textContent()) ?? '');
+      return /\d %/.test((await row.textContent()) ?? '');
     });
     await page.keyboard.press('Escape');
     await row.filter({ hasText: '–' }).waitFor();
@@ -182,20 +168,34 @@ it.runIf(hasBrowser)('marks a leader change, a configuration change and a drain 
     expect(status, JSON.stringify(result)).toBe(200);
   }
   const { page } = early;
-  await page.locator('.charts-grid').focus();
-  const readout = page.locator('.charts-now');
-  for (const text of [`${next.id} leads since term`, 'b1: weight 100 → 50', 'n3 drained']) {
-    const isMarked = async (): Promise<boolean> => {
-      await page.keyboard.press('End');
-      for (let steps = 0; steps < 8; steps++) {
-        if ((await readout.textContent())?.includes(text) === true) return true;
-        await page.keyboard.press('ArrowLeft');
-      }
-      return false;
-    };
-    await waitFor(`"${text}" at its time`, isMarked, WAIT_OPTIONS);
-  }
+  await page.getByRole('button', { name: 'Enlarge: Requests per second' }).click();
+  const marks = page.getByRole('dialog').getByRole('option');
+  for (const name of [`${next.id} was elected leader`, 'b1: weight 100 → 50', 'n3 drained'])
+    await marks.filter({ hasText: name }).last().waitFor();
+  await page.keyboard.press('Escape');
   await n1.call('DELETE', '/v1/members/n3/drain');
+});
+
+it.runIf(hasBrowser)('requests no samples while the tab is hidden, and fills them in afterwards', async () => {
+  const { page, errors } = early;
+  // A headless browser never hides its tabs.
+  const setHidden = (value: boolean) =>
+    page.evaluate(`Object.defineProperty(document, 'hidden', { value: ${value}, configurable: true });
+      document.dispatchEvent(new Event('visibilitychange'))`);
+  const cursor = page.getByRole('slider').first();
+  const cursorMs = async () => Number(await cursor.getAttribute('aria-valuenow'));
+  await setHidden(true);
+  const { lastMs, stepMs } = await series(cluster.nodes[0]!);
+  const endMs = lastMs + HIDDEN_STEPS * stepMs;
+  await waitFor('more samples', async () => (await series(cluster.nodes[0]!)).lastMs >= endMs, WAIT_OPTIONS);
+  expect(await cursorMs()).toBeLessThanOrEqual(lastMs + stepMs);
+  await setHidden(false);
+  await waitFor('the missed samples', async () => (await cursorMs()) >= endMs);
+  while ((await cursorMs()) > lastMs) {
+    await cursor.press('ArrowLeft');
+    expect(await cursor.getAttribute('aria-valuetext')).toMatch(/: Total [1-9]/);
+  }
+  expect(errors).toEqual([]);
 });
 
 it('does not change past samples', async () => {
