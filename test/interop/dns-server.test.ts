@@ -198,10 +198,7 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
       const row = page.locator(`tr[data-key="www.${ZONE}"]`);
       await row.locator('.badge', { hasText: 'n1, n2' }).waitFor();
       expect(await row.locator('td[data-title="Excluded"]').innerText()).toBe('n3');
-      await page.goto(`http://${first.api}/#/explain`);
-      await page.locator('option[value="web"]').waitFor({ state: 'attached' });
-      await page.locator('input[name="host"]').fill(`www.${ZONE}`);
-      await page.getByRole('button', { name: 'Explain' }).click();
+      await page.goto(`http://${first.api}/#/explain?listener=web&url=http://www.${ZONE}/`);
       await page.getByText(`www.${ZONE} resolves to n1, n2.`).waitFor();
       expect(errors).toEqual([]);
     } finally {

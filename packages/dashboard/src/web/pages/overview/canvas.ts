@@ -149,7 +149,7 @@ export class ChartCanvas {
         {
           ...axis,
           size: MARGIN_PX.left,
-          space: (_chart, _index, _min, _max, heightPx) => Math.max(18, heightPx / 10),
+          space: (chart) => Math.max(18, chart.height / 12),
           incrs: figure === 'connections' ? VALUE_TICKS.filter(Number.isInteger) : VALUE_TICKS,
           grid: { stroke: this.#resolve('var(--line)'), width: 1 },
           values: (_chart, ticks) => ticks.map((value) => tickText(figure, value)),
