@@ -2,7 +2,7 @@
 import { useMemo, useRef, useState } from 'preact/hooks';
 import { LOCAL } from '../../api/client.ts';
 import { usePoll } from '../../api/poll.ts';
-import { colorOf } from '../../cluster/colors.tsx';
+import { backendColor, colorOf } from '../../cluster/colors.tsx';
 import { parameter, setParameters } from '../../shell/location.ts';
 import { Dialog } from '../../ui/dialog.tsx';
 import { clock } from '../../ui/format.ts';
@@ -27,13 +27,21 @@ const NO_EVENTS: readonly MarkedEvent[] = [];
 const scopeOf = (): Scope => ({ node: parameter('node'), backend: parameter('backend') });
 const splitOf = (): Group | null => GROUPS.find((group) => group === parameter('lines')) ?? null;
 
-function styledLines(history: History, shownNodes: readonly string[], { node, backend }: Scope): StyledLines {
+/** The total of a selected backend or node has that one's color. */
+function totalColor({ node, backend }: Scope): string {
+  const [pool = '', id] = backend.split('/');
+  if (id !== undefined) return backendColor(pool, id);
+  return node === '' ? 'var(--accent)' : colorOf('nodes', node);
+}
+
+function styledLines(history: History, shownNodes: readonly string[], scope: Scope): StyledLines {
   const style = (lines: readonly Line[], group: Group) =>
     styled(lines, group, (key) => colorOf(group, key, namedKeys(lines)));
-  const [nodes, backends] = [style(busiest(history.nodes, shownNodes), 'nodes'), style(history.backends, 'backends')];
-  const selected = backends.find(({ key }) => key === backend) ?? nodes.find(({ key }) => key === node);
-  const color = selected?.color ?? 'var(--accent)';
-  return { nodes, backends, total: { ...history.total, label: 'Total', group: null, color, repeat: 0 } };
+  return {
+    nodes: style(busiest(history.nodes, shownNodes), 'nodes'),
+    backends: style(history.backends, 'backends'),
+    total: { ...history.total, label: 'Total', group: null, color: totalColor(scope), repeat: 0 },
+  };
 }
 
 function useView(history: History): View {
