@@ -34,7 +34,7 @@ const { values } = parseArgs({
 
 async function capture(page: Page, name: string): Promise<void> {
   await page.locator('main h1').waitFor();
-  await page.waitForFunction(`document.querySelector('.loading') === null`);
+  await page.locator('.loading').first().waitFor({ state: 'detached' });
   for (const look of values.looks.split(',') as (keyof typeof LOOKS)[]) {
     const { width, height, colorScheme } = LOOKS[look];
     await page.emulateMedia({ colorScheme });
