@@ -199,7 +199,7 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
       await row.locator('.badge', { hasText: 'n1, n2' }).waitFor();
       expect(await row.locator('td[data-title="Excluded"]').innerText()).toBe('n3');
       await page.goto(`http://${first.api}/#/explain?listener=web&url=http://www.${ZONE}/`);
-      await page.getByText(`www.${ZONE} resolves to n1, n2.`).waitFor();
+      await page.getByText(`www.${ZONE} resolves to n1 and n2.`).waitFor();
       expect(errors).toEqual([]);
     } finally {
       await browser.close();
