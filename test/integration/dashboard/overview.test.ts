@@ -45,6 +45,19 @@ const waitForPaint = (color: string): Promise<boolean> =>
     })()`),
   );
 
+it.runIf(hasBrowser)('explains an unknown node in the URL, and shows unknown values as such', async () => {
+  const page = await dashboard.open('?node=n9');
+  await page.getByRole('alert').filter({ hasText: 'n9 is not a member' }).waitFor();
+  await page.getByRole('button', { name: 'n9 ✕' }).click();
+  await chart('nodes').locator('canvas').waitFor();
+  expect(await page.getByRole('alert').count()).toBe(0);
+
+  // The time before the node started is unknown, which is not the same as no traffic.
+  await chart('requests').getByRole('slider').press('Home');
+  await chart('requests').locator('.chart-cursor').waitFor();
+  expect(await chart('requests').locator('.chart-value').innerText()).toBe('–');
+});
+
 it.runIf(hasBrowser)('shows a virtual address without a holder, and fits long names on narrow screens', async () => {
   const name = `a${'-long-name'.repeat(6)}`;
   const backends = [{ id: name, address: `127.0.0.1:${dashboard.cluster.backends[0]!.port}` }];
@@ -67,14 +80,6 @@ it.runIf(hasBrowser)('shows a virtual address without a holder, and fits long na
     });
   }
   await page.setViewportSize(size);
-});
-
-it.runIf(hasBrowser)('explains an unknown node in the URL, and returns to the whole cluster', async () => {
-  const page = await dashboard.open('?node=n9');
-  await page.getByRole('alert').filter({ hasText: 'n9 is not a member' }).waitFor();
-  await page.getByRole('button', { name: 'n9 ✕' }).click();
-  await chart('nodes').locator('canvas').waitFor();
-  expect(await page.getByRole('alert').count()).toBe(0);
 });
 
 it.runIf(hasBrowser)(
@@ -152,10 +157,10 @@ it.runIf(hasBrowser)('enlarges a chart with the keyboard, updates it and reads i
     return now !== first && /: Total [\d.]*[1-9]/.test(now);
   });
 
-  // The time before the node started is unknown, which is not the same as no traffic.
   await page.keyboard.press('Home');
-  await waitFor('an unknown value', async () => (await values()).endsWith(': Total –'));
-  expect(await dialog.locator('tbody .col-requests').innerText()).toBe('–');
+  await waitFor('the cursor at the first sample', async () => {
+    return (await cursor.getAttribute('aria-valuenow')) === (await cursor.getAttribute('aria-valuemin'));
+  });
   await page.keyboard.press('End');
   await dialog.locator('tbody .col-requests', { hasText: /[1-9]/ }).waitFor();
   await page.keyboard.press('Escape');
