@@ -6,7 +6,11 @@ import type { ClusterNode } from './cluster.ts';
  * Sends a request for each key through `node` until the pool `api` has a pin for all of them. One round may not be
  * enough, because a node whose commits are slow skips pins that every node would choose alike.
  */
-export async function pinSessions(node: Pick<ClusterNode, 'webPort' | 'call'>, header: string, keys: readonly string[]): Promise<void> {
+export async function pinSessions(
+  node: Pick<ClusterNode, 'webPort' | 'call'>,
+  header: string,
+  keys: readonly string[],
+): Promise<void> {
   const areAllPinned = async (): Promise<boolean> => {
     for (const key of keys)
       await fetch(`http://127.0.0.1:${node.webPort}/`, { headers: { [header]: key, connection: 'close' } });

@@ -181,18 +181,26 @@ describe.runIf(hasBrowser)('tables', () => {
     const tabTo = async (name: string) => {
       const target = page.getByLabel(name, { exact: true }).or(page.getByRole('button', { name, exact: true }));
       await target.waitFor();
-      await waitFor(`the focus on ${name}`, async () => {
-        await keyboard.press('Tab');
-        return target.evaluate((element) => element.matches(':focus'));
-      }, { everyMs: 1 });
+      await waitFor(
+        `the focus on ${name}`,
+        async () => {
+          await keyboard.press('Tab');
+          return target.evaluate((element) => element.matches(':focus'));
+        },
+        { everyMs: 1 },
+      );
     };
     await keyboard.press('/');
     await keyboard.type('API/b2');
     await waitForCount(rows('backends'), 1);
     await tabTo('b2');
     await keyboard.press('Enter');
-    await dialog('Health checks').locator('tbody tr', { hasText: /n1.*up/ }).waitFor();
-    expect(await dialog('api/b2').getByRole('link', { name: 'Charts' }).getAttribute('href')).toBe('#/?backend=api%2Fb2');
+    await dialog('Health checks')
+      .locator('tbody tr', { hasText: /n1.*up/ })
+      .waitFor();
+    expect(await dialog('api/b2').getByRole('link', { name: 'Charts' }).getAttribute('href')).toBe(
+      '#/?backend=api%2Fb2',
+    );
     await dashboard.expectAccessible();
     await keyboard.press('Escape');
 
@@ -253,8 +261,13 @@ describe.runIf(hasBrowser)('tables', () => {
 
     const page = await dashboard.open('routes');
     await page.locator('#providers', { hasText: 'Docker is failing on n1' }).waitFor();
-    await rows('rejections').filter({ hasText: /c2.*flotilla\.hots/ }).waitFor();
-    await rows('listeners').first().filter({ hasText: `n1 cannot open port ${slowPort}` }).waitFor();
+    await rows('rejections')
+      .filter({ hasText: /c2.*flotilla\.hots/ })
+      .waitFor();
+    await rows('listeners')
+      .first()
+      .filter({ hasText: `n1 cannot open port ${slowPort}` })
+      .waitFor();
     await dashboard.expectAccessible();
 
     await page.getByRole('searchbox').fill(ODD_PATTERN);

@@ -1,7 +1,16 @@
 /** Tests what the Backends page derives from the topology and the health checks. */
 import type { BackendHealth, TopologyBackend } from '@flotilla/shared/api';
 import { expect, it } from 'vitest';
-import { healthReason, impactOfRemoval, mentions, type PoolRow, poolRows, poolState, SELECTIONS, sharedQueues } from './rows.ts';
+import {
+  healthReason,
+  impactOfRemoval,
+  mentions,
+  type PoolRow,
+  poolRows,
+  poolState,
+  SELECTIONS,
+  sharedQueues,
+} from './rows.ts';
 
 type Backend = Partial<Pick<TopologyBackend, 'weight' | 'state'> & BackendHealth>;
 
@@ -16,7 +25,15 @@ function poolOf(...backends: readonly Backend[]): PoolRow {
   return poolRows([{ name: 'api', algorithm: 'round-robin', affinity: null, backends: all }], all)[0]!;
 }
 
-const seen = (node: string, ok: boolean, counts = true) => ({ node, ok, counts, at: 0, latencyMs: 1, detail: 'refused', why: '' });
+const seen = (node: string, ok: boolean, counts = true) => ({
+  node,
+  ok,
+  counts,
+  at: 0,
+  latencyMs: 1,
+  detail: 'refused',
+  why: '',
+});
 
 it.each<[Backend[], string]>([
   [[], 'bad: no backends'],

@@ -24,7 +24,12 @@ it('groups bind errors by listener, and names the nodes that share one', () => {
 });
 
 it('lists a rejection once if several nodes report it', () => {
-  const rejected = ['no port', 'bad label'].map((reason) => ({ kind: null, name: null, object: 'container a', reason }));
+  const rejected = ['no port', 'bad label'].map((reason) => ({
+    kind: null,
+    name: null,
+    object: 'container a',
+    reason,
+  }));
   const report = { name: 'docker', rejected };
   expect(rejectionRows([report, report]).map(({ reason }) => reason)).toEqual(['no port', 'bad label']);
 });

@@ -26,7 +26,11 @@ export const targetText = ({ action, response, pools }: TopologyRoute): string =
   action === 'pool' ? pools.map(({ pool }) => pool).join(' ') : `${action} ${response}`;
 
 /** Returns the filters of the Failed requests page that come closest to a route. It cannot filter by patterns. */
-export function failureFilters({ host, path, pools }: Pick<TopologyRoute, 'host' | 'path' | 'pools'>): Record<string, string | undefined> {
+export function failureFilters({
+  host,
+  path,
+  pools,
+}: Pick<TopologyRoute, 'host' | 'path' | 'pools'>): Record<string, string | undefined> {
   return {
     host: host === null || isPattern(host) || host.startsWith('*') ? undefined : host,
     path: path === null || isPattern(path) ? undefined : path.replace(/\*$/, ''),

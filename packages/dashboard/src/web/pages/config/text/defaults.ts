@@ -9,9 +9,14 @@ import { propertyOf, type Rule, type Schema } from './schema.ts';
 export const toYaml = (value: unknown, flowLevel = -1): string =>
   dump(value, { lineWidth: -1, noRefs: true, flowLevel });
 
-/** In maps that take part in a merge, a field with its default value overrides the value from another map. */
+/**
+ * In maps that take part in a merge, a field with its default value overrides the value from another map. In a flow map,
+ * what looks like a key without a value may be the next line of a scalar.
+ */
 const isPlain = (node: YamlNode | null): node is YamlNode =>
-  node !== null && node.isMarked !== true && (node.kind !== 'map' || field(node, '<<') === undefined);
+  node !== null &&
+  node.isMarked !== true &&
+  !node.entries.some(({ key, value }) => key === '<<' || (node.isFlow && value === null));
 
 abstract class Editor {
   readonly edits: Edit[] = [];

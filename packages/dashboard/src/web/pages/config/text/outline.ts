@@ -36,7 +36,7 @@ const COLON = /[ \t]*:/y;
 const ANCHOR_OR_TAG = /[&!][^\s,[\]{}]*/y;
 const QUOTED = /"[^"\\]*(?:\\[^][^"\\]*)*"|'[^']*(?:''[^']*)*'/y;
 const PLAIN = /\S+(?:[ \t]+[^\s#]\S*)*/y;
-const FLOW_PLAIN = /(?:[^\s,[\]{}:]+|:(?=[^\s,[\]{}])|[ \t]+(?=[^\s,[\]{}:#]))+/y;
+const FLOW_PLAIN = /(?:[^\s,[\]{}:]+|:(?=[^\s,[\]{}])|[ \t]+(?=[^\s,[\]{}:#]|:[^\s,[\]{}]))+/y;
 const NEXT_LINE = /[^\n]*\n(?:[ \t]*\n)*( *)(?=[^\n])/y;
 const BLANK_LINES = /(?:\n[ \t]*(?=\n))+/y;
 

@@ -101,6 +101,7 @@ it.each([
     'pools: [{ name: a, health: { path: /x } }]',
     'pools: [{ name: a, mode: a, health: { path: /x, intervalMs: 9, timeoutMs: 5 } }]',
   ],
+  ['pools: [{ name: a\n  b }]', 'pools: [{ name: a\n  b }]'],
   ['routes:\n- {}\n', 'routes:\n- {pool: null}\n'],
   [
     'routes:\n- pool: a\n  filters:\n  - type: deny\n- body: |+\n    # a: b\n\n',
