@@ -24,9 +24,9 @@ it.each([
   ['steering', 'n1', 'BGP session with r1 ended: timeout', 'n1 BGP session with r1 ended: timeout', 'bad'],
   ['config', 'config', 'pool fenced added', 'pool fenced added', 'quiet'],
   ['config', 'backend api/b1', 'backend api/b1: weight 1 → 2', 'backend api/b1: weight 1 → 2', 'quiet'],
-] as const)('describes the %s event of %s with the summary "%s"', (kind, target, summary, text, tone) => {
+] as const)('describes the %s event of %s with the summary "%s"', (kind, target, summary, ...expected) => {
   const event = { kind, target, summary };
-  expect([eventText(event), eventTone(event)]).toEqual([text, tone]);
+  expect([eventText(event), eventTone(event)]).toEqual(expected);
 });
 
 it('names people as authors, but not nodes or anonymous callers', () => {

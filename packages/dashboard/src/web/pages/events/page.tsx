@@ -11,6 +11,8 @@ import { eventAuthor, eventText } from './event-text.ts';
 
 /** The most that the API returns. */
 const EVENTS_MAX_COUNT = 1000;
+/** Rendering all events would delay each keystroke in the search field. */
+const EVENTS_SHOWN_COUNT = 100;
 
 interface Group {
   /** The value of the parameter `show` in the URL. */
@@ -37,6 +39,8 @@ export function EventsPage() {
     const matches = matcher(search);
     return data?.items.filter((event) => matches(`${eventText(event)} ${event.target} ${eventAuthor(event)}`));
   }, [data, search]);
+  const showsAll = parameter('all') !== '';
+  const shown = useMemo(() => (showsAll ? events : events?.slice(0, EVENTS_SHOWN_COUNT)), [events, showsAll]);
   return (
     <>
       <PageHeader title="Events">
@@ -59,10 +63,17 @@ export function EventsPage() {
           <a href={href('events')}>Show all events</a>
         </Empty>
       ) : (
-        events !== undefined && <EventList events={events} />
+        shown !== undefined && <EventList events={shown} />
+      )}
+      {events !== undefined && events.length > EVENTS_SHOWN_COUNT && (
+        <p>
+          <button type="button" onClick={() => setParameters({ all: showsAll ? '' : 1 })}>
+            {showsAll ? `Show the latest ${EVENTS_SHOWN_COUNT}` : `Show all ${figure(events.length)}`}
+          </button>
+        </p>
       )}
       {data?.items.length === EVENTS_MAX_COUNT && (
-        <p class="hint">Only the latest {figure(EVENTS_MAX_COUNT)} events are shown and searched.</p>
+        <p class="hint">Only the latest {figure(EVENTS_MAX_COUNT)} events are loaded and searched.</p>
       )}
     </>
   );
