@@ -36,9 +36,8 @@ const WATCH_CONTRADICTIONS = String.raw`{
     const text = document.querySelector('main').innerText;
     if (!text.includes('No quorum')) return;
     watched.withoutQuorum++;
-    // Events describe the past.
-    const current = text.replace(document.querySelector('.events')?.innerText ?? '', '');
-    const claims = current.match(/.*((?<!not )\bready\b|Healthy|up to date|(?<!Make )\b[Ll]eader\b(?!\W+none)).*/g);
+    // The button "Make leader" and past elections claim nothing about the present.
+    const claims = text.match(/.*((?<!not )\bready\b|Healthy|up to date|(?<!Make |was elected )\b[Ll]eader\b(?!\W+none)).*/g);
     watched.contradictions.push(...(claims ?? []));
   }).observe(document.body, { subtree: true, childList: true, characterData: true, attributes: true });
 }`;
