@@ -45,9 +45,9 @@ const responseSizes = (path: string): readonly number[] => proxy.responseSizes.g
 it.runIf(hasBrowser)('pages through 10,000 routes, sorts them and finds one', async () => {
   await page.goto(`${proxy.url}/#/routes`);
   const rows = page.locator('#routes tbody tr');
-  await waitForCount(rows, 100);
+  await waitForCount(rows, 50);
   await page.locator('#routes').getByText('Next').click();
-  await rows.first().filter({ hasText: '101site-25.example.org/part-0*' }).waitFor();
+  await rows.first().filter({ hasText: '51site-12.example.org/part-2*' }).waitFor();
   await page.locator('#routes thead').getByText('Position and match').dblclick();
   await rows.first().filter({ hasText: '10,000site-2499.example.org/part-3*' }).waitFor();
   await page.keyboard.press('/');
@@ -60,14 +60,14 @@ it.runIf(hasBrowser)('lists down backends first and finds one backend among a th
   await page.locator('dialog .pager', { hasText: '1–10 of 50' }).waitFor();
   await page.keyboard.press('Escape');
   const rows = page.locator('#backends tbody tr');
-  expect(await rows.count()).toBe(100);
+  expect(await rows.count()).toBe(50);
   const first = await Promise.all([0, 1].map((index) => rows.nth(index).getAttribute('data-key')));
   expect(first).toEqual(['large/b600', 'small-50/b2']);
   await page.getByRole('searchbox').fill('large/b59');
   await waitForCount(rows, 11);
   await page.getByRole('searchbox').fill('');
   await page.locator('#backends').getByText('Next').click();
-  await page.locator('#backends .pager', { hasText: '101–200 of 1,000' }).waitFor();
+  await page.locator('#backends .pager', { hasText: '51–100 of 1,000' }).waitFor();
 });
 
 it.runIf(hasBrowser)('makes no DOM changes and transfers little data while the cluster is idle', async () => {
@@ -83,7 +83,7 @@ it.runIf(hasBrowser)('makes no DOM changes and transfers little data while the c
   await waitFor('several polls', () => responseSizes('/v1/status').length >= before + POLLS_COUNT);
   expect(await page.evaluate('globalThis.changes')).toBe(0);
   expect(responseSizes('/v1/pools')).toEqual([]);
-  expect(await page.locator('#backends .pager').textContent(), 'the page after polling').toContain('101–200');
+  expect(await page.locator('#backends .pager').textContent(), 'the page after polling').toContain('51–100');
   expect((sum() - bytes) / POLLS_COUNT, 'bytes a second').toBeLessThan(60_000);
 });
 

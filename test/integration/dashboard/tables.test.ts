@@ -238,6 +238,8 @@ describe.runIf(hasBrowser)('tables', () => {
     };
     await find('nobody');
     await page.getByText('Pool api has no such session').waitFor();
+    await find('..');
+    await page.getByText('This key cannot be looked up').waitFor();
     await find(ODD_KEY);
     await rows('sessions').filter({ hasText: ODD_KEY }).getByRole('button', { name: 'Remove' }).click();
     expect(new URL(page.url()).hash).toBe('#/sessions');

@@ -8,9 +8,9 @@ import type { TrafficIndex } from '../../cluster/traffic.tsx';
 import { href, setParameters } from '../../shell/location.ts';
 import { figure, percent } from '../../ui/format.ts';
 import { Badge, Owner, type Tone } from '../../ui/labels.tsx';
-import { type Column, Table } from '../../ui/table.tsx';
+import type { Column } from '../../ui/table.tsx';
 import { StateField, WeightField } from './controls.tsx';
-import { Detail, linkedUsageColumns } from './parts.tsx';
+import { Detail, linkedUsageColumns, MainTable } from './parts.tsx';
 import { type BackendRow, healthReason, isAvailable, isFailing, type PoolRow, sharedQueues } from './rows.ts';
 
 const TONE_ORDER: readonly Tone[] = ['bad', 'warn', 'quiet', 'good'];
@@ -135,6 +135,8 @@ function settingColumns(pools: ReadonlyMap<string, PoolRow>, canChange: boolean)
   ];
 }
 
+const keyOf = ({ key }: BackendRow): string => key;
+
 interface Props {
   readonly rows: readonly BackendRow[];
   readonly pools: ReadonlyMap<string, PoolRow>;
@@ -154,9 +156,5 @@ export function BackendTable({ rows, pools, traffic, filter }: Props) {
       ...settingColumns(pools, isOperator),
     ];
   }, [traffic, load, pools, isOperator]);
-  return (
-    <div id="backends" class="backends-table">
-      <Table label="Backends" columns={columns} rows={rows} rowKey={({ key }) => key} filter={filter} />
-    </div>
-  );
+  return <MainTable id="backends" label="Backends" columns={columns} rows={rows} rowKey={keyOf} filter={filter} />;
 }

@@ -6,7 +6,10 @@ import { href, parameter, setParameters } from '../../shell/location.ts';
 import { duration } from '../../ui/format.ts';
 import { Owner, ownerName } from '../../ui/labels.tsx';
 import { LoadState, MissingNodes } from '../../ui/page.tsx';
-import type { Column } from '../../ui/table.tsx';
+import { type Column, Table } from '../../ui/table.tsx';
+
+/** The rows have two lines and many cells, and each keystroke in the search can replace all of them. */
+const MAIN_ROWS_COUNT = 50;
 
 interface FilterProps {
   /** The URL parameter. */
@@ -41,6 +44,27 @@ export function Filter({ name, label, all, choices }: FilterProps) {
       </select>
     );
   }, [name, label, all, choices, selected]);
+}
+
+interface MainTableProps<Row> {
+  readonly id: string;
+  readonly label: string;
+  readonly columns: readonly Column<Row>[];
+  readonly rows: readonly Row[];
+  readonly rowKey: (row: Row) => string;
+  readonly filter: string;
+}
+
+/** The long table of a page. It is rendered again only if its properties change, not with each status of the node. */
+export function MainTable<Row>({ id, label, columns, rows, rowKey, filter }: MainTableProps<Row>) {
+  return useMemo(
+    () => (
+      <div id={id} class="backends-table">
+        <Table {...{ label, columns, rows, rowKey, filter }} pageRowsCount={MAIN_ROWS_COUNT} />
+      </div>
+    ),
+    [id, label, columns, rows, rowKey, filter],
+  );
 }
 
 /** The second line of a cell. If it is cut off, its tooltip has the whole text. */

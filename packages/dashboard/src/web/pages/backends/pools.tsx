@@ -15,7 +15,7 @@ import { type PoolRow, poolState, problemsFirst } from './rows.ts';
 
 /** Both responses list backends, so they can be large. */
 const SETTINGS_INTERVAL_MS = 5000;
-const POOL_ROWS_COUNT = 20;
+const POOL_ROWS_COUNT = 10;
 
 function useDiscoveries(): ReadonlyMap<string, DiscoveryStatus> {
   const { data } = usePoll('GET /v1/discoveries', { query: LOCAL, everyMs: SETTINGS_INTERVAL_MS });

@@ -5,8 +5,8 @@ import type { TrafficIndex } from '../../cluster/traffic.tsx';
 import { href } from '../../shell/location.ts';
 import { figure } from '../../ui/format.ts';
 import { Sign } from '../../ui/labels.tsx';
-import { type Column, Table } from '../../ui/table.tsx';
-import { Detail, linkedUsageColumns, OWNER_COLUMN } from '../backends/parts.tsx';
+import type { Column } from '../../ui/table.tsx';
+import { Detail, linkedUsageColumns, MainTable, OWNER_COLUMN } from '../backends/parts.tsx';
 import { type PoolRow, poolState } from '../backends/rows.ts';
 import { failureFilters, type RouteRow, targetText } from './rows.ts';
 
@@ -62,6 +62,8 @@ function targetCell({ action, response, pools: targets }: RouteRow, pools: Reado
   });
 }
 
+const keyOf = ({ listener, key }: RouteRow): string => `${listener}/${key}`;
+
 interface Props {
   readonly rows: readonly RouteRow[];
   readonly pools: ReadonlyMap<string, PoolRow>;
@@ -95,15 +97,5 @@ export function RouteTable({ rows, pools, traffic, filter }: Props) {
     ],
     [pools, traffic, isOperator],
   );
-  return (
-    <div id="routes" class="backends-table">
-      <Table
-        label="Routes"
-        columns={columns}
-        rows={rows}
-        rowKey={(row) => `${row.listener}/${row.key}`}
-        filter={filter}
-      />
-    </div>
-  );
+  return <MainTable id="routes" label="Routes" columns={columns} rows={rows} rowKey={keyOf} filter={filter} />;
 }

@@ -20,6 +20,9 @@ const PAGE_ROWS_COUNT = 100;
 /** Listing a page scans all sessions, of which there can be a million. */
 const INTERVAL_MS = 10_000;
 
+/** Browsers resolve these keys in a URL path, even if they are encoded, so a request would reach another route. */
+const isDotSegment = (key: string): boolean => key === '.' || key === '..';
+
 const COLUMNS: readonly Column<StickySession>[] = [
   {
     id: 'session',
@@ -59,11 +62,14 @@ function SessionTable({ rows, isSortable, onRemoved }: TableProps) {
   const action: Column<StickySession> = {
     id: 'action',
     title: 'Action',
-    cell: (session) => (
-      <button type="button" class="plain" onClick={() => void remove(session)}>
-        Remove …
-      </button>
-    ),
+    cell: (session) =>
+      isDotSegment(session.key) ? (
+        <small>only with “Remove all”</small>
+      ) : (
+        <button type="button" class="plain" onClick={() => void remove(session)}>
+          Remove …
+        </button>
+      ),
   };
   const columns = [...(isSortable ? COLUMNS : UNSORTED_COLUMNS), ...(useRole('operator') ? [action] : [])];
   return (
@@ -109,7 +115,10 @@ function SessionList({ pool }: { pool: string }) {
 }
 
 function FoundSession({ pool, name, onRemoved }: { pool: string; name: string; onRemoved: () => void }) {
-  const { data, error } = usePoll('GET /v1/sessions/:pool/:key', { params: { pool, key: name }, query: LOCAL });
+  const options = { params: { pool, key: name }, query: LOCAL, enabled: !isDotSegment(name) };
+  const { data, error } = usePoll('GET /v1/sessions/:pool/:key', options);
+  if (!options.enabled)
+    return <Empty title="This key cannot be looked up">Clear the search to list all sessions.</Empty>;
   if (error?.status === 404)
     return (
       <Empty title={`Pool ${pool} has no such session`}>
