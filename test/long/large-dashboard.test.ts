@@ -28,7 +28,7 @@ beforeAll(async () => {
   };
   // As JSON, the routes load much faster than from the YAML file of the initial configuration.
   const put = await cluster.nodes[0]!.call('PUT', '/v1/listeners/web', { body: largeListener(), timeoutMs: 60_000 });
-  expect(put.status, JSON.stringify(put.body)).toBe(200);
+  if (put.status !== 200) throw new Error(`the routes were rejected: ${JSON.stringify(put.body)}`);
   browser = await openBrowser();
   await waitFor('first verdicts', isUp, { everyMs: 1_000 });
   proxy = await new LargeClusterProxy(cluster.nodes[0]!, 50, 'n37').start();

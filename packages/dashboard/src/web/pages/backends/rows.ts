@@ -3,7 +3,7 @@ import type { BackendHealth, CurrentTraffic, ResourceOwner, TopologyBackend, Top
 import { backendKey, isDown, type State } from '../../cluster/health.ts';
 import { abbreviated, count, figure } from '../../ui/format.ts';
 
-export interface BackendRow extends TopologyBackend {
+export interface BackendRow extends Omit<TopologyBackend, 'owner'> {
   readonly key: string;
   readonly pool: string;
   readonly owner: ResourceOwner | undefined;
@@ -18,7 +18,7 @@ export interface PoolRow extends Omit<TopologyPool, 'backends'> {
 }
 
 export const isFailing = ({ health }: BackendRow): boolean => health !== undefined && isDown(health);
-const isInService = ({ state, weight }: TopologyBackend): boolean => state === 'enabled' && weight > 0;
+const isInService = ({ state, weight }: BackendRow): boolean => state === 'enabled' && weight > 0;
 export const isAvailable = (row: BackendRow): boolean => isInService(row) && !isFailing(row);
 
 export function poolRows(pools: readonly TopologyPool[], health: readonly BackendHealth[]): PoolRow[] {
