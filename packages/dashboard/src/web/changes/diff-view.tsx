@@ -94,7 +94,7 @@ function lineItem({ kind, path, before, after, fields = [], note = '' }: Line) {
             <Text value={after} />
           </ins>
         )}{' '}
-        {note !== '' && <bdi class="quiet">{note}</bdi>}
+        {note !== '' && <bdi class="quiet">({note})</bdi>}
         <GrowingList name="fields" items={fields} firstCount={FIELDS_FIRST_COUNT} render={fieldItem} />
       </div>
     </li>

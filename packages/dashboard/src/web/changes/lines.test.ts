@@ -33,7 +33,7 @@ const ROUTES = Array.from({ length: 1000 }, (_, at) => route(`h${at}.test`));
 it.each([
   ['an inserted route', ROUTES.toSpliced(500, 0, route('new.test')), ['added $[500] match.host=new.test pool=api']],
   ['a removed route', ROUTES.toSpliced(7, 1), ['removed $[7] match.host=h7.test pool=api']],
-  ['a moved route', [...ROUTES.slice(1), ROUTES[0]], ['moved $[999] h0.test moved from [0]']],
+  ['a moved route', [...ROUTES.slice(1), ROUTES[0]], ['moved $[999] h0.test, moved from [0]']],
   ['a changed condition', ROUTES.with(3, route('x.test')), ['changed $[3].match.host h3.test x.test x.test']],
   [
     'an edited route beside an inserted one, and a distant removal',
@@ -81,7 +81,12 @@ it.each([
   ],
   ['listeners.a.tls.clientCa', null, 'none', ['changed $ none "none"']],
   ['listeners.a.tls.certificates', ['a'], ['a', 'b'], ['changed $ [a] [a, b]']],
-  ['listeners.a.tls.certificates', [...'abcdef'], [...'abxcdf'], ['added $[2] x', 'removed $[4] e']],
+  [
+    'listeners.a.tls.certificates',
+    'a b c d e f'.split(' '),
+    'a b x c d f'.split(' '),
+    ['added $[2] x', 'removed $[4] e'],
+  ],
 ])('shows a change of %s (case %#)', (path, before, after, expected) => {
   expect(shown(path, before, after)).toEqual(expected);
 });

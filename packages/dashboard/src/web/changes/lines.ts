@@ -110,6 +110,9 @@ function compareLists({ path, schema }: Place, before: readonly unknown[], after
     const label = labelOf(after[to]);
     const edits = compare(place, before[from], after[to]).map((line) => ({ note: label, ...line }));
     if (!isMoved) return edits;
-    return [{ kind: 'moved', path: place.path, note: `${label} moved from [${from}]`.trim() }, ...edits];
+    return [
+      { kind: 'moved', path: place.path, note: [label, `moved from [${from}]`].filter(Boolean).join(', ') },
+      ...edits,
+    ];
   });
 }

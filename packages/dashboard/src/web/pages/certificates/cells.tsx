@@ -23,6 +23,11 @@ export const Expiry = ({ iso }: { iso: string }) => (
   </>
 );
 
+/** A long name breaks between its labels. */
+export const HostName = ({ name }: { name: string }) => (
+  <bdi>{name.split(/(?=\.)/).map((label, at) => (at === 0 ? label : [<wbr />, label]))}</bdi>
+);
+
 export const StateBadge = ({ state }: { state: State }) => <Badge tone={state.tone}>{state.label}</Badge>;
 
 export function renewalKind({ acme, owner, isOrdering }: CertificateStatus): string {

@@ -6,7 +6,7 @@ import { Dialog } from '../../ui/dialog.tsx';
 import { count } from '../../ui/format.ts';
 import { ownerName } from '../../ui/labels.tsx';
 import { LoadState, Notice } from '../../ui/page.tsx';
-import { NextStep, renewalKind, StateBadge, Users, utcTime } from './cells.tsx';
+import { HostName, NextStep, renewalKind, StateBadge, Users, utcTime } from './cells.tsx';
 import { relativeTime, type Row } from './rows.ts';
 import { allNames } from './search.ts';
 
@@ -142,7 +142,7 @@ export function Details({ row: { certificate, state }, onClose }: { row: Row; on
           <ul class="certificates-all-names">
             {all.map((each) => (
               <li key={each}>
-                <bdi>{each}</bdi>
+                <HostName name={each} />
                 {!names.includes(each) && <small> (not issued yet)</small>}
               </li>
             ))}

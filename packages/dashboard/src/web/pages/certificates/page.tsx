@@ -9,7 +9,7 @@ import { count, figure } from '../../ui/format.ts';
 import { Owner } from '../../ui/labels.tsx';
 import { Empty, LoadState, PageHeader, SearchField } from '../../ui/page.tsx';
 import { type Column, Table } from '../../ui/table.tsx';
-import { Day, Expiry, NextStep, renewalKind, StateBadge, Users } from './cells.tsx';
+import { Day, Expiry, HostName, NextStep, renewalKind, StateBadge, Users } from './cells.tsx';
 import { Details } from './details.tsx';
 import { OwnCertificates } from './own-certificates.tsx';
 import { RenewButton } from './renew.tsx';
@@ -28,8 +28,8 @@ function Title({ certificate: { name, kind, owner, chain } }: { certificate: Cer
         {name}
       </button>{' '}
       {kind === 'authority' && <span class="tag">CA</span>} {owner !== undefined && <Owner owner={owner} />}
-      {chain !== null && chain.issuer !== '' && (
-        <small class="certificates-second">
+      {kind === 'certificate' && chain !== null && chain.issuer !== '' && (
+        <small class="certificates-issuer" title={chain.issuer}>
           from <bdi>{chain.issuer}</bdi>
         </small>
       )}
@@ -43,7 +43,7 @@ function Names({ names }: { names: readonly string[] }) {
     <>
       {shown.map((name, at) => (
         <div>
-          <bdi>{name}</bdi>
+          <HostName name={name} />
           {at === shown.length - 1 && names.length > shown.length && (
             <>
               {' '}

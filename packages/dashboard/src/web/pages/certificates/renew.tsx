@@ -24,7 +24,7 @@ async function renew({ name, status }: AcmeCertificate): Promise<void> {
 }
 
 export const RenewButton = ({ acme }: { acme: AcmeCertificate }) => (
-  <button type="button" aria-label={`Renew now: ${acme.name}`} onClick={() => void renew(acme)}>
+  <button type="button" class="plain" aria-label={`Renew now: ${acme.name}`} onClick={() => void renew(acme)}>
     Renew now
   </button>
 );
