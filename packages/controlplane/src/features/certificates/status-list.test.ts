@@ -36,10 +36,10 @@ it('names the pools that use a CA bundle, and keeps its ETag until the content c
   const putPool = (name: string, value: object) => run({ type: 'resource.put', kind: 'pool', name, value });
   run({ type: 'resource.put', kind: 'certificate', name: 'ca', value: { certPem: CERTIFICATE_ONE.certPem } });
   const { etag } = await read();
-  putPool('plain', {});
+  putPool('api', {});
   expect((await read()).etag).toBe(etag);
-  putPool('secure', { upstream: { tls: { ca: 'ca' } } });
+  putPool('api', { upstream: { tls: { ca: 'ca' } } });
   const changed = await read();
   expect(changed.etag).not.toBe(etag);
-  expect(changed.items).toMatchObject([{ kind: 'authority', usedBy: [{ kind: 'pool', name: 'secure' }] }]);
+  expect(changed.items).toMatchObject([{ kind: 'authority', usedBy: [{ kind: 'pool', name: 'api' }] }]);
 });
