@@ -5,20 +5,20 @@ import { Revisions } from '../../changes/revisions.tsx';
 import { Notice, PageHeader } from '../../ui/page.tsx';
 import { storedDraft } from './draft-storage.ts';
 
-let Editor: FunctionComponent | undefined;
+let LoadedEditor: FunctionComponent | undefined;
 
 function LazyEditor() {
   const [state, setState] = useState<'loading' | 'loaded' | 'failed'>('loading');
   useEffect(() => {
     import('./editor.tsx').then(
-      (loaded) => {
-        ({ Editor } = loaded);
+      ({ Editor }) => {
+        LoadedEditor = Editor;
         setState('loaded');
       },
       () => setState('failed'),
     );
   }, []);
-  if (Editor !== undefined) return <Editor />;
+  if (LoadedEditor !== undefined) return <LoadedEditor />;
   return (
     <>
       <PageHeader title="Configuration" />

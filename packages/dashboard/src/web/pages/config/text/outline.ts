@@ -40,7 +40,7 @@ const FLOW_PLAIN = /(?:[^\s,[\]{}:]+|:(?=[^\s,[\]{}])|[ \t]+(?=[^\s,[\]{}:#]|:[^
 const NEXT_LINE = /[^\n]*\n(?:[ \t]*\n)*( *)(?=[^\n])/y;
 const BLANK_LINES = /(?:\n[ \t]*(?=\n))+/y;
 
-export const unquoted = (text: string): string => (/^["']/.test(text) ? text.slice(1, -1) : text);
+const unquoted = (text: string): string => (/^["']/.test(text) ? text.slice(1, -1) : text);
 
 const NO_ENTRIES: readonly Entry[] = [];
 
