@@ -102,6 +102,14 @@ describe.skipIf(!hasEtcd)('two nodes with their log in etcd', () => {
     expect(body.items).toHaveLength(2);
   });
 
+  it('drains one of two nodes without force, but not the last one', async () => {
+    await cluster.waitAllListedReady();
+    const drain = (id: string) => first().call('PUT', `/v1/members/${id}/drain`, { body: {} });
+    expect((await drain('n2')).body).toMatchObject({ changed: true });
+    expect((await drain('n1')).body.error.message).toContain('no other node is ready');
+    expect((await first().call('DELETE', '/v1/members/n2/drain')).status).toBe(200);
+  });
+
   it('removes one of two members and lets it rejoin with an empty disk', async () => {
     expect((await first().call('DELETE', '/v1/members/n2')).status).toBeLessThan(300);
     await waitFor('n2 to report its removal', async () => {

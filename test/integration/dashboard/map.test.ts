@@ -110,35 +110,38 @@ it.runIf(hasBrowser)('is operated with the keyboard alone, as one tab stop', asy
   await waitForCount(details(), 0);
 });
 
-it.runIf(hasBrowser)('shows traffic, errors and owners, and keeps the selection and the layout in updates', async () => {
-  const { node, cluster } = dashboard;
-  const page = await dashboard.open('map');
-  await route(LONG_HOST).click();
-  // The link to a route with special characters survives a reload.
-  await page.reload();
-  await details().getByRole('heading', { name: '^/a&b=[#?%"<i>]+/\\d+$' }).waitFor();
-  expect(await details().getByRole('link', { name: 'Failed requests' }).count()).toBe(1);
-  expect(await box('pool:spare').innerText()).toContain('no route');
-  const geometry = () => page.locator('.map-box').evaluateAll((all) => all.map((item) => item.getAttribute('style')));
-  const before = await geometry();
-  for (const path of ['/broken', '/api'])
-    await fetch(`http://127.0.0.1:${node.webPort}${path}`).then((response) => response.text());
-  await route('/broken').filter({ hasText: '100 %' }).waitFor();
-  expect(await page.locator('.map-edge[data-id^="listener:web"] .map-errors').count()).toBe(1);
-  expect(await geometry()).toEqual(before);
-  expect(await route(LONG_HOST).getAttribute('aria-pressed')).toBe('true');
-  const overflowing = await page
-    .locator('.map-line')
-    .evaluateAll((all) => all.filter((line) => line.scrollWidth > line.clientWidth).map((line) => line.textContent));
-  expect(overflowing).toEqual([]);
-  await dashboard.expectAccessible();
+it.runIf(hasBrowser)(
+  'shows traffic, errors and owners, and keeps the selection and the layout in updates',
+  async () => {
+    const { node, cluster } = dashboard;
+    const page = await dashboard.open('map');
+    await route(LONG_HOST).click();
+    // The link to a route with special characters survives a reload.
+    await page.reload();
+    await details().getByRole('heading', { name: '^/a&b=[#?%"<i>]+/\\d+$' }).waitFor();
+    expect(await details().getByRole('link', { name: 'Failed requests' }).count()).toBe(1);
+    expect(await box('pool:spare').innerText()).toContain('no route');
+    const geometry = () => page.locator('.map-box').evaluateAll((all) => all.map((item) => item.getAttribute('style')));
+    const before = await geometry();
+    for (const path of ['/broken', '/api'])
+      await fetch(`http://127.0.0.1:${node.webPort}${path}`).then((response) => response.text());
+    await route('/broken').filter({ hasText: '100 %' }).waitFor();
+    expect(await page.locator('.map-edge[data-id^="listener:web"] .map-errors').count()).toBe(1);
+    expect(await geometry()).toEqual(before);
+    expect(await route(LONG_HOST).getAttribute('aria-pressed')).toBe('true');
+    const overflowing = await page
+      .locator('.map-line')
+      .evaluateAll((all) => all.filter((line) => line.scrollWidth > line.clientWidth).map((line) => line.textContent));
+    expect(overflowing).toEqual([]);
+    await dashboard.expectAccessible();
 
-  const labels = { pool: 'app', port: String(cluster.backends[0]!.port), listener: 'web', host: 'app.example.com' };
-  const NetworkSettings = { Networks: { front: { IPAddress: '127.0.0.1' } } };
-  engine.put(container(2, labels, { NetworkSettings }), 'start');
-  await route('app.example.com').filter({ hasText: 'Docker' }).click();
-  await details().filter({ hasText: 'Docker: containers of app' }).waitFor();
-});
+    const labels = { pool: 'app', port: String(cluster.backends[0]!.port), listener: 'web', host: 'app.example.com' };
+    const NetworkSettings = { Networks: { front: { IPAddress: '127.0.0.1' } } };
+    engine.put(container(2, labels, { NetworkSettings }), 'start');
+    await route('app.example.com').filter({ hasText: 'Docker' }).click();
+    await details().filter({ hasText: 'Docker: containers of app' }).waitFor();
+  },
+);
 
 it.runIf(hasBrowser)('follows a URL with a port offset, also into a closed group after a change', async () => {
   const { node } = dashboard;

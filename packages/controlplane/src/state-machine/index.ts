@@ -49,6 +49,7 @@ export type * from '../state/commands.ts';
 export {
   CALL_KEY_LEVEL,
   clusterLevel,
+  EXTERNAL_LOG_DRAIN_LEVEL,
   IF_ABSENT_LEVEL,
   KEEP_LEVEL,
   raisableLevel,

@@ -28,6 +28,9 @@ export const CALL_KEY_LEVEL = 4;
 /** From this level on, a fenced replica can replace itself. */
 export const HEALING_LEVEL = 4;
 
+/** From this level on, a drain needs no majority of the nodes if the log is in a database. */
+export const EXTERNAL_LOG_DRAIN_LEVEL = 5;
+
 /** The highest level that the first release supports. */
 export const RELEASED_LEVEL = 3;
 

@@ -31,13 +31,18 @@ export async function pollLiveness(
  * Throws CONFLICT if the poll shows that draining the node is unsafe. The state machine checks again when it applies
  * the drain.
  */
-export function assertSafeDrain({ state }: ClusterHost, id: string, { present, ready }: LivenessPoll): void {
+export function assertSafeDrain(host: ClusterHost, id: string, { present, ready }: LivenessPoll): void {
+  const { state } = host;
   if (!state.members.has(id) || state.drains.has(id)) return;
   const seen = [...state.members.entries()].map(([name, row]): [string, MemberRow] => [
     name,
     { ...row, alive: row.alive && present.has(name), ready: row.ready && ready.has(name) },
   ]);
-  const reason = unsafeDrainReason({ members: new Map(seen), drains: state.drains }, id);
+  const reason = unsafeDrainReason(
+    { members: new Map(seen), drains: state.drains },
+    id,
+    host.status().store !== undefined,
+  );
   if (reason === null) return;
   throw new FlotillaError('CONFLICT', `${id} is not drained: ${reason}; force=true does it nevertheless`);
 }

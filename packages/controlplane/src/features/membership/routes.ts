@@ -19,7 +19,7 @@ import {
 import { addRoute } from '../../api/route.ts';
 import { drainPropagationMaxMs } from '../../limits.ts';
 import type { JoinRequest } from '../../rpc/node-call.ts';
-import { DRAIN_MAX_MS } from '../../state-machine/index.ts';
+import { clusterLevel, DRAIN_MAX_MS, EXTERNAL_LOG_DRAIN_LEVEL } from '../../state-machine/index.ts';
 import { drainView } from '../../views/status.ts';
 import type { MemberChanges } from './member-changes.ts';
 import type { RequestOrigin } from './membership.ts';
@@ -160,10 +160,12 @@ function drainRoutes(app: FastifyInstance, context: MembershipContext): void {
       const { deadlineMs, propagationMs, reason } = (request.body ?? {}) as DrainOptions;
       const force = (request.query as { force?: boolean }).force === true;
       if (!force) await context.members.assertSafeDrain(id, callerOf(request));
+      const externalLog = host.status().store !== undefined && clusterLevel(host.state) >= EXTERNAL_LOG_DRAIN_LEVEL;
       return commit(context, request, reply, {
         type: 'drain.set',
         id,
         force,
+        ...(externalLog ? { externalLog } : {}),
         ...(deadlineMs === undefined ? {} : { deadlineMs }),
         ...(propagationMs === undefined ? {} : { propagationMs }),
         ...(reason === undefined ? {} : { reason }),

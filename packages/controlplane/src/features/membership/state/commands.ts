@@ -81,6 +81,8 @@ export interface DrainSet extends Envelope {
   readonly propagationMs?: number;
   readonly reason?: string;
   readonly force?: boolean;
+  /** The log is in a database, so the remaining nodes need not be a majority. */
+  readonly externalLog?: boolean;
 }
 
 /** Advances a drain to a later phase, or updates its connection count. Phases never go back. */

@@ -2,7 +2,7 @@
 import { closed, oneOf, since } from '@flotilla/shared/schema';
 import Type from 'typebox';
 import { commandSchema, countField, nodeIdField, textField } from '../../../state/command-schema.ts';
-import { CALL_KEY_LEVEL, HEALING_LEVEL } from '../../../state/feature-level.ts';
+import { CALL_KEY_LEVEL, EXTERNAL_LOG_DRAIN_LEVEL, HEALING_LEVEL } from '../../../state/feature-level.ts';
 import type { StateFeature } from '../../../state/feature.ts';
 import {
   DRAIN_MAX_MS,
@@ -106,6 +106,7 @@ export const membershipState: StateFeature<MembershipFeatureCommand, MembershipT
         propagationMs: Type.Optional(Type.Integer({ minimum: 0, maximum: DRAIN_MAX_MS })),
         reason: Type.Optional(textField),
         force: Type.Optional(Type.Boolean()),
+        externalLog: since(EXTERNAL_LOG_DRAIN_LEVEL, Type.Optional(Type.Boolean())),
       }),
       apply: applyDrainSet,
     },

@@ -126,7 +126,7 @@ export function applyDrainSet(context: Context, command: DrainSet): CommandResul
   const before = state.drains.get(id);
   const forced = command.force === true;
   if (before === undefined && !forced) {
-    const why = unsafeDrainReason(state, id);
+    const why = unsafeDrainReason(state, id, command.externalLog === true);
     if (why !== null)
       return refuse(context, 'CONFLICT', `${id} is not drained: ${why}; force=true does it nevertheless`);
   }
@@ -165,6 +165,7 @@ function withdrawalMs(state: ReadonlyState, command: DrainSet, before: DrainRow 
 export function unsafeDrainReason(
   state: Pick<ReadonlyState, 'drains'> & { readonly members: Pick<ReadonlyState['members'], 'entries'> },
   id: string,
+  hasExternalLog: boolean,
 ): string | null {
   const others = [...state.members.entries()].map(([, row]) => row).filter((row) => row.id !== id);
   const remaining = others.filter((row) => row.alive && !state.drains.has(row.id));
@@ -172,7 +173,7 @@ export function unsafeDrainReason(
   const busy = others.find((row) => ['withdrawing', 'draining'].includes(state.drains.get(row.id)?.phase ?? ''));
   if (busy !== undefined) return `${busy.id} is being drained, and it is one at a time`;
   const total = others.length + 1;
-  if (remaining.length * 2 <= total) {
+  if (!hasExternalLog && remaining.length * 2 <= total) {
     return `${remaining.length} of ${total} members would be left, which is no quorum once ${id} stops`;
   }
   return null;

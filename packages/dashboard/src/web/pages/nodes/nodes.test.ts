@@ -126,7 +126,7 @@ it.each([
     'Only 1 of 3 nodes would stay in service. Stopping the drained nodes would end the quorum.',
     cluster([{}, inDrain('drained'), {}]),
   ],
-  ['Only 1 of 2 nodes would stay in service.', cluster([{}, {}], ETCD)],
+  [null, cluster([{}, {}], ETCD)],
 ])('finds the risk %j in a drain', (expected, view) => {
   expect(drainRisk('n1', view)).toBe(expected);
 });

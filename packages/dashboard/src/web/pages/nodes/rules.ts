@@ -68,9 +68,8 @@ export function drainRisk(id: string, { members, status }: ClusterView): string 
     return 'No other node is ready, so new clients will not be served.';
   const busy = others.find(({ drain }) => drain !== null && drain.phase !== 'drained');
   if (busy !== undefined) return `${busy.id} is still being drained. Nodes should be drained one at a time.`;
-  if (remaining.length >= majorityOf(members.length)) return null;
-  const left = `Only ${remaining.length} of ${count(members.length, 'node')} would stay in service.`;
-  return status.store === null ? `${left} Stopping the drained nodes would end the quorum.` : left;
+  if (status.store !== null || remaining.length >= majorityOf(members.length)) return null;
+  return `Only ${remaining.length} of ${count(members.length, 'node')} would stay in service. Stopping the drained nodes would end the quorum.`;
 }
 
 /** Returns the one of two opposite actions that applies to a node. */
