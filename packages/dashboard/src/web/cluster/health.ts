@@ -1,5 +1,6 @@
 /** How the states of nodes and backends are named, so that all pages agree with each other and with the banner. */
 import type { BackendHealth, MemberStatus } from '@flotilla/shared/api';
+import { compareNames } from '../ui/format.ts';
 import type { Tone } from '../ui/labels.tsx';
 
 export interface State {
@@ -35,4 +36,19 @@ export function nodeState({ alive, drain, witness, ready }: MemberStatus, hasQuo
   if (!hasQuorum) return { tone: 'warn', word: 'no quorum' };
   if (witness) return { tone: 'good', word: 'witness' };
   return ready ? { tone: 'good', word: 'ready' } : { tone: 'warn', word: 'not ready' };
+}
+
+/** Up to this many nodes fit on a screen, so they keep their places when their states change. */
+export const FEW_NODES_COUNT = 8;
+
+const WORST_FIRST: readonly Tone[] = ['bad', 'warn', 'quiet', 'good'];
+
+/** Returns a number that sorts the worst state first. */
+export const severityRank = ({ tone }: Pick<State, 'tone'>): number => WORST_FIRST.indexOf(tone);
+
+/** Sorts nodes by name, and in a large cluster puts those that need attention first. */
+export function orderNodes(members: readonly MemberStatus[], hasQuorum: boolean): MemberStatus[] {
+  const rank = (member: MemberStatus) =>
+    members.length > FEW_NODES_COUNT ? severityRank(nodeState(member, hasQuorum)) : 0;
+  return members.toSorted((a, b) => rank(a) - rank(b) || compareNames(a.id, b.id));
 }

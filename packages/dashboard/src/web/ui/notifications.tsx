@@ -6,6 +6,7 @@ import { refreshAll } from '../api/poll.ts';
 import { Sign } from './labels.tsx';
 
 const SUCCESS_SHOWN_MS = 30_000;
+const SLOW_AFTER_MS = 700;
 const SUCCESSES_MAX_COUNT = 3;
 const DETAILS_MAX_COUNT = 8;
 
@@ -18,6 +19,8 @@ interface Success {
 const successes = signal<readonly Success[]>([]);
 /** Only the error of the latest action is shown. */
 const failure = signal<{ readonly error: unknown } | null>(null);
+/** The number of changes that the cluster has not confirmed within `SLOW_AFTER_MS`. */
+const slowCount = signal(0);
 let lastId = 0;
 
 export interface Change<T> {
@@ -31,6 +34,11 @@ export interface Change<T> {
 /** Runs a change and reports its result. Resolves to true if it succeeded. */
 export async function perform<T>({ run, done, undo, undone = 'Undone.' }: Change<T>): Promise<boolean> {
   clearError();
+  let isSlow = false;
+  const timer = setTimeout(() => {
+    isSlow = true;
+    slowCount.value++;
+  }, SLOW_AFTER_MS);
   try {
     const result = await run();
     const revert = undo && (() => perform({ run: () => undo(result), done: undone }));
@@ -40,6 +48,8 @@ export async function perform<T>({ run, done, undo, undone = 'Undone.' }: Change
     showError(error);
     return false;
   } finally {
+    clearTimeout(timer);
+    if (isSlow) slowCount.value--;
     refreshAll();
   }
 }
@@ -115,6 +125,7 @@ export const Notifications = () => (
       {successes.value.map((success) => (
         <SuccessMessage key={success.id} {...success} />
       ))}
+      {slowCount.value > 0 && <p class="notification hint">Waiting for the cluster to confirm the change …</p>}
     </div>
     {failure.value !== null && <ErrorMessage error={failure.value.error} />}
   </section>

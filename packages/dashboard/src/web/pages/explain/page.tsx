@@ -51,7 +51,7 @@ function Form({ topology, onSubmit }: { topology: Topology; onSubmit: (extras: E
           inputMode="url"
           placeholder="https://www.example.com/cart?item=7"
           value={url}
- onInput={({ currentTarget }) => setUrl(currentTarget.value)}
+          onInput={({ currentTarget }) => setUrl(currentTarget.value)}
           {...PLAIN_TEXT}
         />
       </label>

@@ -14,7 +14,11 @@ function conditionsSentence(match: Explanation['match']): string {
   return conditions.length === 0 ? 'It matches all requests.' : `Conditions: ${conditions.join(', ')}.`;
 }
 
-export function outcomeOf({ route, refusal, match, pools }: Explanation): { tone: Tone; headline: string; detail: string } {
+export function outcomeOf({ route, refusal, match, pools }: Explanation): {
+  tone: Tone;
+  headline: string;
+  detail: string;
+} {
   if (refusal === 'client-denied') return { tone: 'bad', headline: 'The listener refuses this client.', detail: '' };
   if (refusal === 'ambiguous-path')
     return { tone: 'bad', headline: 'The path is ambiguous.', detail: 'The client gets status 400.' };

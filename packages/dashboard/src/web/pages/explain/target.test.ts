@@ -58,6 +58,9 @@ it.each([
 it('uses the chosen listener, and the only one for a path', () => {
   const { query, choices } = resolveUrl('example.com:9000', LISTENERS, 'local');
   expect([query?.listener, choices.map(({ name }) => name)]).toEqual(['local', ['lan', 'local']]);
-  expect(resolveUrl('example.com', LISTENERS, 'gone')).toMatchObject({ query: null, message: 'There is no listener gone.' });
+  expect(resolveUrl('example.com', LISTENERS, 'gone')).toMatchObject({
+    query: null,
+    message: 'There is no listener gone.',
+  });
   expect(resolveUrl('/cart', LISTENERS.slice(0, 2), '').query).toEqual({ listener: 'web', path: '/cart' });
 });

@@ -55,7 +55,9 @@ function Lines({ box, marks }: Pick<BoxProps, 'box' | 'marks'>) {
   // A backend names its owner only if that is not the owner of its pool.
   const hasOwner = subject?.kind === 'backend' ? subject.backend.owner !== undefined : column !== 'address';
   const owner = part !== undefined && hasOwner && <Owner owner={part.owner} />;
-  const state = <bdi class={hasProblem && reading.hasOnlyErrors !== true ? `map-text ${tone}` : 'map-text'}>{status} </bdi>;
+  const state = (
+    <bdi class={hasProblem && reading.hasOnlyErrors !== true ? `map-text ${tone}` : 'map-text'}>{status} </bdi>
+  );
   const traffic = usage !== undefined && (
     <span class={usage.requests === 0 ? 'map-figure quiet' : 'map-figure map-rate'}>{rate(usage.requests)} </span>
   );

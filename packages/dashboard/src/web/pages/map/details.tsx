@@ -96,7 +96,11 @@ function contentOf({ subject, title, inputs, outputs }: Part, context: Context):
       return { facts, links };
     }
     case 'pool': {
-      const facts = { Algorithm: subject.pool.algorithm, Affinity: subject.pool.affinity ?? '', 'Used by': titles(inputs) || 'no route' };
+      const facts = {
+        Algorithm: subject.pool.algorithm,
+        Affinity: subject.pool.affinity ?? '',
+        'Used by': titles(inputs) || 'no route',
+      };
       const parameters = { pool: title };
       const links = { Backends: href('backends', parameters), Routes: href('routes', parameters) };
       return { facts, links: { ...links, 'Failed requests': failures(parameters) } };

@@ -14,7 +14,17 @@ const times = <T>(length: number, make: (index: number) => T): T[] => Array.from
 
 function route(key: string, host: string | null, pools: Record<string, number>, more = {}): TopologyRoute {
   const split = Object.entries(pools).map(([name, percent]) => ({ pool: name, percent }));
-  return { key, host, path: `/${key}*`, conditions: [], filters: [], action: 'pool', response: '', pools: split, ...more };
+  return {
+    key,
+    host,
+    path: `/${key}*`,
+    conditions: [],
+    filters: [],
+    action: 'pool',
+    response: '',
+    pools: split,
+    ...more,
+  };
 }
 
 function listener(name: string, routes: TopologyRoute[], more = {}): TopologyListener {
@@ -95,7 +105,8 @@ function modelOf(graph: Graph, { rates = {}, down = [], portErrors = [], query =
   });
 }
 
-const titles = ({ boxes }: Model, name: Column) => boxes.filter(({ column }) => column === name).map((box) => box.title);
+const titles = ({ boxes }: Model, name: Column) =>
+  boxes.filter(({ column }) => column === name).map((box) => box.title);
 const boxOf = ({ boxes }: Model, id: string) => boxes.find((box) => box.id === id)!;
 const placesOf = ({ boxes, edges }: Model) =>
   new Map(Array.from(layOut(boxes, edges, 1200).places, ([box, place]) => [box.id, place]));
@@ -267,7 +278,9 @@ describe.each([1, 500])('10,000 routes in %i listeners', (listenerCount) => {
     let model = modelOf(graph);
     const first = model.boxes.length;
     for (let click = 0; click < 12; click++) {
-      const box = model.boxes.findLast(({ opens, column }) => opens !== null && column === (click % 4 ? 'route' : 'pool'));
+      const box = model.boxes.findLast(
+        ({ opens, column }) => opens !== null && column === (click % 4 ? 'route' : 'pool'),
+      );
       opened = parseOpened(afterClick(box!, '', opened)['open'] ?? opened.join('\n'));
       model = modelOf(graph, { opened });
     }
@@ -276,7 +289,9 @@ describe.each([1, 500])('10,000 routes in %i listeners', (listenerCount) => {
     const places = [...placesOf(model).values()].sort((a, b) => a.left + a.width - b.left - b.width || a.top - b.top);
     const overlaps = places.filter(({ top, left, width }, at) => {
       const above = places[at - 1];
-      return top < 0 || (above !== undefined && above.left + above.width === left + width && above.top + above.height > top);
+      return (
+        top < 0 || (above !== undefined && above.left + above.width === left + width && above.top + above.height > top)
+      );
     });
     expect(overlaps).toEqual([]);
   });

@@ -1,15 +1,10 @@
 /** What the Nodes page shows about each node, and about the quorum. */
 import type { DrainStatus, MemberStatus, NodeStatus } from '@flotilla/shared/api';
-import { nodeState, type State } from '../../cluster/health.ts';
-import { clock, compareNames, count, duration, figure } from '../../ui/format.ts';
-import type { Tone } from '../../ui/labels.tsx';
+import { nodeState, orderNodes, type State } from '../../cluster/health.ts';
+import { clock, count, duration, figure } from '../../ui/format.ts';
 
 /** A follower's view of other nodes lags slightly, so a node that is fewer entries behind counts as up to date. */
 const BEHIND_SHOWN_COUNT = 100;
-/** Up to this many nodes fit on a screen, so they keep their places when their states change. */
-export const FEW_NODES_COUNT = 8;
-
-export const SEVERITY: readonly Tone[] = ['bad', 'warn', 'quiet', 'good'];
 
 /** The cluster as the node that serves the page last reported it. */
 export interface ClusterView {
@@ -83,10 +78,7 @@ function nodeRow(member: MemberStatus, { status, isStale }: ClusterView, nowMs: 
 
 /** Returns the rows in their default order: by name, and in a large cluster with the unhealthy nodes first. */
 export function nodeRows(view: ClusterView, nowMs: number): NodeRow[] {
-  const rank = ({ state }: NodeRow) => (view.members.length > FEW_NODES_COUNT ? SEVERITY.indexOf(state.tone) : 0);
-  return view.members
-    .map((member) => nodeRow(member, view, nowMs))
-    .sort((a, b) => rank(a) - rank(b) || compareNames(a.member.id, b.member.id));
+  return orderNodes(view.members, view.status.quorum).map((member) => nodeRow(member, view, nowMs));
 }
 
 export function logText(behind: number | null): string {

@@ -1,20 +1,13 @@
 /** The Nodes page: the state of each node, and actions such as drain, restart and remove. */
 import { useEffect } from 'preact/hooks';
+import { FEW_NODES_COUNT, severityRank } from '../../cluster/health.ts';
 import { useRole } from '../../cluster/state.ts';
 import { parameter, setParameters } from '../../shell/location.ts';
 import { Empty, matcher, PageHeader, SearchField } from '../../ui/page.tsx';
 import { type Column, Table } from '../../ui/table.tsx';
 import { ActionButton } from './actions.tsx';
 import { NodeDialog, NodeState } from './node-dialog.tsx';
-import {
-  type ClusterView,
-  FEW_NODES_COUNT,
-  logText,
-  type NodeRow,
-  nodeRows,
-  quorumText,
-  SEVERITY,
-} from './node-text.ts';
+import { type ClusterView, logText, type NodeRow, nodeRows, quorumText } from './node-text.ts';
 import { serviceAction } from './rules.ts';
 import { useClusterView } from './view.ts';
 
@@ -40,7 +33,7 @@ const COLUMNS: readonly Column<NodeRow>[] = [
   {
     id: 'state',
     title: 'State',
-    sortBy: ({ state }) => `${SEVERITY.indexOf(state.tone)} ${state.word}`,
+    sortBy: ({ state }) => `${severityRank(state)} ${state.word}`,
     cell: (row) => <NodeState row={row} />,
   },
   {

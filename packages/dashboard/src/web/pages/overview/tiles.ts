@@ -1,13 +1,9 @@
 /** The key figures of the overview. They come from the same state as the banner, and never contradict it. */
 import type { BackendHealth, MemberStatus, NodeStatus } from '@flotilla/shared/api';
-import { isDown, nodeState } from '../../cluster/health.ts';
+import { isDown, nodeState, orderNodes } from '../../cluster/health.ts';
 import { isUnconfigured } from '../../cluster/summary.ts';
-import { compareNames, count, figure } from '../../ui/format.ts';
+import { count, figure } from '../../ui/format.ts';
 import type { Tone } from '../../ui/labels.tsx';
-
-/** Up to this many nodes keep their positions. With more, those that need attention come first. */
-const NODES_IN_ORDER_COUNT = 8;
-const WORST_FIRST: readonly Tone[] = ['bad', 'warn', 'quiet', 'good'];
 
 export interface Facts {
   readonly status: Pick<NodeStatus, 'quorum' | 'leader' | 'term' | 'revision'> & {
@@ -91,13 +87,11 @@ export const tiles = (facts: Facts): Tile[] =>
   [nodesTile, backendsTile, leaderTile, configurationTile].map((tileOf) => tileOf(facts));
 
 export function nodeCards({ status, members }: Facts): NodeCard[] {
-  const cards = members.map((member) => {
+  return orderNodes(members, status.quorum).map((member) => {
     const isLeader = member.id === leaderOf(status);
     const open = member.drain?.connections ?? 0;
     const role = isLeader ? 'leader' : '';
     const detail = open > 0 ? `${count(open, 'connection')} left` : role;
     return { id: member.id, ...nodeState(member, status.quorum), isLeader, detail };
   });
-  const rank = ({ tone }: NodeCard) => (cards.length > NODES_IN_ORDER_COUNT ? WORST_FIRST.indexOf(tone) : 0);
-  return cards.toSorted((a, b) => rank(a) - rank(b) || compareNames(a.id, b.id));
 }
