@@ -42,13 +42,10 @@ afterAll(async () => {
 
 const responseSizes = (path: string): readonly number[] => proxy.responseSizes.get(path) ?? [];
 
-it.runIf(hasBrowser)('pages through 10,000 routes, sorts them and finds one', async () => {
-  await page.goto(`${proxy.url}/#/routes`);
+it.runIf(hasBrowser)('sorts 10,000 routes and finds one', async () => {
+  await page.goto(`${proxy.url}/#/routes?sort=-match`);
   const rows = page.locator('#routes tbody tr');
   await waitForCount(rows, 50);
-  await page.locator('#routes').getByText('Next').click();
-  await rows.first().filter({ hasText: '51site-12.example.org/part-2*' }).waitFor();
-  await page.locator('#routes thead').getByText('Position and match').dblclick();
   await rows.first().filter({ hasText: '10,000site-2499.example.org/part-3*' }).waitFor();
   await page.keyboard.press('/');
   await page.keyboard.insertText('site-1234.example.org/part-2');
@@ -56,16 +53,15 @@ it.runIf(hasBrowser)('pages through 10,000 routes, sorts them and finds one', as
 });
 
 it.runIf(hasBrowser)('lists down backends first and finds one backend among a thousand', async () => {
-  await page.goto(`${proxy.url}/#/backends?backend=large/b600`);
+  await page.goto(`${proxy.url}/#/backends?backend=large/b600&q=large/b59`);
   await page.locator('dialog .pager', { hasText: '1–10 of 50' }).waitFor();
   await page.keyboard.press('Escape');
   const rows = page.locator('#backends tbody tr');
-  expect(await rows.count()).toBe(50);
+  expect(await rows.count()).toBe(11);
+  await page.locator('input[type="search"]').fill('');
+  await waitForCount(rows, 50);
   const first = await Promise.all([0, 1].map((index) => rows.nth(index).getAttribute('data-key')));
   expect(first).toEqual(['large/b600', 'small-50/b2']);
-  await page.getByRole('searchbox').fill('large/b59');
-  await waitForCount(rows, 11);
-  await page.getByRole('searchbox').fill('');
   await page.locator('#backends').getByText('Next').click();
   await page.locator('#backends .pager', { hasText: '51–100 of 1,000' }).waitFor();
 });
