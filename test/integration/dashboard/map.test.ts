@@ -3,7 +3,6 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { container, EngineServer } from '@flotilla/controlplane/testing';
-import { waitFor } from '@flotilla/shared/testing';
 import { hasBrowser } from '../../harness/browser.ts';
 import { TEST_HEALTH } from '../../harness/cluster.ts';
 import { Dashboard, waitForCount } from '../../harness/dashboard.ts';
@@ -169,7 +168,7 @@ it.runIf(hasBrowser)('follows a URL with a port offset, also into a closed group
   await route('h1.example').click();
   await route('h1.example/p2*').waitFor();
   await route('more routes').click();
-  await route('h40.example').waitFor();
+  await route('h25.example').waitFor();
 });
 
 it.runIf(hasBrowser)('shows one path on a phone, and a listener whose port is in use', async () => {

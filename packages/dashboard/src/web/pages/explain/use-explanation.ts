@@ -3,7 +3,7 @@
  * each one. It is requested again if the topology or the state of a backend changes.
  */
 import type { Explanation, Topology, TopologyRoute } from '@flotilla/shared/api';
-import { useEffect, useMemo, useState } from 'preact/hooks';
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { ApiError, LOCAL, request } from '../../api/client.ts';
 import { refreshAll } from '../../api/poll.ts';
 import { backendKey, backendState } from '../../cluster/health.ts';
@@ -11,7 +11,7 @@ import { useCluster } from '../../cluster/state.ts';
 import type { ExplainQuery } from './target.ts';
 
 /** A pause in typing. */
-const DELAY_MS = 150;
+const DELAY_MS = 250;
 const RETRY_MS = 2000;
 
 export interface Explained {
@@ -44,10 +44,13 @@ export function useExplanation(query: ExplainQuery | null, topology: Topology): 
   const verdicts = useVerdicts();
   const key = query === null ? '' : JSON.stringify(query);
   const [result, setResult] = useState<Omit<ExplanationState, 'isLoading'> & { key: string }>(NOTHING);
+  // One request runs at a time, so that typing cannot pile up work on a node with many routes.
+  const queue = useRef(Promise.resolve());
   useEffect(() => {
     if (query === null) return setResult(NOTHING);
     let isCurrent = true;
     const load = async (): Promise<void> => {
+      if (!isCurrent) return;
       try {
         const explanation = await request('GET /v1/explain', { query: { ...LOCAL, ...query } });
         if (!isCurrent) return;
@@ -55,15 +58,18 @@ export function useExplanation(query: ExplainQuery | null, topology: Topology): 
         if (explanation.revision > topology.revision) return refreshAll();
         const route = topology.listeners.find(({ name }) => name === query.listener)?.routes[explanation.route];
         setResult({ key, explained: { query, explanation, route }, error: null });
-        if (explanation.revision < topology.revision) timer = setTimeout(() => void load(), RETRY_MS);
+        if (explanation.revision < topology.revision) timer = setTimeout(enqueue, RETRY_MS);
       } catch (error) {
         if (!isCurrent) return;
         setResult({ key, explained: null, error });
         const isRejected = error instanceof ApiError && error.status >= 400 && error.status < 500;
-        if (!isRejected) timer = setTimeout(() => void load(), RETRY_MS);
+        if (!isRejected) timer = setTimeout(enqueue, RETRY_MS);
       }
     };
-    let timer = setTimeout(() => void load(), result.key === key ? 0 : DELAY_MS);
+    const enqueue = (): void => {
+      queue.current = queue.current.then(load);
+    };
+    let timer = setTimeout(enqueue, result.key === key ? 0 : DELAY_MS);
     return () => {
       isCurrent = false;
       clearTimeout(timer);

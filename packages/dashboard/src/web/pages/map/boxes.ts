@@ -8,8 +8,12 @@ import { type Grouping, GROUPINGS, groupRoutes, type RouteItem } from './groupin
 import { type Choice, type Item, Ranking, type RankingOptions } from './ranking.ts';
 import { type Reading, severity, summarize } from './readings.ts';
 
-const SHOWN_COUNT = { listeners: 8, routes: 24, groupMembers: 12, pools: 24, unusedPools: 4, backends: 24 };
-const SPARE_ADDRESSES_COUNT = 6;
+/** Up to this many routes or pools are shown completely. Of more, only a selection that fits about one screen is. */
+const COMPLETE_MAX_COUNT = 24;
+const SHOWN_COUNT = { listeners: 8, routes: 10, groupMembers: 12, unusedPools: 4, backends: 24 };
+/** The room for addresses and pools beyond one for each visible listener or route. */
+const SPARE_COUNT = 4;
+const POOLS_MAX_COUNT = 64;
 /** Favors the idle pools of visible routes over other idle pools. */
 const VISIBLE_ROUTE_BONUS = 0.001;
 
@@ -93,12 +97,13 @@ class Builder implements Boxes {
     const { grouping } = this.#options;
     const lists = this.#childrenOf(listeners);
     const total = lists.reduce((sum, { children }) => sum + children.length, 0);
-    const levels = GROUPINGS[grouping === 'auto' ? (total > SHOWN_COUNT.routes ? 'host' : 'none') : grouping];
+    const levels = GROUPINGS[grouping === 'auto' ? (total > COMPLETE_MAX_COUNT ? 'host' : 'none') : grouping];
     const grouped = lists.map(({ parent, moreId, children }) => ({
       moreId,
       items: groupRoutes(parent.id, children, levels, grouping !== 'auto'),
     }));
-    const choices = this.#ranking.choose(grouped, SHOWN_COUNT.routes);
+    const rowCount = grouped.reduce((sum, { items }) => sum + items.length, 0);
+    const choices = this.#ranking.choose(grouped, rowCount > COMPLETE_MAX_COUNT ? SHOWN_COUNT.routes : rowCount);
     for (const [at, { parent, moreId }] of lists.entries()) this.#addRows(moreId, choices[at], { parent, depth: 0 });
     this.#addHiddenChildren(listeners);
   }
@@ -203,7 +208,7 @@ export function chooseBoxes(graph: Graph, options: BoxOptions): Boxes {
   const { near = [], far = [] } = Object.groupBy(builder.kept(byKind.address), (part) =>
     isOfInterest(part) ? 'near' : 'far',
   );
-  builder.addList('more:addresses', near.map(itemOf), listeners.length + SPARE_ADDRESSES_COUNT);
+  builder.addList('more:addresses', near.map(itemOf), listeners.length + SPARE_COUNT);
   builder.addMore(far, { id: 'more:listeners>addresses', opens: 'more:listeners' }, '');
 
   builder.addRoutes(listeners);
@@ -211,8 +216,9 @@ export function chooseBoxes(graph: Graph, options: BoxOptions): Boxes {
   const { used = [], unused = [] } = Object.groupBy(builder.kept(byKind.pool), ({ inputs }) =>
     inputs.length > 0 ? 'used' : 'unused',
   );
+  const room = Math.min(Math.max(rows.length, SHOWN_COUNT.routes) + SPARE_COUNT, POOLS_MAX_COUNT);
   builder.addBackends([
-    ...builder.addList('more:pools', poolItems(used, rows), SHOWN_COUNT.pools),
+    ...builder.addList('more:pools', poolItems(used, rows), used.length > COMPLETE_MAX_COUNT ? room : used.length),
     ...builder.addList('more:unused', unused.map(itemOf), SHOWN_COUNT.unusedPools),
   ]);
   return builder;

@@ -17,12 +17,15 @@ export interface Edge extends Readonly<Flow> {
 
 const NO_FLOW: Readonly<Flow> = { requests: 0, errors: 0 };
 
+const isUnheld = ({ subject }: Part): boolean => subject.kind === 'address' && subject.virtual?.holders.length === 0;
+
 /** Traffic is measured on parts. For a link from one of several addresses or to one of several pools, it is estimated. */
 function flowOf(from: Part, to: Part, read: Readings): Flow {
   const { subject, outputs } = from;
   if (subject.kind !== 'route') {
     const { requests, errors } = read(to).usage ?? NO_FLOW;
-    return { requests: requests / to.inputs.length, errors: errors / to.inputs.length };
+    const sources = to.inputs.filter((input) => !isUnheld(input)).length;
+    return isUnheld(from) ? NO_FLOW : { requests: requests / sources, errors: errors / sources };
   }
   const flow = read(from).usage ?? NO_FLOW;
   if (outputs.length === 1 || flow.requests === 0) return flow;

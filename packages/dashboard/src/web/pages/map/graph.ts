@@ -50,7 +50,7 @@ export const routeId = (listener: string, key: string): string => `route:${liste
 export const poolId = (name: string): string => `pool:${name}`;
 export const backendId = (pool: string, id: string): string => `backend:${backendKey(pool, id)}`;
 
-export const ipOf = ({ address }: Pick<AddressPlacement, 'address'>): string => address.replace(/\/\d+$/, '');
+const ipOf = ({ address }: Pick<AddressPlacement, 'address'>): string => address.replace(/\/\d+$/, '');
 
 /** Returns the share of a route's requests that a pool gets, from 0 to 1. */
 export const shareOf = ({ pools }: TopologyRoute, name: string): number =>

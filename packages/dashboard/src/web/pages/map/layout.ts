@@ -121,7 +121,7 @@ function centersOf(boxes: readonly Box[], edges: readonly Edge[]): Map<Box, numb
   // Pools with many backends need more height than their routes, which then move to where their pools are.
   placeRoutes((row) => neighbors(edges, childrenOf(row)[0] ?? row, 'to').filter(({ type }) => type === 'part'));
   place(column('listener'), childrenOf);
-  place(ordered(column('address'), 'to'), (address) => neighbors(edges, address, 'to'));
+  place(ordered(column('address'), 'to'), (address) => neighbors(edges, address, 'to').slice(0, 1));
   return centers;
 }
 

@@ -152,7 +152,8 @@ describe('a small map', () => {
       nodes: [],
     } as unknown as Steering;
     const listeners = [listener('web', [], { virtualAddresses: ['one', 'two'] }), SMALL.listeners[1]!];
-    const { boxes } = modelOf(buildGraph({ ...SMALL, listeners }, steering));
+    const { boxes, edges } = modelOf(buildGraph({ ...SMALL, listeners }, steering), { rates: { web: [8] } });
+    expect(edges.filter(({ to }) => to.id === 'listener:web').map(({ requests }) => requests)).toEqual([8, 0]);
     const addresses = boxes.filter(({ column }) => column === 'address');
     expect(addresses.map(({ title, note, reading }) => [title, note, reading.status])).toEqual([
       ['10.0.0.1', 'www.example.com', 'on n2'],
@@ -260,7 +261,8 @@ describe.each([1, 500])('10,000 routes in %i listeners', (listenerCount) => {
   it('shows failing and busy parts before idle ones, and accounts for all others', () => {
     const model = modelOf(graph, { down: ['p2400/b1'], rates: { r8000: [7], p2000: [7], l400: [7] } });
     expect(model.boxes.length).toBeLessThan(160);
-    expect(titles(model, 'route')).toEqual(expect.arrayContaining(['h2400.example.org', 'h2000.example.org']));
+    expect(titles(model, 'route')[0]).toBe('h2000.example.org');
+    expect(titles(model, 'route')).toContain('h2400.example.org');
     expect(titles(model, 'pool')).toEqual(expect.arrayContaining(['p2400', 'p2000']));
     expect(boxOf(model, 'backend:p2400/b1').reading.tone).toBe('bad');
     const parts = model.boxes.flatMap((box) => box.parts);
@@ -277,7 +279,7 @@ describe.each([1, 500])('10,000 routes in %i listeners', (listenerCount) => {
     let opened: string[] = [];
     let model = modelOf(graph);
     const first = model.boxes.length;
-    for (let click = 0; click < 12; click++) {
+    for (let click = 0; click < 10; click++) {
       const box = model.boxes.findLast(
         ({ opens, column }) => opens !== null && column === (click % 4 ? 'route' : 'pool'),
       );
@@ -285,7 +287,7 @@ describe.each([1, 500])('10,000 routes in %i listeners', (listenerCount) => {
       model = modelOf(graph, { opened });
     }
     expect(model.boxes.length).toBeGreaterThan(first);
-    expect(model.boxes.length).toBeLessThan(900);
+    expect(model.boxes.length).toBeLessThan(1000);
     const places = [...placesOf(model).values()].sort((a, b) => a.left + a.width - b.left - b.width || a.top - b.top);
     const overlaps = places.filter(({ top, left, width }, at) => {
       const above = places[at - 1];

@@ -24,7 +24,10 @@ export interface List<T> {
 }
 
 export interface Choice<T> {
-  /** In the order of the list, so that changing figures do not move them. */
+  /**
+   * In the order of the list, so that changing figures do not move them. Items that were picked from beyond a hidden
+   * one come first, or the idle start of a long list would push them off the screen.
+   */
   readonly shown: readonly T[];
   readonly hidden: readonly Part[];
 }
@@ -75,12 +78,13 @@ export class Ranking {
       // A box for "1 more" would take as much room as the item.
       const chosen = new Set(best.length === room + 1 ? best : best.slice(0, room));
       for (const entry of chosen) this.#remember(entry);
-      const shown: T[] = [];
+      const leading: T[] = [];
+      const picked: T[] = [];
       const hidden: Part[] = [];
       for (const entry of list)
-        if (entry.isPinned || chosen.has(entry)) shown.push(entry.item);
+        if (entry.isPinned || chosen.has(entry)) (hidden.length === 0 ? leading : picked).push(entry.item);
         else for (const part of entry.item.parts) hidden.push(part);
-      return { shown, hidden };
+      return { shown: [...picked, ...leading], hidden };
     });
   }
 

@@ -122,7 +122,7 @@ export function readAll(graph: Graph, { traffic, health, portErrors }: Facts): R
         // Traffic is counted by listener, so it is unknown for one of several addresses.
         const [first] = part.outputs;
         const usage = first?.inputs.length === 1 && part.outputs.length === 1 ? read(first).usage : undefined;
-        if (holders?.length === 0) return { tone: 'bad', status: 'no holder', usage };
+        if (holders?.length === 0) return { tone: 'bad', status: 'no holder', usage: undefined };
         if (holders !== undefined) return { tone: 'good', status: `on ${abbreviated(holders)}`, usage };
         const nodes = new Set(closed.get(first?.title ?? '')?.map(({ node }) => node));
         return nodes.size === 0

@@ -24,7 +24,7 @@ export function selectedId(parameter: (name: keyof Selection) => string): string
   return parameter('part');
 }
 
-export function selectionOf({ id, type, parts }: Box): Selection {
+function selectionOf({ id, type, parts }: Box): Selection {
   const subject = type === 'part' ? parts[0]?.subject : undefined;
   switch (subject?.kind) {
     case 'listener':
