@@ -52,6 +52,18 @@ it.runIf(hasBrowser)('sorts 10,000 routes and finds one', async () => {
   await waitForCount(rows, 1);
 });
 
+it.runIf(hasBrowser)('maps 10,000 routes with few elements, and finds one by search and by URL', async () => {
+  await page.goto(`${proxy.url}/#/map`);
+  await page.locator('button.map-route').first().waitFor();
+  expect(await page.locator('main *').count()).toBeLessThan(2_000);
+  await page.getByPlaceholder('Search the map').fill('site-1234.example.org/part-2');
+  await waitForCount(page.locator('button.map-route'), 1);
+  await page.getByPlaceholder('Search the map').fill('');
+  await page.getByPlaceholder('Follow a URL').fill('http://site-2001.example.org:8080/part-3/cart');
+  await page.keyboard.press('Enter');
+  await page.locator('button.map-route.map-lit', { hasText: '/part-3*' }).waitFor();
+});
+
 it.runIf(hasBrowser)('lists down backends first and finds one backend among a thousand', async () => {
   await page.goto(`${proxy.url}/#/backends?backend=large/b600&q=large/b59`);
   await page.locator('dialog .pager', { hasText: '1–10 of 50' }).waitFor();

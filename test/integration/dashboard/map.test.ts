@@ -124,7 +124,11 @@ it.runIf(hasBrowser)(
     const before = await geometry();
     for (const path of ['/broken', '/api'])
       await fetch(`http://127.0.0.1:${node.webPort}${path}`).then((response) => response.text());
+    await fetch(`http://127.0.0.1:${node.webPort}/status`, { method: 'POST' }).then((response) => response.text());
     await route('/broken').filter({ hasText: '100 %' }).waitFor();
+    const stopped = page.locator('.map-filters', { hasText: 'stopped' });
+    await stopped.filter({ hasText: /status.*100 % stopped/ }).waitFor();
+    expect(await stopped.count()).toBe(1);
     expect(await page.locator('.map-edge[data-id^="listener:web"] .map-errors').count()).toBe(1);
     expect(await geometry()).toEqual(before);
     expect(await route(LONG_HOST).getAttribute('aria-pressed')).toBe('true');

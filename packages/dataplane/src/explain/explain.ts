@@ -30,15 +30,26 @@ import { buildTable } from '../routing/build-table.ts';
 import { Conditions, type RouteQuery } from '../routing/conditions.ts';
 import { ineligibleReason } from '../routing/pick-plan.ts';
 import { privateCounts, RuntimeRegistry } from '../routing/runtime-registry.ts';
-import type { PickContext, RouteTable } from '../routing/table.ts';
+import type { PickContext, RouteTable, RoutingTable } from '../routing/table.ts';
 
-/** Returns null if the listener does not exist. */
-export function explain(snapshot: RoutingSnapshot, request: ExplainRequest): RouteExplanation | null {
-  const listeners = snapshot.listeners.filter((listener) => listener.name === request.listener);
+/** Compiling thousands of routes blocks the thread, and the dashboard explains a URL again after each key press. */
+const lastTables = new WeakMap<RoutingSnapshot, RoutingTable>();
+
+function tableOf(snapshot: RoutingSnapshot, name: string): RoutingTable {
+  const last = lastTables.get(snapshot);
+  if (last?.listeners.has(name) === true) return last;
+  const listeners = snapshot.listeners.filter((listener) => listener.name === name);
   const inputs = { nowMs: () => 0, logNowMs: () => snapshot.logTimeMs, random: () => 0 };
   const slots = snapshot.pools.flatMap((pool) => pool.backends.map((backend) => backend.slot + 1));
   const registry = new RuntimeRegistry(privateCounts(slots.reduce((a, b) => Math.max(a, b), 1)));
-  const table = buildTable({ ...snapshot, listeners }, registry, inputs);
+  const table = buildTable({ ...snapshot, listeners, certificates: [] }, registry, inputs);
+  lastTables.set(snapshot, table);
+  return table;
+}
+
+/** Returns null if the listener does not exist. */
+export function explain(snapshot: RoutingSnapshot, request: ExplainRequest): RouteExplanation | null {
+  const table = tableOf(snapshot, request.listener);
   const listener = table.listeners.get(request.listener);
   if (listener === undefined) return null;
   const input = contextOf(request);

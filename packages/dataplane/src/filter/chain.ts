@@ -41,6 +41,8 @@ interface Active {
 
 export class FilterChain {
   readonly request: RequestView;
+  /** True if a filter responded or failed, so that the request was not forwarded. */
+  hasReplied = false;
   readonly #options: ChainOptions;
   readonly #active: Active[] = [];
   /** The position of the first step whose conditions have not been evaluated. */
@@ -184,6 +186,7 @@ export class FilterChain {
 
   #done(reply: Reply | null): void {
     this.stop();
+    this.hasReplied = reply !== null;
     this.#options.host.filtersDone(reply);
   }
 

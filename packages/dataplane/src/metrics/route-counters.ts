@@ -9,7 +9,8 @@ import { bucketOf, FINAL_STATUS_MIN } from './duration-buckets.ts';
 
 const REQUESTS = 0;
 const ERRORS = 1;
-const FIRST_BUCKET = 2;
+const FILTERED = 2;
+const FIRST_BUCKET = 3;
 const ERROR_STATUS_MIN = 500;
 
 export interface CountedRoute {
@@ -43,6 +44,11 @@ export class RouteCounters {
     this.#count(REQUESTS);
     if (status >= ERROR_STATUS_MIN) this.#count(ERRORS);
     if (status >= FINAL_STATUS_MIN) this.#count(FIRST_BUCKET + bucketOf(durationMs));
+  }
+
+  /** Records that a filter responded to a request. */
+  filtered(): void {
+    this.#count(FILTERED);
   }
 
   /** Records a failed connection or flow. */

@@ -18,7 +18,11 @@ export function log(exchange: Exchange, bytesOut: number): void {
   const durationMs = context.nowMs() - exchange.startedMs;
   const { stats } = client;
   stats.request(pool === null ? '' : pool.spec.name, backend === null ? '' : backend.id, status, durationMs);
-  if (route !== null) stats.route(route).request(status, durationMs);
+  if (route !== null) {
+    const counters = stats.route(route);
+    counters.request(status, durationMs);
+    if (exchange.filters?.hasReplied === true) counters.filtered();
+  }
   stats.bytesIn += exchange.bytesIn;
   stats.bytesOut += bytesOut;
   if (reason !== '') stats.error(reason);

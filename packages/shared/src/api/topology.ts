@@ -76,7 +76,14 @@ export const CurrentTrafficSchema = object(
   {
     windowMs: integer('The period over which the rates and latencies are measured.'),
     listeners: array(object({ listener: string(), ...usageFields })),
-    routes: array(object({ listener: string(), route: routeKey, ...usageFields })),
+    routes: array(
+      object({
+        listener: string(),
+        route: routeKey,
+        ...usageFields,
+        filtered: number('Requests per second that a filter rejected or responded to.'),
+      }),
+    ),
     pools: array(object({ pool: string(), ...usageFields })),
     backends: array(object({ pool: string(), backend: string(), ...usageFields })),
     filters: array(
@@ -99,7 +106,14 @@ const counts = array(
 );
 
 export const NodeTrafficSchema = object(
-  { windowMs: integer(), listeners: counts, routes: counts, backends: counts, filters: map(integer()) },
+  {
+    windowMs: integer(),
+    listeners: counts,
+    routes: counts,
+    backends: counts,
+    filters: map(integer()),
+    filtered: map(integer(), 'The responses of filters, by route.'),
+  },
   'The counts of one node. The keys are `listener`, `listener/route`, `pool/backend` and `listener/filter/event`. `pool/` has the requests that reached no backend.',
 );
 

@@ -227,8 +227,11 @@ export const DURATION_BUCKETS_SECONDS = [
   0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60,
 ] as const;
 
-/** The counts of a route are its requests, its errors, and a histogram like those in `ProxyStats.latencies`. */
-export const ROUTE_COUNTS_LENGTH = 2 + DURATION_BUCKETS_SECONDS.length + 1;
+/**
+ * The counts of a route are its requests, its errors, the responses of its filters, and a histogram like those in
+ * `ProxyStats.latencies`.
+ */
+export const ROUTE_COUNTS_LENGTH = 3 + DURATION_BUCKETS_SECONDS.length + 1;
 
 /** The traffic since the previous report. Routes without any are omitted, so that they cost nothing. */
 export interface RouteCounts {

@@ -60,6 +60,7 @@ export async function currentView(nodes: readonly NodeTraffic[]): Promise<Omit<C
       listener: parentOf(key),
       route: childOf(key),
       ...sum.usage(),
+      filtered: rounded(nodes.reduce((rate, node) => rate + (node.filtered[key] ?? 0) / secondsOf(node), 0)),
     })),
     pools: await mapInSteps(await sums((node) => node.backends, parentOf), ([pool, sum]) => ({ pool, ...sum.usage() })),
     backends: await mapInSteps(await sums((node) => node.backends), ([key, sum]) =>
@@ -83,13 +84,16 @@ function filterRates(nodes: readonly NodeTraffic[]): CurrentTraffic['filters'] {
 
 /** Validates a peer's response. An unrelated server may be listening at the peer's address. */
 export function isNodeTraffic(response: unknown): response is NodeTraffic {
-  const { windowMs, listeners, routes, backends, filters } = (response ?? {}) as Record<keyof NodeTraffic, unknown>;
+  const { windowMs, listeners, routes, backends, filters, filtered } = (response ?? {}) as Record<
+    keyof NodeTraffic,
+    unknown
+  >;
   const isRow = (row: Partial<Rows[number]> | null): boolean => typeof row?.key === 'string' && isPacked(row.counts);
   return (
     Number.isSafeInteger(windowMs) &&
     [listeners, routes, backends].every((rows) => Array.isArray(rows) && rows.every(isRow)) &&
-    typeof filters === 'object' &&
-    filters !== null &&
-    Object.values(filters).every(Number.isSafeInteger)
+    [filters, filtered].every(
+      (counts) => typeof counts === 'object' && counts !== null && Object.values(counts).every(Number.isSafeInteger),
+    )
   );
 }

@@ -65,6 +65,7 @@ class Counts {
   readonly routes = new Loads();
   readonly backends = new Loads();
   readonly filters = new Map<string, number>();
+  readonly filtered = new Map<string, number>();
 
   async addTotals({ requests, latencies, filters = [] }: ProxyStats, sign: number): Promise<void> {
     await forEachInSteps(requests, ([listener, pool, backend, codeClass, count]) => {
@@ -84,7 +85,9 @@ class Counts {
     const load = this.routes.of(key);
     load.requests += counts[at] ?? 0;
     load.errors += counts[at + 1] ?? 0;
-    addBuckets(load, counts, at + 2, 1);
+    const filtered = counts[at + 2] ?? 0;
+    if (filtered > 0) this.filtered.set(key, (this.filtered.get(key) ?? 0) + filtered);
+    addBuckets(load, counts, at + 3, 1);
   }
 
   addQueued({ queued = [] }: ProxyStats): void {
@@ -127,6 +130,7 @@ export async function countTraffic(period: Period, listenerOf: ListenerLookup): 
     routes: await counts.routes.rows(),
     backends: await counts.backends.rows(),
     filters: Object.fromEntries([...counts.filters].filter(([, count]) => count > 0)),
+    filtered: Object.fromEntries(counts.filtered),
   };
 }
 

@@ -29,12 +29,14 @@ export function poolsDown(health: readonly BackendHealth[]): string[] {
 }
 
 /** Returns the state of a node. Without a quorum, nodes still carry traffic, but none is presented as healthy. */
-export function nodeState({ alive, drain, witness, ready }: MemberStatus, hasQuorum: boolean): State {
+export function nodeState({ alive, drain, witness, ready, operational }: MemberStatus, hasQuorum: boolean): State {
   if (!alive) return { tone: 'bad', word: hasQuorum ? 'down' : 'unreachable' };
   if (drain?.fence) return { tone: 'warn', word: drain.fence.healing ? 'healing' : 'fenced' };
   if (drain !== null) return { tone: 'warn', word: drain.phase === 'drained' ? 'drained' : 'draining' };
   if (!hasQuorum) return { tone: 'warn', word: 'no quorum' };
   if (witness) return { tone: 'good', word: 'witness' };
+  // A new cluster is not ready until it has a listener, but nothing is wrong with its nodes.
+  if (operational && !ready) return { tone: 'quiet', word: 'operational' };
   return ready ? { tone: 'good', word: 'ready' } : { tone: 'warn', word: 'not ready' };
 }
 

@@ -8,6 +8,8 @@ import type { ClusterState } from './state.ts';
 const POOLS_NAMED_COUNT = 3;
 const BACKENDS_NAMED_COUNT = 3;
 const NODES_NAMED_COUNT = 5;
+const WARNINGS_SHOWN_COUNT = 5;
+const WARNING_MAX_CHARS = 240;
 
 type Pool = Pick<ApiResponse<'GET /v1/pools/:name'>, 'name' | 'failOpen' | 'backends'>;
 
@@ -19,6 +21,10 @@ export interface Summary {
 
 const named = (names: readonly string[]): string =>
   names.length <= NODES_NAMED_COUNT ? listed(names) : count(names.length, 'node');
+
+/** A warning can quote a long error of a certificate authority or a provider. */
+const shortened = (text: string): string =>
+  text.length > WARNING_MAX_CHARS ? `${text.slice(0, WARNING_MAX_CHARS)} …` : text;
 
 /** Returns the pools whose settings `summary` needs. */
 export const namedPools = (health: readonly BackendHealth[]): string[] => poolsDown(health).slice(0, POOLS_NAMED_COUNT);
@@ -39,7 +45,13 @@ function quorumLossCause({ node, store }: ClusterState['status'], gone: readonly
 
 export function summary({ status, members, health }: Omit<ClusterState, 'role'>, pools: readonly Pool[]): Summary {
   const gone = members.filter(({ alive }) => !alive).map(({ id }) => id);
-  const others = [...backendProblems(health, pools), ...status.warnings];
+  const warnings = firstOf(
+    status.warnings,
+    WARNINGS_SHOWN_COUNT,
+    shortened,
+    (rest) => `${count(rest, 'more warning')}. \`flotilla status\` lists all.`,
+  );
+  const others = [...backendProblems(health, pools), ...warnings];
   if (!status.quorum)
     return {
       tone: 'bad',
@@ -66,7 +78,7 @@ export function summary({ status, members, health }: Omit<ClusterState, 'role'>,
     return {
       tone: 'warn',
       title: 'No configuration yet',
-      details: ['The nodes are running and waiting for their first listener and pool.', ...status.warnings],
+      details: ['The nodes are running and waiting for their first listener and pool.', ...warnings],
     };
   if (problems.length > 0) return { tone: 'warn', title: 'Needs attention', details: problems };
   const ready = members.filter((member) => member.ready).length;

@@ -10,10 +10,13 @@ import { backendKey } from './health.ts';
 
 export const useTopology = (): Polled<Topology> => usePoll('GET /v1/topology', { query: LOCAL });
 
+/** Only routes have `filtered`. */
+export type PartUsage = Usage & { readonly filtered?: number };
+
 /** Looks up the traffic of a part. The result is undefined while the traffic has not loaded. */
 export interface TrafficIndex extends Polled<CurrentTraffic> {
   listener(name: string): Usage | undefined;
-  route(listener: string, key: string): Usage | undefined;
+  route(listener: string, key: string): PartUsage | undefined;
   pool(name: string): Usage | undefined;
   backend(pool: string, id: string): Usage | undefined;
 }

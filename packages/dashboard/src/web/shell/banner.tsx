@@ -1,25 +1,39 @@
 /** The banner above every page, which states the health of the cluster. The title of the tab repeats its problems. */
-import { useEffect } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import { LOCAL } from '../api/client.ts';
 import { usePoll } from '../api/poll.ts';
 import type { ClusterState } from '../cluster/state.ts';
 import { namedPools, type Summary, summary } from '../cluster/summary.ts';
 import { Sign } from '../ui/labels.tsx';
+import { pageName } from './location.ts';
 
+/**
+ * Except on the overview, the banner has one line until the user expands it. A problem that appears then does not move
+ * the controls below it.
+ */
 export function Banner({ tone, title, details }: Summary) {
+  const [isExpanded, setExpanded] = useState<boolean | null>(null);
+  const isOpen = isExpanded ?? pageName.value === '';
   useEffect(() => {
     document.title = tone === 'good' ? 'Flotilla' : `${title} · Flotilla`;
   }, [tone, title]);
   // The details contain counters, which a screen reader should not announce every second.
   return (
-    <div id="state" class={`panel ${tone}-edge ${tone}-state`}>
+    <div id="state" class={`panel ${tone}-edge ${tone}-state ${isOpen ? 'open' : 'closed'}`}>
       <strong class={tone} role="status">
         <Sign tone={tone} />
         {title}
       </strong>
-      {details.map((detail) => (
-        <p>{detail}</p>
-      ))}
+      {details.length > 0 && (
+        <button type="button" class="plain" aria-expanded={isOpen} onClick={() => setExpanded(!isOpen)}>
+          {isOpen ? 'Hide details' : details.length === 1 ? 'Details' : `Details (${details.length})`}
+        </button>
+      )}
+      <div>
+        {details.map((detail) => (
+          <p>{detail}</p>
+        ))}
+      </div>
     </div>
   );
 }

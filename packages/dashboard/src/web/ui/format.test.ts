@@ -8,7 +8,7 @@ it('never rounds a small figure to zero', () => {
 });
 
 it('chooses the unit of a time by its size', () => {
-  expect([0.42, 85.2, 1500].map(latency)).toEqual(['0.42 ms', '85 ms', '1.5 s']);
+  expect([0.42, 85.2, 999.8, 1500].map(latency)).toEqual(['0.42 ms', '85 ms', '1 s', '1.5 s']);
   expect([-5, 59_000, 3_660_000, 90_000_000].map(duration)).toEqual(['0 s', '59 s', '1 h 1 min', '1 d 1 h']);
 });
 

@@ -19,7 +19,8 @@ export const count = (value: number, singular: string, plural = `${singular}s`):
 
 export const rate = (perSecond: number): string => `${figure(perSecond)}/s`;
 
-export const latency = (ms: number): string => (ms < SECOND_MS ? `${figure(ms)} ms` : `${figure(ms / SECOND_MS)} s`);
+export const latency = (ms: number): string =>
+  Math.round(ms) < SECOND_MS ? `${figure(ms)} ms` : `${figure(ms / SECOND_MS)} s`;
 
 /** Formats a ratio, with one decimal below 10 % so that small shares stay visible. */
 export function percent(ratio: number): string {

@@ -27,12 +27,18 @@ interface BoxProps extends ViewProps {
 function Filters({ box, marks }: Pick<BoxProps, 'box' | 'marks'>) {
   const names = box.parts.flatMap(filtersOf);
   const skipped = marks?.routeId === box.parent?.id ? marks?.skippedFilters : undefined;
+  const { requests = 0, filtered = 0 } = box.reading.usage ?? {};
   const shown = names.length > FILTER_LINES_COUNT ? names.slice(0, FILTER_LINES_COUNT - 1) : names;
   return (
     <>
       <span class="visually-hidden">Filters of {box.parent?.title}: </span>
       {shown.map((name, at) => (skipped?.has(at) === true ? <s>{name} </s> : <span>{name} </span>))}
       {shown.length < names.length && <span class="quiet">{names.length - shown.length} more</span>}
+      {filtered > 0 ? (
+        <span class="warn num">{percent(filtered / Math.max(requests, filtered))} stopped</span>
+      ) : (
+        <span class="quiet num">{rate(requests)}</span>
+      )}
     </>
   );
 }

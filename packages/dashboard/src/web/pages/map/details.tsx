@@ -23,6 +23,8 @@ interface Content {
 interface Context {
   readonly cluster: ClusterState;
   readonly filterEvents: CurrentTraffic['filters'];
+  /** The requests per second that a route's filters reject or respond to. */
+  readonly filteredRate: number;
 }
 
 function usageFacts(usage: Usage | undefined): Entries {
@@ -81,6 +83,7 @@ function contentOf({ subject, title, inputs, outputs }: Part, context: Context):
         Position: `${position} in listener ${listener.name}`,
         Conditions: route.conditions.join(', '),
         Filters: filters.join(', '),
+        'Stopped by filters': filters.length === 0 ? '' : rate(context.filteredRate),
         'Filter events of the listener': eventsText(context, listener.name, [...listener.filters, ...route.filters]),
         Pools: pools.join(', '),
         [route.action === 'redirect' ? 'Redirect' : 'Response']: route.response,
@@ -142,7 +145,10 @@ export function Details({ box, filterEvents, onClose }: DetailsProps) {
   const cluster = useCluster();
   const { reading, column } = box;
   const part = box.type === 'part' ? box.parts[0] : undefined;
-  const { facts, links } = part === undefined ? contentOfMany(box) : contentOf(part, { cluster, filterEvents });
+  const { facts, links } =
+    part === undefined
+      ? contentOfMany(box)
+      : contentOf(part, { cluster, filterEvents, filteredRate: box.reading.usage?.filtered ?? 0 });
   const owner = part !== undefined && column !== 'address' && [ownerName(part.owner), part.owner?.object];
   const all = {
     State: reading.status,

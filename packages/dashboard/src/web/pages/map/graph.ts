@@ -9,6 +9,7 @@ import type {
   TopologyPool,
   TopologyRoute,
 } from '@flotilla/shared/api';
+import { ALL_REQUESTS, responseText } from '../../cluster/route-text.ts';
 import { backendKey } from '../../cluster/health.ts';
 
 export type Steering = Pick<ApiResponse<'GET /v1/steering'>, 'addresses' | 'dns' | 'nodes'>;
@@ -56,17 +57,14 @@ const ipOf = ({ address }: Pick<AddressPlacement, 'address'>): string => address
 export const shareOf = ({ pools }: TopologyRoute, name: string): number =>
   pools.reduce((sum, { pool, percent }) => (pool === name ? sum + percent / 100 : sum), 0);
 
-/** The parts of a redirect's location that repeat the request. */
-const UNCHANGED_PARTS = /%\{scheme\}:\/\/|%\{target\}$/g;
-
 function routeTitle({ host, path, conditions }: TopologyRoute): string {
-  if (host === null) return path ?? (conditions.length === 0 ? 'All requests' : conditions.join(', '));
+  if (host === null) return path ?? (conditions.length === 0 ? ALL_REQUESTS : conditions.join(', '));
   return path?.startsWith('~') === true ? `${host} ${path}` : `${host}${path ?? ''}`;
 }
 
 function routeNote({ host, path, conditions, action, response, pools }: TopologyRoute): string {
   const targets = pools.map(({ pool, percent }) => (pools.length === 1 ? pool : `${pool} ${percent} %`));
-  const outcome = action === 'pool' ? `→ ${targets.join(', ')}` : `${action} ${response.replace(UNCHANGED_PARTS, '')}`;
+  const outcome = action === 'pool' ? `→ ${targets.join(', ')}` : `${action} ${responseText({ response })}`;
   const isInTitle = host === null && path === null;
   return isInTitle || conditions.length === 0 ? outcome : `${conditions.join(', ')} ${outcome}`;
 }

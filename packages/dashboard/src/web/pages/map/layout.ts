@@ -9,8 +9,8 @@ import { type Edge, neighbors } from './edges.ts';
 export const COLUMNS = [
   { name: 'address', title: 'Addresses', share: 142, gap: 0, heightPx: 60 },
   { name: 'listener', title: 'Listeners', share: 146, gap: 26, heightPx: 60 },
-  { name: 'route', title: 'Routes', share: 272, gap: 48, heightPx: 44 },
-  { name: 'filters', title: 'Filters', share: 92, gap: 16, heightPx: 36 },
+  { name: 'route', title: 'Routes', share: 260, gap: 48, heightPx: 46 },
+  { name: 'filters', title: 'Filters', share: 104, gap: 16, heightPx: 46 },
   { name: 'pool', title: 'Pools', share: 176, gap: 72, heightPx: 60 },
   { name: 'backend', title: 'Backends', share: 186, gap: 40, heightPx: 42 },
 ] as const satisfies readonly ({ name: Column } & Record<string, string | number>)[];

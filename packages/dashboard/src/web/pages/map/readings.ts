@@ -1,7 +1,7 @@
 /** The health and traffic of each part of the map. Problems spread upstream, from backends to their listeners. */
 import type { BackendHealth, MemberStatus, NodeStatus, Usage } from '@flotilla/shared/api';
 import { backendState } from '../../cluster/health.ts';
-import type { TrafficIndex } from '../../cluster/traffic.tsx';
+import type { PartUsage, TrafficIndex } from '../../cluster/traffic.tsx';
 import { abbreviated, count, figure } from '../../ui/format.ts';
 import type { Tone } from '../../ui/labels.tsx';
 import { backendId, type Graph, type Part, shareOf } from './graph.ts';
@@ -17,7 +17,7 @@ export interface Reading {
   /** Set if the status is fine, and only failed requests make the tone worse. */
   readonly hasOnlyErrors?: boolean;
   /** Undefined if it has not loaded, or is not measured. */
-  readonly usage: Usage | undefined;
+  readonly usage: PartUsage | undefined;
 }
 
 export type Readings = (part: Part) => Reading;
@@ -56,7 +56,7 @@ export function portErrorsOf(
   );
 }
 
-function withUsage(tone: Tone, status: string, usage: Usage | undefined): Reading {
+function withUsage(tone: Tone, status: string, usage: PartUsage | undefined): Reading {
   const isFine = SEVERITY[tone] === 0;
   if (isFine && usage !== undefined && usage.queued > 0)
     return withUsage('warn', `${figure(usage.queued)} queued`, usage);

@@ -12,7 +12,7 @@ interface Situation {
 
 const UP = { pool: 'api', verdict: 'up', avoidedHere: false } as const;
 const DEAD = { alive: false };
-const IDLE = { ready: false };
+const IDLE = { ready: false, operational: true };
 const DRAINING = { drain: { phase: 'draining', connections: 2, fence: null } } as MemberStatus;
 
 const factsOf = ({ status, members = [{}, {}, {}], health = [UP] }: Situation): Facts => ({
@@ -59,14 +59,14 @@ it.each<[string, Situation, tiles: string, cards: string]>([
   [
     'a new cluster',
     { status: { revision: 0 }, members: [IDLE, IDLE], health: [] },
-    '0 of 2 | 0 of 0 | n2 | empty',
-    'not ready | not ready leader',
+    '2 of 2 | 0 of 0 | n2 | empty',
+    'operational | operational leader',
   ],
   [
     'only a pool of a provider',
     { status: { revision: 0 }, members: [IDLE, IDLE] },
     '0 of 2 (bad) | 1 of 1 | n2 | from providers',
-    'not ready | not ready leader',
+    'operational | operational leader',
   ],
   [
     'only a listener of a provider',

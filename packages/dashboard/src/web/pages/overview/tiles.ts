@@ -45,14 +45,16 @@ function nodesTile(facts: Facts): Tile {
   // The member list is replicated, so without a quorum it can list dead nodes as ready.
   if (!status.quorum) return { title: 'Nodes', value: 'no quorum', detail, link, tone: 'bad' };
   const serving = members.filter(({ witness }) => !witness);
-  const ready = serving.filter((member) => nodeState(member, true).tone === 'good').length;
+  const isNew = isUnconfigured(facts);
+  const word = isNew ? 'operational' : 'ready';
+  const ready = serving.filter((member) => nodeState(member, true).word === word).length;
   const witnesses = members.length - serving.length;
   return {
-    title: 'Nodes ready',
+    title: `Nodes ${word}`,
     value: `${ready} of ${serving.length}`,
     detail: witnesses === 0 ? detail : `and ${count(witnesses, 'witness', 'witnesses')}; ${detail}`,
     link,
-    tone: isUnconfigured(facts) ? null : shareTone(ready, serving.length),
+    tone: shareTone(ready, serving.length),
   };
 }
 

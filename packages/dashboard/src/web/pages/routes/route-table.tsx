@@ -1,5 +1,6 @@
 /** The table of routes. */
 import { useMemo } from 'preact/hooks';
+import { ALL_REQUESTS, responseText } from '../../cluster/route-text.ts';
 import { useRole } from '../../cluster/state.ts';
 import type { TrafficIndex } from '../../cluster/traffic.tsx';
 import { href } from '../../shell/location.ts';
@@ -23,7 +24,7 @@ const matchCell = ({ listener, key, position, host, path, match, conditions }: R
     <span class="routes-position quiet num">{figure(position)}</span>
     <div>
       <a href={href('map', { listener, route: key })} title="Show on the map">
-        {match === '' && <em>{conditions.length === 0 ? 'everything' : 'any host and path'}</em>}
+        {match === '' && <em>{conditions.length === 0 ? ALL_REQUESTS : 'Any host and path'}</em>}
         {host !== null && <bdi>{host}</bdi>}
         {path !== null && <wbr />}
         {path !== null && <bdi>{match.slice(host?.length)}</bdi>}
@@ -37,9 +38,10 @@ const matchCell = ({ listener, key, position, host, path, match, conditions }: R
   </div>
 );
 
-function targetCell({ action, response, pools: targets }: RouteRow, pools: ReadonlyMap<string, PoolRow>) {
+function targetCell(route: RouteRow, pools: ReadonlyMap<string, PoolRow>) {
+  const { action, pools: targets } = route;
   if (action !== 'pool') {
-    const [status, ...location] = response.split(' ');
+    const [status, ...location] = responseText(route).split(' ');
     return (
       <>
         {`${action} ${status}`}
