@@ -34,6 +34,11 @@ it.runIf(hasBrowser)('gives the token to the API documentation', async () => {
   await page.getByRole('link', { name: 'API', exact: true }).click();
   await page.locator('.topbar a.link img').waitFor();
   expect(await page.title()).toBe('Flotilla API');
+  const operation = page.locator('.opblock', { hasText: '/v1/caller' });
+  await operation.getByRole('button').first().click();
+  await operation.getByRole('button', { name: 'Try it out' }).click();
+  await operation.getByRole('button', { name: 'Execute' }).click();
+  await operation.locator('.live-responses-table', { hasText: '"role": "viewer"' }).waitFor();
 });
 
 it.runIf(hasBrowser)('opens every page with the keyboard, and moves the focus to its content', async () => {

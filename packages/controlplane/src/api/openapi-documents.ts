@@ -63,7 +63,12 @@ export async function buildDocuments(
       css: [{ filename: 'flotilla.css', content: contentOf('/api-page.css') }],
       favicon: [{ filename: 'mark.svg', rel: 'icon', sizes: 'any', ...mark }],
     },
-    uiConfig: { requestInterceptor: withTabToken, showMutatedRequest: false, defaultModelsExpandDepth: -1 },
+    uiConfig: {
+      requestInterceptor: withTabToken,
+      responseInterceptor: asVersion30,
+      showMutatedRequest: false,
+      defaultModelsExpandDepth: -1,
+    },
   });
   app.get('/openapi.json', { schema: { hide: true } }, () => app.swagger());
   for (const { method, url, schema = {}, config = {} } of routes)
@@ -84,6 +89,16 @@ function withTabToken(request: Readonly<Record<string, unknown>>): Readonly<Reco
   const token = globalThis.sessionStorage.getItem('flotilla-token');
   if (token !== null && new URL(url).origin === origin) headers['Authorization'] ??= `Bearer ${token}`;
   return request;
+}
+
+/**
+ * Swagger UI's parser for OpenAPI 3.1 freezes the page for many seconds on a document of this size. The one for 3.0 reads
+ * only the operations that the user opens, and is good enough to display them. Like `withTabToken`, this runs in the browser.
+ */
+function asVersion30(response: Record<string, unknown>): Record<string, unknown> {
+  const { url, text } = response as { readonly url: string; readonly text: string };
+  if (url.endsWith('/docs/json')) response['text'] = text.replace('"openapi":"3.1.0"', '"openapi":"3.0.3"');
+  return response;
 }
 
 /** Returns the security fields of an operation. `x-role` is the minimum role required. */
