@@ -21,7 +21,8 @@ function filesBelow(path) {
 /** Hashes the content and not the times, which change when a clone is copied to a place where it cannot be written. */
 function sourceHash() {
   const hash = createHash('sha256');
-  for (const path of [...filesBelow('src'), ...filesBelow('public'), 'tsconfig.json', '../../pnpm-lock.yaml'].sort())
+  const paths = [...filesBelow('src'), ...filesBelow('public'), 'tsconfig.json', '../../pnpm-lock.yaml'];
+  for (const path of paths.sort((a, b) => (a < b ? -1 : 1)))
     hash.update(path).update(readFileSync(join(directory, path)));
   return hash.digest('hex');
 }

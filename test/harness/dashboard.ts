@@ -47,10 +47,7 @@ export class Dashboard {
         if (protocol.startsWith('http') && hostname !== '127.0.0.1') this.#foreignUrls.push(request.url());
       });
     });
-    afterEach(() => {
-      expect(this.#errors, 'errors in the browser').toEqual([]);
-      expect(this.#foreignUrls, 'requests to other hosts').toEqual([]);
-    });
+    afterEach(() => expectNone([...this.#errors, ...this.#foreignUrls], 'errors, and requests to other hosts'));
     afterAll(async () => {
       await this.#browser?.close();
       await this.cluster?.[Symbol.asyncDispose]();
@@ -88,19 +85,23 @@ export class Dashboard {
   async expectAccessible(): Promise<void> {
     const { page } = this;
     const size = page.viewportSize()!;
-    expect(await axeViolations(page), 'in the light theme').toEqual([]);
+    expectNone(await axeViolations(page), 'in the light theme');
     await page.emulateMedia({ colorScheme: 'dark' });
     await page.setViewportSize({ width: 390, height: 800 });
     try {
       const overflow = `Math.max(...[...document.querySelectorAll('html, main, dialog')].map((e) => e.scrollWidth - e.clientWidth))`;
       // Charts adapt to the new width in the next frames.
       await waitFor('the page to fit into 390 px', async () => (await page.evaluate(overflow)) === 0);
-      expect(await axeViolations(page), 'in the dark theme at 390 px').toEqual([]);
+      expectNone(await axeViolations(page), 'in the dark theme at 390 px');
     } finally {
       await page.emulateMedia({ colorScheme: 'light' });
       await page.setViewportSize(size);
     }
   }
+}
+
+function expectNone(problems: readonly string[], what: string): void {
+  expect(problems, what).toEqual([]);
 }
 
 export const waitForCount = (locator: Locator, count: number): Promise<boolean> =>

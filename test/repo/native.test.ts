@@ -16,7 +16,8 @@ test('finds the raw pointers in their own folder', () => {
 
 test('no source outside that folder uses raw pointers', () => {
   const violations = sourceFiles()
-    .filter((path) => !path.startsWith(HOME))
+    // In the browser, `pointer` is a mouse cursor.
+    .filter((path) => !path.startsWith(HOME) && !path.startsWith('packages/dashboard/src/web/'))
     .flatMap(usesOf);
   expect(report(violations, `pass a 'buffer' through libcFunctions, or move the code to ${HOME}`)).toBe('');
 });

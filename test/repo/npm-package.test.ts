@@ -12,6 +12,7 @@ const { catalog } = parse(read('pnpm-workspace.yaml')) as { catalog: Record<stri
 const root = JSON.parse(read('package.json')) as Manifest;
 /** The simulator is not part of the npm package, and the libraries of the dashboard are bundled into its files. */
 const NOT_PACKED = new Set(['simulator', 'dashboard']);
+const WEB = 'packages/dashboard/src/web/';
 
 describe('package.json', () => {
   test('lists the dependencies of all published packages at their catalog versions', () => {
@@ -52,8 +53,19 @@ test('packages declare every library that they import', () => {
       importsOf(path)
         .filter((specifier) => /^[@\w]/.test(specifier) && !isBuiltin(specifier))
         .map((specifier) => specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/'))
+        // The dashboard has only the types of this package, as the next test checks.
+        .filter((library) => !(path.startsWith(WEB) && library === '@flotilla/shared'))
         .filter((library) => !declared.get(path.split('/')[1] ?? '')?.includes(library))
         .map((library) => `${path} imports ${library}`),
     );
   expect(report(problems, 'add it to the package.json of that package')).toBe('');
+});
+
+test('the dashboard imports only types from other packages', () => {
+  const problems = sourceFiles().filter(
+    (path) => path.startsWith(WEB) && !isTest(path) && /^import (?!type\b)[^;]*'@flotilla\//m.test(read(path)),
+  );
+  expect(report(problems, 'use `import type`: the image and the npm package build the dashboard without them')).toBe(
+    '',
+  );
 });

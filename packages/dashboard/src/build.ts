@@ -63,5 +63,5 @@ async function buildInto(directory: string): Promise<void> {
 }
 
 const [directory] = process.argv.slice(2);
-if (directory === undefined) throw new Error('usage: node build.ts DIRECTORY');
+if (directory === undefined) throw new Error('specify the output directory');
 await buildInto(directory);

@@ -26,16 +26,16 @@ import { ERROR } from '../http1/errors.ts';
 import { hostName } from '../http1/host.ts';
 import { canonicalAddress } from '../routing/address.ts';
 import type { BackendPool } from '../routing/backend-pool.ts';
-import { buildTable } from '../routing/build-table.ts';
+import { buildTable, type LiveTable } from '../routing/build-table.ts';
 import { Conditions, type RouteQuery } from '../routing/conditions.ts';
 import { ineligibleReason } from '../routing/pick-plan.ts';
 import { privateCounts, RuntimeRegistry } from '../routing/runtime-registry.ts';
-import type { PickContext, RouteTable, RoutingTable } from '../routing/table.ts';
+import type { PickContext, RouteTable } from '../routing/table.ts';
 
 /** Compiling thousands of routes blocks the thread, and the dashboard explains a URL again after each key press. */
-const lastTables = new WeakMap<RoutingSnapshot, RoutingTable>();
+const lastTables = new WeakMap<RoutingSnapshot, LiveTable>();
 
-function tableOf(snapshot: RoutingSnapshot, name: string): RoutingTable {
+function tableOf(snapshot: RoutingSnapshot, name: string): LiveTable {
   const last = lastTables.get(snapshot);
   if (last?.listeners.has(name) === true) return last;
   const listeners = snapshot.listeners.filter((listener) => listener.name === name);

@@ -49,7 +49,10 @@ const STALE = { ...cluster([{}]), isStale: true };
 it.each([
   ['ready | leader | up to date | ', cluster([{}])],
   ['ready | follower | 1,000 behind | ', cluster([{ matchIndex: 0 }, {}])],
-  ['not ready | learner | up to date | a; b', cluster([{ voter: false, ready: false, reasons: ['a', 'b'] }, {}])],
+  [
+    'not ready | learner | up to date | a; b',
+    cluster([{ voter: false, ready: false, operational: false, reasons: ['a', 'b'] }, {}]),
+  ],
   ['down | voter | unknown | ', cluster([{ ...DOWN, reasons: ['starting'] }])],
   ['no quorum | voter | unknown | ', cluster([{ role: 'leader' }], NO_QUORUM)],
   ['no quorum | member | unknown | ', cluster([{ role: 'leader' }], { ...NO_QUORUM, ...ETCD })],
