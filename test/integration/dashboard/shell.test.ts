@@ -1,6 +1,6 @@
 /** Tests what all pages of the dashboard share: signing in, navigation with the keyboard, and the served files. */
 import { expect, it } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { hasBrowser } from '../../harness/browser.ts';
 import { Dashboard, tokenOf } from '../../harness/dashboard.ts';
 
@@ -71,6 +71,23 @@ it.runIf(hasBrowser)('hides pages that the role may not read, and explains a lin
   expect(await page.getByRole('link', { name: 'Failed requests' }).count()).toBe(0);
   await dashboard.open('constructor?%');
   await page.getByText('This page does not exist').waitFor();
+});
+
+it.runIf(hasBrowser)('reports a pool that is down without moving the page, and whether its requests fail', async () => {
+  const { call } = dashboard;
+  const page = await dashboard.open('events');
+  const heading = page.getByRole('heading', { level: 1 });
+  const before = await heading.boundingBox();
+  const [port] = await freePorts(1);
+  const backends = [{ id: 'x', address: `127.0.0.1:${port}` }];
+  await call('PUT', '/v1/pools/dead', { body: { health: { intervalMs: 500, timeoutMs: 500 }, backends } });
+  await page.locator('#state', { hasText: 'pool dead are down; its requests fail with 503' }).waitFor();
+  expect(await heading.boundingBox()).toEqual(before);
+  await call('PATCH', '/v1/pools/dead', { body: { failOpen: true } });
+  await page.getByRole('button', { name: 'Details' }).click();
+  await page.locator('#state.open', { hasText: 'still sent to them because failOpen is set' }).waitFor();
+  expect((await call('DELETE', '/v1/pools/dead')).status).toBe(200);
+  await page.locator('#state.good-state').waitFor();
 });
 
 it.runIf(hasBrowser)('works below a path of a reverse proxy, with storage blocked in the browser', async () => {

@@ -88,7 +88,12 @@ export function RouteTable({ rows, pools, traffic, filter }: Props) {
         sortBy: byMatch,
         cell: matchCell,
       },
-      { id: 'listener', title: 'Listener', sortBy: byListener, cell: byListener },
+      {
+        id: 'listener',
+        title: 'Listener',
+        sortBy: byListener,
+        cell: ({ listener }) => <span title={listener}>{listener}</span>,
+      },
       FILTERS_COLUMN,
       { id: 'target', title: 'Target', sortBy: targetText, cell: (row) => targetCell(row, pools) },
       OWNER_COLUMN,
