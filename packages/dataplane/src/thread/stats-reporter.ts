@@ -26,7 +26,7 @@ export class StatsReporter {
   *#reportAll(): Generator<void> {
     this.#isReporting = true;
     try {
-      // One report answers everything that has waited for it, so that frequent scrapes cannot build up a backlog.
+      // One report serves all pending requests, so that frequent scrapes cannot build up a backlog.
       for (let id = this.#requested.pop(); id !== undefined; id = this.#requested.pop())
         yield* this.#report(id, this.#requested.splice(0));
     } finally {

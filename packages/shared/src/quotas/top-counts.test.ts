@@ -25,7 +25,7 @@ it('finds a key that starts late and has 0.5 percent of a flood of distinct keys
     if (key >= floodCount / 2 && key % 200 === 0) count(table, -1);
   }
   expect(table.entries().length).toBeLessThanOrEqual(2 * CAPACITY);
-  // Its first occurrences look like those of the flood, and can be dropped with them.
+  // The key's first occurrences cannot be distinguished from the flood, so they may be dropped.
   expect(table.entries().find(({ item }) => item === -1)?.count).toBeGreaterThan(floodCount / 400 - 5);
 });
 

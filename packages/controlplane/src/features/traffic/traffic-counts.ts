@@ -120,7 +120,7 @@ export async function countTraffic(period: Period, listenerOf: ListenerLookup): 
     }
   }
   await forEachInSteps(routeRows(period.routes), (row) => counts.addRoute(row));
-  // The listeners' own histograms include the lifetimes of WebSockets, which say nothing about latency.
+  // The listeners' own histograms include the lifetimes of WebSockets, which are not latencies.
   await forEachInSteps(counts.routes, ([key, { buckets }]) =>
     addBuckets(counts.listeners.of(parentOf(key)), buckets, 0, 1),
   );

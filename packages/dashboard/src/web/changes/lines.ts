@@ -18,7 +18,7 @@ export interface Line {
   readonly after?: Value;
   /** The content of an added or removed object. */
   readonly fields?: readonly Field[];
-  /** Says which route a position stands for, or describes a change that has no values to show. */
+  /** Identifies the route at a list position, or describes a change that has no values to show. */
   readonly note?: string;
 }
 
@@ -93,7 +93,7 @@ const ITEMS: Matching<unknown> = {
   canPair: (before, after) => isObject(before) && field(before, 'type') === field(after, 'type'),
 };
 
-/** Identifies an item in a few words, because a position in a long list says nothing. */
+/** Identifies an item in a few words, because its position in a long list is not enough. */
 function labelOf(item: unknown): string {
   if (!isObject(item)) return valueText(item);
   const conditions = ['method', 'host', 'sni', 'path', 'pathPrefix', 'pathRegex'].map((key) =>

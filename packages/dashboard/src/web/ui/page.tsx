@@ -26,7 +26,7 @@ export const SearchField = ({ label, name = 'q' }: { label: string; name?: strin
   />
 );
 
-/** Returns a test for whether a text contains all words of a search. Case is ignored. */
+/** Returns a predicate that checks whether a string contains all words of a search. Case is ignored. */
 export function matcher(search: string): (text: string) => boolean {
   const words = search.toLowerCase().split(/\s+/).filter(Boolean);
   return (text) => {

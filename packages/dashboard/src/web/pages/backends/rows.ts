@@ -32,7 +32,7 @@ export function poolRows(pools: readonly TopologyPool[], health: readonly Backen
   });
 }
 
-/** Returns the state of a pool. A pool that is undefined was removed, and its routes follow with the next poll. */
+/** Returns the state of a pool. A pool that is undefined was removed, and its routes disappear with the next poll. */
 export function poolState(pool: PoolRow | undefined): State {
   if (pool === undefined || pool.backends.length === 0) return { tone: 'bad', word: 'no backends' };
   const { availableCount, backends } = pool;
@@ -99,5 +99,5 @@ export function impactOfRemoval({ name, backends }: PoolRow, id: string, failOpe
   return { isLast: true, text: `No other backend in pool ${name} is available. New requests ${result}.` };
 }
 
-/** Returns true if a text names the backend, and not only one whose name begins or ends alike. */
+/** Returns true if the string contains the backend's full name, and not just a longer name that includes it. */
 export const mentions = (text: string, key: string): boolean => text.split(/[^\w/-]+/).includes(key);

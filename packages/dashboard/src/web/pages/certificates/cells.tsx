@@ -37,7 +37,7 @@ export function renewalKind({ acme, owner, isOrdering }: CertificateStatus): str
   return isOrdering === true ? 'Renewing' : 'Automatic';
 }
 
-/** Says when the next step of an ACME certificate happens. */
+/** Describes when an ACME certificate is next ordered or renewed. */
 export function NextStep({ certificate: { acme, isOrdering } }: { certificate: CertificateStatus }) {
   if (acme === undefined) return null;
   if (isOrdering === true) return <>ordering now</>;

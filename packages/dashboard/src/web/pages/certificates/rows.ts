@@ -67,7 +67,7 @@ export function ownState({ daysLeft }: CertificateAge): State {
   return stateNamed(daysLeft * DAY_MS < WARN_MS ? 'Expires soon' : 'Valid');
 }
 
-/** Returns a text such as `in 12 days` or `3 hours ago`. It rounds down, so it never promises too much time. */
+/** Returns a relative time such as `in 12 days` or `3 hours ago`. It rounds down, so it never promises too much time. */
 export function relativeTime(ms: number, nowMs: number): string {
   const distanceMs = Math.abs(ms - nowMs);
   const units = [

@@ -73,7 +73,7 @@ export class Draft {
     return Math.max(this.editor.length, this.#running.text.length) > LIVE_CHECK_MAX_CHARS;
   }
 
-  /** Follows the cluster, unless that would change an edited text. */
+  /** Loads the cluster's new configuration, unless that would overwrite edits. */
   follow(running: Running): void {
     const isNew = running !== this.#running;
     const base = this.base.peek();

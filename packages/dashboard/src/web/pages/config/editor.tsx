@@ -75,7 +75,7 @@ function Workspace(props: Props) {
   useLayoutEffect(() => (container.current ? draft.editor.mount(container.current) : undefined), [draft]);
   useLayoutEffect(() => draft.follow(running), [draft, running]);
   const [isEdited, isLocked] = [draft.isEdited.value, draft.isLocked.value];
-  // The editor follows the cluster again when the user has reverted all edits.
+  // Once the user has reverted all edits, the editor shows the cluster's current configuration again.
   useEffect(() => void (isEdited || draft.follow(running)), [isEdited]);
   useEffect(() => setSwitchRefused(false), [draft.hunks.value]);
   const isBehind = isEdited && !isLocked && draft.base.value.revision !== running.revision;

@@ -48,7 +48,7 @@ export function Result({ explained: { query, explanation, route }, url }: { expl
   const { applied, skipped } = filterSentences(explanation);
   const response = responseSentence(explanation.action);
   const { listener, method = 'GET', clientIp, header = [] } = query;
-  // The map follows a URL with a plain GET request, which could take another route.
+  // The map evaluates a URL as a plain GET request, which could match another route.
   const isPlain = method === 'GET' && clientIp === undefined && header.length === 0;
   const onMap = isPlain ? { url, via: listener } : { listener, route: route?.key };
   return (

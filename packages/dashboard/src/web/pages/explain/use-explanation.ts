@@ -30,7 +30,7 @@ export interface ExplanationState {
 
 const NOTHING = { key: '', explained: null, error: null };
 
-/** Returns a text that changes only if the state of a backend does. The health list changes with every check. */
+/** Returns a signature that changes only if the state of a backend does. The health list changes with every check. */
 export function useVerdicts(): string {
   const { health } = useCluster();
   return useMemo(() => {

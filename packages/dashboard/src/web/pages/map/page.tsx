@@ -111,7 +111,7 @@ function useWidth() {
   return { element, widthPx };
 }
 
-/** Says what the filters leave out, and offers the way back. */
+/** Shows what the filters hide, with a button that clears them. */
 function Scope({ graph, model }: { graph: Graph; model: Model }) {
   const only = graph.byId.get(parameter('only'));
   const isSearching = parameter('q').trim() !== '';

@@ -1,4 +1,4 @@
-/** The contents of the confirmation dialogs. They follow the cluster, which may change while a dialog is open. */
+/** The contents of the confirmation dialogs. They update if the cluster changes while a dialog is open. */
 import { usePoll } from '../../api/poll.ts';
 import { abbreviated, compareNames, count } from '../../ui/format.ts';
 import { Notice } from '../../ui/page.tsx';

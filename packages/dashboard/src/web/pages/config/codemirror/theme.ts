@@ -1,4 +1,4 @@
-/** The look of the editor. The page's stylesheet does not apply in a shadow root, but its color variables do. */
+/** The styles of the editor. The page's stylesheet does not apply in a shadow root, but its color variables do. */
 import { HighlightStyle, syntaxHighlighting } from '@codemirror/language';
 import { EditorView } from '@codemirror/view';
 import { tags } from '@lezer/highlight';

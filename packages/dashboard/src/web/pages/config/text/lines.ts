@@ -1,4 +1,4 @@
-/** Compares texts by lines, and merges two texts that were derived from the same one. */
+/** Line diffs and three-way merges of documents. */
 import { diffArrays } from 'diff';
 import type { Edit, Span } from './outline.ts';
 
@@ -99,7 +99,7 @@ export function merge(base: string, texts: Readonly<Record<Side, string>>, their
 }
 
 export interface Conflict extends Span {
-  /** The texts that can replace the conflict. */
+  /** The possible resolutions of the conflict. */
   readonly choices: Readonly<Record<Side | 'both', string>>;
 }
 

@@ -1,7 +1,7 @@
 /**
  * Finds the maps, lists and scalars of a YAML text, with their positions. YAML libraries reject the whole text at its
  * first error, and text that is being typed nearly always has one. This parser skips the lines that it cannot place. It
- * never decides whether a text is valid.
+ * never decides whether a document is valid.
  */
 
 export interface Span {
@@ -196,7 +196,7 @@ export function lineEnd(text: string, at: number): number {
   return end < 0 ? text.length : end;
 }
 
-/** Replaces a span of a text. */
+/** Replaces a range of the document. */
 export interface Edit extends Span {
   readonly insert: string;
 }

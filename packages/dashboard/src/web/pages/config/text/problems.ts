@@ -45,7 +45,7 @@ function syntaxError(text: string, position: number, reason: string): Problem {
 }
 
 /**
- * Locates the error in a text that a node could not parse. The node's message is the second choice, because for a line
+ * Locates the error in a document that a node could not parse. The node's message is the second choice, because for a line
  * that is indented too far, it names the line before.
  */
 export function rejectedSyntax(text: string, message: string): Problem {

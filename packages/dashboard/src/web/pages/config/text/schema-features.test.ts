@@ -1,4 +1,4 @@
-/** Tests the features that combine a text with the schema: completion, descriptions and defaults. */
+/** Tests the features that combine the document with the schema: completion, descriptions and defaults. */
 import { load } from 'js-yaml';
 import { expect, it } from 'vitest';
 import { addDefaults, removeDefaults } from './defaults.ts';
