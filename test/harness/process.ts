@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type CommandResult, runInThread } from '@flotilla/cli/testing';
 import { IS_RELEASE_RUN, NodeLog, waitFor } from '@flotilla/shared/testing';
+import { waitUntilStopped } from './stopped.ts';
 
 export const REPOSITORY = fileURLToPath(new URL('../../', import.meta.url));
 const LAUNCHER_FLAGS = [
@@ -96,7 +97,8 @@ export class FlotillaProcess {
   }
 
   signal(signal: NodeJS.Signals): void {
-    this.#child?.kill(signal);
+    const child = this.#child;
+    if (child?.kill(signal) === true && signal === 'SIGSTOP') waitUntilStopped(child.pid!);
   }
 
   /** Sends the signal and waits for the process to exit. */
