@@ -11,7 +11,7 @@ const EVENTS_COUNT = 200;
 
 const dashboard = new Dashboard({ hasTokens: true, backends: 3 });
 let traffic: Traffic | undefined;
-// The first sample takes up to ten seconds, so the tests that need none come first.
+// The charts get their first traffic sample after up to ten seconds, so the tests that need no chart data come first.
 beforeAll(() => {
   if (hasBrowser)
     traffic = new Traffic({ targets: targetsOf([dashboard.node]), workersPerKind: 1, pauseMs: 500 }).start();

@@ -47,7 +47,7 @@ interface Authorities {
 
 type User = CertificateStatus['usedBy'][number];
 
-/** Returns the row with the PEM text that is served under a name. It keeps its identity until it is replaced. */
+/** Returns the configured or ACME-issued certificate with this name. The object changes only if the certificate does. */
 export function servedPem(state: ReadonlyState, name: string): Pem | undefined {
   const row = state.certificates.get(name);
   if (row?.acme === undefined) return row;

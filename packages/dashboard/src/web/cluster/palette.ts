@@ -109,7 +109,7 @@ function parseSlots(text: string | null): [string, number][] {
     const entries: unknown = JSON.parse(text ?? '[]');
     return Array.isArray(entries) ? entries.filter(isEntry) : [];
   } catch {
-    // The colors are assigned again.
+    // The stored color assignments are not valid JSON, so start without any.
     return [];
   }
 }

@@ -20,7 +20,7 @@ export function Dialog({ title, wide = false, onClose, children }: DialogProps) 
     dialog?.showModal();
     return () => dialog?.close();
   }, []);
-  // A click would also be reported if a text selection that began inside ends on the backdrop.
+  // Uses mousedown, because selecting text and releasing the button on the backdrop also fires a click there.
   const closeOnBackdrop = (event: MouseEvent) => {
     if (event.target !== element.current) return;
     event.preventDefault();

@@ -5,7 +5,7 @@ import type { Snapshot } from './draft-storage.ts';
 import { toYaml } from './text/defaults.ts';
 import { Schema } from './text/schema.ts';
 
-/** Stands in for the configuration of a cluster that has none yet. */
+/** The example that the editor shows if the cluster has no configuration yet. */
 const EXAMPLE = `# An example. Change names and addresses, then apply it.
 listeners:
   - name: web

@@ -8,7 +8,7 @@ import { type Grouping, GROUPINGS, groupRoutes, type RouteItem } from './groupin
 import { type Choice, type Item, Ranking, type RankingOptions } from './ranking.ts';
 import { type Reading, severity, summarize } from './readings.ts';
 
-/** Up to this many routes or pools are shown completely. Of more, only a selection that fits about one screen is. */
+/** If there are more routes or pools than this, the map shows only a selection that fits on about one screen. */
 const COMPLETE_MAX_COUNT = 24;
 const SHOWN_COUNT = { listeners: 8, routes: 10, groupMembers: 12, unusedPools: 4, backends: 24 };
 /** The room for addresses and pools beyond one for each visible listener or route. */

@@ -50,7 +50,7 @@ it.each<[string, string, string[] | undefined]>([
   ['a new item', 'certificates:\n  - name: a\n  - ‸', ['name', 'certPem']],
   ['a flow map', 'pools: [{ name: a, health: { path: /, ‸ } }]', ['intervalMs', 'timeoutMs']],
   ['an unclosed flow map', 'pools:\n  - { name: a, ‸\n  - mode: a', ['mode', 'health', 'open']],
-  ['a text with errors elsewhere', 'routes: [\noops\npools:\n  - mode: ‸', ['a', '1.2']],
+  ['a document with errors elsewhere', 'routes: [\noops\npools:\n  - mode: ‸', ['a', '1.2']],
   ['a flow value', 'pools: [{ open: ‸, name: a }]', ['true', 'false']],
   ['a number', 'pools:\n- health:\n    intervalMs: ‸', []],
   ['a filter without a type', 'routes:\n- filters:\n  - ‸', ['type']],
