@@ -7,7 +7,7 @@ import type { ApiContext } from '../../api/context.ts';
 import { callerOf } from '../../api/exchange.ts';
 import { fanOut } from '../../api/fan-out.ts';
 import { addRoute } from '../../api/route.ts';
-import { peerErrors } from '../traces/peer-errors.ts';
+import { peerErrors } from '../../api/peer-errors.ts';
 import type { LimitCatalog, LimitDescription } from './limit-catalog.ts';
 import { HISTORY_MS, RATE_WINDOW_MS, type UsageHistory } from './usage-history.ts';
 import { NO_USAGE, shownKeys, sumUsage, type Usage } from './usage-sum.ts';

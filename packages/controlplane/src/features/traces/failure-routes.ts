@@ -8,7 +8,7 @@ import { fanOut } from '../../api/fan-out.ts';
 import { addRoute } from '../../api/route.ts';
 import { failuresKeptCount, failuresShownCount, failuresShownMaxCount } from '../../limits.ts';
 import type { FailureLog } from './failure-log.ts';
-import { peerErrors } from './peer-errors.ts';
+import { peerErrors } from '../../api/peer-errors.ts';
 import type { FailureFilter } from './types.ts';
 
 export interface FailureContext extends ApiContext {

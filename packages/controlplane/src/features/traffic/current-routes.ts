@@ -6,7 +6,7 @@ import { ReadQuery } from '../../api/exchange.ts';
 import { fanOut, type PeerResult } from '../../api/fan-out.ts';
 import { addRoute } from '../../api/route.ts';
 import { seriesPeerTimeoutMs } from '../../limits.ts';
-import { peerErrors } from '../traces/peer-errors.ts';
+import { peerErrors } from '../../api/peer-errors.ts';
 import { currentView, isNodeTraffic } from './current-view.ts';
 
 /**

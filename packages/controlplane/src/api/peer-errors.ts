@@ -1,6 +1,6 @@
 /** Reports which nodes are missing from a result that was collected from all of them. */
-import type { ApiContext } from '../../api/context.ts';
-import type { PeerResult } from '../../api/fan-out.ts';
+import type { ApiContext } from './context.ts';
+import type { PeerResult } from './fan-out.ts';
 
 /** Lists every other member. That includes those that are down, which `fanOut` does not call. */
 export function peerErrors(context: ApiContext, results: readonly PeerResult<unknown>[]) {
