@@ -51,6 +51,9 @@ function useClusterState(): Loaded {
   return { cluster, error: first.error ?? members.error ?? health.error, isUnreachable: first.error?.status === 0 };
 }
 
+/** Omits the parts of the API's error that apply only to a failed change. */
+const startupReason = ({ message }: ApiError): string => message.replace(/\. Nothing was changed$/, '');
+
 function StateBanner({ cluster, error, isUnreachable }: Loaded) {
   // Each status differs from the previous one, so a new object marks the time of a response.
   const respondedAtMs = useMemo(() => Date.now(), [cluster?.status]);
@@ -66,7 +69,7 @@ function StateBanner({ cluster, error, isUnreachable }: Loaded) {
   return error === null ? (
     <p class="hint loading">Connecting …</p>
   ) : (
-    <Banner tone="warn" title="This node is starting" details={[errorText(error)]} />
+    <Banner tone="warn" title="This node is starting" details={[startupReason(error)]} />
   );
 }
 
