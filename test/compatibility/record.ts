@@ -1,7 +1,7 @@
 /**
  * Records the public interface of a release for test/integration/compatibility.test.ts:
  *
- *   ./scripts/with-node node test/compatibility/record.ts 0.3.0            records this checkout
+ *   ./scripts/with-node node test/compatibility/record.ts 0.4.0            records this checkout
  *   ./scripts/with-node node test/compatibility/record.ts 0.1.0 43d2a31    records a commit
  */
 import { writeFileSync } from 'node:fs';

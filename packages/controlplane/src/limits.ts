@@ -137,7 +137,7 @@ export const pinLagMaxMs = 500;
 /** Number of pin table segments that one request clears concurrently. */
 export const sessionClearsConcurrent = 16;
 /** The highest feature level that this version supports. Lower levels are released and frozen: see docs/versions.md. */
-export const featureLevel = 5;
+export const featureLevel = 6;
 /**
  * How long a change that needs the next feature level waits for the leader to raise it, if all members support that
  * level.

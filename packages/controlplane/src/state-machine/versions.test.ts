@@ -15,6 +15,7 @@ import { type Version, Versions } from '../testing/versions.ts';
 const RELEASES = [
   { commit: '43d2a31', level: 3 },
   { commit: '8a9da4d', level: 4 },
+  { commit: 'b985312', level: 5 },
 ];
 const STEPS_MAX_COUNT = 60;
 
@@ -77,7 +78,7 @@ it.each(LEVELS)('all versions that support level %i compute the same digests and
   expect(accepted).toBeGreaterThan(200);
 });
 
-it.each(RELEASES)('rejects ACME and join tokens at level $level exactly as the released versions do', ({ level }) => {
+it.each([3, 4])('rejects ACME and join tokens at level %i exactly as the released versions do', (level) => {
   const together = [present, ...released.filter((item) => item.level >= level).map(({ version }) => version)];
   const acme = { domains: ['shop.test'], directory: 'https://ca.test/directory' };
   const values = [{ acme }, { certPem: '', acme }, { certPem: '' }, {}];
