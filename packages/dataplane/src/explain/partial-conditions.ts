@@ -23,6 +23,7 @@ const PARTS: Record<Exclude<keyof ConditionsConfig, 'not' | 'header' | 'headerRe
   pathSuffix: 'path',
   query: 'query',
   queryRegex: 'query',
+  queryStringRegex: 'query',
   cookie: 'header:cookie',
   cookieRegex: 'header:cookie',
   clientIp: 'clientIp',

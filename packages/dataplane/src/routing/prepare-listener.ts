@@ -14,9 +14,19 @@ export function* prepareListener({ allow, deny, filters = [], routes }: Listener
 }
 
 function* prepareConditions(conditions: ConditionsConfig | RouteSpec['match']): Generator<void> {
-  const { clientIp, hostRegex, pathRegex, headerRegex, queryRegex, cookieRegex, not = [] } = conditions;
+  const {
+    clientIp,
+    hostRegex,
+    pathRegex,
+    headerRegex,
+    queryRegex,
+    queryStringRegex,
+    cookieRegex,
+    not = [],
+  } = conditions;
   if (clientIp !== undefined) yield* prepareCidrs(clientIp);
   const named = [headerRegex, queryRegex, cookieRegex].flatMap((patterns) => Object.values(patterns ?? {}));
-  for (const pattern of [hostRegex, pathRegex, ...named]) if (pattern !== undefined && prepareRegex(pattern)) yield;
+  for (const pattern of [hostRegex, pathRegex, queryStringRegex, ...named])
+    if (pattern !== undefined && prepareRegex(pattern)) yield;
   for (const negated of not) yield* prepareConditions(negated);
 }

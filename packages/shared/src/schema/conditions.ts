@@ -14,7 +14,7 @@ const NAME_PATTERN = '^[^\\s=&;]{1,128}$';
 const values = (description: string) =>
   sparse(5, stringMap(NAME_PATTERN, TEXT_MAX_CHARS, CONDITION_ITEMS_MAX_COUNT, description));
 
-/** The conditions that were added to a route's `match` at feature level 5. */
+/** The conditions that were added to a route's `match` after the first release. */
 export const EXTENDED_CONDITIONS = {
   hostRegex: sparse(5, text('Matches host names, in lower case and without the port, by a regular expression.')),
   pathRegex: sparse(5, text('Matches the decoded path by a regular expression in RE2 syntax.')),
@@ -44,6 +44,10 @@ export const EXTENDED_CONDITIONS = {
   ),
   query: values('Matches requests that have all of these query parameters with these decoded values.'),
   queryRegex: values('Matches query parameters by regular expressions.'),
+  queryStringRegex: sparse(
+    6,
+    text('Matches the whole query string, undecoded and without the `?`, by a regular expression.'),
+  ),
   cookie: values('Matches requests that have all of these cookies with these values.'),
   cookieRegex: values('Matches cookies by regular expressions.'),
   clientIp: sparse(
