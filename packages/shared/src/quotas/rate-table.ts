@@ -2,7 +2,9 @@
  * The token buckets of all rate limits, shared by the threads of a node.
  *
  * Every node keeps a copy of each whole bucket, and subtracts what its peers report. Reports take time, so a node may
- * use only its weight of the remaining tokens until its peers have confirmed that use. The weights add up to 1.
+ * use only a part of the remaining tokens until its peers have confirmed that use: its weight, but at least an even share.
+ * Weights follow the traffic of all keys, so they cannot predict where a new client arrives. If the weights are uneven,
+ * the parts add up to more than 1, and a key that uses them all at the same moment runs into debt.
  */
 import { type BucketKey, FIELD, type RateCells } from './rate-cells.ts';
 import type { QuotaShares } from './shares.ts';
@@ -60,7 +62,11 @@ export class RateTable {
       cells.setInt(cell, FIELD.wasRefused, 1);
       return refusal(missing * intervalMs);
     }
-    if (usedMs === 0) cells.setInt(cell, FIELD.wasRefused, 0);
+    if (usedMs === 0) {
+      cells.setInt(cell, FIELD.wasRefused, 0);
+      // A peer's reply can list requests that it has also reported. They must not count against the client's next visit.
+      cells.setInt(cell, FIELD.reserved, 0);
+    }
 
     // Without history, the bucket may have been empty when the node started.
     const knownMs = shares.knownForMs(nowMs);
@@ -69,9 +75,11 @@ export class RateTable {
     if (isUnknown && sinceStart * cost * intervalMs > knownMs) return refusal(0);
 
     const pending = cells.int(cell, FIELD.pending);
-    if (shares.groupCount(nowMs) > 1) {
+    const groupCount = shares.groupCount(nowMs);
+    if (groupCount > 1) {
+      const part = Math.max(shares.weight, 1 / groupCount);
       const unconfirmed = Math.min(capacity, tokens + pending * cost) / cost;
-      const allowance = shares.weight * (unconfirmed - cells.int(cell, FIELD.reserved));
+      const allowance = part * (unconfirmed - cells.int(cell, FIELD.reserved));
       if (2 * (pending + 1) >= allowance) shares.urge();
       if (pending > 0 && pending + EPSILON >= allowance) return refusal(0);
     }

@@ -77,6 +77,43 @@ describe('rate limits', () => {
     expect(cluster.request(cluster.node(0), API, 1_000)).toBeGreaterThan(850);
   });
 
+  it.each(SEEDS)(
+    'admits 1/n of the burst at once from a new client, on any node and after any traffic (seed %i)',
+    (seed) => {
+      const cluster = new Simulation({ seed, count: 2 + (seed % 4) });
+      for (let client = 2; client < 8; client++) {
+        const offered = cluster.nodes.map(() => (cluster.random() < 0.5 ? 0 : cluster.random() * 900));
+        admittedRate(cluster, API, offered, 1_500);
+        if (client === 6) cluster.node(0).exchange = null;
+        const node = cluster.node(Math.floor(cluster.random() * cluster.nodes.length));
+        const atOnce = 1 + Math.floor(cluster.random() * 50);
+        const limit = { requests: atOnce * cluster.nodes.length, perMs: 60_000, client };
+        expect(cluster.request(node, limit, atOnce)).toBe(atOnce);
+      }
+    },
+  );
+
+  it.each(SEEDS)('admits 1/n of the burst at once from a client whose bucket has refilled (seed %i)', (seed) => {
+    const cluster = new Simulation({ seed });
+    const limit = { requests: 60, perMs: 1_000 };
+    for (let visit = 0; visit < 10; visit++) {
+      admittedRate(cluster, limit, [9_000, 9_000, 9_000], 2 + cluster.random() * 20);
+      cluster.run(2_500);
+      expect(cluster.request(cluster.node(visit % 3), limit, 20)).toBe(20);
+      cluster.run(1_500);
+    }
+  });
+
+  it('makes a client pay back what it gains by flooding a busy node and the idle ones at once', () => {
+    const cluster = new Simulation();
+    admittedRate(cluster, API, [900], 3_000);
+    const limit = { requests: 300, perMs: 3_000, client: 2 };
+    const atOnce = cluster.nodes.reduce((sum, node) => sum + cluster.request(node, limit, 300), 0);
+    expect(atOnce).toBeLessThan(1.55 * limit.requests);
+    const later = admittedRate(cluster, limit, [500, 500, 500], 3_000) * 3;
+    expect(atOnce + later).toBeLessThanOrEqual(2 * limit.requests + cluster.nodes.length);
+  });
+
   it('gives each side of a partition the shares of its nodes, and pools them again afterwards', () => {
     const cluster = new Simulation();
     cluster.isCut = (from, to) => (from.id === 'n3') !== (to.id === 'n3');
@@ -112,7 +149,8 @@ describe('rate limits', () => {
     admittedRate(cluster, API, [900], 3_000);
     cluster.startControl(cluster.node(1));
     admittedRate(cluster, API, [0, 50], 2_000);
-    expect(cluster.nodes.reduce((sum, node) => sum + cluster.request(node, API, 1_000), 0)).toBeLessThan(1_050);
+    const parts = cluster.nodes.map((node) => cluster.request(node, API, 1_000));
+    expect(parts.filter((part) => part > 500).length, parts.join(', ')).toBeLessThanOrEqual(1);
   });
 
   it('gives no new burst to a node that restarts without its peers', () => {

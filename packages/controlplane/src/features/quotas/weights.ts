@@ -4,7 +4,7 @@
  */
 
 const HALF_LIFE_MS = 5_000;
-/** This part is divided evenly, for the first requests that reach an idle node. */
+/** This part is divided evenly. Idle nodes use more than their weight, so it bounds what all nodes can use at once. */
 const EVEN_RATIO = 0.2;
 /** Keeps the weights even if there is almost no traffic. */
 const PRIOR_REQUESTS_COUNT = 0.25;

@@ -11,6 +11,8 @@ export interface Limit {
   readonly requests: number;
   readonly perMs: number;
   readonly burst?: number;
+  /** Selects the bucket. */
+  readonly client?: number;
 }
 
 export class SimulatedNode {
@@ -77,8 +79,8 @@ export class Simulation {
   }
 
   /** Sends `count` requests of one client to a node at the same moment, and returns how many it admits. */
-  request(node: SimulatedNode, { requests, perMs, burst = requests }: Limit, count = 1): number {
-    const key = { high: 1, low: 1, intervalMs: perMs / requests };
+  request(node: SimulatedNode, { requests, perMs, burst = requests, client = 1 }: Limit, count = 1): number {
+    const key = { high: client, low: client, intervalMs: perMs / requests };
     let admitted = 0;
     while (admitted < count && node.quotas.rates.take(key, burst, this.nowMs).isAdmitted) admitted++;
     return admitted;
