@@ -1,7 +1,8 @@
 /** Tests that secrets are redacted from commands and that other fields are preserved. */
 import { expect, it } from 'vitest';
 import type { Command } from '../state-machine/index.ts';
-import { REDACTED, withoutSecrets } from './without-secrets.ts';
+import { REDACTED } from '../state/secrecy.ts';
+import { withoutSecrets } from './without-secrets.ts';
 
 const PEM = '-----BEGIN PRIVATE KEY-----\nmine\n-----END PRIVATE KEY-----';
 

@@ -2,23 +2,20 @@
  * Streams a point-in-time backup of the state as JSON while writes continue. The file contains table rows, pin records,
  * and a digest that detects truncation or modification.
  *
- * Private keys, the values of secrets and the cookie signing key are omitted unless requested, and so are the ACME
- * accounts and certificates that belong to those keys. The digest always covers exactly what the file contains.
+ * The cookie signing key and whatever the features declare as secret are omitted unless requested. The digest always
+ * covers exactly what the file contains.
  */
 import { servedCertificate } from '../features/acme/state/reads.ts';
 import { readConfig, redactConfig } from '../features/configuration/state/reads.ts';
-import type { SubmissionRow } from '../features/providers/state/tables.ts';
 import { hex } from '../state/hash.ts';
 import { SNAPSHOT_CHUNK_BYTES } from '../state/limits.ts';
-import type { HistoryRow } from '../state/rows.ts';
 import type { Meta, ReadonlyState, State, TableName } from '../state/state.ts';
 import { rowText, Table } from '../state/table.ts';
 import { metaLanes, stateDigest } from './digest.ts';
-import { emptyState, rebuildDerived, RELEASED_TABLE_ORDER, TABLE_NAMES } from './registry.ts';
+import { emptyState, rebuildDerived, RELEASED_TABLE_ORDER, SECRECY, TABLE_NAMES } from './registry.ts';
 
 export const BACKUP_KIND = 'flotilla-backup';
 export const BACKUP_VERSION = 2;
-const SECRET_TABLES: readonly TableName[] = ['acmeAccounts', 'acmeOrders', 'acmeInterims'];
 
 /** A parsed backup file. */
 export interface Backup {
@@ -51,7 +48,7 @@ export function captureBackup(readonly: ReadonlyState, secrets: boolean): Iterab
   const meta: Meta = { ...state.meta, ...(secrets ? {} : { affinityKey: '' }) };
   // Released versions reject a backup with an unknown table, even if it is empty.
   const names = TABLE_NAMES.filter((name) => state[name].size > 0 || RELEASED_TABLE_ORDER.includes(name));
-  const included = secrets ? names : names.filter((name) => !SECRET_TABLES.includes(name));
+  const included = secrets ? names : names.filter((name) => SECRECY[name] !== 'secret');
   const tables = included.map((name) => {
     const { lo, hi } = state[name];
     return { name, lo, hi, ...state[name].capture() };
@@ -91,7 +88,7 @@ function* write(head: object, captured: Captured, secrets: boolean): Generator<B
   add(metaLanes(meta));
   let first = true;
   for (const { name, keys, valueAt, lo, hi } of tables) {
-    const redact = (secrets ? ALWAYS_REDACTED : REDACTED)[name];
+    const redact = redactionOf(name, secrets);
     // Redaction changes the digest, so recompute it from the redacted rows.
     const rest = redact === undefined ? { lo, hi } : new Table<unknown>(name);
     let text = `${first ? '' : ','}"${name}":[`;
@@ -117,45 +114,13 @@ function* write(head: object, captured: Captured, secrets: boolean): Generator<B
   yield `${between === '"' ? '' : '"'}],"digest":"${hex(sum.lo, sum.hi)}"}\n`;
 }
 
-type Redactions = Readonly<Partial<Record<TableName, (row: unknown) => unknown>>>;
-
-const ALWAYS_REDACTED: Redactions = {
-  // A token that is revoked after the backup must not yield the keys of the restored cluster.
-  joinTokens: (row) => ({ ...(row as object), revoked: true }),
-};
-
-const REDACTED: Redactions = {
-  ...ALWAYS_REDACTED,
-  // The row stays, because a restored cluster orders only the certificates that have one.
-  acmeCertificates: (row) => ({ ...(row as object), issued: null }),
-  certificates: (row) => withoutKey(row as { readonly keyPem: string }),
-  secrets: (row) => withoutValue(row as object),
-  submissions: (row) => {
-    const submission = row as SubmissionRow;
-    if (submission.kind !== 'certificate' && submission.kind !== 'secret') return row;
-    // Without its fingerprint, the provider submits the resource again.
-    return { ...submission, claims: submission.claims.map((claim) => ({ ...claim, value: null, fingerprint: '' })) };
-  },
-  history: (row) => {
-    const { undo, ...rest } = row as HistoryRow;
-    const { certificates, secrets } = undo;
-    if (certificates === undefined && secrets === undefined) return row;
-    const redacted = {
-      ...(certificates && { certificates: mapRows(certificates, withoutKey) }),
-      ...(secrets && { secrets: mapRows(secrets, withoutValue) }),
-    };
-    return { ...rest, undo: { ...undo, ...redacted } };
-  },
-};
-
-function mapRows<T>(rows: Readonly<Record<string, T | null>>, change: (row: T) => object): object {
-  return Object.fromEntries(Object.entries(rows).map(([name, row]) => [name, row === null ? null : change(row)]));
-}
-
-const withoutValue = (secret: object): object => ({ ...secret, value: '' });
-
-function withoutKey<T extends { readonly keyPem: string }>(certificate: T): T {
-  return certificate.keyPem === '' ? certificate : { ...certificate, keyPem: '' };
+/** Returns the function that prepares a table's rows for a backup, or undefined if they are written as they are. */
+function redactionOf(name: TableName, secrets: boolean): ((row: unknown) => unknown) | undefined {
+  const secrecy = SECRECY[name];
+  if (typeof secrecy === 'string') return undefined;
+  const { redact, invalidate } = secrecy;
+  if (secrets || redact === undefined) return invalidate;
+  return invalidate === undefined ? redact : (row) => redact(invalidate(row));
 }
 
 /** Rebuilds the state from a backup and its decoded pin records. Throws if the digest does not match. */

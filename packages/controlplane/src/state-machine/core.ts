@@ -1,11 +1,13 @@
 /** The tables and commands that belong to no feature: the journals, idempotency, log time and the feature level. */
 import Type from 'typebox';
+import { redactHistory } from '../features/configuration/state/secrecy.ts';
 import { auditRow, historyRow, writeAuditRow, writeHistoryRow } from '../state/change.ts';
 import { commandSchema } from '../state/command-schema.ts';
 import type { CoreCommand } from '../state/commands.ts';
 import { applyRaise } from '../state/feature-level.ts';
 import type { StateFeature } from '../state/feature.ts';
 import { JournalTable } from '../state/journal-table.ts';
+import { unredacted } from '../state/secrecy.ts';
 import type { CoreTables } from '../state/state.ts';
 import { Table } from '../state/table.ts';
 import { applyTick } from './tick.ts';
@@ -17,11 +19,19 @@ export const coreState: StateFeature<CoreCommand, CoreTables> = {
     outcomes: new Table('outcomes'),
     features: new Table('features'),
   }),
+  secrecy: {
+    history: { redact: redactHistory },
+    audit: 'public',
+    // The keys are the idempotency keys of clients.
+    outcomes: { hidesKeys: true },
+    features: 'public',
+  },
   commands: {
     tick: { schema: commandSchema({}), apply: applyTick },
     'features.raise': {
       schema: commandSchema({ level: Type.Integer({ minimum: 1, maximum: 1_000_000 }) }),
       apply: applyRaise,
+      redact: unredacted,
     },
   },
 };

@@ -29,7 +29,6 @@ export { healingObstacle, recentlyHealed } from '../features/membership/state/he
 export { announceRejection, unsafeDrainReason } from '../features/membership/state/members.ts';
 export type * from '../features/membership/state/tables.ts';
 export type * from '../features/sessions/state/commands.ts';
-export { PIN_WORDS } from '../features/sessions/state/pin-codec.ts';
 export * from '../features/sessions/state/pin-reads.ts';
 export type * from '../features/sessions/state/tables.ts';
 export {
@@ -64,5 +63,5 @@ export { checkState } from './check-state.ts';
 export { decodeCommand, encodeCommand } from './codec.ts';
 export { differences } from './inspect.ts';
 export { type Applied, ClusterStateMachine, type MachineOptions } from './machine.ts';
-export { commandLevel } from './registry.ts';
+export { commandLevel, redactCommand } from './registry.ts';
 export { captureState, readSnapshotHeader } from './snapshot.ts';

@@ -5,21 +5,21 @@
 import { hashRow, hex, newLanes } from '../state/hash.ts';
 import { DIFFERING_KEYS_MAX_COUNT, INSPECTED_ROWS_MAX_COUNT, TEXT_MAX_CHARS } from '../state/limits.ts';
 import type { SectionDigest } from '../state/result.ts';
-import type { State, TableName } from '../state/state.ts';
+import type { State } from '../state/state.ts';
 import { byCodeUnit } from '../state/table.ts';
 import { metaLanes } from './digest.ts';
-import { TABLE_NAMES } from './registry.ts';
+import { SECRECY, TABLE_NAMES } from './registry.ts';
 
 const scratch = newLanes();
-/** Tables whose keys must not be disclosed, because they are clients' idempotency keys. */
-const WITHOUT_KEYS: ReadonlySet<TableName> = new Set(['outcomes']);
 
 export function inspect(state: State): readonly SectionDigest[] {
   const { lo, hi } = metaLanes(state.meta);
   const meta = { name: 'meta', digest: hex(lo, hi), rows: rowsOf(Object.entries(state.meta)) };
   const tables = TABLE_NAMES.map((name) => {
     const table = state[name];
-    const isShown = table.size <= INSPECTED_ROWS_MAX_COUNT && !WITHOUT_KEYS.has(name);
+    const secrecy = SECRECY[name];
+    const hidesKeys = secrecy === 'secret' || (secrecy !== 'public' && secrecy.hidesKeys === true);
+    const isShown = table.size <= INSPECTED_ROWS_MAX_COUNT && !hidesKeys;
     return { name, digest: hex(table.lo, table.hi), rows: isShown ? rowsOf(table.entries()) : [] };
   });
   return [meta, ...tables, { name: 'pins', digest: hex(state.pins.lo, state.pins.hi), rows: [] }];

@@ -6,6 +6,7 @@ import { emptyDerived } from '../state/derived.ts';
 import { FIRST_LEVEL, RELEASED_LEVEL } from '../state/feature-level.ts';
 import type { CommandDefinition } from '../state/feature.ts';
 import { PinStore } from '../state/pin-store.ts';
+import type { Secrecy } from '../state/secrecy.ts';
 import type { State, TableName, Tables } from '../state/state.ts';
 import { coreState } from './core.ts';
 
@@ -49,6 +50,11 @@ export const TABLE_NAMES: readonly TableName[] = [
   ...new Set([...RELEASED_TABLE_ORDER, ...(Object.keys(emptyTables()) as TableName[])]),
 ];
 
+/** The declaration of every table, by name. */
+export const SECRECY = Object.assign({}, ...FEATURES.map((feature) => feature.secrecy)) as Readonly<
+  Record<TableName, Secrecy<unknown>>
+>;
+
 /** `pinsMaxCount` must be the same on every node. */
 export function emptyState(pinsMaxCount?: number): State {
   return {
@@ -68,6 +74,20 @@ export function rebuildDerived(state: State): void {
 export const COMMANDS = Object.fromEntries(FEATURES.flatMap((feature) => Object.entries(feature.commands))) as Readonly<
   Record<CommandType, CommandDefinition<Command>>
 >;
+
+const COMMANDS_NEAR_SECRETS: ReadonlySet<string> = new Set(
+  FEATURES.filter(({ secrecy }) => Object.values(secrecy).some((table) => table !== 'public')).flatMap(({ commands }) =>
+    Object.keys(commands),
+  ),
+);
+
+/** Removes the secrets that the command's feature knows of. */
+export function redactCommand(command: Command): object {
+  const { redact } = COMMANDS[command.type];
+  if (redact !== undefined) return redact(command);
+  const { v, type, author } = command;
+  return COMMANDS_NEAR_SECRETS.has(type) ? { v, type, ...(author === undefined ? {} : { author }) } : command;
+}
 
 /** The schema of every command that has one, by type. */
 export const COMMAND_SCHEMAS: ReadonlyMap<string, TSchema> = new Map(

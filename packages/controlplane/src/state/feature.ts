@@ -4,6 +4,7 @@ import type { ChangeSet } from './change-set.ts';
 import type { Command } from './commands.ts';
 import type { Context } from './context.ts';
 import type { CommandResult } from './result.ts';
+import type { SecrecyOf } from './secrecy.ts';
 import type { State } from './state.ts';
 
 export interface CommandDefinition<C> {
@@ -13,6 +14,11 @@ export interface CommandDefinition<C> {
   readonly schema: TSchema | null;
   /** Must be deterministic, must not throw, and must change nothing if it rejects the command. */
   readonly apply: (context: Context, command: C) => CommandResult;
+  /**
+   * Returns the command without its secrets, for printing the log. If it is missing and the feature has a table that is
+   * not public, only the type and the author are printed.
+   */
+  readonly redact?: (command: C) => object;
 }
 
 /** Hooks run in the order in which the features are listed. They change replicated state, so that order must stay the same. */
@@ -31,5 +37,7 @@ export interface StateHooks {
 export interface StateFeature<C extends Command, T> extends StateHooks {
   /** Creates the empty tables. The name of a table must equal its key. */
   readonly tables: () => T;
+  /** Whether each table holds secrets, and how to remove them. */
+  readonly secrecy: SecrecyOf<T>;
   readonly commands: { readonly [K in C['type']]: CommandDefinition<Extract<C, { readonly type: K }>> };
 }

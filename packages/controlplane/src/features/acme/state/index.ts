@@ -3,6 +3,7 @@ import { ACME_CHALLENGE_TYPES, ACME_DOMAINS_MAX_COUNT, closed, oneOf, PEM_MAX_CH
 import Type from 'typebox';
 import { commandSchema, countField, textField } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
+import { REDACTED, unredacted } from '../../../state/secrecy.ts';
 import { Table } from '../../../state/table.ts';
 import type { AcmeFeatureCommand } from './commands.ts';
 import { applyForget, applyRenew, applyReseal } from './entries.ts';
@@ -28,13 +29,21 @@ export const acmeState: StateFeature<AcmeFeatureCommand, AcmeTables> = {
     acmeOrders: new Table('acmeOrders'),
     acmeInterims: new Table('acmeInterims'),
   }),
+  secrecy: {
+    acmeAccounts: 'secret',
+    // The row stays, because a restored cluster orders only the certificates that have one.
+    acmeCertificates: { redact: (row) => ({ ...row, issued: null }) },
+    acmeOrders: 'secret',
+    acmeInterims: 'secret',
+  },
   commands: {
     'acme.account': {
       level: 5,
       schema: commandSchema({ account: textField, previousKeyPem: pem, keyPem: key, url: textField }),
       apply: applyAccount,
+      redact: (command) => ({ ...command, previousKeyPem: REDACTED, keyPem: REDACTED }),
     },
-    'acme.begin': { level: 5, schema: commandSchema({ id }), apply: applyBegin },
+    'acme.begin': { level: 5, schema: commandSchema({ id }), apply: applyBegin, redact: unredacted },
     'acme.step': {
       level: 5,
       schema: commandSchema({
@@ -44,6 +53,7 @@ export const acmeState: StateFeature<AcmeFeatureCommand, AcmeTables> = {
         keyPem: Type.Optional(key),
       }),
       apply: applyStep,
+      redact: (command) => (command.keyPem === undefined ? command : { ...command, keyPem: REDACTED }),
     },
     'acme.issued': {
       level: 5,
@@ -56,6 +66,7 @@ export const acmeState: StateFeature<AcmeFeatureCommand, AcmeTables> = {
         holdMs: countField,
       }),
       apply: applyIssued,
+      redact: unredacted,
     },
     'acme.failed': {
       level: 5,
@@ -67,14 +78,16 @@ export const acmeState: StateFeature<AcmeFeatureCommand, AcmeTables> = {
         pauseMs: countField,
       }),
       apply: applyFailed,
+      redact: unredacted,
     },
     'acme.schedule': {
       level: 5,
       schema: commandSchema({ id, issuedIndex: countField, renewAtMs: countField, checkInMs: countField }),
       apply: applySchedule,
+      redact: unredacted,
     },
-    'acme.renew': { level: 5, schema: commandSchema({ name: textField }), apply: applyRenew },
-    'acme.forget': { level: 5, schema: commandSchema({ id }), apply: applyForget },
+    'acme.renew': { level: 5, schema: commandSchema({ name: textField }), apply: applyRenew, redact: unredacted },
+    'acme.forget': { level: 5, schema: commandSchema({ id }), apply: applyForget, redact: unredacted },
     'acme.reseal': {
       level: 5,
       schema: commandSchema({ items: Type.Array(closed({ from: key, to: key })) }),

@@ -5,11 +5,13 @@ import Type from 'typebox';
 import { commandSchema, countField } from '../../../state/command-schema.ts';
 import { IF_ABSENT_LEVEL, KEEP_LEVEL } from '../../../state/feature-level.ts';
 import type { StateFeature } from '../../../state/feature.ts';
+import { REDACTED, unredacted } from '../../../state/secrecy.ts';
 import { Table } from '../../../state/table.ts';
 import { rebuildSlots } from './backend-rows.ts';
 import { applyClusterInit } from './cluster-init.ts';
 import type { ConfigurationFeatureCommand } from './commands.ts';
 import { applyConfigCommand } from './config-commands.ts';
+import { CONFIGURATION_SECRECY, redactDocument } from './secrecy.ts';
 import type { ConfigurationTables } from './tables.ts';
 
 const anything = Type.Unknown();
@@ -42,10 +44,12 @@ export const configurationState: StateFeature<ConfigurationFeatureCommand, Confi
     order: new Table('order'),
     steering: new Table('steering'),
   }),
+  secrecy: CONFIGURATION_SECRECY,
   commands: {
     'config.replace': {
       schema: commandSchema({ document: anything, ifMatch, isPartial: since(5, Type.Optional(Type.Boolean())) }),
       apply: applyConfigCommand,
+      redact: (command) => ({ ...command, document: redactDocument(command.document) }),
     },
     'config.rollback': {
       schema: commandSchema({
@@ -54,6 +58,7 @@ export const configurationState: StateFeature<ConfigurationFeatureCommand, Confi
         keep: since(KEEP_LEVEL, Type.Optional(Type.Array(oneOf(['certificates', 'states']), { maxItems: 2 }))),
       }),
       apply: applyConfigCommand,
+      redact: unredacted,
     },
     'resource.put': {
       schema: commandSchema({
@@ -62,9 +67,14 @@ export const configurationState: StateFeature<ConfigurationFeatureCommand, Confi
         ifAbsent: since(IF_ABSENT_LEVEL, Type.Optional(Type.Boolean())),
       }),
       apply: applyConfigCommand,
+      redact: (command) => (command.kind === 'secret' ? { ...command, value: REDACTED } : command),
     },
-    'resource.patch': { schema: commandSchema({ ...resource, patch: anything }), apply: applyConfigCommand },
-    'resource.delete': { schema: commandSchema(resource), apply: applyConfigCommand },
+    'resource.patch': {
+      schema: commandSchema({ ...resource, patch: anything }),
+      apply: applyConfigCommand,
+      redact: (command) => (command.kind === 'secret' ? { ...command, patch: REDACTED } : command),
+    },
+    'resource.delete': { schema: commandSchema(resource), apply: applyConfigCommand, redact: unredacted },
     'backend.set': {
       schema: commandSchema({
         pool: id('Pool.'),
@@ -74,10 +84,12 @@ export const configurationState: StateFeature<ConfigurationFeatureCommand, Confi
         ifMatch,
       }),
       apply: applyConfigCommand,
+      redact: unredacted,
     },
     'cluster.init': {
       schema: commandSchema({ affinityKey: Type.String({ minLength: 16, maxLength: 256 }) }),
       apply: applyClusterInit,
+      redact: (command) => ({ ...command, affinityKey: REDACTED }),
     },
   },
   rebuildDerived: rebuildSlots,

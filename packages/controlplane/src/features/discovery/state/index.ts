@@ -15,6 +15,7 @@ export const discoveryState: StateFeature<DiscoveryFeatureCommand, DiscoveryTabl
     discoveries: new Table('discoveries'),
     absentees: new Table('absentees'),
   }),
+  secrecy: { discoveries: 'public', absentees: 'public' },
   commands: {
     'discovery.put': {
       level: 4,

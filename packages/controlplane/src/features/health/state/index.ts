@@ -17,6 +17,7 @@ export const healthState: StateFeature<HealthFeatureCommand, HealthTables> = {
     verdicts: new Table('verdicts'),
     observers: new Table('observers'),
   }),
+  secrecy: { observations: 'public', verdicts: 'public', observers: 'public' },
   commands: {
     observe: {
       schema: commandSchema({

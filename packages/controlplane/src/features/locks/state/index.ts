@@ -16,6 +16,7 @@ export const locksState: StateFeature<LocksFeatureCommand, LocksTables> = {
   tables: () => ({
     leases: new Table('leases'),
   }),
+  secrecy: { leases: 'public' },
   commands: {
     'lease.take': {
       level: 4,

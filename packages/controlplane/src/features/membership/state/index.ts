@@ -30,6 +30,7 @@ export const membershipState: StateFeature<MembershipFeatureCommand, MembershipT
     members: new Table('members'),
     drains: new Table('drains'),
   }),
+  secrecy: { members: 'public', drains: 'public' },
   commands: {
     'member.announce': {
       schema: commandSchema({

@@ -6,6 +6,7 @@ import type { StateFeature } from '../../../state/feature.ts';
 import { Table } from '../../../state/table.ts';
 import { type ProvidersFeatureCommand, UPDATE_MAX_COUNT } from './commands.ts';
 import { KINDS_IN_ORDER, rebuildDependents } from './review.ts';
+import { redactSubmission, redactUpdate } from './secrecy.ts';
 import type { ProviderTables } from './tables.ts';
 import { applyProviderUpdate } from './update.ts';
 
@@ -26,6 +27,13 @@ export const providersState: StateFeature<ProvidersFeatureCommand, ProviderTable
     providedRoutes: new Table('providedRoutes'),
     endpoints: new Table('endpoints'),
   }),
+  secrecy: {
+    submissions: { redact: redactSubmission },
+    rejections: 'public',
+    owners: 'public',
+    providedRoutes: 'public',
+    endpoints: 'public',
+  },
   commands: {
     'provider.update': {
       level: 5,
@@ -36,6 +44,7 @@ export const providersState: StateFeature<ProvidersFeatureCommand, ProviderTable
         remove: Type.Array(closed(key), { maxItems: UPDATE_MAX_COUNT }),
       }),
       apply: applyProviderUpdate,
+      redact: redactUpdate,
     },
   },
   rebuildDerived: rebuildDependents,

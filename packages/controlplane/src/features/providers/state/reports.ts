@@ -92,6 +92,7 @@ const sourceFields = { provider: id('Provider.'), node: Type.Optional(nodeIdFiel
 
 export const providerReportsState: StateFeature<ProviderReport | ProviderForget, ReportTables> = {
   tables: () => ({ providerReports: new Table('providerReports') }),
+  secrecy: { providerReports: 'public' },
   commands: {
     'provider.report': {
       level: 5,

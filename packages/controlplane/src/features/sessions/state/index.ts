@@ -6,6 +6,7 @@ import type { StateFeature } from '../../../state/feature.ts';
 import { PIN_PARTITIONS_COUNT, SESSION_KEY_MAX_CHARS } from '../../../state/limits.ts';
 import { Table } from '../../../state/table.ts';
 import type { SessionsFeatureCommand } from './commands.ts';
+import { PIN_WORDS } from './pin-codec.ts';
 import { applyPinsClear, applyPinsDelete, applyPinsPut, sweepPins } from './pinning.ts';
 import type { SessionsTables } from './tables.ts';
 
@@ -14,8 +15,15 @@ export const sessionsState: StateFeature<SessionsFeatureCommand, SessionsTables>
     restingSlots: new Table('restingSlots'),
     pinSweeps: new Table('pinSweeps'),
   }),
+  secrecy: { restingSlots: 'public', pinSweeps: 'public' },
   commands: {
-    'pins.put': { level: 2, schema: null, apply: applyPinsPut },
+    'pins.put': {
+      level: 2,
+      schema: null,
+      apply: applyPinsPut,
+      // The items contain session keys, and short keys are stored unhashed.
+      redact: ({ v, type, items }) => ({ v, type, count: items.length / PIN_WORDS }),
+    },
     'pins.delete': {
       level: 2,
       schema: commandSchema({ pool: id('Pool.'), session: Type.String({ maxLength: SESSION_KEY_MAX_CHARS }) }),

@@ -15,6 +15,7 @@ export const steeringState: StateFeature<SteeringFeatureCommand, SteeringTables>
     serials: new Table('serials'),
     allocations: new Table('allocations'),
   }),
+  secrecy: { steerers: 'public', serials: 'public', allocations: 'public' },
   commands: {
     'steerer.report': {
       level: 4,
