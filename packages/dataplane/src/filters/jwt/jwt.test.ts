@@ -274,6 +274,26 @@ test('rejects a cached token after its key is withdrawn, and at once after a lon
   expect(await status(second)).toBe(401);
 });
 
+test.each([
+  ['is empty', []],
+  ['is null', null],
+  ['has only unusable keys', [{ kty: 'new' }, { ...jwk(ONE), use: 'enc' }]],
+  ['has too many other keys', Array.from({ length: 257 }, () => jwk(TWO))],
+])('rejects cached and new tokens of a withdrawn key if the list of keys %s', async (_, keys) => {
+  const { status, reply, proxy } = await startWithServer();
+  const cached = await sign();
+  expect(await status(cached)).toBe(200);
+  reply.body = JSON.stringify({ keys });
+  await skipTime(proxy, 600_000);
+  expect([await status(cached), await status(cached), await status(sign({ jti: 'new' }))]).toEqual([401, 401, 401]);
+  reply.status = 500;
+  await skipTime(proxy, 5_000);
+  expect(await status(cached)).toBe(503);
+  Object.assign(reply, { status: 200, body: jwks(ONE) });
+  await skipTime(proxy, 5_000);
+  expect(await status(cached)).toBe(200);
+});
+
 test('skips unusable keys of a set, and tries all keys for a token without a key ID', async () => {
   const { status, reply } = await startWithServer();
   const unusable = [null, { kty: 'new' }, { kty: 'RSA', n: '', e: '' }, { ...jwk(TWO), use: 'enc' }];
@@ -286,7 +306,7 @@ test.each([
   ['status 500', 500, ''],
   ['a redirect', 302, jwks(TWO)],
   ['an HTML page', 200, '<html>'],
-  ['an empty set', 200, '{"keys":[]}'],
+  ['an error in JSON', 200, '{"error":"busy"}'],
   ['a huge response', 200, jwks(TWO) + ' '.repeat(600_000)],
 ])('keeps known keys and returns 503 for others if the JWKS server sends %s', async (_, code, body) => {
   const { status, reply, proxy, downloads, logLines } = await startWithServer();

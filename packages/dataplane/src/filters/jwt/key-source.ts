@@ -63,13 +63,17 @@ export function remoteKeys(url: string, services: FilterServices, context: Datap
   };
 }
 
-function keyDocument(url: string, { timers }: DataplaneContext): RemoteDocument<KeySet> {
+function keyDocument(url: string, { timers, log }: DataplaneContext): RemoteDocument<KeySet> {
   const headers = { accept: 'application/jwk-set+json, application/json', 'user-agent': 'flotilla' };
   return new RemoteDocument<KeySet>(
     async (previous) => {
       const { status, text } = await requestProvider(url, { method: 'GET', headers });
       if (status !== 200) throw new Error(`the status is ${status}, and must be 200`);
-      return text === previous?.source ? previous : parseJwks(text, false);
+      if (text === previous?.source) return previous;
+      const set = parseJwks(text, false);
+      if (set.keys.length === 0)
+        log.warn({ host: new URL(url).host }, 'the key set at jwksUrl has no usable key, so all tokens are rejected');
+      return set;
     },
     () => timers.nowMs,
   );

@@ -1,6 +1,7 @@
 /** Parses verification keys, and selects those that can have signed a token. Errors never quote the keys. */
 import { createPublicKey, createSecretKey, type KeyObject } from 'node:crypto';
 
+/** Further keys are ignored. Rejecting the set would keep the previous one in use, with its withdrawn keys. */
 const KEYS_MAX_COUNT = 256;
 /** Bounds the work for a token that names no key. */
 const CANDIDATES_MAX_COUNT = 8;
@@ -33,19 +34,29 @@ type Jwk = Readonly<Record<string, unknown>>;
 
 /** The configured algorithms decide whether the text is an HMAC key, so that a public key is never taken for one. */
 export function parseSecretKeys(source: string, isHmac: boolean): KeySet {
+  const set = parseAnyFormat(source, isHmac);
+  if (set.keys.length > 0) return set;
+  throw new Error(
+    isHmac
+      ? `there is no HMAC key of at least ${HMAC_KEY_MIN_BYTES} bytes`
+      : `there is no public signature key (RSA needs ${RSA_MODULUS_MIN_BITS} bits); for an HMAC key, set algorithms`,
+  );
+}
+
+function parseAnyFormat(source: string, isHmac: boolean): KeySet {
   if (source.trimStart().startsWith('{')) return parseJwks(source, isHmac);
   if (isHmac) {
     if (source.includes('-----BEGIN')) throw new Error('a PEM key cannot be used with HMAC algorithms');
-    return keySet(source, [() => keyOf(createSecretKey(Buffer.from(source)))], true);
+    return keySet(source, [() => keyOf(createSecretKey(Buffer.from(source)))]);
   }
   const blocks = source.match(PEM_BLOCK) ?? [];
   return keySet(
     source,
     blocks.map((block) => () => keyOf(createPublicKey(block))),
-    false,
   );
 }
 
+/** The result can be empty: a provider withdraws its last key in that way. */
 export function parseJwks(source: string, isHmac: boolean): KeySet {
   let jwks: unknown;
   try {
@@ -54,11 +65,12 @@ export function parseJwks(source: string, isHmac: boolean): KeySet {
     // The parser's message would quote the text.
     throw new Error('the key set is not valid JSON');
   }
+  // Go encodes a list without items as null.
+  if (jwks === null) jwks = [];
   if (!Array.isArray(jwks)) throw new Error('the key set has no "keys" list');
   return keySet(
     source,
     jwks.map((jwk: Jwk) => () => importJwk(jwk, isHmac)),
-    isHmac,
   );
 }
 
@@ -68,9 +80,8 @@ export function candidateKeys({ keys }: KeySet, algorithm: string, id: unknown):
   return named.slice(0, CANDIDATES_MAX_COUNT);
 }
 
-function keySet(source: string, importers: readonly (() => Key | null)[], isHmac: boolean): KeySet {
-  if (importers.length > KEYS_MAX_COUNT) throw new Error(`there are more than ${KEYS_MAX_COUNT} keys`);
-  const keys = importers.flatMap((importKey) => {
+function keySet(source: string, importers: readonly (() => Key | null)[]): KeySet {
+  const keys = importers.slice(0, KEYS_MAX_COUNT).flatMap((importKey) => {
     try {
       return importKey() ?? [];
     } catch {
@@ -78,12 +89,7 @@ function keySet(source: string, importers: readonly (() => Key | null)[], isHmac
       return [];
     }
   });
-  if (keys.length > 0) return { source, keys };
-  throw new Error(
-    isHmac
-      ? `there is no HMAC key of at least ${HMAC_KEY_MIN_BYTES} bytes`
-      : `there is no public signature key (RSA needs ${RSA_MODULUS_MIN_BITS} bits); for an HMAC key, set algorithms`,
-  );
+  return { source, keys };
 }
 
 function importJwk(jwk: Jwk, isHmac: boolean): Key | null {
