@@ -10,6 +10,7 @@ export * from './bind-address.ts';
 export type * from './contract/explain.ts';
 export type * from './contract/dns.ts';
 export type * from './contract/filter.ts';
+export * from './contract/identity.ts';
 export type * from './contract/kernel.ts';
 export * from './contract/limit-usage.ts';
 export * from './contract/message-text.ts';

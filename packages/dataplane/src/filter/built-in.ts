@@ -2,10 +2,10 @@
 import type { FilterConfig, FilterConfigOf, FilterServices, HttpFilter } from '@flotilla/shared';
 import type { DataplaneContext } from '../base/context.ts';
 
-export interface BuiltInFilter<T extends FilterConfig['type'], State = object> {
-  (config: FilterConfigOf<T>, services: FilterServices, context: DataplaneContext): HttpFilter<State>;
-  /** The headers in which the filter tells backends who the user is. They are removed even if `when` skips the filter. */
-  identityHeaders?(config: FilterConfigOf<T>): readonly string[];
-}
+export type BuiltInFilter<T extends FilterConfig['type'], State = object> = (
+  config: FilterConfigOf<T>,
+  services: FilterServices,
+  context: DataplaneContext,
+) => HttpFilter<State>;
 
 export type BuiltInFilters = { readonly [T in FilterConfig['type']]: BuiltInFilter<T> };

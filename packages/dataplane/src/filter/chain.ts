@@ -9,6 +9,7 @@ import { ERROR } from '../http1/errors.ts';
 import { errorReply, type Reply } from '../http1/reply.ts';
 import type { RouteQuery } from '../routing/conditions.ts';
 import type { BodyReader } from './body-reader.ts';
+import { clearIdentity, consumeSessionCookies, presentedHeader } from './identity.ts';
 import type { FilterInstance, FilterInstances, FilterStep } from './instances.ts';
 import type { RequestView } from './request.ts';
 import { replyOf, type ResponseFacts, ResponseView } from './response.ts';
@@ -55,6 +56,8 @@ export class FilterChain {
     this.#options = options;
     this.request = options.request;
     this.request.readBody = (maxBytes) => this.#readBody(maxBytes);
+    // This precedes all filters and conditions, so that none of them can take a client's claim for a verified one.
+    for (const { identityHeaders } of options.steps) clearIdentity(this.request, identityHeaders);
   }
 
   get isWaiting(): boolean {
@@ -72,6 +75,8 @@ export class FilterChain {
       const active = this.#activateNext();
       if (active === null) continue;
       if (!('step' in active)) return this.#done(active);
+      // Values of an earlier filter must not mix with those of this one, which may trust another issuer.
+      clearIdentity(this.request, active.step.identityHeaders);
       let result: FilterResult | Promise<FilterResult>;
       try {
         result = active.instance.filter.onRequest?.(this.request, active.state);
@@ -81,6 +86,7 @@ export class FilterChain {
       if (result instanceof Promise) return this.#wait(active, result);
       if (result !== undefined) return this.#done(this.#replyFrom(active, result));
     }
+    if (this.#options.steps.some(({ config }) => config.type === 'oidc')) consumeSessionCookies(this.request);
     this.#done(null);
   }
 
@@ -135,14 +141,11 @@ export class FilterChain {
 
   /** Returns null if the next filter does not apply, and a reply if that cannot be decided or it cannot be created. */
   #activateNext(): Active | Reply | null {
-    const { steps, instances, query } = this.#options;
+    const { steps, instances } = this.#options;
     const step = steps[this.#next++] as FilterStep;
-    const applies = step.when === null || step.when.evaluate(query, step.readsPath);
+    const applies = step.when === null || step.when.evaluate(this.#query(), step.readsPath);
     if (applies === null) return errorReply(ERROR.ambiguousPath);
-    if (!applies) {
-      for (const name of step.identityHeaders) this.request.headers.dropOriginal(name);
-      return null;
-    }
+    if (!applies) return null;
     step.services.count('applied');
     try {
       const active = { step, instance: instances.acquire(step), state: {}, hasFailed: false };
@@ -151,6 +154,14 @@ export class FilterChain {
     } catch (error) {
       return reportFailure(step, error);
     }
+  }
+
+  /** Conditions also see consumed credentials, so that an earlier filter cannot change which filters apply. */
+  #query(): RouteQuery {
+    const { query, request } = this.#options;
+    if (request.headers.consumedAuthorization === null && request.headers.consumedCookies === null) return query;
+    const { host, path, method, clientIp } = query;
+    return { host, path, query: query.query, method, clientIp, header: (name) => presentedHeader(request, name) };
   }
 
   #wait(active: Active, pending: Promise<FilterResult>): void {

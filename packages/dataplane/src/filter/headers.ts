@@ -13,6 +13,9 @@ export class EditableHeaders implements HeaderEditor {
   /** The folded names of all removed or replaced headers. */
   readonly dropped: string[] = [];
   #added: HeaderField[] = [];
+  /** Credentials that authentication filters have taken out of a request. See `identity.ts`. */
+  consumedAuthorization: readonly string[] | null = null;
+  consumedCookies: string | null = null;
 
   /** Each of `lines` ends with CRLF. */
   constructor(lines: string) {
@@ -56,17 +59,18 @@ export class EditableHeaders implements HeaderEditor {
 
   /** Removes a header even if it is reserved. Only the pipeline may do that. */
   drop(folded: string): void {
-    const isKept = ([name]: HeaderField): boolean => !isFoldedName(name, 0, name.length, folded);
-    this.#fields = this.#current().filter(isKept);
-    if (this.#added.length > 0) this.#added = this.#added.filter(isKept);
+    const isDropped = ([name]: HeaderField): boolean => isFoldedName(name, 0, name.length, folded);
+    if (this.#current().some(isDropped)) {
+      this.#fields = this.#current().filter((field) => !isDropped(field));
+      this.#added = this.#added.filter((field) => !isDropped(field));
+    }
+    if (folded === 'authorization') this.consumedAuthorization = null;
     if (!this.dropped.includes(folded)) this.dropped.push(folded);
   }
 
-  /** Removes the values that the message arrived with, and keeps those that filters have added. */
-  dropOriginal(folded: string): void {
-    const added = this.#added.filter(([name]) => isFoldedName(name, 0, name.length, folded));
-    this.drop(folded);
-    for (const [name, value] of added) this.#add(name, value);
+  /** Whether a filter has added this entry of `entries()`. The client's Connection header does not apply to those. */
+  isAdded(field: HeaderField): boolean {
+    return this.#added.includes(field);
   }
 
   /**

@@ -3,7 +3,7 @@
  *
  * A filter is identified by its listener, route and configuration. It therefore keeps its caches if other routes change.
  */
-import { conditionsReadPath, filterName } from '@flotilla/shared';
+import { conditionsReadPath, filterName, identityHeadersOf } from '@flotilla/shared';
 import type { FilterConfig, FilterServices, HttpFilter, RouteSpec } from '@flotilla/shared';
 import type { DataplaneContext } from '../base/context.ts';
 import { PerSecond } from '../base/per-second.ts';
@@ -31,7 +31,7 @@ export interface FilterStep {
   readonly config: FilterConfig;
   readonly when: Conditions | null;
   readonly readsPath: boolean;
-  /** Folded names. See `BuiltInFilter`. */
+  /** The folded names of the headers that only this filter may set. See `identity.ts`. */
   readonly identityHeaders: readonly string[];
   readonly services: FilterServices;
 }
@@ -62,7 +62,7 @@ export class FilterInstances {
         config,
         when: config.when === undefined ? null : new Conditions(config.when),
         readsPath: config.when !== undefined && conditionsReadPath(config.when),
-        identityHeaders: this.#typeOf(config).identityHeaders?.(config).map(foldName) ?? [],
+        identityHeaders: identityHeadersOf(config)?.map(foldName) ?? [],
         services: this.#services(filterName(config), listener, route),
       }));
       this.#steps.set(configs, steps);
@@ -75,7 +75,7 @@ export class FilterInstances {
     const { timers } = this.#context;
     let instance = this.#instances.get(key);
     if (instance === undefined) {
-      const create = this.#typeOf(config);
+      const create = this.#types[config.type] as BuiltInFilter<FilterConfig['type']>;
       instance = { filter: create(config, services, this.#context), activeCount: 0, usedMs: 0 };
       this.#instances.set(key, instance);
       this.#sweep ??= timers.after(SWEEP_INTERVAL_MS, () => this.#closeIdle());
@@ -89,10 +89,6 @@ export class FilterInstances {
     this.#sweep?.cancel();
     this.#sweep = null;
     for (const [key, instance] of this.#instances) this.#remove(key, instance);
-  }
-
-  #typeOf({ type }: FilterConfig): BuiltInFilter<FilterConfig['type']> {
-    return this.#types[type] as BuiltInFilter<FilterConfig['type']>;
   }
 
   #closeIdle(): void {

@@ -3,6 +3,7 @@ import { fieldText } from '@flotilla/shared';
 import type { FilterRequest, FilterResult, FilterServices, LocalResponse } from '@flotilla/shared';
 import type { DataplaneContext } from '../../base/context.ts';
 import type { BuiltInFilter } from '../../filter/built-in.ts';
+import { consumeAuthorization, presentedHeader } from '../../filter/identity.ts';
 import { clientNetwork } from '../../routing/address.ts';
 import { challenge, type Credentials, parseCredentials } from './credentials.ts';
 import { UserList } from './user-list.ts';
@@ -59,18 +60,14 @@ export const basicAuth: BuiltInFilter<'basic-auth'> = (config, services, context
 
   return {
     onRequest(request) {
-      const { headers } = request;
-      const credentials = parseCredentials(headers.get('authorization'));
-      if (config.userHeader !== null) headers.remove(config.userHeader);
-      if (!config.keepAuthorization) headers.remove('authorization');
+      const credentials = parseCredentials(presentedHeader(request, 'authorization'));
+      if (!config.keepAuthorization) consumeAuthorization(request);
       refresh(list, config.users, services);
       return credentials === null ? refuse('challenged') : authenticate(request, credentials);
     },
     close: release,
   };
 };
-
-basicAuth.identityHeaders = ({ userHeader }) => (userHeader === null ? [] : [userHeader]);
 
 function acquire(context: DataplaneContext, secret: string) {
   const shared: Shared = SHARED.get(context) ?? { verifier: new Verifier(context.timers), lists: new Map() };

@@ -1,7 +1,8 @@
 /** The `forward-auth` filter: lets an authentication server decide whether a request may pass. */
-import { targetText } from '@flotilla/shared';
+import { isCredentialHeader, SESSION_COOKIE, targetText } from '@flotilla/shared';
 import type { FilterRequest, HeaderEditor, HeaderField, LocalResponse, Subresponse } from '@flotilla/shared';
 import type { BuiltInFilter } from '../../filter/built-in.ts';
+import { consumeHeader, presentedAuthorization, presentedCookies } from '../../filter/identity.ts';
 import { compileField, compileUrl } from '../../filter/template.ts';
 import { ERROR } from '../../http1/errors.ts';
 import { foldName } from '../../http1/field-names.ts';
@@ -22,6 +23,7 @@ export const forwardAuth: BuiltInFilter<'forward-auth', State> = (config, servic
   const host = config.host === null ? null : compileField(config.host);
   const signInUrl = config.signInUrl === null ? null : compileUrl(config.signInUrl);
   const identityNames = new Set(config.copyHeaders.map(foldName));
+  const replacedCredentials = config.copyHeaders.filter(isCredentialHeader);
   const copiedNames = new Set(config.copyHeaders.map((name) => name.toLowerCase()));
 
   function refusal(request: FilterRequest, { status, headers, body }: Subresponse): LocalResponse {
@@ -36,9 +38,11 @@ export const forwardAuth: BuiltInFilter<'forward-auth', State> = (config, servic
   return {
     async onRequest(request, state) {
       if (hasUnsafePath(request)) return ERROR.ambiguousPath;
-      const headers = authRequestHeaders(request, identityNames, config.sendOriginalUrl);
+      const headers = authRequestHeaders(request, identityNames, config.sendOriginalUrl)
+        .filter(([name]) => !isCredentialHeader(name))
+        .concat(credentialFields(request));
       if (host !== null) headers.unshift(['Host', host(request)]);
-      for (const name of config.copyHeaders) request.headers.remove(name);
+      for (const name of replacedCredentials) consumeHeader(request, name);
       const { signal } = request;
       const limits = { timeoutMs: config.timeoutMs, maxBodyBytes: BODY_MAX_BYTES, signal };
       let response: Subresponse;
@@ -68,9 +72,13 @@ export const forwardAuth: BuiltInFilter<'forward-auth', State> = (config, servic
   };
 };
 
-// Authorization and Cookie are the client's own credentials, which a backend verifies itself.
-forwardAuth.identityHeaders = ({ copyHeaders }) =>
-  copyHeaders.filter((name) => !/^(authorization|cookie)$/i.test(name));
+/** Includes what earlier filters have consumed, except for sessions of `oidc`, which no server can read. */
+function credentialFields(request: FilterRequest): HeaderField[] {
+  const fields = presentedAuthorization(request).map((value): HeaderField => ['Authorization', value]);
+  const pairs = presentedCookies(request)?.split(';') ?? [];
+  const cookies = pairs.filter((pair) => !SESSION_COOKIE.test(pair));
+  return cookies.length === 0 ? fields : [...fields, ['Cookie', cookies.join(';').trim()]];
+}
 
 const isSetCookie = ([name]: HeaderField): boolean => name.toLowerCase() === 'set-cookie';
 

@@ -1,8 +1,13 @@
 /** The `jwt` filter: requires a bearer token (RFC 6750) that is a signed JSON Web Token (RFC 7519). */
 import type { FilterRequest, FilterResult, LocalResponse } from '@flotilla/shared';
 import type { BuiltInFilter } from '../../filter/built-in.ts';
+import {
+  consumeAuthorization,
+  consumeCookies,
+  presentedAuthorization,
+  presentedCookies,
+} from '../../filter/identity.ts';
 import { cookieValues } from '../../routing/parameters.ts';
-import { removeCookies } from './cookies.ts';
 import { remoteKeys, secretKeys } from './key-source.ts';
 import { type Outcome, Verifier } from './verifier.ts';
 
@@ -23,14 +28,13 @@ export const jwt: BuiltInFilter<'jwt'> = (config, services, context) => {
   const source =
     jwksUrl === null ? secretKeys(keySecret ?? '', isHmac, services) : remoteKeys(jwksUrl, services, context);
   const verifier = new Verifier(config, services, source);
-  const identityHeaders = Object.keys(config.claimHeaders);
 
   const refuse = (event: string, response: LocalResponse): LocalResponse => {
     services.count(event);
     return response;
   };
 
-  function apply({ headers }: FilterRequest, token: string, outcome: Outcome): FilterResult {
+  function apply(request: FilterRequest, token: string, outcome: Outcome): FilterResult {
     switch (outcome.kind) {
       case 'invalid':
         return refuse('invalid', challenge(401, 'token-invalid', 'invalid_token', outcome.description));
@@ -40,29 +44,27 @@ export const jwt: BuiltInFilter<'jwt'> = (config, services, context) => {
         return { status: 503, reason: 'overload' };
       case 'valid':
         if (!outcome.isAllowed) return refuse('denied', DENIED);
-        if (!forwardToken) headers.remove('authorization');
+        if (!forwardToken) consumeAuthorization(request);
         // The backend may read the cookie without verifying it, so it must not hold a second token.
         if (cookie !== null)
-          removeCookies(headers, (pair) =>
+          consumeCookies(request, (pair) =>
             cookieValues(pair, cookie).some((value) => !forwardToken || value !== token),
           );
-        for (const [name, value] of outcome.fields) headers.append(name, value);
+        for (const [name, value] of outcome.fields) request.headers.append(name, value);
         return undefined;
     }
   }
 
   return {
     onRequest(request) {
-      const { headers } = request;
-      const [authorization = '', second] = headers.getAll('authorization');
-      for (const name of identityHeaders) headers.remove(name);
+      const [authorization = '', second] = presentedAuthorization(request);
       if (second !== undefined) return refuse('invalid', AMBIGUOUS);
       let token = '';
       if (BEARER.test(authorization)) token = authorization.replace(BEARER, '');
       else if (cookie !== null) {
-        token = cookieValues(headers.get('cookie'), cookie)[0] ?? '';
+        token = cookieValues(presentedCookies(request), cookie)[0] ?? '';
         // A lenient backend would accept a token after a tab, or with no separator at all.
-        if (/^bearer/i.test(authorization)) headers.remove('authorization');
+        if (/^bearer/i.test(authorization)) consumeAuthorization(request);
       }
       if (token === '') return refuse('missing', MISSING);
       const outcome = verifier.verify(token);
