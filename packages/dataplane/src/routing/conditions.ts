@@ -107,7 +107,7 @@ export class Conditions {
 
 /** Yields the cheap tests first. */
 function* testsOf(config: ConditionsConfig): Generator<Test> {
-  const { host, methods, pathSuffix, clientIp, hostRegex, pathRegex, queryStringRegex } = config;
+  const { host, methods, pathSuffix, clientIp, hostRegex, pathRegex, queryStringRegex = [] } = config;
   if (host !== undefined) yield hostTest(host.toLowerCase());
   if (methods !== undefined) yield ({ method }) => methods.includes(method);
   if (pathSuffix !== undefined) {
@@ -130,10 +130,7 @@ function* testsOf(config: ConditionsConfig): Generator<Test> {
     yield ({ query }) => queryValues(query, name).some(accepts);
   for (const [name, accepts] of valueTests(config.cookie, config.cookieRegex))
     yield (request) => cookieValues(request.header('cookie'), name).some(accepts);
-  if (queryStringRegex !== undefined) {
-    const accepts = regexTest(queryStringRegex);
-    yield ({ query }) => accepts(query);
-  }
+  for (const accepts of queryStringRegex.map(regexTest)) yield ({ query }) => accepts(query);
   if (hostRegex !== undefined) {
     const accepts = regexTest(hostRegex);
     yield (request) => accepts(withoutFinalDot(request.host));

@@ -46,7 +46,11 @@ export const EXTENDED_CONDITIONS = {
   queryRegex: values('Matches query parameters by regular expressions.'),
   queryStringRegex: sparse(
     6,
-    text('Matches the whole query string, undecoded and without the `?`, by a regular expression.'),
+    Type.Array(text('A regular expression.'), {
+      minItems: 1,
+      maxItems: CONDITION_ITEMS_MAX_COUNT,
+      description: 'Matches if all these regular expressions match the query string, undecoded and without the `?`.',
+    }),
   ),
   cookie: values('Matches requests that have all of these cookies with these values.'),
   cookieRegex: values('Matches cookies by regular expressions.'),
