@@ -75,8 +75,8 @@ describe('conditions', () => {
 
   test('matches the query string as it was sent, and an absent one as empty', async () => {
     const targets = ['/?id=a%20b', '/?id=a%20b&c', '/?%69d=a%20b', '/?id=a+b', '/'];
-    expect(await statuses({ queryStringRegex: '^id=a%20b(&|$)' }, targets)).toEqual([200, 200, 404, 404, 404]);
-    expect(await statuses({ not: [{ queryStringRegex: '^$' }] }, ['/', '/?', '/?a'])).toEqual([404, 404, 200]);
+    expect(await statuses({ queryStringRegex: ['^id=', '=a%20b(&|$)'] }, targets)).toEqual([200, 200, 404, 404, 404]);
+    expect(await statuses({ not: [{ queryStringRegex: ['^$'] }] }, ['/', '/?', '/?a'])).toEqual([404, 404, 200]);
   });
 
   test('matches cookies by their whole name, quoted or not', async () => {

@@ -20,13 +20,13 @@ function* prepareConditions(conditions: ConditionsConfig | RouteSpec['match']): 
     pathRegex,
     headerRegex,
     queryRegex,
-    queryStringRegex,
+    queryStringRegex = [],
     cookieRegex,
     not = [],
   } = conditions;
   if (clientIp !== undefined) yield* prepareCidrs(clientIp);
   const named = [headerRegex, queryRegex, cookieRegex].flatMap((patterns) => Object.values(patterns ?? {}));
-  for (const pattern of [hostRegex, pathRegex, queryStringRegex, ...named])
+  for (const pattern of [hostRegex, pathRegex, ...queryStringRegex, ...named])
     if (pattern !== undefined && prepareRegex(pattern)) yield;
   for (const negated of not) yield* prepareConditions(negated);
 }

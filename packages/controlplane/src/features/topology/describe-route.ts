@@ -40,14 +40,14 @@ function patternText(pattern: string | undefined): string | null {
 
 /** Describes all conditions except those on the host and the start of the path. */
 function otherConditions(conditions: ConditionsConfig): string[] {
-  const { method, methods, pathSuffix, queryStringRegex, clientIp, not = [] } = conditions;
+  const { method, methods, pathSuffix, queryStringRegex = [], clientIp, not = [] } = conditions;
   return [
     ...listed('method', method === undefined ? undefined : [method]),
     ...listed('method', methods),
     ...listed('path ends with', pathSuffix),
     ...named('header', conditions.header, conditions.headerRegex),
     ...named('query', conditions.query, conditions.queryRegex),
-    ...(queryStringRegex === undefined ? [] : [`query string ~ ${shortened(queryStringRegex)}`]),
+    ...queryStringRegex.map((pattern) => `query string ~ ${shortened(pattern)}`),
     ...named('cookie', conditions.cookie, conditions.cookieRegex),
     ...listed('client', clientIp),
     ...not.map((negated) => `not (${allConditions(negated).join(' and ')})`),
