@@ -130,7 +130,10 @@ test('counts TLS connections by server name, and those without a backend as erro
     connect({ host: '127.0.0.1', port: proxy.port, servername }).on('error', () => {});
   dial('empty.test');
   dial('app.test');
-  (await backend.peer()).socket.resetAndDestroy();
+  const peer = await backend.peer();
+  // A reset that arrives before the proxy has seen its connect complete counts as a connect failure.
+  await peer.contains('app.test');
+  peer.socket.resetAndDestroy();
   await expectTotals({ [idOf({ sni: 'app.test' })]: counted(1, 0, 0), [idOf({ sni: 'empty.test' })]: counted(0, 1) });
 });
 
