@@ -21,6 +21,7 @@ export * from './contract/snapshot.ts';
 export type * from './contract/bgp.ts';
 export * from './contract/steering.ts';
 export * from './contract/threads.ts';
+export * from './contract/ticket-secret.ts';
 // Exported here for processes that do not otherwise need the schemas, which are slow to load.
 export { canonicalIp, isHostName, isIpv6 } from './schema/address.ts';
 export type * from './schema/conditions.ts';

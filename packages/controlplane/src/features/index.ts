@@ -15,6 +15,7 @@ import { quotas } from './quotas/index.ts';
 import { limitUsage } from './quotas/usage.ts';
 import { sessions } from './sessions/index.ts';
 import { steering } from './steering/index.ts';
+import { tickets } from './tickets/index.ts';
 import { topology } from './topology/index.ts';
 import { traces } from './traces/index.ts';
 import { traffic } from './traffic/index.ts';
@@ -28,6 +29,7 @@ export const FEATURES: readonly Feature[] = [
   traffic,
   sessions,
   certificates,
+  tickets,
   steering,
   locks,
   explain,

@@ -10,6 +10,7 @@ import { providersState } from './providers/state/index.ts';
 import { providerReportsState } from './providers/state/reports.ts';
 import { sessionsState } from './sessions/state/index.ts';
 import { steeringState } from './steering/state/index.ts';
+import { ticketsState } from './tickets/state/index.ts';
 
 /** Hooks run in this order on every replica. Add new features at the end, and do not reorder the released ones. */
 export const STATE_FEATURES = [
@@ -24,4 +25,5 @@ export const STATE_FEATURES = [
   enrollmentState,
   providersState,
   providerReportsState,
+  ticketsState,
 ] as const;

@@ -5,6 +5,7 @@
  * snapshot and then all deltas in order, so it cannot miss an update.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import type { MessagePort } from 'node:worker_threads';
 import {
   type AccessRecord,
@@ -18,6 +19,7 @@ import {
   type RouteCounts,
   type RoutingSnapshot,
   routingUpdate,
+  type TicketSecret,
   type TraceSpec,
 } from '@flotilla/shared';
 import { RevisionWaiters } from './revision-waiters.ts';
@@ -70,6 +72,7 @@ export class Publisher {
   /** The pin table, or undefined if it is not known yet. */
   #pins: SharedArrayBuffer | null | undefined = undefined;
   #quotas: SharedArrayBuffer | null = null;
+  #ticketSecrets: readonly TicketSecret[] = [];
   #traces: TraceFollower | null = null;
   #posted: { readonly revision: number; readonly atMs: number } | null = null;
 
@@ -92,6 +95,7 @@ export class Publisher {
     this.#links.set(threadId, link);
     if (this.#pins !== undefined) link.post({ type: 'pins', memory: this.#pins });
     if (this.#quotas !== null) link.post({ type: 'quotas', memory: this.#quotas });
+    if (this.#ticketSecrets.length > 0) link.post({ type: 'ticket-secrets', secrets: this.#ticketSecrets });
     const snapshot = this.#current();
     if (snapshot !== null) link.postSnapshot(routingUpdate(snapshot));
     if (this.#overlay.length > 0) link.post({ type: 'overlay', down: this.#overlay });
@@ -145,6 +149,13 @@ export class Publisher {
   setQuotas(memory: SharedArrayBuffer): void {
     this.#quotas = memory;
     this.#post({ type: 'quotas', memory });
+  }
+
+  /** Replaces the secrets for TLS session tickets. The newest comes first. */
+  setTicketSecrets(secrets: readonly TicketSecret[]): void {
+    if (isDeepStrictEqual(secrets, this.#ticketSecrets)) return;
+    this.#ticketSecrets = secrets;
+    this.#post({ type: 'ticket-secrets', secrets });
   }
 
   drain(deadlineMs: number): void {

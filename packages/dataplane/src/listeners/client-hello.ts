@@ -1,6 +1,6 @@
 /**
  * Extracts the server name from a TLS ClientHello (RFC 8446 §4.1.2, RFC 6066 §3) without terminating TLS, and
- * recognizes the validation of an ACME challenge.
+ * the session ticket that it offers. Also recognizes the validation of an ACME challenge.
  *
  * The parser is pure and takes all bytes received so far. It strictly validates the structures that it traverses and
  * leaves the rest to the backend.
@@ -13,6 +13,8 @@ export interface ClientHello {
   readonly serverName: string;
   /** Set if the client offers only {@link ACME_PROTOCOL}, as a certificate authority does (RFC 8737 §3). */
   readonly isAcme?: true;
+  /** The session ticket of TLS 1.2, or the first pre-shared key identity of TLS 1.3. */
+  readonly ticket?: Buffer;
 }
 
 export type ClientHelloResult =
@@ -31,6 +33,8 @@ const CLIENT_HELLO = 1;
 const HANDSHAKE_HEADER_BYTES = 4;
 const EXTENSION_SERVER_NAME = 0;
 const EXTENSION_ALPN = 16;
+const EXTENSION_SESSION_TICKET = 35;
+const EXTENSION_PRE_SHARED_KEY = 41;
 const ACME_ALPN = Buffer.from([0, ACME_PROTOCOL.length + 1, ACME_PROTOCOL.length, ...Buffer.from(ACME_PROTOCOL)]);
 const NAME_TYPE_HOST = 0;
 const HOST_MAX_BYTES = 255;
@@ -53,14 +57,27 @@ export function parseClientHello(bytes: Buffer): ClientHelloResult {
   if (cursor.uint(2) !== cursor.remaining) return MALFORMED;
   let named: ClientHelloResult | null = null;
   let isAcme = false;
+  let ticket: Buffer | null = null;
   while (!cursor.failed && cursor.remaining > 0) {
     const type = cursor.uint(2);
     const extension = cursor.take(cursor.uint(2));
-    if (extension !== null && type === EXTENSION_SERVER_NAME) named ??= serverName(extension);
-    else if (extension !== null && type === EXTENSION_ALPN) isAcme = extension.equals(ACME_ALPN);
+    if (extension === null) break;
+    if (type === EXTENSION_SERVER_NAME) named ??= serverName(extension);
+    else if (type === EXTENSION_ALPN) isAcme = extension.equals(ACME_ALPN);
+    else if (type === EXTENSION_SESSION_TICKET && extension.length > 0) ticket ??= extension;
+    else if (type === EXTENSION_PRE_SHARED_KEY) ticket = firstIdentity(extension);
   }
-  if (named === null) return cursor.failed ? MALFORMED : { type: 'hello', serverName: '' };
-  return named.type === 'hello' && isAcme ? { ...named, isAcme } : named;
+  if (named === null && cursor.failed) return MALFORMED;
+  if (named !== null && named.type !== 'hello') return named;
+  const hello: ClientHello = { type: 'hello', serverName: named?.serverName ?? '', ...(ticket && { ticket }) };
+  return named !== null && isAcme ? { ...hello, isAcme } : hello;
+}
+
+/** The identities follow the length of their list (RFC 8446 §4.2.11). */
+function firstIdentity(extension: Buffer): Buffer | null {
+  const cursor = new Cursor(extension, 0);
+  cursor.skip(2);
+  return cursor.take(cursor.uint(2));
 }
 
 /** Reassembles the ClientHello message from its records. */

@@ -22,11 +22,13 @@ import { peekServerName } from './peek-server-name.ts';
 import type { Protocols } from './protocols.ts';
 import { readProxyHeader } from './proxy-header-reader.ts';
 import { TlsTermination } from './tls-termination.ts';
+import type { SessionTickets } from './tls-tickets.ts';
 
 export interface ListenerEnvironment {
   readonly context: DataplaneContext;
   readonly admission: Admission;
   readonly protocols: Protocols;
+  readonly tickets: SessionTickets;
 }
 
 interface Tracked extends RosterItem {
@@ -56,7 +58,7 @@ export class StreamListener implements ListenerHandle {
     this.stats = environment.context.stats.listener(this.name);
     this.#environment = environment;
     this.#table = table;
-    this.#tls = new TlsTermination(this.name, environment.context.timers);
+    this.#tls = new TlsTermination(this.name, environment.context.timers, environment.tickets);
   }
 
   /** Applies the table to new connections and requests. Returns '' or the error in its TLS settings. */

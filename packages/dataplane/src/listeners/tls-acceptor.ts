@@ -2,7 +2,7 @@
  * Completes TLS handshakes with one set of certificates and settings. Native wires use OpenSSL directly. Node.js sockets
  * use a `tls.Server` that never listens.
  */
-import { X509Certificate } from 'node:crypto';
+import { constants, X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createSecureContext, createServer, type SecureContextOptions, type Server, type TLSSocket } from 'node:tls';
 import { type KeyPair, TlsContext, type TlsSettings } from '@flotilla/shared/runtime';
@@ -10,12 +10,8 @@ import { currentLoop, type IoLoop } from '../wire/io-loop.ts';
 import { startHandshake } from '../wire/native-handshake.ts';
 import { NativeWire } from '../wire/native-wire.ts';
 import type { Wire } from '../wire/wire.ts';
+import type { TicketKey } from './tls-ticket-key.ts';
 
-/**
- * Node.js encrypts session tickets differently from OpenSSL, with a shorter key block. It gets the end of our block,
- * which gives its tickets another key name, so that each implementation ignores the tickets of the other.
- */
-const NODE_TICKET_KEYS_BYTES = 48;
 /** In effect disables the handshake timeout of `tls.Server`, because `TlsTermination` enforces the configured one. */
 const NODE_HANDSHAKE_TIMEOUT_MS = 2 ** 31 - 1;
 
@@ -35,8 +31,9 @@ export class TlsAcceptor {
   readonly #settings: TlsSettings;
   readonly #keyPairs: readonly KeyPair[];
   #context: TlsContext | null = null;
-  #server: Server | null = null;
-  /** The server's handshakes by peer address, because a TLS socket does not expose its underlying socket. */
+  /** A server has one ticket key, and is collected together with it. */
+  readonly #servers = new WeakMap<TicketKey, Server>();
+  /** The servers' handshakes by peer address, because a TLS socket does not expose its underlying socket. */
   readonly #pending = new Map<string, Done>();
   #isClosed = false;
 
@@ -45,19 +42,21 @@ export class TlsAcceptor {
     this.#settings = settings;
     this.#keyPairs = keyPairs;
     const loop = currentLoop();
-    if (loop === null) this.#server = this.#createServer();
+    if (loop === null) createSecureContext(this.#nodeOptions());
     else this.#context = this.#createContext(loop);
   }
 
   /** The wire must be paused, with its ClientHello unread. Calls `done` on success, and otherwise destroys the wire. */
-  accept(wire: Wire, done: Done): void {
-    if (wire instanceof NativeWire) return this.#acceptNative(wire, done);
+  accept(wire: Wire, ticketKey: TicketKey, done: Done): void {
+    if (wire instanceof NativeWire) return this.#acceptNative(wire, ticketKey, done);
     const key = peerKey(wire);
     this.#pending.set(key, done);
     wire.once('close', () => {
       if (this.#pending.get(key) === done) this.#pending.delete(key);
     });
-    (this.#server ??= this.#createServer()).emit('connection', wire as Socket);
+    let server = this.#servers.get(ticketKey);
+    if (server === undefined) this.#servers.set(ticketKey, (server = this.#createServer(ticketKey)));
+    server.emit('connection', wire as Socket);
   }
 
   /** Frees OpenSSL's memory. Handshakes in progress continue, and late ones still work. */
@@ -71,9 +70,10 @@ export class TlsAcceptor {
     return new TlsContext(this.#settings, this.#keyPairs, resources);
   }
 
-  #acceptNative(socket: NativeWire, done: Done): void {
+  #acceptNative(socket: NativeWire, ticketKey: TicketKey, done: Done): void {
     try {
-      startHandshake(socket, (this.#context ??= this.#createContext(socket.loop)), (session) => {
+      this.#context ??= this.#createContext(socket.loop);
+      startHandshake(socket, this.#context, ticketKey.native, (session) => {
         const { alpn, protocol, cipher } = session;
         const der = this.#settings.clientCa === '' ? null : session.verifiedCertificate();
         done({
@@ -89,32 +89,33 @@ export class TlsAcceptor {
     }
   }
 
-  #createServer(): Server {
-    const { alpn, ciphers, clientCa, minVersion, requiresClientCertificate, sessionIdContext } = this.#settings;
-    const options: SecureContextOptions = {
+  #nodeOptions(): SecureContextOptions {
+    const { ciphers, clientCa, minVersion, sessionIdContext } = this.#settings;
+    return {
       cert: this.#keyPairs.map(({ certPem }) => certPem),
       key: this.#keyPairs.map(({ keyPem }) => keyPem),
       minVersion: `TLSv${minVersion}`,
       ciphers: ciphers.join(':'),
       honorCipherOrder: true,
-      ticketKeys: this.#settings.ticketKeys.subarray(-NODE_TICKET_KEYS_BYTES),
+      secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
       sessionIdContext,
       ...(clientCa === '' ? {} : { ca: clientCa, allowPartialTrustChain: true }),
     };
-    // A server ignores `allowPartialTrustChain`. A context that is set later does not, but can have only one key pair.
-    const context = clientCa !== '' && this.#keyPairs.length === 1 ? createSecureContext(options) : null;
+  }
+
+  #createServer(ticketKey: TicketKey): Server {
+    const { alpn, clientCa, requiresClientCertificate } = this.#settings;
+    const options = { ...this.#nodeOptions(), ticketKeys: ticketKey.node };
     const server = createServer({
       ...options,
       allowHalfOpen: true,
       handshakeTimeout: NODE_HANDSHAKE_TIMEOUT_MS,
-      SNICallback(this: TLSSocket, _name, done) {
-        // If the context is passed to `done`, Node.js loses ALPN after a HelloRetryRequest.
-        if (context !== null) this.setKeyCert(context);
-        done(null);
-      },
       ...(alpn.length > 0 ? { ALPNProtocols: [...alpn] } : {}),
       ...(clientCa === '' ? {} : { requestCert: true, rejectUnauthorized: requiresClientCertificate }),
     });
+    // A server does not pass `allowPartialTrustChain` on to its context. `SNICallback`, the public way to replace that
+    // context, is not called for clients without a server name.
+    if (clientCa !== '') Object.assign(server, { _sharedCreds: createSecureContext(options) });
     server.on('secureConnection', (socket) => this.#secured(socket));
     server.on('tlsClientError', (_error, socket) => socket.destroy());
     return server;

@@ -4,13 +4,13 @@
  * Each validation has its own TLS context that shares no keys with a listener. It therefore works without the listener's
  * certificates and requests none from the client, and its sessions cannot be resumed on the listener.
  */
-import { randomBytes } from 'node:crypto';
 import type { AcmeChallenge } from '@flotilla/shared';
-import { type KeyPair, TICKET_KEYS_BYTES } from '@flotilla/shared/runtime';
+import type { KeyPair } from '@flotilla/shared/runtime';
 import type { Wire } from '../wire/wire.ts';
 import { challengeCertificate } from './challenge-certificate.ts';
 import { ACME_PROTOCOL } from './client-hello.ts';
 import { TlsAcceptor } from './tls-acceptor.ts';
+import { TicketKey } from './tls-ticket-key.ts';
 
 /** Created on first use, so that a snapshot with many challenges does not stall traffic. */
 const keyPairs = new WeakMap<AcmeChallenge, KeyPair>();
@@ -21,14 +21,13 @@ export function answerTlsChallenge(wire: Wire, challenge: AcmeChallenge, ciphers
     minVersion: '1.2',
     ciphers,
     alpn: [ACME_PROTOCOL],
-    ticketKeys: randomBytes(TICKET_KEYS_BYTES),
     sessionIdContext: ACME_PROTOCOL,
     clientCa: '',
     requiresClientCertificate: false,
   } as const;
   const acceptor = new TlsAcceptor(settings, [keyPairOf(challenge)]);
   try {
-    acceptor.accept(wire, ({ socket }) => socket.destroySoon());
+    acceptor.accept(wire, TicketKey.random(), ({ socket }) => socket.destroySoon());
   } finally {
     acceptor.close();
   }

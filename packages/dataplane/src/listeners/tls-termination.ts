@@ -3,13 +3,12 @@
  * open, and optional client certificates.
  *
  * The ClientHello is read first, and decides which certificates the handshake uses. Handshakes in progress finish with
- * the settings that they began with. All nodes derive the same session ticket key, so a session can resume on any
- * thread of any node.
+ * the settings that they began with. The ClientHello also decides whether a session may resume: see `tls-tickets.ts`.
  */
-import { createHash, hkdfSync } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import type { ListenerSpec, ListenerTls } from '@flotilla/shared';
 import { errorText } from '@flotilla/shared';
-import { TICKET_KEYS_BYTES, type TlsSettings } from '@flotilla/shared/runtime';
+import type { TlsSettings } from '@flotilla/shared/runtime';
 import type { TlsIdentity } from '../base/connection.ts';
 import type { Timers } from '../base/timers.ts';
 import type { Certificate, Certificates } from '../routing/certificate-store.ts';
@@ -20,6 +19,7 @@ import { CertificateSet } from './certificate-set.ts';
 import { peekServerName } from './peek-server-name.ts';
 import { type Secured, TlsAcceptor } from './tls-acceptor.ts';
 import { answerTlsChallenge } from './tls-challenge.ts';
+import type { SessionTickets } from './tls-tickets.ts';
 
 export type HandshakeOutcome =
   | { readonly type: 'error'; readonly reason: string }
@@ -41,6 +41,7 @@ const CIPHERS = [
 ];
 
 interface Current {
+  readonly settings: TlsSettings;
   readonly set: CertificateSet;
   /** The serialized settings that `set` and `acceptor` were built from, used to detect changes. */
   readonly settingsKey: string;
@@ -53,42 +54,46 @@ interface Current {
 export class TlsTermination {
   readonly #listener: string;
   readonly #timers: Timers;
+  readonly #tickets: SessionTickets;
   #current: Current | null = null;
   #challenges: Challenges = NO_CHALLENGES;
   #timeoutMs = 0;
   #isClosed = false;
 
-  constructor(listener: string, timers: Timers) {
+  constructor(listener: string, timers: Timers, tickets: SessionTickets) {
     this.#listener = listener;
     this.#timers = timers;
+    this.#tickets = tickets;
   }
 
-  /** Applies new settings to future handshakes. Returns '', or an error message if the old settings stay in effect. */
-  configure(spec: ListenerSpec, { certificates, challenges, settings }: RoutingTable): string {
+  /**
+   * Applies new settings to future handshakes. Returns '', or an error message. After an error, the old settings stay in
+   * effect only if they authenticate clients as the new ones would. Otherwise all handshakes fail.
+   */
+  configure(spec: ListenerSpec, { certificates, challenges }: RoutingTable): string {
     const { tls } = spec;
-    const ticketSecret = settings.affinityKey;
     this.#challenges = challenges;
     this.#timeoutMs = spec.timeouts.headerMs;
     if (tls === null) return 'an https listener requires tls settings';
-    const alpn = alpnOf(spec);
+    const previous = this.#current;
+    let settings: TlsSettings | undefined;
     try {
       const clientCa = tls.clientCa === null ? '' : requireAuthority(certificates, tls.clientCa);
+      settings = tlsSettings(tls, { listener: this.#listener, clientCa, alpn: alpnOf(spec) });
       const fallback = firstIssued(certificates, tls.certificates);
-      const settingsKey = JSON.stringify([
-        { ...tls, certificates: [], certificateByName: {}, alpn },
-        clientCa,
-        ticketSecret,
-      ]);
-      const previous = this.#current;
+      const settingsKey = JSON.stringify(settings);
       if (settingsKey !== previous?.settingsKey || fallback !== previous.fallback) {
-        const shared = tlsSettings(tls, { listener: this.#listener, ticketSecret, clientCa, alpn });
-        const acceptor = new TlsAcceptor(shared, fallback === null ? [] : [fallback]);
-        const set = settingsKey === previous?.settingsKey ? previous.set : new CertificateSet(shared);
-        this.#current = { set, settingsKey, fallback, acceptor };
+        const acceptor = new TlsAcceptor(settings, fallback === null ? [] : [fallback]);
+        const set = settingsKey === previous?.settingsKey ? previous.set : new CertificateSet(settings);
+        this.#current = { settings, set, settingsKey, fallback, acceptor };
         previous?.acceptor.close();
         if (set !== previous?.set) previous?.set.clear();
       }
     } catch (error) {
+      if (settings?.sessionIdContext !== previous?.settings.sessionIdContext) {
+        this.#freeContexts();
+        this.#current = null;
+      }
       return `invalid TLS settings: ${errorText(error)}`;
     }
     this.#current?.set.update(tls.certificates, certificates, tls.certificateByName);
@@ -98,6 +103,10 @@ export class TlsTermination {
   /** Frees OpenSSL's memory. Connections that were already accepted can still complete their handshakes. */
   close(): void {
     this.#isClosed = true;
+    this.#freeContexts();
+  }
+
+  #freeContexts(): void {
     this.#current?.acceptor.close();
     this.#current?.set.clear();
   }
@@ -114,14 +123,19 @@ export class TlsTermination {
       else done({ type: 'error', reason: 'tls-not-configured' });
     };
     socket.on('close', failed);
-    peekServerName(socket, ({ serverName, isAcme }) => {
+    peekServerName(socket, ({ serverName, isAcme, ticket }) => {
       const challenge = isAcme === true ? this.#challenges.byServerName.get(serverName) : undefined;
       isChallenge = challenge !== undefined;
       if (challenge !== undefined) return answerTlsChallenge(socket, challenge, CIPHERS);
-      this.#acceptorFor(serverName).accept(socket, (secured) => {
-        // A resumed session is not verified again, and its certificate may have expired since.
-        if ((secured.clientCertificate?.validToDate.getTime() ?? Infinity) < Date.now())
-          return void secured.socket.destroy();
+      const current = this.#current;
+      if (current === null) return void socket.destroy();
+      const ticketKey = this.#tickets.keyFor(ticket, current.settings, Date.now());
+      acceptorFor(current, serverName).accept(socket, ticketKey, (secured) => {
+        // OpenSSL does not verify a resumed session again, and may have resumed another ticket than the inspected one.
+        const isExpired = (secured.clientCertificate?.validToDate.getTime() ?? Infinity) < Date.now();
+        // A client could otherwise delay its handshake until its CA is no longer trusted.
+        const isOutdated = current.settings.sessionIdContext !== this.#current?.settings.sessionIdContext;
+        if (isExpired || isOutdated) return void secured.socket.destroy();
         timeout.cancel();
         socket.off('close', failed);
         done({ type: 'done', socket: secured.socket, identity: identityOf(secured, serverName) });
@@ -129,15 +143,14 @@ export class TlsTermination {
       if (this.#isClosed) this.close();
     });
   }
+}
 
-  #acceptorFor(serverName: string): TlsAcceptor {
-    const { set, acceptor } = this.#current as Current;
-    try {
-      return set.acceptorFor(serverName) ?? acceptor;
-    } catch {
-      // OpenSSL rejected one of the name's certificates, so fall back to the default one.
-      return acceptor;
-    }
+function acceptorFor({ set, acceptor }: Current, serverName: string): TlsAcceptor {
+  try {
+    return set.acceptorFor(serverName) ?? acceptor;
+  } catch {
+    // OpenSSL rejected one of the name's certificates, so fall back to the default one.
+    return acceptor;
   }
 }
 
@@ -170,15 +183,13 @@ function firstIssued(certificates: Certificates, names: readonly string[]): Cert
 /** Returns the settings shared by all TLS contexts of a listener. */
 function tlsSettings(
   { minVersion, clientAuth }: ListenerTls,
-  inputs: Pick<TlsSettings, 'clientCa' | 'alpn'> & { readonly listener: string; readonly ticketSecret: string },
+  inputs: Pick<TlsSettings, 'clientCa' | 'alpn'> & { readonly listener: string },
 ): TlsSettings {
-  const { listener, ticketSecret, clientCa, alpn } = inputs;
+  const { listener, clientCa, alpn } = inputs;
   return {
     minVersion,
     ciphers: CIPHERS,
     alpn,
-    // The label differs from that of earlier versions, whose tickets have another format.
-    ticketKeys: Buffer.from(hkdfSync('sha256', ticketSecret, listener, 'session ticket keys', TICKET_KEYS_BYTES)),
     // This must be the same on every node for sessions to resume across nodes. A session stores the result of client
     // certificate verification, so it must become invalid when the client CA or clientAuth changes.
     sessionIdContext: createHash('sha256').update(`${listener}\0${clientAuth}\0${clientCa}`).digest('hex').slice(0, 32),

@@ -3,14 +3,22 @@
  *
  * Loading the data plane into a new worker costs more than most tests, so the worker of a stopped thread runs the next.
  */
+import { randomUUID } from 'node:crypto';
 import { MessageChannel, Worker } from 'node:worker_threads';
 import type { MessagePort, ResourceLimits } from 'node:worker_threads';
 import { BACKEND_SLOTS_MAX } from '@flotilla/shared';
-import type { ControlToProxy, ProxyStats, ProxyToControl, RoutingSnapshot, SharedMemory } from '@flotilla/shared';
+import type {
+  ControlToProxy,
+  ProxyIo,
+  ProxyStats,
+  ProxyToControl,
+  RoutingSnapshot,
+  SharedMemory,
+} from '@flotilla/shared';
 import { allocateResources, releaseResources } from '@flotilla/shared/runtime';
 import { NodeLog, waitFor } from '@flotilla/shared/testing';
 import type { ShedThresholds } from '../thread/overload.ts';
-import { TEST_IO } from './io.ts';
+import { assertIo, TEST_IO } from './io.ts';
 import type { Stall, ThreadStart } from './proxy-thread-main.ts';
 
 const INT32_BYTES = 4;
@@ -132,6 +140,7 @@ export function startProxyThreads(
     /** Host names that the threads can resolve, with their addresses. */
     readonly names?: Readonly<Record<string, readonly string[]>>;
     readonly shed?: ShedThresholds;
+    readonly io?: ProxyIo;
   } = {},
 ): TestProxyThreads {
   const count = options.count ?? 1;
@@ -140,17 +149,19 @@ export function startProxyThreads(
     inFlightByThread: new SharedArrayBuffer(count * BACKEND_SLOTS_MAX * INT32_BYTES),
     connections: new SharedArrayBuffer(count * INT32_BYTES),
   };
-  const { bindAddress = '127.0.0.1', ownWorkers, shed, names = {} } = options;
+  const { bindAddress = '127.0.0.1', ownWorkers, shed, names = {}, io: wanted = TEST_IO } = options;
   const isReused = ownWorkers === undefined;
   const threads = Array.from({ length: count }, (_, threadId) => {
     const worker = (isReused ? idleWorkers.pop() : null) ?? startWorker(ownWorkers ?? {});
-    const io = { wanted: TEST_IO, resources: resourcesOf.get(worker) as SharedArrayBuffer };
+    const io = { wanted, resources: resourcesOf.get(worker) as SharedArrayBuffer };
     const [supervisor, stalls] = [new MessageChannel(), new MessageChannel()];
     const data = { nodeId: 'n1', threadId, bindAddress, portOffset: 0, memory, io, logLevel: 'silent' } as const;
     const start: ThreadStart = { data, supervisor: supervisor.port2, stalls: stalls.port2, shed, names, isReused };
     worker.postMessage(start, [start.supervisor, start.stalls]);
     return new TestProxyThread(worker, supervisor.port1, stalls.port1);
   });
+  const secrets = [{ secret: randomUUID(), createdMs: Date.now() }];
+  for (const thread of threads) thread.send({ type: 'ticket-secrets', secrets });
   const release = async (thread: TestProxyThread): Promise<void> => {
     if (!isReused) return void (await thread.worker.terminate());
     await thread.stop(0);
@@ -163,6 +174,7 @@ export function startProxyThreads(
     threads,
     async apply(snapshot) {
       await Promise.all(threads.map((thread) => thread.apply(snapshot)));
+      for (const thread of threads) assertIo(wanted, thread.of('hello').at(-1)?.io);
     },
     async close() {
       await (closed ??= Promise.all(threads.map(release)));

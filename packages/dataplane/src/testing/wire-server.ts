@@ -1,19 +1,18 @@
 /** Accepts plain or TLS wires in the current thread, as a listener does. */
-import { randomBytes } from 'node:crypto';
 import type { ProxyIo } from '@flotilla/shared';
-import { type KeyPair, TICKET_KEYS_BYTES } from '@flotilla/shared/runtime';
+import type { KeyPair } from '@flotilla/shared/runtime';
 import { peekServerName } from '../listeners/peek-server-name.ts';
 import { TlsAcceptor } from '../listeners/tls-acceptor.ts';
+import { TicketKey } from '../listeners/tls-ticket-key.ts';
 import { selectIo } from '../wire/io-loop.ts';
 import { listenForWires, type WireServer } from '../wire/wire-server.ts';
 import type { Wire } from '../wire/wire.ts';
-import { TEST_IO } from './io.ts';
+import { assertIo, TEST_IO } from './io.ts';
 
 const SETTINGS = {
   minVersion: '1.2',
   ciphers: ['TLS_AES_128_GCM_SHA256', 'ECDHE-ECDSA-AES128-GCM-SHA256', 'ECDHE-RSA-AES128-GCM-SHA256'],
   alpn: ['h2', 'http/1.1'],
-  ticketKeys: randomBytes(TICKET_KEYS_BYTES),
   sessionIdContext: 'test',
   clientCa: '',
   requiresClientCertificate: false,
@@ -31,14 +30,15 @@ export async function listenOnLoopback(
   { port = 0, keyPair, io = TEST_IO }: Options,
   accepted: (wire: Wire, alpn: string | null) => void,
 ): Promise<WireServer> {
-  selectIo(io);
+  assertIo(io, selectIo(io));
   const acceptor = keyPair === undefined ? null : new TlsAcceptor(SETTINGS, [keyPair]);
+  const ticketKey = TicketKey.random();
   const server = await listenForWires(
     { host: '127.0.0.1', port, isBindAddress: true },
     {
       accepted(wire) {
         if (acceptor === null) accepted(wire, null);
-        else peekServerName(wire, () => acceptor.accept(wire, ({ socket, alpn }) => accepted(socket, alpn)));
+        else peekServerName(wire, () => acceptor.accept(wire, ticketKey, ({ socket, alpn }) => accepted(socket, alpn)));
       },
       failed(error) {
         throw error;

@@ -28,6 +28,7 @@ import { Traces } from '../base/traces.ts';
 import { Admission } from '../listeners/admission.ts';
 import { OUTLIER_REPORT_MS, REBIND_MS } from '../listeners/limits.ts';
 import { ListenerSet } from '../listeners/listener-set.ts';
+import { SessionTickets } from '../listeners/tls-tickets.ts';
 import { StatsRecorder } from '../metrics/stats-recorder.ts';
 import { engineOf, type HttpEngine } from '../request/engine.ts';
 import { CurrentTable, isOutlier } from '../routing/current-table.ts';
@@ -67,6 +68,7 @@ class ProxyThread {
   readonly #spans: SpanLog | null;
   readonly #routing: CurrentTable;
   readonly #listeners: ListenerSet;
+  readonly #tickets = new SessionTickets();
   readonly #drain: Drain;
   readonly #engine: HttpEngine;
   readonly #pins: SharedPinTable;
@@ -112,7 +114,7 @@ class ProxyThread {
     const context = this.#context();
     this.#engine = engineOf(context);
     this.#listeners = new ListenerSet(
-      { context, admission: new Admission(data.memory.connections, data.threadId), protocols },
+      { context, admission: new Admission(data.memory.connections, data.threadId), protocols, tickets: this.#tickets },
       data,
       (state) => this.#link.send({ type: 'listener', ...state }),
     );
@@ -227,6 +229,9 @@ class ProxyThread {
         return;
       case 'quotas':
         this.#quotas = openQuotas(message.memory);
+        return;
+      case 'ticket-secrets':
+        this.#tickets.replace(message.secrets);
         return;
       case 'traces':
         this.#traces.replace(message.traces);

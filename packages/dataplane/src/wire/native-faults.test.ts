@@ -1,18 +1,19 @@
 /** Tests that the I/O loop neither spins nor harms other connections if sockets, handlers or the process fail. */
 import { spawn } from 'node:child_process';
-import { createCipheriv, createHmac, randomBytes } from 'node:crypto';
+import { createCipheriv, createHmac } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import { Duplex } from 'node:stream';
 import { connect as connectTls, type ConnectionOptions, type TLSSocket } from 'node:tls';
 import type { ProxyIo } from '@flotilla/shared';
-import { POLL, TICKET_KEYS_BYTES } from '@flotilla/shared/runtime';
+import { POLL } from '@flotilla/shared/runtime';
 import { CERTIFICATE_ONE, waitFor } from '@flotilla/shared/testing';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { SocketWriter } from '../http1/socket-writer.ts';
 import { peekServerName } from '../listeners/peek-server-name.ts';
 import { TlsAcceptor } from '../listeners/tls-acceptor.ts';
+import { TicketKey } from '../listeners/tls-ticket-key.ts';
 import { TestAuthority } from '../testing/certificates.ts';
 import { RawPeer, rawClient } from '../testing/raw-tcp.ts';
 import { listenOnLoopback } from '../testing/wire-server.ts';
@@ -27,7 +28,6 @@ const OPTIONAL_CLIENT_AUTH = {
   minVersion: '1.3',
   ciphers: ['TLS_AES_128_GCM_SHA256', 'ECDHE-ECDSA-AES128-GCM-SHA256'],
   alpn: [],
-  ticketKeys: randomBytes(TICKET_KEYS_BYTES),
   sessionIdContext: 'test',
   requiresClientCertificate: false,
 } as const;
@@ -259,7 +259,9 @@ describe.each(NATIVE_IO.slice(-1))('TLS with %s', (io) => {
     bystander.send('first.');
     await bystander.contains('first.');
     const secured = (): void => void echoing.wires[0]?.write('second.', 'latin1');
-    const { port } = await listen(io, false, (wire) => peekServerName(wire, () => acceptor.accept(wire, secured)));
+    const { port } = await listen(io, false, (wire) =>
+      peekServerName(wire, () => acceptor.accept(wire, TicketKey.random(), secured)),
+    );
     const acceptor = new TlsAcceptor({ ...OPTIONAL_CLIENT_AUTH, clientCa: trusted.certPem }, [CERTIFICATE_ONE]);
     onTestFinished(() => acceptor.close());
     const { certPem: cert, keyPem: key } = await impostor.issue('alice');

@@ -16,9 +16,14 @@ let spentMs = 0;
 let isScheduled = false;
 
 /** Begins with the bytes that were put back. Calls `done` on success, and otherwise destroys the wire. */
-export function startHandshake(wire: NativeWire, context: TlsContext, done: (session: TlsSession) => void): void {
+export function startHandshake(
+  wire: NativeWire,
+  context: TlsContext,
+  ticketKeys: Buffer,
+  done: (session: TlsSession) => void,
+): void {
   if (wire.socket === null) return;
-  wire.tls = context.accept(wire.socket, wire.takeUnread());
+  wire.tls = context.accept(wire.socket, wire.takeUnread(), ticketKeys);
   new Handshake(wire, done).ready();
 }
 

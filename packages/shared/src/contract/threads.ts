@@ -9,6 +9,7 @@ import type { AccessRecord } from '../api/traffic.ts';
 import type { LimitUsage } from './limit-usage.ts';
 import type { RoutingUpdate } from './routing-update.ts';
 import type { BackendDelta } from './snapshot.ts';
+import type { TicketSecret } from './ticket-secret.ts';
 
 /** The maximum number of backends that can have a slot on one node at the same time. */
 export const BACKEND_SLOTS_MAX = 65_536;
@@ -104,6 +105,8 @@ export type ControlToProxy =
   | { readonly type: 'pins'; readonly memory: SharedArrayBuffer | null }
   /** Takes the role of `SharedMemory.quotas` if the supervisor is too old to provide it. */
   | { readonly type: 'quotas'; readonly memory: SharedArrayBuffer }
+  /** Replaces the secrets for TLS session tickets. The newest comes first. */
+  | { readonly type: 'ticket-secrets'; readonly secrets: readonly TicketSecret[] }
   /** Replaces all active traces. */
   | { readonly type: 'traces'; readonly traces: readonly TraceSpec[] }
   | { readonly type: 'collect'; readonly id: number };

@@ -24,4 +24,4 @@ export * from './ring.ts';
 export * from './splice-pipe.ts';
 export { type IpEndpoint, TcpSocket, TRANSFER_BYTES, transferBuffers } from './tcp-socket.ts';
 export * from './tls-context.ts';
-export type { TlsSession } from './tls-session.ts';
+export { TICKET_KEYS_BYTES, type TlsSession } from './tls-session.ts';

@@ -39,6 +39,7 @@ const DEFINITIONS = {
   SSL_CTX_check_private_key: { arguments: [P], return: INT },
   SSL_new: { arguments: [P], return: P },
   SSL_free: { arguments: [P] },
+  SSL_get_SSL_CTX: { arguments: [P], return: P },
   SSL_set_bio: { arguments: [P, P, P] },
   SSL_set0_rbio: { arguments: [P, P] },
   SSL_accept: { arguments: [ADDRESS], return: INT },

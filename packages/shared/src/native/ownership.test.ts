@@ -7,14 +7,15 @@ import { CERTIFICATE_ONE } from '../testing/index.ts';
 import { Region } from './region.ts';
 import { allocateResources, releaseResources, Resources } from './resources.ts';
 import { TcpSocket, TRANSFER_BYTES } from './tcp-socket.ts';
-import { TICKET_KEYS_BYTES, TlsContext } from './tls-context.ts';
+import { TlsContext } from './tls-context.ts';
+import { TICKET_KEYS_BYTES } from './tls-session.ts';
 
 const { EBADF } = constants.errno;
+const TICKET_KEYS = randomBytes(TICKET_KEYS_BYTES);
 const SETTINGS = {
   minVersion: '1.2',
   ciphers: ['TLS_AES_128_GCM_SHA256', 'ECDHE-ECDSA-AES128-GCM-SHA256'],
   alpn: [],
-  ticketKeys: randomBytes(TICKET_KEYS_BYTES),
   sessionIdContext: 'test',
   clientCa: '',
   requiresClientCertificate: false,
@@ -62,9 +63,9 @@ describe.runIf(hasNativeIo())('native objects', () => {
     const resources = new Resources();
     const context = new TlsContext(SETTINGS, [CERTIFICATE_ONE], resources);
     const socket = bind(resources);
-    const session = context.accept(socket, Buffer.alloc(0));
+    const session = context.accept(socket, Buffer.alloc(0), TICKET_KEYS);
     context.close();
-    expect(() => context.accept(socket, Buffer.alloc(0))).toThrow('closed');
+    expect(() => context.accept(socket, Buffer.alloc(0), TICKET_KEYS)).toThrow('closed');
     ({ session, socket })[owner].close();
     const uses = [() => session.handshake(), () => session.read(0), () => session.write(1), () => session.shutdown()];
     for (const use of uses) expect(use).toThrow('closed');
@@ -75,7 +76,7 @@ describe.runIf(hasNativeIo())('native objects', () => {
     const memory = allocateResources();
     const resources = new Resources(memory);
     const left = bind(resources);
-    new TlsContext(SETTINGS, [CERTIFICATE_ONE], resources).accept(left, Buffer.alloc(0));
+    new TlsContext(SETTINGS, [CERTIFICATE_ONE], resources).accept(left, Buffer.alloc(0), TICKET_KEYS);
     bind(resources).close();
     const others = [bind(new Resources())];
     releaseResources(memory);

@@ -4,10 +4,7 @@ import { RESOURCE, type Resources } from './resources.ts';
 import type { TcpSocket } from './tcp-socket.ts';
 import { TlsSession } from './tls-session.ts';
 
-/** A name of 16 bytes, and 32 bytes each for HMAC and AES. */
-export const TICKET_KEYS_BYTES = 80;
-
-const CTRL = { mode: 33, readAhead: 41, cacheMode: 44, ticketKeys: 59, chainCert: 89, minVersion: 123 } as const;
+const CTRL = { mode: 33, readAhead: 41, cacheMode: 44, chainCert: 89, minVersion: 123 } as const;
 const VERSIONS = { '1.2': 0x303n, '1.3': 0x304n } as const;
 /** NO_COMPRESSION, CIPHER_SERVER_PREFERENCE and NO_RENEGOTIATION. */
 const OPTIONS = (1n << 17n) | (1n << 22n) | (1n << 30n);
@@ -23,7 +20,6 @@ export interface TlsSettings {
   /** OpenSSL's names, in the order of preference. */
   readonly ciphers: readonly string[];
   readonly alpn: readonly string[];
-  readonly ticketKeys: Buffer;
   /** At most 32 characters. A session resumes only where this is the same. */
   readonly sessionIdContext: string;
   /** PEM, or '' to request no client certificate. It may be an intermediate CA or a self-signed certificate. */
@@ -61,10 +57,10 @@ export class TlsContext {
   }
 
   /** `received` is what has already been read from the socket. The session may outlive the context. */
-  accept(socket: TcpSocket, received: Buffer): TlsSession {
+  accept(socket: TcpSocket, received: Buffer, ticketKeys: Buffer): TlsSession {
     if (this.#address === 0n) throw new Error('the TLS context is closed');
     const address = succeeded(openssl().SSL_new(this.#address), 'cannot create a session');
-    return new TlsSession(address, { socket, received, protocols: this.#alpn }, this.#resources);
+    return new TlsSession(address, { socket, received, protocols: this.#alpn, ticketKeys }, this.#resources);
   }
 
   close(): void {
@@ -78,7 +74,7 @@ export class TlsContext {
 
 function configure(context: bigint, settings: TlsSettings): void {
   const ssl = openssl();
-  const { ciphers, ticketKeys, sessionIdContext: id } = settings;
+  const { ciphers, sessionIdContext: id } = settings;
   const list = (isTls13: boolean): string => ciphers.filter((name) => name.startsWith('TLS_') === isTls13).join(':');
   ssl.SSL_CTX_set_options(context, OPTIONS);
   // Without a CA, there is nothing to complete a chain from, and each handshake would try.
@@ -86,7 +82,6 @@ function configure(context: bigint, settings: TlsSettings): void {
   ssl.SSL_CTX_ctrl(context, CTRL.readAhead, 1n, null);
   // Sessions are kept only in tickets, so that any thread of any node can resume them.
   ssl.SSL_CTX_ctrl(context, CTRL.cacheMode, 0n, null);
-  succeeded(ssl.SSL_CTX_ctrl(context, CTRL.ticketKeys, BigInt(ticketKeys.length), ticketKeys), 'ticket keys');
   succeeded(ssl.SSL_CTX_ctrl(context, CTRL.minVersion, VERSIONS[settings.minVersion], null), 'minimum version');
   succeeded(ssl.SSL_CTX_set_session_id_context(context, id, id.length), 'session ID context');
   succeeded(ssl.SSL_CTX_set_ciphersuites(context, list(true)), 'cipher suites');

@@ -4,15 +4,19 @@
  * OpenSSL writes to the socket itself, but reads from memory. Given the socket, it would not return for as long as the
  * client keeps sending messages without application data, such as KeyUpdate.
  */
+import { randomBytes } from 'node:crypto';
 import { constants } from 'node:os';
-import { alpn, memoryBio, openssl, textAt } from './openssl.ts';
+import { alpn, memoryBio, openssl, succeeded, textAt } from './openssl.ts';
 import { POLL } from './poller.ts';
 import { Region } from './region.ts';
 import { RESOURCE, type Resources } from './resources.ts';
 import { libc, resultOf, type TcpSocket, TRANSFER_BYTES } from './tcp-socket.ts';
 
+/** A name of 16 bytes, and 32 bytes each for HMAC and AES. */
+export const TICKET_KEYS_BYTES = 80;
+
 const [FAILED, WANT_READ, WANT_WRITE, ZERO_RETURN, BIO_NOCLOSE, X509_V_OK] = [1, 2, 3, 6, 0, 0];
-const BIO_CTRL_PENDING = 10;
+const [BIO_CTRL_PENDING, CTRL_TICKET_KEYS] = [10, 59];
 const { EAGAIN, EPROTO } = constants.errno;
 /** The most bytes that one call reads from the socket, which bounds its work. */
 const RECEIVE_BYTES = 32_768;
@@ -21,11 +25,14 @@ const RECEIVE_SIZE = BigInt(RECEIVE_BYTES);
 const RETAINED_MAX_BYTES = 4_096;
 
 let ciphertext: Region | undefined;
+/** Overwrites the ticket keys in a context, which an open connection can keep alive long after they have expired. */
+let unusedTicketKeys: Buffer | undefined;
 
 interface Start {
   readonly socket: TcpSocket;
   readonly received: Buffer;
   readonly protocols: readonly string[];
+  readonly ticketKeys: Buffer;
 }
 
 export class TlsSession {
@@ -43,12 +50,15 @@ export class TlsSession {
   #input: bigint;
   #isInputLarge = true;
   #hasPending = true;
+  /** Null once the handshake is complete. */
+  #ticketKeys: Buffer | null;
 
   /** Use `TlsContext.accept`. */
-  constructor(address: bigint, { socket, received, protocols }: Start, resources: Resources) {
+  constructor(address: bigint, { socket, received, protocols, ticketKeys }: Start, resources: Resources) {
     this.#address = address;
     this.#socket = socket;
     this.#protocols = protocols;
+    this.#ticketKeys = ticketKeys;
     this.#resources = resources;
     this.#slot = resources.add(RESOURCE.tlsSession, address);
     this.#input = memoryBio(received);
@@ -68,7 +78,12 @@ export class TlsSession {
     if (received <= 0) return received;
     alpn.offered = this.#protocols;
     alpn.chosen = this.alpn;
+    // OpenSSL takes ticket keys from the context, which is shared with handshakes that use other keys.
+    const context = this.#ssl.SSL_get_SSL_CTX(address);
+    if (this.#ticketKeys !== null) setTicketKeys(context, this.#ticketKeys);
     const result = this.#ssl.SSL_accept(address);
+    setTicketKeys(context, (unusedTicketKeys ??= randomBytes(TICKET_KEYS_BYTES)));
+    if (result > 0) this.#ticketKeys = null;
     this.alpn = alpn.chosen;
     // An optional certificate that failed verification leaves errors, which Node.js would report on its own sockets.
     if (result > 0) this.#ssl.ERR_clear_error();
@@ -180,4 +195,9 @@ export class TlsSession {
     // If a failed read could not send its alert, OpenSSL asks to wait for the socket, and repeats that forever.
     return isRead && hasEntry && error === WANT_WRITE ? FAILED : error;
   }
+}
+
+/** OpenSSL checks the length, and copies the keys. */
+function setTicketKeys(context: bigint, keys: Buffer): void {
+  succeeded(openssl().SSL_CTX_ctrl(context, CTRL_TICKET_KEYS, BigInt(keys.length), keys), 'ticket keys');
 }

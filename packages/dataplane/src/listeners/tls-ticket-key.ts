@@ -1,0 +1,82 @@
+/**
+ * A key for TLS session tickets, in the layouts of both TLS servers. Both write a ticket as RFC 5077 §4 suggests: the
+ * name of the key, an IV, the session in AES-CBC, and an HMAC-SHA-256 of all that. Their key sizes differ, so neither
+ * resumes the sessions of the other.
+ */
+import { createDecipheriv, createHmac, hkdfSync, randomBytes, timingSafeEqual, X509Certificate } from 'node:crypto';
+import { TICKET_KEYS_BYTES } from '@flotilla/shared/runtime';
+
+const [NAME_BYTES, IV_BYTES, MAC_BYTES] = [16, 16, 32];
+/** A name, and 16 bytes each for HMAC and AES. */
+const NODE_KEYS_BYTES = 48;
+/** The DER tags of two fields of OpenSSL's `SSL_SESSION`. The second is absent if the result is `X509_V_OK`. */
+const [PEER_TAG, VERIFY_RESULT_TAG] = [0xa3, 0xa5];
+
+/** The client certificate that a ticket holds. */
+export interface TicketCertificate {
+  readonly notAfterMs: number;
+  readonly isVerified: boolean;
+}
+
+export class TicketKey {
+  /** The name, the HMAC key and the AES key, for OpenSSL. */
+  readonly native: Buffer;
+  /** The same for `tls.Server`. */
+  readonly node: Buffer;
+
+  /** Keys with different scopes are unrelated. */
+  constructor(secret: string | Buffer, scope: string) {
+    const bytes = hkdfSync('sha256', secret, scope, 'session ticket keys', TICKET_KEYS_BYTES + NODE_KEYS_BYTES);
+    this.native = Buffer.from(bytes, 0, TICKET_KEYS_BYTES);
+    this.node = Buffer.from(bytes, TICKET_KEYS_BYTES);
+  }
+
+  /** Returns a key that no other handshake can use. */
+  static random(): TicketKey {
+    return new TicketKey(randomBytes(TICKET_KEYS_BYTES), '');
+  }
+
+  /** Whether the ticket has the name of this key, which does not prove that it is authentic. */
+  matches(ticket: Buffer): boolean {
+    return this.#layoutOf(ticket) !== undefined;
+  }
+
+  /** Returns null if the ticket is not authentic, or its client sent no certificate. */
+  certificateIn(ticket: Buffer): TicketCertificate | null {
+    const session = this.#decrypt(ticket);
+    const fields = new Map(session && derElements(derElements(session)[0]?.[1]));
+    const peer = fields.get(PEER_TAG);
+    if (peer === undefined) return null;
+    return { notAfterMs: new X509Certificate(peer).validToDate.getTime(), isVerified: !fields.has(VERIFY_RESULT_TAG) };
+  }
+
+  #layoutOf(ticket: Buffer): Buffer | undefined {
+    if (ticket.length <= NAME_BYTES + IV_BYTES + MAC_BYTES) return undefined;
+    return [this.native, this.node].find((keys) => keys.compare(ticket, 0, NAME_BYTES, 0, NAME_BYTES) === 0);
+  }
+
+  #decrypt(ticket: Buffer): Buffer | null {
+    const keys = this.#layoutOf(ticket);
+    if (keys === undefined) return null;
+    const keyBytes = (keys.length - NAME_BYTES) / 2;
+    const mac = createHmac('sha256', keys.subarray(NAME_BYTES, -keyBytes)).update(ticket.subarray(0, -MAC_BYTES));
+    if (!timingSafeEqual(mac.digest(), ticket.subarray(-MAC_BYTES))) return null;
+    const iv = ticket.subarray(NAME_BYTES, NAME_BYTES + IV_BYTES);
+    const cipher = createDecipheriv(`aes-${8 * keyBytes}-cbc`, keys.subarray(-keyBytes), iv);
+    return Buffer.concat([cipher.update(ticket.subarray(NAME_BYTES + IV_BYTES, -MAC_BYTES)), cipher.final()]);
+  }
+}
+
+/** Splits DER into its top-level elements. The bytes must be trusted. */
+function derElements(der: Buffer = Buffer.alloc(0)): [tag: number, content: Buffer][] {
+  const elements: [number, Buffer][] = [];
+  for (let at = 0; at < der.length; ) {
+    const first = der.readUInt8(at + 1);
+    const lengthBytes = first < 0x80 ? 0 : first - 0x80;
+    const start = at + 2 + lengthBytes;
+    const end = start + (lengthBytes === 0 ? first : der.readUIntBE(at + 2, lengthBytes));
+    elements.push([der.readUInt8(at), der.subarray(start, end)]);
+    at = end;
+  }
+  return elements;
+}
