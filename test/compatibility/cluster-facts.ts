@@ -139,8 +139,10 @@ async function responseFacts(
       errors.push(`${label}: ${errorText(error)}`);
     });
   }
-  // The contents of a backup are private to `restore`, which the upgrade test covers.
-  for (const name of Object.keys(facts)) if (/^GET \/v1\/backup \d+\.\w+[.[]/.test(name)) delete facts[name];
+  // The contents of a backup are private to `restore`, which the upgrade test covers. The schema of the configuration
+  // is recorded with the requests.
+  for (const name of Object.keys(facts))
+    if (/^GET \/v1\/(backup|config\/schema) \d+\.\w+[.[]/.test(name)) delete facts[name];
   if (errors.length > 0) throw new Error(errors.join('\n'));
   return facts;
 }
@@ -162,7 +164,8 @@ async function watch(
         const [, type, data] = /event: (\w+)\ndata: (.*)/.exec(event) ?? [];
         if (type === undefined) continue;
         const body: unknown = JSON.parse(data ?? 'null');
-        addResponse(events, type, body);
+        // Whether the DNS answers change during the run depends on timing.
+        if (type !== 'dns') addResponse(events, type, body);
         observed.push({ route: 'GET /v1/watch', status: 200, event: type, body });
       }
     }

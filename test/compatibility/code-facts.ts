@@ -1,11 +1,12 @@
 /**
  * Prints the public interface of a checkout other than its API: commands and options, settings, error and exit codes,
- * and the exports of the Raft library. Takes the checkout path as its argument. Runs as a separate process because it
- * may load another version's code.
+ * the exports of the Raft library, the types for plug-ins, and the names in Kubernetes and Docker. Takes the checkout
+ * path as its argument. Runs as a separate process because it may load another version's code.
  */
-import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
+import { Checkout } from './checkout.ts';
 import type { Facts } from './facts.ts';
+import { pluginFacts } from './plugin-facts.ts';
+import { dockerFacts, helmFacts, kubernetesFacts } from './provider-facts.ts';
 
 /** The parts of commander's `Command` that are used here. */
 interface Command {
@@ -26,9 +27,8 @@ interface Command {
 
 const BUILT_IN_MEMBERS = new Set(['length', 'name', 'prototype', 'constructor']);
 
-const clone = process.argv[2] ?? '';
-// oxlint-disable-next-line typescript/no-explicit-any -- the modules come from any version
-const load = (path: string): Promise<any> => import(pathToFileURL(join(clone, 'packages', path)).href);
+const checkout = new Checkout(process.argv[2] ?? '');
+const load = (path: string) => checkout.load(`packages/${path}`);
 
 function addCommand(facts: Facts, command: Command, prefix: string): void {
   const path = `${prefix}${command.name()}`;
@@ -88,4 +88,14 @@ async function library(): Promise<Facts> {
 const commands: Facts = {};
 const { buildProgram } = await load('cli/src/program.ts');
 addCommand(commands, buildProgram(), '');
-console.log(JSON.stringify({ commands, settings: await settings(), codes: await codes(), library: await library() }));
+const lists = {
+  commands,
+  settings: await settings(),
+  codes: await codes(),
+  library: await library(),
+  plugin: pluginFacts(checkout),
+  kubernetes: await kubernetesFacts(checkout),
+  helm: helmFacts(checkout),
+  docker: await dockerFacts(checkout),
+};
+console.log(JSON.stringify(lists));

@@ -38,6 +38,7 @@ const BOUNDS = ['pattern', 'minimum', 'maximum', 'minLength', 'maxLength', 'minI
 /** Adds a fact for every field of a schema, named by its path, such as `listeners[].timeouts.idleMs`. */
 function addSchema(facts: Facts, name: string, schema: Schema, required = false): void {
   const alternatives = schema.anyOf ?? [schema];
+  if (name.endsWith('.filters[]')) return addFilters(facts, name, alternatives);
   const types = new Set<string>();
   const values = new Set<unknown>();
   const bounds: Record<string, unknown> = {};
@@ -56,6 +57,16 @@ function addSchema(facts: Facts, name: string, schema: Schema, required = false)
     ...(schema.default === undefined ? {} : { default: schema.default }),
     ...bounds,
   };
+}
+
+/** Records each type of filter by itself, because they share field names, and only once, because many routes take them. */
+function addFilters(facts: Facts, name: string, filters: readonly Schema[]): void {
+  const values = filters.map((filter) => {
+    const { const: constant, enum: [type = constant] = [] } = filter.properties?.['type'] ?? {};
+    addSchema(facts, `filter ${String(type)}`, filter);
+    return type;
+  });
+  facts[name] = { types: ['object'], values };
 }
 
 /** Adds every field of a response with its type. Repeated calls merge the types seen in different responses. */

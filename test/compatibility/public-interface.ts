@@ -11,7 +11,10 @@ import type { ObservedResponse } from './response-schemas.ts';
 const CODE_FACTS = fileURLToPath(new URL('./code-facts.ts', import.meta.url));
 const OUTPUT_MAX_BYTES = 16 * 1024 * 1024;
 
-type CodeFacts = Record<'commands' | 'settings' | 'codes' | 'library', Facts>;
+type CodeFacts = Record<
+  'commands' | 'settings' | 'codes' | 'library' | 'plugin' | 'kubernetes' | 'helm' | 'docker',
+  Facts
+>;
 export type PublicInterface = ClusterFacts & CodeFacts;
 
 /** Whether each group is an input or an output of Flotilla. */
@@ -25,6 +28,10 @@ export const DIRECTIONS: Readonly<Record<keyof PublicInterface, Direction>> = {
   settings: 'input',
   codes: 'output',
   library: 'output',
+  plugin: 'input',
+  kubernetes: 'output',
+  helm: 'input',
+  docker: 'output',
 };
 
 export async function collectInterface(clone: string, observed: ObservedResponse[] = []): Promise<PublicInterface> {

@@ -24,6 +24,6 @@ const sections = Object.entries(lists).map(([list, facts]) => {
 });
 const file = join(REPOSITORY, 'test/compatibility', `${version}.json`);
 writeFileSync(file, `{\n${sections.join(',\n')}\n}\n`);
-const routes = Object.keys(lists.requests).filter((name) => !/ (\?|body)/.test(name));
+const routes = Object.keys(lists.requests).filter((name) => /^[A-Z]+ \S+$/.test(name));
 const unrecorded = routes.filter((route) => !Object.keys(lists.answers).some((name) => name.startsWith(`${route} `)));
 console.log(`recorded in ${file}; no responses recorded for ${unrecorded.join(', ')}`);

@@ -13,12 +13,13 @@ import { REPOSITORY } from './process.ts';
 const run = promisify(execFile);
 const RELEASES_DIRECTORY = join(REPOSITORY, '.tools/releases');
 const BUNDLES = '.tools/bundles';
-/** The parts of a checkout that are needed to run a node. */
+/** The parts of a checkout that are needed to run a node and to record its interface. */
 const PARTS = [
   'package.json',
   'pnpm-lock.yaml',
   'pnpm-workspace.yaml',
   'packages',
+  'deploy',
   'test/package.json',
   'bench/package.json',
 ];
@@ -28,6 +29,7 @@ const INSTALL = ['install', '--prod', '--frozen-lockfile', '--prefer-offline', '
 export const RELEASES = {
   '0.1.0': { commit: '43d2a31cdb72cc55f149d9c9b573f464fb11c7df' },
   '0.2.0': { commit: '8a9da4d1972665abec2c5216ca3dd752839985d6' },
+  '0.3.0': { commit: 'b98531208875fbdeb99691a69679055fbf9327a1' },
 } as const;
 
 /** The feature level that a cluster reaches when all its nodes are upgraded. */

@@ -6,6 +6,7 @@
 import { createHash, randomBytes, randomUUID } from 'node:crypto';
 import { Agent, request as requestHttp } from 'node:http';
 import type { IncomingMessage } from 'node:http';
+import { Agent as SecureAgent, request as requestHttps } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { IS_RELEASE_RUN } from '@flotilla/shared/testing';
 import { SeededRandom } from './random.ts';
@@ -22,6 +23,8 @@ export interface TrafficTarget {
   readonly id: string;
   readonly host: string;
   readonly port: number;
+  /** The certificate is not verified. */
+  readonly isTls?: boolean;
 }
 
 export interface TrafficReport {
@@ -127,7 +130,8 @@ export class Traffic {
   }
 
   async #work(target: TrafficTarget, method: 'GET' | 'POST', keepAlive: boolean): Promise<void> {
-    const agent = keepAlive ? new Agent({ keepAlive: true, maxSockets: 1 }) : undefined;
+    const AgentClass = target.isTls === true ? SecureAgent : Agent;
+    const agent = keepAlive ? new AgentClass({ keepAlive: true, maxSockets: 1 }) : undefined;
     while (this.#running) {
       // Keep sending while the node is down, so that a starting node gets requests as soon as it listens.
       const isInService = performance.now() < (this.#withdrawnAtMs.get(target.id) ?? Infinity);
@@ -199,7 +203,8 @@ function send(
   return new Promise((resolve, reject) => {
     // Half of the bodies use Content-Length, and half use chunked encoding.
     const isChunked = body !== null && body.length % 2 === 0;
-    const outgoing = requestHttp({
+    const outgoing = (target.isTls === true ? requestHttps : requestHttp)({
+      rejectUnauthorized: false,
       host: target.host,
       port: target.port,
       method,

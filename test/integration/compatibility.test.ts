@@ -1,7 +1,8 @@
 /**
  * Checks that this version keeps the public interface of every release: routes, parameters, response fields, metrics,
- * commands, options and settings. The records in test/compatibility were generated from each release's code. Additions
- * are allowed. Also checks the responses against their schemas.
+ * commands, options, settings, the types for plug-ins, and the names in Kubernetes and Docker. The records in
+ * test/compatibility were generated from each release's code. Additions are allowed. Also checks the responses against
+ * their schemas.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

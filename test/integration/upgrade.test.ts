@@ -12,6 +12,7 @@ import { apiOf } from '../harness/api.ts';
 import type { ApiCall } from '../harness/api.ts';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
+import { Level5State, secureTargetsOf } from '../harness/level-5-state.ts';
 import { flotilla, FlotillaProcess, REPOSITORY } from '../harness/process.ts';
 import { hasRelease, installCode, CURRENT_FEATURE_LEVEL, releasedCode, RELEASES } from '../harness/released-code.ts';
 import { balance, PROPAGATION_MS, stopDrained, returnToService } from '../harness/rolling.ts';
@@ -32,8 +33,10 @@ const CASES = [
     // This version saves a snapshot only after 20,000 entries or 64 MiB. The bytes take much less CPU time.
     log: { writesCount: rounds(1_100, 20_500), ballastBytes: rounds(65 * 2 ** 20, 0) },
     chartsError: 'its version has no charts',
+    hasLevel5: false,
   },
-  { version: '0.2.0', log: { writesCount: 500, ballastBytes: 0 }, chartsError: null },
+  { version: '0.2.0', log: { writesCount: 500, ballastBytes: 0 }, chartsError: null, hasLevel5: false },
+  { version: '0.3.0', log: { writesCount: 300, ballastBytes: 0 }, chartsError: null, hasLevel5: true },
 ] as const;
 
 describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit))).each(CASES)(
@@ -46,14 +49,16 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
     let cluster: Cluster;
     let users: SessionClients;
     let stored: StoredState;
+    let level5: Level5State | undefined;
 
     beforeAll(async () => {
       const released = await releasedCode(RELEASES[from.version].commit);
       await installCode(released, clone);
       const [deadPort = 0] = await freePorts(1);
+      if (from.hasLevel5) level5 = await Level5State.start();
       cluster = await Cluster.prepare({
         document: (backends) => storedDocument(backends, deadPort),
-        settings: { key: Buffer.alloc(32, 7).toString('base64') },
+        settings: { key: Buffer.alloc(32, 7).toString('base64'), ...level5?.settings },
       });
       await Promise.all(cluster.backends.map((backend) => backend.start()));
       for (const { id, process } of cluster.nodes) {
@@ -61,6 +66,7 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
         process.start();
       }
       await Promise.all(cluster.nodes.map((node) => node.waitReady()));
+      await level5?.populate(cluster);
       users = await populateState(cluster, from.log);
       const { api, call } = cluster.node('n1');
       stored = await readStoredState(call);
@@ -71,6 +77,7 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
     afterAll(async () => {
       users?.close();
       await cluster?.[Symbol.asyncDispose]();
+      await level5?.close();
       rmSync(scratch, { recursive: true, force: true });
     });
 
@@ -83,7 +90,12 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
           ClusterNode,
         ];
         const stop = new AbortController();
-        const traffic = new Traffic({ targets: targetsOf(cluster.nodes), pauseMs: THIN_PAUSE_MS });
+        const targets = (from.hasLevel5 ? secureTargetsOf : targetsOf)(cluster.nodes);
+        const traffic = new Traffic({ targets, pauseMs: THIN_PAUSE_MS });
+        const expectServed = async (round: number): Promise<void> => {
+          await users.round(round);
+          for (const node of cluster.nodes) await level5?.expectServed(node);
+        };
         traffic.withdraw(n3.id);
         traffic.start();
         const writer = new Writer(cluster.nodes, 'b1', WRITER_PAUSE_MS).start();
@@ -104,14 +116,14 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
           .poll(chartErrors, { timeout: 30_000, interval: 250 })
           .toEqual([from.chartsError, from.chartsError, null]);
         await expectAgreement(cluster, [n3, n1]);
-        await users.round(1);
+        await expectServed(1);
 
         await stopDrained(n2, traffic);
         n2.process.code = REPOSITORY;
         n2.process.start();
         await returnToService(cluster, n2, traffic);
         await expectAgreement(cluster, [n1, n2]);
-        await users.round(2);
+        await expectServed(2);
         expect(await versions(n1)).toEqual([from.version, CURRENT_VERSION, CURRENT_VERSION]);
 
         // Upgrade n1 in place as documented: install the new code, then run rolling-restart. The PID does not change.
@@ -123,12 +135,13 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
         expect(result.code, result.stderr + result.stdout).toBe(0);
         expect(n1.process.pid).toBe(pid);
         await cluster.waitAllListedReady();
-        // The old main thread cannot close the descriptors of a crashed proxy thread, so native I/O would leak them.
-        expect((await n1.call('GET', '/v1/status')).body.proxyThreads[0].io).toBe('node');
+        // Before 0.3.0, the main thread cannot close the descriptors of a crashed proxy thread, so native I/O would leak them.
+        const io = async ({ call }: ClusterNode) => (await call('GET', '/v1/status')).body.proxyThreads[0].io;
+        expect(await io(n1)).toBe(from.hasLevel5 ? await io(n2) : 'node');
         const raised = `feature level ${CURRENT_FEATURE_LEVEL}`;
         await waitFor(raised, async () => (await summaries(n1)).includes(raised));
         await expectAgreement(cluster, [n1]);
-        await users.round(3);
+        await expectServed(3);
 
         const { acknowledged, possible } = await writer.stop();
         stop.abort();
@@ -140,6 +153,7 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
         for (const { call } of cluster.nodes) await expectStored(call, { ...stored, drains: [] });
         for (const { id, call } of cluster.nodes)
           expect((await call('GET', '/metrics')).body, id).toContain('flotilla_members_fenced 0\n');
+        await level5?.expectPluginClosed(n3);
       },
       TIMEOUT_MS,
     );

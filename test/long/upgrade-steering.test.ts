@@ -1,6 +1,6 @@
 /**
- * Upgrades a cluster from the real code of 0.2.0 while it holds a virtual address, serves DNS, forwards connections in
- * the kernel and holds a lock. A release run repeats this with the log in etcd.
+ * Upgrades a cluster from the real code of the last release while it holds a virtual address, serves DNS, forwards
+ * connections in the kernel and holds a lock. A release run repeats this from 0.2.0, and with the log in etcd.
  */
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
@@ -16,7 +16,6 @@ import { SteeredCluster } from '../harness/steered-cluster.ts';
 import { has } from '../interop/tools.ts';
 import { expectUnbroken } from './expect-unbroken.ts';
 
-const RELEASE = RELEASES['0.2.0'].commit;
 const ADDRESS = '10.77.0.100';
 const KERNEL_PORT = 5432;
 const BACKENDS = ['b1', 'b2'];
@@ -39,11 +38,14 @@ const LISTENERS = [
   { name: 'db', port: KERNEL_PORT, protocol: 'tcp', engine: 'kernel', routes: [{ pool: 'db' }] },
 ];
 
-const isPossible = canMakeNetworks() && has('etcd') && hasRelease(RELEASE);
-
+const VERSIONS = IS_RELEASE_RUN ? (['0.2.0', '0.3.0'] as const) : (['0.3.0'] as const);
 const LOGS = IS_RELEASE_RUN ? ['the built-in log', 'etcd'] : ['the built-in log'];
+const CASES = VERSIONS.flatMap((version) => LOGS.map((log) => [version, log] as const));
 
-describe.skipIf(!isPossible).each(LOGS)('an upgrade from 0.2.0 with %s', (log) => {
+const isPossible =
+  canMakeNetworks() && has('etcd') && VERSIONS.every((version) => hasRelease(RELEASES[version].commit));
+
+describe.skipIf(!isPossible).each(CASES)('an upgrade from %s with %s', (version, log) => {
   const scratch = mkdtempSync(join(tmpdir(), 'flotilla-upgrade-'));
   /** n1 runs from this symbolic link, which is switched for its restart in place. */
   const link = join(scratch, 'flotilla');
@@ -51,7 +53,7 @@ describe.skipIf(!isPossible).each(LOGS)('an upgrade from 0.2.0 with %s', (log) =
   let cluster: SteeredCluster;
 
   beforeAll(async () => {
-    released = await releasedCode(RELEASE);
+    released = await releasedCode(RELEASES[version].commit);
     const settings = () => ({
       FLOTILLA_SNAPSHOT_EVERY: '50',
       FLOTILLA_KEY: Buffer.alloc(32, 7).toString('base64'),

@@ -4,10 +4,12 @@
  */
 import fc from 'fast-check';
 import type { Entry } from '@flotilla/raft';
+import { rounds } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { featureLevel } from '../limits.ts';
 import * as present from './index.ts';
 import { step, SETUP_COMMANDS } from './testing/arbitrary.ts';
+import { commandsAt } from './testing/from-schemas.ts';
 import { TEST_PINS_MAX_COUNT, type TestCommand } from './testing/log.ts';
 import { NEXT_VERSION, withLater } from './testing/next-version.ts';
 import { type Version, Versions } from '../testing/versions.ts';
@@ -77,6 +79,22 @@ it.each(LEVELS)('all versions that support level %i compute the same digests and
   );
   expect(accepted).toBeGreaterThan(200);
 });
+
+it.each(RELEASES.filter(({ level }) => level >= 5))(
+  'accepts, stores and rejects every field and command of level $level exactly as the released versions do',
+  ({ level }) => {
+    const together = [present, ...released.filter((item) => item.level >= level).map(({ version }) => version)];
+    const commands = fc.array(commandsAt(level), { maxLength: STEPS_MAX_COUNT, size: 'max' });
+    let accepted = 0;
+    fc.assert(
+      fc.property(commands, (list) => {
+        accepted += play(level, together, present, [...SETUP_COMMANDS, ...list]).accepted;
+      }),
+      { numRuns: rounds(100, 2_000) },
+    );
+    expect(accepted).toBeGreaterThan(1_200);
+  },
+);
 
 it.each([3, 4])('rejects ACME and join tokens at level %i exactly as the released versions do', (level) => {
   const together = [present, ...released.filter((item) => item.level >= level).map(({ version }) => version)];

@@ -7,5 +7,6 @@ export * from './proxy-thread.ts';
 export * from './test-backend.ts';
 export * from '../features/kubernetes/ingress/testing.ts';
 export { gatewayApi } from '../features/kubernetes/gateway/testing.ts';
+export { StubCa } from '../features/acme/testing/stub-ca.ts';
 export * from '../features/docker/testing/containers.ts';
 export * from '../features/docker/testing/engine-server.ts';
