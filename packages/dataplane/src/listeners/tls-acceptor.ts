@@ -128,12 +128,15 @@ export class TlsAcceptor {
     socket.on('error', () => socket.destroy());
     // Node.js can reset only a plain socket. Closing without close_notify is the equivalent.
     socket.resetAndDestroy = () => socket.destroy();
+    // This call also clears OpenSSL's error queue. An optional certificate with a wrong signature leaves an entry there,
+    // which Node.js would report as an error of the socket.
+    const certificate = socket.getPeerX509Certificate();
     const secured = {
       socket,
       alpn: socket.alpnProtocol || '',
       protocol: socket.getProtocol() ?? '',
       cipher: socket.getCipher().name,
-      clientCertificate: socket.authorized ? socket.getPeerX509Certificate() : undefined,
+      clientCertificate: socket.authorized ? certificate : undefined,
     };
     // OpenSSL is still processing the handshake, and destroying a resumed session now would crash the process.
     setImmediate(() => (done === undefined || socket.destroyed ? socket.destroy() : done(secured)));
