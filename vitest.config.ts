@@ -42,18 +42,16 @@ const EXTENDED_TESTS = [
 const IS_RELEASE = process.env['FLOTILLA_TEST_RELEASE'] === '1';
 
 /**
- * The tests of the data plane that also run with the other I/O implementations. Epoll differs from io_uring only in how
- * it reads and writes, and the sockets of Node.js also in TLS. A release run repeats all tests.
+ * The tests of the data plane that also run with the other I/O implementations, because they depend on how sockets are
+ * read and written. A release run repeats all tests. Files that use `describeEachIo` need no repetition.
  */
-const TRANSFER_TESTS = ['downstream/closing', 'request/{keep-alive-race,streaming}', 'wire/isolation'];
-const IO_TESTS = {
-  epoll: TRANSFER_TESTS,
-  node: [
-    ...TRANSFER_TESTS,
-    'listeners/{https-passthrough,stream-tls,tls-challenge,tls-termination}',
-    'upstream/early-responses',
-  ],
-};
+const IO_TESTS_OF_BOTH = [
+  'downstream/closing',
+  'listeners/{https-passthrough,stream-tls,tls-challenge}',
+  'request/{keep-alive-race,streaming}',
+  'wire/isolation',
+];
+const IO_TESTS = { epoll: IO_TESTS_OF_BOTH, node: [...IO_TESTS_OF_BOTH, 'upstream/early-responses'] };
 
 const seed = (process.env['FLOTILLA_TEST_SEED'] ||= String(randomInt(2 ** 31)));
 if (!/^\d{1,10}$/.test(seed))

@@ -9,12 +9,13 @@ import { connect as connectTls, type ConnectionOptions, type TLSSocket } from 'n
 import type { ProxyIo } from '@flotilla/shared';
 import { POLL } from '@flotilla/shared/runtime';
 import { CERTIFICATE_ONE, waitFor } from '@flotilla/shared/testing';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { SocketWriter } from '../http1/socket-writer.ts';
 import { peekServerName } from '../listeners/peek-server-name.ts';
 import { TlsAcceptor } from '../listeners/tls-acceptor.ts';
 import { TicketKey } from '../listeners/tls-ticket-key.ts';
 import { TestAuthority } from '../testing/certificates.ts';
+import { describeIo } from '../testing/each-io.ts';
 import { RawPeer, rawClient } from '../testing/raw-tcp.ts';
 import { listenOnLoopback } from '../testing/wire-server.ts';
 import type { NativeWire } from './native-wire.ts';
@@ -22,7 +23,7 @@ import { receive } from './receive.ts';
 import type { Wire } from './wire.ts';
 import { atEndOfTurn } from './write-turn.ts';
 
-const NATIVE_IO: readonly ProxyIo[] = process.platform === 'linux' ? ['io_uring', 'epoll'] : [];
+const NATIVE_IO: readonly ProxyIo[] = ['io_uring', 'epoll'];
 const CORRUPT_RECORD = Buffer.concat([Buffer.from([23, 3, 3, 0, 32]), Buffer.alloc(32)]);
 const OPTIONAL_CLIENT_AUTH = {
   minVersion: '1.3',
@@ -105,7 +106,7 @@ function crash(): never {
   throw new Error('crash');
 }
 
-describe.each(NATIVE_IO)('%s', (io) => {
+describeIo(NATIVE_IO, (io) => {
   test.each(['paused', 'half-closed'])('does not spin if the peer resets a %s connection', async (state) => {
     const { port, wires } = await listen(io, false);
     const client = await dial(port);
@@ -202,7 +203,7 @@ describe.each(NATIVE_IO)('%s', (io) => {
 });
 
 // TLS does not use io_uring, so one implementation is enough.
-describe.each(NATIVE_IO.slice(-1))('TLS with %s', (io) => {
+describeIo(['epoll'], (io) => {
   test('completes a handshake and reads a record that arrive byte by byte', async () => {
     const { port } = await listen(io, true);
     const drip: Send = (tcp, bytes, done) => {

@@ -3,11 +3,13 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import type { Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import { PROXY_IO, type ProxyIo } from '@flotilla/shared';
+import type { ProxyIo } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { SocketWriter } from '../http1/socket-writer.ts';
 import { TestAuthority } from '../testing/certificates.ts';
+import { describeEachIo } from '../testing/each-io.ts';
+import { TEST_IO } from '../testing/io.ts';
 import { listenOnLoopback } from '../testing/wire-server.ts';
 import { NativeWire } from './native-wire.ts';
 import type { WireServer } from './wire-server.ts';
@@ -28,9 +30,8 @@ interface Kind {
   readonly isTls: boolean;
   readonly io: ProxyIo;
 }
-const PLAIN: Kind = { isTls: false, io: 'io_uring' };
-const TLS: Kind = { isTls: true, io: 'io_uring' };
-const KINDS = PROXY_IO.flatMap((io) => [false, true].map((isTls) => ({ io, isTls })));
+const PLAIN: Kind = { isTls: false, io: TEST_IO };
+const TLS: Kind = { isTls: true, io: TEST_IO };
 
 /** Starts a server. Each call to `next` resolves with the next accepted connection. */
 async function listen({ isTls, io }: Kind): Promise<{ port: number; next: () => Promise<Wire> }> {
@@ -74,10 +75,10 @@ async function readAll(client: Socket): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-describe.each(KINDS)('$io, TLS: $isTls', (kind) => {
+function defineTests(kind: Kind): void {
   test('uses the selected implementation', async () => {
     const { wire } = await pair(kind);
-    expect(wire instanceof NativeWire).toBe(kind.io !== 'node' && process.platform === 'linux');
+    expect(wire instanceof NativeWire).toBe(kind.io !== 'node');
     wire.destroy();
   });
 
@@ -205,14 +206,20 @@ describe.each(KINDS)('$io, TLS: $isTls', (kind) => {
     out.writeFlushed();
     client.end();
   });
-});
+}
 
-test.each(PROXY_IO)('resetAndDestroy with %s sends a reset to the peer', async (io) => {
-  const { wire, client } = await pair({ io, isTls: false });
-  const failure = new Promise<NodeJS.ErrnoException>((resolve) => client.once('error', resolve));
-  wire.resetAndDestroy();
-  client.resume();
-  expect(await failure).toMatchObject({ code: 'ECONNRESET' });
+describeEachIo((io) => {
+  describe.each([false, true])('TLS: %s', (isTls) => {
+    defineTests({ io, isTls });
+  });
+
+  test('resetAndDestroy sends a reset to the peer', async () => {
+    const { wire, client } = await pair({ io, isTls: false });
+    const failure = new Promise<NodeJS.ErrnoException>((resolve) => client.once('error', resolve));
+    wire.resetAndDestroy();
+    client.resume();
+    expect(await failure).toMatchObject({ code: 'ECONNRESET' });
+  });
 });
 
 test("concurrent connections do not see each other's data in the shared read buffer", async () => {
