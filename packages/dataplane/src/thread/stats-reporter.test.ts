@@ -23,7 +23,8 @@ beforeAll(() => void (proxy = new StreamFixture()));
 beforeEach(async () => {
   await proxy.reset();
   await proxy.thread.stats();
-  proxy.thread.received.length = 0;
+  // The fixture reads the active I/O implementation from `hello`.
+  proxy.thread.received.splice(0, Infinity, ...proxy.thread.of('hello'));
 });
 afterAll(() => proxy.close());
 
