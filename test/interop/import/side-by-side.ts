@@ -79,8 +79,18 @@ export class SideBySide {
 
   /** Returns the original's handling of the requests, and what it has printed. */
   async runOriginal(path: string, probes: readonly Probe[]): Promise<{ seen: Observation[]; output: string }> {
+    const server = await this.#startOriginal(path, [...new Set(probes.map(({ port }) => port))]);
+    let seen: Observation[];
+    try {
+      seen = await this.#observe(probes);
+    } finally {
+      await server.end();
+    }
+    return { seen, output: server.output };
+  }
+
+  #startOriginal(path: string, ports: readonly number[]): Promise<ExternalServer> {
     const { directory } = this.scratch;
-    const ports = [...new Set(probes.map(({ port }) => port))];
     const nginx = () => {
       const local = `http { access_log off; ${TEMPORARY.join(' ').replaceAll('DIR', directory)}`;
       const file = this.scratch.file('running.conf', readFileSync(path, 'utf8').replace('http {', local));
@@ -90,16 +100,27 @@ export class SideBySide {
         ports,
       );
     };
-    const server = await (path.endsWith('.conf')
-      ? nginx()
-      : ExternalServer.start('haproxy', ['-db', '-f', path], ports));
-    let seen: Observation[];
+    return path.endsWith('.conf') ? nginx() : ExternalServer.start('haproxy', ['-db', '-f', path], ports);
+  }
+
+  /** Runs a client against the listener on 8080 of each proxy. `closed` lists the directives that are unsafe. */
+  async both<T>(name: string, source: string, client: (port: number) => Promise<T>) {
+    const { path } = this.prepare(name, source, 0);
+    const port = this.#ports.get('8080')!;
+    const server = await this.#startOriginal(path, [port]);
+    let before: T;
     try {
-      seen = await this.#observe(probes);
+      before = await client(port);
     } finally {
       await server.end();
     }
-    return { seen, output: server.output };
+    const { resolved, findings, errors } = await importFiles([path]);
+    if (errors.length > 0) throw new Error(`the imported configuration is invalid: ${JSON.stringify(errors)}`);
+    await this.#edge.configure(resolved);
+    const after = await client(port);
+    await this.#edge.configure({ listeners: [], pools: [] });
+    const closed = findings.filter(({ outcome }) => outcome === 'unsafe');
+    return { before, after, closed: closed.map(({ directive }) => directive.text) };
   }
 
   async compare(name: string, source: string, count: number): Promise<Comparison> {

@@ -15,7 +15,7 @@ const TOKEN = new RegExp(
     String.raw`\\Q.*?(?:\\E|$)`,
     String.raw`\\(?:x\{\w+\}|x[\da-fA-F]{2}|[pP]\{\w+\}|c.|.)`,
     String.raw`\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]])*\]`,
-    String.raw`\(\?(?:#[^)]*\)|P?<\w+>|'\w+'|<?[=!]|P?.)`,
+    String.raw`\(\?(?:#[^)]*\)|P?<\w+>|'\w+'|<?[=!]|[imsU-]+[:)]|P?.)`,
     String.raw`(?:[*+?]|\{\d+(?:,\d*)?\})[+?]?`,
     '.',
   ].join('|'),
@@ -50,9 +50,12 @@ export function escapeRegex(text: string): string {
   return text.replace(/[\\^$.|?*+()[\]{}]/g, '\\$&');
 }
 
+/** Splits an expression into escapes, classes, quantifiers, the starts of groups, and single characters. */
+export const tokensOf = (pattern: string): string[] => pattern.match(TOKEN) ?? [];
+
 /** With `ignoreCase`, the pattern starts with `(?i)`. */
 export function convertRegex(pcre: string, { ignoreCase = false } = {}): ConvertedRegex {
-  const tokens = (pcre.match(TOKEN) ?? []).filter((token) => !token.startsWith('(?#'));
+  const tokens = tokensOf(pcre).filter((token) => !token.startsWith('(?#'));
   const groups = new Map<string, number>();
   let [pattern, groupCount] = [ignoreCase ? '(?i)' : '', 0];
   for (const [at, token] of tokens.entries()) {

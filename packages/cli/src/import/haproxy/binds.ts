@@ -30,7 +30,7 @@ const REMARKS: readonly (readonly [RegExp, 'different' | 'unsupported' | 'close'
   [/^(ciphers|ciphersuites|curves|ecdhe|sigalgs|ssl-max-ver|force-(sslv3|tlsv1[0-2]))$/, 'different', CIPHERS],
   [/^strict-sni$/, 'different', 'A client with an unknown server name gets the first certificate.'],
   [/^generate-certificates$/, 'unsupported', 'Flotilla does not sign certificates. Use `acme`.'],
-  [/^accept-netscaler-cip$/, 'unsupported', 'Make the NetScaler send the PROXY protocol.'],
+  [/^accept-netscaler-cip$/, 'close', 'Make the NetScaler send the PROXY protocol.'],
   [/^(interface|namespace)$/, 'close', 'Listeners cannot be limited to an interface. List its IPs in `addresses`.'],
 ];
 

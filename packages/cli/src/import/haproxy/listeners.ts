@@ -111,15 +111,16 @@ function listenerOf(frontends: Frontends, frontend: Scope, group: BindGroup, por
     return null;
   }
   for (const key of keys) taken.set(key, proxy.name);
+  const bind = { tls: tls !== undefined, port, acceptsProxy: options.has('accept-proxy') };
   const listener: Listener = {
     name: '',
     port,
     ...(isWildcard ? {} : { addresses: [...hosts] }),
     protocol: proxy.mode === 'tcp' ? 'tcp' : tls === undefined ? 'http' : 'https',
     ...(tls && { tls }),
-    ...translateRules(proxy, { tls: tls !== undefined, port }, frontends.proxiesAt(port), shared.context),
+    ...translateRules(proxy, bind, frontends.proxiesAt(port), shared.context),
   };
-  if (options.has('accept-proxy')) {
+  if (bind.acceptsProxy) {
     listener.proxyProtocol = { accept: true, trusted: [...EVERYONE] };
     report.different(statements[0], 'As before, any peer may send a PROXY header. Narrow `proxyProtocol.trusted`.');
   }

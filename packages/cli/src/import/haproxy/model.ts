@@ -28,4 +28,5 @@ export interface Proxies {
 export interface Bind {
   readonly tls: boolean;
   readonly port: number;
+  readonly acceptsProxy: boolean;
 }

@@ -50,7 +50,7 @@ function certificatesOfList(scope: Scope, { statement, value }: Option): string[
   }
   return file.text.split('\n').flatMap((line) => {
     const [path, ...rest] = splitLine(line, () => undefined).words;
-    if (/(?:^|[ [])(?:verify (?!none)|crl-file)/.test(rest.join(' '))) {
+    if (/(?:^|[ [])(?:verify (?!none)|crl-file|ca-file|ca-verify-file)/.test(rest.join(' '))) {
       scope.close(statement, `${value} verifies clients for ${path}, but \`clientCa\` applies to a whole listener.`);
     } else if (rest.length > 0) {
       scope.report.different(statement, 'Certificates are selected by their own names, and share all TLS settings.');

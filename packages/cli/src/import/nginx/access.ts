@@ -3,7 +3,7 @@ import { basename } from 'node:path';
 import { isCidr } from '@flotilla/shared/schema';
 import { type Filter, validName } from '../draft.ts';
 import { authRequest } from './auth-request.ts';
-import { knowsClientIp } from './client-ip.ts';
+import { knowsClientIp, SKIPPED_PROXY, withSkippedProxy } from './client-ip.ts';
 import type { Statement } from './parse.ts';
 import { parameter, pathIn, placeOf, type Scope } from './scope.ts';
 import { type Branch, type Section, type Site, Untranslatable } from './site.ts';
@@ -54,16 +54,22 @@ export function accessOf(branch: Branch, site: Site): { filters: Filter[]; branc
   const satisfy = scope.use('satisfy');
   let filters: Filter[];
   if (satisfy?.args[0] === 'any' && logins.length > 0) {
-    if (logins.length > 1) site.report.different(satisfy, 'Clients must pass both auth_basic and auth_request.');
+    if (basic.length > 0 && logins.length > 1)
+      site.report.different(satisfy, 'Clients must pass both auth_basic and auth_request.');
     // Only an explicit `allow` exempts a client.
     const others = deniedClients([...rules, { statement: satisfy, allows: false, network: null }]);
     filters = others.flatMap((when) =>
-      logins.map((login) => (Object.keys(when).length > 0 ? { ...login, when } : login)),
+      logins.map((login) => (Object.keys(when).length > 0 ? { ...login, when: { ...login.when, ...when } } : login)),
     );
   } else {
     const denied = deniedClients(rules);
     if (denied.some((when) => Object.keys(when).length === 0)) return null;
     filters = [...denied.map((when): Filter => ({ type: 'deny', when })), ...logins];
+  }
+  const doubtful = first?.network || logins.length > basic.length ? withSkippedProxy(scope, site) : null;
+  if (doubtful !== null) {
+    filters.unshift({ type: 'deny', when: doubtful });
+    site.report.different(first?.statement ?? scope.statement, `Requests with ${SKIPPED_PROXY} are denied.`);
   }
   return { filters: [...rateLimits(scope, site), ...filters], branch: { ...branch, variables } };
 }

@@ -2,6 +2,7 @@
 import { RESERVED_HEADERS } from '@flotilla/shared';
 import type { Filter } from '../draft.ts';
 import { restrictionAdvice } from './catalog.ts';
+import { knowsClientIp } from './client-ip.ts';
 import { locationFor, namedLocation } from './locations.ts';
 import type { Statement } from './parse.ts';
 import { poolFor } from './pools.ts';
@@ -10,8 +11,21 @@ import type { Scope } from './scope.ts';
 import { type Branch, type Site, Untranslatable } from './site.ts';
 import { isConstant, template } from './variables.ts';
 
-/** The filter sends these headers itself. */
-const FORWARDED = /^x-(?:forwarded-(?:for|proto|host|uri|method)|real-ip|request-id)$/i;
+/** The filter does not pass on the client's headers with these names. */
+const REPLACED = /^(?:x-forwarded-|x-original-|forwarded$)/;
+/** The values that the filter sends, by header. */
+const forwardedValues = ({ isTls }: Site): ReadonlyMap<string, readonly string[]> =>
+  new Map([
+    ['x-forwarded-for', ['%{clientIp}']],
+    ['x-real-ip', ['%{clientIp}']],
+    ['x-forwarded-proto', [isTls ? 'https' : 'http']],
+    ['x-forwarded-host', ['%{authority}', '%{host}']],
+    ['x-forwarded-uri', ['%{target}']],
+    ['x-forwarded-method', ['%{method}']],
+    ['x-request-id', ['%{requestId}']],
+  ]);
+/** These change the request to the server in a way that the filter cannot, unless they have this value. */
+const REQUEST_SETTINGS = { proxy_method: 'GET', proxy_pass_request_headers: 'on', proxy_set_body: '' };
 /** oauth2-proxy and others use these only to build their redirects. */
 const ADVISORY = /^x-(?:scheme|auth-request-redirect)$/i;
 
@@ -21,14 +35,21 @@ export function authRequest(branch: Branch, variables: Map<string, string | null
   const statement = scope.use('auth_request');
   const [uri = 'off'] = statement?.args ?? [];
   if (statement === undefined || uri === 'off') return [];
-  const location = uri.includes('$') ? null : locationFor(site.server, uri);
+  const location = /[$?]/.test(uri) ? null : locationFor(site.server, uri);
   const pass = location === null ? undefined : passOf(location.scope);
   if (location === null || pass?.name !== 'proxy_pass' || location.scope.children.some(decidesItself))
     throw unsafe(statement, 'Its location must only pass the request to a server.');
   const [restriction] = location.scope.restrictions;
   if (restriction !== undefined) throw new Untranslatable(restriction, 'unsafe', restrictionAdvice(restriction));
 
-  const inner = { ...branch, scope: location.scope, variables: assigned(location.scope, branch, site) };
+  for (const [name, usual] of Object.entries(REQUEST_SETTINGS)) {
+    const change = location.scope.use(name);
+    if (change !== undefined && change.args[0] !== usual)
+      throw unsafe(change, "The authentication server always gets a GET request with the client's headers.");
+  }
+
+  // The subrequest has its own `$uri`, and no arguments.
+  const inner = assigned({ ...branch, scope: location.scope, path: `${uri}?` }, site);
   try {
     const destination = destinationOf(pass, inner, site);
     const rest = pass.args[0]?.includes('$') ? '' : uri.slice(location.prefix?.length);
@@ -39,6 +60,7 @@ export function authRequest(branch: Branch, variables: Map<string, string | null
     const signInUrl = signInUrlOf({ ...branch, variables }, site);
     site.report.different(statement, 'Clients get every response of the server other than 2xx, not only 401 and 403.');
     return [
+      ...portFilters(inner, site),
       { type: 'forward-auth', pool: poolFor(destination, location.scope, site), path, host, copyHeaders, signInUrl },
     ];
   } catch (error) {
@@ -46,19 +68,44 @@ export function authRequest(branch: Branch, variables: Map<string, string | null
   }
 }
 
-const decidesItself = ({ name }: Statement): boolean => /^(?:if|return|rewrite|try_files|proxy_set_body)$/.test(name);
+const decidesItself = ({ name }: Statement): boolean => /^(?:if|return|rewrite|try_files|limit_except)$/.test(name);
 
 const unsafe = (statement: Statement, reason: string): Untranslatable =>
   new Untranslatable(statement, 'unsafe', `${reason} See docs/filters/forward-auth.md.`);
 
-function assigned(scope: Scope, branch: Branch, site: Site): Branch['variables'] {
-  const variables = new Map(branch.variables);
-  for (const statement of scope.own('set')) {
-    const [name = '', text = ''] = statement.args;
-    variables.set(name.slice(1).toLowerCase(), template(text, { ...branch, variables }, site));
+/** A subrequest runs the `set` directives of the server again, and then those of its location. */
+function assigned(branch: Branch, site: Site): Branch {
+  const variables = new Map(branch.variables).set('args', '').set('query_string', '');
+  const nameOf = ({ args: [name = ''] }: Statement): string => name.slice(1).toLowerCase();
+  for (const statement of [...site.server.children, ...branch.scope.children]) {
+    if (statement.name === 'if')
+      for (const child of statement.children ?? []) if (child.name === 'set') variables.set(nameOf(child), null);
+    if (statement.name !== 'set') continue;
+    variables.set(nameOf(statement), template(statement.args[1] ?? '', { ...branch, variables }, site));
     site.report.translated(statement);
   }
-  return variables;
+  return { ...branch, variables };
+}
+
+/** `$host` has no port, but the filter forwards that of the client, who could avoid the rules for a host with it. */
+function portFilters(branch: Branch, site: Site): Filter[] {
+  const statement = branch.scope
+    .all('proxy_set_header')
+    .find(
+      ({ args: [name = '', text = ''] }) =>
+        /^x-forwarded-host$/i.test(name) && template(text, branch, site) === '%{host}',
+    );
+  if (statement === undefined) return [];
+  if (site.port !== (site.isTls ? 443 : 80))
+    throw unsafe(
+      statement,
+      'The authentication server would get the host with its port. If it expects that, use $http_host.',
+    );
+  site.report.different(
+    statement,
+    'Requests with a port in their Host header are denied, because it would be sent along.',
+  );
+  return [{ type: 'deny', when: { headerRegex: { host: ':\\d*$' } } }];
 }
 
 /** Returns the Host header, and checks that the server needs no header that the filter does not send. */
@@ -70,11 +117,16 @@ function hostFor(branch: Branch, site: Site): string | null {
     const [key, value] = [name.toLowerCase(), template(text, branch, site)];
     if (key === 'host' && value !== null) host = value;
     else if (ADVISORY.test(name)) site.report.different(statement, 'The authentication server does not get it.');
-    else if (!FORWARDED.test(name) && !RESERVED_HEADERS.includes(key) && value !== `%{header.${key}}`)
-      throw unsafe(statement, 'The authentication server would not get this header, and may base its decision on it.');
+    else if (!RESERVED_HEADERS.includes(key) && !isSent(key, value, branch, site))
+      throw unsafe(statement, 'The authentication server would not get this value, and may base its decision on it.');
     site.report.translated(statement);
   }
   return host;
+}
+
+function isSent(name: string, value: string | null, { scope }: Branch, site: Site): boolean {
+  if (value === null || (value === '%{clientIp}' && !knowsClientIp(scope, site))) return false;
+  return (forwardedValues(site).get(name) ?? (REPLACED.test(name) ? [] : [`%{header.${name}}`])).includes(value);
 }
 
 function copiedHeaders(scope: Scope, variables: Map<string, string | null>, { report }: Site): string[] {

@@ -1,6 +1,8 @@
 /** Translates the realip module, and decides whether Flotilla sees the same client address as nginx. */
 import { isCidr } from '@flotilla/shared/schema';
 import type { Listener } from '../draft.ts';
+import { skippedAddressRegex } from '../list-regex.ts';
+import type { Negation } from './matches.ts';
 import type { Report } from '../report.ts';
 import type { Scope } from './scope.ts';
 import type { Site } from './site.ts';
@@ -38,10 +40,21 @@ export function proxySettings(
 }
 
 /** If not, a client could choose the address to which rules apply. */
-export function knowsClientIp(scope: Scope, { trustedProxies, acceptsProxyProtocol }: Site): boolean {
+export function knowsClientIp(scope: Scope, site: Site): boolean {
+  const { trustedProxies, acceptsProxyProtocol, proxyProtocolPeers } = site;
   const [sources, header] = [new Set(sourcesOf(scope)), headerOf(scope)];
-  if (header === 'proxy_protocol') return trustedProxies.length === 0 && (!acceptsProxyProtocol || sources.size > 0);
+  if (header === 'proxy_protocol')
+    return trustedProxies.length === 0 && proxyProtocolPeers.every((peer) => sources.has(peer));
   if (acceptsProxyProtocol || sources.symmetricDifference(new Set(trustedProxies)).size > 0) return false;
   // Cloudflare also appends the client to X-Forwarded-For. Other proxies may forward that header unchanged.
   return sources.size === 0 || header === 'x-forwarded-for' || header === 'cf-connecting-ip';
+}
+
+export const SKIPPED_PROXY = 'an X-Forwarded-For that has several addresses and ends with that of a trusted proxy';
+
+/** Returns the requests for which Flotilla looks further back in X-Forwarded-For than nginx, or null. */
+export function withSkippedProxy(scope: Scope, { trustedProxies }: Site): Negation | null {
+  const isRecursive = headerOf(scope) === 'x-forwarded-for' && scope.one('real_ip_recursive')?.args[0] === 'on';
+  if (trustedProxies.length === 0 || isRecursive) return null;
+  return { headerRegex: { 'x-forwarded-for': skippedAddressRegex(trustedProxies) } };
 }

@@ -1,10 +1,13 @@
 /** Translates the tests of `if`, `map` and `geo` into route conditions. */
-import { isCidr } from '@flotilla/shared/schema';
+import { canonicalIp, isCidr } from '@flotilla/shared/schema';
 import type { Match } from '../draft.ts';
-import { convertRegex } from '../regex.ts';
-import { knowsClientIp } from './client-ip.ts';
-import { matchesRegex, noneOf } from './matches.ts';
+import { convertRegex, escapeRegex } from '../regex.ts';
+import { knowsClientIp, SKIPPED_PROXY, withSkippedProxy } from './client-ip.ts';
+import { addGuard, METHODS } from './guards.ts';
+import { dependsOnSlashes } from './locations.ts';
+import { exactMatch, noneOf, pathPattern } from './matches.ts';
 import type { Statement } from './parse.ts';
+import { argumentTest, cookieTest, headerTest, passes, queryStringTest, type Test } from './request-values.ts';
 import type { Branch, Site } from './site.ts';
 import { isConstant, template } from './variables.ts';
 
@@ -16,15 +19,23 @@ export interface Condition {
 }
 
 /** One entry of a `map` or `geo` block. */
-interface Case extends Condition {
+export interface Case extends Condition {
   readonly value: string;
 }
 
-type Test = { readonly equals: string } | { readonly pattern: string };
+/** The template that is tested. A `map` does not try its expressions on an empty value. */
+interface Subject {
+  readonly text: string;
+  readonly isMapped: boolean;
+  readonly site: Site;
+}
 
-const METHODS = ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS', 'TRACE', 'CONNECT'];
 /** `$request_uri` includes the query, so only a test of its start is the same as a test of the path. */
 const PATH_START = /^(?:\(\?i\))?\^(?:[\w/-]|\\[./]|\([\w/|-]*\))*$/;
+/** Normalization removes repeated slashes and dot segments from the path that conditions see. */
+const NOT_NORMALIZED = /\/[(|)]*\\?\/|\\\.[(|)]*\\[./]/;
+/** The existence of a file whose name comes from the client can be an access rule. */
+const CLIENT_VARIABLE = /\$\{?(?:(?:binary_)?remote_|cookie_|arg_|http_(?!host))/;
 
 const constant = (isMet: boolean): Match[] => (isMet ? [{}] : []);
 
@@ -35,10 +46,12 @@ export function ifCondition(statement: Statement, branch: Branch, site: Site): C
   if (words.at(-1) === '') words.pop();
   const [left = '', operator, right = ''] = words[0] === '' ? words.slice(1) : words;
   if (/^!?-[fdex]$/.test(left)) {
+    const refuses = statement.children?.some(({ name, args }) => name === 'return' && args[0]?.startsWith('4'));
+    if (CLIENT_VARIABLE.test(operator ?? '') || (refuses === true && !left.startsWith('!'))) return null;
     site.report.different(statement, 'Flotilla does not look for files, so the file counts as absent.');
     return { alternatives: constant(left.startsWith('!')) };
   }
-  const subject = subjectOf(left, branch, site);
+  const subject = subjectOf(left, branch, site, false);
   if (subject === null) return null;
   if (operator === undefined) return condition(subject, '^(?:[^0]|0.)', '~');
   const operand = operator.endsWith('=') ? template(right, branch, site) : right;
@@ -51,12 +64,14 @@ export function ifCondition(statement: Statement, branch: Branch, site: Site): C
 
 /** Returns the entries in the order in which they take precedence, or null if one cannot be translated. */
 export function mapCases(map: Statement, branch: Branch, site: Site): Case[] | null {
-  const subject = subjectOf(map.args.length > 1 ? (map.args[0] ?? '') : '$remote_addr', branch, site);
+  const subject = subjectOf(map.args.length > 1 ? (map.args[0] ?? '') : '$remote_addr', branch, site, true);
   const entries = map.children ?? [];
   const hasHostNames = entries.some(({ name }) => name === 'hostnames');
   const cases: Case[] = [];
-  if (subject === null || (map.name === 'geo' && subject !== '%{clientIp}')) return null;
-  for (const { name, args } of entries.toSorted((a, b) => rank(a.name, map) - rank(b.name, map))) {
+  if (subject === null || (map.name === 'geo' && subject.text !== '%{clientIp}')) return null;
+  // If `geo` has a network twice, the later entry counts.
+  const unique = map.name === 'geo' ? [...new Map(entries.map((entry) => [entry.name, entry])).values()] : entries;
+  for (const { name, args } of unique.toSorted((a, b) => rank(a.name, map) - rank(b.name, map))) {
     const [value] = args;
     if (name === 'default' || name === 'hostnames' || name === 'volatile') continue;
     if (name === 'include' || value === undefined) return null;
@@ -81,16 +96,18 @@ function rank(key: string, { name }: Statement): number {
 const networkCondition = (key: string): Condition | null =>
   isCidr(key) ? { alternatives: [{ clientIp: [key] }] } : null;
 
-function keyCondition(subject: string, key: string, hasHostNames: boolean): Condition | null {
+function keyCondition(subject: Subject, key: string, hasHostNames: boolean): Condition | null {
   const [, operator, pattern = ''] = /^(~\*?)(.*)/s.exec(key) ?? [];
   if (operator !== undefined) return condition(subject, pattern, operator);
   const text = key.replace(/^\\/, '');
-  if (hasHostNames && /^[*.]|\*$/.test(text)) return condition(subject, wildcardPattern(text), '~*');
+  // Unlike `$host`, another value can still have the final dot that `hostnames` ignores.
+  const end = hasHostNames && subject.text !== '%{host}' && text !== '' ? '\\.?$' : '$';
+  if (hasHostNames && /^[*.]|\*$/.test(text)) return condition(subject, wildcardPattern(text).slice(0, -1) + end, '~*');
   // Keys ignore case. Hosts and methods have only one spelling.
-  if (subject === '%{host}') return condition(subject, text.toLowerCase(), '=');
-  if (subject === '%{method}') return condition(subject, text.toUpperCase(), '=');
-  if (!/[a-z]/i.test(text) || subject === '%{clientIp}') return condition(subject, text, '=');
-  return condition(subject, `^${text.replace(/[^\w/-]/g, '\\$&')}$`, '~*');
+  if (subject.text === '%{host}' || subject.text === '%{clientIp}') return condition(subject, text.toLowerCase(), '=');
+  if (subject.text === '%{method}') return condition(subject, text.toUpperCase(), '=');
+  if (!/[a-z]/i.test(text) && end === '$') return condition(subject, text, '=');
+  return condition(subject, `^${text.replace(/[^\w/-]/g, '\\$&')}${end}`, '~*');
 }
 
 /** Converts `*.example.com`, `.example.com` or `www.*` into a regular expression. */
@@ -99,52 +116,62 @@ export function wildcardPattern(name: string): string {
   return `^${escaped.replace(/^\\\./, '(?:.+\\.)?').replace('*', '.+')}$`;
 }
 
-function subjectOf(text: string, branch: Branch, site: Site): string | null {
+function subjectOf(text: string, branch: Branch, site: Site, isMapped: boolean): Subject | null {
   const subject = text.includes('proxy_add_x') ? null : template(text, branch, site);
-  return subject === '%{clientIp}' && !knowsClientIp(branch.scope, site) ? null : subject;
+  if (subject === null || (subject === '%{query}' && branch.path?.includes('?') === true)) return null;
+  if (subject === '%{clientIp}') {
+    if (!knowsClientIp(branch.scope, site)) return null;
+    const doubtful = withSkippedProxy(branch.scope, site);
+    if (doubtful !== null) addGuard(site, doubtful, SKIPPED_PROXY);
+  }
+  return { text: subject, isMapped, site };
 }
 
-function condition(subject: string, operand: string, operator: string): Condition | null {
+function condition({ text: subject, isMapped, site }: Subject, operand: string, operator: string): Condition | null {
   if (operator === '=') {
-    const alternatives = alternativesFor(subject, { equals: operand });
+    const alternatives = alternativesFor(subject, { equals: operand }, site);
     return alternatives === null ? null : { alternatives };
   }
   const regex = convertRegex(operand, { ignoreCase: operator === '~*' });
   if ('error' in regex || !operator.startsWith('~')) return null;
-  const alternatives = alternativesFor(subject, regex);
+  const alternatives = alternativesFor(subject, { pattern: regex.pattern, skipsEmpty: isMapped }, site);
   return alternatives === null ? null : { alternatives, groups: subject === '%{path}' ? regex.groups : null };
 }
 
-function alternativesFor(subject: string, test: Test): Match[] | null {
-  const passes = (text: string): boolean =>
-    'equals' in test ? text === test.equals : matchesRegex(test.pattern, text);
-  if (isConstant(subject)) return constant(passes(subject));
+function alternativesFor(subject: string, test: Test, site: Site): Match[] | null {
+  if (isConstant(subject)) return constant(passes(test, subject));
   const [, kind, name = ''] = /^%\{(header|query|cookie)\.([^}]+)\}$/.exec(subject) ?? [];
-  if (kind !== undefined || subject === '%{authority}') {
-    const [field, key] = [kind ?? 'header', kind === undefined ? 'host' : name];
-    // nginx does not distinguish an absent value from an empty one.
-    const absent: Match[] = passes('') ? [{ not: [{ [`${field}Regex`]: { [key]: '.' } }] }] : [];
-    if ('pattern' in test) return [{ [`${field}Regex`]: { [key]: test.pattern } }, ...absent];
-    return test.equals === '' ? absent : [{ [field]: { [key]: test.equals } }];
-  }
+  if (kind === 'header') return headerTest(name.toLowerCase(), test, site);
+  if (kind !== undefined) return kind === 'query' ? argumentTest(name, test) : cookieTest(name, test, site);
   switch (subject) {
+    case '%{authority}':
+      return headerTest('host', test, site);
+    case '%{query}':
+      return queryStringTest(test);
     case '%{host}':
       if ('pattern' in test) return [{ hostRegex: test.pattern }];
-      return /^[a-z\d][a-z\d_.-]*$/.test(test.equals) ? [{ host: test.equals }] : [];
+      if (/^[a-z\d][a-z\d_.-]*$/.test(test.equals)) return [{ host: test.equals }];
+      return test.equals.startsWith('[') ? [{ hostRegex: `^${escapeRegex(test.equals)}$` }] : [];
     case '%{method}': {
       // An expression is converted to a list, which is complete only if it consists of names.
       const text = 'equals' in test ? test.equals : test.pattern.replace('(?i)', '').replaceAll('(?:', '(');
       if (!/^[\w^$()|-]+$/.test(text)) return null;
-      const methods = [...new Set([...METHODS, ...(text.toUpperCase().match(/[\w-]+/g) ?? [])])].filter(passes);
+      const methods = [...new Set([...METHODS, ...(text.toUpperCase().match(/[\w-]+/g) ?? [])])].filter((method) =>
+        passes(test, method),
+      );
       return methods.length === 0 ? [] : [{ methods }];
     }
     case '%{path}':
-      if ('pattern' in test) return [{ pathRegex: test.pattern }];
-      return test.equals.startsWith('/') ? [{ path: test.equals }] : [];
+      if (dependsOnSlashes('pattern' in test ? test.pattern : test.equals, site.server)) return null;
+      if ('pattern' in test) return [{ pathRegex: pathPattern(test.pattern) }];
+      return test.equals.startsWith('/') ? [exactMatch(test.equals)] : [];
     case '%{target}':
-      return 'pattern' in test && PATH_START.test(test.pattern) ? [{ pathRegex: test.pattern }] : null;
+      if ('equals' in test || NOT_NORMALIZED.test(test.pattern)) return null;
+      return PATH_START.test(test.pattern) ? [{ pathRegex: test.pattern }] : null;
     case '%{clientIp}':
-      return 'equals' in test && isCidr(test.equals) ? [{ clientIp: [test.equals] }] : null;
+      if ('pattern' in test) return null;
+      // Texts are compared, so a network never matches.
+      return canonicalIp(test.equals) === test.equals ? [{ clientIp: [test.equals] }] : [];
     default:
       return null;
   }

@@ -5,6 +5,7 @@ import type { Listener, Match, Route } from '../draft.ts';
 import { convertRegex } from '../regex.ts';
 import { proxySettings } from './client-ip.ts';
 import { wildcardPattern } from './conditions.ts';
+import { withGuards } from './guards.ts';
 import { addListener, checkVerification, type Socket, socketsOf } from './listen.ts';
 import type { Statement } from './parse.ts';
 import { durationMs, present, parameter, type Scope } from './scope.ts';
@@ -35,14 +36,25 @@ export function translateHttp(section: Section): void {
       headerMs: defaultServer.timeoutMs('client_header_timeout'),
       idleMs: idleMs(defaultServer, section),
     });
-    const shared = { ...section, port, isTls, acceptsProxyProtocol, trustedProxies: listener.trustedProxies ?? [] };
+    const shared = {
+      ...section,
+      port,
+      isTls,
+      acceptsProxyProtocol,
+      trustedProxies: listener.trustedProxies ?? [],
+      proxyProtocolPeers: listener.proxyProtocol?.trusted ?? [],
+      acceptsUnderscores: [...servers].some(acceptsUnderscores),
+    };
     listener.routes = namesOf(socket, section).flatMap((name) =>
-      routesOf(name, socket, { ...shared, server: name.server }),
+      routesOf(name, socket, { ...shared, server: name.server, guards: new Map() }),
     );
     limitConnections(listener, socket, section);
     hoist(listener);
   }
 }
+
+const acceptsUnderscores = (server: Scope): boolean =>
+  server.one('underscores_in_headers')?.args[0] === 'on' || server.one('ignore_invalid_headers')?.args[0] === 'off';
 
 /** Translates a `limit_conn` by client address that all servers of a listener share, unless clients come through a proxy. */
 function limitConnections(listener: Listener, { servers, defaultServer, options }: Socket, section: Section): void {
@@ -77,7 +89,7 @@ function routesOf({ server, match, problem }: ServerName, socket: Socket, site: 
     if (problem !== undefined) throw problem;
     if (site.isTls) checkVerification(server, socket, site);
     const rejection = site.isTls ? server.use('ssl_reject_handshake') : undefined;
-    if (rejection?.args[0] !== 'on') return serverRoutes(match, site);
+    if (rejection?.args[0] !== 'on') return withGuards(match, serverRoutes(match, site), site);
     site.report.different(rejection, 'The handshake succeeds with the first certificate, and requests get 421.');
     return [{ match, respond: { status: 421 } }];
   });
@@ -118,6 +130,8 @@ function parseName(text: string, statement: Statement, server: Scope): ServerNam
   }
   if (text.includes('$')) return unsafe('The name has a variable. Set it in the environment, or replace it.');
   const name = text.toLowerCase();
+  // HTTP/1.0 requests need no Host header.
+  if (name === '') return [{ server, match: { hostRegex: '^$' }, rank: 0 }];
   if (name.startsWith('.')) return [name.slice(1), `*${name}`].flatMap((part) => parseName(part, statement, server));
   if (name.endsWith('.*')) return [{ server, match: { hostRegex: wildcardPattern(name) }, rank: 1 + 1 / name.length }];
   const isValid = isHostName(name.replace(/^\*\./, '')) || canonicalIp(name.replace(/^\[(.*)\]$/, '$1')) !== null;

@@ -77,8 +77,9 @@ export function checkVerification(server: Scope, { servers }: Socket, { report }
     throw unsafe(statement, 'A listener verifies the clients of all its hosts or none. Give this server its own port.');
   const revocation = [server.use('ssl_crl'), server.use('ssl_ocsp')].find((entry) => entry && entry.args[0] !== 'off');
   if (revocation !== undefined) throw unsafe(revocation, 'Flotilla does not check whether certificates are revoked.');
+  const depth = server.use('ssl_verify_depth');
+  if (depth?.args[0] === '0') throw unsafe(depth, 'Flotilla does not limit the length of certificate chains.');
   report.different(statement, 'Clients without a valid certificate fail the handshake. Chains can have any length.');
-  server.use('ssl_verify_depth');
 }
 
 const isUniform = (servers: ReadonlySet<Scope>): boolean => new Set([...servers].map(verificationOf)).size === 1;

@@ -1,7 +1,7 @@
 /** Orders the locations of a server so that the first match is the one that nginx's search selects. */
 import type { Match } from '../draft.ts';
 import { convertRegex } from '../regex.ts';
-import { both, literalStart, prefixMatch } from './matches.ts';
+import { both, exactMatch, literalStart, pathPattern, prefixMatch } from './matches.ts';
 import type { Statement } from './parse.ts';
 import type { Scope } from './scope.ts';
 
@@ -56,7 +56,8 @@ export function locationFor(server: Scope, template: string): Location | null {
   if (location === undefined || location.problem !== undefined || location.addsSlash === true) return null;
   if (start === path) return location.match.not === undefined ? location : null;
   const { match, prefix } = location;
-  return prefix !== null && start.startsWith(prefix) && match.path === undefined ? location : null;
+  const isCertain = (match.not ?? []).every((excluded) => both(known, excluded) === false);
+  return isCertain && prefix !== null && start.startsWith(prefix) && match.path === undefined ? location : null;
 }
 
 function declare(statement: Statement, parent: Scope): Declared {
@@ -104,7 +105,7 @@ function exactLocations(literals: readonly Declared[]): Location[] {
   const locations: Location[] = [];
   for (const { scope, modifier, text } of literals) {
     if (!text.startsWith('/')) continue;
-    if (modifier === '=') locations.push({ scope, match: { path: text }, prefix: text });
+    if (modifier === '=') locations.push({ scope, match: exactMatch(text), prefix: text });
     const path = text.slice(0, -1);
     const isPassed = scope.children.some(({ name }) => name.endsWith('_pass'));
     if (!isPassed || !text.endsWith('/') || path === '' || texts.has(path)) continue;
@@ -119,11 +120,16 @@ function regexLocations({ scope, modifier, text }: Declared): Location[] {
   const regex = convertRegex(text, { ignoreCase });
   if ('error' in regex)
     return withLookahead(scope, text, ignoreCase) ?? [unmatchable(scope, text, ignoreCase, regex.error)];
-  const match = { pathRegex: regex.pattern };
+  if (dependsOnSlashes(text, scope)) return [unmatchable(scope, '', ignoreCase, 'routes see repeated slashes as one')];
+  const match = { pathRegex: pathPattern(regex.pattern) };
   // nginx searches only the expressions among the locations inside an expression.
   const nested = orderOf(scope, false).final.filter(({ prefix }) => prefix === null);
   return [...within(match, nested), { scope, match, prefix: null, groups: regex.groups }];
 }
+
+/** Whether an expression looks for repeated slashes that nginx has not merged. */
+export const dependsOnSlashes = (pattern: string, scope: Scope): boolean =>
+  scope.one('merge_slashes')?.args[0] === 'off' && /\/(?:\\?\/|\{)/.test(pattern);
 
 /** Translates `^/start(?!excluded)`, and the common `/\.(?!well-known)`, by a negation. */
 function withLookahead(scope: Scope, text: string, ignoreCase: boolean): Location[] | null {

@@ -1,7 +1,8 @@
 /** Builds and combines route conditions. */
 import { Regex } from '@flotilla/shared/runtime';
 import type { Match } from '../draft.ts';
-import { escapeRegex } from '../regex.ts';
+import { canConsume } from '../list-regex.ts';
+import { escapeRegex, tokensOf } from '../regex.ts';
 
 export type Negation = NonNullable<Match['not']>[number];
 
@@ -29,7 +30,22 @@ function hasAlternatives(pattern: string): boolean {
 /** nginx compares plain strings, so `/api` also matches `/apix`. A `pathPrefix` matches only whole segments. */
 export function prefixMatch(prefix: string): Negation {
   if (prefix === '/' || prefix === '') return {};
-  return /^\/.*\/$/.test(prefix) ? { pathPrefix: prefix } : { pathRegex: `^${escapeRegex(prefix)}` };
+  const isPlain = /^\/[^%\\]*\/$/.test(prefix);
+  return isPlain ? { pathPrefix: prefix } : { pathRegex: pathPattern(`^${escapeRegex(prefix)}`) };
+}
+
+/** nginx decodes the whole path, but conditions see `%25` and `%5C` as they are. */
+export function pathPattern(pattern: string): string {
+  const convert = (token: string): string => {
+    if (token === '%' || token === '\\%') return '(?:%25)';
+    const isListed = /^(?:\[(?!\^)|\\\\|\\x)/.test(token);
+    return isListed && canConsume(token, '\\') ? `(?:${token}|%5C)` : token;
+  };
+  return tokensOf(pattern).map(convert).join('');
+}
+
+export function exactMatch(path: string): Negation {
+  return /[%\\]/.test(path) ? { pathRegex: pathPattern(`^${escapeRegex(path)}$`) } : { path };
 }
 
 function matchesHost(pattern: string, host: string): boolean {
@@ -113,13 +129,15 @@ function mergeMethods(match: Match, { methods: first }: Match, { methods: second
 }
 
 function mergeValues(match: Match, first: Match, second: Match): boolean | null {
-  for (const field of ['header', 'headerRegex', 'query', 'queryRegex', 'cookie', 'cookieRegex'] as const) {
+  for (const field of ['header', 'headerRegex'] as const) {
     const [a, b] = [first[field], second[field]];
     if (a === undefined || b === undefined) continue;
     if (Object.entries(a).some(([name, value]) => (b[name] ?? value) !== value))
       return field.endsWith('Regex') ? null : false;
     match[field] = { ...a, ...b };
   }
+  if (first.queryStringRegex !== undefined && second.queryStringRegex !== undefined)
+    match.queryStringRegex = [...new Set([...first.queryStringRegex, ...second.queryStringRegex])];
   return first.clientIp === undefined || second.clientIp === undefined ? true : null;
 }
 

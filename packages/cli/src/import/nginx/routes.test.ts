@@ -79,11 +79,11 @@ describe('nginx routes', () => {
     ],
     [
       'conditions that are combined in a variable',
-      `if ($arg_a = 1) { set $t A; } if ($cookie_B) { set $t "\${t}B"; } if ($t = AB) { return 403; } ${ROOT}`,
+      `if ($http_a = 1) { set $t A; } if ($http_b) { set $t "\${t}B"; } if ($t = AB) { return 403; } ${ROOT}`,
       [
-        'cookieRegex={B:^(?:[^0]|0.)} query={a:1} -> 403',
-        'query={a:1} -> app',
-        'cookieRegex={B:^(?:[^0]|0.)} -> app',
+        'header={a:1} headerRegex={b:^(?:[^0]|0.)} -> 403',
+        'header={a:1} -> app',
+        'headerRegex={b:^(?:[^0]|0.)} -> app',
         '-> app',
       ],
     ],
@@ -112,6 +112,11 @@ describe('nginx routes', () => {
       'hostRegex=^w -> 410',
       '-> 400',
     ]);
+  });
+
+  it('keeps the server for requests without a Host header', async () => {
+    const routes = await routesOf(`server { ${ROOT} } server { server_name ""; return 444; }`);
+    expect(routes).toEqual(['hostRegex=^$ -> 444', '-> app']);
   });
 
   it('keeps the requests of a server from reaching the next one', async () => {

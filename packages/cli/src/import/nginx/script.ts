@@ -7,10 +7,10 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Match, Route } from '../draft.ts';
 import { convertRegex } from '../regex.ts';
 import { mayRestrict, restrictionAdvice } from './catalog.ts';
-import { type Condition, ifCondition, mapCases } from './conditions.ts';
+import { type Case, type Condition, ifCondition, mapCases } from './conditions.ts';
 import { checkRestrictions, contentRoute, finishRoute, guarded, redirectAction, returnAction } from './content.ts';
 import { type Location, locationFor, locationsOf, namedLocation } from './locations.ts';
-import { both, literalStart, prefixMatch } from './matches.ts';
+import { both, literalStart, type Negation, pathPattern, prefixMatch } from './matches.ts';
 import type { Statement } from './parse.ts';
 import { passOf } from './proxy.ts';
 import { type Branch, orClosed, type Site, Untranslatable } from './site.ts';
@@ -79,11 +79,12 @@ class Script {
           branch = this.#skip(step, branch);
           continue;
         }
-        const before = branch;
-        const taken = this.#fork(step, condition, branch, (next) =>
-          step.name === 'if' ? this.#enterIf(step, next, inner) : this.#rewrite(step, next, inner),
-        );
-        if (covers(condition, before.match)) return taken;
+        const enter: Next = (next) =>
+          step.name === 'if' ? this.#enterIf(step, next, inner) : this.#rewrite(step, next, inner);
+        const inverted = this.#invert(step, condition, branch, [enter, inner.end]);
+        if (inverted !== null) return inverted;
+        const taken = this.#fork(step, condition, branch, enter);
+        if (covers(condition, branch.match)) return taken;
         routes.push(...taken);
       }
       return exits.end(branch);
@@ -144,6 +145,26 @@ class Script {
     });
   }
 
+  /**
+   * A route can have only one expression for a header, but many negations. If a condition does not fit, the requests
+   * that miss it therefore get their routes first. Returns null if that is not needed or not possible.
+   */
+  #invert(cause: Statement, condition: Condition, branch: Branch, [ifMet, otherwise]: [Next, Next]): Route[] | null {
+    const { alternatives, groups } = condition;
+    const [misfit, ...others] = alternatives.filter((entry) => both(branch.match, entry) === null);
+    if (groups instanceof Map || misfit === undefined || others.length > 0) return null;
+    const { not = [], ...positive } = misfit;
+    if (Object.keys(positive).length === 0) return null;
+    const met = (some: Match[]): Route[] => this.#fork(cause, { ...condition, alternatives: some }, branch, ifMet);
+    const missed = (match: Match): Route[] => this.#fork(cause, { alternatives: [match] }, branch, otherwise);
+    return [
+      ...met(alternatives.filter((entry) => entry !== misfit)),
+      ...missed({ not: [positive as Negation] }),
+      ...met([{ not }]),
+      ...(not.length > 0 ? missed({}) : []),
+    ];
+  }
+
   /** The first `map` whose variable the statements need and that has no value in this branch yet. */
   #pendingMap(statements: readonly Statement[], { variables }: Branch): Statement | undefined {
     const names = statements.flatMap(({ args }) => args.flatMap(variablesIn));
@@ -161,14 +182,20 @@ class Script {
       this.#site.report.unsupported(map, 'Its source or one of its keys cannot be translated into conditions.');
       return next(branch);
     }
-    const last = cases.findIndex((entry) => covers(entry, branch.match));
-    return cases
-      .slice(0, last + 1)
-      .flatMap((entry) =>
-        this.#fork(map, entry, branch, (inner) =>
-          next(this.#assign(variable, template(entry.value, inner, this.#site), inner)),
-        ),
-      );
+    return this.#choose(map, cases, branch, next);
+  }
+
+  #choose(map: Statement, cases: readonly Case[], branch: Branch, next: Next): Route[] {
+    const routes: Route[] = [];
+    for (const [at, entry] of cases.entries()) {
+      const enter: Next = (inner) =>
+        next(this.#assign(map.args.at(-1) ?? '', template(entry.value, inner, this.#site), inner));
+      const others: Next = (inner) => this.#choose(map, cases.slice(at + 1), inner, next);
+      const inverted = this.#invert(map, entry, branch, [enter, others]);
+      routes.push(...(inverted ?? this.#fork(map, entry, branch, enter)));
+      if (inverted !== null || covers(entry, branch.match)) break;
+    }
+    return routes;
   }
 
   #pathCondition(step: Statement, branch: Branch): Condition {
@@ -177,7 +204,8 @@ class Script {
     const regex = convertRegex(text);
     if ('error' in regex)
       throw new Untranslatable(step, 'unsafe', `The expression cannot be translated: ${regex.error}.`);
-    if (branch.path === null) return { alternatives: [{ pathRegex: regex.pattern }], groups: regex.groups };
+    if (branch.path === null)
+      return { alternatives: [{ pathRegex: pathPattern(regex.pattern) }], groups: regex.groups };
     const [start = ''] = branch.path.split(/%\{|\?/);
     const known = branch.path.includes('%{') ? prefixMatch(start) : { path: start };
     if (both(known, { pathRegex: regex.pattern }) === false) return { alternatives: [] };

@@ -60,10 +60,22 @@ function valueOf(spelling: string, { variables, path, scope }: Branch, site: Sit
       const [, kind, key = ''] = /^(http|arg|cookie)_(.+)/.exec(spelling) ?? [];
       const builtIn = BUILT_IN.get(name);
       if (builtIn !== undefined || kind === undefined) return builtIn ?? null;
+      if (kind === 'arg') return argumentOf(key, path);
       if (kind === 'http') return `%{header.${key.replaceAll('_', '-')}}`;
-      return `%{${kind === 'arg' ? 'query' : kind}.${key}}`;
+      return `%{cookie.${key}}`;
     }
   }
+}
+
+/** A `rewrite` can put other parameters before those of the client, or drop them. */
+function argumentOf(name: string, path: string | null): string | null {
+  for (const parameter of (path?.split('?')[1] ?? '%{query}').split('&')) {
+    if (parameter === '%{query}') return `%{query.${name}}`;
+    const [key = '', value] = parameter.split(/=(.*)/s);
+    if (!isConstant(key)) return null;
+    if (value !== undefined && key.toLowerCase() === name.toLowerCase()) return value;
+  }
+  return '';
 }
 
 /** Returns the variables after a regular expression has matched. `groups` is null if it did not match the path. */

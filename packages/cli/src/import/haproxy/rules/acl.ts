@@ -21,14 +21,18 @@ const WITH_METHOD = /^(path|url|base|hdr|cook|urlp|ssl_fc_sni)_(beg|end|sub|dir|
 const BOOLEAN = /^(always_\w+|wait_end|req[._]proto_http|ssl_fc|http_auth|bool)$/;
 const INTEGER = /^(dst_port|status|nbsrv|int|req[._]ssl_hello_type|.*_(cnt|rate|cur)|map\w*_int)$/;
 
-function parseTest(words: readonly string[], usualMethod: string, site: Site): Test {
+function parseTests(words: readonly string[], usualMethod: string, site: Site): Test[] {
   let [method, ignoresCase, at] = [usualMethod, false, 0];
   let patterns: string[] = [];
+  // `-i` does not apply to the files before it.
+  const earlier: string[][] = [];
   for (let isMap = false; words[at]?.startsWith('-') === true; ) {
     const flag = words[at++];
     if (flag === '--') break;
-    if (flag === '-i') ignoresCase = true;
-    else if (flag === '-M') isMap = true;
+    if (flag === '-i') {
+      if (!ignoresCase && patterns.length > 0) earlier.push(patterns.splice(0));
+      ignoresCase = true;
+    } else if (flag === '-M') isMap = true;
     else if (flag === '-m') method = words[at++] ?? '';
     else if (flag === '-u') at++;
     else if (flag === '-f') {
@@ -37,13 +41,17 @@ function parseTest(words: readonly string[], usualMethod: string, site: Site): T
     } else if (flag !== '-n') throw new Untranslatable(`The flag \`${flag}\` is not known.`);
   }
   patterns = patterns.concat(words.slice(at));
-  if (method !== 'len') return { method, patterns, ignoresCase };
+  if (method !== 'len')
+    return [
+      ...earlier.map((own) => ({ method, patterns: own, ignoresCase: false })),
+      { method, patterns, ignoresCase },
+    ];
   // A length becomes a regular expression, so that it needs no support from each kind of value.
   const [operator, length] = patterns.length === 1 ? ['eq', Number(patterns[0])] : [patterns[0], Number(patterns[1])];
   const counts = { eq: `${length}`, ge: `${length},`, gt: `${length + 1},`, le: `0,${length}`, lt: `0,${length - 1}` };
   const count = patterns.length > 2 ? undefined : new Map(Object.entries(counts)).get(operator ?? '');
   if (count === undefined || !/^[\d,]+$/.test(count)) throw new Untranslatable('Flotilla cannot test this length.');
-  return { method: 'reg', patterns: [`^.{${count}}$`], ignoresCase };
+  return [{ method: 'reg', patterns: [`^.{${count}}$`], ignoresCase }];
 }
 
 /** `words` are an expression, its flags and its patterns. */
@@ -55,8 +63,9 @@ export function compileAcl([expression = '', ...rest]: readonly string[], site: 
       const last = converters.at(-1)?.name ?? name;
       const usual =
         suffix ?? (BOOLEAN.test(last) ? 'bool' : INTEGER.test(last) ? 'int' : last === 'src' ? 'ip' : 'str');
-      const test = parseTest(rest, usual, site);
-      return testValue(evaluate([{ name, args: fetch.args }, ...converters], site), test, site);
+      const tests = parseTests(rest, usual, site);
+      const value = evaluate([{ name, args: fetch.args }, ...converters], site);
+      return or(tests.map((test) => testValue(value, test, site)));
     },
     (reason) => unknown(site, reason, isIdentity(expression) ? 'identity' : 'other'),
   );

@@ -3,16 +3,19 @@
  * and so do all tests of the path. Another spelling therefore cannot match a route and miss the rule that guards it.
  */
 import {
+  canonicalIp,
   CLIENT_NETWORKS_MAX_COUNT,
   CONDITION_ITEMS_MAX_COUNT,
   isHostName,
   isIpv4,
   TEXT_MAX_CHARS,
 } from '@flotilla/shared/schema';
+import { skippedAddressRegex } from '../../list-regex.ts';
 import { escapeRegex } from '../../regex.ts';
+import { headerAtom, withDoubts } from './doubts.ts';
 import { and, type Atom, atom, type Formula, or, Untranslatable } from './formula.ts';
 import { parseNetwork } from './networks.ts';
-import { literalStart, matches, regexesOf, type Test, tokensOf } from './patterns.ts';
+import { literalStart, matches, regexesOf, type Test } from './patterns.ts';
 import { differs, type Site, unknown } from './scope.ts';
 
 export const TOKEN = /^[\w!#$%&'*+.^`|~-]{1,128}$/;
@@ -38,7 +41,7 @@ export function prefixAtom(prefix: string, ignoresCase: boolean): Atom {
 /** HAProxy compares the path as it was sent, and Flotilla its normalized form. */
 function decodedPattern(pattern: string, isRegex: boolean): string {
   const escapes = /%20|(%[89a-f][0-9a-f])+/gi;
-  const isLost = /\/\/|%[0-9a-f[]|%$|(^|\/)\.\.(\/|$)|\/\.\//i.test(
+  const isLost = /\/\/|%|(^|\/)\.\.(\/|$)|\/\.\//i.test(
     isRegex ? pattern.replace(/(?<!\\)\./g, 'x').replaceAll('\\', '') : pattern.replace(escapes, 'x'),
   );
   if (isLost) throw new Untranslatable(`Conditions see the normalized path, in which \`${pattern}\` cannot be found.`);
@@ -67,27 +70,6 @@ export function pathTest(original: Test): Formula {
   return pathRegexAtom(regex, /^(str|beg)$/.test(method) ? { starts: patterns, isPrefix: method === 'beg' } : {});
 }
 
-/** HAProxy's `url` includes the query, which Flotilla can test only by parameter. */
-export function urlTest(test: Test, site: Site): Formula {
-  const { method, patterns } = test;
-  const hasQuery = (pattern: string): boolean => (method === 'reg' ? /\\\?|\[\?\]/ : /\?/).test(pattern);
-  const path = pathTest({ ...test, patterns: patterns.filter((pattern) => !hasQuery(pattern)) });
-  if (patterns.some(hasQuery)) {
-    const starts = patterns.filter(hasQuery).map((pattern) => pattern.split('?', 1)[0] ?? '');
-    const where = /^(str|beg)$/.test(method) ? pathTest({ ...test, method: 'str', patterns: starts }) : true;
-    return or([path, and(where, unknown(site, 'Flotilla tests the query by parameter, with `query`.'))]);
-  }
-  if (method === 'beg' || method === 'found') return path;
-  const staysInPath = (pattern: string): boolean =>
-    pattern.startsWith('^') &&
-    !tokensOf(pattern.replace(/\(?\.\*\)?\$?$/, '')).some((t) => /^(\.|\[\^|\\[SWD])/.test(t));
-  if (method === 'sub' || (method === 'reg' && !patterns.every(staysInPath))) {
-    return or([path, unknown(site, 'Only the path is searched, not the query.', 'remainder')]);
-  }
-  differs(site, 'Only the path is compared, so the query makes no difference.');
-  return path;
-}
-
 function hostAtom(host: string): Atom {
   if (host.startsWith('*.')) return atom('host', { host }, { regex: `${escapeRegex(host.slice(1))}$` });
   return atom('host', { host }, { values: [host], regex: `^${escapeRegex(host)}$` });
@@ -99,7 +81,8 @@ const hostRegexes = (test: Test): Formula =>
 /** Tests a host name that has no port. */
 export function nameTest(test: Test): Formula {
   const { method } = test;
-  if (method === 'found') return true;
+  // HTTP/1.0 requests need no Host header.
+  if (method === 'found') return atom('host', { hostRegex: '.' }, { regex: '.' });
   if (method === 'reg') return hostRegexes({ ...test, ignoresCase: test.patterns.some((text) => /[A-Z]/.test(text)) });
   const patterns = test.patterns.map((pattern) => pattern.toLowerCase());
   const names = patterns.map((name) => (method === 'str' || method === 'end' ? name.replace(/\.$/, '') : name));
@@ -123,16 +106,21 @@ export function hostTest(test: Test, site: Site): Formula {
     if (method === 'reg')
       (/(?<![?[]):(?!\])/.test(pattern) && !/\)[?*]\$?$/.test(pattern) ? withPort : names).push(pattern);
     else if (!pattern.replace(/^\[.*\]/, '').includes(':')) names.push(pattern);
-    else if (method !== 'beg' && method !== 'sub' && (Number(given) === port || listed.has(name))) names.push(name);
+    else if (
+      method !== 'beg' &&
+      method !== 'sub' &&
+      given !== undefined &&
+      (Number(given) === port || listed.has(name))
+    )
+      names.push(name);
     else withPort.push(pattern);
   }
   const isAnchored = method === 'str' || method === 'end';
   if (isAnchored && port !== 80 && port !== 443 && names.some((name) => !listed.has(`${name}:${port}`))) {
     differs(site, `The port in the Host header is ignored, so the name also matches with \`:${port}\`.`);
   }
-  const exact =
-    method === 'found' ? false : headerTest('host', { method, patterns: withPort, ignoresCase: true }, false);
-  return or([nameTest({ ...test, patterns: names }), exact]);
+  const exact = method === 'found' ? [] : regexesOf({ method, patterns: withPort, ignoresCase: true });
+  return or([nameTest({ ...test, patterns: names }), ...exact.map((regex) => headerAtom('host', regex))]);
 }
 
 /** Tests the server name of a connection. Routes of `tls` listeners know only names and wildcards. */
@@ -167,28 +155,6 @@ export function baseTest(test: Test, host: (test: Test) => Formula, path: (test:
   );
 }
 
-/** With `isList`, each of the values between commas is tested, as by `hdr`. Otherwise the whole line is. */
-export function headerTest(name: string, test: Test, isList: boolean): Formula {
-  if (!TOKEN.test(name)) throw new Untranslatable('Flotilla tests headers only by name.');
-  const splits = isList && test.method !== 'reg';
-  const patterns = splits ? test.patterns.filter((pattern) => !pattern.includes(',')) : test.patterns;
-  const regexes = isList ? regexesOf({ ...test, patterns }, '(?:^|,)\\s*', '\\s*(?:,|$)') : regexesOf(test);
-  return or(regexes.map((regex) => atom(`header ${name}`, { headerRegex: { [name]: regex } })));
-}
-
-export function parameterTest(kind: 'query' | 'cookie', name: string, test: Test): Formula {
-  if (!/^[^\s=&;]{1,128}$/.test(name)) throw new Untranslatable('Flotilla tests parameters and cookies only by name.');
-  if (kind === 'query' && test.patterns.some((pattern) => (test.method === 'reg' ? /%/ : /[%+]/).test(pattern))) {
-    throw new Untranslatable('Conditions see the decoded values of query parameters.');
-  }
-  const [first = ''] = test.patterns;
-  const subject = `${kind} ${name}`;
-  if (test.method === 'str' && !test.ignoresCase && test.patterns.length === 1) {
-    return atom(subject, { [kind]: { [name]: first } });
-  }
-  return or(regexesOf(test).map((regex) => atom(subject, { [`${kind}Regex`]: { [name]: regex } })));
-}
-
 export function methodAtom(methods: readonly string[]): Formula {
   const [method] = methods;
   if (method === undefined) return false;
@@ -207,11 +173,21 @@ export function methodTest(test: Test): Formula {
 export function clientTest({ method, patterns }: Test, site: Site): Formula {
   if (method === 'found') return true;
   if (method !== 'ip' && method !== 'str') return unknown(site, 'Clients can only be matched by network.', 'identity');
-  const networks = patterns.flatMap((pattern) => parseNetwork(pattern) ?? []);
+  const listed = method === 'ip' ? patterns : patterns.filter((pattern) => canonicalIp(pattern) === pattern);
+  const networks = listed.flatMap((pattern) => parseNetwork(pattern) ?? []);
+  // HAProxy compares an IPv4 client with IPv6 networks in its mapped form.
+  if (networks.some((network) => /^[0:]+\/(?:[1-7]?\d|80)$|^::ffff:0(?::0|\.0\.0\.0)\/96$/i.test(network)))
+    networks.push('0.0.0.0/0');
   const parts: Formula[] = [];
   for (let at = 0; at < networks.length; at += CLIENT_NETWORKS_MAX_COUNT) {
     parts.push(atom('client', { clientIp: networks.slice(at, at + CLIENT_NETWORKS_MAX_COUNT) }));
   }
-  const name = patterns.find((pattern) => parseNetwork(pattern) === null);
-  return or([...parts, name !== undefined && unknown(site, `Replace \`${name}\` by an address.`, 'identity')]);
+  const { trustedProxies } = site.scope;
+  const skipped = {
+    requests: headerAtom('x-forwarded-for', skippedAddressRegex(trustedProxies)),
+    description: 'an X-Forwarded-For that has several addresses and ends with that of a trusted proxy',
+  };
+  const known = trustedProxies.length === 0 ? or(parts) : withDoubts(or(parts), skipped);
+  const name = listed.find((pattern) => parseNetwork(pattern) === null);
+  return or([known, name !== undefined && unknown(site, `Replace \`${name}\` by an address.`, 'identity')]);
 }

@@ -1,6 +1,6 @@
 /** Translates `tcp-request` rules into the listener's lists of allowed and denied clients. */
 import type { Listener } from '../../draft.ts';
-import { and, type Formula, leavesOf, not, or, possibly, unknownsOf } from './formula.ts';
+import { and, type Formula, leavesOf, not, or, possibly, substitute, unknownsOf } from './formula.ts';
 import { complement, networksOf, rangesOf } from './networks.ts';
 import { applyStateRule, noEquivalent, REJECTION } from './request-rules.ts';
 import { assume } from './restrictions.ts';
@@ -18,17 +18,27 @@ export type Access = Pick<Listener, 'allow' | 'deny' | 'maxConnectionsPerClient'
 export const testsOnlyClients = (formula: Formula): boolean =>
   leavesOf(formula).every((leaf) => leaf.kind === 'atom' && leaf.subject === 'client');
 
+/** `tcp-request connection` runs before the PROXY header is read, but a listener checks the client in that header. */
+function conditionOf(rule: Rule): Formula {
+  if (!rule.scope.bind.acceptsProxy || rule.statement.words[1] !== 'connection') return rule.condition();
+  const reason = 'It tests the peer that sends the PROXY header. Use `proxyProtocol.trusted` and a firewall.';
+  return substitute(rule.condition(), (leaf) =>
+    leaf.kind === 'atom' && leaf.subject === 'client' ? unknown(rule, reason, 'identity') : leaf,
+  );
+}
+
 function rejectionsOfList(rules: readonly Rule[]): Rejection[] {
   const rejections: Rejection[] = [];
   let remaining: Formula = true;
   for (const rule of rules) {
     const { action, scope, statement } = rule;
-    const condition = and(rule.condition(), remaining);
+    const condition = and(conditionOf(rule), remaining);
     if (action === 'accept') {
-      remaining = and(remaining, not(rule.condition()));
+      remaining = and(remaining, not(conditionOf(rule)));
       scope.context.report.translated(statement);
     } else if (action === 'expect-proxy') {
-      scope.context.report.unsupported(statement, "List these clients in the listener's `proxyProtocol.trusted`.");
+      const reason = "These peers must send a PROXY header. List them in the listener's `proxyProtocol.trusted`.";
+      rejections.push({ condition: and(condition, unknown(rule, reason)), rule });
     } else if (REJECTION.test(action)) {
       scope.context.report.translated(statement);
       rejections.push({ condition, rule });

@@ -2,7 +2,7 @@
 import { and, type Formula, Untranslatable } from './formula.ts';
 import { evaluate, parseExpression } from './samples.ts';
 import type { RequestValue, Site, Value } from './scope.ts';
-import { constant, opaque } from './values.ts';
+import { constant, opaque, single } from './values.ts';
 
 const PART = /%%|%(?:\{[^}]*\})?(?:\[((?:\([^)]*\)|[^\]])*)\]|([A-Za-z]+))/g;
 const ALIASES: Readonly<Record<string, string>> = {
@@ -25,6 +25,7 @@ const VARIABLES: Readonly<Record<RequestValue['subject'], string>> = {
   header: 'header.',
   line: 'header.',
   query: 'query.',
+  decoded: 'query.',
   cookie: 'cookie.',
 };
 
@@ -42,7 +43,7 @@ export function parseFormat(format: string, site: Site, isLive = false): Value[]
     if (text === '%%') values.push(constant('%'));
     else if (isLive && site.scope.values.has(`header ${header}`)) values.push(opaque(text, `%{header.${header}}`));
     else if (expression === undefined) throw new Untranslatable(`Flotilla has no variable for \`${text}\`.`);
-    else values.push(evaluate(parseExpression(expression), site));
+    else values.push(single(evaluate(parseExpression(expression), site)));
   }
   values.push(constant(format.slice(end)));
   return values.filter((value) => value.kind !== 'constant' || value.text !== '');

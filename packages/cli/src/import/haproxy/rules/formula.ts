@@ -25,6 +25,18 @@ export interface Atom {
   readonly ignoresCase?: boolean;
   /** A rewrite refers to the groups of the expression, so it must become the route's `pathRegex`. */
   readonly hasGroups?: boolean;
+  /** Every other test of the subject implies this one. */
+  readonly isPresence?: boolean;
+  readonly doubts?: readonly Doubt[];
+}
+
+/** Requests for which the result of a test is not reliable. */
+export interface Doubt {
+  readonly requests: Atom;
+  /** It completes "requests with". */
+  readonly description: string;
+  /** The result that can be wrong. If it is absent, both can. */
+  readonly result?: boolean;
 }
 
 export interface Unknown {

@@ -2,10 +2,11 @@
 import type { Filter, Listener, Route } from '../../draft.ts';
 import { escapeRegex } from '../../regex.ts';
 import { type Access, accessLists, limitConnections, rejectionsOf, testsOnlyClients } from './connections.ts';
+import { doubtful } from './doubts.ts';
 import { errorPageFilters, replyFor } from './error-pages.ts';
 import { failoverPools } from './failover.ts';
-import { and, certainly, type Formula, possibly, unknownsOf, type When } from './formula.ts';
-import { addForwardingHeaders, addMonitor, compressionFilters } from './options.ts';
+import { and, certainly, type Formula, leavesOf, possibly, substitute, unknownsOf, type When } from './formula.ts';
+import { addForwardingHeaders, addMonitor, compressionFilters, hideStatistics } from './options.ts';
 import { type Action, appendFilter, closingComment, Plan, settle } from './plan.ts';
 import { applyRequestRules } from './request-rules.ts';
 import { responseFilters } from './response-rules.ts';
@@ -32,6 +33,7 @@ interface Branch {
 
 /** Finding the routes that others make unreachable takes quadratic time. */
 const COMPARED_MAX_COUNT = 200;
+const BAD_REQUEST: Branch = { condition: true, action: { respond: { status: 400 } } };
 
 function translateStage(scope: Scope, access: Access | null): Stage {
   const plan = new Plan();
@@ -47,6 +49,7 @@ function translateStage(scope: Scope, access: Access | null): Stage {
   }
   if (access !== null) addMonitor(scope, plan);
   for (const phase of REQUEST_RULES) applyRequestRules(rulesOf(scope, [phase]), plan);
+  hideStatistics(scope, plan);
   if (!plan.isFinal) addForwardingHeaders(scope, plan);
   // Response rules can set variables, which the rules of the backend must not see.
   const later = enter(scope, scope.proxy);
@@ -92,11 +95,24 @@ function routesOf(condition: Formula, branches: readonly Branch[]): Route[] {
 
 class Router {
   readonly #frontend: Stage;
+  readonly #choices: readonly Choice[];
+  #hasRestriction: boolean | undefined;
   readonly #stages = new Map<string, Stage>();
   readonly #branches = new Map<string, Branch[]>();
 
-  constructor(frontend: Stage) {
+  constructor(frontend: Stage, choices: readonly Choice[]) {
     this.#frontend = frontend;
+    this.#choices = choices;
+  }
+
+  /** Whether a request that takes the wrong choice could avoid a restriction. */
+  get #isRestricted(): boolean {
+    return (this.#hasRestriction ??= this.#choices.some(({ backend }) => this.#restricts(backend)));
+  }
+
+  #restricts(backend: string | null): boolean {
+    if (backend === null || this.#frontend.scope.proxies.poolOf(backend) === null) return true;
+    return this.#stageOf(backend)?.plan.isRestricted === true;
   }
 
   /** Returns null for a `listen` section that is its own backend, because its rules run only once. */
@@ -146,12 +162,14 @@ class Router {
   #mustClose({ condition, backend }: Choice): boolean {
     const unknowns = unknownsOf(condition);
     if (unknowns.length === 0) return false;
-    const isRejecting = backend === null || this.#frontend.scope.proxies.poolOf(backend) === null;
-    return (
-      isRejecting ||
-      unknowns.some(({ role }) => role === 'identity') ||
-      this.#stageOf(backend)?.plan.isRestricted === true
-    );
+    // A negated remainder is assumed to be true, so the choice can also take requests from a later one.
+    let takesMore = false;
+    substitute(condition, (leaf, isPositive) => {
+      takesMore ||= leaf.kind === 'unknown' && leaf.role === 'remainder' && !isPositive;
+      return leaf;
+    });
+    const isIdentity = unknowns.some(({ role }) => role === 'identity');
+    return isIdentity || this.#restricts(backend) || (takesMore && this.#isRestricted);
   }
 
   routesFor(choice: Choice, failover: string | undefined): Route[] {
@@ -162,9 +180,12 @@ class Router {
     site.scope.context.report.translated(site.statement);
     return attempt(
       () => {
-        if (!this.#mustClose(choice)) return routesOf(settle(condition, site), branches);
+        const unsure =
+          leavesOf(condition).some((leaf) => leaf.kind === 'atom' && leaf.doubts !== undefined) && this.#isRestricted;
+        const guards = routesOf(unsure && possibly(doubtful(condition, site, true)), [BAD_REQUEST]);
+        if (!this.#mustClose(choice)) return [...guards, ...routesOf(settle(condition, site), branches)];
         const certain = routesOf(certainly(condition), branches);
-        return [...certain, ...closedRoutes(condition, site, blame(site, condition))];
+        return [...guards, ...certain, ...closedRoutes(condition, site, blame(site, condition))];
       },
       (reason) => closedRoutes(condition, site, reason),
     );
@@ -193,9 +214,9 @@ export function translateHttp(scope: Scope): Access & { routes: Route[] } & Pick
     routesOf(condition, [{ condition: true, action: withFilters(action, filters) }]),
   );
   if (!plan.isFinal) {
-    const router = new Router(frontend);
     const own = { ...scope, fetched: new Set<string>() };
     const choices = choicesOf(own);
+    const router = new Router(frontend, choices);
     const failovers = failoverPools(choices, own);
     for (const choice of choices) {
       // Without a route, Flotilla responds with 503 as HAProxy does.

@@ -1,9 +1,11 @@
 /** Translates the settings that become filters or routes although they are not rules, such as `compression`. */
 import type { Filter } from '../../draft.ts';
+import { escapeRegex } from '../../regex.ts';
 import { allOf, lastOf, type Section, type Statement } from '../parse.ts';
 import { compileAcl } from './acl.ts';
 import { TOKEN } from './atoms.ts';
 import { and } from './formula.ts';
+import { queryAtom } from './lists.ts';
 import { type Plan, settle } from './plan.ts';
 import { optionOf, ownStatements, rulesOf } from './rule-list.ts';
 import { attempt, type Scope } from './scope.ts';
@@ -69,6 +71,22 @@ export function addForwardingHeaders(scope: Scope, plan: Plan): void {
   for (const statement of [ownSetting(scope, 'option', 'originalto'), ownSetting(scope, 'http-send-name-header')]) {
     if (statement !== null) report.unsupported(statement, 'Flotilla has no variable for the value of this header.');
   }
+}
+
+/** HAProxy serves its statistics itself. If they are protected, their URL must not lead to a backend instead. */
+export function hideStatistics(scope: Scope, plan: Plan): void {
+  const statement = ownSetting(scope, 'stats', 'auth') ?? ownSetting(scope, 'stats', 'http-request');
+  if (statement === null) return;
+  const site = { scope, statement };
+  const [path = '', query] = (lastOf(scope.proxy.section, 'stats', 'uri')?.words[2] ?? '/haproxy?stats').split('?');
+  const condition =
+    query === undefined
+      ? compileAcl(['path_beg', '--', path], site)
+      : and(compileAcl(['path', '--', path], site), queryAtom(`^${escapeRegex(query)}`));
+  attempt(
+    () => plan.exit(condition, { respond: { status: 404 } }),
+    (reason) => plan.close(condition, site, reason),
+  );
 }
 
 export function addMonitor(scope: Scope, plan: Plan): void {

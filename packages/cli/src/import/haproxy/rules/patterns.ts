@@ -9,6 +9,8 @@ export interface Test {
   readonly method: string;
   readonly patterns: readonly string[];
   readonly ignoresCase: boolean;
+  /** True if only one of several values is tested. */
+  readonly isSingle?: boolean;
 }
 
 /** Leaves room for the anchors and flags around the alternatives. */
@@ -26,7 +28,7 @@ export function checkedRegex(regex: string): string {
 }
 
 /** Whether the expression has a `|` outside all groups. */
-function hasAlternatives(regex: string): boolean {
+export function hasAlternatives(regex: string): boolean {
   let depth = 0;
   for (const token of tokensOf(regex)) {
     if (token === '|' && depth === 0) return true;

@@ -5,6 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Filter, Route } from '../../draft.ts';
 import type { Statement } from '../parse.ts';
+import { strictly, withoutEditedHeaders } from './doubts.ts';
 import { and, certainly, type Formula, not, or, possibly, unknownsOf, Untranslatable, usually } from './formula.ts';
 import { attempt, blame, type Site } from './scope.ts';
 import { conditionsOf, formulaOf, termsOf } from './terms.ts';
@@ -54,7 +55,7 @@ export const closingComment = ({ line, text }: Statement): string => `CLOSED: li
 /** Returns the filters that reject every request to which a rule may apply. */
 function closingFilters(condition: Formula, site: Site, reason: string): Filter[] {
   const { statement, scope } = site;
-  const closed = possibly(condition);
+  const closed = withoutEditedHeaders(possibly(strictly(condition, site)), site);
   const narrow = (formula: Formula, otherwise: () => Filter[]): Filter[] =>
     attempt(() => filtersFor(formula, { type: 'deny' }), otherwise);
   const first = typeof closed === 'object' && closed.kind === 'and' ? (closed.parts[0] ?? true) : true;

@@ -1,4 +1,5 @@
 /** Translates the rules that HAProxy applies to a request, in their order. */
+import { strictly } from './doubts.ts';
 import { joinValues, parseFormat } from './formats.ts';
 import { and, type Formula, not, unknownsOf, Untranslatable, usually } from './formula.ts';
 import { editRequestHeader, HEADER_ACTION } from './header-edits.ts';
@@ -6,11 +7,11 @@ import { type Plan, settle } from './plan.ts';
 import { redirect, returnAction } from './replies.ts';
 import { restrict } from './restrictions.ts';
 import { rewrite, REWRITE_ACTION } from './rewrites.ts';
-import type { Rule } from './rule-list.ts';
+import { optionOf, type Rule } from './rule-list.ts';
 import { evaluate, parseExpression } from './samples.ts';
 import { attempt, blame, differs, unknown, type Value } from './scope.ts';
 import { trustProxies } from './trusted-proxies.ts';
-import { constant, derived, firstOf, opaque } from './values.ts';
+import { constant, derived, firstOf, isPresent, opaque, single } from './values.ts';
 
 export const REJECTION = /^(deny|auth|tarpit|reject|silent-drop|close)$/;
 const NOT_NEEDED: readonly (readonly [RegExp, string])[] = [
@@ -38,9 +39,12 @@ export function applyStateRule(condition: Formula, rule: Rule): boolean {
     const compute = (): Value => {
       if (conditions !== undefined) return opaque(reason);
       if (verb === 'set-var-fmt') return joinValues(parseFormat(args[0] ?? '', rule), reason);
-      return verb === 'set-var' ? evaluate(parseExpression(args[0] ?? ''), rule) : constant(null);
+      return verb === 'set-var' ? single(evaluate(parseExpression(args[0] ?? ''), rule)) : constant(null);
     };
-    assign(name, attempt(compute, opaque), scope.values.get(name) ?? constant(null));
+    const [value, before] = [attempt(compute, opaque), scope.values.get(name)];
+    // If the expression has no result, the variable keeps its value.
+    const kept = (old: Value): Value => attempt(() => firstOf([[isPresent(value, rule), value]], old), opaque);
+    assign(name, verb === 'set-var' && before !== undefined ? kept(before) : value, before ?? constant(null));
     report.translated(statement);
   } else if (action === 'set-src' || action === 'set-method') {
     const fetch = action.slice('set-'.length);
@@ -63,8 +67,10 @@ export function applyStateRule(condition: Formula, rule: Rule): boolean {
 /** A redirect or a fixed response can keep requests from a backend, so it is treated as a restriction. */
 function respond(condition: Formula, rule: Rule, plan: Plan): void {
   const { action, args, scope, statement } = rule;
-  if (unknownsOf(usually(condition)).length > 0) throw new Untranslatable(blame(rule, condition));
-  const known = settle(condition, rule);
+  const isRefusal = action === 'return' && Number(optionOf(args, 'status')) >= 400;
+  if (unknownsOf(isRefusal ? condition : usually(condition)).length > 0)
+    throw new Untranslatable(blame(rule, condition));
+  const known = settle(isRefusal ? strictly(condition, rule) : condition, rule);
   if (action === 'redirect') redirect(known, rule, plan);
   else if (action === 'return') plan.exit(known, returnAction(rule, 200));
   else if (args[0] === 'prometheus-exporter') {

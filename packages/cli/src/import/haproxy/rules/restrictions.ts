@@ -1,4 +1,5 @@
 /** Translates the rules that reject requests. What cannot be translated is rejected too. */
+import { readsEditedHeader, strictly, withoutEditedHeaders } from './doubts.ts';
 import { replyFor } from './error-pages.ts';
 import { type Formula, or, possibly, substitute, type Unknown, unknownsOf, Untranslatable } from './formula.ts';
 import { filtersFor, type Plan } from './plan.ts';
@@ -30,7 +31,17 @@ function authenticate(condition: Formula, rule: Rule, plan: Plan): Formula {
   const { scope, action, args } = rule;
   const users = secretFor([...selections.values()], scope);
   const realm = (action === 'auth' ? optionOf(args, 'realm') : undefined) ?? scope.proxy.name;
-  plan.add(filtersFor(anonymous, { type: 'basic-auth', users, realm, userHeader: null, keepAuthorization: true }));
+  if (readsEditedHeader(anonymous, rule))
+    differs(rule, 'It tests a header that an earlier rule changes, so a password is required whatever that header is.');
+  plan.add(
+    filtersFor(withoutEditedHeaders(anonymous, rule), {
+      type: 'basic-auth',
+      users,
+      realm,
+      userHeader: null,
+      keepAuthorization: true,
+    }),
+  );
   if (action !== 'auth') differs(rule, 'Clients without a valid password get status 401.');
   for (const key of selections.size === 1 ? selections.keys() : []) {
     scope.verified.set(key, or([scope.verified.get(key) ?? false, anonymous]));
@@ -63,7 +74,7 @@ export function restrict(condition: Formula, rule: Rule, plan: Plan): void {
   if (action === 'tarpit') differs(rule, 'The response is sent without a delay.');
   else if (action !== 'deny' && action !== 'auth')
     differs(rule, 'The client gets status 403 before the connection ends.');
-  const remaining = limitRates(authenticate(condition, rule, plan), rule, plan);
+  const remaining = limitRates(authenticate(strictly(condition, rule), rule, plan), rule, plan);
   if (unknownsOf(remaining).length > 0) return plan.close(possibly(remaining), rule, blame(rule, remaining));
   if (!(status >= 200 && status <= 599)) throw new Untranslatable('The status is not valid.');
   const hasContent = args.some((word) => /^(content-type|hdr|errorfile)$/.test(word));
@@ -74,7 +85,7 @@ export function restrict(condition: Formula, rule: Rule, plan: Plan): void {
       : replyFor(status, rule.scope);
   const isPlain = status >= 400 && Object.keys(reply.respond ?? {}).length === 1 && reply.respond?.status === status;
   const fitsFilter = isPlain && plan.exits.length === 0 && plan.leading.length < DENY_FILTERS_MAX_COUNT;
-  if (!fitsFilter) return plan.exit(remaining, reply);
+  if (!fitsFilter || readsEditedHeader(remaining, rule)) return plan.exit(remaining, reply);
   attempt(
     () => plan.add(filtersFor(remaining, status === 403 ? { type: 'deny' } : { type: 'deny', status })),
     () => plan.exit(remaining, reply),

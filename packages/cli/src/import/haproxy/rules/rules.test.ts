@@ -105,6 +105,7 @@ describe('HAProxy rules', { timeout: 60_000 }, () => {
       'block if { path /1 } | reqideny ^[^\\ ]*\\ /two',
       { '/1': '403', '/TWO': '403', '/': 'a' },
     ],
+    ['tests the port of a host', 'http-request deny if { hdr_end(host) :81 }', { 'a.test:81/': '403', '/': 'a' }],
     ['responds to the monitor before it denies', 'monitor-uri /up | http-request deny', { '/up': '200', '/': '403' }],
   ])('%s', async (_, rules, expected) => {
     const result = await importRules(rules);
@@ -133,6 +134,11 @@ describe('HAProxy rules', { timeout: 60_000 }, () => {
       'a rate limit after set-src',
       'stick-table type ip size 1k store http_req_rate(10s) | http-request set-src hdr(x-client) | http-request track-sc0 src | http-request deny if { sc_http_req_rate(0) gt 5 }',
       { '/': '403' },
+    ],
+    [
+      'peers that must send a PROXY header',
+      'tcp-request connection expect-proxy layer4 if { src 10.0.0.0/8 }',
+      { '/ 10.0.0.1': '403', '/': 'a' },
     ],
     ['a pattern that normalization hides', 'http-request deny if { path_sub // }', { '/': '403' }],
     [
@@ -206,6 +212,18 @@ describe('HAProxy rules', { timeout: 60_000 }, () => {
     const result = await importRules(rules);
     const { backends = [] } = result.draft.pools.find(({ name }) => name === handle(result, ['/t'])['/t'])!;
     expect([0, 1].map((level) => backends.find(({ priority = 0 }) => priority === level)?.address)).toEqual(expected);
+  });
+
+  it('does not apply a rule for peers to the client in a PROXY header', async () => {
+    const rule = 'tcp-request connection reject unless { src 10.0.0.1 }';
+    const result = await importHaproxy(`listen f | bind :80 accept-proxy | ${rule} | server s 127.0.0.1:9001`);
+    expect(result.directives('unsafe')).toEqual([rule]);
+    expect(handle(result, ['/ 10.0.0.1'])).toEqual({ '/ 10.0.0.1': 'close' });
+  });
+
+  it('closes a TCP listener that accepts only HTTP', async () => {
+    const result = await importRules('tcp-request content accept if HTTP | tcp-request content reject', 'tcp');
+    expect(handle(result, ['/'])).toEqual({ '/': 'close' });
   });
 
   it('admits only the members of a group', async () => {

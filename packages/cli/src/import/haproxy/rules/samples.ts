@@ -1,11 +1,12 @@
 /** Evaluates sample expressions such as `req.hdr(host),lower`, taking earlier rules into account. */
 import { allOf } from '../parse.ts';
-import { baseTest, pathTest, urlTest } from './atoms.ts';
+import { baseTest, pathTest } from './atoms.ts';
 import { counterValue } from './counters.ts';
-import { choose, type Formula, or, Untranslatable } from './formula.ts';
+import { choose, type Formula, not, or, Untranslatable } from './formula.ts';
+import { urlTest } from './lists.ts';
 import { matches, type Test } from './patterns.ts';
 import { type Case, differs, type Rewrite, type Site, unknown, type Value } from './scope.ts';
-import { constant, convert, derived, firstOf, request, testValue } from './values.ts';
+import { constant, convert, derived, firstOf, isPresent, request, testValue } from './values.ts';
 
 export interface Call {
   readonly name: string;
@@ -15,7 +16,7 @@ export interface Call {
 const FOUND: Test = { method: 'found', patterns: [], ignoresCase: false };
 const IDENTITY = /^(ssl_c_|ssl_fc_has_crt|src|sc\d?_|http_auth|(req\.)?hdr_ip|fc_pp|lua\.)/;
 const HTTP_FETCH = /^((req\.)?(f?hdr|cook)|path|url|base|method|query|capture\.req|http_auth)/;
-const ALWAYS = /^(always_true|wait_end|req[._]proto_http)$/;
+const ALWAYS = /^(always_true|wait_end)$/;
 const TEMPLATES: Readonly<Record<string, string>> = {
   query: '%{query}',
   'unique-id': '%{requestId}',
@@ -58,7 +59,13 @@ function currentPath(site: Site, original: Value, suffix = ''): Value {
   const cases = site.scope.rewrites.map((rewrite): Case => {
     const { condition, template } = rewrite;
     const text = template.includes('?') ? (suffix === '' ? template.replace(/\?.*/, '') : template) : template + suffix;
-    return [condition, derived((test) => testRewritten(rewrite, test, site), text)];
+    const tester = (test: Test): Formula => {
+      const result = testRewritten(rewrite, test, site);
+      const endsInPath = /^(beg|found)$/.test(test.method) && !test.patterns.some((pattern) => pattern.includes('?'));
+      if (suffix === '' || endsInPath) return result;
+      return choose(unknown(site, 'After a rewrite, only the path is tested.', 'remainder'), not(result), result);
+    };
+    return [condition, derived(tester, text)];
   });
   return firstOf(cases, original);
 }
@@ -101,7 +108,8 @@ function httpValue({ name, args }: Call, site: Site): Value | null {
       return count(request('cookie', first), site);
     case 'url_param':
     case 'urlp':
-      return site.scope.rewrites.some(({ template }) => template.includes('?')) ? null : request('query', first);
+      if (second !== undefined || site.scope.rewrites.some(({ template }) => template.includes('?'))) return null;
+      return request('query', first);
     case 'path':
       return currentPath(site, request('path'));
     case 'url':
@@ -120,6 +128,7 @@ function httpValue({ name, args }: Call, site: Site): Value | null {
     case 'http_auth':
     case 'http_auth_group':
       return derived(({ patterns }) => {
+        if (name === 'http_auth_group' && patterns.length === 0) throw new Untranslatable('It names no group.');
         const users = name === 'http_auth' ? [first] : [first, ...patterns];
         const reason = 'Flotilla checks passwords only in a `basic-auth` filter, after it has selected the route.';
         return or([site.scope.verified.get(users.join()) ?? false, { ...unknown(site, reason, 'identity'), users }]);
@@ -171,6 +180,8 @@ function connectionValue({ name, args }: Call, site: Site): Value | null {
     case 'status':
       scope.fetched.add('status');
       return scope.assumed.has('status') ? assumed(site, 'status', null) : null;
+    case 'req.proto_http':
+      return frontend.mode === 'http' ? constant('1') : null;
     case 'always_false':
       return constant('0');
     case 'str':
@@ -200,10 +211,10 @@ function fetchValue(call: Call, site: Site): Value {
 
 export function evaluate([fetch, ...converters]: readonly Call[], site: Site): Value {
   if (fetch === undefined) throw new Untranslatable('The expression is empty.');
-  if (fetch.name === 'var' && fetch.args.length > 1 && !site.scope.values.has(fetch.args[0] ?? '')) {
-    return evaluate([{ name: 'str', args: fetch.args.slice(1) }, ...converters], site);
-  }
-  return converters.reduce((value, { name, args }) => convert(value, name, args, site), fetchValue(fetch, site));
+  const fetched = fetchValue(fetch, site);
+  const fallback = fetch.name === 'var' ? fetch.args[1] : undefined;
+  const first = fallback === undefined ? fetched : firstOf([[isPresent(fetched, site), fetched]], constant(fallback));
+  return converters.reduce((value, { name, args }) => convert(value, name, args, site), first);
 }
 
 export const isIdentity = (expression: string): boolean => IDENTITY.test(expression);

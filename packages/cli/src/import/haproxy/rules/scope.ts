@@ -5,11 +5,24 @@ import type { Statement } from '../parse.ts';
 import { type Formula, type Unknown, unknownsOf, Untranslatable } from './formula.ts';
 import type { Test } from './patterns.ts';
 
-/** A property of the request as the client sent it. `line` is a header that is not split at commas. */
+/** A property of the request as the client sent it. `line` is a header that is not split at commas, and `decoded` a query parameter after `url_dec`. */
 export interface RequestValue {
   readonly kind: 'request';
-  readonly subject: 'host' | 'name' | 'sni' | 'path' | 'method' | 'client' | 'header' | 'line' | 'query' | 'cookie';
+  readonly subject:
+    | 'host'
+    | 'name'
+    | 'sni'
+    | 'path'
+    | 'method'
+    | 'client'
+    | 'header'
+    | 'line'
+    | 'query'
+    | 'decoded'
+    | 'cookie';
   readonly name: string;
+  /** True if only one of several values counts. An ACL tries all of them. */
+  readonly isSingle?: boolean;
 }
 
 /** The result of a sample expression, in terms of the original request. */

@@ -39,7 +39,7 @@ const begins = (text: string, start: string, ignoresCase = false): boolean =>
 
 function implies(a: Atom, b: Atom): boolean {
   if (a.subject !== b.subject) return false;
-  if (a.key === b.key) return true;
+  if (a.key === b.key || b.isPresence === true) return true;
   if (a.subject === 'client') return rangesOf(and(a, not(b))).length === 0;
   if (a.values !== undefined) return a.values.every((value) => accepts(b, value) === true);
   if (b.isPrefix !== true || (a.ignoresCase === true && b.ignoresCase !== true)) return false;
@@ -159,6 +159,10 @@ function fieldsOf(tests: readonly Atom[]): Fields | null {
   const slots = new Set<string>();
   const add = (subject: string, more: Fields): boolean =>
     Object.entries(more).every(([field, value]) => {
+      if (field === 'queryStringRegex') {
+        fields[field] = [fields[field] ?? [], value].flat();
+        return true;
+      }
       const slot = `${subject} ${field.replace('pathPrefix', 'path')}`;
       if (slots.has(slot)) return false;
       slots.add(slot);

@@ -17,7 +17,7 @@ const hashes = new WeakMap<Statement, string>();
 function entryOf(statement: Statement, { context: { report } }: Scope): string[] {
   const [, user = '', ...options] = statement.words;
   const plain = optionOf(options, 'insecure-password');
-  const canHash = plain !== undefined && Buffer.byteLength(plain) <= BCRYPT_MAX_BYTES;
+  const canHash = plain !== undefined && Buffer.byteLength(plain) < BCRYPT_MAX_BYTES;
   const hash = hashes.get(statement) ?? (canHash ? hashSync(plain, BCRYPT_COST) : optionOf(options, 'password'));
   if (hash === undefined || !SUPPORTED_HASH.test(hash)) {
     report.unsupported(statement, 'This user cannot log in. Add a line from `htpasswd -nB` to the secret.');

@@ -1,16 +1,8 @@
 /** Tests and converts the values of sample expressions. */
 import { escapeRegex } from '../../regex.ts';
-import {
-  clientTest,
-  headerTest,
-  hostTest,
-  methodTest,
-  nameTest,
-  parameterTest,
-  pathTest,
-  serverNameTest,
-} from './atoms.ts';
-import { choose, type Formula, or, Untranslatable } from './formula.ts';
+import { clientTest, hostTest, methodTest, nameTest, pathTest, serverNameTest } from './atoms.ts';
+import { choose, type Formula, or, substitute, Untranslatable } from './formula.ts';
+import { cookieTest, headerTest, parameterTest } from './lists.ts';
 import { parseNetwork } from './networks.ts';
 import { matches, type Test } from './patterns.ts';
 import { type Case, readEntries, type RequestValue, type Site, type Value } from './scope.ts';
@@ -40,8 +32,21 @@ export function firstOf(all: readonly Case[], otherwise: Value, isDisjoint = fal
   return cases.length === 0 ? rest : { kind: 'cases', cases, otherwise: rest, isDisjoint };
 }
 
-function testRequest({ subject, name }: RequestValue, test: Test, site: Site): Formula {
-  switch (subject) {
+/** Marks a value of which HAProxy takes one occurrence, as it does outside ACLs. */
+export function single(value: Value): Value {
+  if (value.kind === 'request') return { ...value, isSingle: true };
+  if (value.kind === 'derived') return derived((test) => value.test({ ...test, isSingle: true }), value.template);
+  return value.kind === 'cases' ? { ...value, otherwise: single(value.otherwise) } : value;
+}
+
+/** Whether a value is present. A missing Host header is ignored, because no key of a map matches it. */
+export function isPresent(value: Value, site: Site): Formula {
+  const found = testValue(value, { method: 'found', patterns: [], ignoresCase: false }, site);
+  return substitute(found, (leaf) => (leaf.kind === 'atom' && leaf.fields.hostRegex === '.' ? true : leaf));
+}
+
+function testRequest(value: RequestValue, test: Test, site: Site): Formula {
+  switch (value.subject) {
     case 'host':
       return hostTest(test, site);
     case 'name':
@@ -56,17 +61,20 @@ function testRequest({ subject, name }: RequestValue, test: Test, site: Site): F
       return clientTest(test, site);
     case 'header':
     case 'line':
-      return headerTest(name, test, subject === 'header');
+      return headerTest(value, test);
     case 'query':
+    case 'decoded':
+      return parameterTest(value, test);
     case 'cookie':
-      return parameterTest(subject, name, test);
+      return cookieTest(value, test);
   }
 }
 
 export function testValue(value: Value, test: Test, site: Site): Formula {
   if (value.kind === 'constant') return matches(test, value.text);
   if (value.kind === 'derived') return value.test(test);
-  if (value.kind === 'request') return testRequest(value, test, site);
+  if (value.kind === 'request')
+    return testRequest(test.isSingle === true ? { ...value, isSingle: true } : value, test, site);
   const results = value.cases.map(([condition, each]) => [condition, testValue(each, test, site)] as const);
   const otherwise = testValue(value.otherwise, test, site);
   const [[, first] = [false, false]] = results;
@@ -90,11 +98,13 @@ function lookUp(input: Value, method: string, [path = '', fallback]: readonly st
   const cases = [...entries]
     .sort(([a], [b]) => length(b) - length(a))
     .map(
-      ([key, text]): Case => [testValue(input, { method, patterns: [key], ignoresCase: false }, site), constant(text)],
+      ([key, text]): Case => [
+        testValue(single(input), { method, patterns: [key], ignoresCase: false }, site),
+        constant(text),
+      ],
     );
   const otherwise = fallback === undefined ? constant(null) : constant(fallback);
-  const isPresent = testValue(input, { method: 'found', patterns: [], ignoresCase: false }, site);
-  return firstOf([[isPresent, firstOf(cases, otherwise, method === 'str')]], constant(null));
+  return firstOf([[isPresent(input, site), firstOf(cases, otherwise, method === 'str')]], constant(null));
 }
 
 function inCase(input: Value, convert: (text: string) => string, site: Site): Value {
@@ -135,6 +145,7 @@ export function convert(input: Value, name: string, args: readonly string[], sit
   if (isHost && /^((field|word)\(1,:\)|host_only\(\)|regsub\(:.*,\))$/.test(call)) return request('name');
   if (isHost && /^(field|word)\(1,\.\)$/.test(call)) return firstPart(request('name'), ['', '.'], site);
   if (subject === 'path' && /^(field\(2|word\(1),\/\)$/.test(call)) return firstPart(input, ['/', '/'], site);
-  if (name === 'url_dec' && (subject === 'path' || subject === 'query')) return input;
+  if (name === 'url_dec' && subject === 'path') return input;
+  if (name === 'url_dec' && input.kind === 'request' && subject === 'query') return { ...input, subject: 'decoded' };
   throw new Untranslatable(`Flotilla has no equivalent of the converter \`${name}\` here.`);
 }

@@ -1,0 +1,47 @@
+/** Generates access rules, and checks that no request which the real proxy refuses passes their import. */
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { rounds } from '@flotilla/shared/testing';
+import { SeededRandom } from '../../harness/random.ts';
+import { has } from '../tools.ts';
+import { haproxySites, nginxSites, requestsFor } from './access-rules.ts';
+import { sendAll } from './raw-requests.ts';
+import { SideBySide } from './side-by-side.ts';
+
+const ROUNDS_COUNT = rounds(1, 20);
+const REQUESTS_PER_RULE_COUNT = 24;
+
+for (const [program, file, generate] of [
+  ['haproxy', 'access-rules.cfg', haproxySites],
+  ['nginx', 'access-rules.conf', nginxSites],
+] as const)
+  describe.skipIf(!has(program))(`imported ${program} access rules`, () => {
+    let proxies: SideBySide;
+    beforeAll(async () => {
+      proxies = await SideBySide.start();
+    });
+    afterAll(() => proxies?.close());
+
+    const random = new SeededRandom();
+    const seeds = Array.from({ length: ROUNDS_COUNT }, () => random.integer(1, 1_000_000));
+    it.each(seeds)(
+      'refuses what the original refuses, and serves the plain requests that it serves: %i',
+      async (seed) => {
+        const own = new SeededRandom(seed);
+        const { source, sites } = generate(own);
+        const requests = sites.flatMap((site) => requestsFor(site, REQUESTS_PER_RULE_COUNT, own));
+        const { before, after, closed } = await proxies.both(file, source, (port) => sendAll(requests, port));
+        const where = (test: (at: number) => boolean): string[] =>
+          requests.flatMap(({ site, head, source: client }, at) =>
+            test(at) ? [`${site.rule} | ${JSON.stringify(head)} from ${client}: ${before[at]} -> ${after[at]}`] : [],
+          );
+        const isPlain = (at: number): boolean => requests[at]!.isPlain && !requests[at]!.site.mayClose;
+
+        expect.soft(where((at) => before[at] !== 'served' && after[at] === 'served')).toEqual([]);
+        expect.soft(where((at) => isPlain(at) && before[at] === 'served' && after[at] !== 'served')).toEqual([]);
+        const closable = sites.filter(({ mayClose }) => mayClose).map(({ rule }) => rule);
+        expect(closed.filter((directive) => !closable.some((rule) => rule.includes(directive)))).toEqual([]);
+        expect(where((at) => isPlain(at) && before[at] === 'served').length).toBeGreaterThan(sites.length);
+        expect(where((at) => before[at] !== 'served').length).toBeGreaterThan(sites.length);
+      },
+    );
+  });
