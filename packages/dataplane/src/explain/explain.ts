@@ -11,6 +11,7 @@ import {
   type ExplainRequest,
   type FilterConfig,
   filterName,
+  isIdentityHeader,
   type ListenerProtocol,
   type ListenerSpec,
   type PoolExplanation,
@@ -52,7 +53,7 @@ export function explain(snapshot: RoutingSnapshot, request: ExplainRequest): Rou
   const table = tableOf(snapshot, request.listener);
   const listener = table.listeners.get(request.listener);
   if (listener === undefined) return null;
-  const input = contextOf(request);
+  const input = withoutIdentity(contextOf(request), listener.spec.filters);
   const { protocol, engine } = listener.spec;
   const host = hostName(request.host);
   const query = { ...input, host, method: request.method };
@@ -62,9 +63,10 @@ export function explain(snapshot: RoutingSnapshot, request: ExplainRequest): Rou
       ? listener.locate(query)
       : { path: input.path, route: listener.matchSni(host) };
   const { index, revision } = snapshot;
+  const filtered = withoutIdentity(query, located?.route?.spec.filters);
   const filters = [
-    ...explainFilters(isPassedThrough ? [] : listener.spec.filters, 'listener', query),
-    ...explainFilters(located?.route?.spec.filters, 'route', query),
+    ...explainFilters(isPassedThrough ? [] : listener.spec.filters, 'listener', filtered),
+    ...explainFilters(located?.route?.spec.filters, 'route', filtered),
   ];
   const refused = { index, revision, route: -1, match: null, action: null, pools: [] };
   const access = new AccessList();
@@ -74,7 +76,7 @@ export function explain(snapshot: RoutingSnapshot, request: ExplainRequest): Rou
     return { ...refused, refusal: ERROR.ambiguousPath.reason, filters: [] };
   if (located.route === null) return { ...refused, refusal: ERROR.noRoute.reason, filters };
   const { route } = located;
-  const context = { ...input, path: located.path };
+  const context = { ...input, header: filtered.header, path: located.path };
   const pools = splitOf(route).flatMap(({ pool: name, ratio }) => {
     const pool = table.pools.get(name);
     return pool === undefined ? [] : [explainPool(pool, ratio, { engine, request, context, snapshot })];
@@ -83,6 +85,14 @@ export function explain(snapshot: RoutingSnapshot, request: ExplainRequest): Rou
   const action = full.type === 'respond' ? { type: full.type, status: full.status } : full;
   const position = listener.spec.routes.indexOf(route.spec);
   return { index, revision, route: position, refusal: '', match, filters, action, pools };
+}
+
+/** Hides the headers that the proxy removes because only these filters may set them. */
+function withoutIdentity<Input extends Pick<RouteQuery, 'header'>>(
+  input: Input,
+  filters: readonly FilterConfig[] | undefined,
+) {
+  return { ...input, header: (name: string) => (isIdentityHeader(filters, name) ? undefined : input.header(name)) };
 }
 
 /** Returns null for a filter whose conditions depend on an ambiguous path. */

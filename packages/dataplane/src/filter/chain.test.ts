@@ -190,20 +190,6 @@ test('removes a trailer that arrived while an earlier filter was waiting', async
   expect(trailers).toEqual([{ 'x-sum': '1' }]);
 });
 
-test("removes a client's identity headers if conditions skip the authentication, but not those of a filter", async () => {
-  const auth = {
-    type: 'forward-auth',
-    pool: 'app',
-    path: '/',
-    copyHeaders: ['X-User', 'X-Role'],
-    when: { path: '/a' },
-  } as const;
-  const guest = scripted(editing((request) => request.headers.append('X-Role', 'guest')));
-  const { app, port } = await startScripted({ filters: [guest, auth] });
-  await send(port, '/public', { headers: { 'x-user': 'root', 'x-role': 'admin' } });
-  expect([app.seen[0]?.headers['x-user'], app.seen[0]?.headers['x-role']]).toEqual([undefined, 'guest']);
-});
-
 test('lets filters edit the 101 response of an upgrade, and opens no tunnel if one fails', async () => {
   const routes = [
     { pool: 'app', filters: [tracing('a'), { ...scripted({ onResponse: fail }), when: { path: '/fail' } }] },

@@ -57,7 +57,11 @@ export class FilterChain {
     this.request = options.request;
     this.request.readBody = (maxBytes) => this.#readBody(maxBytes);
     // This precedes all filters and conditions, so that none of them can take a client's claim for a verified one.
-    for (const { identityHeaders } of options.steps) clearIdentity(this.request, identityHeaders);
+    for (const { identityHeaders } of options.steps) {
+      if (identityHeaders.length === 0) continue;
+      clearIdentity(this.request, identityHeaders);
+      this.request.headers.unlist(identityHeaders);
+    }
   }
 
   get isWaiting(): boolean {

@@ -68,6 +68,16 @@ export class EditableHeaders implements HeaderEditor {
     if (!this.dropped.includes(folded)) this.dropped.push(folded);
   }
 
+  /** Removes folded names from Connection, with which a client could hide a filter's header from other servers. */
+  unlist(names: readonly string[]): void {
+    const fields = this.#current();
+    for (const [at, [name, value]] of fields.entries()) {
+      if (!isFoldedName(name, 0, name.length, 'connection')) continue;
+      const kept = value.split(',').filter((option) => !names.includes(foldName(trimBlanks(option))));
+      fields[at] = [name, trimBlanks(kept.join(','))];
+    }
+  }
+
   /** Whether a filter has added this entry of `entries()`. The client's Connection header does not apply to those. */
   isAdded(field: HeaderField): boolean {
     return this.#added.includes(field);

@@ -3,6 +3,7 @@
  *
  * Each HTTP/1.1 connection reuses one object for all its requests.
  */
+import { isIdentityHeader } from '@flotilla/shared';
 import type { SpanIds } from '../base/context.ts';
 import type { FilterChain } from '../filter/chain.ts';
 import type { RequestView } from '../filter/request.ts';
@@ -118,8 +119,11 @@ export class Exchange implements PickContext, RouteQuery {
     return this.upgradeRequested ? (this.head.field('upgrade') ?? '') : '';
   }
 
-  readonly header = (lowerName: string): string | undefined =>
-    this.view === null ? this.head.field(lowerName) : this.view.headers.get(lowerName);
+  readonly header = (lowerName: string): string | undefined => {
+    if (this.view !== null) return this.view.headers.get(lowerName);
+    // The route is selected before the filters remove the client's identity headers.
+    return isIdentityHeader(this.listener.spec.filters, lowerName) ? undefined : this.head.field(lowerName);
+  };
 
   /** Returns whether the client uses TLS, either directly or to a trusted proxy. */
   isSecure(): boolean {

@@ -31,3 +31,19 @@ export function identityHeadersOf(config: FilterConfig): readonly string[] | nul
       return null;
   }
 }
+
+/** CGI, WSGI and PHP treat all names with the same result as one header. */
+export const identityKey = (name: string): string => name.toLowerCase().replace(/[^0-9a-z]/g, '-');
+
+const keysByList = new WeakMap<readonly FilterConfig[], ReadonlySet<string>>();
+
+/** Whether conditions must ignore the client's value of a header, because only one of these filters may set it. */
+export function isIdentityHeader(filters: readonly FilterConfig[] | undefined, name: string): boolean {
+  if (filters === undefined) return false;
+  let keys = keysByList.get(filters);
+  if (keys === undefined) {
+    const names = filters.flatMap((filter) => identityHeadersOf(filter) ?? []);
+    keysByList.set(filters, (keys = new Set(names.filter((other) => !isCredentialHeader(other)).map(identityKey))));
+  }
+  return keys.size > 0 && keys.has(identityKey(name));
+}

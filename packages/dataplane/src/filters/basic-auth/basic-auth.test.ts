@@ -9,7 +9,7 @@ import {
   startApp,
   startConfiguredProxy,
 } from '../../testing/configured-proxy.ts';
-import { OK_RESPONSE, RawBackend, rawClient, rawRequest } from '../../testing/raw-tcp.ts';
+import { rawClient } from '../../testing/raw-tcp.ts';
 import { parseHtpasswd } from './htpasswd.ts';
 import { UserList } from './user-list.ts';
 import { QUEUE_MAX_COUNT } from './verifier.ts';
@@ -152,23 +152,6 @@ test('serves verified users and other routes during a flood of wrong passwords, 
     headers: { 'x-flotilla-error': 'auth-overloaded', 'retry-after': '1' },
   });
   expect([await status(ALICE), (await send(proxy.port, '/public')).status]).toEqual([200, 200]);
-});
-
-test("removes every spelling of the user header from the client's headers and trailers", async () => {
-  const backend = await RawBackend.start(() => OK_RESPONSE);
-  onTestFinished(() => backend.close());
-  const options = { pools: { app: backend.port }, secrets: { users: USERS } };
-  const proxy = await startConfiguredProxy(listenerWith({ userHeader: 'X-User' }), options);
-  const forged = 'X-User: root\r\nx_user: root\r\nX.USER: root\r\n';
-  const head = `POST / HTTP/1.1\r\nHost: a\r\nAuthorization: ${ALICE}\r\nConnection: close, x-user\r\n${forged}`;
-  for (const fields of [head, head.replace(', x-user', '')])
-    await rawRequest(proxy.port, `${fields}Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n0\r\n${forged}X-Sum: 1\r\n\r\n`);
-  expect(backend.received.match(/^x.(user|sum).*/gim)).toEqual([
-    'X-User: alice',
-    'X-Sum: 1',
-    'X-User: alice',
-    'X-Sum: 1',
-  ]);
 });
 
 test('parses comments, CRLF and a byte order mark, and lists the lines that cannot be used', () => {

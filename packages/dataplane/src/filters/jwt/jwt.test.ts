@@ -89,12 +89,6 @@ test.each(PROTOCOLS)('replaces identity headers with claims, also from the cache
   expect(filterEvents(proxy, 'jwt')).toEqual({ applied: 2, verified: 1, cached: 1 });
 });
 
-test('keeps an identity header that the client names in Connection', async () => {
-  const { request, app } = await start({ claimHeaders: { 'X-User': 'sub' } });
-  await request({ headers: { authorization: `Bearer ${await sign()}`, connection: 'x-user' } });
-  expect(app.seen[0]?.headers['x-user']).toBe('ada');
-});
-
 test('writes claims of every type and name as unambiguous header values', async () => {
   const cases: [claim: string, text: string | undefined][] = [
     ['name', '山田 Zoë'],

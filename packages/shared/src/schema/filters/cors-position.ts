@@ -1,10 +1,9 @@
 /** Warns about `cors` filters that preflight requests cannot reach. Preflights have no credentials or custom headers. */
+import { identityHeadersOf } from '../../contract/identity.ts';
 import type { ErrorCollector } from '../check.ts';
 import type { ListenerConfig } from '../listener.ts';
 import type { RouteConfig } from '../route.ts';
 import type { FilterConfig } from './index.ts';
-
-const AUTHENTICATION_TYPES: readonly string[] = ['basic-auth', 'forward-auth', 'jwt', 'oidc'];
 
 /** Null stands for a filter with an unknown type. */
 type Filters = readonly (FilterConfig | null)[];
@@ -30,7 +29,7 @@ function checkOrder(earlier: Filters, filters: Filters, path: string, warnings: 
   if (at < 0) return;
   // A filter with conditions may exclude preflights on purpose.
   const blocker = [...earlier, ...filters.slice(0, at)].find(
-    (filter) => filter !== null && filter.when === undefined && AUTHENTICATION_TYPES.includes(filter.type),
+    (filter) => filter !== null && filter.when === undefined && identityHeadersOf(filter) !== null,
   );
   if (blocker === undefined || blocker === null) return;
   const problem = `runs after ${blocker.type}, which refuses preflight requests because they have no credentials`;
