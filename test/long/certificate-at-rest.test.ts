@@ -2,6 +2,7 @@
  * Tests encryption of private keys at rest. A node without the key file does not serve the certificate and reports
  * which key it needs. Also tests key rotation.
  */
+import { once } from 'node:events';
 import { appendFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -46,6 +47,20 @@ function servedName({ webPort }: ClusterNode): Promise<string | null> {
   });
 }
 
+/** Begins a TLS session on the first node, and returns whether all nodes resume it. */
+async function resumesEverywhere(): Promise<boolean> {
+  let session: Buffer | undefined;
+  const resumed: boolean[] = [];
+  for (const { webPort: port } of [cluster.node('n1'), ...cluster.nodes]) {
+    const socket = connect({ host: '127.0.0.1', port, rejectUnauthorized: false, maxVersion: 'TLSv1.2', session });
+    await once(socket, 'secureConnect');
+    session ??= socket.getSession();
+    resumed.push(socket.isSessionReused());
+    socket.destroy();
+  }
+  return resumed.slice(1).every(Boolean);
+}
+
 it('serves a certificate on nodes with the encryption key and reports the missing key on the other', async () => {
   const [first, second, keyless] = ['n1', 'n2', 'n3'].map((id) => cluster.node(id)) as [
     ClusterNode,
@@ -77,6 +92,7 @@ it('serves the certificate once the node is given the encryption key', async () 
   keyless.process.start();
   await keyless.waitReady();
   expect(await servedName(keyless)).toBe('one.example');
+  await waitFor('sessions to resume on all nodes', resumesEverywhere);
 });
 
 it('leaves no plaintext private key on disk or in the logs', () => {
@@ -105,4 +121,5 @@ it('rotates the encryption key with a rolling restart and a reseal', async () =>
   writeFileSync(keyFile, `${readFileSync(keyFile, 'utf8').split('\n')[0]}\n`);
   await restartAll();
   for (const node of cluster.nodes) expect(await servedName(node)).toBe('one.example');
+  await waitFor('sessions to resume on all nodes', resumesEverywhere);
 });

@@ -83,6 +83,16 @@ test('a node that cannot decrypt the secret uses its own, and reports that once'
   expect(errors).toEqual([expect.stringContaining('is encrypted with key')]);
 });
 
+test('a leader without the encryption key never makes other nodes use a secret in plain text', () => {
+  const { log, lead, node } = start();
+  lead(START_MS);
+  const expiredMs = START_MS + 2 * PERIOD_MS;
+  expect([lead(expiredMs - 1, keyringOf()), lead(expiredMs, keyringOf())]).toEqual([false, true]);
+  const plain = log.state.ticketSecrets.get('current')?.sealed;
+  expect(node(keyringOf())(expiredMs)).toEqual([plain]);
+  expect(node()(expiredMs)).not.toContain(plain);
+});
+
 test('stores no secret below feature level 6, or if it must be encrypted and there is no key', () => {
   const { lead, node } = start(5);
   expect([lead(START_MS), start().lead(START_MS, keyringOf(), true)]).toEqual([false, false]);

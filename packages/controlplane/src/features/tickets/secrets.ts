@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { isTicketSecretDue, isTicketSecretExpired, TICKET_SECRET_BYTES, type TicketSecret } from '@flotilla/shared';
 import type { Draft } from '../../host/cluster-host.ts';
-import { type Keyring, type Opened, sealedWith } from '../../secrets/keyring.ts';
+import { isSealed, type Keyring, type Opened, sealedWith } from '../../secrets/keyring.ts';
 import type { Sealing } from '../../secrets/seal-draft.ts';
 import { clusterLevel, commandLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import { CURRENT, PREVIOUS, type TicketSecretRow } from './state/tables.ts';
@@ -12,8 +12,12 @@ const createSecret = (): string => randomBytes(TICKET_SECRET_BYTES).toString('he
 /** No secret of the configuration can have this name, so the ciphertext cannot be moved to one. */
 const ownerOf = (createdMs: number): string => `for session tickets of ${createdMs}`;
 
-const open = (keyring: Keyring, { sealed, createdMs }: TicketSecretRow): Opened =>
-  keyring.open(ownerOf(createdMs), sealed, 'secret');
+function open(keyring: Keyring, { sealed, createdMs }: TicketSecretRow): Opened {
+  // A leader that lacks the key must not expose the sessions of nodes that have it.
+  if (keyring.currentId !== null && !isSealed(sealed, 'secret'))
+    return { ok: false, reason: 'was stored in plain text by a leader without an encryption key' };
+  return keyring.open(ownerOf(createdMs), sealed, 'secret');
+}
 
 /**
  * Returns the command that the leader must propose, if any. A secret that is not encrypted with the leader's newest key
@@ -26,11 +30,10 @@ export function rotationDraft(
 ): Extract<Draft, { readonly type: 'tickets.rotate' }> | null {
   if (clusterLevel(state) < commandLevel('tickets.rotate') || (required && keyring.currentId === null)) return null;
   const row = state.ticketSecrets.get(CURRENT);
-  const isUsable =
-    row !== undefined &&
-    !isTicketSecretExpired(row, nowMs) &&
-    sealedWith(row.sealed, 'secret') === keyring.currentId &&
-    open(keyring, row).ok;
+  const isValid = row !== undefined && !isTicketSecretExpired(row, nowMs);
+  // The other nodes would ignore a replacement in plain text.
+  if (isValid && keyring.currentId === null && isSealed(row.sealed, 'secret')) return null;
+  const isUsable = isValid && sealedWith(row.sealed, 'secret') === keyring.currentId && open(keyring, row).ok;
   if (isUsable && !isTicketSecretDue(row, nowMs)) return null;
   const sealed = keyring.seal(ownerOf(nowMs), createSecret(), 'secret');
   return { type: 'tickets.rotate', sealed, createdMs: nowMs, keepsReplaced: isUsable };
