@@ -9,14 +9,8 @@ import { TICKET_KEYS_BYTES } from '@flotilla/shared/runtime';
 const [NAME_BYTES, IV_BYTES, MAC_BYTES] = [16, 16, 32];
 /** A name, and 16 bytes each for HMAC and AES. */
 const NODE_KEYS_BYTES = 48;
-/** The DER tags of two fields of OpenSSL's `SSL_SESSION`. The second is absent if the result is `X509_V_OK`. */
-const [PEER_TAG, VERIFY_RESULT_TAG] = [0xa3, 0xa5];
-
-/** The client certificate that a ticket holds. */
-export interface TicketCertificate {
-  readonly notAfterMs: number;
-  readonly isVerified: boolean;
-}
+/** The DER tag of the peer's certificate in OpenSSL's `SSL_SESSION`. */
+const PEER_TAG = 0xa3;
 
 export class TicketKey {
   /** The name, the HMAC key and the AES key, for OpenSSL. */
@@ -41,13 +35,11 @@ export class TicketKey {
     return this.#layoutOf(ticket) !== undefined;
   }
 
-  /** Returns null if the ticket is not authentic, or its client sent no certificate. */
-  certificateIn(ticket: Buffer): TicketCertificate | null {
+  /** Returns when the session's client certificate expires. Infinity if it has none, or the ticket is not authentic. */
+  certificateExpiryMs(ticket: Buffer): number {
     const session = this.#decrypt(ticket);
-    const fields = new Map(session && derElements(derElements(session)[0]?.[1]));
-    const peer = fields.get(PEER_TAG);
-    if (peer === undefined) return null;
-    return { notAfterMs: new X509Certificate(peer).validToDate.getTime(), isVerified: !fields.has(VERIFY_RESULT_TAG) };
+    const peer = new Map(session && derElements(derElements(session)[0]?.[1])).get(PEER_TAG);
+    return peer === undefined ? Infinity : new X509Certificate(peer).validToDate.getTime();
   }
 
   #layoutOf(ticket: Buffer): Buffer | undefined {

@@ -53,10 +53,7 @@ function keysOf({ secret, keys }: Entry, context: string): KeyPair {
   return pair;
 }
 
-/** A resumed session keeps its client certificate, so a client could never present the replacement of a useless one. */
-function mayResume(key: TicketKey, ticket: Buffer, settings: TlsSettings, nowMs: number): boolean {
-  const certificate = settings.clientCa === '' ? null : key.certificateIn(ticket);
-  if (certificate === null) return true;
-  // Node.js issues tickets before it rejects an untrusted certificate.
-  return nowMs < certificate.notAfterMs && (certificate.isVerified || !settings.requiresClientCertificate);
+/** A resumed session keeps its client certificate, so a client could never present the replacement of an expired one. */
+function mayResume(key: TicketKey, ticket: Buffer, { clientCa }: TlsSettings, nowMs: number): boolean {
+  return clientCa === '' || nowMs < key.certificateExpiryMs(ticket);
 }
