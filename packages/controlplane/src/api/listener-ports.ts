@@ -163,7 +163,7 @@ function itemsOf(value: unknown, maxCount: number): unknown[] {
 export type ListenerRows = ReadonlyMap<string, StoredListener>;
 
 /** Returns false for command types that never affect listeners, which include the most frequent ones. */
-export function touchesListeners(draft: Draft): boolean {
+function touchesListeners(draft: Draft): boolean {
   return draft.type.startsWith('config.') || draft.type.startsWith('resource.');
 }
 

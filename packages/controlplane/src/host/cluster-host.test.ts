@@ -43,3 +43,19 @@ test('reports overlapping long-running work once, until all of it has ended', as
   endSecond();
   expect(reports).toEqual(['blocking', 'light']);
 });
+
+test('refuses configuration that has not been admitted, without appending it to the log', async () => {
+  cluster = await TestCluster.start({ names: ['n1'], machine: () => new ClusterStateMachine() });
+  const { name, node, machine } = await cluster.leader();
+  const host = new ClusterHost(node, machine, name);
+  const pool = { kind: 'pool', name: 'api' } as const;
+  const drafts: Draft[] = [
+    { type: 'config.replace', document: {} },
+    { type: 'config.rollback', revision: 1 },
+    { type: 'resource.put', ...pool, value: {} },
+    { type: 'resource.patch', ...pool, patch: {} },
+    { type: 'provider.update', provider: 'a', put: [{ ...pool, object: '', value: {}, fingerprint: '' }], remove: [] },
+  ];
+  for (const draft of drafts) await expect(host.propose(draft)).rejects.toThrow('without admission');
+  expect(host.revision).toBe(0);
+});

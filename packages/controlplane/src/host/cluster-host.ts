@@ -27,6 +27,7 @@ import {
   encodeCommand,
   type ReadonlyState,
 } from '../state-machine/index.ts';
+import { refuseUnadmitted } from './admitted.ts';
 
 const BUSY_LEVEL = 5;
 
@@ -135,6 +136,7 @@ export class ClusterHost {
 
   /** Resolves when the command is committed and applied locally. Throws if the state machine rejects it. */
   async propose(draft: Draft, givenMs?: number): Promise<CommandOk> {
+    refuseUnadmitted(draft);
     const data = encodeCommand({ v: 1, ...draft } as Command, clusterLevel(this.state));
     if (data.length > commandMaxBytes)
       throw new FlotillaError('TOO_LARGE', `the change has ${data.length} bytes; the maximum is ${commandMaxBytes}`);

@@ -6,9 +6,9 @@ import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import { KEPT_KEY, SECRET_MAX_BYTES } from '@flotilla/shared/schema';
 import type { Draft } from '../host/cluster-host.ts';
 import type { ControlSettings } from '../ports.ts';
-import { isSealed, Keyring, type Opened, type SealedKind } from './keyring.ts';
+import { Keyring, type Opened, type SealedKind } from './keyring.ts';
 
-const PRIVATE_KEY = /-----BEGIN ([A-Z]+ )?PRIVATE KEY-----/;
+export const PRIVATE_KEY = /-----BEGIN ([A-Z]+ )?PRIVATE KEY-----/;
 
 /** The list and the encrypted field of each kind. */
 export const SEALED_FIELDS = [
@@ -43,8 +43,6 @@ export function sealDraft(sealing: Sealing, draft: Draft): Draft {
     sealed = sealKind(sealing, sealed, where, errors);
     refuseErrors(where.kind === 'secret' ? 'a secret' : 'a private key');
   }
-  if (sealing.keyring.currentId !== null) findStrayKeys(contentOf(sealed), '', errors);
-  refuseErrors('a private key');
   return sealed;
 }
 
@@ -61,7 +59,7 @@ export function secretSizeError(value: string): string | null {
 export function mayHaveSecrets(draft: Draft): boolean {
   if (draft.type === 'resource.delete') return false;
   if ('kind' in draft && draft.kind === 'secret') return true;
-  return /"value":|secret(?!s":\[\])/i.test(JSON.stringify(contentOf(draft) ?? null));
+  return /"value":|secret(?!s":\[\])|passw/i.test(JSON.stringify(contentOf(draft) ?? null));
 }
 
 /** Returns the unvalidated document, resource or patch in a command, or null if it has none. */
@@ -70,25 +68,6 @@ export const contentOf = (draft: Draft): unknown => {
   if (draft.type === 'resource.put') return draft.value;
   return draft.type === 'resource.patch' ? draft.patch : null;
 };
-
-/**
- * Finds private keys in the wrong field, for example a key swapped with its certificate. They must be rejected before
- * the proposal, because the log would retain them unencrypted even if the command fails.
- */
-export function findStrayKeys(value: unknown, path: string, errors: ErrorDetail[]): void {
-  if (typeof value === 'string') {
-    if (PRIVATE_KEY.test(value) && !isSealed(value))
-      errors.push({ path, message: 'contains a private key; put it in keyPem' });
-  } else if (Array.isArray(value)) {
-    for (const [at, item] of value.entries()) findStrayKeys(item, `${path}[${at}]`, errors);
-  } else if (isObject(value)) {
-    for (const [name, item] of Object.entries(value)) {
-      const isKey = PRIVATE_KEY.test(name);
-      if (isKey) errors.push({ path, message: 'has a private key as a field name' });
-      findStrayKeys(item, isKey ? path : `${path}${path === '' ? '' : '.'}${name}`, errors);
-    }
-  }
-}
 
 function sealKind(sealing: Sealing, draft: Draft, where: (typeof SEALED_FIELDS)[number], errors: ErrorDetail[]): Draft {
   const { kind, list, field } = where;

@@ -13,6 +13,8 @@ import { createLineLogger } from '@flotilla/shared/runtime';
 import { FatalError, freePorts, NodeLog, waitFor } from '@flotilla/shared/testing';
 import { startControl } from '../control.ts';
 import type { ApiRole, ApiToken, ControlHandle, ControlLinks, ControlSettings } from '../ports.ts';
+import { restoreInto } from '../recovery/restore.ts';
+import { type Backup, captureBackup, type ReadonlyState } from '../state-machine/index.ts';
 import { TestProxyThread } from './proxy-thread.ts';
 
 const CLOSE_DEADLINE_MS = 5_000;
@@ -42,6 +44,7 @@ type TestLinks = Pick<ControlLinks, 'steering' | 'providers' | 'explain'>;
 export class TestNode {
   readonly settings: ControlSettings;
   readonly thread: TestProxyThread;
+  readonly logLines: string[] = [];
   fatal: string | null = null;
   /** Set when the node requests a restart or stop of its threads. */
   ended: 'restart' | 'stop' | null = null;
@@ -56,7 +59,10 @@ export class TestNode {
 
   async start(): Promise<this> {
     const nodeLog = new NodeLog(this.settings.nodeId);
-    const log = createLineLogger({ node: this.settings.nodeId, thread: 'control' }, (line) => nodeLog.append(line));
+    const log = createLineLogger({ node: this.settings.nodeId, thread: 'control' }, (line) => {
+      this.logLines.push(line);
+      nodeLog.append(line);
+    });
     this.handle = await startControl(
       this.settings,
       {
@@ -138,6 +144,14 @@ export class TestCluster {
     this.nodes.push(...nodes);
     await Promise.all(nodes.map((node) => node.start()));
     return nodes;
+  }
+
+  /** Starts a single node from a backup of the state, which must have no pins. */
+  async startFrom(state: ReadonlyState): Promise<TestNode> {
+    restoreInto(join(this.directory, 'n1'), JSON.parse([...captureBackup(state, true)].join('')) as Backup);
+    const [node] = (await this.start(1)) as [TestNode];
+    await waitFor('a member', async () => (await node.request('/v1/backup')).body?.tables?.members.length === 1);
+    return node;
   }
 
   /** Starts a node that joins the cluster through `member`. `own` overrides the settings of the cluster. */

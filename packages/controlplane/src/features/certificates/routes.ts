@@ -7,10 +7,11 @@ import type { FastifyInstance } from 'fastify';
 import { addRoute } from '../../api/route.ts';
 import type { Draft } from '../../host/cluster-host.ts';
 import { sealedWith } from '../../secrets/keyring.ts';
-import { SEALED_FIELDS, sealDraft } from '../../secrets/seal-draft.ts';
+import { SEALED_FIELDS } from '../../secrets/seal-draft.ts';
 import type { ApiContext } from '../../api/context.ts';
 import { conditions, fresh, NoQuery } from '../../api/exchange.ts';
 import { resealDrafts } from '../acme/keys.ts';
+import { admit } from '../configuration/admission.ts';
 
 export function resealRoutes(app: FastifyInstance, context: ApiContext): void {
   addRoute(
@@ -38,7 +39,12 @@ export function resealRoutes(app: FastifyInstance, context: ApiContext): void {
           const text = row?.[field] ?? '';
           if (text === '' || keyring.currentId === null || sealedWith(text, kind) === keyring.currentId) continue;
           const draft: Draft = { type: 'resource.patch', kind, name, patch: { [field]: text } };
-          await host.propose({ ...sealDraft(context.sealing, draft), author, source, ifMatch } as Draft);
+          await host.propose({
+            ...(await admit(host, context.sealing, draft)).draft,
+            author,
+            source,
+            ifMatch,
+          } as Draft);
           resealed[list].push(name);
         }
       }

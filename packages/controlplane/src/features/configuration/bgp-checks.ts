@@ -6,6 +6,7 @@ import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import { BGP_NODES_MAX_COUNT, ID_PATTERN } from '@flotilla/shared/schema';
 import { type ClusterHost, type Draft, nameOf } from '../../host/cluster-host.ts';
 import { steeringOf } from '../../state-machine/index.ts';
+import type { Finding } from './finding.ts';
 
 const NODE_NAME = new RegExp(ID_PATTERN);
 
@@ -15,13 +16,13 @@ interface NodeReference {
 }
 
 /**
- * Throws INVALID_CONFIG for an inline password. Unless `force` is set, also throws for a node name that is neither a
- * member nor in the current configuration. Returns warnings for the accepted names of non-members.
+ * Unless `force` is set, throws INVALID_CONFIG for a node name that is neither a member nor in the current
+ * configuration. Returns warnings for the accepted names of non-members.
  */
-export function checkBgpDraft(host: ClusterHost, draft: Draft, force: boolean): ErrorDetail[] {
+export function checkBgpNodes(host: ClusterHost, draft: Draft, force: boolean): ErrorDetail[] {
+  // The names in an earlier revision were accepted before, so they are not typing errors.
   if (draft.type !== 'config.replace') return [];
-  const bgp = field(field(draft.document, 'steering'), 'bgp');
-  refusePasswords(bgp);
+  const bgp = bgpOf(draft.document);
   const references = nodeReferences(bgp);
   if (references.length === 0) return [];
   // Initial members are voters before they have announced themselves.
@@ -37,13 +38,14 @@ export function checkBgpDraft(host: ClusterHost, draft: Draft, force: boolean): 
   });
 }
 
-function refusePasswords(bgp: unknown): void {
+export function* bgpPasswords(document: unknown): Generator<Finding> {
   const message = 'would be stored in plain text; put it in a file on each node, and set passwordFile';
-  const details = items(field(bgp, 'neighbors')).flatMap((neighbor, at) =>
-    field(neighbor, 'password') === undefined ? [] : [{ path: `steering.bgp.neighbors[${at}].password`, message }],
-  );
-  if (details.length > 0) throw new FlotillaError('INVALID_CONFIG', 'a BGP password cannot be stored', { details });
+  for (const [at, neighbor] of items(field(bgpOf(document), 'neighbors')).entries())
+    if (field(neighbor, 'password') !== undefined)
+      yield { path: `steering.bgp.neighbors[${at}].password`, message, text: '' };
 }
+
+const bgpOf = (document: unknown): unknown => field(field(document, 'steering'), 'bgp');
 
 /** `bgp` has not been validated yet; the rules of the configuration report what is malformed. */
 function nodeReferences(bgp: unknown): NodeReference[] {

@@ -13,11 +13,10 @@ import { checkCertificates } from '@flotilla/shared/runtime';
 import { findDnsErrors, validateConfig } from '@flotilla/shared/schema';
 import { parseYaml } from '@flotilla/shared/yaml';
 import { ALL_KEPT, canonicalConfig, KEPT_PLACEHOLDER } from './canonical.ts';
-import { findControlCharacters } from './control-characters.ts';
 import { isSealed } from '../../secrets/keyring.ts';
-import { findStrayKeys, secretSizeError } from '../../secrets/seal-draft.ts';
+import { secretSizeError } from '../../secrets/seal-draft.ts';
 import { RELEASED_LEVEL } from '../../state-machine/index.ts';
-import { findInvalidExpressions } from './expressions.ts';
+import { findContentErrors } from './content-checks.ts';
 
 export interface DocumentCheck {
   /** Settings that are valid but may be mistakes. */
@@ -33,11 +32,10 @@ const TYPICAL_NODE_ID = 'n1';
 export function checkDocument(source: string | object): DocumentCheck {
   const document = canonicalConfig(typeof source === 'string' ? parse(source) : source);
   const validated = validateConfig(document, ALL_KEPT);
-  refuse([
-    ...(validated.ok ? [] : validated.errors),
-    ...findControlCharacters(document),
-    ...findInvalidExpressions(document),
-  ]);
+  const errors = findContentErrors({ kind: 'document', value: document });
+  // Validation would quote the value, which may be a password or a private key.
+  const reported = new Set(errors.map(({ path }) => path));
+  refuse([...(validated.ok ? [] : validated.errors.filter(({ path }) => !reported.has(path))), ...errors]);
   // Unreachable, because `refuse` has thrown. The check only narrows the type.
   if (!validated.ok) return { warnings: [], notChecked: [] };
   refuse(findDnsErrors(validated.config, [TYPICAL_NODE_ID]));
@@ -48,12 +46,9 @@ export function checkDocument(source: string | object): DocumentCheck {
   );
   const findings = checkCertificates(readable, Date.now());
   refuse(findings.errors);
-  const strayKeys: ErrorDetail[] = [];
-  const withoutKeys = certificates.map((certificate) => ({ ...certificate, keyPem: '' }));
-  findStrayKeys({ ...validated.config, certificates: withoutKeys, secrets: [] }, '', strayKeys);
   const ports = { path: 'listeners', message: 'whether every node can open the ports' };
   return {
-    warnings: [...validated.warnings.map(rewordMessage), ...findings.warnings, ...strayKeys],
+    warnings: [...validated.warnings.map(rewordMessage), ...findings.warnings],
     notChecked: [
       ...(listeners.length === 0 ? [] : [ports]),
       ...certificates.flatMap((certificate, at) => skippedKeyCheck(certificate, `certificates[${at}].keyPem`)),

@@ -10,6 +10,7 @@ import {
   previewConfigCommand,
   readConfig,
   type ReadonlyState,
+  readRollback,
   steeringOf,
 } from '../../state-machine/index.ts';
 
@@ -36,8 +37,9 @@ export function refuseDnsErrors(state: ReadonlyState, draft: Draft): void {
   if (details.length > 0) throw new FlotillaError('INVALID_CONFIG', 'some DNS names cannot be resolved', { details });
 }
 
-/** Avoids the preview, which takes long for a large configuration. Rollbacks and deletions are never rejected. */
+/** Avoids the preview, which takes long for a large configuration. Deletions are never rejected. */
 function mayAddErrors(state: ReadonlyState, draft: Draft): boolean {
+  if (draft.type === 'config.rollback') return Boolean(readRollback(state, draft)?.steering.dns);
   if (draft.type === 'config.replace')
     return Boolean((draft.document as { readonly steering?: { readonly dns?: unknown } } | null)?.steering?.dns);
   const { dns } = steeringOf(state);

@@ -20,27 +20,12 @@ import {
   redactConfig,
 } from '../../state-machine/index.ts';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
-import { sealDraft } from '../../secrets/seal-draft.ts';
-import { checkBgpDraft } from './bgp-checks.ts';
 import { canonicalConfig } from './canonical.ts';
-import { checkPlugins, type PluginContext } from '../plugins/check-members.ts';
-import { checkBeforeProposal, dryRun, type WriteResult } from './dry-run.ts';
-import {
-  commit,
-  conditions,
-  ConfigQuery,
-  createsOnly,
-  fresh,
-  validatedLater,
-  list,
-  ReadQuery,
-  refuseTakenPorts,
-  takenPorts,
-  type WriteParameters,
-} from '../../api/exchange.ts';
+import type { PluginContext } from '../plugins/check-members.ts';
+import { conditions, ConfigQuery, createsOnly, fresh, validatedLater, list, ReadQuery } from '../../api/exchange.ts';
 import { intentOf } from './intent.ts';
 import { filterRows, JOURNAL_PARAMETERS, type JournalQuery } from '../../api/journal-query.ts';
-import { commitInSteps } from './large-document.ts';
+import { submit, type WriteResult } from './submit.ts';
 import { hasLargeBody } from '../../api/long-work.ts';
 import { etag } from '../../api/revision.ts';
 import { toYaml } from '../../api/yaml.ts';
@@ -76,8 +61,6 @@ const ReplaceQuery = closed({
     }),
   ),
 });
-/** The feature level that supports partial documents, in which unchanged items are given by name. */
-const PARTIAL_LEVEL = 5;
 const HistoryQuery = closed(JOURNAL_PARAMETERS);
 const tags = ['configuration'];
 
@@ -210,31 +193,20 @@ async function replace(context: PluginContext, request: FastifyRequest, reply: F
   return typeof result === 'string' ? result : { ...result, kept };
 }
 
-async function write(
+function write(
   context: PluginContext,
   request: FastifyRequest,
   reply: FastifyReply,
   draft: Draft,
 ): Promise<WriteResult> {
   const host = context.host();
-  const sealed = sealDraft(context.sealing, draft);
   const given = conditions(request, host, () => host.revision > 0);
   // The revision is 0 until there is a configuration, so `ifMatch: 0` means "create only".
-  const full = { ...sealed, ...given, ...(createsOnly(request) ? { ifMatch: 0 } : {}) } as Draft;
-  const { keyring } = context.sealing;
-  const query = request.query as WriteParameters;
-  const bgpWarnings = checkBgpDraft(host, full, query.force === true);
-  if (query.dryRun === true) {
-    const found = await Promise.all([checkPlugins(context, request, full), takenPorts(context, request, full)]);
-    return dryRun(host, full, { keyring, warned: [...bgpWarnings, ...found.flat()] });
-  }
-  const plan = await checkBeforeProposal(host, full, keyring, hasLargeBody(request));
-  await checkPlugins(context, request, full);
-  await refuseTakenPorts(context, request, full);
-  const isPartial = hasLargeBody(request) && clusterLevel(host.state) >= PARTIAL_LEVEL;
-  const last =
-    isPartial && plan !== null && full.type === 'config.replace' ? await commitInSteps(host, full, plan) : full;
-  return commit(context, request, reply, last);
+  return submit(context, request, reply, {
+    ...draft,
+    ...given,
+    ...(createsOnly(request) ? { ifMatch: 0 } : {}),
+  } as Draft);
 }
 
 async function sendDocument(request: FastifyRequest, reply: FastifyReply, document: object): Promise<FastifyReply> {

@@ -1,35 +1,19 @@
-/**
- * Rejects invalid regular expressions before a change is proposed. The state machine does not compile them, because its
- * results must not depend on the version of a library.
- */
-import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
+/** Finds invalid regular expressions. */
 import { regexError } from '@flotilla/shared/runtime';
-import type { Draft } from '../../host/cluster-host.ts';
+import type { Finding } from './finding.ts';
 
-const ERRORS_MAX_COUNT = 100;
 /** Fields whose `…Regex` properties are regular expressions. */
 const CONDITIONS = new Set(['match', 'when', 'not', 'health', 'steps']);
 const CONTAINERS = new Set(['listeners', 'routes', 'filters', 'pools']);
 
-export function refuseInvalidExpressions(draft: Draft): void {
-  let details: ErrorDetail[] = [];
-  if (draft.type === 'config.replace') details = findInvalidExpressions(draft.document);
-  else if (draft.type === 'resource.put') details = findInvalidExpressions(draft.value);
-  else if (draft.type === 'resource.patch') details = findInvalidExpressions(draft.patch);
-  if (details.length > 0)
-    throw new FlotillaError('INVALID_CONFIG', 'some regular expressions are invalid', { details });
-}
-
-/** Accepts an unvalidated document, listener or pool. */
-export function findInvalidExpressions(document: unknown): ErrorDetail[] {
-  const errors: ErrorDetail[] = [];
+/** Accepts an unvalidated document, listener, route or pool. */
+export function* invalidExpressions(document: unknown): Generator<Finding> {
   const valid = new Set<string>();
-  for (const [path, pattern] of expressionsIn(document, '', false)) {
-    const message = valid.has(pattern) ? null : regexError(pattern);
-    if (message === null) valid.add(pattern);
-    else if (errors.push({ path, message }) === ERRORS_MAX_COUNT) break;
+  for (const [path, text] of expressionsIn(document, '', false)) {
+    const message = valid.has(text) ? null : regexError(text);
+    if (message === null) valid.add(text);
+    else yield { path, message, text };
   }
-  return errors;
 }
 
 function* expressionsIn(value: unknown, path: string, isCondition: boolean): Generator<[string, string]> {

@@ -19,11 +19,10 @@ import {
   type ResourceRef,
   servedNames,
 } from '../../state-machine/index.ts';
-import { sealDraft } from '../../secrets/seal-draft.ts';
-import { checkPlugins, type PluginContext } from '../plugins/check-members.ts';
+import type { PluginContext } from '../plugins/check-members.ts';
 import { canonicalResource } from './canonical.ts';
-import { checkBeforeProposal, dryRun, type WriteResult } from './dry-run.ts';
 import { servedItems, withoutProvided } from './served-items.ts';
+import { submit, type WriteResult } from './submit.ts';
 import {
   commit,
   conditions,
@@ -34,12 +33,9 @@ import {
   validatedLater,
   list as listed,
   ReadQuery,
-  refuseTakenPorts,
-  takenPorts,
   type WriteParameters,
   WriteQuery,
 } from '../../api/exchange.ts';
-import { touchesListeners } from '../../api/listener-ports.ts';
 import { etag } from '../../api/revision.ts';
 
 type ResourcePath = `/v1/${(typeof LIST_NAMES)[number]}/:name` | '/v1/pools/:pool/backends/:name';
@@ -226,21 +222,13 @@ function change(
 ): Promise<WriteResult> {
   const host = context.host();
   const ref = refOf(route.kind, request);
-  const sealed = sealDraft(context.sealing, draft(ref));
   const exists = (): boolean => route.read(host.state, ref, clusterLevel(host.state)) !== undefined;
   const absent = createsOnly(request) ? ifAbsent(host, ref, exists) : {};
-  const full = { ...sealed, ...absent, ...conditions(request, host, exists) } as Draft;
-  const { keyring } = context.sealing;
-  if ((request.query as WriteParameters).dryRun === true) {
-    const checks = Promise.all([checkPlugins(context, request, full), takenPorts(context, request, full)]);
-    return checks.then((found) => dryRun(host, full, { keyring, warned: found.flat() }));
-  }
-  // Fast path: weight and state changes need no checks before the commit.
-  if (!touchesListeners(full)) return commit(context, request, reply, full);
-  return checkBeforeProposal(host, full, keyring)
-    .then(() => checkPlugins(context, request, full))
-    .then(() => refuseTakenPorts(context, request, full))
-    .then(() => commit(context, request, reply, full));
+  const full = { ...draft(ref), ...absent, ...conditions(request, host, exists) } as Draft;
+  // Fast path: the command for weight and state has no content to check.
+  if (full.type === 'backend.set' && (request.query as WriteParameters).dryRun !== true)
+    return commit(context, request, reply, full);
+  return submit(context, request, reply, full);
 }
 
 /**

@@ -1,5 +1,4 @@
 /** The reconciler in a real cluster, with providers whose updates the tests script. */
-import { EventEmitter, on } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ProviderStatus } from '@flotilla/shared';
@@ -7,55 +6,8 @@ import { CERTIFICATE_ONE, CERTIFICATE_TWO, waitFor } from '@flotilla/shared/test
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { featureLevel } from '../../limits.ts';
 import { TestCluster, type TestNode } from '../../testing/index.ts';
-import type { ProviderDefinition } from './definition.ts';
-import type { Outcome, Update } from './provider.ts';
+import { ScriptedProvider } from '../../testing/scripted-provider.ts';
 import type { Resource, RouteInput } from './state/resources.ts';
-
-class Script implements ProviderDefinition {
-  readonly name: string;
-  readonly scope: ProviderDefinition['scope'];
-  readonly disabled = new Set<string>();
-  /** The running watches, by node. */
-  readonly watches = new Map<string, EventEmitter>();
-  readonly outcomes: Outcome[] = [];
-  loadsCount = 0;
-
-  constructor(name: string, scope: ProviderDefinition['scope']) {
-    this.name = name;
-    this.scope = scope;
-  }
-
-  isEnabled: ProviderDefinition['isEnabled'] = ({ nodeId }) => !this.disabled.has(nodeId);
-
-  load: ProviderDefinition['load'] = async ({ settings: { nodeId } }) => {
-    const { watches } = this;
-    this.loadsCount++;
-    return {
-      async *watch(signal) {
-        const emitter = new EventEmitter();
-        watches.set(nodeId, emitter);
-        signal.addEventListener('abort', () => watches.delete(nodeId));
-        for await (const [update] of on(emitter, 'update', { signal })) yield update as Update;
-      },
-      applied: (outcome) => void this.outcomes.push(outcome),
-    };
-  };
-
-  watchOf(node?: string): Promise<EventEmitter> {
-    return waitFor('a watch', () => (node === undefined ? [...this.watches.values()][0] : this.watches.get(node)));
-  }
-
-  async send(update: Update, node?: string): Promise<void> {
-    (await this.watchOf(node)).emit('update', update);
-  }
-
-  /** Sends everything that the source has, and waits for the outcome. */
-  async list(resources: readonly Resource[], node?: string): Promise<Outcome> {
-    const { length } = this.outcomes;
-    await this.send({ type: 'complete', resources }, node);
-    return waitFor('the outcome', () => this.outcomes[length]);
-  }
-}
 
 const pool = (name: string): Resource => ({
   kind: 'pool',
@@ -88,9 +40,9 @@ const service = (name: string): Resource[] => [
   pool(name),
 ];
 
-const central = new Script('central', 'leader');
-const local = new Script('local', 'node');
-const unused = Object.assign(new Script('unused', 'node'), { isEnabled: () => false });
+const central = new ScriptedProvider('central', 'leader');
+const local = new ScriptedProvider('local', 'node');
+const unused = Object.assign(new ScriptedProvider('unused', 'node'), { isEnabled: () => false });
 const cluster = new TestCluster({}, { providers: [central, local, unused] });
 
 beforeAll(async () => void (await Promise.all((await cluster.start(3)).map((node) => node.whenReady()))));
@@ -243,7 +195,7 @@ it('unites the endpoints of all nodes, and lets an admin remove those of a disab
 });
 
 it('waits for the feature level, and warns if the leader lacks the settings', async () => {
-  const script = new Script('central', 'leader');
+  const script = new ScriptedProvider('central', 'leader');
   const single = new TestCluster({ featureLevel: 4 }, { providers: [script] });
   onTestFinished(() => single.close());
   const [old] = (await single.start(1)) as [TestNode];

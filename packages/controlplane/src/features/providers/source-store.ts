@@ -1,5 +1,6 @@
 /** Stores the resources and the condition of one provider, or of one node's instance of it. */
 import { isDeepStrictEqual } from 'node:util';
+import { markAdmitted } from '../../host/admitted.ts';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { Sealing } from '../../secrets/seal-draft.ts';
 import { commandLevel } from '../../state-machine/index.ts';
@@ -42,7 +43,9 @@ export class SourceStore implements ResourceStore<Resource> {
 
   async commit({ put, removed }: Batch<Resource>): Promise<void> {
     const submissions = put.map((resource) => this.#check(resource));
-    await this.#host.proposeOwn({ type: 'provider.update', ...this.#source, put: submissions, remove: removed });
+    await this.#host.proposeOwn(
+      markAdmitted({ type: 'provider.update', ...this.#source, put: submissions, remove: removed }),
+    );
   }
 
   async report(report: Report): Promise<void> {

@@ -5,13 +5,13 @@
 import { createHash } from 'node:crypto';
 import { type ErrorDetail, errorText, FlotillaError } from '@flotilla/shared';
 import { checkCertificate } from '@flotilla/shared/runtime';
-import { findStrayKeys, sealDraft, type Sealing } from '../../secrets/seal-draft.ts';
+import { validateConfig } from '@flotilla/shared/schema';
+import { sealDraft, type Sealing } from '../../secrets/seal-draft.ts';
 import { COMMAND_DEPTH_MAX_COUNT } from '../../state-machine/index.ts';
-import { findControlCharacters } from '../configuration/control-characters.ts';
-import { findInvalidExpressions } from '../configuration/expressions.ts';
+import { findContentErrors } from '../configuration/content-checks.ts';
 import { messageMaxChars, resourceMaxBytes } from './limits.ts';
 import type { Submission } from './state/commands.ts';
-import type { Resource } from './state/resources.ts';
+import type { Resource, RouteInput } from './state/resources.ts';
 
 /** A command that is nested too deeply is refused as a whole. It wraps a route in four levels. */
 const VALUE_DEPTH_MAX_COUNT = COMMAND_DEPTH_MAX_COUNT - 4;
@@ -31,7 +31,7 @@ export function sealResource(sealing: Sealing, resource: Resource): Submission {
 /** Marks the submission as rejected if the resource is invalid. This can take milliseconds. */
 export function checkSubmission(submission: Submission, resource: Resource): Submission {
   if (submission.error !== undefined) return submission;
-  const [error] = errorsOf(resource);
+  const error = errorsOf(resource)[0] ?? conditionErrors(resource)[0];
   if (error === undefined) return submission;
   return { ...submission, value: rejectedValue(resource), error: detailText(error) };
 }
@@ -49,23 +49,36 @@ function sealedContent(sealing: Sealing, { kind, name, value }: Resource): Pick<
 
 function errorsOf({ kind, name, value }: Resource): readonly ErrorDetail[] {
   if (kind === 'secret') return [];
-  if (kind !== 'certificate') return contentErrors(kind === 'route' ? value.route : value);
+  if (kind !== 'certificate') return contentErrors(kind, kind === 'route' ? value.route : value);
   const certificate = { ...value, name, certPem: value.certPem ?? '', keyPem: value.keyPem ?? '' };
   const { errors } = checkCertificate(certificate as Parameters<typeof checkCertificate>[0], '', {
     authorities: [],
     nowMs: 0,
   });
-  return [...errors, ...contentErrors({ ...value, keyPem: '' })];
+  return [...errors, ...contentErrors(kind, { ...value, keyPem: '' })];
 }
 
-function contentErrors(value: unknown): ErrorDetail[] {
+function contentErrors(kind: Resource['kind'], value: unknown): ErrorDetail[] {
   const bytes = Buffer.byteLength(JSON.stringify(value ?? null));
   if (bytes > resourceMaxBytes)
     return [{ path: '', message: `has ${bytes} bytes; the maximum is ${resourceMaxBytes}` }];
   if (isDeeperThan(value, VALUE_DEPTH_MAX_COUNT)) return [{ path: '', message: 'is nested too deeply' }];
-  const errors: ErrorDetail[] = [];
-  findStrayKeys(value, '', errors);
-  return [...errors, ...findControlCharacters(value), ...findInvalidExpressions(value)];
+  return findContentErrors({ kind, value });
+}
+
+/** The state machine skips a route whose conditions are malformed, so those of a restricting route are checked here. */
+function conditionErrors(resource: Resource): readonly ErrorDetail[] {
+  return resource.kind === 'route' && restricts(resource.value.route) ? matchErrors(resource.value.route.match) : [];
+}
+
+const restricts = ({ filters, respond }: RouteInput): boolean => (filters?.length ?? 0) > 0 || Boolean(respond);
+
+/** Validates conditions in a listener of their own. `sni` needs another protocol, and is left to the state machine. */
+function matchErrors(match: RouteInput['match']): readonly ErrorDetail[] {
+  const routes = [{ match: { ...match, sni: null }, respond: { status: 503 } }];
+  const validated = validateConfig({ listeners: [{ name: 'any', port: 1, protocol: 'http', routes }] });
+  if (validated.ok) return [];
+  return validated.errors.map(({ path, message }) => ({ path: path.replace('listeners[0].routes[0].', ''), message }));
 }
 
 function isDeeperThan(value: unknown, levels: number): boolean {
@@ -74,13 +87,21 @@ function isDeeperThan(value: unknown, levels: number): boolean {
 }
 
 /**
- * A rejected route keeps its conditions if they are valid, so that its requests fail instead of reaching another route.
- * Nothing else is kept, because it could be a misplaced key.
+ * A rejected route keeps its conditions, so that its requests fail instead of reaching another route. Nothing else is
+ * kept, because it could be a misplaced key.
  */
 function rejectedValue({ kind, value }: Resource): unknown {
   if (kind !== 'route') return null;
-  const conditions = { match: value.route.match };
-  return { ...value, route: contentErrors(conditions).length === 0 ? conditions : null };
+  const { match = {} } = value.route;
+  if (isUsable(match)) return { ...value, route: { match } };
+  // A route that restricts access must fail for at least the requests that it was meant for. None has an invalid host.
+  const usable = Object.entries(match ?? {}).filter(([field, condition]) => isUsable({ [field]: condition }));
+  const lacksHost = !isUsable({ host: match?.host ?? null, sni: match?.sni ?? null });
+  return { ...value, route: restricts(value.route) && !lacksHost ? { match: Object.fromEntries(usable) } : null };
+}
+
+function isUsable(match: RouteInput['match']): boolean {
+  return contentErrors('route', { match }).length === 0 && matchErrors(match).length === 0;
 }
 
 function detailText({ path, message }: ErrorDetail): string {

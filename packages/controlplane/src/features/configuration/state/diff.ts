@@ -6,9 +6,11 @@ import {
   type ConfigDiff,
   type ConfigImpact,
   LIST_NAMES,
+  type ListName,
 } from '@flotilla/shared';
 import { transportOf } from '@flotilla/shared/schema';
 import { keysMoved } from './key-moves.ts';
+import { withoutStrayKey } from './secrecy.ts';
 
 type Named = Readonly<Record<string, unknown>>;
 
@@ -24,7 +26,10 @@ const NAMED_BY: Readonly<Record<string, 'id' | 'name'>> = {
 
 export function diffConfig(before: Config, after: Config): ConfigDiff {
   const changes: ConfigChange[] = [];
-  for (const list of LIST_NAMES) diffNamed(before[list], after[list], { path: list, key: 'name' }, changes);
+  const shown = (config: Config, list: ListName): readonly object[] =>
+    list === 'certificates' ? config.certificates.map(withoutStrayKey) : config[list];
+  for (const list of LIST_NAMES)
+    diffNamed(shown(before, list), shown(after, list), { path: list, key: 'name' }, changes);
   diffValue(before.settings, after.settings, 'settings', changes);
   diffValue(before.steering, after.steering, 'steering', changes);
   return { changes, impact: impactOf(before, after) };

@@ -14,6 +14,7 @@ import type { HistoryRow } from '../../../state/rows.ts';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
 import { ownerOf } from '../../providers/state/reads.ts';
 import { itemsOf, KINDS, listsOf, type Rows, rowsOf, servedRowsOf } from './kinds.ts';
+import { withoutStrayKey } from './secrecy.ts';
 import { completeBackend, completeSettings, completeSteering } from './stored.ts';
 
 export const DEFAULT_SETTINGS: StoredSettings = {
@@ -121,10 +122,13 @@ export function redactConfig(config: Config): Config {
 /** Redacts the private key of a certificate, or the value of a secret. */
 export function redactItem<T extends object>(item: T): T {
   if ('value' in item) return { ...item, value: KEPT_KEY };
-  return 'keyPem' in item ? redactCertificate(item as T & { readonly keyPem: string }) : item;
+  return 'keyPem' in item ? redactCertificate(item as T & Pems) : item;
 }
 
-function redactCertificate<T extends { readonly keyPem: string }>(certificate: T): T {
+type Pems = Pick<Config['certificates'][number], 'certPem' | 'keyPem'>;
+
+function redactCertificate<T extends Pems>(stored: T): T {
+  const certificate = withoutStrayKey(stored);
   return certificate.keyPem === '' ? certificate : { ...certificate, keyPem: KEPT_KEY };
 }
 

@@ -5,7 +5,15 @@ import type { ConfigurationTables } from './tables.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-const withoutKey = (row: ListRows['certificates']) => ({ ...row, keyPem: '' });
+const KEY_BLOCK = /-----BEGIN (?:[A-Z]+ )?PRIVATE KEY-----.*?(?:-----END (?:[A-Z]+ )?PRIVATE KEY-----\n?|$)/gs;
+
+/** Older versions without an encryption key accepted a file with both the chain and the private key in `certPem`. */
+export function withoutStrayKey<T extends { readonly certPem: string }>(certificate: T): T {
+  const certPem = certificate.certPem.replace(KEY_BLOCK, '');
+  return certPem === certificate.certPem ? certificate : { ...certificate, certPem };
+}
+
+const withoutKey = (row: ListRows['certificates']) => ({ ...withoutStrayKey(row), keyPem: '' });
 const withoutValue = (row: ListRows['secrets']) => ({ ...row, value: '' });
 
 export const CONFIGURATION_SECRECY: SecrecyOf<ConfigurationTables> = {

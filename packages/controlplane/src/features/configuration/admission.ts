@@ -1,0 +1,103 @@
+/**
+ * Checks and encrypts a change of the configuration before it enters the log. `ClusterHost.propose` refuses a change
+ * that has not been admitted, so no entrance can skip this. A dry run makes the same checks.
+ */
+import { type DryRunResponse, FlotillaError, rewordMessage } from '@flotilla/shared';
+import { revisionMismatch } from '../../api/revision.ts';
+import { markAdmitted } from '../../host/admitted.ts';
+import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
+import { contentOf, mayHaveSecrets, sealDraft, type Sealing } from '../../secrets/seal-draft.ts';
+import {
+  type ConfigCommand,
+  type ConfigPlan,
+  findUnsupportedFields,
+  planConfigCommand,
+  previewConfigCommand,
+  readConfig,
+  type ReadonlyState,
+  readRollback,
+} from '../../state-machine/index.ts';
+import { checkPlannedCertificates, refuseUndecryptable } from './certificate-checks.ts';
+import { refuseContentErrors } from './content-checks.ts';
+import { refuseDnsErrors } from './dns-errors.ts';
+
+export interface Admission {
+  /** The change to propose. Its author and preconditions may still be set. */
+  readonly draft: Draft;
+  /** Null if the change needed no plan. The state machine then validates it. */
+  readonly plan: ConfigPlan | null;
+}
+
+/**
+ * Throws INVALID_CONFIG, or CONFLICT if an older member would not understand the change. Planning is slow for a large
+ * configuration, so without `needsPlan` it is skipped unless the change may have certificates or secrets.
+ */
+export async function admit(host: ClusterHost, sealing: Sealing, given: Draft, needsPlan = false): Promise<Admission> {
+  // The change may refer to a revision or a secret that was just stored through another node.
+  const isRollback = given.type === 'config.rollback';
+  if (isRollback) await host.read('linearizable');
+  const draft = markAdmitted(sealAndCheck(host.state, sealing, given));
+  if (!needsPlan && mayHaveSecrets(draft)) await host.read('linearizable');
+  else if (!needsPlan && !isRollback && !hasCertificates(draft)) return { draft, plan: null };
+  const planned = planConfigCommand(host.state, commandOf(withoutConditions(draft)));
+  // A retried rollback may have succeeded, and its revision may have left the history since.
+  if (!planned.ok && isRollback && planned.code === 'NOT_FOUND') return { draft, plan: null };
+  if (!planned.ok) throw new FlotillaError(planned.code, planned.message, { details: planned.details });
+  await checkPlan(host.state, sealing, planned.plan, false);
+  return { draft, plan: planned.plan };
+}
+
+/** Validates a change and returns its diff without proposing it. */
+export async function preview(host: ClusterHost, sealing: Sealing, given: Draft): Promise<DryRunResponse> {
+  const { ifMatch } = given as { readonly ifMatch?: number };
+  const { revision } = host;
+  if (ifMatch !== undefined && ifMatch !== revision) throw revisionMismatch(revision);
+  const planned = previewConfigCommand(host.state, commandOf(sealAndCheck(host.state, sealing, given)));
+  if (!planned.ok) throw new FlotillaError(planned.code, planned.message, { details: planned.details });
+  // Warnings about unchanged certificates are useful too, as long as there are few.
+  const found = await checkPlan(host.state, sealing, planned.plan, !host.hasLargeConfig);
+  const { changed, created, summary, diff } = planned;
+  const warnings = [...planned.warnings.map(rewordMessage), ...found];
+  return { dryRun: true, revision, changed, created, summary, warnings, diff };
+}
+
+function sealAndCheck(state: ReadonlyState, sealing: Sealing, given: Draft): Draft {
+  const draft = sealDraft(sealing, given);
+  const value = draft.type === 'config.rollback' ? readRollback(state, draft) : contentOf(draft);
+  refuseContentErrors({ kind: 'kind' in draft ? draft.kind : 'document', value }, () => readConfig(state));
+  refuseUnsupportedFields(state, draft);
+  refuseDnsErrors(state, draft);
+  return draft;
+}
+
+function checkPlan(state: ReadonlyState, { keyring }: Sealing, plan: ConfigPlan, warnsOfAll: boolean) {
+  refuseUndecryptable(state, plan, keyring);
+  return checkPlannedCertificates(state, plan, { keyring, warnsOfAll });
+}
+
+/** The state machine could only give the oldest version's less helpful error. */
+function refuseUnsupportedFields(state: ReadonlyState, draft: Draft): void {
+  const ahead = findUnsupportedFields(state, commandOf(draft));
+  if (ahead === null) return;
+  const { message, details, isAll } = ahead;
+  throw new FlotillaError(isAll ? 'CONFLICT' : 'INVALID_CONFIG', message, {
+    details,
+    hint: 'Upgrade these members, or remove those that no longer exist (flotilla members). Until then, omit what is listed in details.',
+  });
+}
+
+const commandOf = (draft: Draft) => ({ v: 1, ...draft }) as ConfigCommand;
+
+/** Removes the preconditions, which the state machine evaluates: a retried request may have met them the first time. */
+function withoutConditions(draft: Draft): Draft {
+  const { ifMatch: _revision, ifAbsent: _absent, ...rest } = draft as Draft & { ifMatch?: number; ifAbsent?: boolean };
+  return rest as Draft;
+}
+
+function hasCertificates(draft: Draft): boolean {
+  if (draft.type === 'config.replace') {
+    const { certificates } = (draft.document ?? {}) as { readonly certificates?: unknown };
+    return Array.isArray(certificates) && certificates.length > 0;
+  }
+  return (draft.type === 'resource.put' || draft.type === 'resource.patch') && draft.kind === 'certificate';
+}

@@ -1,0 +1,61 @@
+/**
+ * Commits or previews a change that arrives through the API. Besides admission, it checks what depends on the members:
+ * their names, plug-ins and ports. These can change afterwards, so `force` overrides them.
+ */
+import type { DryRunResponse, WriteResponse } from '@flotilla/shared';
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { commit, refuseTakenPorts, takenPorts, type WriteParameters } from '../../api/exchange.ts';
+import { hasLargeBody } from '../../api/long-work.ts';
+import type { Serialized } from '../../api/route.ts';
+import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
+import { levelWaitMs } from '../../limits.ts';
+import { clusterLevel, type ConfigCommand, findUnsupportedFields } from '../../state-machine/index.ts';
+import { checkPlugins, type PluginContext } from '../plugins/check-members.ts';
+import { admit, preview } from './admission.ts';
+import { checkBgpNodes } from './bgp-checks.ts';
+import { commitInSteps } from './large-document.ts';
+
+/** The feature level that supports partial documents, in which unchanged items are given by name. */
+const PARTIAL_LEVEL = 5;
+
+/** The response of an endpoint that changes the configuration. */
+export type WriteResult = Serialized<WriteResponse> | DryRunResponse;
+
+export async function submit(
+  context: PluginContext,
+  request: FastifyRequest,
+  reply: FastifyReply,
+  given: Draft,
+): Promise<WriteResult> {
+  const host = context.host();
+  const { dryRun, force = false } = request.query as WriteParameters;
+  if (dryRun === true) {
+    const result = await preview(host, context.sealing, given);
+    const bgpWarnings = checkBgpNodes(host, given, force);
+    const found = await Promise.all([checkPlugins(context, request, given), takenPorts(context, request, given)]);
+    return { ...result, warnings: [...result.warnings, ...bgpWarnings, ...found.flat()] };
+  }
+  const ahead = findUnsupportedFields(host.state, { v: 1, ...given } as ConfigCommand);
+  // A new cluster starts at the lowest feature level, which is raised once all members have reported theirs.
+  if (ahead?.isSoon === true && ahead.isAll) await whenLevel(host, ahead.level);
+  const isLarge = given.type === 'config.replace' && hasLargeBody(request);
+  const { draft, plan } = await admit(host, context.sealing, given, isLarge);
+  checkBgpNodes(host, draft, force);
+  await checkPlugins(context, request, draft);
+  await refuseTakenPorts(context, request, draft);
+  const isPartial = isLarge && plan !== null && clusterLevel(host.state) >= PARTIAL_LEVEL;
+  const last = isPartial && draft.type === 'config.replace' ? await commitInSteps(host, draft, plan) : draft;
+  return commit(context, request, reply, last);
+}
+
+/** Resolves when the cluster has the level, or after `levelWaitMs`. */
+async function whenLevel(host: ClusterHost, level: number): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const check = (): void => void (clusterLevel(host.state) >= level && resolve());
+  const stop = host.machine.onApplied(check);
+  const timer = setTimeout(resolve, levelWaitMs);
+  check();
+  await promise;
+  clearTimeout(timer);
+  stop();
+}
