@@ -8,6 +8,7 @@ import { enrollment } from './enrollment/index.ts';
 import { explain } from './explain/index.ts';
 import { health } from './health/index.ts';
 import { locks } from './locks/index.ts';
+import { logins } from './logins/index.ts';
 import { membership } from './membership/index.ts';
 import { plugins } from './plugins/index.ts';
 import { providers } from './providers/index.ts';
@@ -37,6 +38,7 @@ export const FEATURES: readonly Feature[] = [
   traces,
   quotas,
   limitUsage,
+  logins,
   plugins,
   acme,
   enrollment,

@@ -13,6 +13,8 @@ import {
   type ControlToProxy,
   joinStats,
   type LimitUsage,
+  type LoginReply,
+  type LoginRequest,
   type ProxyStats,
   type ProxyToControl,
   type RemovedNames,
@@ -45,6 +47,8 @@ export interface PublisherEvents {
   readonly onFailure?: (line: AccessRecord) => void;
   /** A thread reports the limits that were used in the last `periodMs`. */
   readonly onLimitUsage?: (limits: readonly LimitUsage[], periodMs: number) => void;
+  /** A thread needs the record of a login, and waits for `respond` until the Unix time `untilMs`. */
+  readonly onLogin?: (request: LoginRequest, untilMs: number, respond: (reply: LoginReply | null) => void) => void;
   readonly onListener?: (threadId: number, report: ListenerReport) => void;
   /** A thread proposes pins. `skipped` is the number of sessions for which it proposed none. */
   readonly onPins?: (words: Int32Array, skipped: number) => void;
@@ -310,6 +314,11 @@ export class Publisher {
       case 'limit-usage':
         for (const events of this.#subscribers) events.onLimitUsage?.(message.limits, message.periodMs);
         break;
+      case 'login': {
+        const respond = (reply: LoginReply | null): void => link.post({ type: 'login-reply', id: message.id, reply });
+        for (const events of this.#subscribers) events.onLogin?.(message.request, message.untilMs, respond);
+        break;
+      }
       case 'drained':
         link.drained = message.connections;
         break;

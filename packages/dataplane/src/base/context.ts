@@ -1,8 +1,8 @@
 /**
- * Services available to every connection on a proxy thread: the routing table, counters and clocks. The control plane
- * is deliberately not reachable from here.
+ * Services available to every connection on a proxy thread: the routing table, counters and clocks. The replicated
+ * state is deliberately not reachable from here.
  */
-import type { AccessRecord, Quotas } from '@flotilla/shared';
+import type { AccessRecord, LoginReply, LoginRequest, Quotas } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { PinTable } from '../affinity/pin-table.ts';
 import type { StatsRecorder } from '../metrics/stats-recorder.ts';
@@ -49,6 +49,8 @@ export interface DataplaneContext {
   /** Returns the node's state of cluster-wide limits. */
   quotas(): Quotas;
   readonly limitCounters: LimitCounters;
+  /** Sends a request to the nodes that keep a login. Resolves with null if the control thread does not reply in time. */
+  logins?(request: LoginRequest): Promise<LoginReply | null>;
   readonly log: Logger;
   /** Writes one access log entry. */
   accessLog(access: object): void;

@@ -23,12 +23,19 @@ export class Browser {
 
   /** Sends one request as a script would. An https URL is sent as if by a proxy that terminates TLS. */
   async fetch(url: string, options: SendOptions = {}): Promise<Received> {
+    const response = await this.send(url, options);
+    this.store(response.headers['set-cookie'], new URL(url).hostname);
+    return response;
+  }
+
+  /** Like `fetch`, but does not store cookies, so that a test can delay or lose the response. */
+  async send(url: string, options: SendOptions = {}): Promise<Received> {
     const { host, hostname, origin, protocol: scheme } = new URL(url);
     const port = this.ports[host];
     if (port === undefined) throw new Error(`the browser was sent to the unknown host ${host}`);
     const jar = this.cookies(hostname);
     const cookie = [...jar].map((pair) => pair.join('=')).join('; ');
-    const response = await send(port, url.slice(origin.length), {
+    return send(port, url.slice(origin.length), {
       protocol: hostname === '127.0.0.1' ? 'HTTP/1.1' : this.protocol,
       ...options,
       headers: {
@@ -38,12 +45,15 @@ export class Browser {
         ...options.headers,
       },
     });
-    for (const line of response.headers['set-cookie'] ?? []) {
+  }
+
+  store(lines: readonly string[] = [], host = 'app.test'): void {
+    const jar = this.cookies(host);
+    for (const line of lines) {
       const [, name = '', value = ''] = /^([^=]+)=([^;]*)/.exec(line) ?? [];
       if (/Max-Age=0|expires=Thu, 01 Jan 1970/i.test(line)) jar.delete(name);
       else if (line.length <= COOKIE_MAX_BYTES) jar.set(name, value);
     }
-    return response;
   }
 
   /** Loads a page and follows its redirects, up to the first one whose URL contains `stopAt`. */

@@ -5,19 +5,9 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { type ClientMetadata, type Configuration, Provider } from 'oidc-provider';
 
-export const CLIENT_SECRET = 'client secret with +, % and :';
-const LIFETIME_SECONDS = 3_600;
+export const CLIENT_SECRET = 'client secret with +, %41 and :';
+const LIFETIME_SECONDS = 30 * 86_400;
 const SITES = ['http://app.test', 'https://app.test', 'http://other.test'];
-
-const client = (id: string, metadata: Partial<ClientMetadata> = {}): ClientMetadata => ({
-  client_id: id,
-  client_secret: CLIENT_SECRET,
-  grant_types: ['authorization_code', 'refresh_token'],
-  id_token_signed_response_alg: 'ES256',
-  redirect_uris: SITES.map((site) => `${site}/oauth2/callback`),
-  post_logout_redirect_uris: ['http://app.test/bye'],
-  ...metadata,
-});
 
 export class IdentityProvider {
   /** The claims of each user. */
@@ -30,6 +20,16 @@ export class IdentityProvider {
   failureStatus: number | null = null;
   /** Removes these properties from token responses. */
   omitted: string[] = [];
+  /** Token responses wait for this function, after the provider has issued the tokens. */
+  beforeTokens: () => Promise<unknown> = () => Promise.resolve();
+  accessTokenSeconds = 3_600;
+  /** The error codes of failed token requests. */
+  grantErrors: string[] = [];
+  /** The refresh tokens that were issued and revoked. */
+  issued: string[] = [];
+  revoked: string[] = [];
+  /** The decoded Basic credentials of the latest token request. */
+  credentials = '';
   loginCount = 0;
   paths: string[] = [];
   readonly #server = createServer();
@@ -48,16 +48,28 @@ export class IdentityProvider {
     this.failingPath = null;
     this.failureStatus = null;
     this.omitted = [];
+    this.beforeTokens = () => Promise.resolve();
+    this.grantErrors = [];
+    this.issued = [];
+    this.revoked = [];
     this.loginCount = 0;
     this.paths = [];
   }
 
-  async listen(): Promise<void> {
+  /** `sites` are the origins of the applications. */
+  async listen(sites: readonly string[] = SITES): Promise<void> {
     await once(this.#server.listen(0, '127.0.0.1'), 'listening');
-    const provider = new Provider(this.issuer, this.#configuration());
+    const provider = new Provider(this.issuer, this.#configuration(sites));
     provider.use(async (context, next) => {
       await next();
-      if (context.path === '/token') for (const name of this.omitted) delete (context.body as never)[name];
+      if (context.path === '/token/revocation') this.revoked.push(context['oidc'].params.token);
+      if (context.path !== '/token') return;
+      const body = context.body as Record<string, string | undefined>;
+      this.credentials = atob(context.get('authorization').slice('Basic '.length));
+      if (body['error'] !== undefined) this.grantErrors.push(body['error']);
+      if (body['refresh_token'] !== undefined) this.issued.push(body['refresh_token']);
+      for (const name of this.omitted) delete body[name];
+      await this.beforeTokens();
     });
     const handle = provider.callback();
     this.#server.on('request', (request, response) => {
@@ -91,13 +103,23 @@ export class IdentityProvider {
     return provider.interactionFinished(request, response, { login: { accountId }, consent });
   }
 
-  #configuration(): Configuration {
+  #configuration(sites: readonly string[]): Configuration {
+    const client = (id: string, metadata: Partial<ClientMetadata> = {}): ClientMetadata => ({
+      client_id: id,
+      client_secret: CLIENT_SECRET,
+      grant_types: ['authorization_code', 'refresh_token'],
+      id_token_signed_response_alg: 'ES256',
+      redirect_uris: sites.map((site) => `${site}/oauth2/callback`),
+      post_logout_redirect_uris: ['http://app.test/bye'],
+      ...metadata,
+    });
     const key = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ format: 'jwk' });
-    const lifetimes = ['AccessToken', 'Grant', 'IdToken', 'Interaction', 'RefreshToken', 'Session'];
+    const lifetimes = ['Grant', 'IdToken', 'Interaction', 'RefreshToken', 'Session'];
     return {
       clients: [
         client('app'),
         client('rotating'),
+        client('1234-abcd.apps.example.test', { client_secret: 'PREFIX-a_b.c~d' }),
         client('posting', { token_endpoint_auth_method: 'client_secret_post' }),
         client('public', { token_endpoint_auth_method: 'none' }),
       ],
@@ -110,7 +132,10 @@ export class IdentityProvider {
         rpInitiatedLogout: { logoutSource: (context, form) => void (context.body = form) },
       },
       pkce: { required: () => true },
-      ttl: Object.fromEntries(lifetimes.map((name) => [name, LIFETIME_SECONDS])),
+      ttl: {
+        ...Object.fromEntries(lifetimes.map((name) => [name, LIFETIME_SECONDS])),
+        AccessToken: () => this.accessTokenSeconds,
+      },
       issueRefreshToken: () => true,
       // A token that is used twice revokes the whole grant.
       rotateRefreshToken: (context) => context.oidc.client?.clientId === 'rotating',

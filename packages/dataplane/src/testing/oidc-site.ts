@@ -1,11 +1,13 @@
-/** A site behind the `oidc` filter: two proxies that share nothing but their configuration, a backend and a browser. */
-import type { FilterConfigOf, FilterInput, FilterRequest, FilterServices, ListenerInput } from '@flotilla/shared';
+/** A site behind the `oidc` filter: three nodes with one proxy each, a backend and a browser. */
+import type { FilterInput, ListenerInput } from '@flotilla/shared';
 import { createLineLogger } from '@flotilla/shared/runtime';
-import { Cookies, hideCookies } from '../filters/oidc/cookies.ts';
-import { EditableHeaders } from '../filter/headers.ts';
+import { onTestFinished } from 'vitest';
 import { Browser } from './browser.ts';
 import { configuredSnapshot, startApp, startConfiguredProxy } from './configured-proxy.ts';
 import { CLIENT_SECRET, type IdentityProvider } from './identity-provider.ts';
+import { LoginNetwork } from './login-network.ts';
+
+const REAL_NOW = Date.now.bind(Date);
 
 export const SECRETS = { client: CLIENT_SECRET, session: 'a session secret of sufficient length' };
 
@@ -28,11 +30,21 @@ export async function startOidcSite(
 ) {
   const filter = oidcFilter(provider, fields);
   const listener = { routes: [{ pool: 'app', filters: [filter] }], ...listenerFields };
-  const app = await startApp((_, response) => void response.setHeader('cache-control', 'max-age=60').end('app'));
+  /** Each function completes one pending request for `/poll`. */
+  const polls: (() => void)[] = [];
+  const app = await startApp(({ url, headers }, response) => {
+    const respond = () => void response.setHeader('cache-control', 'max-age=60').end('app');
+    response.setHeader('x-user', headers['x-user'] ?? '');
+    if (url === '/poll') polls.push(respond);
+    else respond();
+  });
   const logLines: string[] = [];
   const log = createLineLogger({ node: 'test', thread: 'proxy-0' }, (line) => logLines.push(line));
-  const options = { pools: { app: app.port }, secrets: SECRETS, context: { log } };
-  const nodes = [await startConfiguredProxy(listener, options), await startConfiguredProxy(listener, options)] as const;
+  const options = { pools: { app: app.port }, secrets: SECRETS };
+  const network = new LoginNetwork(3);
+  const start = (at: number) =>
+    startConfiguredProxy(listener, { ...options, context: { log, logins: network.linkOf(at) } });
+  const nodes = [await start(0), await start(1), await start(2)] as const;
   const createBrowser = (): Browser =>
     new Browser({
       'app.test': nodes[0].port,
@@ -42,7 +54,9 @@ export async function startOidcSite(
   const browser = createBrowser();
   return {
     app,
+    polls,
     nodes,
+    network,
     browser,
     createBrowser,
     logLines,
@@ -50,26 +64,16 @@ export async function startOidcSite(
       for (const node of nodes)
         node.replace(configuredSnapshot(listener, { ...options, secrets: { ...SECRETS, ...secrets } }));
     },
-    ageSession: (byMs: number): void => ageSession(browser, filter, byMs),
+    ageSession(byMs: number): void {
+      network.aheadMs += byMs;
+      advanceWallClock(byMs);
+    },
   };
 }
 
-/** Moves the times in the browser's session into the past, as if it had been idle. */
-function ageSession(browser: Browser, filter: OidcInput, byMs: number): void {
-  const jar = browser.cookies();
-  const cookies = new Cookies(
-    filter as FilterConfigOf<'oidc'>,
-    { secret: () => SECRETS.session } as unknown as FilterServices,
-  );
-  const headers = new EditableHeaders(`Cookie: ${[...jar].map((pair) => pair.join('=')).join('; ')}\r\n`);
-  const request = { scheme: 'http', host: 'app.test', headers } as unknown as FilterRequest;
-  hideCookies(request);
-  const session = cookies.readSession(request);
-  if (session === null) throw new Error('the browser has no session');
-  const times = Object.entries(session).filter(([name]) => name.endsWith('Ms'));
-  const aged = { ...session, ...Object.fromEntries(times.map(([name, value]) => [name, Number(value) - byMs])) };
-  for (const [, line] of cookies.writeSession(request, aged, 0) ?? []) {
-    const [name = '', value = ''] = line.split(/[=;]/);
-    jar.set(name, value);
-  }
+/** Advances the wall clock of the proxies and the provider until the test ends. */
+function advanceWallClock(byMs: number): void {
+  const previous = Date.now.bind(Date);
+  Date.now = () => previous() + byMs;
+  onTestFinished(() => void (Date.now = REAL_NOW));
 }

@@ -40,6 +40,7 @@ import { selectIo } from '../wire/io-loop.ts';
 import { AccessLog } from './access-log.ts';
 import { ControlLink } from './control-link.ts';
 import { Drain } from './drain.ts';
+import { LoginRequests } from './login-requests.ts';
 import { Overload, type ShedThresholds } from './overload.ts';
 import { protocols } from './protocol-table.ts';
 import { SpanLog } from './span-log.ts';
@@ -60,6 +61,7 @@ class ProxyThread {
   readonly #reporter = new StatsReporter(this.#stats, (message) => this.#link.send(message));
   readonly #log;
   readonly #link: ControlLink;
+  readonly #logins: LoginRequests;
   readonly #traces = new Traces(
     () => performance.now(),
     (trace, line, skipped) => this.#link.send({ type: 'traced', trace, line, skipped }),
@@ -87,6 +89,7 @@ class ProxyThread {
     this.#supervisor = supervisor;
     this.#log = createLogger({ level: data.logLevel, nodeId: data.nodeId, thread: `proxy-${data.threadId}` });
     this.#link = new ControlLink((message) => this.#guarded(() => this.#fromControl(message)));
+    this.#logins = new LoginRequests(this.#link);
     const logFields = { node: data.nodeId, thread: `proxy-${data.threadId}` };
     const send = (message: ProxyToSupervisor): void => supervisor.postMessage(message);
     this.#accessLog = new AccessLog(logFields, this.#timers, send);
@@ -158,6 +161,7 @@ class ProxyThread {
       limitCounters: new LimitCounters(this.#timers, (limits, periodMs) =>
         this.#link.send({ type: 'limit-usage', limits, periodMs }),
       ),
+      logins: (request) => this.#logins.send(request),
       log: this.#log,
       traces: this.#traces,
       ...(this.#spans === null ? {} : { spans: this.#spans }),
@@ -235,6 +239,9 @@ class ProxyThread {
         return;
       case 'traces':
         this.#traces.replace(message.traces);
+        return;
+      case 'login-reply':
+        this.#logins.receive(message.id, message.reply);
         return;
       case 'collect':
         return this.#reporter.collect(message.id);

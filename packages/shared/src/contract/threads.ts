@@ -6,6 +6,7 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import type { AccessRecord } from '../api/traffic.ts';
+import type { LoginReply, LoginRequest } from '../logins/messages.ts';
 import type { LimitUsage } from './limit-usage.ts';
 import type { RoutingUpdate } from './routing-update.ts';
 import type { BackendDelta } from './snapshot.ts';
@@ -109,6 +110,8 @@ export type ControlToProxy =
   | { readonly type: 'ticket-secrets'; readonly secrets: readonly TicketSecret[] }
   /** Replaces all active traces. */
   | { readonly type: 'traces'; readonly traces: readonly TraceSpec[] }
+  /** The reply is null if the node has not loaded its list of members yet. */
+  | { readonly type: 'login-reply'; readonly id: number; readonly reply: LoginReply | null }
   | { readonly type: 'collect'; readonly id: number };
 
 /** Proxy thread → control. */
@@ -157,6 +160,8 @@ export type ProxyToControl =
   | { readonly type: 'failed'; readonly line: AccessRecord }
   /** The limits that were used in the last `periodMs`. */
   | { readonly type: 'limit-usage'; readonly limits: readonly LimitUsage[]; readonly periodMs: number }
+  /** `untilMs` is the Unix time at which the thread stops waiting for the `login-reply` with this ID. */
+  | { readonly type: 'login'; readonly id: number; readonly request: LoginRequest; readonly untilMs: number }
   | { readonly type: 'drained'; readonly connections: number };
 
 /** Proxy thread → supervisor. */

@@ -4,25 +4,32 @@ import type { HeaderField, HttpFilter, LocalResponse } from '@flotilla/shared';
 import type { DataplaneContext } from '../../base/context.ts';
 import type { BuiltInFilter } from '../../filter/built-in.ts';
 import { claimFields, hasRequiredClaims } from '../jwt/claims.ts';
-import { Cookies, hideCookies, type Session } from './cookies.ts';
-import { LoginFlow } from './login.ts';
+import { Cookies, type Session } from './cookies.ts';
+import { LoginFlow, NO_STORE } from './login.ts';
+import { isFrame, isNavigation, isPrefetch } from './navigation.ts';
 import { Provider } from './provider.ts';
-import { Refresher } from './refresher.ts';
+import { Records } from './records.ts';
+import { Refresher, type RefreshRules } from './refresher.ts';
 
 /** An access token is replaced this long before it expires, so that it is still valid at the backend. */
 const EXPIRY_MARGIN_MS = 30_000;
-/** A later response does not carry the refreshed session, because the browser may have a newer one or none by then. */
-const COOKIE_DELAY_MAX_MS = 30_000;
 
 /** A 401 response needs a challenge (RFC 9110 §15.5.2), although no registered scheme describes a cookie. */
 const LOGIN_REQUIRED: LocalResponse = {
   status: 401,
   reason: 'login-required',
-  headers: [['WWW-Authenticate', 'Cookie realm="oidc"']],
+  headers: [['WWW-Authenticate', 'Cookie realm="oidc"'], NO_STORE],
 };
+/** A redirect to the provider would discard what the user has entered. */
+const FORM_NOT_SENT: LocalResponse = {
+  ...LOGIN_REQUIRED,
+  body: 'The form was not sent, because you are not logged in. Log in to the site in another tab, then reload this page.\n',
+};
+const PREFETCH_REFUSED: LocalResponse = { status: 403, headers: [NO_STORE], body: 'This page cannot be prefetched.\n' };
 
 interface State {
-  refreshed: { readonly cookies: readonly HeaderField[]; readonly atMs: number };
+  /** A session that is newer than the one in the request. */
+  update: { readonly session: Session; readonly cookies: readonly HeaderField[] };
 }
 
 export const oidc: BuiltInFilter<'oidc', State> = (config, services, context) =>
@@ -35,32 +42,44 @@ class OidcFilter implements HttpFilter<State> {
   readonly #provider: Provider;
   readonly #login: LoginFlow;
   readonly #refresher: Refresher;
+  readonly #rules: RefreshRules = {
+    isDue: (session) => Date.now() >= this.#dueMs(session),
+    isUrgent: ({ accessExpiresMs = Infinity }) => this.#config.forwardAccessToken && Date.now() >= accessExpiresMs,
+  };
 
   constructor(config: FilterConfigOf<'oidc'>, services: FilterServices, context: DataplaneContext) {
     this.#config = config;
     this.#services = services;
     this.#cookies = new Cookies(config, services);
     this.#provider = new Provider(config, services);
-    this.#login = new LoginFlow(config, services, this.#provider, this.#cookies);
-    this.#refresher = new Refresher(this.#provider, services, context);
+    this.#refresher = new Refresher(this.#provider, services, new Records(config, services, context));
+    const parts = { provider: this.#provider, cookies: this.#cookies, refresher: this.#refresher };
+    this.#login = new LoginFlow(config, services, parts);
   }
 
   onRequest(request: FilterRequest, state: Partial<State>): FilterResult | Promise<FilterResult> {
-    const config = this.#config;
-    for (const name of Object.keys(config.claimHeaders)) request.headers.remove(name);
-    hideCookies(request);
-    if (request.path === config.callbackPath) return this.#login.finish(request);
-    if (request.path === config.logoutPath) return this.#login.logOut(request);
+    const { callbackPath, logoutPath, refresh } = this.#config;
+    if (request.path === callbackPath || request.path === logoutPath) {
+      if (isPrefetch(request.headers)) return PREFETCH_REFUSED;
+      return request.path === callbackPath ? this.#login.finish(request) : this.#login.logOut(request);
+    }
     const session = this.#cookies.readSession(request);
-    if (session === null || !this.#isUsable(session)) return this.#requireLogin(request);
+    if (session === null || !this.#isUsable(session)) return this.#restore(request, session, state);
     if (Date.now() < this.#dueMs(session)) return this.#admit(request, session);
-    if (config.refresh === 'token') return this.#refreshByToken(request, session, state);
-    return this.#refreshByRedirect(request, session);
+    if (refresh === 'redirect') return this.#refreshByRedirect(request, session);
+    return this.#refresher.refresh(session, request.host, this.#rules).then((newest) => {
+      // The cookies of an ended session are not removed, because they may just have been replaced with a valid one.
+      if (newest === null) return this.#restore(request, session, state);
+      return newest.refreshedMs > session.refreshedMs
+        ? this.#update(request, newest, state)
+        : this.#admit(request, session);
+    });
   }
 
-  onResponse(_request: FilterRequest, { headers }: FilterResponse, { refreshed }: Partial<State>): void {
-    if (refreshed === undefined || this.#services.nowMs() - refreshed.atMs > COOKIE_DELAY_MAX_MS) return;
-    for (const [name, value] of refreshed.cookies) headers.append(name, value);
+  onResponse(_request: FilterRequest, { headers }: FilterResponse, { update }: Partial<State>): void {
+    // Once the session is due, the browser may have a newer one.
+    if (update === undefined || this.#rules.isDue(update.session) || !this.#isUsable(update.session)) return;
+    for (const [name, value] of update.cookies) headers.append(name, value);
     // A shared cache would hand the session to other users.
     headers.set('Cache-Control', 'no-store');
   }
@@ -88,17 +107,31 @@ class OidcFilter implements HttpFilter<State> {
     return undefined;
   }
 
+  /** Continues with the browser's latest login if the presented session is not the right one, or requires a login. */
+  #restore(
+    request: FilterRequest,
+    presented: Session | null,
+    state: Partial<State>,
+  ): FilterResult | Promise<FilterResult> {
+    const pending = this.#config.refresh === 'token' ? this.#login.restore(request, presented) : null;
+    if (pending === null) return this.#requireLogin(request);
+    return pending.then(async (restored) => {
+      if (restored === null || !this.#isUsable(restored)) return this.#requireLogin(request);
+      const newest = await this.#refresher.refresh(restored, request.host, this.#rules);
+      return newest === null ? this.#requireLogin(request) : this.#update(request, newest, state);
+    });
+  }
+
   #requireLogin(request: FilterRequest): FilterResult | Promise<FilterResult> {
-    if (isNavigation(request))
+    if (request.method === 'GET' && isNavigation(request))
       return this.#login.start(request, false).then((response) => response ?? this.#unavailable());
     this.#services.count('unauthenticated');
-    return LOGIN_REQUIRED;
+    return request.method === 'POST' && isNavigation(request) ? FORM_NOT_SENT : LOGIN_REQUIRED;
   }
 
   /** Only a top-level page load can visit the provider unnoticed. Other requests continue with the session. */
   #refreshByRedirect(request: FilterRequest, session: Session): FilterResult | Promise<FilterResult> {
-    const isPageLoad = isNavigation(request) && (request.headers.get('sec-fetch-dest') ?? 'document') === 'document';
-    if (!isPageLoad) return this.#admit(request, session);
+    if (request.method !== 'GET' || !isNavigation(request) || isFrame(request)) return this.#admit(request, session);
     if (!this.#provider.hasFailed)
       return this.#login.start(request, true).then((response) => response ?? this.#admit(request, session));
     // During an outage, page loads do not wait for the next check of the provider.
@@ -106,27 +139,15 @@ class OidcFilter implements HttpFilter<State> {
     return this.#admit(request, session);
   }
 
-  async #refreshByToken(request: FilterRequest, session: Session, state: Partial<State>): Promise<FilterResult> {
-    const result = await this.#refresher.refresh(session);
-    if (result === 'unavailable') return this.#admit(request, session);
-    // The cookies are not removed, because another node may just have replaced them with a valid session.
-    if (result === 'refused') return this.#requireLogin(request);
-    const cookies = this.#cookies.writeSession(request, result, this.#config.sessionLifetimeMs);
+  #update(request: FilterRequest, session: Session, state: Partial<State>): FilterResult | Promise<FilterResult> {
+    const cookies = this.#cookies.writeSession(request, session, this.#config.sessionLifetimeMs);
     if (cookies === null) return this.#requireLogin(request);
-    state.refreshed = { cookies, atMs: this.#services.nowMs() };
-    return this.#admit(request, result);
+    state.update = { session, cookies };
+    return this.#admit(request, session);
   }
 
   #unavailable(): LocalResponse {
     this.#services.count('unavailable');
     return { status: 503, reason: 'provider-unavailable' };
   }
-}
-
-/** Whether a browser would show the provider's page. Browsers send Sec-Fetch-Mode only to HTTPS sites and loopback. */
-function isNavigation({ method, headers }: FilterRequest): boolean {
-  if (method !== 'GET') return false;
-  const mode = headers.get('sec-fetch-mode');
-  if (mode !== undefined) return mode === 'navigate';
-  return headers.get('accept')?.includes('text/html') === true && headers.get('x-requested-with') !== 'XMLHttpRequest';
 }

@@ -47,6 +47,13 @@ test.each([
   expect((await browser.visit(HOME)).text).toBe('app');
 });
 
+test('sends the characters of common client IDs and secrets unescaped, for providers that do not decode them', async () => {
+  const { browser, setSecrets } = await startOidcSite(provider, { clientId: '1234-abcd.apps.example.test' });
+  setSecrets({ client: 'PREFIX-a_b.c~d' });
+  expect((await browser.visit(HOME)).text).toBe('app');
+  expect(provider.credentials).toBe('1234-abcd.apps.example.test:PREFIX-a_b.c~d');
+});
+
 test('sets host-only, secure cookies if the client uses HTTPS', async () => {
   const { browser, app } = await startOidcSite(provider, {}, { trustedProxies: ['127.0.0.1/32'] });
   const { url } = await browser.visit('https://app.test/', CALLBACK);
@@ -67,6 +74,10 @@ test('returns 401 without a cookie to requests that cannot show a login page', a
     { headers: { accept: 'application/json' } },
     { headers: { accept, 'sec-fetch-mode': 'cors' } },
     { headers: { accept, 'x-requested-with': 'XMLHttpRequest' } },
+    { headers: { accept, 'sec-fetch-mode': 'same-origin' } },
+    { headers: { accept: 'text/html, application/xhtml+xml', 'user-agent': 'Mozilla/5.0' } },
+    { headers: { accept, 'sec-fetch-mode': 'navigate', 'sec-purpose': 'prefetch;prerender' } },
+    { headers: { accept, purpose: 'prefetch' } },
     { method: 'POST', headers: { accept, 'sec-fetch-mode': 'navigate' } },
   ]) {
     const { status, headers } = await browser.fetch(HOME, options);
@@ -74,6 +85,51 @@ test('returns 401 without a cookie to requests that cannot show a login page', a
   }
   expect([browser.cookies().size, provider.paths]).toEqual([0, []]);
   expect((await browser.fetch(HOME, { headers: { accept } })).status).toBe(303);
+});
+
+test.each([
+  { name: 'through a service worker', fields: { 'sec-fetch-mode': 'same-origin', 'sec-fetch-dest': 'empty' } },
+  { name: 'over plain HTTP', fields: { 'user-agent': 'Mozilla/5.0' } },
+])('sends a page load $name to the provider, for a login and for a refresh', async ({ fields }) => {
+  const { browser, ageSession } = await startOidcSite(provider);
+  const headers = { ...(fields as object), accept: 'text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8' };
+  expect((await browser.fetch(HOME, { headers })).status).toBe(303);
+  await browser.visit(HOME);
+  ageSession(3_600_000);
+  expect((await browser.fetch(HOME, { headers })).status).toBe(303);
+});
+
+test('explains in plain text why a form was not sent', async () => {
+  const { browser } = await startOidcSite(provider);
+  const response = await browser.fetch(HOME, { method: 'POST', headers: { 'sec-fetch-mode': 'navigate' } });
+  expect([response.status, response.text]).toEqual([401, expect.stringContaining('Log in to the site in another tab')]);
+});
+
+test('does not log out or use a code for a prefetch', async () => {
+  const { browser } = await startOidcSite(provider);
+  const headers = { 'sec-purpose': 'prefetch' };
+  const { url } = await browser.visit(HOME, CALLBACK);
+  expect([(await browser.fetch(url, { headers })).status, tokenRequestCount()]).toEqual([403, 0]);
+  await browser.visit(url);
+  expect((await browser.fetch(`${HOME}oauth2/logout`, { headers })).status).toBe(403);
+  expect((await browser.fetch(HOME)).status).toBe(200);
+});
+
+test('repeats the login if the response to its callback was lost', async () => {
+  const { browser } = await startOidcSite(provider);
+  const { url } = await browser.visit(`${HOME}page`, CALLBACK);
+  await browser.send(url);
+  expect(await browser.visit(url)).toMatchObject({ status: 200, url: `${HOME}page` });
+});
+
+test('stays logged out if the response to a callback arrives after the logout', async () => {
+  const { browser } = await startOidcSite(provider);
+  const [slow, later] = [await browser.visit(HOME, CALLBACK), await browser.visit(`${HOME}page`, CALLBACK)];
+  const logout = await browser.send(`${HOME}oauth2/logout`);
+  const callback = await browser.send(slow.url);
+  for (const { headers } of [logout, callback]) browser.store(headers['set-cookie']);
+  expect((await browser.fetch(HOME)).status).toBe(401);
+  expect(await browser.visit(later.url)).toMatchObject({ status: 200, url: `${HOME}page` });
 });
 
 test('stays on the site after a login for a target that resembles another host', async () => {
@@ -125,7 +181,9 @@ test('rejects a code that was issued for another login, nonce or issuer', async 
   const { browser, createBrowser } = await startOidcSite(provider);
   const foreign = new URL((await createBrowser().visit(HOME, CALLBACK)).url).searchParams.get('code');
   const { url } = await browser.visit(HOME, CALLBACK);
-  expect((await browser.visit(url.replace(/code=[^&]+/, `code=${foreign}`))).status).toBe(400);
+  // The first attempt is repeated, because a lost response has the same effect.
+  for (const status of [303, 400])
+    expect((await browser.fetch(url.replace(/code=[^&]+/, `code=${foreign}`))).status).toBe(status);
   expect((await browser.visit(url.replace(/iss=[^&]+/, 'iss=other'))).status).toBe(502);
   const start = await browser.visit(HOME, '/auth');
   expect((await browser.visit(start.url.replace('nonce=', 'nonce=x'))).status).toBe(502);
@@ -221,7 +279,7 @@ test('fails a login whose session does not fit into the cookies', async () => {
   expect(logLines).toEqual([expect.stringContaining('too large')]);
 });
 
-test('removes all cookies on logout and sends the browser to the provider', async () => {
+test('removes the session cookies on logout and sends the browser to the provider', async () => {
   const { browser } = await startOidcSite(provider, { afterLogoutUrl: `${HOME}bye` });
   provider.accounts.set('ada', { groups: groups(100) });
   await browser.visit(HOME);
@@ -229,7 +287,11 @@ test('removes all cookies on logout and sends the browser to the provider', asyn
   const logout = `${HOME}oauth2/logout`;
   expect((await browser.fetch(logout, { headers: { 'sec-fetch-site': 'cross-site' } })).status).toBe(403);
   const { status, url } = await browser.visit(logout);
-  expect([status, new URL(url).pathname, browser.cookies().size]).toEqual([200, '/session/end', 0]);
+  expect([status, new URL(url).pathname, ...browser.cookies().keys()]).toEqual([
+    200,
+    '/session/end',
+    expect.stringMatching(/-logout$/),
+  ]);
   expect([...new URL(url).searchParams.keys()]).toEqual(['id_token_hint', 'post_logout_redirect_uri', 'client_id']);
 });
 
@@ -251,7 +313,7 @@ test('accepts sessions and logouts on a node that has never reached the provider
   browser.ports['app.test'] = nodes[1].port;
   expect((await browser.visit(HOME)).text).toBe('app');
   expect((await browser.visit(`${HOME}oauth2/logout`)).text).toBe('You are logged out.\n');
-  expect(browser.cookies().size).toBe(0);
+  expect([...browser.cookies().keys()]).toEqual([expect.stringMatching(/-logout$/)]);
 });
 
 test('logs the issuer of the provider if the configured one differs', async () => {

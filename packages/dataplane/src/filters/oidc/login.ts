@@ -10,13 +10,14 @@ import { queryValues } from '../../routing/parameters.ts';
 import type { Cookies, Session } from './cookies.ts';
 import { describeError, isOutage, oauthErrorCode } from './errors.ts';
 import type { Authorization, Provider } from './provider.ts';
+import type { Refresher } from './refresher.ts';
 import { Sealer } from './sealer.ts';
 
 const RANDOM_BYTES = 16;
 /** The target is part of the provider's URL, whose length is limited. */
 const TARGET_MAX_CHARS = 2_000;
 const POSTPONE_MS = 60_000;
-const NO_STORE: HeaderField = ['Cache-Control', 'no-store'];
+export const NO_STORE: HeaderField = ['Cache-Control', 'no-store'];
 
 interface LoginState {
   readonly target: string;
@@ -31,18 +32,26 @@ interface LoginState {
   readonly needsTokens: boolean;
 }
 
+interface Parts {
+  readonly provider: Provider;
+  readonly cookies: Cookies;
+  readonly refresher: Refresher;
+}
+
 export class LoginFlow {
   readonly #config: FilterConfigOf<'oidc'>;
   readonly #services: FilterServices;
   readonly #provider: Provider;
   readonly #cookies: Cookies;
+  readonly #refresher: Refresher;
   readonly #states: Sealer<LoginState>;
 
-  constructor(config: FilterConfigOf<'oidc'>, services: FilterServices, provider: Provider, cookies: Cookies) {
+  constructor(config: FilterConfigOf<'oidc'>, services: FilterServices, { provider, cookies, refresher }: Parts) {
     this.#config = config;
     this.#services = services;
     this.#provider = provider;
     this.#cookies = cookies;
+    this.#refresher = refresher;
     this.#states = new Sealer('state 1', config, services);
   }
 
@@ -81,15 +90,20 @@ export class LoginFlow {
     // After the back button, the code is used up, and sending it again would make the provider revoke the tokens.
     if (previous !== null && previous.loginMs > login.startedMs) return redirect(returnUrl);
     const browserId = this.#cookies.readBrowserId(request);
-    if (browserId === undefined)
+    const afterLogoutMs = this.#cookies.readLogoutMs(request);
+    if (browserId === undefined && afterLogoutMs === 0)
       return this.#fail(400, 'The login cookie is missing. Allow cookies, and open the application again.');
-    // Tabs that start at the same time overwrite each other's ID. The next attempt uses the one that remained.
-    if (derive(browserId, login.seed, 'browser') !== login.browser) return redirect(returnUrl);
+    // A logout removes the ID, and tabs that start at the same time overwrite it. The next attempt uses the current one.
+    if (browserId === undefined || derive(browserId, login.seed, 'browser') !== login.browser)
+      return redirect(returnUrl);
     let session: Session;
     try {
       session = await this.#provider.logIn(this.#authorization(origin, state, browserId, login.seed), request.query);
     } catch (error) {
       this.#services.warn(`a login failed: ${describeError(error)}`);
+      // If the response to a callback is lost, the browser repeats it with a code that is used up.
+      const retry = oauthErrorCode(error) === 'invalid_grant' ? this.#cookies.writeRetry(request) : null;
+      if (retry !== null) return redirect(returnUrl, [retry]);
       if (!isOutage(error) || !login.isRefresh || previous === null) return this.#failureFor(request, error);
       this.#services.count('refresh-failed');
       return this.#store(request, { ...previous, postponedUntilMs: Date.now() + POSTPONE_MS }, returnUrl);
@@ -98,25 +112,36 @@ export class LoginFlow {
       this.#services.warn('the provider issued no refresh token, so sessions end early; try the scope offline_access');
     if (!login.needsTokens) session = { ...session, refreshToken: undefined, accessToken: undefined };
     this.#services.count('logged-in');
-    return this.#store(request, session, returnUrl);
+    return this.#store(request, { ...session, afterLogoutMs }, returnUrl);
+  }
+
+  /** Returns the session of the browser's latest login, if a slow response has overwritten it with `presented`. */
+  restore(request: FilterRequest, presented: Session | null): Promise<Session | null> | null {
+    const key = this.#cookies.readRecordKey(request);
+    if (key === null) return null;
+    return this.#refresher.find(key).then((session) => {
+      const isLater = session !== null && session.loginMs > (presented?.loginMs ?? 0);
+      return isLater && !this.#cookies.isLoggedOut(request, session) ? session : null;
+    });
   }
 
   /** Removes the cookies even if the provider is unavailable. */
   async logOut(request: FilterRequest): Promise<LocalResponse> {
     if (request.headers.get('sec-fetch-site') === 'cross-site') return { status: 403, reason: 'cross-site-logout' };
-    const session = this.#cookies.readSession(request);
-    const warn = (error: unknown): null => {
-      this.#services.warn(`the logout at the provider failed: ${describeError(error)}`);
-      return null;
-    };
+    const presented = this.#cookies.readSession(request);
+    const found = [await this.restore(request, presented), presented].filter((session) => session !== null);
+    const sessions = await Promise.all(found.map((session) => this.#refresher.end(session, request.host)));
     let url: string | null = null;
     if (await this.#provider.isAvailable()) {
-      if (session?.refreshToken !== undefined) await this.#provider.revoke(session.refreshToken).catch(warn);
-      url = await this.#provider.logoutUrl(session?.idToken).catch(warn);
+      await Promise.all(sessions.map((session) => this.#provider.revoke(session)));
+      url = await this.#provider.logoutUrl(sessions[0]?.idToken).catch((error: unknown) => {
+        this.#services.warn(`the logout at the provider failed: ${describeError(error)}`);
+        return null;
+      });
     }
     url ??= this.#config.afterLogoutUrl;
     this.#services.count('logged-out');
-    const cleared = this.#cookies.clear(request);
+    const cleared = this.#cookies.logOut(request);
     if (url !== null) return redirect(url, cleared);
     return { status: 200, headers: [NO_STORE, ...cleared], body: 'You are logged out.\n' };
   }
@@ -132,6 +157,8 @@ export class LoginFlow {
 
   #store(request: FilterRequest, session: Session, returnUrl: string): LocalResponse {
     const fields = this.#cookies.writeSession(request, session, this.#config.sessionLifetimeMs);
+    if (fields !== null && session.refreshToken !== undefined)
+      fields.push(this.#cookies.writeRecordKey(request, this.#refresher.begin(session, request.host)));
     if (fields !== null) return redirect(returnUrl, fields);
     this.#services.warn(
       'a session is too large for cookies; request fewer scopes, or let the provider send fewer groups',

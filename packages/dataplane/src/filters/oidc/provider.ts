@@ -99,15 +99,22 @@ export class Provider {
       ...claimsOf(claims, userInfo),
       ...tokensOf(tokens),
       loginMs: session.loginMs,
+      afterLogoutMs: session.afterLogoutMs,
       idToken: tokens.id_token ?? session.idToken,
       refreshToken: tokens.refresh_token ?? refreshToken,
     };
   }
 
-  async revoke(refreshToken: string): Promise<void> {
-    const { library, client, metadata } = await this.#discovered();
-    if (metadata.revocation_endpoint === undefined) return;
-    await library.tokenRevocation(client, refreshToken, { token_type_hint: 'refresh_token' });
+  /** Never rejects. */
+  async revoke({ refreshToken }: Session): Promise<void> {
+    if (refreshToken === undefined) return;
+    try {
+      const { library, client, metadata } = await this.#discovered();
+      if (metadata.revocation_endpoint === undefined) return;
+      await library.tokenRevocation(client, refreshToken, { token_type_hint: 'refresh_token' });
+    } catch (error) {
+      this.#services.warn(`a refresh token could not be revoked: ${describeError(error)}`);
+    }
   }
 
   /** Returns null if the provider does not support RP-Initiated Logout. */
@@ -138,7 +145,7 @@ export class Provider {
   async #discover(): Promise<Discovered> {
     const library = await import('openid-client');
     const { issuer, clientId, clientSecret, clientAuth, allowHttp } = this.#config;
-    const method = clientAuth === 'basic' ? library.ClientSecretBasic : library.ClientSecretPost;
+    const method = clientAuth === 'basic' ? basicAuthentication : library.ClientSecretPost;
     const authenticate: Client.ClientAuth =
       clientSecret === null ? library.None() : (...all) => method(this.#services.secret(clientSecret).trim())(...all);
     const client = await library.discovery(new URL(issuer), clientId, undefined, authenticate, {
@@ -164,6 +171,15 @@ export class Provider {
       this.#pendingCount--;
     }
   }
+}
+
+/**
+ * RFC 6749 §2.3.1 requires both parts to be form-encoded, but some providers do not decode them. The library would also
+ * escape `-`, `.`, `_` and `~`, which mean the same to both kinds of provider only if they are left alone.
+ */
+function basicAuthentication(secret: string): Client.ClientAuth {
+  return (_server, { client_id: id }, _body, headers) =>
+    headers.set('authorization', `Basic ${btoa(`${encodeURIComponent(id)}:${encodeURIComponent(secret)}`)}`);
 }
 
 function claimsOf(idClaims: Claims, userInfo: Claims): Pick<Session, 'claims' | 'userInfoNames'> {

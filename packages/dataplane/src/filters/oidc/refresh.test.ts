@@ -3,7 +3,6 @@ import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import type { Browser } from '../../testing/browser.ts';
 import { filterEvents } from '../../testing/configured-proxy.ts';
 import { IdentityProvider } from '../../testing/identity-provider.ts';
-import { skipTime } from '../../testing/skip-time.ts';
 import { oidcFilter, startOidcSite } from '../../testing/oidc-site.ts';
 
 const HOME = 'http://app.test/';
@@ -64,14 +63,14 @@ test.each(['/', '/token'])('keeps a due session while the path %s of the provide
   for (let count = 0; count < 2; count++) expect((await browser.visit(HOME)).text).toBe('app');
 });
 
-test('uses a rotating refresh token once for concurrent and late requests, and forwards the new token', async () => {
+test('uses a rotating refresh token once for concurrent and late requests on all nodes, and forwards the new token', async () => {
   const fields = { clientId: 'rotating', refresh: 'token', forwardAccessToken: true } as const;
   const { browser, nodes, app, ageSession } = await startOidcSite(provider, fields);
   await browser.visit(HOME);
   for (const round of [1, 2]) {
     ageSession(HOUR_MS);
     const cookie = [...browser.cookies()].map((pair) => pair.join('=')).join('; ');
-    expect(await burst(browser, [nodes[0]])).toEqual([200]);
+    expect(await burst(browser, nodes)).toEqual([200]);
     const late = await browser.fetch(HOME, { headers: { cookie, authorization: 'Bearer forged' } });
     expect([late.status, late.headers['cache-control'], tokenRequestCount()]).toEqual([200, 'no-store', 1 + round]);
     expect((await browser.fetch(HOME)).headers['cache-control']).toBe('max-age=60');
@@ -80,27 +79,6 @@ test('uses a rotating refresh token once for concurrent and late requests, and f
   expect(tokens).toHaveLength(3);
   const info = await browser.fetch(`${provider.issuer}/me`, { headers: { authorization: tokens[2]! } });
   expect(JSON.parse(info.text)).toMatchObject({ sub: 'ada' });
-});
-
-test('refreshes on two nodes at once if the provider allows a refresh token to be reused', async () => {
-  const { browser, nodes, ageSession } = await startOidcSite(provider, { refresh: 'token' });
-  await browser.visit(HOME);
-  ageSession(HOUR_MS);
-  expect(await burst(browser, nodes)).toEqual([200]);
-  expect(tokenRequestCount()).toBe(3);
-});
-
-test('recovers with the next page load if two nodes use a single-use refresh token', async () => {
-  const { browser, nodes, ageSession } = await startOidcSite(provider, { clientId: 'rotating', refresh: 'token' });
-  await browser.visit(HOME);
-  ageSession(HOUR_MS);
-  const headers = { cookie: [...browser.cookies()].map((pair) => pair.join('=')).join('; ') };
-  expect((await browser.fetch(HOME, { headers })).status).toBe(200);
-  browser.ports['app.test'] = nodes[1].port;
-  expect((await browser.fetch(HOME, { headers })).status).toBe(401);
-  expect((await browser.fetch(HOME)).status).toBe(200);
-  ageSession(HOUR_MS);
-  expect([(await browser.visit(HOME)).status, provider.loginCount]).toEqual([200, 1]);
 });
 
 test('updates the claims from a refresh response that has only an access token', async () => {
@@ -125,6 +103,7 @@ test('ends the session of a deleted user, and a copy of a session after logout, 
   await browser.visit(HOME);
   const copy = [...browser.cookies()];
   await browser.fetch(`${HOME}oauth2/logout`, { method: 'POST' });
+  browser.cookies().clear();
   for (const [name, value] of copy) browser.cookies().set(name, value);
   ageSession(HOUR_MS);
   expect((await browser.fetch(HOME)).status).toBe(401);
@@ -149,7 +128,7 @@ test.each([
     provider.failingPath = '/';
     for (let count = 0; count < 2; count++) expect((await browser.fetch(HOME)).status).toBe(status);
     provider.failingPath = null;
-    await skipTime(nodes[0], 30_000);
+    ageSession(30_000);
     expect((await browser.fetch(HOME)).status).toBe(200);
     expect(filterEvents(nodes[0], 'oidc')).toMatchObject({ 'refresh-failed': 1, refreshed: 1 });
   },

@@ -1,4 +1,4 @@
-/** Encrypts and authenticates the values that the `oidc` filter hands to browsers, so that every node can read them. */
+/** Encrypts and authenticates the values that the `oidc` filter hands to browsers and peers, so that every node can read them. */
 import { createCipheriv, createDecipheriv, createSecretKey, hkdfSync, type KeyObject, randomBytes } from 'node:crypto';
 import type { FilterConfigOf, FilterServices } from '@flotilla/shared';
 
@@ -24,21 +24,21 @@ export class Sealer<Value> {
     this.#salt = JSON.stringify([config.issuer, config.clientId]);
   }
 
-  /** The result is base64url, and can be opened only for the same host. */
-  seal(value: Value, host: string): string {
+  /** The result is base64url, and can be opened only with the same `scope`, such as a host. */
+  seal(value: Value, scope: string): string {
     const iv = randomBytes(IV_BYTES);
-    const cipher = createCipheriv(CIPHER, this.#currentKeys()[0] as KeyObject, iv).setAAD(Buffer.from(host));
+    const cipher = createCipheriv(CIPHER, this.#currentKeys()[0] as KeyObject, iv).setAAD(Buffer.from(scope));
     const encrypted = [cipher.update(JSON.stringify(value)), cipher.final()];
     return Buffer.concat([iv, ...encrypted, cipher.getAuthTag()]).toString('base64url');
   }
 
   /** Returns null unless the text was sealed with one of the current keys. */
-  open(text: string, host: string): Value | null {
+  open(text: string, scope: string): Value | null {
     const bytes = Buffer.from(text, 'base64url');
     if (bytes.length <= IV_BYTES + TAG_BYTES) return null;
     for (const key of this.#currentKeys()) {
       const decipher = createDecipheriv(CIPHER, key, bytes.subarray(0, IV_BYTES), { authTagLength: TAG_BYTES });
-      decipher.setAAD(Buffer.from(host)).setAuthTag(bytes.subarray(-TAG_BYTES));
+      decipher.setAAD(Buffer.from(scope)).setAuthTag(bytes.subarray(-TAG_BYTES));
       const plain = decipher.update(bytes.subarray(IV_BYTES, -TAG_BYTES));
       try {
         decipher.final();

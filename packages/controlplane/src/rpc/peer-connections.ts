@@ -1,0 +1,73 @@
+/**
+ * Sends frequent requests to the peers over keep-alive connections. Each peer has its own agent, because Node.js does
+ * not reuse a TLS connection whose identity check was given with the request.
+ */
+import type { Agent as HttpAgent } from 'node:http';
+import { Agent as HttpsAgent } from 'node:https';
+import { createSecureContext } from 'node:tls';
+import { parseHostPort } from '@flotilla/shared';
+import { nodeHttp, peerTlsOptions } from '@flotilla/shared/runtime';
+import type { Credentials } from '../ports.ts';
+import type { CallAs, Caller } from './delegated-call.ts';
+import type { NodeTls } from './node-tls.ts';
+
+/** The timeout closes idle connections of agents that have been replaced. */
+const AGENT_OPTIONS = { keepAlive: true, timeout: 5_000 };
+
+interface CallingNode {
+  readonly credentials: { readonly current: Credentials };
+  readonly callAs: CallAs;
+  readonly tls: () => NodeTls | null;
+}
+
+export interface PeerPost {
+  readonly id: string;
+  /** The peer's API address from the member list. */
+  readonly api: string | undefined;
+  readonly path: string;
+  readonly body: object;
+  readonly timeoutMs: number;
+}
+
+export class PeerConnections {
+  readonly #node: CallingNode;
+  readonly #agents = new Map<string, HttpAgent>();
+  /** The credentials from which the agents were created. */
+  #credentials: Credentials | null = null;
+
+  constructor(node: CallingNode) {
+    this.#node = node;
+  }
+
+  async post(post: PeerPost, caller: Caller): Promise<unknown> {
+    const api = parseHostPort(post.api ?? '');
+    if (api === null) throw new Error('its address is not known yet');
+    const node = this.#node;
+    return node.callAs({ ...post, api, method: 'POST', tls: node.tls(), agent: this.#agentFor(post.id) }, caller);
+  }
+
+  /** Closes the connections to all other nodes. */
+  keepOnly(ids: readonly string[]): void {
+    for (const [id, agent] of this.#agents) {
+      if (ids.includes(id)) continue;
+      agent.destroy();
+      this.#agents.delete(id);
+    }
+  }
+
+  #agentFor(id: string): HttpAgent {
+    // After a reload, earlier calls finish on their old agents, whose connections then time out.
+    if (this.#credentials !== this.#node.credentials.current) this.#agents.clear();
+    this.#credentials = this.#node.credentials.current;
+    const agent = this.#agents.get(id) ?? this.#createAgent(id);
+    this.#agents.set(id, agent);
+    return agent;
+  }
+
+  #createAgent(id: string): HttpAgent {
+    const tls = this.#node.tls();
+    if (tls === null) return new nodeHttp.Agent(AGENT_OPTIONS);
+    const { ca, ...identity } = peerTlsOptions(tls.ca, id);
+    return new HttpsAgent({ ...AGENT_OPTIONS, ...identity, secureContext: createSecureContext({ ca }) });
+  }
+}
