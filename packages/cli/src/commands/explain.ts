@@ -144,6 +144,8 @@ export function renderExplanation(listener: string, explanation: MayLack<Explana
   if (refusal === 'client-denied') return `the allow or deny list of listener ${listener} refuses this client`;
   if (refusal === 'ambiguous-path')
     return `the path is ambiguous, and routes of listener ${listener} depend on it: the response is 400`;
+  if (refusal === 'ambiguous-request')
+    return `a backend could read another host, method or value, which listener ${listener} restricts: the response is 400`;
   if (route < 0) return [...steps, `no route of listener ${listener} matches: the response is 503`].join('\n');
   const conditions = Object.entries(match ?? {}).filter(([, value]) => !isEmpty(value));
   const matched = conditions.map(([name, value]) => `${name} ${JSON.stringify(value)}`).join(', ');

@@ -7,7 +7,6 @@
  */
 import {
   type BackendCandidate,
-  conditionsReadPath,
   type ExplainRequest,
   type FilterConfig,
   filterName,
@@ -28,10 +27,12 @@ import { hostName } from '../http1/host.ts';
 import { canonicalAddress } from '../routing/address.ts';
 import type { BackendPool } from '../routing/backend-pool.ts';
 import { buildTable, type LiveTable } from '../routing/build-table.ts';
-import { Conditions, type RouteQuery } from '../routing/conditions.ts';
+import { FilterCondition, filteredPath } from '../routing/filter-condition.ts';
 import { ineligibleReason } from '../routing/pick-plan.ts';
+import type { RouteQuery } from '../routing/readings.ts';
 import { privateCounts, RuntimeRegistry } from '../routing/runtime-registry.ts';
 import type { PickContext, RouteTable } from '../routing/table.ts';
+import { filterApplies, headersOf, rejectsRewrite } from './rules.ts';
 
 /** Compiling thousands of routes blocks the thread, and the dashboard explains a URL again after each key press. */
 const lastTables = new WeakMap<RoutingSnapshot, LiveTable>();
@@ -63,20 +64,31 @@ export function explain(snapshot: RoutingSnapshot, request: ExplainRequest): Rou
       ? listener.locate(query)
       : { path: input.path, route: listener.matchSni(host) };
   const { index, revision } = snapshot;
-  const filtered = withoutIdentity(query, located?.route?.spec.filters);
-  const filters = [
-    ...explainFilters(isPassedThrough ? [] : listener.spec.filters, 'listener', filtered),
-    ...explainFilters(located?.route?.spec.filters, 'route', filtered),
-  ];
-  const refused = { index, revision, route: -1, match: null, action: null, pools: [] };
+  const refused = { index, revision, route: -1, match: null, action: null, pools: [], filters: [] };
   const access = new AccessList();
   access.update(listener.spec);
-  if (!access.admits(input.clientIp)) return { ...refused, refusal: CLIENT_DENIED, filters: [] };
-  if (located === null || !filters.every((filter) => filter !== null))
-    return { ...refused, refusal: ERROR.ambiguousPath.reason, filters: [] };
-  if (located.route === null) return { ...refused, refusal: ERROR.noRoute.reason, filters };
+  if (!access.admits(input.clientIp)) return { ...refused, refusal: CLIENT_DENIED };
+  if (typeof located === 'string') return { ...refused, refusal: located };
   const { route } = located;
-  const context = { ...input, header: filtered.header, path: located.path };
+  const [shared, own] = [isPassedThrough ? [] : (listener.spec.filters ?? []), route?.spec.filters ?? []];
+  const filtered = {
+    ...withoutIdentity(query, route?.spec.filters),
+    path: filteredPath(
+      located.path,
+      [...shared, ...own].map((config) => ({ config })),
+    ),
+  };
+  const filters = [
+    ...explainFilters(shared, 'listener', filtered, route),
+    ...explainFilters(own, 'route', filtered, route),
+  ];
+  if (
+    !filters.every((filter) => filter !== null) ||
+    (route !== null && rejectsRewrite(route.spec, route.match, filtered))
+  )
+    return { ...refused, refusal: ERROR.ambiguousPath.reason };
+  if (route === null) return { ...refused, refusal: ERROR.noRoute.reason, filters };
+  const context = { ...input, header: filtered.header, path: filtered.path };
   const pools = splitOf(route).flatMap(({ pool: name, ratio }) => {
     const pool = table.pools.get(name);
     return pool === undefined ? [] : [explainPool(pool, ratio, { engine, request, context, snapshot })];
@@ -88,18 +100,26 @@ export function explain(snapshot: RoutingSnapshot, request: ExplainRequest): Rou
 }
 
 /** Hides the headers that the proxy removes because only these filters may set them. */
-function withoutIdentity<Input extends Pick<RouteQuery, 'header'>>(
+function withoutIdentity<Input extends Pick<RouteQuery, 'header' | 'headerLines'>>(
   input: Input,
   filters: readonly FilterConfig[] | undefined,
 ) {
-  return { ...input, header: (name: string) => (isIdentityHeader(filters, name) ? undefined : input.header(name)) };
+  return {
+    ...input,
+    header: (name: string) => (isIdentityHeader(filters, name) ? undefined : input.header(name)),
+    headerLines: (name: string) => (isIdentityHeader(filters, name) ? [] : input.headerLines(name)),
+  };
 }
 
 /** Returns null for a filter whose conditions depend on an ambiguous path. */
-function explainFilters(configs: readonly FilterConfig[] | undefined, scope: 'listener' | 'route', query: RouteQuery) {
-  return (configs ?? []).map((config) => {
-    const { when = {} } = config;
-    const applies = new Conditions(when).evaluate(query, conditionsReadPath(when));
+function explainFilters(
+  configs: readonly FilterConfig[],
+  scope: 'listener' | 'route',
+  query: RouteQuery,
+  route: RouteTable | null,
+) {
+  return configs.map((config) => {
+    const applies = filterApplies(config, new FilterCondition(config), query, route?.match ?? null);
     return applies === null ? null : { name: filterName(config), scope, applies };
   });
 }
@@ -205,23 +225,13 @@ function sessionOf(spec: PoolSpec, { request, context, snapshot }: DecisionInput
   return { key, pin: key === '' ? null : (request.pinOf?.(spec.name, key) ?? null) };
 }
 
-function contextOf({
-  path,
-  clientIp,
-  headers,
-}: ExplainRequest): PickContext & { header(name: string): string | undefined } {
+function contextOf({ path, clientIp, headers }: ExplainRequest): PickContext & Pick<RouteQuery, 'headerLines'> {
   const mark = path.indexOf('?');
-  const byName = new Map<string, string>();
-  for (const { name, value } of headers) {
-    const known = byName.get(name.toLowerCase());
-    const separator = name.toLowerCase() === 'cookie' ? '; ' : ', ';
-    byName.set(name.toLowerCase(), known === undefined ? value : known + separator + value);
-  }
   return {
     clientIp: canonicalAddress(clientIp),
     path: mark < 0 ? path : path.slice(0, mark),
     query: mark < 0 ? '' : path.slice(mark + 1),
-    header: (lowerName) => byName.get(lowerName),
+    ...headersOf(headers.map(({ name, value }) => [name, value])),
     tried: [],
   };
 }

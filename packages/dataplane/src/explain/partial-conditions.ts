@@ -1,6 +1,7 @@
 /** Evaluates conditions on a request of which some parts are unknown, such as one from an access log. */
 import type { ConditionsConfig } from '@flotilla/shared';
-import { Conditions, type RouteQuery } from '../routing/conditions.ts';
+import { Conditions } from '../routing/conditions.ts';
+import type { Reading, RouteQuery } from '../routing/readings.ts';
 
 /** A header is named in lower case. */
 export type RequestPart = 'method' | 'path' | 'query' | 'clientIp' | 'sni' | `header:${string}`;
@@ -47,15 +48,15 @@ export class PartialConditions {
   }
 
   /** `key` is the normalized path. */
-  evaluate(request: PartialQuery, key: string): Truth {
+  evaluate(request: PartialQuery, key: string, reading: Reading | null = null): Truth {
     let result: Truth = true;
     for (const [part, conditions] of this.#tests) {
       if (conditions.matchesAll) continue;
       if (!request.knows(part)) result = part;
-      else if (!conditions.accepts(request, key, false)) return false;
+      else if (!conditions.accepts(request, key, reading)) return false;
     }
     for (const negated of this.#negated) {
-      const truth = negated.evaluate(request, key);
+      const truth = negated.evaluate(request, key, reading);
       if (truth === true) return false;
       if (truth !== false) result = truth;
     }

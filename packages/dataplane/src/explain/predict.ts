@@ -1,5 +1,5 @@
 /** Lists what a listener could do with a request of which some parts are unknown. It runs no filters. */
-import { conditionsReadPath, routeKey, routeSpec } from '@flotilla/shared';
+import { routeKey, routeSpec } from '@flotilla/shared';
 import type { Config, FilterConfig, RouteSpec } from '@flotilla/shared';
 import { AccessList } from '../base/access-list.ts';
 import { ERROR } from '../http1/errors.ts';
@@ -7,11 +7,14 @@ import { hostName } from '../http1/host.ts';
 import { canonicalAddress } from '../routing/address.ts';
 import { CompiledListener } from '../routing/compiled-listener.ts';
 import { CompiledRoute } from '../routing/compiled-route.ts';
-import { Conditions } from '../routing/conditions.ts';
-import { isAmbiguousPath, pathKey, withoutDotSegments } from '../routing/path-normalization.ts';
+import type { Conditions } from '../routing/conditions.ts';
+import { FilterCondition, filteredPath, pathKeys } from '../routing/filter-condition.ts';
+import { normalizedPath } from '../routing/path-normalization.ts';
 import { PoolStore } from '../routing/pool-store.ts';
+import { someReading } from '../routing/readings.ts';
 import { RouteIndex } from '../routing/route-index.ts';
 import { PartialConditions, type PartialQuery, type RequestPart, type Truth } from './partial-conditions.ts';
+import { filterApplies, headersOf, rejectsRewrite } from './rules.ts';
 
 /** A part that is absent is unknown. */
 export interface PartialRequest {
@@ -39,14 +42,15 @@ export interface Prediction {
 
 interface Refusal {
   readonly partial: PartialConditions;
-  /** Null if the conditions do not read the path. */
-  readonly whole: Conditions | null;
+  readonly config: FilterConfig;
+  readonly whole: FilterCondition;
   readonly prediction: Prediction | null;
 }
 
 interface Route {
   readonly spec: RouteSpec;
   readonly match: PartialConditions;
+  readonly whole: Conditions;
   readonly refusals: readonly Refusal[];
 }
 
@@ -71,10 +75,11 @@ export class Predictor {
     this.#access.update(spec);
     this.#refusals = (spec.filters ?? []).map(refusalOf);
     this.#routes = spec.routes.map((route, position) => {
-      this.#listener.addRoute(routeKey(route), new CompiledRoute(route, newest));
+      const compiled = new CompiledRoute(route, newest);
+      this.#listener.addRoute(routeKey(route), compiled);
       this.#byHost.add(route.match.host, position);
       const match = new PartialConditions(config.routes[position]?.match ?? {});
-      return { spec: route, match, refusals: (route.filters ?? []).map(refusalOf) };
+      return { spec: route, match, whole: compiled.match, refusals: (route.filters ?? []).map(refusalOf) };
     });
   }
 
@@ -96,16 +101,24 @@ export class Predictor {
     yield* route === null ? [CLOSED] : actionOf(route.spec).map((handling) => ({ handling }));
   }
 
-  *#predictHttp(query: PartialQuery): Generator<Prediction> {
-    const isAmbiguous = isAmbiguousPath(query.path);
-    if (isAmbiguous && this.#listener.locate(query) === null) return yield refused(ERROR.ambiguousPath);
-    const key = isAmbiguous ? pathKey(withoutDotSegments(query.path)) : query.path;
-    if (yield* refuse(this.#refusals, query, key)) return;
+  *#predictHttp(given: PartialQuery): Generator<Prediction> {
+    const located = this.#listener.locate(given);
+    if (typeof located === 'string') return yield refused({ status: ERROR.ambiguousPath.status, reason: located });
+    const filters = [...(this.#listener.spec.filters ?? []), ...(located.route?.spec.filters ?? [])];
+    const query = {
+      ...given,
+      path: filteredPath(
+        located.path,
+        filters.map((config) => ({ config })),
+      ),
+    };
+    const key = normalizedPath(query.path);
+    if (yield* refuse(this.#refusals, query, located.route?.match ?? null)) return;
     for (const position of query.knows('header:host') ? this.#byHost.candidates(query.host) : this.#routes.keys()) {
       const route = this.#routes[position] as Route;
       const truth = route.match.evaluate(query, key);
       if (truth === false || route.spec.passthrough === true) continue;
-      for (const prediction of follow(route, query, key)) yield dependent(prediction, truth);
+      for (const prediction of follow(route, query)) yield dependent(prediction, truth);
       if (truth === true) return;
     }
     yield refused(ERROR.noRoute);
@@ -126,26 +139,37 @@ export class Predictor {
       path: path ?? '/',
       query: query ?? '',
       clientIp: peer ?? '',
-      header: (name) => headers.get(name) ?? undefined,
+      ...headersOf([...headers].flatMap(([name, value]) => (value === null ? [] : [[name, value] as const]))),
       knows: (part) =>
         part.startsWith('header:') ? headers.has(part.slice('header:'.length)) : parts[part] !== undefined,
     };
   }
 }
 
-function* follow({ spec, refusals }: Route, query: PartialQuery, key: string): Generator<Prediction> {
-  if (!(yield* refuse(refusals, query, key))) yield* actionOf(spec).map((handling) => ({ handling }));
+function* follow({ spec, whole, refusals }: Route, query: PartialQuery): Generator<Prediction> {
+  if (yield* refuse(refusals, query, whole)) return;
+  if (rejectsRewrite(spec, whole, query)) yield refused(ERROR.ambiguousPath);
+  else yield* actionOf(spec).map((handling) => ({ handling }));
 }
 
 /** Returns true if a filter certainly ends the request. */
-function* refuse(refusals: readonly Refusal[], query: PartialQuery, key: string): Generator<Prediction, boolean> {
-  for (const { partial, whole, prediction } of refusals) {
-    if (whole !== null && isAmbiguousPath(query.path) && whole.evaluate(query, true) === null) {
+function* refuse(
+  refusals: readonly Refusal[],
+  query: PartialQuery,
+  route: Conditions | null,
+): Generator<Prediction, boolean> {
+  const key = normalizedPath(query.path);
+  for (const { partial, config, whole, prediction } of refusals) {
+    if (filterApplies(config, whole, query, route) === null) {
       yield refused(ERROR.ambiguousPath);
       return true;
     }
     if (prediction === null) continue;
-    const truth = partial.evaluate(query, key);
+    const keys = (whole.readsPath ? pathKeys(query.path, route) : null) ?? [key];
+    const isMet =
+      whole.conditions.mayDiffer(query) &&
+      someReading(query, keys, (other, reading) => partial.evaluate(query, other, reading) === true);
+    const truth = isMet || partial.evaluate(query, key);
     if (truth === false) continue;
     yield dependent(prediction, truth);
     if (truth === true && prediction.isOptional !== true) return true;
@@ -158,8 +182,12 @@ const dependent = (prediction: Prediction, truth: Truth): Prediction =>
 
 function refusalOf(filter: FilterConfig): Refusal {
   const { when = {} } = filter;
-  const whole = conditionsReadPath(when) ? new Conditions(when) : null;
-  return { partial: new PartialConditions(when), whole, prediction: responseOf(filter) };
+  return {
+    partial: new PartialConditions(when),
+    config: filter,
+    whole: new FilterCondition(filter),
+    prediction: responseOf(filter),
+  };
 }
 
 /** Covers the filters that `flotilla import` writes. */

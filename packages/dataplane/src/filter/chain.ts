@@ -7,9 +7,9 @@
 import type { FilterResult } from '@flotilla/shared';
 import { ERROR } from '../http1/errors.ts';
 import { errorReply, type Reply } from '../http1/reply.ts';
-import type { RouteQuery } from '../routing/conditions.ts';
+import type { RouteQuery } from '../routing/readings.ts';
 import type { BodyReader } from './body-reader.ts';
-import { clearIdentity, consumeSessionCookies, presentedHeader } from './identity.ts';
+import { clearIdentity, consumeSessionCookies, presentedAuthorization, presentedHeader } from './identity.ts';
 import type { FilterInstance, FilterInstances, FilterStep } from './instances.ts';
 import type { RequestView } from './request.ts';
 import { replyOf, type ResponseFacts, ResponseView } from './response.ts';
@@ -147,7 +147,7 @@ export class FilterChain {
   #activateNext(): Active | Reply | null {
     const { steps, instances } = this.#options;
     const step = steps[this.#next++] as FilterStep;
-    const applies = step.when === null || step.when.evaluate(this.#query(), step.readsPath);
+    const applies = step.when === null || step.when.evaluate(this.#query(), this.request.match);
     if (applies === null) return errorReply(ERROR.ambiguousPath);
     if (!applies) return null;
     step.services.count('applied');
@@ -165,7 +165,13 @@ export class FilterChain {
     const { query, request } = this.#options;
     if (request.headers.consumedAuthorization === null && request.headers.consumedCookies === null) return query;
     const { host, path, method, clientIp } = query;
-    return { host, path, query: query.query, method, clientIp, header: (name) => presentedHeader(request, name) };
+    const header = (name: string): string | undefined => presentedHeader(request, name);
+    const headerLines: RouteQuery['headerLines'] = (name) => {
+      if (name === 'authorization') return presentedAuthorization(request).map((value) => [name, value]);
+      const hasConsumed = name === 'cookie' && request.headers.consumedCookies !== null;
+      return hasConsumed ? [[name, header(name) ?? '']] : query.headerLines(name);
+    };
+    return { host, path, query: query.query, method, clientIp, header, headerLines };
   }
 
   #wait(active: Active, pending: Promise<FilterResult>): void {

@@ -3,13 +3,13 @@
  *
  * A filter is identified by its listener, route and configuration. It therefore keeps its caches if other routes change.
  */
-import { conditionsReadPath, filterName, identityHeadersOf } from '@flotilla/shared';
+import { filterName, identityHeadersOf } from '@flotilla/shared';
 import type { FilterConfig, FilterServices, HttpFilter, RouteSpec } from '@flotilla/shared';
 import type { DataplaneContext } from '../base/context.ts';
 import { PerSecond } from '../base/per-second.ts';
 import type { Timer } from '../base/timers.ts';
 import { foldName } from '../http1/field-names.ts';
-import { Conditions } from '../routing/conditions.ts';
+import { FilterCondition } from '../routing/filter-condition.ts';
 import type { BuiltInFilter, BuiltInFilters } from './built-in.ts';
 
 const IDLE_CLOSE_MS = 600_000;
@@ -29,8 +29,7 @@ export interface FilterInstance {
 export interface FilterStep {
   readonly key: string;
   readonly config: FilterConfig;
-  readonly when: Conditions | null;
-  readonly readsPath: boolean;
+  readonly when: FilterCondition | null;
   /** The folded names of the headers that only this filter may set. See `identity.ts`. */
   readonly identityHeaders: readonly string[];
   readonly services: FilterServices;
@@ -60,8 +59,7 @@ export class FilterInstances {
       steps = configs.map((config) => ({
         key: JSON.stringify([listener, route, config]),
         config,
-        when: config.when === undefined ? null : new Conditions(config.when),
-        readsPath: config.when !== undefined && conditionsReadPath(config.when),
+        when: config.when === undefined ? null : new FilterCondition(config),
         identityHeaders: identityHeadersOf(config)?.map(foldName) ?? [],
         services: this.#services(filterName(config), listener, route),
       }));

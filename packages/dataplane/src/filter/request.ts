@@ -5,9 +5,10 @@
 import type { FilterRequest } from '@flotilla/shared';
 import type { RequestHead } from '../http1/head.ts';
 import type { Conditions } from '../routing/conditions.ts';
+import { pathKeys } from '../routing/filter-condition.ts';
 import { normalizedPath } from '../routing/path-normalization.ts';
 import { EditableHeaders } from './headers.ts';
-import { encodePathKey } from './template.ts';
+import { capturesOf } from './template.ts';
 
 const ORIGIN_FORM = /^\/[\x21\x22\x24-\x7e]*$/;
 
@@ -33,7 +34,9 @@ export class RequestView implements FilterRequest {
   newTarget: string | null = null;
   /** Replaced by the chain. Without one, nothing can read the body. */
   readBody: FilterRequest['readBody'] = readNothing;
-  readonly #match: Conditions | null;
+  /** The conditions of the route, or null if no route matches. */
+  readonly match: Conditions | null;
+  readonly #rawPath: string;
   #captures: readonly string[] | null = null;
   #controller: AbortController | null = null;
   #hasEnded = false;
@@ -50,11 +53,17 @@ export class RequestView implements FilterRequest {
     this.target = head.target;
     this.requestId = requestId;
     this.headers = new EditableHeaders(head.raw.slice(head.fieldsStart, head.fieldsEnd));
-    this.#match = match;
+    this.match = match;
+    this.#rawPath = head.path;
   }
 
   get captures(): readonly string[] {
-    return (this.#captures ??= this.#match?.groups(this.path).map(encodePathKey) ?? []);
+    return (this.#captures ??= capturesOf(this.match, this.#rawPath));
+  }
+
+  /** Returns the keys of what backends can read from the path, `path` first, or null if it must be rejected. */
+  pathReadings(): string[] | null {
+    return pathKeys(this.#rawPath, this.match);
   }
 
   get signal(): AbortSignal {

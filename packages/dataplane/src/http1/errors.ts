@@ -15,6 +15,7 @@ export const ERROR = {
   badMethod: httpError(400, 'bad-method'),
   badTarget: httpError(400, 'bad-target'),
   ambiguousPath: httpError(400, 'ambiguous-path'),
+  ambiguousRequest: httpError(400, 'ambiguous-request'),
   badStatusLine: httpError(400, 'bad-status-line'),
   badHeaderName: httpError(400, 'bad-header-name'),
   badHeaderValue: httpError(400, 'bad-header-value'),

@@ -4,12 +4,14 @@
  * Each HTTP/1.1 connection reuses one object for all its requests.
  */
 import { isIdentityHeader } from '@flotilla/shared';
+import type { HeaderField } from '@flotilla/shared';
 import type { SpanIds } from '../base/context.ts';
 import type { FilterChain } from '../filter/chain.ts';
 import type { RequestView } from '../filter/request.ts';
+import { foldName, isFoldedName } from '../http1/field-names.ts';
 import { RequestHead } from '../http1/head.ts';
 import { hostName } from '../http1/host.ts';
-import type { RouteQuery } from '../routing/conditions.ts';
+import type { RouteQuery } from '../routing/readings.ts';
 import type { Backend, ListenerTable, PickContext, Pool, RouteTable } from '../routing/table.ts';
 import type { BodyFraming, UpstreamHandle } from '../upstream/user.ts';
 import type { ClientSide } from './client.ts';
@@ -124,6 +126,20 @@ export class Exchange implements PickContext, RouteQuery {
     // The route is selected before the filters remove the client's identity headers.
     return isIdentityHeader(this.listener.spec.filters, lowerName) ? undefined : this.head.field(lowerName);
   };
+
+  headerLines(lowerName: string): readonly HeaderField[] {
+    const { head, view } = this;
+    const folded = foldName(lowerName);
+    const lines: HeaderField[] = [];
+    if (view !== null)
+      lines.push(...view.headers.entries().filter(([name]) => isFoldedName(name, 0, name.length, folded)));
+    else if (!isIdentityHeader(this.listener.spec.filters, lowerName))
+      for (let at = 0; at < head.fieldCount; at++)
+        if (isFoldedName(head.raw, head.nameStart[at] as number, head.nameEnd[at] as number, folded))
+          lines.push([head.name(at), head.value(at)]);
+    // The backend gets the authority of an absolute-form target as its Host.
+    return folded === 'host' && !head.hostAsSent ? [...lines, ['Host', head.host]] : lines;
+  }
 
   /** Returns whether the client uses TLS, either directly or to a trusted proxy. */
   isSecure(): boolean {

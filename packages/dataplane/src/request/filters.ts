@@ -2,7 +2,7 @@
 import { type ChainHost, FilterChain } from '../filter/chain.ts';
 import type { FilterStep } from '../filter/instances.ts';
 import { RequestView } from '../filter/request.ts';
-import { withoutDotSegments } from '../routing/path-normalization.ts';
+import { filteredPath } from '../routing/filter-condition.ts';
 import type { Exchange } from './exchange.ts';
 import { requestIdLine } from './request-id.ts';
 
@@ -20,8 +20,7 @@ export function createChain(exchange: Exchange, host: ChainHost): FilterChain | 
   const second = own === undefined || route === null ? NO_STEPS : instances.steps(own, name, route.spec.match);
   const steps = first.length === 0 ? second : first.concat(second);
   if (steps.length === 0) return null;
-  // The backend must get the path that the conditions saw, in case it does not remove dot segments itself.
-  if (steps.some(({ readsPath }) => readsPath)) exchange.usePath(withoutDotSegments(exchange.path));
+  exchange.usePath(filteredPath(exchange.path, steps));
   return new FilterChain({ steps, instances, request: requestView(exchange), query: exchange, host });
 }
 

@@ -3,6 +3,7 @@ import { formatHostPort, hostText, type RouteSpec, targetText } from '@flotilla/
 import { compileUrl, type Template } from '../filter/template.ts';
 import { withoutPort } from '../http1/host.ts';
 import type { Reply } from '../http1/reply.ts';
+import { withoutLeadingHost } from '../routing/path-normalization.ts';
 import type { Exchange } from './exchange.ts';
 import { fieldLine } from './field-line.ts';
 import { requestView } from './filters.ts';
@@ -23,8 +24,8 @@ export function redirectReply(exchange: Exchange, action: Redirect): Reply {
 function fillTemplate(exchange: Exchange, action: Redirect, location: string): string {
   let template = locations.get(action);
   if (template === undefined) locations.set(action, (template = compileUrl(location)));
-  // Browsers read what follows two leading slashes or backslashes as a host.
-  return template(requestView(exchange)).replace(/^[/\\]+/, '/');
+  const url = template(requestView(exchange));
+  return url.startsWith('/') ? withoutLeadingHost(url) : url;
 }
 
 function joinParts(exchange: Exchange, action: Redirect): string {

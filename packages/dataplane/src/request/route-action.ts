@@ -2,11 +2,11 @@
 import type { RouteSpec } from '@flotilla/shared';
 import { fieldLines, withoutFields } from '../filter/headers.ts';
 import { replyOf } from '../filter/response.ts';
-import { compileField, compileUrl, type Template } from '../filter/template.ts';
+import { compileField, compileTarget, type TargetTemplate, type Template } from '../filter/template.ts';
 import { ERROR } from '../http1/errors.ts';
 import { foldName } from '../http1/field-names.ts';
 import { errorReply, type Reply } from '../http1/reply.ts';
-import { isUnsafePath, lenientKey, pathKey } from '../routing/path-normalization.ts';
+import { forwardableTarget } from '../routing/path-normalization.ts';
 import { chooseBackend } from './choose-backend.ts';
 import type { Exchange } from './exchange.ts';
 import { requestView } from './filters.ts';
@@ -26,7 +26,7 @@ export function runAction(exchange: Exchange): Reply | null {
     case 'respond':
       return fixedReply(exchange, route.spec, action);
     case 'pool':
-      if (rewrite.path !== undefined && !rewritePath(exchange, rewrite, rewrite.path))
+      if ((rewrite.path !== undefined || exchange.view !== null) && !replaceTarget(exchange, rewrite))
         return errorReply(ERROR.ambiguousPath);
       exchange.pool = route.pool(engine.context.random);
       return exchange.pool === null ? errorReply(ERROR.noRoute) : chooseBackend(exchange);
@@ -56,17 +56,18 @@ function fixedReply(exchange: Exchange, spec: RouteSpec, action: Respond): Reply
   return { ...reply, fields: reply.fields + fieldLines(variable.map(([name, value]) => [name, value(request)])) };
 }
 
-const rewrites = new WeakMap<object, Template>();
+const rewrites = new WeakMap<object, TargetTemplate>();
 
-/** Returns false if the variables have formed a `..` segment, with which a client could leave the intended directory. */
-function rewritePath(exchange: Exchange, rewrite: object, template: string): boolean {
+/** Applies the target that a filter has set, or else `rewrite.path`. Returns false if the result must not be forwarded. */
+function replaceTarget(exchange: Exchange, rewrite: RouteSpec['rewrite']): boolean {
   const request = requestView(exchange);
-  if (request.newTarget !== null || request.target === '*') return true;
-  let compiled = rewrites.get(rewrite);
-  if (compiled === undefined) rewrites.set(rewrite, (compiled = compileUrl(template)));
-  const target = compiled(request).replace(/^\/*/, '/').replaceAll('#', '%23');
-  if (isUnsafePath(lenientKey(pathKey(target.split('?', 1)[0] as string)))) return false;
-  const keepsQuery = request.query !== '' && !template.includes('?') && !target.includes('?');
-  request.newTarget = keepsQuery ? `${target}?${request.query}` : target;
-  return true;
+  if (request.newTarget !== null) {
+    if (request.newTarget.split('?', 1)[0] !== exchange.path) request.newTarget = forwardableTarget(request.newTarget);
+  } else {
+    if (rewrite.path === undefined || request.target === '*') return true;
+    let compiled = rewrites.get(rewrite);
+    if (compiled === undefined) rewrites.set(rewrite, (compiled = compileTarget(rewrite.path)));
+    request.newTarget = compiled(request);
+  }
+  return request.newTarget !== null;
 }

@@ -2,7 +2,7 @@
 import { hostText, targetText } from '@flotilla/shared';
 import type { HeaderEdits, RouteSpec } from '@flotilla/shared';
 import { foldName } from '../http1/field-names.ts';
-import { configuredPathKey, matchedLength } from '../routing/path-normalization.ts';
+import { configuredPathKey, offsetsInPath, withoutLeadingHost } from '../routing/path-normalization.ts';
 import { fieldLine } from './field-line.ts';
 
 export interface PreparedEdits {
@@ -78,12 +78,10 @@ export function rewriteTarget(spec: RouteSpec, target: string): string {
   if (base === null || target === '*') return target;
   const matched = withoutLastSlash(spec.match.pathPrefix ?? '');
   // The target may spell the prefix differently, and so with a different length.
-  const length = target.startsWith(matched) ? matched.length : matchedLength(target, configuredPathKey(matched));
-  const rest = target.slice(length);
-  const joined = rest === '' || rest.startsWith('/') ? base + rest : `${base}/${rest}`;
-  if (!joined.startsWith('/')) return `/${joined}`;
-  // A leading `//name/` would be read as a host if the backend built a link from it.
-  return base === '' && joined.startsWith('//') ? joined.replace(/^\/+/, '/') : joined;
+  const isLiteral = target.startsWith(matched) && !matched.includes('%');
+  const rest = target.slice(isLiteral ? matched.length : offsetsInPath(target)[configuredPathKey(matched).length]);
+  if (base === '') return withoutLeadingHost(rest);
+  return rest === '' || rest.startsWith('/') ? base + rest : `${base}/${rest}`;
 }
 
 function withoutLastSlash(path: string): string {

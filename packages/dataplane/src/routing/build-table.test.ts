@@ -20,7 +20,14 @@ function listenerOf(routes: readonly RouteSpec[]): ListenerTable {
   return build({ listeners: [listenerSpec('web', { routes })], pools }).listeners.get('web')!;
 }
 
-const REQUEST = { path: '/', query: '', method: 'GET', clientIp: '127.0.0.1', header: () => undefined };
+const REQUEST = {
+  path: '/',
+  query: '',
+  method: 'GET',
+  clientIp: '127.0.0.1',
+  header: () => undefined,
+  headerLines: () => [],
+};
 
 /** Returns the name of the pool that a request is routed to, or null. */
 function routedPool(

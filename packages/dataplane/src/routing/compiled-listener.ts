@@ -3,22 +3,18 @@ import { EncodedItem } from '@flotilla/shared';
 import type { ListenerSpec, RouteKey, RouteSpec } from '@flotilla/shared';
 import { CidrSet } from './cidr.ts';
 import { CompiledRoute, type NewestPools } from './compiled-route.ts';
-import type { RouteQuery } from './conditions.ts';
-import {
-  isAmbiguousPath,
-  isUnsafePath,
-  keyAfterHost,
-  lenientReadings,
-  pathKey,
-  withoutDotSegments,
-} from './path-normalization.ts';
+import { pathKeys } from './filter-condition.ts';
+import { isAmbiguousPath, readPath, withoutDotSegments, withoutLeadingHost } from './path-normalization.ts';
+import { hasLowerCase, OTHER_PATH, otherHost, type Reading, type RouteQuery, someReading } from './readings.ts';
 import { RouteIndex } from './route-index.ts';
-import type { ListenerTable, ResolvedRoute, RouteTable } from './table.ts';
+import type { Ambiguity, ListenerTable, ResolvedRoute, RouteTable } from './table.ts';
 
 export class CompiledListener implements ListenerTable {
   readonly spec: ListenerSpec;
-  readsPaths = false;
   passesThrough = false;
+  #readsPaths = false;
+  /** Set by `#match` when it evaluates a condition on a header, cookie or query parameter. */
+  #hasReadValues = false;
   /** Routes from a large update stay encoded until they are first used. */
   readonly #routes: (CompiledRoute | EncodedItem<RouteSpec>)[] = [];
   readonly #newest: NewestPools;
@@ -42,7 +38,7 @@ export class CompiledListener implements ListenerTable {
     if (isPassthrough || !isHttps) this.#bySni.add(sni, this.#routes.length);
     this.passesThrough ||= isPassthrough;
     this.#routes.push(route);
-    this.readsPaths ||= readsPath;
+    this.#readsPaths ||= readsPath;
   }
 
   routes(): IteratorObject<RouteTable> {
@@ -59,37 +55,63 @@ export class CompiledListener implements ListenerTable {
     return position < 0 ? null : this.#route(position);
   }
 
-  matchHttp(request: RouteQuery): RouteTable | null {
-    return this.#match(request, request.path, false);
+  matchHttp(request: RouteQuery): CompiledRoute | null {
+    return this.#match(request, request.path, null);
   }
 
-  locate(request: RouteQuery): ResolvedRoute | null {
+  locate(request: RouteQuery): ResolvedRoute | Ambiguity {
     const { host, path } = request;
-    if (!isAmbiguousPath(path) || !this.#readsPathsOf(host)) return { path, route: this.matchHttp(request) };
-    const resolved = withoutDotSegments(path);
-    const key = pathKey(resolved);
-    const readings = lenientReadings(key);
-    if (isUnsafePath(key) || readings.some(isUnsafePath)) return null;
-    const route = this.#match(request, key, false);
-    const agree = readings.every((other) => this.#match(request, withoutDotSegments(other), true) === route);
-    return agree && !this.#bypassesRules(request, resolved, route) ? { path: resolved, route } : null;
+    this.#hasReadValues = false;
+    if (this.#readsPaths && isAmbiguousPath(path)) {
+      const other = otherHost(host);
+      if (this.#readsPathsOf(host) || (other !== null && this.#readsPathsOf(other)))
+        return this.#locatePath(request, withoutDotSegments(path));
+    }
+    const route = this.matchHttp(request);
+    return this.#mayDiffer(request, route) && this.#avoidsRules(request, [path], route)
+      ? 'ambiguous-request'
+      : { path, route };
   }
 
-  /**
-   * Whether a path such as `//x/admin` could reach what another route protects. Such paths are usually sloppy links, so
-   * they are rejected only if that route has filters or responds itself.
-   */
-  #bypassesRules(request: RouteQuery, path: string, route: RouteTable | null): boolean {
-    const key = keyAfterHost(path);
-    const other = key === null ? null : this.#match(request, key, true);
-    if (other === null || other === route) return false;
-    return other.spec.filters !== undefined || other.spec.action.type === 'respond';
+  #locatePath(request: RouteQuery, path: string): ResolvedRoute | Ambiguity {
+    const readings = readPath(path);
+    if (readings === null) return 'ambiguous-path';
+    const route = this.#match(request, readings.key, null);
+    const routeOf = (key: string): CompiledRoute | null => this.#match(request, key, OTHER_PATH);
+    if (readings.lenient.some((key) => routeOf(key) !== route)) return 'ambiguous-path';
+    const keys = pathKeys(path, route?.match ?? null);
+    if (keys === null) return 'ambiguous-path';
+    // Paths such as `//x/admin` are usually sloppy links, so they may select another route unless that one has rules.
+    const others = keys.slice(1 + readings.lenient.length).map(routeOf);
+    const isUnserved = (other: CompiledRoute | null): boolean =>
+      other === null || other.spec.action.type === 'redirect';
+    if (forwards(route) && readings.afterHost.length > 0 && others.some(isUnserved))
+      return this.#locatePath(request, withoutLeadingHost(path));
+    if (
+      others.some((other) => (forwards(route) || !isUnserved(other)) && isStricter(other, route, request, OTHER_PATH))
+    )
+      return 'ambiguous-path';
+    return this.#mayDiffer(request, route) && this.#avoidsRules(request, keys, route)
+      ? 'ambiguous-request'
+      : { path, route };
   }
 
-  #match(request: RouteQuery, path: string, isLenient: boolean): RouteTable | null {
-    for (const position of this.#byHost.candidates(request.host)) {
+  /** Whether a backend will read the request, and could find something in it that selects another route. */
+  #mayDiffer({ host, method }: RouteQuery, route: CompiledRoute | null): boolean {
+    return (this.#hasReadValues || hasLowerCase(method) || otherHost(host) !== null) && forwards(route);
+  }
+
+  #avoidsRules(request: RouteQuery, keys: readonly string[], route: CompiledRoute | null): boolean {
+    return someReading(request, keys, (key, reading) =>
+      isStricter(this.#match(request, key, reading), route, request, reading),
+    );
+  }
+
+  #match(request: RouteQuery, path: string, reading: Reading | null): CompiledRoute | null {
+    for (const position of this.#byHost.candidates(reading?.host ?? request.host)) {
       const route = this.#route(position);
-      if (route.match.accepts(request, path, isLenient)) return route;
+      if (route.match.readsValues) this.#hasReadValues = true;
+      if (route.match.accepts(request, path, reading)) return route;
     }
     return null;
   }
@@ -114,4 +136,16 @@ export class CompiledListener implements ListenerTable {
   trustsProxyProtocol(ip: string): boolean {
     return this.spec.proxyProtocol.accept && this.#proxyProtocolPeers.has(ip);
   }
+}
+
+const forwards = (route: CompiledRoute | null): boolean => route?.spec.action.type === 'pool';
+
+/** Whether `other`, the route of a reading of the request, is an access rule or has one that the route `taken` lacks. */
+function isStricter(
+  other: CompiledRoute | null,
+  taken: CompiledRoute | null,
+  request: RouteQuery,
+  reading: Reading,
+): boolean {
+  return other !== taken && (other?.spec.action.type !== 'pool' || other.hasRuleBeyond(taken, request, reading));
 }

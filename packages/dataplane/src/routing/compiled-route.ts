@@ -3,6 +3,9 @@ import { routeReadsPath, type RouteSpec } from '@flotilla/shared';
 import { weightedRandom } from '../balancing/weighted-random.ts';
 import type { RouteCounters } from '../metrics/route-counters.ts';
 import { Conditions } from './conditions.ts';
+import { FilterCondition } from './filter-condition.ts';
+import { isAmbiguousPath } from './path-normalization.ts';
+import { isAccessRule, type Reading, type RouteQuery } from './readings.ts';
 import type { Pool, Pools, RouteTable } from './table.ts';
 
 /** The pools of the newest table. Routes look up their pools here, so replacing a pool does not rebuild its routes. */
@@ -22,13 +25,15 @@ export class CompiledRoute implements RouteTable {
   readonly match: Conditions;
   readonly readsPath: boolean;
   counters: RouteCounters | null = null;
+  /** The filters that are access rules, by their configuration as JSON. Compiled on first use. */
+  #rules: ReadonlyMap<string, FilterCondition> | null = null;
   readonly #shares: readonly Share[];
   readonly #newest: NewestPools;
   readonly #choose: ((random: () => number) => number) | null;
 
   constructor(spec: RouteSpec, newest: NewestPools) {
     this.spec = spec;
-    this.match = Conditions.ofRoute(spec.match);
+    this.match = Conditions.ofRoute(spec);
     this.readsPath = routeReadsPath(spec);
     // Validation rejects unknown pool names. If one gets through anyway, leave it out of the split.
     this.#shares = (spec.action.type === 'pool' ? spec.action.split : []).flatMap(({ pool: name, weight }) => {
@@ -37,6 +42,23 @@ export class CompiledRoute implements RouteTable {
     });
     this.#newest = newest;
     this.#choose = this.#shares.length > 1 ? chooserFor(this.#shares.map(({ weight }) => weight)) : null;
+  }
+
+  /** Whether this route would apply an access filter to a reading of a request, and `taken` does not have that filter. */
+  hasRuleBeyond(taken: CompiledRoute | null, request: RouteQuery, reading: Reading): boolean {
+    for (const [config, { conditions, readsPath }] of this.#accessRules()) {
+      if (taken !== null && taken.#accessRules().has(config)) continue;
+      // Earlier filters could change the headers, and the path may not have been normalized.
+      if (conditions.readsHeaders || (readsPath && isAmbiguousPath(request.path))) return true;
+      if (conditions.accepts(request, request.path, reading)) return true;
+    }
+    return false;
+  }
+
+  #accessRules(): ReadonlyMap<string, FilterCondition> {
+    return (this.#rules ??= new Map(
+      this.spec.filters?.filter(isAccessRule).map((filter) => [JSON.stringify(filter), new FilterCondition(filter)]),
+    ));
   }
 
   pool(random: () => number): Pool | null {

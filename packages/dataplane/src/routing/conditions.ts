@@ -4,40 +4,35 @@
  * A path prefix matches on segment boundaries: `/api` matches `/api` and `/api/x` but not `/apix`. `/api/` matches only
  * paths that begin with `/api/`.
  */
-import { conditionsReadPath, fieldText, targetText } from '@flotilla/shared';
+import { conditionsReadPath, fieldText, parseTemplate, targetText } from '@flotilla/shared';
 import type { ConditionsConfig, RouteSpec } from '@flotilla/shared';
 import { Regex } from '@flotilla/shared/runtime';
 import { CidrSet } from './cidr.ts';
 import { cookieValues, queryValues } from './parameters.ts';
 import {
   configuredPathKey,
-  isAmbiguousPath,
-  isUnsafePath,
-  keyAfterHost,
-  lenientKey,
-  lenientReadings,
+  offsetsInPath,
   pathKey,
+  readPath,
+  readSpans,
+  type Span,
   withoutDotSegments,
 } from './path-normalization.ts';
+import { hasLowerCase, otherHost, type Reading, type RouteQuery } from './readings.ts';
+import {
+  cookieVariable,
+  decodedCookieVariable,
+  headerVariable,
+  literalPlusVariable,
+  METHOD,
+  parameterVariable,
+} from './value-readings.ts';
 
-export interface RouteQuery {
-  /** Lowercase and without the port. */
-  readonly host: string;
-  readonly path: string;
-  readonly query: string;
-  readonly method: string;
-  readonly clientIp: string;
-  header(lowerName: string): string | undefined;
-}
+/** The readings of a configured path, Flotilla's own first. Null matches any path. */
+type ConfiguredPath = readonly string[] | null;
 
-/** The exact path and the prefix that are required. Null matches any path. */
-interface PathCondition {
-  readonly path: string | null;
-  readonly prefix: string | null;
-}
-
-/** `path` is a path key, in lenient form if `isLenient` is true. See `path-normalization.ts`. */
-type Test = (request: RouteQuery, path: string, isLenient: boolean) => boolean;
+/** `path` is a path key. `reading` is null for Flotilla's own reading of the request. */
+type Test = (request: RouteQuery, path: string, reading: Reading | null) => boolean;
 
 /** Routes are recompiled whenever their listener changes, but their expressions rarely change. */
 const REGEX_CACHE_MAX_COUNT = 50_000;
@@ -45,71 +40,118 @@ const regexes = new Map<string, Regex>();
 
 export class Conditions {
   readonly #method: string | null;
-  readonly #strict: PathCondition;
-  readonly #lenient: PathCondition;
+  readonly #path: ConfiguredPath;
+  readonly #prefix: ConfiguredPath;
   readonly #pathRegex: string | undefined;
+  /** For each path that a route builds for a backend, the groups of `pathRegex` that it contains. */
+  readonly #forwardedGroups: readonly (readonly number[])[];
   /** The less common conditions. */
   readonly #tests: readonly Test[];
   /** True if there is no condition. */
   readonly matchesAll: boolean;
+  /** True if there is a condition on a header or cookie, which filters can change. */
+  readonly readsHeaders: boolean;
+  /** True if there is a condition on a header, cookie or query parameter. */
+  readonly readsValues: boolean;
 
   /** The host of a route is matched by the `RouteIndex` instead. */
-  static ofRoute({ host: _host, sni: _sni, headers, method, path, pathPrefix, ...extended }: RouteSpec['match']) {
-    return new Conditions({
+  static ofRoute({ match, rewrite, filters = [] }: RouteSpec): Conditions {
+    const { host: _host, sni: _sni, headers, method, path, pathPrefix, ...extended } = match;
+    const config = {
       ...extended,
       ...(method === null ? {} : { method }),
       ...(path === null ? {} : { path }),
       ...(pathPrefix === null ? {} : { pathPrefix }),
       header: Object.fromEntries(headers.map(({ name, value }) => [name, value])),
-    });
+    };
+    const templates = [rewrite.path, ...filters.map((filter) => (filter.type === 'mirror' ? filter.path : null))];
+    return new Conditions(config, templates.filter((template) => typeof template === 'string').map(groupsIn));
   }
 
-  constructor(config: ConditionsConfig) {
+  constructor(config: ConditionsConfig, forwardedGroups: readonly (readonly number[])[] = []) {
     this.#method = config.method ?? null;
-    const path = config.path === undefined ? null : configuredPathKey(config.path);
-    const prefix = config.pathPrefix === undefined ? null : configuredPathKey(config.pathPrefix);
-    this.#strict = { path, prefix };
-    this.#lenient = {
-      path: path === null ? null : lenientKey(path),
-      prefix: prefix === null ? null : lenientKey(prefix),
-    };
+    this.#path = configuredPath(config.path);
+    this.#prefix = configuredPath(config.pathPrefix);
     this.#pathRegex = config.pathRegex;
+    this.#forwardedGroups = forwardedGroups;
     this.#tests = [...testsOf(config)];
     this.matchesAll = !conditionsReadPath(config) && this.#method === null && this.#tests.length === 0;
+    this.readsHeaders = hasAny(config, ['header', 'headerRegex', 'cookie', 'cookieRegex']);
+    this.readsValues = this.readsHeaders || hasAny(config, ['query', 'queryRegex']);
   }
 
-  accepts(request: RouteQuery, path: string, isLenient: boolean): boolean {
+  accepts(request: RouteQuery, path: string, reading: Reading | null): boolean {
     if (this.matchesAll) return true;
-    if (this.#method !== null && this.#method !== request.method) return false;
-    if (!matchesPath(isLenient ? this.#lenient : this.#strict, path)) return false;
-    for (const test of this.#tests) if (!test(request, path, isLenient)) return false;
+    if (reading === null) {
+      if (this.#method !== null && this.#method !== request.method) return false;
+      if (this.#path !== null && this.#path[0] !== path) return false;
+      if (this.#prefix !== null && !hasPathPrefix(this.#prefix[0] as string, path)) return false;
+    } else if (!this.#acceptsReading(request, path, reading)) return false;
+    for (const test of this.#tests) if (!test(request, path, reading)) return false;
     return true;
   }
 
-  /** Normalizes the path of the request first. Returns null if servers that interpret it differently would disagree. */
-  evaluate(request: RouteQuery, readsPath: boolean): boolean | null {
-    if (!readsPath || !isAmbiguousPath(request.path)) return this.accepts(request, request.path, false);
-    const resolved = withoutDotSegments(request.path);
-    const key = pathKey(resolved);
-    const readings = lenientReadings(key);
-    const afterHost = keyAfterHost(resolved);
-    if (afterHost !== null) readings.push(afterHost);
-    if (isUnsafePath(key) || readings.some(isUnsafePath)) return null;
-    const result = this.accepts(request, key, false);
-    return readings.every((other) => this.accepts(request, withoutDotSegments(other), true) === result) ? result : null;
+  #acceptsReading(request: RouteQuery, path: string, reading: Reading): boolean {
+    const count = reading.isLenient ? undefined : 1;
+    if (this.#path?.slice(0, count).includes(path) === false) return false;
+    if (this.#prefix?.slice(0, count).some((prefix) => hasPathPrefix(prefix, path)) === false) return false;
+    return this.#method === null || hasMethod(request, reading, [this.#method]);
   }
 
-  /** Returns the match of `pathRegex` in a path key, followed by its groups. */
-  groups(key: string): string[] {
-    return this.#pathRegex === undefined ? [] : regexOf(this.#pathRegex).groups(key);
+  /** False if all readings of the request that have the same path give the same result. */
+  mayDiffer(request: RouteQuery): boolean {
+    return this.readsValues || hasLowerCase(request.method) || otherHost(request.host) !== null;
   }
+
+  /** Returns the match of `pathRegex` in the key of a path, followed by its groups, each as it is spelled in the path. */
+  groups(path: string): string[] {
+    return this.#spans(path).map((span) => path.slice(...span));
+  }
+
+  /** Returns the readings of a path if a backend receives only its groups, or null if it must be rejected. */
+  rewrittenReadings(path: string): string[] | null {
+    const spans = this.#forwardedGroups.length === 0 ? [] : this.#spans(path);
+    const lists = this.#forwardedGroups.map((groups) =>
+      readSpans(
+        path,
+        spans.filter((_, group) => groups.includes(group)),
+      ),
+    );
+    return lists.every((list) => list !== null) ? lists.flat() : null;
+  }
+
+  #spans(path: string): readonly Span[] {
+    if (this.#pathRegex === undefined) return [];
+    const key = pathKey(path);
+    const spans = regexOf(this.#pathRegex).spans(key);
+    if (key === path && !path.includes('%')) return spans;
+    const offsets = offsetsInPath(path);
+    return spans.map(([start, end]) => [offsets[start] as number, offsets[end] as number]);
+  }
+}
+
+function configuredPath(path: string | undefined): ConfiguredPath {
+  if (path === undefined) return null;
+  return [configuredPathKey(path), ...(readPath(withoutDotSegments(targetText(path)))?.lenient ?? [])];
+}
+
+const groupsIn = (template: string): number[] =>
+  parseTemplate(template).flatMap((part) => (part.kind === 'capture' ? [part.index] : []));
+
+function hasAny(config: ConditionsConfig, fields: readonly (keyof ConditionsConfig)[]): boolean {
+  if (fields.some((field) => Object.keys(config[field] ?? {}).length > 0)) return true;
+  return config.not?.some((negated) => hasAny(negated, fields)) === true;
+}
+
+function hasMethod(request: RouteQuery, reading: Reading | null, methods: readonly string[]): boolean {
+  return reading?.choices?.test(METHOD, (method) => methods.includes(method)) ?? methods.includes(request.method);
 }
 
 /** Yields the cheap tests first. */
 function* testsOf(config: ConditionsConfig): Generator<Test> {
   const { host, methods, pathSuffix, clientIp, hostRegex, pathRegex, queryStringRegex = [] } = config;
   if (host !== undefined) yield hostTest(host.toLowerCase());
-  if (methods !== undefined) yield ({ method }) => methods.includes(method);
+  if (methods !== undefined) yield (request, _, reading) => hasMethod(request, reading, methods);
   if (pathSuffix !== undefined) {
     const suffixes = pathSuffix.map((suffix) => pathKey(targetText(suffix)));
     yield (_, path) => suffixes.some((suffix) => path.endsWith(suffix));
@@ -118,22 +160,11 @@ function* testsOf(config: ConditionsConfig): Generator<Test> {
     const networks = new CidrSet(clientIp);
     yield (request) => networks.has(request.clientIp);
   }
-  for (const [name, accepts] of valueTests(config.header, config.headerRegex)) {
-    const lowerName = name.toLowerCase();
-    yield (request) => {
-      const value = request.header(lowerName);
-      return value !== undefined && accepts(value);
-    };
-  }
-  // Servers disagree on which of several values counts, so any of them matches.
-  for (const [name, accepts] of valueTests(config.query, config.queryRegex))
-    yield ({ query }) => queryValues(query, name).some(accepts);
-  for (const [name, accepts] of valueTests(config.cookie, config.cookieRegex))
-    yield (request) => cookieValues(request.header('cookie'), name).some(accepts);
+  yield* valueTestsOf(config);
   for (const accepts of queryStringRegex.map(regexTest)) yield ({ query }) => accepts(query);
   if (hostRegex !== undefined) {
     const accepts = regexTest(hostRegex);
-    yield (request) => accepts(withoutFinalDot(request.host));
+    yield (request, _, reading) => accepts(hostOf(request, reading));
   }
   if (pathRegex !== undefined) {
     const accepts = regexTest(pathRegex);
@@ -141,20 +172,59 @@ function* testsOf(config: ConditionsConfig): Generator<Test> {
   }
   for (const negated of config.not ?? []) {
     const conditions = new Conditions(negated);
-    yield (request, path, isLenient) => !conditions.accepts(request, path, isLenient);
+    yield (request, path, reading) => !conditions.accepts(request, path, reading);
   }
+}
+
+/**
+ * In Flotilla's own reading, any value of a parameter or cookie matches. A value that only some servers decode differently
+ * can add a match but not remove one, because the configured text may be meant for either kind of server.
+ */
+function* valueTestsOf(config: ConditionsConfig): Generator<Test> {
+  for (const { name, accepts } of valueTests(config.header, config.headerRegex)) {
+    const lowerName = name.toLowerCase();
+    const header = headerVariable(lowerName);
+    yield (request, _, reading) => {
+      if (reading?.choices) return reading.choices.test(header, accepts);
+      const value = request.header(lowerName);
+      return value !== undefined && accepts(value);
+    };
+  }
+  for (const { name, accepts, hasPlus } of valueTests(config.query, config.queryRegex)) {
+    const [parameter, literal] = [parameterVariable(name), literalPlusVariable(name)];
+    yield ({ query }, _, reading) => {
+      if (!reading?.choices) return queryValues(query, name).some(accepts);
+      return reading.choices.test(parameter, accepts) || (hasPlus && reading.choices.test(literal, accepts));
+    };
+  }
+  for (const { name, accepts } of valueTests(config.cookie, config.cookieRegex)) {
+    const [cookie, decoded] = [cookieVariable(name), decodedCookieVariable(name)];
+    yield (request, _, reading) => {
+      if (!reading?.choices) return cookieValues(request.header('cookie'), name).some(accepts);
+      return reading.choices.test(cookie, accepts) || reading.choices.test(decoded, accepts);
+    };
+  }
+}
+
+interface ValueTest {
+  readonly name: string;
+  readonly accepts: (value: string) => boolean;
+  /** True if the condition asks for a plus sign. */
+  readonly hasPlus: boolean;
 }
 
 function* valueTests(
   exact: Readonly<Record<string, string>> = {},
   patterns: Readonly<Record<string, string>> = {},
-): Generator<[name: string, accepts: (value: string) => boolean]> {
+): Generator<ValueTest> {
   for (const [name, expected] of Object.entries(exact)) {
     // Most clients send non-ASCII values as UTF-8, but some use Latin-1. Accept both.
     const encoded = fieldText(expected);
-    yield [fieldText(name), (value) => value === expected || value === encoded];
+    const accepts = (value: string): boolean => value === expected || value === encoded;
+    yield { name: fieldText(name), accepts, hasPlus: expected.includes('+') };
   }
-  for (const [name, pattern] of Object.entries(patterns)) yield [fieldText(name), regexTest(pattern)];
+  for (const [name, pattern] of Object.entries(patterns))
+    yield { name: fieldText(name), accepts: regexTest(pattern), hasPlus: /\\\+|\[\+\]/.test(pattern) };
 }
 
 function regexTest(pattern: string): (text: string) => boolean {
@@ -179,16 +249,13 @@ function regexOf(pattern: string): Regex {
 }
 
 function hostTest(pattern: string): Test {
-  if (!pattern.startsWith('*.')) return ({ host }) => withoutFinalDot(host) === pattern;
+  if (!pattern.startsWith('*.')) return (request, _, reading) => hostOf(request, reading) === pattern;
   const suffix = pattern.slice(1);
-  return ({ host }) => withoutFinalDot(host).endsWith(suffix);
+  return (request, _, reading) => hostOf(request, reading).endsWith(suffix);
 }
 
-const withoutFinalDot = (host: string): string => (host.endsWith('.') ? host.slice(0, -1) : host);
-
-function matchesPath(condition: PathCondition, path: string): boolean {
-  if (condition.path !== null && condition.path !== path) return false;
-  return condition.prefix === null || hasPathPrefix(condition.prefix, path);
+function hostOf({ host }: RouteQuery, reading: Reading | null): string {
+  return reading?.host ?? (host.endsWith('.') ? host.slice(0, -1) : host);
 }
 
 function hasPathPrefix(prefix: string, path: string): boolean {

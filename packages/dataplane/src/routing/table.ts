@@ -9,7 +9,8 @@ import type { CountedRoute } from '../metrics/route-counters.ts';
 import type { AlgorithmKind } from './algorithms.ts';
 import type { Certificates } from './certificate-store.ts';
 import type { Challenges } from './challenges.ts';
-import type { Conditions, RouteQuery } from './conditions.ts';
+import type { Conditions } from './conditions.ts';
+import type { RouteQuery } from './readings.ts';
 
 export interface RoutingTable {
   readonly index: number;
@@ -33,12 +34,10 @@ export interface ListenerTable {
   readonly spec: ListenerSpec;
   /** Use this instead of `spec.routes`, which is empty after a large update. The same applies to a pool's backends. */
   routes(): IteratorObject<RouteTable>;
-  /** True if any route depends on the path. Paths for which `isAmbiguousPath` is true then need {@link locate}. */
-  readonly readsPaths: boolean;
-  /** Returns the first matching route. */
+  /** Returns the first route that matches the request as it is. */
   matchHttp(request: RouteQuery): RouteTable | null;
-  /** Like {@link matchHttp}, but normalizes the path. Returns null if it is unsafe or could match different routes. */
-  locate(request: RouteQuery): ResolvedRoute | null;
+  /** Like {@link matchHttp}, but normalizes the path, and keeps the invariant of `readings.ts`. */
+  locate(request: RouteQuery): ResolvedRoute | Ambiguity;
   /** True for an https listener with passthrough routes, which are the only ones that {@link matchSni} returns there. */
   readonly passesThrough: boolean;
   /** Returns the first matching route. `sni` is lowercase, or '' if the client sent none. */
@@ -48,6 +47,9 @@ export interface ListenerTable {
   /** Whether a PROXY header from this peer is trusted. */
   trustsProxyProtocol(ip: string): boolean;
 }
+
+/** The error reason for a request that a backend could read in a way that the routes do not allow. */
+export type Ambiguity = 'ambiguous-path' | 'ambiguous-request';
 
 export interface ResolvedRoute {
   /** The path to forward. Dot segments are removed if routing depends on the path. */

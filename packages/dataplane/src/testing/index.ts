@@ -1,6 +1,6 @@
 /** Test helpers for the data plane and the packages that embed it. */
 export * from './certificates.ts';
-export { send, type SendOptions, startApp } from './configured-proxy.ts';
+export { configuredSnapshot, send, type SendOptions, startApp } from './configured-proxy.ts';
 export * from './http-backend.ts';
 export * from './in-process-proxy.ts';
 export * from './proxy-threads.ts';

@@ -49,14 +49,17 @@ export interface FilterRequest {
   readonly query: string;
   /** The undecoded path and query, before any rewrite. */
   readonly target: string;
-  /** The match of the route's `pathRegex` followed by its groups, percent-encoded. */
+  /** The match of the route's `pathRegex` followed by its groups, with the client's percent-encoding. */
   readonly captures: readonly string[];
   readonly requestId: string;
   /** The client's headers. Changes apply to the request that the backend gets, after the route's own changes. */
   readonly headers: HeaderEditor;
   /** Aborts when the request ends for any reason, such as a response, a timeout or a disconnect. */
   readonly signal: AbortSignal;
-  /** Sets the path and query that the backend gets, in place of the route's rewrite. The route stays the same. */
+  /**
+   * Sets the path and query that the backend gets, in place of the route's rewrite. The route stays the same. Build it from
+   * `target` or `captures`, because `path` is decoded. If a new path has a `..` segment, the request gets status 400.
+   */
   setTarget(target: string): void;
   /**
    * Resolves with a copy of the body, or with null if it is larger than `maxBytes` or the request ends first. The backend

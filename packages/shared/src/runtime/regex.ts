@@ -33,11 +33,13 @@ export class Regex {
     return matcher.find() ? matcher.end() : -1;
   }
 
-  /** Returns the whole match followed by its groups, or an empty list. A group that did not take part is ''. */
-  groups(text: string): string[] {
+  /** Returns the start and end of the whole match and of each group, or nothing. A group that did not take part is empty. */
+  spans(text: string): [start: number, end: number][] {
     const matcher = this.#compiled.matcher(text);
     if (!matcher.find()) return [];
-    return Array.from({ length: matcher.groupCount() + 1 }, (_, index) => matcher.group(index) ?? '');
+    return Array.from({ length: matcher.groupCount() + 1 }, (_, index) =>
+      matcher.start(index) < 0 ? [0, 0] : [matcher.start(index), matcher.end(index)],
+    );
   }
 }
 

@@ -1,55 +1,62 @@
 /** Builds the headers that describe a client's request to the authentication server. */
 import type { FilterRequest, HeaderField } from '@flotilla/shared';
+import type { RequestView } from '../../filter/request.ts';
 import { encodePathKey } from '../../filter/template.ts';
 import { tokenList } from '../../http1/field-lists.ts';
 import { foldName } from '../../http1/field-names.ts';
-import { isAmbiguousPath, isUnsafePath, lenientKey, pathKey } from '../../routing/path-normalization.ts';
+import { otherHost } from '../../routing/readings.ts';
 
 /** Servers believe these, and some prefer X-Original-URL to X-Forwarded-Uri, so a client must not supply them. */
 const DESCRIBES_REQUEST =
   /^(x-forwarded-.*|x-original-.*|forwarded|host|proxy|x-(real-ip|request-id|rewrite-url|auth-request-redirect))$/;
 /** These apply to the client's connection or resource. If-None-Match could turn the server's 200 into a 304. */
 const NOT_APPLICABLE = /^(if-.*|range|accept-encoding|content-encoding|trailer|proxy-connection|http2-settings)$/;
-/** The server needs these even if it also returns them. */
+/** The filter sends these as the client presented them, even if an earlier filter has consumed them. */
 const CREDENTIALS = new Set(['authorization', 'cookie']);
 
-/** `identityNames` holds folded names. */
-export function authRequestHeaders(
-  request: FilterRequest,
-  identityNames: ReadonlySet<string>,
-  sendOriginalUrl = false,
-): HeaderField[] {
-  const { headers, clientIp, query } = request;
-  // The backend does not get the headers that Connection lists, so the decision must not rest on them.
+/** The parts of a request that servers can read differently. `path` is a path key. */
+type Resource = Pick<FilterRequest, 'host' | 'path' | 'method'>;
+
+/**
+ * Returns what a backend could take the request for, Flotilla's own reading first. The server's rules are unknown, so it
+ * must allow each. Returns null if the path must be rejected.
+ */
+export function resourcesOf(request: FilterRequest): Resource[] | null {
+  const paths = (request as RequestView).pathReadings();
+  if (paths === null) return null;
+  const hosts = new Set([request.host, otherHost(request.host) ?? request.host]);
+  const methods = [...new Set([request.method, request.method.toUpperCase()])];
+  return [...hosts].flatMap((host) => paths.flatMap((path) => methods.map((method) => ({ host, path, method }))));
+}
+
+/** Returns the client's headers that the server gets. `identityNames` holds folded names. */
+export function clientFields({ headers }: FilterRequest, identityNames: ReadonlySet<string>): HeaderField[] {
+  // The backend does not get the client's headers that Connection lists, so the decision must not rest on them.
   const hopByHop = tokenList(headers.get('connection') ?? '')?.map(foldName) ?? [];
-  const fields = headers.entries().filter(([name]) => {
+  return headers.entries().filter(([name]) => {
     const folded = foldName(name);
-    if (CREDENTIALS.has(folded)) return true;
-    if (identityNames.has(folded) || hopByHop.includes(folded)) return false;
+    if (CREDENTIALS.has(folded) || identityNames.has(folded) || hopByHop.includes(folded)) return false;
     return !DESCRIBES_REQUEST.test(folded) && !NOT_APPLICABLE.test(folded);
   });
-  // Host and path are normalized, so that another spelling cannot avoid a rule of the server.
-  const port = /:\d+$/.exec(request.authority)?.[0] ?? '';
-  const uri = encodePathKey(request.path) + (query === '' ? '' : `?${query}`);
-  fields.push(
-    ['X-Forwarded-Method', request.method],
-    ['X-Forwarded-Proto', request.scheme],
-    ['X-Forwarded-Host', request.host + port],
+}
+
+export function describingFields(
+  request: FilterRequest,
+  { host, path, method }: Resource,
+  sendOriginalUrl = false,
+): HeaderField[] {
+  const { clientIp, query, scheme } = request;
+  const authority = host + (/:\d+$/.exec(request.authority)?.[0] ?? '');
+  const uri = encodePathKey(path) + (query === '' ? '' : `?${query}`);
+  const fields: HeaderField[] = [
+    ['X-Forwarded-Method', method],
+    ['X-Forwarded-Proto', scheme],
+    ['X-Forwarded-Host', authority],
     ['X-Forwarded-Uri', uri],
     ['X-Forwarded-For', clientIp],
     ['X-Real-IP', clientIp],
     ['X-Request-Id', request.requestId],
-  );
-  if (sendOriginalUrl)
-    fields.push(
-      ['X-Original-URL', `${request.scheme}://${request.host}${port}${uri}`],
-      ['X-Original-Method', request.method],
-    );
+  ];
+  if (sendOriginalUrl) fields.push(['X-Original-URL', `${scheme}://${authority}${uri}`], ['X-Original-Method', method]);
   return fields;
-}
-
-/** Whether some backends would see a `..` segment, and so serve another path than the one that the server has allowed. */
-export function hasUnsafePath({ target }: FilterRequest): boolean {
-  const [path = ''] = target.split('?', 1);
-  return isAmbiguousPath(path) && isUnsafePath(lenientKey(pathKey(path)));
 }

@@ -6,7 +6,7 @@ import { consumeHeader, presentedAuthorization, presentedCookies } from '../../f
 import { compileField, compileUrl } from '../../filter/template.ts';
 import { ERROR } from '../../http1/errors.ts';
 import { foldName } from '../../http1/field-names.ts';
-import { authRequestHeaders, hasUnsafePath } from './auth-request.ts';
+import { clientFields, describingFields, resourcesOf } from './auth-request.ts';
 
 /** Enough for a sign-in page. */
 const BODY_MAX_BYTES = 262_144;
@@ -37,28 +37,31 @@ export const forwardAuth: BuiltInFilter<'forward-auth', State> = (config, servic
 
   return {
     async onRequest(request, state) {
-      if (hasUnsafePath(request)) return ERROR.ambiguousPath;
-      const headers = authRequestHeaders(request, identityNames, config.sendOriginalUrl)
-        .filter(([name]) => !isCredentialHeader(name))
-        .concat(credentialFields(request));
-      if (host !== null) headers.unshift(['Host', host(request)]);
+      const resources = resourcesOf(request);
+      if (resources === null) return ERROR.ambiguousPath;
+      const fields = [...clientFields(request, identityNames), ...credentialFields(request)];
+      if (host !== null) fields.unshift(['Host', host(request)]);
       for (const name of replacedCredentials) consumeHeader(request, name);
       const { signal } = request;
       const limits = { timeoutMs: config.timeoutMs, maxBodyBytes: BODY_MAX_BYTES, signal };
-      let response: Subresponse;
+      const responses: Subresponse[] = [];
       try {
-        response = await services.subrequest(config.pool, { method: 'GET', target, headers, ...limits });
+        for (const resource of resources) {
+          const headers = [...fields, ...describingFields(request, resource, config.sendOriginalUrl)];
+          const response = await services.subrequest(config.pool, { method: 'GET', target, headers, ...limits });
+          if (response.status >= 300) return refusal(request, response);
+          responses.push(response);
+        }
       } catch (error) {
         if (signal.aborted) return UNAVAILABLE;
         services.count('unavailable');
         services.warn('the authentication server sent no usable response', error);
         return UNAVAILABLE;
       }
-      if (response.status >= 300) return refusal(request, response);
       services.count('allowed');
-      for (const [name, value] of response.headers)
+      for (const [name, value] of responses[0]?.headers ?? [])
         if (copiedNames.has(name.toLowerCase())) request.headers.append(name, value);
-      state.cookies = response.headers.filter(isSetCookie);
+      state.cookies = responses.flatMap(({ headers }) => headers.filter(isSetCookie));
       return undefined;
     },
     onResponse(_, { headers }, { cookies = [] }) {

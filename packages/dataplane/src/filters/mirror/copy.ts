@@ -1,12 +1,11 @@
 /** Builds the target and the headers of a copy. */
 import type { FilterRequest, HeaderField } from '@flotilla/shared';
 import { EditableHeaders, fieldLines } from '../../filter/headers.ts';
-import { compileUrl } from '../../filter/template.ts';
+import { compileTarget, type TargetTemplate } from '../../filter/template.ts';
 import { fieldMask, HOP_BY_HOP } from '../../http1/copy-fields.ts';
 import { tokenList } from '../../http1/field-lists.ts';
 import { foldName } from '../../http1/field-names.ts';
 import { FIELD, fieldId } from '../../http1/known-fields.ts';
-import { isUnsafePath, lenientKey, pathKey } from '../../routing/path-normalization.ts';
 
 /** The client's headers that a copy does not get, because they are hop-by-hop or could be forged. */
 const DROPPED = fieldMask(
@@ -22,15 +21,8 @@ const DROPPED = fieldMask(
 );
 
 /** The result returns null if the request has no target that can be copied. */
-export function compileTarget(path: string | null): (request: FilterRequest) => string | null {
-  if (path === null) return ({ target }) => (target === '*' ? null : target);
-  const template = compileUrl(path);
-  return (request) => {
-    const target = template(request).replace(/^\/*/, '/').replaceAll('#', '%23');
-    // Variables must not form a `..` segment, with which a client could leave the intended directory.
-    if (isUnsafePath(lenientKey(pathKey(target.split('?', 1)[0] as string)))) return null;
-    return request.query === '' || path.includes('?') || target.includes('?') ? target : `${target}?${request.query}`;
-  };
+export function compileCopyTarget(path: string | null): TargetTemplate {
+  return path === null ? ({ target }) => (target === '*' ? null : target) : compileTarget(path);
 }
 
 /** Returns the client's headers and the proxy's forwarding headers, with the edits of all filters applied to both. */

@@ -9,7 +9,7 @@ import type { FilterRequest, FilterResponse } from '@flotilla/shared';
 import type { BuiltInFilter } from '../../filter/built-in.ts';
 import { cameFromBackend } from '../error-page/origin.ts';
 import { Budget } from './budget.ts';
-import { compileTarget, copyHeaders } from './copy.ts';
+import { compileCopyTarget, copyHeaders } from './copy.ts';
 
 /** The reasons of errors that arise after all filters have let a request pass. */
 const BACKEND_FAILURE = /^(upstream-|queue-|no-backend$|response-too-large$)/;
@@ -23,7 +23,7 @@ interface MirrorState {
 export const mirror: BuiltInFilter<'mirror', MirrorState> = (config, services, context) => {
   const { pool, timeoutMs } = config;
   const budget = Budget.of(context);
-  const targetOf = compileTarget(config.path);
+  const targetOf = compileCopyTarget(config.path);
   const host = config.host === null ? null : hostText(config.host);
   let isFailing = false;
 

@@ -22,6 +22,8 @@ export function outcomeOf({ route, refusal, match, pools }: Explanation): {
   if (refusal === 'client-denied') return { tone: 'bad', headline: 'The listener refuses this client.', detail: '' };
   if (refusal === 'ambiguous-path')
     return { tone: 'bad', headline: 'The path is ambiguous.', detail: 'The client gets status 400.' };
+  if (refusal === 'ambiguous-request')
+    return { tone: 'bad', headline: 'The request is ambiguous.', detail: 'The client gets status 400.' };
   if (route < 0)
     return { tone: 'bad', headline: 'No route matches.', detail: `The client gets an error (${refusal}).` };
   const isUnserved = ({ splitRatio, choice, deterministic }: PoolExplanation) =>
