@@ -111,12 +111,9 @@ test.skipIf(!has('nginx') || !has(PYTHON))(
           headers,
         })!;
         // Explain runs no filters, so it can report an ambiguity that the request did not reach.
-        if (isForwarded || reason.startsWith('ambiguous')) expect(refusal, context).toBe(reason);
-        if (isForwarded)
-          expect(
-            filters.filter(({ name, applies }) => applies && /deny|jwt/.test(name)),
-            context,
-          ).toEqual([]);
+        if (!isForwarded && !reason.startsWith('ambiguous')) continue;
+        const refusing = filters.filter(({ name, applies }) => applies && /deny|jwt/.test(name));
+        expect({ refusal, refusing }, context).toEqual({ refusal: reason, refusing: [] });
       }
     }
     expect([...readersSeen].toSorted()).toEqual(['URL', 'nginx', 'urllib', 'wsgiref']);

@@ -87,7 +87,7 @@ const CASES: [name: string, routes: Route[], target: string, result: string, opt
   ],
 ];
 
-test.each(CASES)('%s', async (_name, routes, target, result, options) => {
+test.each(CASES)('%s', async (...[, routes, target, result, options]) => {
   const app = await startApp();
   const { port } = await startConfiguredProxy({ routes }, { pools: { app: app.port } });
   const { headers } = await send(port, target, options);
@@ -132,7 +132,11 @@ test('lets forward-auth pass a request only if the server allows each reading of
 });
 
 test('applies the rule for rewrites to a target that a plug-in sets', async () => {
-  const moving = scripted({ onRequest: (request) => void request.setTarget(request.target.slice('/app'.length)) });
+  const moving = scripted({
+    onRequest: (request): undefined => {
+      request.setTarget(request.target.slice('/app'.length));
+    },
+  });
   const { app, port } = await startScripted({ routes: [{ ...APP, filters: [moving] }] });
   for (const target of ['/app/..%2Fsecret', '/app//x/admin']) await send(port, target);
   expect(app.seen.map(({ url }) => url)).toEqual(['/x/admin']);
