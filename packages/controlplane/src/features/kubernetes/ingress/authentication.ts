@@ -60,6 +60,8 @@ export function authServerOf(annotations: Annotations): AuthServer | null {
   const url = annotations.text('auth-url');
   if (url === undefined) return null;
   const [, scheme, authority = '', port, path = '/'] = AUTH_URL.exec(url) ?? [];
+  // In nginx, `$host` has no port. A client could otherwise add one to avoid the server's rules for its host name.
+  const ownHost = authority === '$host' ? '%{host}' : '%{authority}';
   const host = authority.startsWith('$') ? null : authority.toLowerCase().replace(/\.$/, '');
   if (scheme === undefined || (host !== null && scheme === '$scheme') || Number(port) > 65_535 || Number(port) === 0)
     throw new Refusal('auth-url must be an http or https URL. The only variable that it can have is $host');
@@ -70,7 +72,7 @@ export function authServerOf(annotations: Annotations): AuthServer | null {
   const filter = {
     type: 'forward-auth',
     path: urlTemplate('auth-url', path),
-    host: host === null ? '%{authority}' : `${host}${port === undefined ? '' : `:${port}`}`,
+    host: host === null ? ownHost : `${host}${port === undefined ? '' : `:${port}`}`,
     copyHeaders: annotations.list('auth-response-headers') ?? [],
     signInUrl: signInUrl(annotations),
     sendOriginalUrl: true,
