@@ -78,11 +78,6 @@ export class EditableHeaders implements HeaderEditor {
     }
   }
 
-  /** Whether a filter has added this entry of `entries()`. The client's Connection header does not apply to those. */
-  isAdded(field: HeaderField): boolean {
-    return this.#added.includes(field);
-  }
-
   /**
    * Applies the edits to header lines, by default the original ones. `configured` lines are added too. A filter can
    * replace those, but does not remove them when it removes a client's header of the same name.
