@@ -36,15 +36,9 @@ const FORMS: Readonly<Record<Part, readonly [plain: string[], unusual: string[]]
   ],
   header: [
     ['', 'X-K: red', 'X-K: blue', 'X-K: 0', 'x-k: redder'],
-    [
-      'X-K:',
-      'X-K: RED',
-      'X_K: red',
-      'X_K: blue\r\nX-K: red',
-      'X-K: red, blue',
-      'X-K: blue, red',
-      'X-K: blue ,red',
-    ].concat(['X-K: "red"', 'X-K: "a,red,b"', 'X-K: r,d', 'X-K: "r,d"', 'X-K: ,', 'X-K: a, re', 'X-K: red ,a']),
+    ['X-K:', 'X-K: RED', 'X_K: red', 'X_K: blue\r\nX-K: red', 'X-K: red, blue', 'X-K: blue, red', 'X-K: blue ,red']
+      .concat(['X-K: "red"', 'X-K: "a,red,b"', 'X-K: r,d', 'X-K: "r,d"', 'X-K: ,', 'X-K: a, re', 'X-K: red ,a'])
+      .concat(['X-K: red\r\nX-K: blue', 'X-K: blue\r\nX-K: red', 'X-K: 0\r\nX-K: red', 'X-K:\r\nX-K: red']),
   ],
   path: [
     words('/ /a /a/ /a/b /a/b/c /ab /b /a/x.php /b/x.php /A /old/b /old/x'),
