@@ -102,7 +102,8 @@ export function randomRules(random: SeededRandom) {
 
   /** Whether a client without credentials may ask for what a backend has read. */
   function allows(read: Reading, { from, to }: Mount): boolean {
-    const path = posix.normalize(`/${read.path}`);
+    // A final dot segment leaves a slash (RFC 3986 §5.2.4), which `normalize` would drop.
+    const path = posix.normalize(`/${read.path}`.replace(/\/\.$/, '/'));
     if (!below(to, path)) return false;
     const reading = {
       ...read,
