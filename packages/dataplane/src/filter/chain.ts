@@ -62,6 +62,7 @@ export class FilterChain {
       clearIdentity(this.request, identityHeaders);
       this.request.headers.unlist(identityHeaders);
     }
+    if (options.steps.some(({ config }) => config.type === 'oidc')) consumeSessionCookies(this.request);
   }
 
   get isWaiting(): boolean {
@@ -90,7 +91,6 @@ export class FilterChain {
       if (result instanceof Promise) return this.#wait(active, result);
       if (result !== undefined) return this.#done(this.#replyFrom(active, result));
     }
-    if (this.#options.steps.some(({ config }) => config.type === 'oidc')) consumeSessionCookies(this.request);
     this.#done(null);
   }
 
