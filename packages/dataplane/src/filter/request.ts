@@ -14,6 +14,8 @@ const ORIGIN_FORM = /^\/[\x21\x22\x24-\x7e]*$/;
 
 export interface RequestFacts extends Pick<FilterRequest, 'scheme' | 'clientIp' | 'host' | 'port' | 'requestId'> {
   readonly head: RequestHead;
+  /** The header lines, each with its CRLF. */
+  readonly fields: string;
   /** The conditions of the route, or null if no route matches. */
   readonly match: Conditions | null;
 }
@@ -41,7 +43,7 @@ export class RequestView implements FilterRequest {
   #controller: AbortController | null = null;
   #hasEnded = false;
 
-  constructor({ head, match, scheme, clientIp, host, port, requestId }: RequestFacts) {
+  constructor({ head, fields, match, scheme, clientIp, host, port, requestId }: RequestFacts) {
     this.method = head.method;
     this.scheme = scheme;
     this.clientIp = clientIp;
@@ -52,7 +54,7 @@ export class RequestView implements FilterRequest {
     this.query = head.query;
     this.target = head.target;
     this.requestId = requestId;
-    this.headers = new EditableHeaders(head.raw.slice(head.fieldsStart, head.fieldsEnd));
+    this.headers = new EditableHeaders(fields);
     this.match = match;
     this.#rawPath = head.path;
   }

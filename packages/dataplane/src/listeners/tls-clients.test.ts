@@ -5,8 +5,10 @@ import { Duplex } from 'node:stream';
 import { waitFor } from '@flotilla/shared/testing';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { TestAuthority } from '../testing/certificates.ts';
+import { configuredSnapshot } from '../testing/configured-proxy.ts';
 import { describeEachIo } from '../testing/each-io.ts';
-import { get, presenting, root, TARGETS, TlsSite } from '../testing/tls-site.ts';
+import { RawPeer } from '../testing/raw-tcp.ts';
+import { type Dial, get, presenting, root, TARGETS, TlsSite } from '../testing/tls-site.ts';
 
 const other = await TestAuthority.create('other');
 const [team, otherTeam] = [await root.issueAuthority('team'), await root.issueAuthority('other team')];
@@ -30,6 +32,29 @@ describeEachIo((io) => {
     expect(await get(await site.dial(presenting(alice)))).toContain(
       `: Hash=${fingerprint};Subject="CN=user-alice"\r\n`,
     );
+  });
+
+  test('shows routes and filters the verified certificate instead of the header that a client sends', async () => {
+    const isAlice = { headerRegex: { 'x-forwarded-client-cert': 'CN=user-alice' } };
+    const { listeners } = configuredSnapshot({
+      routes: [
+        { match: { path: '/route', ...isAlice }, respond: { status: 200 } },
+        { match: { path: '/filter' }, filters: [{ type: 'deny', when: { not: [isAlice] } }], respond: { status: 200 } },
+        { respond: { status: 403 } },
+      ],
+    });
+    const listener = { routes: listeners[0]!.routes };
+    const site = await TlsSite.start(io, { clientCa: 'corp', clientAuth: 'optional', listener });
+    async function status(path: string, client: Dial, fields: string): Promise<string> {
+      const peer = new RawPeer(await site.dial(client));
+      peer.send(`GET ${path} HTTP/1.1\r\nHost: one.example.com\r\n${fields}\r\n`);
+      return (await peer.until('a response', (received) => received.includes('\r\n'))).slice(9, 12);
+    }
+    for (const path of ['/route', '/filter']) {
+      expect(await status(path, presenting(alice), ''), path).toBe('200');
+      expect(await status(path, presenting(alice), 'X_Forwarded_Client_Cert: other\r\n'), path).toBe('200');
+      expect(await status(path, {}, 'X-Forwarded-Client-Cert: CN=user-alice\r\n'), path).toBe('403');
+    }
   });
 
   describe.each(TARGETS)('$protocol, $maxVersion', (target) => {

@@ -7,6 +7,7 @@ import { isIdentityHeader } from '@flotilla/shared';
 import type { HeaderField } from '@flotilla/shared';
 import type { SpanIds } from '../base/context.ts';
 import type { FilterChain } from '../filter/chain.ts';
+import { EditableHeaders, withoutFields } from '../filter/headers.ts';
 import type { RequestView } from '../filter/request.ts';
 import { foldName, isFoldedName } from '../http1/field-names.ts';
 import { RequestHead } from '../http1/head.ts';
@@ -18,6 +19,7 @@ import type { ClientSide } from './client.ts';
 import type { HttpEngine } from './engine.ts';
 
 const NO_HEAD = new RequestHead();
+const CLIENT_CERTIFICATE = 'x-forwarded-client-cert';
 
 export class Exchange implements PickContext, RouteQuery {
   readonly client: ClientSide;
@@ -123,6 +125,7 @@ export class Exchange implements PickContext, RouteQuery {
 
   readonly header = (lowerName: string): string | undefined => {
     if (this.view !== null) return this.view.headers.get(lowerName);
+    if (lowerName === CLIENT_CERTIFICATE) return new EditableHeaders(this.visibleFields()).get(lowerName);
     // The route is selected before the filters remove the client's identity headers.
     return isIdentityHeader(this.listener.spec.filters, lowerName) ? undefined : this.head.field(lowerName);
   };
@@ -131,14 +134,22 @@ export class Exchange implements PickContext, RouteQuery {
     const { head, view } = this;
     const folded = foldName(lowerName);
     const lines: HeaderField[] = [];
-    if (view !== null)
-      lines.push(...view.headers.entries().filter(([name]) => isFoldedName(name, 0, name.length, folded)));
+    const headers = view?.headers ?? (folded === CLIENT_CERTIFICATE ? new EditableHeaders(this.visibleFields()) : null);
+    if (headers !== null)
+      lines.push(...headers.entries().filter(([name]) => isFoldedName(name, 0, name.length, folded)));
     else if (!isIdentityHeader(this.listener.spec.filters, lowerName))
       for (let at = 0; at < head.fieldCount; at++)
         if (isFoldedName(head.raw, head.nameStart[at] as number, head.nameEnd[at] as number, folded))
           lines.push([head.name(at), head.value(at)]);
     // The backend gets the authority of an absolute-form target as its Host.
     return folded === 'host' && !head.hostAsSent ? [...lines, ['Host', head.host]] : lines;
+  }
+
+  /** Returns the header lines that conditions and filters see. They have the same client certificate as the backend's. */
+  visibleFields(): string {
+    const { head } = this;
+    const lines = head.raw.slice(head.fieldsStart, head.fieldsEnd);
+    return (this.trusted ? lines : withoutFields(lines, [CLIENT_CERTIFICATE])) + this.client.certificateField;
   }
 
   /** Returns whether the client uses TLS, either directly or to a trusted proxy. */

@@ -30,6 +30,16 @@ export function requestView(exchange: Exchange): RequestView {
   const { head, route, client, clientIp, host, requestId } = exchange;
   const scheme = exchange.isSecure() ? 'https' : 'http';
   const port = client.addresses().destinationPort;
-  exchange.view = new RequestView({ head, match: route?.match ?? null, scheme, clientIp, host, port, requestId });
+  const fields = exchange.visibleFields();
+  exchange.view = new RequestView({
+    head,
+    fields,
+    match: route?.match ?? null,
+    scheme,
+    clientIp,
+    host,
+    port,
+    requestId,
+  });
   return exchange.view;
 }
