@@ -52,7 +52,8 @@ export class BucketKeys {
     if (this.#header === null) return '';
     // With several lines, a client could vary one of them while the backend reads the other.
     const [value = '', second] = request.headers.getAll(this.#header);
-    return second === undefined ? value : '';
+    if (second !== undefined) return '';
+    return this.#header.toLowerCase() === 'authorization' ? withCanonicalScheme(value) : value;
   }
 
   /** The first character shows the kind of value, so that a header cannot name another client's address. */
@@ -68,6 +69,14 @@ export class BucketKeys {
     if (bytes.length > 4) return networkKey(bytes, ipv6PrefixBits);
     return ipv4PrefixBits === 32 ? `a${bytes.join('.')}` : networkKey(bytes, ipv4PrefixBits);
   }
+}
+
+/** Servers ignore the case of the scheme and the blanks after it, so these must not give a client another budget. */
+function withCanonicalScheme(credentials: string): string {
+  return credentials.replace(
+    /^(\S)(\S*)\s+/,
+    (_, first: string, rest: string) => `${first.toUpperCase()}${rest.toLowerCase()} `,
+  );
 }
 
 function wordAt(bytes: string, at: number): number {

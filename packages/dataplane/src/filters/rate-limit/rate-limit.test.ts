@@ -172,3 +172,11 @@ it.each([{ requests: 0 }, { perMs: 0 }, { key: 'header:' }, { ipv4PrefixBits: 33
     expect(() => configuredSnapshot(listenerOf([route('/', limit(options))]))).toThrow(Object.keys(options)[0]);
   },
 );
+
+it('gives credentials one budget, however their scheme is spelled', async () => {
+  const { statuses } = await start(route('/', limit({ key: 'header:Authorization' })));
+  const values = ['Bearer a', 'bearer a', 'BEARER  a', 'Bearer A'];
+  expect(await statuses(...values.map((authorization) => ({ headers: { authorization } })))).toEqual([
+    200, 429, 429, 200,
+  ]);
+});
