@@ -3,25 +3,43 @@
 /** Matches the escapes of letters, digits and the other characters that mean the same unescaped (RFC 3986 §2.3). */
 export const NEEDLESS_ESCAPES = /%(?:2[de]|3\d|[46][1-9a-f]|[57][0-9a]|5f|7e)/gi;
 
-/** Decodes names and values as HTML forms encode them. A parameter without `=` has the value ''. */
-export function queryValues(query: string, name: string): string[] {
-  const values: string[] = [];
-  if (query === '') return values;
-  for (const pair of query.split('&')) {
-    const [spelling, value] = splitPair(pair);
-    if (decodeForm(spelling) === name) values.push(decodeForm(value));
-  }
-  return values;
+type Lookup = (text: string | undefined, name: string) => readonly string[];
+
+/** Remembers the last parsed text, because each of a host's routes may look up a name in the same request. */
+function lookupIn(pairsOf: (text: string) => (readonly [name: string, value: string])[]): Lookup {
+  let lastText = '';
+  let lastValues = new Map<string, string[]>();
+  return (text = '', name) => {
+    if (text !== lastText) {
+      lastText = text;
+      lastValues = new Map();
+      for (const [key, value] of text === '' ? [] : pairsOf(text)) {
+        const values = lastValues.get(key);
+        if (values === undefined) lastValues.set(key, [value]);
+        else values.push(value);
+      }
+    }
+    return lastValues.get(name) ?? [];
+  };
 }
 
-export function cookieValues(header: string | undefined, name: string): string[] {
-  const values: string[] = [];
-  for (const pair of header?.split(';') ?? []) {
-    const equals = pair.indexOf('=');
-    if (equals >= 0 && pair.slice(0, equals).trim() === name) values.push(unquoted(pair.slice(equals + 1).trim()));
-  }
-  return values;
-}
+/** Decodes names and values as HTML forms encode them. A parameter without `=` has the value ''. */
+export const queryValues = lookupIn((query) =>
+  query.split('&').map((pair) => {
+    const [name, value] = splitPair(pair);
+    return [decodeForm(name), decodeForm(value)];
+  }),
+);
+
+export const cookieValues = lookupIn((header) =>
+  header
+    .split(';')
+    .filter((pair) => pair.includes('='))
+    .map((pair) => {
+      const [name, value] = splitPair(pair);
+      return [name.trim(), unquoted(value.trim())];
+    }),
+);
 
 export function splitPair(pair: string): [name: string, value: string] {
   const equals = pair.indexOf('=');
