@@ -1,6 +1,6 @@
 /**
- * Upgrades a cluster from the real code of the last release while it holds a virtual address, serves DNS, forwards
- * connections in the kernel and holds a lock. A release run repeats this from 0.2.0, and with the log in etcd.
+ * Upgrades a cluster from the real code of 0.2.0 and 0.3.0 while it holds a virtual address, serves DNS, forwards
+ * connections in the kernel and holds a lock. A release run repeats this with the log in etcd.
  */
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
@@ -38,7 +38,7 @@ const LISTENERS = [
   { name: 'db', port: KERNEL_PORT, protocol: 'tcp', engine: 'kernel', routes: [{ pool: 'db' }] },
 ];
 
-const VERSIONS = IS_RELEASE_RUN ? (['0.2.0', '0.3.0'] as const) : (['0.3.0'] as const);
+const VERSIONS = ['0.2.0', '0.3.0'] as const;
 const LOGS = IS_RELEASE_RUN ? ['the built-in log', 'etcd'] : ['the built-in log'];
 const CASES = VERSIONS.flatMap((version) => LOGS.map((log) => [version, log] as const));
 
