@@ -122,7 +122,7 @@ describe.skipIf(!has('prometheus'))('Prometheus', () => {
           },
         ],
         certificates: [
-          { name: 'shop', certPem: shop.certPem + authority.certPem, keyPem: shop.keyPem },
+          { name: 'shop', certPem: `${shop.certPem}\n${authority.certPem}`, keyPem: shop.keyPem },
           { name: 'ordered', acme: { domains: ['app.test'], directory: `https://127.0.0.1:${closed}/dir` } },
         ],
       }),
