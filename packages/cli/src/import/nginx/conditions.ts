@@ -141,11 +141,11 @@ function condition({ text: subject, isMapped, site }: Subject, operand: string, 
 function alternativesFor(subject: string, test: Test, site: Site): Match[] | null {
   if (isConstant(subject)) return constant(passes(test, subject));
   const [, kind, name = ''] = /^%\{(header|query|cookie)\.([^}]+)\}$/.exec(subject) ?? [];
-  if (kind === 'header') return headerTest(name.toLowerCase(), test, site);
+  if (kind === 'header') return headerTest(name.toLowerCase(), test);
   if (kind !== undefined) return kind === 'query' ? argumentTest(name, test) : cookieTest(name, test, site);
   switch (subject) {
     case '%{authority}':
-      return headerTest('host', test, site);
+      return headerTest('host', test);
     case '%{query}':
       return queryStringTest(test);
     case '%{host}':

@@ -43,7 +43,6 @@ export function translateHttp(section: Section): void {
       acceptsProxyProtocol,
       trustedProxies: listener.trustedProxies ?? [],
       proxyProtocolPeers: listener.proxyProtocol?.trusted ?? [],
-      acceptsUnderscores: [...servers].some(acceptsUnderscores),
     };
     listener.routes = namesOf(socket, section).flatMap((name) =>
       routesOf(name, socket, { ...shared, server: name.server, guards: new Map() }),
@@ -52,9 +51,6 @@ export function translateHttp(section: Section): void {
     hoist(listener);
   }
 }
-
-const acceptsUnderscores = (server: Scope): boolean =>
-  server.one('underscores_in_headers')?.args[0] === 'on' || server.one('ignore_invalid_headers')?.args[0] === 'off';
 
 /** Translates a `limit_conn` by client address that all servers of a listener share, unless clients come through a proxy. */
 function limitConnections(listener: Listener, { servers, defaultServer, options }: Socket, section: Section): void {

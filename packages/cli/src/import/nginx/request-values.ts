@@ -11,9 +11,6 @@ import type { Site } from './site.ts';
 /** With `skipsEmpty`, an empty value never passes. */
 export type Test = { readonly equals: string } | { readonly pattern: string; readonly skipsEmpty?: boolean };
 
-/** A name with more hyphens has too many spellings with underscores to list them. */
-const HYPHENS_MAX_COUNT = 4;
-
 export function passes(test: Test, text: string): boolean {
   if ('equals' in test) return text === test.equals;
   return (text !== '' || test.skipsEmpty !== true) && matchesRegex(test.pattern, text);
@@ -65,14 +62,8 @@ export function cookieTest(name: string, test: Test, site: Site): Match[] | null
   });
 }
 
-export function headerTest(name: string, test: Test, site: Site): Match[] | null {
-  if (site.acceptsUnderscores) {
-    const [first = '', ...words] = name.split('-');
-    if (words.length > HYPHENS_MAX_COUNT) return null;
-    const spellings = words.reduce((all, word) => all.flatMap((it) => [`${it}-${word}`, `${it}_${word}`]), [first]);
-    for (const spelling of spellings.slice(1))
-      addGuard(site, { headerRegex: { [spelling]: '' } }, `a spelling of the header ${name} that has underscores`);
-  }
+/** The proxy itself applies access rules to the spellings with underscores, which `underscores_in_headers` accepts. */
+export function headerTest(name: string, test: Test): Match[] | null {
   if ('equals' in test && test.equals !== '') return [{ header: { [name]: test.equals } }];
   return alternativesFor(test, (pattern) => ({ headerRegex: { [name]: pattern } }));
 }

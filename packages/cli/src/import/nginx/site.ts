@@ -23,8 +23,6 @@ export interface Site extends Section {
   readonly trustedProxies: readonly string[];
   /** The peers whose PROXY header the listener believes. */
   readonly proxyProtocolPeers: readonly string[];
-  /** Whether `$http_x_a` may also be the header `X_A`. */
-  readonly acceptsUnderscores: boolean;
   /** Collects the requests that must be rejected if the server has restrictions. See `guards.ts`. */
   readonly guards: Map<string, { readonly match: Match; readonly description: string }>;
 }
