@@ -47,7 +47,7 @@ const LENIENT_STEPS: readonly (readonly Edit[])[] = [
   [removing(/(?:%0d)?%0a$/i)],
 ];
 
-/** The start and end of a part of a text. */
+/** The start and end offsets of a substring. */
 export type Span = readonly [start: number, end: number];
 
 /** The keys of what servers can read from one path. No key occurs twice. */

@@ -40,7 +40,7 @@ function parameterCandidates(query: string, name: string): Candidates {
   });
 }
 
-/** Of several Cookie lines, a server can take any one, or join them with a semicolon or a comma. */
+/** If there are several Cookie lines, a server can take any one, or join them with a semicolon or a comma. */
 export function cookieVariable(name: string): Variable {
   const isNamed = nameTest(name);
   const named = (pairs: readonly string[]): string[] =>

@@ -79,7 +79,7 @@ export function cookieTest({ name, isSingle }: RequestValue, test: Test): Formul
   return and(found, not(isOverlooked));
 }
 
-/** HAProxy decodes nothing unless it is told to, and also separates parameters by `;` and `?`. */
+/** HAProxy decodes nothing by default, and also separates parameters by `;` and `?`. */
 export function parameterTest({ subject, name, isSingle }: RequestValue, test: Test): Formula {
   const start = `(?:^|[${SEPARATORS}])${checkedName(name)}=`;
   const repeated = { requests: queryAtom(`${start}(?:.*[${SEPARATORS}])${checkedName(name)}=`), result: true };
