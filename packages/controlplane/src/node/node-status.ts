@@ -63,6 +63,7 @@ export class NodeStatusReader implements NodeViews {
     const conditions = member.conditions();
     const reasons = this.#readiness.reasons({
       caughtUp: member.tasks.caughtUp,
+      isListed: state.members.has(nodeId),
       notFound: () => (storeError === null ? conditions.notFound() : [storeError]),
       listenerErrors: [
         ...member.feed.errors,

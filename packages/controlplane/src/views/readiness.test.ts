@@ -4,6 +4,7 @@ import { Readiness, type ReadinessFacts } from './readiness.ts';
 
 const HEALTHY: ReadinessFacts = {
   caughtUp: true,
+  isListed: true,
   notFound: () => [],
   listenerErrors: [],
   unknownBackends: () => [],
@@ -49,6 +50,13 @@ describe('readiness', () => {
     ]);
     expect(readiness.reasons(HEALTHY)).toEqual([]);
     expect(readiness.reasons({ ...HEALTHY, unknownBackends: () => ['a/6'] })).toEqual([]);
+  });
+
+  it('waits until a new node is listed as a member, but not when its entry expires later', () => {
+    const readiness = new Readiness();
+    expect(readiness.reasons({ ...HEALTHY, isListed: false })).toEqual(['not caught up with the cluster yet']);
+    expect(readiness.reasons(HEALTHY)).toEqual([]);
+    expect(readiness.reasons({ ...HEALTHY, isListed: false })).toEqual([]);
   });
 
   it('still waits for the first health checks after the initial configuration arrives', () => {

@@ -14,6 +14,8 @@ export const WITNESS_REASON = 'witness: it votes and carries no traffic';
 export interface ReadinessFacts {
   /** True once a linearizable read has succeeded since the start. */
   readonly caughtUp: boolean;
+  /** The member table has this node. A new node adds itself just after it has caught up. */
+  readonly isListed: boolean;
   /** The reasons why peers are unreachable. Used until the node has caught up. */
   readonly notFound: () => readonly string[];
   readonly listenerErrors: readonly string[];
@@ -66,7 +68,9 @@ export class Readiness {
   reasons(facts: ReadinessFacts): string[] {
     if (facts.stopping) return ['stopping'];
     if (facts.removed) return [REMOVED];
-    const { caughtUp, awaitsConfig } = facts;
+    const { awaitsConfig } = facts;
+    // Whoever waits for a new node expects to find it among the members. A node that already serves keeps serving.
+    const caughtUp = facts.caughtUp && (facts.isListed || this.#verdictsKnown);
     // Scanning many backends is expensive, so skip it once all verdicts have been known.
     const unknown = this.#verdictsKnown || !caughtUp || awaitsConfig ? [] : facts.unknownBackends();
     if (caughtUp && !awaitsConfig && unknown.length === 0) this.#verdictsKnown = true;
