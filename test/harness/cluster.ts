@@ -223,13 +223,15 @@ export class Cluster {
    * if each node reports itself ready.
    */
   async waitAllListedReady(): Promise<void> {
-    const leader = await this.leader();
-    await waitFor('every node to be listed as ready', async () => {
-      const { items } = (await leader.call('GET', '/v1/members')).body as {
-        items: { readonly alive: boolean; readonly ready: boolean }[];
-      };
-      return items.length === this.nodes.length && items.every(({ alive, ready }) => alive && ready);
-    });
+    // A node describes itself from local data, so only its peers show its replicated entry.
+    for (const node of this.nodes) {
+      await waitFor(`${node.id} to list every node as ready`, async () => {
+        const { items } = (await node.call('GET', '/v1/members')).body as {
+          items: { readonly alive: boolean; readonly ready: boolean }[];
+        };
+        return items.length === this.nodes.length && items.every(({ alive, ready }) => alive && ready);
+      });
+    }
   }
 
   /** Waits until all nodes have applied the same index. Throws if their digests differ at that index. */

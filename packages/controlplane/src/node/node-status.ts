@@ -57,13 +57,13 @@ export class NodeStatusReader implements NodeViews {
       return { ready: false, reasons, diskFull: this.#gate.fullDisk !== '', ...unknown, ...view };
     }
     const { state, nodeId } = member.host;
-    const { quorum, disk, store } = member.host.status();
+    const { quorum, disk, store, self } = member.host.status();
     const storeError = storeErrorText(store);
     const { fullDisk } = this.#gate;
     const conditions = member.conditions();
     const reasons = this.#readiness.reasons({
       caughtUp: member.tasks.caughtUp,
-      isListed: state.members.has(nodeId),
+      isListed: state.members.get(nodeId)?.replica === self,
       notFound: () => (storeError === null ? conditions.notFound() : [storeError]),
       listenerErrors: [
         ...member.feed.errors,

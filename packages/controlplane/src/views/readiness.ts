@@ -14,7 +14,7 @@ export const WITNESS_REASON = 'witness: it votes and carries no traffic';
 export interface ReadinessFacts {
   /** True once a linearizable read has succeeded since the start. */
   readonly caughtUp: boolean;
-  /** The member table has this node. A new node adds itself just after it has caught up. */
+  /** The member table has this replica. A new replica adds itself just after it has caught up. */
   readonly isListed: boolean;
   /** The reasons why peers are unreachable. Used until the node has caught up. */
   readonly notFound: () => readonly string[];
