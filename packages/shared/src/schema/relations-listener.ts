@@ -1,6 +1,7 @@
 /** Validates the fields of one listener against its protocol. */
 import { checkCorsPosition } from './filters/cors-position.ts';
 import { checkIdentityHeaders } from './filters/identity-warnings.ts';
+import { checkForwardingHeaders } from './forwarding-warnings.ts';
 import type { ListenerConfig } from './listener.ts';
 import { checkCertificateName, type RelationContext } from './relation-context.ts';
 import { checkCidrs } from './relations-conditions.ts';
@@ -30,6 +31,7 @@ export function checkListener(listener: ListenerConfig, path: string, context: R
   if (known) checkCorsPosition(listener, path, warnings);
   if (known) checkRoutes(listener, `${path}.routes`, context);
   if (known) checkIdentityHeaders(listener, path, warnings);
+  if (known) checkForwardingHeaders(listener, path, warnings);
 }
 
 function terminatesStreams({ protocol, tls }: ListenerConfig, { level }: RelationContext): boolean {
