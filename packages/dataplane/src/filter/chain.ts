@@ -150,6 +150,7 @@ export class FilterChain {
     const applies = step.when === null || step.when.evaluate(this.#query(), this.request.match);
     if (applies === null) return errorReply(ERROR.ambiguousPath);
     if (!applies) return null;
+    if (step.when?.conditions.error) return reportFailure(step, step.when.conditions.error);
     step.services.count('applied');
     try {
       const active = { step, instance: instances.acquire(step), state: {}, hasFailed: false };

@@ -3,6 +3,8 @@ import { ERROR } from '../http1/errors.ts';
 import { errorReply, type Reply } from '../http1/reply.ts';
 import type { Exchange } from './exchange.ts';
 
+const reported = new WeakSet<Error>();
+
 /** If no route matches, the route stays null, because a filter of the listener may still respond. */
 export function matchRoute(exchange: Exchange): Reply | null {
   const { head, listener } = exchange;
@@ -11,7 +13,15 @@ export function matchRoute(exchange: Exchange): Reply | null {
     return errorReply(located === 'ambiguous-path' ? ERROR.ambiguousPath : ERROR.ambiguousRequest);
   exchange.route = located.route;
   exchange.usePath(located.path);
+  if (located.route?.match.error) reportOnce(exchange, located.route.match.error);
   return head.contentLength > 0 && exchange.isRequestTooLong(head.contentLength)
     ? errorReply(ERROR.bodyTooLarge)
     : null;
+}
+
+/** Routes can be compiled on first use, so an invalid one may be unknown until a request reaches it. */
+function reportOnce({ engine, listener }: Exchange, error: Error): void {
+  if (reported.has(error)) return;
+  reported.add(error);
+  engine.context.log.warn({ listener: listener.spec.name, err: error }, 'a route responds with 503; correct its match');
 }

@@ -20,6 +20,9 @@ interface Share {
   pool: Pool;
 }
 
+/** Replaces the action of a route with invalid conditions. Skipping the route could hand its requests to a more open one. */
+const UNAVAILABLE: RouteSpec['action'] = { type: 'respond', status: 503, body: '', headers: {} };
+
 export class CompiledRoute implements RouteTable {
   readonly spec: RouteSpec;
   readonly match: Conditions;
@@ -32,8 +35,8 @@ export class CompiledRoute implements RouteTable {
   readonly #choose: ((random: () => number) => number) | null;
 
   constructor(spec: RouteSpec, newest: NewestPools) {
-    this.spec = spec;
     this.match = Conditions.ofRoute(spec);
+    this.spec = this.match.error === null ? spec : { ...spec, action: UNAVAILABLE };
     this.readsPath = routeReadsPath(spec);
     // Validation rejects unknown pool names. If one gets through anyway, leave it out of the split.
     this.#shares = (spec.action.type === 'pool' ? spec.action.split : []).flatMap(({ pool: name, weight }) => {

@@ -36,7 +36,7 @@ type Test = (request: RouteQuery, path: string, reading: Reading | null) => bool
 
 /** Routes are recompiled whenever their listener changes, but their expressions rarely change. */
 const REGEX_CACHE_MAX_COUNT = 50_000;
-const regexes = new Map<string, Regex>();
+const regexes = new Map<string, Regex | Error>();
 
 export class Conditions {
   readonly #method: string | null;
@@ -53,6 +53,11 @@ export class Conditions {
   readonly readsHeaders: boolean;
   /** True if there is a condition on a header, cookie or query parameter. */
   readonly readsValues: boolean;
+  /**
+   * Set if a stored expression does not compile. The conditions then accept every request that could have matched, and
+   * the caller must refuse those.
+   */
+  readonly error: Error | null;
 
   /** The host of a route is matched by the `RouteIndex` instead. */
   static ofRoute({ match, rewrite, filters = [] }: RouteSpec): Conditions {
@@ -75,6 +80,7 @@ export class Conditions {
     this.#pathRegex = config.pathRegex;
     this.#forwardedGroups = forwardedGroups;
     this.#tests = [...testsOf(config)];
+    this.error = regexErrorIn(config);
     this.matchesAll = !conditionsReadPath(config) && this.#method === null && this.#tests.length === 0;
     this.readsHeaders = hasAny(config, ['header', 'headerRegex', 'cookie', 'cookieRegex']);
     this.readsValues = this.readsHeaders || hasAny(config, ['query', 'queryRegex']);
@@ -123,7 +129,8 @@ export class Conditions {
   #spans(path: string): readonly Span[] {
     if (this.#pathRegex === undefined) return [];
     const key = pathKey(path);
-    const spans = regexOf(this.#pathRegex).spans(key);
+    const regex = regexOf(this.#pathRegex);
+    const spans = regex instanceof Error ? [] : regex.spans(key);
     if (key === path && !path.includes('%')) return spans;
     const offsets = offsetsInPath(path);
     return spans.map(([start, end]) => [offsets[start] as number, offsets[end] as number]);
@@ -172,7 +179,7 @@ function* testsOf(config: ConditionsConfig): Generator<Test> {
   }
   for (const negated of config.not ?? []) {
     const conditions = new Conditions(negated);
-    yield (request, path, reading) => !conditions.accepts(request, path, reading);
+    if (conditions.error === null) yield (request, path, reading) => !conditions.accepts(request, path, reading);
   }
 }
 
@@ -229,7 +236,19 @@ function* valueTests(
 
 function regexTest(pattern: string): (text: string) => boolean {
   const regex = regexOf(pattern);
-  return (text) => regex.test(text);
+  return regex instanceof Error ? () => true : (text) => regex.test(text);
+}
+
+/** Returns the expressions of these conditions, except for those under `not`. */
+export function patternsOf(conditions: ConditionsConfig | RouteSpec['match']): string[] {
+  const { hostRegex, pathRegex, headerRegex, queryRegex, queryStringRegex = [], cookieRegex } = conditions;
+  const named = [headerRegex, queryRegex, cookieRegex].flatMap((patterns) => Object.values(patterns ?? {}));
+  return [hostRegex, pathRegex, ...queryStringRegex, ...named].filter((pattern) => pattern !== undefined);
+}
+
+function regexErrorIn(config: ConditionsConfig): Error | null {
+  const results = [...patternsOf(config).map(regexOf), ...(config.not ?? []).map(regexErrorIn)];
+  return results.find((result) => result instanceof Error) ?? null;
 }
 
 /** Compiles an expression ahead of its use. Returns false if that had already been done. */
@@ -239,11 +258,16 @@ export function prepareRegex(pattern: string): boolean {
   return true;
 }
 
-function regexOf(pattern: string): Regex {
+function regexOf(pattern: string): Regex | Error {
   let regex = regexes.get(pattern);
   if (regex === undefined) {
     if (regexes.size >= REGEX_CACHE_MAX_COUNT) regexes.clear();
-    regexes.set(pattern, (regex = new Regex(pattern)));
+    try {
+      regex = new Regex(pattern);
+    } catch (error) {
+      regex = new Error(`${JSON.stringify(pattern)} is not a valid regular expression: ${(error as Error).message}`);
+    }
+    regexes.set(pattern, regex);
   }
   return regex;
 }

@@ -4,7 +4,7 @@
  */
 import type { ConditionsConfig, ListenerSpec, RouteSpec } from '@flotilla/shared';
 import { prepareCidrs } from './cidr.ts';
-import { prepareRegex } from './conditions.ts';
+import { patternsOf, prepareRegex } from './conditions.ts';
 
 export function* prepareListener({ allow, deny, filters = [], routes }: ListenerSpec): Generator<void> {
   for (const list of [allow, deny]) if (list !== undefined) yield* prepareCidrs(list);
@@ -14,19 +14,8 @@ export function* prepareListener({ allow, deny, filters = [], routes }: Listener
 }
 
 function* prepareConditions(conditions: ConditionsConfig | RouteSpec['match']): Generator<void> {
-  const {
-    clientIp,
-    hostRegex,
-    pathRegex,
-    headerRegex,
-    queryRegex,
-    queryStringRegex = [],
-    cookieRegex,
-    not = [],
-  } = conditions;
+  const { clientIp, not = [] } = conditions;
   if (clientIp !== undefined) yield* prepareCidrs(clientIp);
-  const named = [headerRegex, queryRegex, cookieRegex].flatMap((patterns) => Object.values(patterns ?? {}));
-  for (const pattern of [hostRegex, pathRegex, ...queryStringRegex, ...named])
-    if (pattern !== undefined && prepareRegex(pattern)) yield;
+  for (const pattern of patternsOf(conditions)) if (prepareRegex(pattern)) yield;
   for (const negated of not) yield* prepareConditions(negated);
 }
