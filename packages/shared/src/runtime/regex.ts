@@ -7,12 +7,16 @@ import type * as Re2 from 're2js';
 
 /** Bounds the time per input byte. `[a-z]{1,1000}` needs about 2,000 instructions. */
 const PROGRAM_MAX_COUNT = 4_096;
+/** The text that begins every match. Its last character is left out, because a repetition could apply to it. */
+const LITERAL_START = /^\^([\w/-]*)[\w/-]/;
 
 let engine: typeof Re2.RE2JS | undefined;
 
 /** Matches Latin-1 strings, in which each character is one byte. It is not anchored unless it has `^` or `$`. */
 export class Regex {
   readonly #compiled: Re2.RE2JS;
+  /** The engine searches the whole text for a pattern's literals, even if the pattern is anchored. */
+  readonly #prefix: string;
 
   /** Throws if the pattern is invalid. Non-ASCII characters in it match their UTF-8 bytes. */
   constructor(pattern: string) {
@@ -21,10 +25,11 @@ export class Regex {
     this.#compiled = engine.compile(Buffer.from(pattern).toString('latin1'), engine.DOTALL);
     if (this.#compiled.programSize() > PROGRAM_MAX_COUNT)
       throw new Error('it is too complex; use smaller repeat counts');
+    this.#prefix = pattern.includes('|') ? '' : (LITERAL_START.exec(pattern)?.[1] ?? '');
   }
 
   test(text: string): boolean {
-    return this.#compiled.test(text);
+    return text.startsWith(this.#prefix) && this.#compiled.test(text);
   }
 
   /** Returns the position after the first match, or -1. */
