@@ -3,6 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { waitFor } from '@flotilla/shared/testing';
 import { expect, onTestFinished, test } from 'vitest';
+import { restoreInto } from '../../recovery/restore.ts';
 import { TestCluster, type TestNode } from '../../testing/index.ts';
 
 const [FIRST, SECOND] = ['01'.repeat(32), '02'.repeat(32)];
@@ -63,4 +64,22 @@ test('replaces the secret when the encryption key is rotated, so that the old ke
   await (await cluster.leader()).whenReady();
   await restartAll([SECOND]);
   expect(await sharedSecret(cluster)).toBe(renewed);
+});
+
+test.each([
+  ['keeps the secret of a backup with secrets', '?secrets=true', [FIRST], true],
+  ['creates a secret after restoring a backup without secrets', '', [FIRST], false],
+  ['replaces a restored secret that it cannot decrypt', '?secrets=true', [SECOND], false],
+])('%s', async (_, query, keys, isKept) => {
+  const lost = await start();
+  const old = await sharedSecret(lost);
+  const backup = await (await lost.leader()).request(`/v1/backup${query}`);
+
+  const cluster = new TestCluster({ keys });
+  onTestFinished(() => cluster.close());
+  restoreInto(join(cluster.directory, 'n1'), backup.body);
+  const [node] = (await cluster.start(1)) as [TestNode];
+  await node.whenReady();
+  await cluster.join('n2', node);
+  expect((await sharedSecret(cluster)) === old).toBe(isKept);
 });

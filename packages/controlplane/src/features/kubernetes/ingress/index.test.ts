@@ -185,6 +185,20 @@ describe('annotations', () => {
     expect(annotated(annotations).config.listeners[0]?.routes[0]).toMatchObject(route);
   });
 
+  test.each([
+    ['$host', '%{host}'],
+    ['$http_host', '%{authority}'],
+    ['$best_http_host', '%{authority}'],
+  ])('sends %s in auth-url as %s to the backend that serves the path', (variable, host) => {
+    const { config } = translate([
+      ingress('app', ['x.test'], { annotations: { 'auth-url': `https://${variable}/oauth2/auth` } }),
+      ingress('proxy', ['x.test /oauth2 Prefix auth']),
+    ]);
+    expect(config.listeners[0]?.routes.flatMap(({ filters }) => filters ?? [])).toMatchObject([
+      { type: 'forward-auth', host, path: '/oauth2/auth', pool: expect.stringMatching(/^shop-auth-80/) },
+    ]);
+  });
+
   test.each<[Record<string, string>, object]>([
     [{}, { upstream: { protocol: 'http1', tls: null, connectTimeoutMs: 5_000 }, affinity: null }],
     [
