@@ -2,8 +2,7 @@
  * `npm test`: sets up the clone, then runs the static checks and the fast tests. Nothing is ever retried.
  *
  * The last line is `N passed, N failed` (`, N skipped`), which counts vitest's tests and each other check as one. The
- * exit code is 1 if anything failed. `--only unit,repo` and `--skip unit` select steps, `--list` lists them, and
- * arguments after `--` go to vitest. `--release` runs every step, with more rounds.
+ * exit code is 1 if anything failed. CONTRIBUTING.md explains the steps and the options.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
@@ -21,49 +20,57 @@ const EXIT_INTERRUPTED = 130;
 
 const bin = (name) => join(root, 'node_modules', name);
 
-/** The steps, in execution order. A step without a command is a project in vitest.config.ts. */
+/**
+ * The steps, in execution order. A step without a command is a tier of vitest.config.ts. Steps of one group run at
+ * once: most static checks use only one core, and tiers share their workers.
+ */
 const STEPS = [
-  { name: 'typecheck', command: [bin('typescript/bin/tsc'), '-p', '.'] },
-  { name: 'typecheck-page', command: [bin('typescript/bin/tsc'), '--noEmit', '-p', 'packages/dashboard'] },
-  { name: 'lint', command: [bin('oxlint/bin/oxlint'), '--type-aware', '--deny-warnings'] },
-  { name: 'format', command: [bin('@biomejs/biome/bin/biome'), 'format'] },
-  { name: 'knip', command: [bin('knip/bin/knip.js'), '--treat-config-hints-as-errors'] },
+  { name: 'typecheck', group: 'static', command: [bin('typescript/bin/tsc'), '-p', '.'] },
+  {
+    name: 'typecheck-page',
+    group: 'static',
+    command: [bin('typescript/bin/tsc'), '--noEmit', '-p', 'packages/dashboard'],
+  },
+  { name: 'lint', group: 'static', command: [bin('oxlint/bin/oxlint'), '--type-aware', '--deny-warnings'] },
+  { name: 'format', group: 'static', command: [bin('@biomejs/biome/bin/biome'), 'format'] },
+  { name: 'knip', group: 'static', command: [bin('knip/bin/knip.js'), '--treat-config-hints-as-errors'] },
   { name: 'unit' },
-  { name: 'repo' },
-  { name: 'smoke' },
-  { name: 'component', optIn: true },
-  { name: 'io-epoll', optIn: true },
-  { name: 'io-node', optIn: true },
-  { name: 'integration', optIn: true },
-  { name: 'long', optIn: true },
-  { name: 'extended', optIn: true },
-  { name: 'exclusive', optIn: true },
+  { name: 'integration', group: 'processes', optIn: true, startsNodes: true },
+  { name: 'io', group: 'processes', optIn: true, projects: 'io-*' },
+  { name: 'exclusive', optIn: true, startsNodes: true },
   { name: 'containers', optIn: true, needsNetwork: true },
-  { name: 'packaging', optIn: true, needsNetwork: true },
+  { name: 'soak', optIn: true, command: ['test/chaos/soak.ts'] },
+  { name: 'mutations', optIn: true, command: ['packages/simulator/src/mutations/main.ts'] },
 ];
 
 function usage(error) {
   console.error(`test: ${error}
-usage: npm test -- [--only STEP,…] [--skip STEP,…] [--release] [--list] [-- vitest arguments]
-steps: ${STEPS.map(({ name }) => name).join(',')}`);
+usage: npm test -- [--only STEP,…] [--skip STEP,…] [--shuffle ROUNDS] [--release] [--list] [-- vitest arguments]
+steps: static,${STEPS.map(({ name }) => name).join(',')}`);
   process.exit(EXIT_USAGE);
 }
 
 function parseArguments() {
   const [text, flag] = [{ type: 'string' }, { type: 'boolean' }];
   try {
-    return parseArgs({ options: { only: text, skip: text, release: flag, list: flag }, allowPositionals: true });
+    const options = { only: text, skip: text, shuffle: text, release: flag, list: flag };
+    return parseArgs({ options, allowPositionals: true });
   } catch (error) {
     return usage(error.message);
   }
 }
 
+function stepsNamed(list) {
+  return list.split(',').flatMap((name) => {
+    const named = STEPS.filter((step) => step.name === name || (name === 'static' && step.group === name));
+    return named.length > 0 ? named : usage(`unknown step ${name}`);
+  });
+}
+
 function chooseSteps({ only, skip, release }) {
-  const [wanted, unwanted = []] = [only, skip].map((list) => list?.split(','));
-  for (const name of [...(wanted ?? []), ...unwanted])
-    if (!STEPS.some((step) => step.name === name)) usage(`unknown step ${name}`);
-  const isWanted = ({ name, optIn }) => wanted?.includes(name) ?? (release || !optIn);
-  const steps = STEPS.filter((step) => isWanted(step) && !unwanted.includes(step.name));
+  const wanted = only === undefined ? STEPS.filter(({ optIn }) => release || !optIn) : stepsNamed(only);
+  const unwanted = skip === undefined ? [] : stepsNamed(skip);
+  const steps = STEPS.filter((step) => wanted.includes(step) && !unwanted.includes(step));
   return steps.length > 0 ? steps : usage('no step is left to run');
 }
 
@@ -72,6 +79,7 @@ if (options.list) {
   console.log(STEPS.map(({ name, optIn }) => name + (optIn ? ' (only when named)' : '')).join('\n'));
   process.exit(0);
 }
+if (!/^[1-9]\d{0,3}$/.test(options.shuffle ?? '1')) usage('--shuffle takes a number of rounds from 1 to 9999');
 const steps = chooseSteps(options);
 const seed = process.env.FLOTILLA_TEST_SEED || String(randomInt(2 ** 31));
 const resultsDirectory = process.env.FLOTILLA_TEST_RESULTS ?? join(root, '.test-results');
@@ -84,6 +92,7 @@ const environment = {
   PATH: [join(tools, 'bin'), dirname(nodeBinary), process.env.PATH].join(delimiter),
   FLOTILLA_TEST_SEED: seed,
   ...(options.release ? { FLOTILLA_TEST_RELEASE: '1' } : {}),
+  ...(options.release || options.shuffle ? { FLOTILLA_TEST_SHUFFLE: '1' } : {}),
 };
 
 const secondsSince = (startMs) => `${((Date.now() - startMs) / 1000).toFixed(1)} s`;
@@ -119,8 +128,8 @@ function execute([program, ...args], moreEnvironment = {}) {
   });
 }
 
-async function runCheck({ command }) {
-  const error = await execute([nodeBinary, ...command]);
+async function runCommand({ command, optIn }) {
+  const error = await execute([...(optIn ? loopbackOnly() : []), nodeBinary, ...command]);
   return error === null ? { passed: 1, failures: [] } : { passed: 0, failures: [error] };
 }
 
@@ -144,19 +153,15 @@ async function prepareNodes() {
   return options.release ? {} : { NODE_OPTIONS: `${environment.NODE_OPTIONS ?? ''} ${preload}`.trim() };
 }
 
-/** Runs several projects in one vitest process, so that they share its workers. */
-async function runProjects(name, projects) {
-  const nodeEnvironment = projects.some(({ optIn, needsNetwork }) => optIn && !needsNetwork)
-    ? await prepareNodes()
-    : {};
-  if (nodeEnvironment === null) return { passed: 0, failures: ['the code could not be bundled'] };
+/** Runs several tiers in one vitest process, so that they share its workers. */
+async function runTiers(name, tiers, moreEnvironment) {
   const file = join(resultsDirectory, `${name}.json`);
   mkdirSync(resultsDirectory, { recursive: true });
   rmSync(file, { force: true });
-  const prefix = projects.some(({ needsNetwork }) => needsNetwork) ? [] : loopbackOnly();
-  const selection = projects.map((project) => `--project=${project.name}`);
+  const prefix = tiers.some(({ needsNetwork }) => needsNetwork) ? [] : loopbackOnly();
+  const selection = tiers.map((tier) => `--project=${tier.projects ?? tier.name}`);
   const command = [...prefix, nodeBinary, bin('vitest/vitest.mjs'), 'run', ...selection, ...vitestArguments];
-  const error = await execute(command, { ...nodeEnvironment, FLOTILLA_TEST_REPORT: file });
+  const error = await execute(command, { ...moreEnvironment, FLOTILLA_TEST_REPORT: file });
   let report;
   try {
     report = JSON.parse(readFileSync(file, 'utf8'));
@@ -168,10 +173,26 @@ async function runProjects(name, projects) {
   return report;
 }
 
+/** Runs tiers once, or once per round of `--shuffle`. Each round has its own seed, which its name includes. */
+async function runRounds(tiers) {
+  const name = tiers.map((tier) => tier.name).join(',');
+  const nodeEnvironment = tiers.some(({ startsNodes }) => startsNodes) ? await prepareNodes() : {};
+  if (nodeEnvironment === null)
+    return [await runTimed(name, () => ({ passed: 0, failures: ['the code could not be bundled'] }))];
+  if (options.shuffle === undefined) return [await runTimed(name, () => runTiers(name, tiers, nodeEnvironment))];
+  const results = [];
+  for (let round = 0; round < Number(options.shuffle); round += 1) {
+    const roundSeed = String(Number(seed) + round);
+    const run = () => runTiers(name, tiers, { ...nodeEnvironment, FLOTILLA_TEST_SEED: roundSeed });
+    results.push(await runTimed(`${name}@${roundSeed}`, run));
+  }
+  return results;
+}
+
 async function runTimed(name, run) {
   const startMs = Date.now();
   console.log(`\n── ${name} ${'─'.repeat(Math.max(2, 60 - name.length))}`);
-  const result = { name, skipped: 0, files: [], ...(await run()), time: secondsSince(startMs) };
+  const result = { name, skips: [], files: [], ...(await run()), time: secondsSince(startMs) };
   console.log(`── ${name}: ${result.failures.length === 0 ? 'ok' : 'FAILED'} (${result.time})`);
   return result;
 }
@@ -185,15 +206,17 @@ function printSummary(results, startMs) {
   }
   console.log('');
   const total = { passed: 0, failed: 0, skipped: 0 };
-  for (const { name, time, passed, failures, skipped } of results) {
-    const counts = `${passed} passed, ${failures.length} failed, ${skipped} skipped`;
+  for (const { name, time, passed, failures, skips } of results) {
+    const counts = `${passed} passed, ${failures.length} failed, ${skips.length} skipped`;
     console.log(
-      `${(failures.length === 0 ? 'ok' : 'FAILED').padEnd(7)}${name.padEnd(18)}${time.padStart(9)}  ${counts}`,
+      `${(failures.length === 0 ? 'ok' : 'FAILED').padEnd(7)}${name.padEnd(22)}${time.padStart(9)}  ${counts}`,
     );
     for (const failure of failures) console.log(`         ${failure}`);
+    for (const reason of new Set(skips))
+      console.log(`         ${skips.filter((each) => each === reason).length} skipped: ${reason}`);
     total.passed += passed;
     total.failed += failures.length;
-    total.skipped += skipped;
+    total.skipped += skips.length;
   }
   console.log(`in ${secondsSince(startMs)}, with FLOTILLA_TEST_SEED=${seed}`);
   console.log(`${total.passed} passed, ${total.failed} failed${total.skipped > 0 ? `, ${total.skipped} skipped` : ''}`);
@@ -201,17 +224,12 @@ function printSummary(results, startMs) {
 
 const startMs = Date.now();
 await bootstrapOrExit();
-// The static checks run at once, because most of them use only one core.
-const checks = steps.filter(({ command }) => command !== undefined);
-const results = await Promise.all(checks.map((step) => runTimed(step.name, () => runCheck(step))));
-const projects = steps.filter(({ command }) => command === undefined);
-const runGroup = (group) => {
-  const name = group.map((step) => step.name).join(',');
-  return runTimed(name, () => runProjects(name, group));
-};
-const offline = projects.filter((step) => !step.needsNetwork);
-if (offline.length > 0) results.push(await runGroup(offline));
-// Each of these has few files, and often waits for the container engine.
-results.push(...(await Promise.all(projects.filter((step) => step.needsNetwork).map((step) => runGroup([step])))));
+const groupOf = (step) => step.group ?? step.name;
+const results = [];
+for (const groupName of new Set(steps.map(groupOf))) {
+  const group = steps.filter((step) => groupOf(step) === groupName);
+  if (group[0].command === undefined) results.push(...(await runRounds(group)));
+  else results.push(...(await Promise.all(group.map((step) => runTimed(step.name, () => runCommand(step))))));
+}
 printSummary(results, startMs);
 process.exitCode = results.some(({ failures }) => failures.length > 0) ? 1 : 0;

@@ -35,7 +35,7 @@ const FAULTS: Readonly<Record<string, readonly [code: string, failure: string]>>
     `it('a', () => { let polls = 0; return waitFor('x', () => { if (polls++ === 0) throw new FatalError('differ'); return 1; }); });`,
     '> a: differ',
   ],
-  skip: [`it.skipIf(true)('a', () => {});`, '> a: skipped in CI'],
+  skip: [`it.skipIf(true)('a', () => {});`, '> a: skipped in a strict run'],
   hook: [`describe('s', () => { beforeAll(() => { throw new Error('no start'); }); it('a', () => {}); });`, 'no start'],
   empty: ['', 'No test suite found'],
   snapshot: [`it('a', () => expect('x').toMatchFileSnapshot('absent.txt'));`, 'mismatched'],
@@ -58,15 +58,16 @@ function run(args: readonly string[], more: NodeJS.ProcessEnv = {}) {
   });
 }
 
-const runSmoke = (vitestArguments: readonly string[], env?: NodeJS.ProcessEnv) =>
-  run(['--only', 'smoke', '--', ...vitestArguments], env);
+const runUnit = (vitestArguments: readonly string[], env?: NodeJS.ProcessEnv) =>
+  run(['--only', 'unit', '--', ...vitestArguments], env);
 
 beforeAll(() => {
   for (const path of COPIED) cpSync(join(REPOSITORY, path), join(clone, path), { recursive: true });
   for (const path of LINKED) symlinkSync(join(REPOSITORY, path), join(clone, path));
   mkdirSync(join(clone, 'test/smoke'));
   for (const [name, [code]] of Object.entries(FAULTS)) plant(`fault-${name}`, code);
-  plant('green', `it('passes (always)', () => {}); it.skipIf(true)('needs a program', () => {});`);
+  plant('green', `it('passes (always)', () => {}); it('b', ({ skip }) => skip('needs a program'));`);
+  plant('ordered', `it.each([...'abcdefgh'])('%s', (letter) => appendFileSync('order', letter));`);
   plant(
     'rejection',
     `it('a', async () => { void Promise.reject(new Error('late')); await new Promise((r) => setTimeout(r)); });`,
@@ -75,10 +76,14 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(clone, { recursive: true, force: true }));
 
-describe('a run in CI with planted faults', () => {
+describe('a strict run with planted faults', () => {
   let result: Awaited<ReturnType<typeof run>>;
   beforeAll(async () => {
-    result = await runSmoke(['fault-', '--no-isolate', '--maxWorkers=1'], { CI: 'true', FLOTILLA_TEST_SEED: '42' });
+    result = await runUnit(['fault-', '--no-isolate', '--maxWorkers=1'], {
+      CI: 'true',
+      FLOTILLA_TEST_STRICT: '1',
+      FLOTILLA_TEST_SEED: '42',
+    });
   });
 
   it('fails the run, counts each fault once and prints the seed', () => {
@@ -102,8 +107,19 @@ describe('a run in CI with planted faults', () => {
   });
 });
 
-it('passes outside CI with a skipped test, and ends with the totals', async () => {
-  const { code, lines } = await runSmoke(['green']);
+it('repeats tests in another order in each round, and replays the order of a seed', async () => {
+  const shuffle = (rounds: string, seed: string) =>
+    run(['--only', 'unit', '--shuffle', rounds, '--', 'ordered'], { FLOTILLA_TEST_SEED: seed });
+  expect((await shuffle('2', '7')).lines.at(-1)).toBe('16 passed, 0 failed');
+  await shuffle('1', '8');
+  const [first, second, replayed] = readFileSync(join(clone, 'order'), 'utf8').match(/.{8}/g) ?? [];
+  expect(new Set(['abcdefgh', first, second]).size).toBe(3);
+  expect(replayed).toBe(second);
+});
+
+it('passes with a skipped test on a hosted runner, gives the reason, and ends with the totals', async () => {
+  const { code, lines } = await runUnit(['green'], { CI: 'true' });
+  expect(lines).toContain('         1 skipped: needs a program');
   expect([code, lines.at(-1)]).toEqual([0, '1 passed, 0 failed, 1 skipped']);
 });
 
@@ -114,10 +130,13 @@ it.each([
   ['a promise rejection is unhandled', ['rejection'], 'unhandled error: late; at '],
   ['a worker dies', ['killed'], 'unhandled error'],
 ])('fails the run if %s', async (_case, args, failure) => {
-  const { code, lines } = await runSmoke(args);
+  const { code, lines } = await runUnit(args);
   expect([code, lines]).toEqual([1, expect.arrayContaining([expect.stringContaining(`         ${failure}`)])]);
 });
 
-it('rejects an unknown step', async () => {
-  expect((await run(['--only', 'nothing'])).code).toBe(EXIT_USAGE);
+it.each([
+  ['--only', 'nothing'],
+  ['--shuffle', '0'],
+])('rejects %s %s', async (...args) => {
+  expect((await run(args)).code).toBe(EXIT_USAGE);
 });

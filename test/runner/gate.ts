@@ -1,18 +1,20 @@
 /**
  * A vitest reporter that fails runs that vitest alone would pass: a filter that matches nothing, and skipped tests in
- * CI. It also prints the seed, and writes the report that scripts/test.mjs summarizes.
+ * a strict run. It also prints the seed, and writes the report that scripts/test.mjs summarizes.
  */
 import { writeFileSync } from 'node:fs';
 import { parseCLI } from 'vitest/node';
 import type { Reporter, SerializedError, TestCase, TestModule, TestSuite, Vitest } from 'vitest/node';
-import { ALLOWED_SKIPS } from './allowed-skips.ts';
 
 const MESSAGE_MAX_CHARS = 1_000;
 const STACK_FRAMES_COUNT = 3;
+/** The one skip that a strict run accepts: nothing can be installed to lift the seccomp profile of a container. */
+const UNAVOIDABLE_SKIP = /^the kernel forbids io_uring/;
 
 export interface Report {
   readonly passed: number;
-  readonly skipped: number;
+  /** The reason of each skipped test. */
+  readonly skips: readonly string[];
   /** One line for each failed test, failed hook, unhandled error and violated rule. */
   readonly failures: readonly string[];
   readonly files: readonly { readonly path: string; readonly seconds: number }[];
@@ -73,7 +75,7 @@ export class Gate implements Reporter {
     const unhandled = unhandledErrors.map((error) => `${describeErrors('unhandled error', [error])}${originOf(error)}`);
     const report: Report = {
       passed: tests.filter((test) => test.result().state === 'passed').length,
-      skipped: skipped.length,
+      skips: skipped.map(skipReasonOf),
       failures: [...modules.flatMap(failuresOf), ...unhandled, ...violations],
       files: modules.map((module) => ({ path: module.relativeModuleId, seconds: secondsOf(module) })),
     };
@@ -90,12 +92,17 @@ export class Gate implements Reporter {
   }
 }
 
+function skipReasonOf(test: TestCase): string {
+  const result = test.result();
+  const note = result.state === 'skipped' ? result.note : undefined;
+  return note ?? `${test.module.relativeModuleId} needs something that this machine lacks`;
+}
+
 function forbiddenSkips(skipped: readonly TestCase[]): string[] {
-  if (process.env['CI'] !== 'true') return [];
+  if (process.env['FLOTILLA_TEST_STRICT'] !== '1') return [];
   return skipped
-    .map(nameOf)
-    .filter((name) => !ALLOWED_SKIPS.some(({ prefix }) => name.startsWith(prefix)))
-    .map((name) => `${name}: skipped in CI; install what it needs, or list it in test/runner/allowed-skips.ts`);
+    .filter((test) => !UNAVOIDABLE_SKIP.test(skipReasonOf(test)))
+    .map((test) => `${nameOf(test)}: skipped in a strict run: ${skipReasonOf(test)}`);
 }
 
 function secondsOf(module: TestModule): number {
