@@ -57,7 +57,7 @@ async function evaluate(mutation: Mutation): Promise<MutationRow> {
   print(
     `${verdict}  ${mutation.name}: ${found}, ${outcome.seeds} of ${mutation.withinSeeds} seeds, ${seconds.toFixed(1)} s`,
   );
-  return { mutation, outcome, seconds };
+  return { mutation, outcome };
 }
 
 const chosen = MUTATIONS.filter(({ name }) => filters.length === 0 || filters.some((part) => name.includes(part)));
