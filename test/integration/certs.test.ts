@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
 import { flotilla } from '../harness/process.ts';
@@ -78,7 +78,8 @@ async function verifyResult(): Promise<string> {
   return /Verify return code: (.*)/.exec(stdout)?.[1] ?? stdout;
 }
 
-it('warns of a missing intermediate in the command, status, list and metrics', async () => {
+/** Warns of a missing intermediate in the command, status, list and metrics. */
+async function uploadWithoutIntermediate(): Promise<void> {
   const put = await certs('put', 'shop', file('shop.example.crt'), file('shop.example.key'));
   expect(put.code, put.stderr).toBe(0);
   expect(put.stdout).toMatch(/^revision \d+: certificate shop: shop\.example, valid /);
@@ -103,9 +104,10 @@ it('warns of a missing intermediate in the command, status, list and metrics', a
   const saved = file('config.yaml');
   writeFileSync(saved, (await flotilla(['get', 'config', '--server', api])).stdout);
   expect((await flotilla(['apply', '--dry-run', saved, '--server', api])).stderr).toContain(advice);
-});
+}
 
-it('accepts a complete chain from several files in any order', async () => {
+/** Accepts a complete chain from several files in any order. */
+async function uploadCompleteChain(): Promise<void> {
   const put = await certs('put', 'shop', file('shop.example.key'), file('intermediate.crt'), file('shop.example.crt'));
   expect([put.code, put.stderr]).toEqual([0, '']);
   await waitFor('openssl to agree', async () => (await verifyResult()) === '0 (ok)');
@@ -113,9 +115,17 @@ it('accepts a complete chain from several files in any order', async () => {
   expect((await call('GET', '/metrics')).body).toContain('flotilla_certificate_chain_complete{name="shop"} 1');
   expect((await call('GET', '/v1/status')).body.warnings).toEqual([]);
   expect((await certs('list')).stderr).toBe('');
+}
+
+it('warns of a missing intermediate until the complete chain is uploaded', async () => {
+  await uploadWithoutIntermediate();
+  await uploadCompleteChain();
 });
 
 it('accepts certificates of a private root that is known to the cluster', async () => {
+  onTestFinished(async () => {
+    for (const name of ['own', 'corp']) await cluster.node('n1').call('DELETE', `/v1/certificates/${name}`);
+  });
   expect((await certs('put', 'corp', '--authority', file('root.crt'))).stderr).toBe('');
   await certs('put', 'own', file('own.example.crt'), file('own.example.key'));
   expect((await cluster.node('n1').call('GET', '/metrics')).body).toContain(

@@ -6,7 +6,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { freePorts } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
 import { flotilla, REPOSITORY } from '../harness/process.ts';
@@ -14,15 +14,23 @@ import { hasRelease, releasedCode, RELEASES } from '../harness/released-code.ts'
 
 const ALICE = 'alice-has-a-long-token';
 const BOB = 'bob-has-a-long-token-too';
+const asAlice = { headers: { authorization: `Bearer ${ALICE}` } };
+const asBob = { headers: { authorization: `Bearer ${BOB}` } };
 
 const hasScript = spawnSync('script', ['--version']).status === 0;
 
 let cluster: Cluster;
+let initialConfig: object;
 const directory = mkdtempSync(join(tmpdir(), 'flotilla-changes-'));
 const file = join(directory, 'cluster.yaml');
 beforeAll(async () => {
   const settings = { apiTokens: `admin@alice:${ALICE},operator@bob:${BOB}` };
   cluster = await Cluster.start({ nodes: 1, backends: 3, settings });
+  initialConfig = (await cluster.node('n1').call('GET', '/v1/config', asAlice)).body;
+});
+beforeEach(async () => {
+  const { status, body } = await cluster.node('n1').call('PUT', '/v1/config', { ...asAlice, body: initialConfig });
+  if (status !== 200) throw new Error(`cannot restore the configuration: ${JSON.stringify(body)}`);
 });
 afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
@@ -36,7 +44,6 @@ async function runOk(args: readonly string[]): Promise<string> {
   expect(code, `${args.join(' ')}: ${stderr}`).toBe(0);
   return stdout;
 }
-const asBob = { headers: { authorization: `Bearer ${BOB}` } };
 /** Changes a backend as the second operator, and returns the new revision. */
 async function change(id: string, body: object): Promise<number> {
   const response = await cluster.nodes[0]!.call('PATCH', `/v1/pools/api/backends/${id}`, { ...asBob, body });
@@ -168,12 +175,16 @@ it('overwrites newer changes if the file is unedited or has no matching revision
   await runOk(['apply', '--yes', file]);
   expect((await backend('b3')).weight).toBe(100);
   await change('b3', { weight: 34 });
-  writeFileSync(file, saved.replace(/^#.*\n/, '').replace('algorithm: random', 'algorithm: p2c'));
+  writeFileSync(file, saved);
+  edit(/^#.*\n/, '');
+  edit('algorithm: round-robin', 'algorithm: p2c');
   await runOk(['apply', '--yes', file]);
   expect((await backend('b3')).weight).toBe(100);
   // The header has a different timestamp, as in a file saved from another cluster.
   await change('b3', { weight: 35 });
-  writeFileSync(file, saved.replace(/ of \d{4}/, ' of 2001').replace('algorithm: random', 'algorithm: ewma'));
+  writeFileSync(file, saved);
+  edit(/ of \d{4}/, ' of 2001');
+  edit('algorithm: round-robin', 'algorithm: ewma');
   await runOk(['apply', '--yes', file]);
   expect((await backend('b3')).weight).toBe(100);
 });
@@ -236,6 +247,8 @@ async function runWithPrompt(args: string, prompt: string, input: string): Promi
 }
 
 it('filters the history and audit log by author and time', async () => {
+  for (const weight of [50, 51, 52, 53]) await change('b1', { weight });
+  await runOk(['weight', 'api/b2', '54']);
   const rows = async (...args: string[]) => (await runOk(args)).trim().split('\n').slice(1);
   const byBob = await rows('history', '--by', 'bob', '--since', '1h');
   expect(byBob.length).toBeGreaterThan(3);
@@ -243,7 +256,7 @@ it('filters the history and audit log by author and time', async () => {
   expect(await rows('history', '--by', 'bob', '--until', '1h')).toEqual([]);
   expect((await rows('audit', '--by', 'operator@bob', '--limit', '2')).length).toBe(2);
   expect((await run('audit', '--since', 'yesterday')).code).toBe(64);
-  const [revision] = byBob.at(-1)!.split(' ');
+  const [revision] = byBob[3]!.split(' ');
   expect(await runOk(['history', revision!])).toContain('~ pools.api.backends.b1.weight: 100 → 50');
   expect(await runOk(['get', 'config', '--revision', revision!])).toMatch(/^listeners:/);
   const { status, body } = await cluster.nodes[0]!.call('GET', '/v1/audit?since=then', asBob);

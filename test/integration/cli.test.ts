@@ -6,16 +6,18 @@ import { spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { FatalError, freePorts, waitFor } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
 import { openRequest } from '../harness/open-request.ts';
 import { flotilla, FlotillaProcess, flotillaProcess, REPOSITORY } from '../harness/process.ts';
+import { startStoppedNodes } from '../harness/stopped-nodes.ts';
 
 const hasScript = spawnSync('script', ['--version']).status === 0;
 
 let cluster: Cluster;
+let initialConfig: object;
 let servers = '';
 const unreachable = `127.0.0.1:${(await freePorts(1))[0]}`;
 const directory = mkdtempSync(join(tmpdir(), 'flotilla-cli-'));
@@ -23,7 +25,13 @@ beforeAll(async () => {
   cluster = await Cluster.start();
   // Nothing listens on the first address, so every command below fails over.
   servers = [unreachable, ...cluster.nodes.map((node) => node.api)].join(',');
+  initialConfig = (await cluster.node('n1').call('GET', '/v1/config')).body;
+});
+beforeEach(async () => {
+  await startStoppedNodes(cluster);
   await cluster.waitAllListedReady();
+  const { status, body } = await cluster.node('n1').call('PUT', '/v1/config?wait=all', { body: initialConfig });
+  if (status !== 200) throw new Error(`cannot restore the configuration: ${JSON.stringify(body)}`);
   await waitFor('three healthy backends', async () => (await run('health')).stdout.match(/b\d +up/g)?.length === 3);
 });
 afterAll(async () => {
@@ -123,7 +131,7 @@ it.for([
   { env: { FORCE_COLOR: '0' }, isTerminal: true, isColoured: false },
   { env: { TERM: 'dumb' }, isTerminal: true, isColoured: false },
 ])('sets color to $isColoured for $env with terminal=$isTerminal', ({ env, isTerminal, isColoured }, { skip }) => {
-  skip(isTerminal && !hasScript);
+  skip(isTerminal && !hasScript, 'needs the program `script` for a terminal');
   const command = isTerminal ? "script -qec './flotilla members' /dev/null" : './flotilla members';
   const { stdout } = spawnSync('sh', ['-c', command], {
     cwd: REPOSITORY,
@@ -232,7 +240,7 @@ it('prints the result of each change as valid JSON and YAML', async () => {
     ['apply', '--yes', file],
     ['validate', file],
     ['weight', 'api/b1', '60'],
-    ['rollback', String(items.at(-1)!.revision)],
+    ['rollback', String(items[0]!.revision)],
     ['drain', 'api/b1'],
     ['undrain', 'api/b1'],
     ['backup', join(directory, 'backup.json')],
@@ -314,7 +322,6 @@ it('prints examples for --help and the version for --version', async () => {
   expect((await run('--version')).stdout.trim()).toMatch(/^\d+\.\d+\.\d+(\+[0-9a-f]{7})?$/);
 });
 
-// This test comes last, because it leaves a node dead.
 it('continues watching through another node when the first one dies', async () => {
   const [first, second] = cluster.nodes;
   const watching = new FlotillaProcess(['watch', '--server', `${first!.api},${second!.api}`]);

@@ -5,7 +5,7 @@
 import { chownSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Cluster } from '../harness/cluster.ts';
 import { flotilla } from '../harness/process.ts';
 
@@ -51,6 +51,7 @@ describe.runIf(process.geteuid?.() === 0)('commands run by root for a node with 
 
   it('recover suggests chown if the data directory has files of another owner', async () => {
     chownSync(join(data, 'raft'), 0, 0);
+    onTestFinished(() => chownRecursive(data));
     const refused = await flotilla(['recover', '--data', data, '--yes-i-lost-the-quorum']);
     expect(refused.code).toBe(74);
     expect(refused.stderr).toContain(`chown -R ${UID}:${GID} ${data}`);

@@ -1,11 +1,12 @@
 /**
  * Tests that three nodes form a cluster and serve traffic, and that they keep serving it when a backend or a control
- * thread fails. The last test leaves only one node running.
+ * thread fails.
  */
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { expectIncidents, rounds, waitFor } from '@flotilla/shared/testing';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
+import { startStoppedNodes } from '../harness/stopped-nodes.ts';
 import { Traffic } from '../harness/traffic.ts';
 
 /** Only detects a hang, even on a busy machine. docs/failure-modes.md has measurements for the 5 s target. */
@@ -13,9 +14,16 @@ const RESTART_TIMEOUT_MS = 30_000;
 const TRAFFIC_PAUSE_MS = rounds(200, 25);
 
 let cluster: Cluster;
+let initialConfig: object;
 beforeAll(async () => {
   cluster = await Cluster.start({ env: { FLOTILLA_DEBUG: '1' } });
+  initialConfig = (await cluster.node('n1').call('GET', '/v1/config')).body;
+});
+beforeEach(async () => {
+  await startStoppedNodes(cluster);
   await cluster.waitAllListedReady();
+  const { status, body } = await cluster.node('n1').call('PUT', '/v1/config?wait=all', { body: initialConfig });
+  if (status !== 200) throw new Error(`cannot restore the configuration: ${JSON.stringify(body)}`);
   for (const id of ['b1', 'b2', 'b3']) await waitForVerdict(id, 'up');
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
@@ -68,11 +76,11 @@ it('applies a write sent to a follower on all nodes', async () => {
     }
     expect([...backends].sort()).toEqual(['b2', 'b3']);
   }
-  await follower!.call('PATCH', '/v1/pools/api/backends/b1?wait=all', { body: { weight: 100 } });
 });
 
 it('rejects a write based on a stale revision and names the current one', async () => {
   const [node] = cluster.nodes;
+  expect((await node!.call('PATCH', '/v1/pools/api/backends/b2', { body: { weight: 8 } })).status).toBe(200);
   const current = await node!.call('GET', '/v1/config');
   const stale = await node!.call('PATCH', '/v1/pools/api/backends/b2', {
     body: { weight: 7 },
@@ -95,7 +103,7 @@ it('proxies GET and POST requests through all nodes to all backends', async () =
   expect(Object.keys(report.okByBackend).sort()).toEqual(['b1', 'b2', 'b3']);
 });
 
-it('marks a failing backend down on all nodes and up again without failing requests', async () => {
+it('marks a failing backend down and up again on all nodes without failing requests, and exports metrics', async () => {
   const { port } = cluster.backends[2]!;
   const traffic = startTraffic();
   await fetch(`http://127.0.0.1:${port}/fail`, { method: 'POST' });
@@ -116,9 +124,7 @@ it('marks a failing backend down on all nodes and up again without failing reque
   await waitForVerdict('b3', 'up');
   await waitFor('traffic to it', async () => (await backendsSeen()).has('b3'));
   expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, errors: [] });
-});
 
-it('exports the verdict and request counters in the metrics of every node', async () => {
   for (const node of cluster.nodes) {
     const { body, status } = await node.call('GET', '/metrics');
     expect(status).toBe(200);

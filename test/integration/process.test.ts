@@ -11,6 +11,7 @@ import { Cluster } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
 import { openRequest } from '../harness/open-request.ts';
 import { flotilla, FlotillaProcess } from '../harness/process.ts';
+import { startStoppedNodes } from '../harness/stopped-nodes.ts';
 
 /** Longer than the test may take, so a node that waits for the deadline fails it. */
 const DRAIN_MS = 3_000_000;
@@ -81,6 +82,7 @@ beforeAll(async () => {
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 it('refuses to start on a data directory that another node is using', async () => {
+  await startStoppedNodes(cluster);
   const { code, stderr } = await flotilla([
     'node',
     '--config',
@@ -95,6 +97,7 @@ it('refuses to start on a data directory that another node is using', async () =
 });
 
 it('exits on a second signal without waiting for requests', async () => {
+  await startStoppedNodes(cluster);
   const request = await openRequest(node);
   const logOffset = node.process.output.length;
   node.process.signal('SIGINT');

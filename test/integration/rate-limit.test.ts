@@ -5,8 +5,9 @@ import { createServer, type ServerResponse } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import type { ApiResponse } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
+import { startStoppedNodes } from '../harness/stopped-nodes.ts';
 
 const TOKEN = 'a-token-for-the-rate-limit-test-0123456789';
 const VIEWER_TOKEN = 'a-viewer-token-for-the-rate-limit-test-0123';
@@ -43,8 +44,12 @@ beforeAll(async () => {
       pools: [{ name: 'api', upstream, backends }],
     },
   });
-  await waitUntilPooled();
 }, 120_000);
+
+beforeEach(async () => {
+  await startStoppedNodes(cluster);
+  await waitUntilPooled();
+});
 
 afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
@@ -151,14 +156,16 @@ it('lists a key that exceeds a limit, with its count on all nodes, and hides it 
 
 it('lists a client that exceeds its connection limit', async () => {
   const port = cluster.node('n2').webPort;
+  // An address of its own keeps this client from using up the connections of other tests.
+  const localAddress = '127.0.0.2';
   const sockets = Array.from({ length: PER_CLIENT_COUNT + 1 }, () =>
-    connect(port, '127.0.0.1').on('error', () => undefined),
+    connect({ port, host: '127.0.0.1', localAddress }).on('error', () => undefined),
   );
   const limit = await waitFor('a refused connection', async () =>
     (await limitsOn('n1')).items.find(({ type, exceededCount }) => type === 'connections' && exceededCount > 0),
   );
   for (const socket of sockets) socket.destroy();
-  expect(limit).toMatchObject({ limit: PER_CLIENT_COUNT, admittedRate: null, keys: [{ value: '127.0.0.1' }] });
+  expect(limit).toMatchObject({ limit: PER_CLIENT_COUNT, admittedRate: null, keys: [{ value: localAddress }] });
 });
 
 it('accepts reports only with authentication', async () => {

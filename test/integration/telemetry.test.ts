@@ -171,8 +171,9 @@ const getLogged = async (path: string): Promise<void> => {
 };
 
 it('logs one JSON line per request from the proxy thread that served it', async () => {
+  const before = lines().length;
   for (let index = 0; index < 20; index++) await getLogged(`/${index}`);
-  const seen = await waitFor('twenty lines', () => (lines().length >= 20 ? lines() : null));
+  const seen = await waitFor('twenty lines', () => (lines().length >= before + 20 ? lines().slice(before) : null));
   expect(seen.map(({ access }) => access['target'])).toEqual(Array.from({ length: 20 }, (_, index) => `/${index}`));
   expect(seen[0]).toMatchObject({ thread: 'proxy-0', access: { status: 200, pool: 'api', backend: 'b1' } });
   expect(Number.isNaN(Date.parse(seen[0]?.time ?? ''))).toBe(false);
@@ -180,8 +181,12 @@ it('logs one JSON line per request from the proxy thread that served it', async 
 
 it('keeps writing the access log after the control thread crashes', async () => {
   expectIncidents('crash');
-  cluster.node('n1').process.signal('SIGUSR2');
-  await cluster.node('n1').process.waitForOutput(/thread crashed/);
+  const node = cluster.node('n1');
+  const { startedAt } = (await node.status()).node;
+  node.process.signal('SIGUSR2');
+  await node.process.waitForOutput(/thread crashed/);
   await getLogged('/without-control');
   await waitFor('its line', () => lines().some(({ access }) => access['target'] === '/without-control'));
+  await waitFor('a new control thread', async () => (await node.status()).node.startedAt !== startedAt);
+  await node.waitReady();
 });
