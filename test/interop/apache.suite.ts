@@ -69,7 +69,7 @@ Alias /locked ${directory}/locked
 `;
 }
 
-const programs = ['apache2', 'git', 'svn', 'svnadmin', 'curl'].every(has);
+const programs = ['apache2', 'git', 'svn', 'svnadmin', 'curl', 'haproxy'].every(has);
 
 describe.skipIf(!programs)('Apache', () => {
   const scratch = new Scratch();

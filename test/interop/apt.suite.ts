@@ -8,7 +8,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '@flotilla/shared/testing';
 import { ProxyPair, TCP_VARIANTS, WEB_VARIANTS } from '../strangers/proxy-pair.ts';
-import { ExternalServer, has, hasPython, PYTHON, run, Scratch } from './tools.ts';
+import { ExternalServer, has, PYTHON, run, Scratch } from './tools.ts';
 
 const PACKAGES = ['anchor', 'bollard', 'cleat'];
 const VERSION = '1.0+b1~x';
@@ -40,7 +40,7 @@ proxy="$3"; apt() { apt-get -q -o Dir::Etc="$PWD/etc" -o Dir::Etc::parts=/dev/nu
   -o APT::Sandbox::User=root -o Acquire::Languages=none -o Acquire::Retries=0 -o Acquire::http::Proxy="$proxy" "$@"; }
 apt update; apt update; apt download ${PACKAGES.join(' ')}; ls *.deb`;
 
-const programs = ['apt-get', 'dpkg-deb', 'curl'].every(has) && hasPython();
+const programs = ['apt-get', 'dpkg-deb', 'curl', 'haproxy', PYTHON].every(has);
 
 describe.skipIf(!programs)('apt', () => {
   const scratch = new Scratch();

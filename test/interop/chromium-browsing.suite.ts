@@ -13,7 +13,7 @@ import { hasBrowser, openBrowser } from '../harness/browser.ts';
 import type { OpenBrowser } from '../harness/browser.ts';
 import { ProxyPair, WEB_VARIANTS } from '../strangers/proxy-pair.ts';
 import type { Variant } from '../strangers/proxy-pair.ts';
-import { Scratch } from './tools.ts';
+import { has, Scratch } from './tools.ts';
 
 const FILE_BYTES = 3_000_000;
 const FORM = `<!doctype html><title>desk</title><link rel=stylesheet href=/style>
@@ -67,7 +67,7 @@ class TestSite {
   }
 }
 
-describe.skipIf(!hasBrowser)('browsing with Chromium', () => {
+describe.skipIf(!hasBrowser || !has('haproxy'))('browsing with Chromium', () => {
   const scratch = new Scratch();
   const site = new TestSite();
   let backend: TestBackend;

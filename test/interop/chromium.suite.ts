@@ -66,6 +66,7 @@ describe.skipIf(!hasBrowser)('Chromium', () => {
   // Browser code is passed as strings, because this project is not compiled with the DOM types.
   it('loads a page and sends 100 concurrent requests over HTTP/2', async () => {
     expect(await page.title()).toBe('harbour');
+    await page.evaluate('performance.clearResourceTimings()');
     const urls = (await page.evaluate(
       `Promise.all(Array.from({ length: 100 }, (_, at) => fetch('/ask/' + at).then((r) => r.json()).then((told) => told.url)))`,
     )) as string[];

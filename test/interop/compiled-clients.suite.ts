@@ -146,14 +146,16 @@ const JAVA_OUTPUT = `0 0 70000 70000 3000000 3000000 100000 100
 0 0 70000 70000 3000000 3000000 100000 100
 100000 100000 100000 `;
 
-describe.skipIf(!has('go'))('Go', () => {
+describe.skipIf(!has('go') || !has('haproxy'))('Go', () => {
   const scratch = new Scratch();
   const program = `${scratch.directory}/program`;
   let server: ExternalServer;
   let proxies: ProxyPair;
 
   beforeAll(async () => {
-    const built = await run('go', ['build', '-o', program, scratch.file('main.go', GO)]);
+    // The program uses only the standard library, so the build needs no download.
+    const env = { GOPROXY: 'off', GOTOOLCHAIN: 'local' };
+    const built = await run('go', ['build', '-o', program, scratch.file('main.go', GO)], '', env);
     if (built.code !== 0) throw new Error(built.stderr);
     const [port = 0] = await freePorts(1);
     server = await ExternalServer.start(program, ['serve', `127.0.0.1:${port}`], [port]);
@@ -177,7 +179,7 @@ describe.skipIf(!has('go'))('Go', () => {
   );
 });
 
-describe.skipIf(!has('javac'))('Java', () => {
+describe.skipIf(!has('javac') || !has('haproxy'))('Java', () => {
   const scratch = new Scratch();
   let origin: TestBackend;
   let proxies: ProxyPair;

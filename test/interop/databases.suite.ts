@@ -18,7 +18,7 @@ async function shell(script: string, env: Readonly<Record<string, string>>): Pro
 
 const programs = postgresPrograms();
 
-describe.skipIf(programs === null || !has('psql') || !has('setpriv'))('PostgreSQL', () => {
+describe.skipIf(programs === null || !has('psql') || !has('setpriv') || !has('haproxy'))('PostgreSQL', () => {
   const scratch = new Scratch();
   const { directory } = scratch;
   let server: ExternalServer;
@@ -88,7 +88,7 @@ until [ "$(psql -Atc "select count(*) from pg_stat_activity where application_na
   );
 });
 
-describe.skipIf(!has('redis-server'))('Redis', () => {
+describe.skipIf(!has('redis-server') || !has('haproxy'))('Redis', () => {
   const scratch = new Scratch();
   let server: ExternalServer;
   let proxies: ProxyPair;

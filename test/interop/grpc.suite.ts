@@ -210,5 +210,7 @@ describe('gRPC', () => {
     call.end();
     expect(await ended).toBe(status.OK);
     expect((await edge.node.call('DELETE', '/v1/members/n1/drain')).status).toBeLessThan(300);
+    await edge.node.waitReady();
+    await waitFor('a new connection', async () => (await unary('hello')) === 'hello, client');
   });
 });

@@ -30,7 +30,7 @@ const PAGES = {
 
 const fpm = findFpm();
 
-describe.skipIf(fpm === null || !has('nginx') || !has('curl'))('PHP', () => {
+describe.skipIf(fpm === null || !has('nginx') || !has('curl') || !has('haproxy'))('PHP', () => {
   const scratch = new Scratch();
   const { directory } = scratch;
   const content = 'flotilla '.repeat(1_000_000);

@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '@flotilla/shared/testing';
 import { ProxyPair, WEB_VARIANTS } from '../strangers/proxy-pair.ts';
-import { ExternalServer, hasPython, PYTHON, run, Scratch } from './tools.ts';
+import { ExternalServer, has, hasPython, PYTHON, run, Scratch } from './tools.ts';
 
 /**
  * An aiohttp server. `/close-idle` closes its keep-alive connections as an idle timeout would. A real timeout can close
@@ -146,7 +146,7 @@ const EACH = {
   refused: 413,
 };
 
-describe.skipIf(!hasPython('aiohttp', 'httpx', 'h2', 'requests', 'websocket'))('Python', () => {
+describe.skipIf(!hasPython('aiohttp', 'httpx', 'h2', 'requests', 'websocket') || !has('haproxy'))('Python', () => {
   const scratch = new Scratch();
   let server: ExternalServer;
   let proxies: ProxyPair;

@@ -1,9 +1,9 @@
 /**
  * Puts a node and HAProxy, with equivalent settings, in front of third-party servers. A client must get the same
- * results through both. The cases with HAProxy check the expectations and not the node, so only a release run has them.
+ * results through both. The cases with HAProxy show that the expectations are right.
  */
 import { TestAuthority } from '@flotilla/dataplane/testing';
-import { freePorts, IS_RELEASE_RUN } from '@flotilla/shared/testing';
+import { freePorts } from '@flotilla/shared/testing';
 import { Edge } from '../interop/edge.ts';
 import { ExternalServer } from '../interop/tools.ts';
 import type { Scratch } from '../interop/tools.ts';
@@ -17,7 +17,7 @@ export interface Variant {
   readonly scheme: 'http' | 'https' | 'tcp';
 }
 
-const PROXIES = IS_RELEASE_RUN ? (['flotilla', 'haproxy'] as const) : (['flotilla'] as const);
+const PROXIES = ['flotilla', 'haproxy'] as const;
 export const WEB_VARIANTS: readonly Variant[] = PROXIES.flatMap((by) => [
   { by, scheme: 'http' as const },
   { by, scheme: 'https' as const },
@@ -34,6 +34,8 @@ export interface Site {
 
 /** Makes the node wait for a restarting server, as HAProxy does by default. */
 const UPSTREAM = { reconnectMs: 3_000, queueTimeoutMs: 3_000 };
+/** The same as HAProxy's `timeout client`. On a busy machine, Java can exceed the default in its first TLS handshake. */
+const TIMEOUTS = { headerMs: 75_000 };
 const HAPROXY = `global
   maxconn 4000
 defaults
@@ -51,18 +53,18 @@ export class ProxyPair {
   readonly edge: Edge;
   /** The CA that signed the `localhost` certificate of both proxies. */
   readonly authorityFile: string;
-  readonly #haproxy: ExternalServer | null;
+  readonly #haproxy: ExternalServer;
   readonly #haproxyPorts: ReadonlyMap<string, number>;
 
   private constructor(
     edge: Edge,
     authorityFile: string,
-    haproxy: { readonly server: ExternalServer; readonly ports: ReadonlyMap<string, number> } | null,
+    haproxy: { readonly server: ExternalServer; readonly ports: ReadonlyMap<string, number> },
   ) {
     this.edge = edge;
     this.authorityFile = authorityFile;
-    this.#haproxy = haproxy?.server ?? null;
-    this.#haproxyPorts = haproxy?.ports ?? new Map();
+    this.#haproxy = haproxy.server;
+    this.#haproxyPorts = haproxy.ports;
   }
 
   static async start(scratch: Scratch, sites: Readonly<Record<string, Site>>): Promise<ProxyPair> {
@@ -72,14 +74,14 @@ export class ProxyPair {
     const pools: Record<string, { ports: readonly number[]; pool: Fields }> = {};
     for (const [name, { port, protocol = 'http', pool }] of Object.entries(sites)) {
       const routes = [{ pool: name }];
-      listeners[`${name}-${protocol}`] = { protocol, routes };
+      listeners[`${name}-${protocol}`] = { protocol, routes, timeouts: TIMEOUTS };
       if (protocol === 'http')
-        listeners[`${name}-https`] = { protocol: 'https', tls: { certificates: ['site'] }, routes };
+        listeners[`${name}-https`] = { protocol: 'https', tls: { certificates: ['site'] }, routes, timeouts: TIMEOUTS };
       pools[name] = { ports: [port], pool: { upstream: UPSTREAM, ...pool } };
     }
     const edge = await Edge.start({ listeners, pools, certificates: [{ name: 'site', ...site }] });
     const pem = scratch.file('site.pem', `${site.certPem}\n${site.keyPem}`);
-    const haproxy = IS_RELEASE_RUN ? await startHaproxy(scratch, sites, pem) : null;
+    const haproxy = await startHaproxy(scratch, sites, pem);
     return new ProxyPair(edge, scratch.file('authority.pem', authority.certPem), haproxy);
   }
 
@@ -95,7 +97,7 @@ export class ProxyPair {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#haproxy?.end();
+    await this.#haproxy.end();
     await this.edge[Symbol.asyncDispose]();
   }
 }
