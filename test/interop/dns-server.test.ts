@@ -13,6 +13,7 @@ import { has, Scratch } from './tools.ts';
 const ZONE = 'lb.example.com';
 const TTL_SECONDS = 2;
 const STOP_TTL_SECONDS = 15;
+const SCENARIO = { timeout: 600_000 };
 /** Nodes add the same port offset to this as to the listener's port. */
 const DNS_PORT = 8082;
 const addressOf = (id: string): string => `127.0.1.${id.slice(1)}`;
@@ -25,7 +26,7 @@ const POLL_EVERY_MS = 300;
 const EXPECT_POLL = { interval: POLL_EVERY_MS, timeout: 30_000 };
 const poll = <T>(what: string, condition: () => Promise<T>) => waitFor(what, condition, { everyMs: POLL_EVERY_MS });
 
-describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => {
+describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq') || !hasBrowser)('DNS', () => {
   let cluster: Cluster;
   let first: ClusterNode;
   const resolvers: Resolver[] = [];
@@ -77,16 +78,18 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     await cluster?.[Symbol.asyncDispose]();
   });
 
-  it('answers queries over UDP and TCP and identifies the node by NSID', async () => {
+  /** Answers queries over UDP and TCP and identifies the node by NSID. */
+  async function answerQueries(): Promise<void> {
     const port = portOf(first);
     expect(await dig(port, `www.${ZONE}`, '+tcp')).toMatch(/flags: qr aa rd;.*ANSWER: 3,/);
     expect(await dig(port, `www.${ZONE}`, '+nsid')).toContain('NSID: 6e 31 ("n1")');
     expect(await dig(port, `www.${ZONE}`, 'ANY')).toContain('"RFC8482"');
     expect(await dig(port, 'example.org')).toContain('status: REFUSED');
     expect(await lookUp(port, ZONE, 'NS')).toEqual(['n1', 'n2', 'n3'].map((id) => `${id}.ns.${ZONE}.`));
-  });
+  }
 
-  it('serves TXT and CAA records to resolvers, and keeps EDNS in errors', async () => {
+  /** Serves TXT and CAA records to resolvers, and keeps EDNS in errors. */
+  async function serveTxtAndCaa(): Promise<void> {
     for (const { port } of resolvers) {
       const text = await poll('the text', async () => (await lookUp(port, `key.${ZONE}`, 'TXT'))[0]);
       expect(text.replaceAll(/[" ]/g, '')).toBe(LONG_TEXT);
@@ -95,9 +98,10 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     }
     expect(await dig(portOf(first), ZONE, '+opcode=15')).toMatch(/status: NOTIMP.*EDNS: version: 0/s);
     expect(await dig(portOf(first), ZONE, '+header-only')).toMatch(/status: FORMERR.*EDNS: version: 0/s);
-  });
+  }
 
-  it('omits the IPv6 address of a node that listens on IPv4 only, and shows why', async () => {
+  /** Omits the IPv6 address of a node that listens on IPv4 only, and shows why. */
+  async function omitIpv6Address(): Promise<void> {
     expect(await dig(portOf(first), `www.${ZONE}`, 'AAAA')).toMatch(/status: NOERROR.*ANSWER: 0,/s);
     await poll('the reason', async () =>
       JSON.stringify((await first.call('GET', '/v1/steering')).body).includes('fd00::2'),
@@ -105,9 +109,10 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     const { stdout, stderr } = await flotilla(['steering', '--local', '--server', first.api]);
     expect(stderr).toContain('n2: DNS: answers omit fd00::2 because bindAddress 127.0.0.1 accepts only IPv4');
     expect(stdout).toMatch(/^shop\S+ +www\S+ +CNAME www\.lb\.example\.com/m);
-  });
+  }
 
-  it('counts DNS responses in metrics and includes the DNS step in explain', async () => {
+  /** Counts DNS responses in metrics and includes the DNS step in explain. */
+  async function countAndExplain(): Promise<void> {
     await poll('NXDOMAIN', async () => (await dig(portOf(first), `nobody.${ZONE}`)).includes('status: NXDOMAIN'));
     const metrics = async (): Promise<string> => (await first.call('GET', '/metrics')).body;
     await poll('the count', async () =>
@@ -116,9 +121,10 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     expect(await metrics()).toContain(`flotilla_dns_targets{name="www.${ZONE}"} 3\n`);
     const { stdout } = await flotilla(['explain', `http://www.${ZONE}:8080/`, '--server', first.api]);
     expect(stdout.split('\n')[0]).toBe(`www.${ZONE} resolves to n1, n2, n3`);
-  });
+  }
 
-  it('has the same serial on all nodes, and a higher one after each change', async () => {
+  /** Has the same serial on all nodes, and a higher one after each change. */
+  async function raiseSerial(): Promise<void> {
     const serials = async (): Promise<number[]> => {
       const found = await Promise.all(cluster.nodes.map((node) => lookUp(portOf(node), ZONE, 'SOA')));
       return found.map(([soa = '']) => Number(soa.split(' ')[2]));
@@ -131,9 +137,10 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     const before = await same();
     await first.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight: 50 } });
     await poll('a higher serial', async () => (await same()) > before);
-  });
+  }
 
-  it('omits down backends from SRV answers but still resolves their names', async () => {
+  /** Omits down backends from SRV answers but still resolves their names. */
+  async function omitDownBackend(): Promise<void> {
     const [down] = cluster.backends;
     const service = (): Promise<string[]> => lookUp(portOf(first), `_http._tcp.api.${ZONE}`, 'SRV');
     await poll('both backends', async () => (await service()).length === 2);
@@ -142,9 +149,10 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     expect((await service())[0]).toContain(`b2.api.${ZONE}.`);
     expect(await lookUp(portOf(first), `b1.api.${ZONE}`)).toEqual(['127.0.0.1']);
     await fetch(`http://127.0.0.1:${down?.port}/recover`, { method: 'POST' });
-  });
+  }
 
-  it('continues a drain only after resolver caches have expired', async () => {
+  /** Continues a drain only after resolver caches have expired. */
+  async function drainNode(): Promise<void> {
     const [, second] = cluster.nodes as [ClusterNode, ClusterNode];
     const rest = ALL.filter((address) => address !== addressOf('n2'));
     const queryResolvers = () => Promise.all(resolvers.map(({ port }) => lookUp(port, `www.${ZONE}`)));
@@ -177,9 +185,10 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     expect(new Date(since).getTime()).toBeGreaterThanOrEqual(new Date(resolversUntil).getTime());
     await first.call('DELETE', '/v1/members/n2/drain');
     await poll('n2 to return to the answers', async () => (await lookUp(portOf(first), `www.${ZONE}`)).length === 3);
-  });
+  }
 
-  it('removes a dead node from its own answers and from those of resolvers', async () => {
+  /** Removes a dead node from its own answers and from those of resolvers. */
+  async function killNode(): Promise<void> {
     const [, , third] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
     const rest = ALL.filter((address) => address !== addressOf('n3'));
     await third.process.end('SIGKILL');
@@ -189,9 +198,10 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     const ports = [portOf(first), ...resolvers.map(({ port }) => port)];
     const queryResolvers = () => Promise.all(ports.map((port) => lookUp(port, `www.${ZONE}`)));
     await expect.poll(queryResolvers, EXPECT_POLL).toEqual(ports.map(() => rest));
-  });
+  }
 
-  it.runIf(hasBrowser)('shows on the dashboard which nodes a DNS name includes and omits', async () => {
+  /** Shows on the dashboard which nodes a DNS name includes and omits. */
+  async function showOnDashboard(): Promise<void> {
     const browser = await openBrowser();
     try {
       const { page, errors } = await browser.open(`http://${first.api}/`);
@@ -204,9 +214,10 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     } finally {
       await browser.close();
     }
-  });
+  }
 
-  it('stops a node only after resolver caches have expired, even if that costs the quorum', async () => {
+  /** Stops a node only after resolver caches have expired, even if that costs the quorum. */
+  async function stopNode(): Promise<void> {
     const [, second] = cluster.nodes as [ClusterNode, ClusterNode];
     // A stopping node keeps serving for the TTL plus 5 s. Raising the TTL now leaves time for the lookups below,
     // while the entries that resolvers have already cached still expire after the short TTL.
@@ -238,9 +249,10 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     } finally {
       await watch.end('SIGKILL');
     }
-  });
+  }
 
-  it('without a quorum, uses local health checks, returns SERVFAIL for unknown names and stops cleanly', async () => {
+  /** Without a quorum, uses local health checks, returns SERVFAIL for unknown names and stops cleanly. */
+  async function answerWithoutQuorum(): Promise<void> {
     const service = (): Promise<string[]> => lookUp(portOf(first), `_http._tcp.api.${ZONE}`, 'SRV');
     await poll('both backends', async () => (await service()).length === 2);
     await fetch(`http://127.0.0.1:${cluster.backends[1]?.port}/fail`, { method: 'POST' });
@@ -249,5 +261,19 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     expect(stdout).toMatch(/^api\S+ +b1 +A 127\.0\.0\.1 +b2 \(fails local checks\)$/m);
     await poll('SERVFAIL', async () => /status: SERVFAIL.*EDE: 14/s.test(await dig(portOf(first), `nobody.${ZONE}`)));
     expect((await first.process.end('SIGTERM')).code).toBe(0);
+  }
+
+  it('answers DNS queries while backends fail and nodes drain, die and stop', SCENARIO, async () => {
+    await answerQueries();
+    await serveTxtAndCaa();
+    await omitIpv6Address();
+    await countAndExplain();
+    await raiseSerial();
+    await omitDownBackend();
+    await drainNode();
+    await killNode();
+    await showOnDashboard();
+    await stopNode();
+    await answerWithoutQuorum();
   });
 });

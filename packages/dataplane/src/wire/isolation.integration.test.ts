@@ -121,7 +121,6 @@ function openClient({ listener, head }: Path, port: number): Client {
 
 /** Returns the process's sockets, pipes, and epoll and io_uring instances. */
 function descriptors(): string[] {
-  if (process.platform !== 'linux') return [];
   return readdirSync('/proc/self/fd').flatMap((fd) => {
     try {
       const target = readlinkSync(`/proc/self/fd/${fd}`);
@@ -166,19 +165,23 @@ test('each client receives exactly its own bytes while others stall, reset and r
   await waitFor('the proxy to close all connections', () => Atomics.load(open, 0) === 0);
 });
 
-test('a terminated proxy thread leaves no descriptor and no listening socket', async () => {
-  const before = new Set(descriptors());
-  const threads = startProxyThreads({ ownWorkers: {} });
-  const ports = await startPaths(threads);
-  const clients = PATHS.map((path, at) => openClient(path, ports[at]!));
-  await Promise.all(clients.map((client) => client.echo(400_000)));
-  await threads.close();
-  for (const port of ports) await expect(rawClient(port)).rejects.toMatchObject({ code: 'ECONNREFUSED' });
-  await waitFor('the clients to be disconnected', () => clients.every(({ socket }) => socket.destroyed));
-  // The two backends are still listening.
-  const left = (): string[] => descriptors().filter((entry) => !before.has(entry));
-  await waitFor('the descriptors to be closed', () => left().length <= 2);
-});
+// Only Linux lists descriptors in /proc.
+test.runIf(process.platform === 'linux')(
+  'a terminated proxy thread leaves no descriptor and no listening socket',
+  async () => {
+    const before = new Set(descriptors());
+    const threads = startProxyThreads({ ownWorkers: {} });
+    const ports = await startPaths(threads);
+    const clients = PATHS.map((path, at) => openClient(path, ports[at]!));
+    await Promise.all(clients.map((client) => client.echo(400_000)));
+    await threads.close();
+    for (const port of ports) await expect(rawClient(port)).rejects.toMatchObject({ code: 'ECONNREFUSED' });
+    await waitFor('the clients to be disconnected', () => clients.every(({ socket }) => socket.destroyed));
+    // The two backends are still listening.
+    const left = (): string[] => descriptors().filter((entry) => !before.has(entry));
+    await waitFor('the descriptors to be closed', () => left().length <= 2);
+  },
+);
 
 test('a client receives the greeting of a backend that is given by host name and speaks first', async () => {
   const backend = await startStreamBackend('220 ready\r\n');

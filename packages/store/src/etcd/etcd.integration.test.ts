@@ -271,7 +271,8 @@ describe.skipIf(!hasEtcd)('etcd', () => {
   it('authenticates by password and by certificate, and reports missing permissions', async () => {
     const web = { name: 'web', password: 'secret-of-web' };
     const guest = { name: 'guest', password: 'secret-of-guest' };
-    await cluster.control('auth/user/add', { name: 'root', password: 'secret-of-root' });
+    const root = { name: 'root', password: 'secret-of-root' };
+    await cluster.control('auth/user/add', root);
     await cluster.control('auth/user/grant', { user: 'root', role: 'root' });
     await cluster.control('auth/role/add', { name: 'flotilla' });
     const span = { key: base64(PREFIX), range_end: base64('/test0') };
@@ -281,6 +282,11 @@ describe.skipIf(!hasEtcd)('etcd', () => {
     const early = await open({ user: web });
     await early.put({ key: 'auth', value: bytes('0') });
     await cluster.control('auth/enable');
+    const rootToken = async () => (await cluster.control('auth/authenticate', root))['token'] as string;
+    onTestFinished(async () => {
+      await cluster.control('auth/disable', {}, { token: await rootToken() });
+      await cluster.isReady();
+    });
 
     // Authentication was enabled while the client was connected. A restart and a password change then invalidate its
     // token.
@@ -289,9 +295,7 @@ describe.skipIf(!hasEtcd)('etcd', () => {
     cluster.restart(0);
     await cluster.isReady();
     await early.put({ key: 'auth', value: bytes('1') });
-    const root = { name: 'root', password: 'secret-of-root' };
-    const { token } = (await cluster.control('auth/authenticate', root)) as { token: string };
-    await cluster.control('auth/user/changepw', web, { token });
+    await cluster.control('auth/user/changepw', web, { token: await rootToken() });
     await early.put({ key: 'auth', value: bytes('2') });
     const again = await open({ user: web });
     let seen = '';

@@ -1,4 +1,4 @@
-/** Runs the log test suite against a three-member etcd cluster and against dynalite. */
+/** Runs the log scenario against a three-member etcd cluster and against dynalite. */
 import { spawnSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { openDynamo } from '../dynamodb/open.ts';
@@ -6,7 +6,7 @@ import { AwsProxy } from '../dynamodb/testing/aws-proxy.ts';
 import { createTable, type Dynalite, startDynalite } from '../dynamodb/testing/dynalite.ts';
 import { openEtcd } from '../etcd/open.ts';
 import { EtcdCluster } from '../testing/etcd-cluster.ts';
-import { logCases } from '../testing/log-suite.ts';
+import { runLogScenario } from '../testing/log-suite.ts';
 import { StoreCluster } from '../testing/store-cluster.ts';
 
 const hasEtcd = spawnSync('etcd', ['--version']).status === 0;
@@ -24,7 +24,7 @@ describe.skipIf(!hasEtcd)('the log in etcd', () => {
     await cluster.close();
     await etcd.stop();
   });
-  it.each(logCases)('$name', ({ run }) => run(cluster));
+  it('replicates commands through crashes, compaction and a membership change', () => runLogScenario(cluster));
 });
 
 describe('the log in DynamoDB with lost responses', () => {
@@ -48,5 +48,5 @@ describe('the log in DynamoDB with lost responses', () => {
     await aws.close();
     await server.close();
   });
-  it.each(logCases)('$name', ({ run }) => run(cluster));
+  it('replicates commands through crashes, compaction and a membership change', () => runLogScenario(cluster));
 });

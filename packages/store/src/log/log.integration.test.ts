@@ -1,9 +1,9 @@
 /**
- * Runs the log test suite against the embedded Raft log, and against in-memory stores that are slow or lose responses.
+ * Runs the log scenario against the embedded Raft log, and against in-memory stores that are slow or lose responses.
  */
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { RecordingMachine, TestCluster } from '@flotilla/raft/testing';
-import { type LogCluster, logCases } from '../testing/log-suite.ts';
+import { type LogCluster, runLogScenario } from '../testing/log-suite.ts';
 import { MemoryDatabase } from '../testing/memory-store.ts';
 import { StoreCluster } from '../testing/store-cluster.ts';
 
@@ -38,5 +38,5 @@ describe.each(Object.entries(kinds))('the log %s', (_kind, start) => {
   });
   afterAll(() => cluster.close());
 
-  it.each(logCases)('$name', ({ run }) => run(cluster));
+  it('replicates commands through crashes, compaction and a membership change', () => runLogScenario(cluster));
 });

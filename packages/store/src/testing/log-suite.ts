@@ -1,4 +1,4 @@
-/** Conformance tests for every implementation of the replicated log, independent of the test runner. */
+/** A conformance scenario for every implementation of the replicated log, independent of the test runner. */
 import assert from 'node:assert/strict';
 import type { ReplicatedLog } from '@flotilla/raft';
 import type { RecordingMachine } from '@flotilla/raft/testing';
@@ -18,7 +18,7 @@ export interface LogCluster {
   close(): Promise<void>;
 }
 
-export interface LogCase {
+interface Step {
   readonly name: string;
   readonly run: (cluster: LogCluster) => Promise<void>;
 }
@@ -47,7 +47,7 @@ function leaderOf(cluster: LogCluster, names = NAMES): Promise<string> {
   }) as Promise<string>;
 }
 
-export const logCases: readonly LogCase[] = [
+const STEPS: readonly Step[] = [
   {
     name: 'applies the commands of all nodes once, in the same order, and returns their results',
     run: async (cluster) => {
@@ -146,3 +146,11 @@ export const logCases: readonly LogCase[] = [
     },
   },
 ];
+
+/** Runs all steps on a new cluster. Later steps work on the entries and snapshots that earlier ones have left. */
+export async function runLogScenario(cluster: LogCluster): Promise<void> {
+  for (const { name, run } of STEPS)
+    await run(cluster).catch((cause: unknown) => {
+      throw new Error(`the step "${name}" failed: ${String(cause)}`, { cause });
+    });
+}
