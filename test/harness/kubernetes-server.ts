@@ -2,7 +2,7 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { Agent } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -14,7 +14,9 @@ import { parseYaml } from '@flotilla/shared/yaml';
 import { REPOSITORY } from './process.ts';
 
 const PROGRAMS = join(process.env['FLOTILLA_TEST_KUBERNETES'] ?? join(REPOSITORY, '.tools/kubernetes'), 'bin');
-const GATEWAY_API = process.env['FLOTILLA_TEST_GATEWAY_API'] ?? join(REPOSITORY, '../shared/data/gateway-api');
+/** The directory with the official CustomResourceDefinitions of the Gateway API. */
+const GATEWAY_API = process.env['FLOTILLA_TEST_GATEWAY_API'] ?? '';
+export const hasGatewayApi = GATEWAY_API !== '';
 const GATEWAY_GROUP = 'gateway.networking.k8s.io';
 const GATEWAY_KINDS = ['GatewayClass', 'Gateway', 'HTTPRoute', 'GRPCRoute', 'TLSRoute', 'ReferenceGrant'];
 const ADMIN_TOKEN = 'admin-token';
@@ -85,22 +87,8 @@ export async function renderChart(values: object = {}): Promise<Json[]> {
   return parseAllDocuments((await helm).stdout).map((document) => document.toJS());
 }
 
-/** Without the official definitions, one without a schema is used. It neither validates nor adds defaults. */
 function gatewayDefinition(kind: string): Manifest {
-  const plural = pluralOf(kind);
-  const file = existsSync(GATEWAY_API) && readdirSync(GATEWAY_API).find((name) => name.endsWith(`_${plural}.yaml`));
-  if (file) return parseYaml(readFileSync(join(GATEWAY_API, file), 'utf8')) as Manifest;
-  const schema = { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } };
-  return {
-    kind: 'CustomResourceDefinition',
-    metadata: { name: `${plural}.${GATEWAY_GROUP}`, annotations: { 'api-approved.kubernetes.io': 'unapproved' } },
-    spec: {
-      group: GATEWAY_GROUP,
-      names: { kind, plural },
-      scope: CLUSTER_SCOPED.test(kind) ? 'Cluster' : 'Namespaced',
-      versions: [{ name: 'v1', served: true, storage: true, schema, subresources: { status: {} } }],
-    },
-  };
+  return parseYaml(readFileSync(join(GATEWAY_API, `${GATEWAY_GROUP}_${pluralOf(kind)}.yaml`), 'utf8')) as Manifest;
 }
 
 export class KubernetesServer {

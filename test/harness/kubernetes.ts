@@ -9,7 +9,7 @@ import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { Cluster, type ClusterNode } from './cluster.ts';
-import { KubernetesServer, renderChart } from './kubernetes-server.ts';
+import { hasGatewayApi, KubernetesServer, renderChart } from './kubernetes-server.ts';
 
 /** Pods can use any address in 10.244.0.0/16. */
 const LOCAL_ROUTES = ['10.244.0.0/16', '10.245.0.0/24'];
@@ -17,7 +17,7 @@ const ADDRESS_RANGES = [{ name: 'test', first: '10.245.0.10/24', last: '10.245.0
 const PORT_OFFSETS: Readonly<Record<string, number>> = { n1: 1_000, n2: 2_000, n3: 3_000 };
 
 export interface Kubernetes extends AsyncDisposable {
-  /** Has the Gateway API, and a GatewayClass and an IngressClass with the name `flotilla`. */
+  /** Has an IngressClass with the name `flotilla`, and such a GatewayClass if `hasGatewayApi` is true. */
   readonly server: KubernetesServer;
   readonly cluster: Cluster;
   /** The port at which a node serves a port of a Service, Gateway or Ingress. */
@@ -34,8 +34,8 @@ async function startKubernetes(): Promise<Kubernetes> {
   routeLocally('replace');
   resources.defer(() => routeLocally('delete'));
   const server = resources.use(await KubernetesServer.start());
-  await server.installGatewayApi();
-  await server.apply(...(await renderChart()));
+  if (hasGatewayApi) await server.installGatewayApi();
+  await server.apply(...(await renderChart()).filter(({ kind }) => hasGatewayApi || kind !== 'GatewayClass'));
   const account = '/api/v1/namespaces/default/serviceaccounts/flotilla';
   const { status } = await server.request('POST', `${account}/token`, { spec: { expirationSeconds: 86_400 } });
   const cluster = await Cluster.prepare({

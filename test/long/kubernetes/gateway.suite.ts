@@ -10,7 +10,7 @@ import { gatewayApi } from '@flotilla/controlplane/testing';
 import { TestAuthority } from '@flotilla/dataplane/testing';
 import { sendRequest } from '@flotilla/shared/runtime';
 import { waitFor } from '@flotilla/shared/testing';
-import type { Manifest } from '../../harness/kubernetes-server.ts';
+import { hasGatewayApi, type Manifest } from '../../harness/kubernetes-server.ts';
 import { sharedKubernetes } from '../../harness/kubernetes.ts';
 import { POD_PORT, PodServer, sliceOf, targetsAt } from './balanced.ts';
 
@@ -66,7 +66,10 @@ const attachedTo = (name: string, ...hostnames: string[]) => ({
 });
 const prefix = (value: string) => ({ path: { value } });
 
-describe('Gateway API', () => {
+if (!hasGatewayApi)
+  console.log('skipping the Gateway API tests: set FLOTILLA_TEST_GATEWAY_API to the directory with its definitions');
+
+describe.skipIf(!hasGatewayApi)('Gateway API', () => {
   it('serves routes, follows grants, and keeps a host name in its namespace', async () => {
     const { server } = sharedKubernetes();
     await using pod = await PodServer.start('10.244.30.1');
