@@ -4,7 +4,7 @@
  */
 import { spawnSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { IS_RELEASE_RUN, waitFor } from '@flotilla/shared/testing';
+import { waitFor } from '@flotilla/shared/testing';
 import { canMakeNetworks, SLOW_POLL } from '../harness/lan.ts';
 import { AWS_TEST_ENVIRONMENT, SteeredCluster } from '../harness/steered-cluster.ts';
 
@@ -70,18 +70,14 @@ describe.skipIf(!isPossible).each(['etcd', 'DynamoDB'] as const)('virtual addres
     },
   };
 
-  // CI tries only one fault with DynamoDB: it has the same lease rules as etcd, but each fault takes twice as long.
-  it.each(database === 'etcd' || IS_RELEASE_RUN ? Object.keys(faults) : ['killed'])(
-    'moves an address away from a node that is %s',
-    async (name) => {
-      const holder = await cluster.holder(WEB);
-      const startedMs = performance.now();
-      const undo = await faults[name]?.(holder);
-      await waitFor('another holder', () => cluster.watch.holders(WEB).some((other) => other !== holder));
-      console.log(`${name}: moved after ${Math.round(performance.now() - startedMs)} ms`);
-      undo?.();
-      await cluster.settled();
-      expect(cluster.watch.overlaps, cluster.watch.events.join('\n')).toEqual([]);
-    },
-  );
+  it.each(Object.keys(faults))('moves an address away from a node that is %s', async (name) => {
+    const holder = await cluster.holder(WEB);
+    const startedMs = performance.now();
+    const undo = await faults[name]?.(holder);
+    await waitFor('another holder', () => cluster.watch.holders(WEB).some((other) => other !== holder));
+    console.log(`${name}: moved after ${Math.round(performance.now() - startedMs)} ms`);
+    undo?.();
+    await cluster.settled();
+    expect(cluster.watch.overlaps, cluster.watch.events.join('\n')).toEqual([]);
+  });
 });

@@ -1,6 +1,6 @@
 /**
  * Upgrades a cluster from the real code of 0.2.0 and 0.3.0 while it holds a virtual address, serves DNS, forwards
- * connections in the kernel and holds a lock. A release run repeats this with the log in etcd.
+ * connections in the kernel and holds a lock, with the built-in log and with the log in etcd.
  */
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { CERTIFICATE_ONE, IS_RELEASE_RUN, waitFor } from '@flotilla/shared/testing';
+import { CERTIFICATE_ONE, waitFor } from '@flotilla/shared/testing';
 import { canMakeNetworks, holdStreams, SLOW_POLL, SPARSE_TRAFFIC_MS, streamAgent } from '../harness/lan.ts';
 import { flotilla, FlotillaProcess, REPOSITORY } from '../harness/process.ts';
 import { hasRelease, CURRENT_FEATURE_LEVEL, releasedCode, RELEASES } from '../harness/released-code.ts';
@@ -39,7 +39,7 @@ const LISTENERS = [
 ];
 
 const VERSIONS = ['0.2.0', '0.3.0'] as const;
-const LOGS = IS_RELEASE_RUN ? ['the built-in log', 'etcd'] : ['the built-in log'];
+const LOGS = ['the built-in log', 'etcd'];
 const CASES = VERSIONS.flatMap((version) => LOGS.map((log) => [version, log] as const));
 
 const isPossible =
