@@ -40,7 +40,7 @@ describe.skipIf(!isPossible)('nodes managed by Pacemaker', () => {
   afterEach(() => cluster.collectLogs());
   afterAll(() => cluster?.remove());
 
-  it('puts a node into standby and back without failing a request', async () => {
+  async function standByWithoutFailedRequests(): Promise<void> {
     const drain = '/v1/members/n2/drain';
     const pid = await cluster.pid('n2');
     await cluster.client.startTraffic(`http://${WEB}/`);
@@ -56,18 +56,18 @@ describe.skipIf(!isPossible)('nodes managed by Pacemaker', () => {
     expect(failed, [...cluster.watch.events, ...failures].join('\n')).toEqual({});
     expect(answered).toBeGreaterThan(0);
     expect(cluster.watch.overlaps).toEqual([]);
-  });
+  }
 
-  // These two tests mostly wait for timers, and use different nodes and addresses.
-  it.concurrent('restarts a killed node through Pacemaker', async () => {
+  async function restartKilledNode(): Promise<void> {
     const pid = await cluster.pid('n2');
     await cluster.on('n2', `kill -9 ${pid}`);
     await cluster.until('another process', async () => !['', pid].includes(await cluster.pid('n2')));
     await cluster.allReady();
     await cluster.heldBy('n2', WEB);
-  });
+  }
 
-  it.concurrent('yields an address to Pacemaker and takes it back when that resource is deleted', async () => {
+  /** Flotilla takes the address back when the Pacemaker resource is deleted. */
+  async function yieldAddressToPacemaker(): Promise<void> {
     await cluster.heldBy('n3', BOTH);
     await cluster.runDocumented('n1', 'pcs resource create web-ip');
     await cluster.on('n1', 'pcs constraint location web-ip prefers n1');
@@ -78,5 +78,11 @@ describe.skipIf(!isPossible)('nodes managed by Pacemaker', () => {
     await cluster.heldBy('n1', BOTH);
     await cluster.on('n1', 'pcs resource delete web-ip');
     await cluster.heldBy('n3', BOTH);
+  }
+
+  it('puts a node into standby and back, restarts it after a kill, and yields an address to Pacemaker', async () => {
+    await standByWithoutFailedRequests();
+    // These steps mostly wait for timers, and use different nodes and addresses.
+    await Promise.all([restartKilledNode(), yieldAddressToPacemaker()]);
   });
 });

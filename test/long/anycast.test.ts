@@ -2,7 +2,7 @@
  * Tests anycast addresses behind real ECMP routers: FRR and BIRD as BGP neighbors of the nodes, and BIRD as a sidecar
  * that announces the addresses instead of Flotilla.
  */
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { BgpNeighborStatus } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { AnycastCluster, NODES } from '../harness/anycast-cluster.ts';
@@ -79,15 +79,37 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
   let router: FrrRouter | BirdRouter;
   beforeAll(async () => {
     cluster = new AnycastCluster();
-    router = new FrrRouter(cluster.router, FRR_CONFIG);
-    router.start();
-    await cluster.start({ addresses, bgp });
-    await waitForAllHops();
+    await cluster.start({ addresses });
+  });
+  // A drain is refused until the replicated state lists the other nodes as ready.
+  beforeEach(async () => {
+    for (const name of NODES) {
+      await waitFor(
+        `${name} to list every node as ready`,
+        async () => {
+          const { body } = await cluster.call(name, 'GET', '/v1/members');
+          return (body as { items: { alive: boolean; ready: boolean }[] }).items.every(
+            ({ alive, ready }) => alive && ready,
+          );
+        },
+        WAIT,
+      );
+    }
   });
   afterAll(async () => {
     await router?.remove();
     cluster?.remove();
   });
+
+  /** Ends all BGP sessions, replaces the router, and then applies the steering settings. */
+  async function useRouter(next: FrrRouter | BirdRouter, steering: object): Promise<void> {
+    await router?.remove();
+    router = next;
+    await cluster.configure({ addresses });
+    router.start();
+    await waitFor('the router', () => router.isListening(), WAIT);
+    await cluster.configure(steering);
+  }
 
   function waitForHops(ip: string, wanted: readonly string[]): Promise<boolean> {
     const matches = (): boolean => router.hops(ip).join() === wanted.join();
@@ -123,108 +145,118 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
     for (const name of NODES) await waitFor(`the session of ${name}`, () => isUp(name), WAIT);
   }
 
-  it('announces anycast addresses from every node and reports the BGP sessions', async () => {
-    await waitForSessions();
-    await waitForHops(V6, HOPS_V6);
-    const { body } = await cluster.call('n1', 'GET', '/metrics');
-    expect(body).toContain('flotilla_bgp_session_up{neighbor="10.77.0.4"} 1');
-    const { within } = cluster.lan.machine('n1');
-    const steeringOutput = async () => (await flotilla(['steering', '--server', '10.77.0.1:7400'], { within })).stdout;
-    const rows = /^n\d +10\.77\.0\.4 +65000 +established/gm;
-    await waitFor(
-      'the sessions of all nodes',
-      async () => (await steeringOutput()).match(rows)?.length === NODES.length,
-    );
-  });
-
-  it('withdraws and restores the routes of a drained node without failed requests or connections', () =>
-    withClients(async () => {
-      await setDrained('n1', true);
-      await waitForHops(V4, HOPS_V4.slice(1));
-      const isOff = (): boolean => !cluster.hasAddress('n1', V4);
-      await waitFor('the address to be removed', isOff, WAIT);
-      await setDrained('n1', false);
+  describe('with FRR', () => {
+    beforeAll(() => useRouter(new FrrRouter(cluster.router, FRR_CONFIG), { addresses, bgp }));
+    beforeEach(async () => {
+      await waitForSessions();
       await waitForAllHops();
-    }));
-
-  /** Returns the number of echo connections on a node. */
-  async function streamsOn(name: string): Promise<number> {
-    const { body } = await cluster.call(name, 'GET', '/metrics');
-    return Number(/^flotilla_connections\{listener="echo"\} (\d+)/m.exec(String(body))?.[1] ?? 0);
-  }
-
-  it("breaks only the stopping node's own connections and fails no request", async () => {
-    // Longer than any other wait during shutdown.
-    await cluster.configure({ addresses, bgp: { ...bgp, gracefulShutdownMs: GRACEFUL_MS } });
-    // A linearizable read returns only after n2 has applied the change.
-    expect((await cluster.call('n2', 'GET', '/v1/config')).body).toMatchObject({
-      steering: { bgp: { gracefulShutdownMs: GRACEFUL_MS } },
     });
-    const endStreams = await cluster.holdStreams(V4, STREAMS);
-    const ownStreams = await streamsOn('n2');
-    await cluster.client.startTraffic(`http://${V4}/`, SPARSE_TRAFFIC_MS);
-    const startMs = performance.now();
-    const ended = cluster.node('n2').end();
-    await waitFor('the address to be removed', () => !cluster.hasAddress('n2', V4), WAIT);
-    expect(performance.now() - startMs, 'the node waits for gracefulShutdownMs').toBeGreaterThan(GRACEFUL_MS);
-    await ended;
-    await cluster.configure({ addresses, bgp });
-    await waitForHops(V4, ['10.77.0.1', '10.77.0.3']);
-    expect((await cluster.client.stopTraffic()).failed).toEqual({});
-    const { opened, broken } = await endStreams();
-    expect([opened, Object.values(broken).reduce((sum, count) => sum + count, 0)]).toEqual([STREAMS, ownStreams]);
-    cluster.node('n2').start();
-    await cluster.ready();
-    await waitForAllHops();
-  });
 
-  it('withdraws the routes of a killed node without waiting for the hold time', async () => {
-    async function killAndRestart(): Promise<void> {
-      const ended = cluster.node('n3').end('SIGKILL');
-      await waitForHops(V4, HOPS_V4.slice(0, 2));
+    it('announces anycast addresses from every node and reports the BGP sessions', async () => {
+      await waitForHops(V6, HOPS_V6);
+      const { body } = await cluster.call('n1', 'GET', '/metrics');
+      expect(body).toContain('flotilla_bgp_session_up{neighbor="10.77.0.4"} 1');
+      const { within } = cluster.lan.machine('n1');
+      const steeringOutput = async () =>
+        (await flotilla(['steering', '--server', '10.77.0.1:7400'], { within })).stdout;
+      const rows = /^n\d +10\.77\.0\.4 +65000 +established/gm;
+      await waitFor(
+        'the sessions of all nodes',
+        async () => (await steeringOutput()).match(rows)?.length === NODES.length,
+      );
+    });
+
+    it('withdraws and restores the routes of a drained node without failed requests or connections', () =>
+      withClients(async () => {
+        await setDrained('n1', true);
+        await waitForHops(V4, HOPS_V4.slice(1));
+        const isOff = (): boolean => !cluster.hasAddress('n1', V4);
+        await waitFor('the address to be removed', isOff, WAIT);
+        await setDrained('n1', false);
+        await waitForAllHops();
+      }));
+
+    /** Returns the number of echo connections on a node. */
+    async function streamsOn(name: string): Promise<number> {
+      const { body } = await cluster.call(name, 'GET', '/metrics');
+      return Number(/^flotilla_connections\{listener="echo"\} (\d+)/m.exec(String(body))?.[1] ?? 0);
+    }
+
+    it("breaks only the stopping node's own connections and fails no request", async () => {
+      // Longer than any other wait during shutdown.
+      await cluster.configure({ addresses, bgp: { ...bgp, gracefulShutdownMs: GRACEFUL_MS } });
+      // A linearizable read returns only after n2 has applied the change.
+      expect((await cluster.call('n2', 'GET', '/v1/config')).body).toMatchObject({
+        steering: { bgp: { gracefulShutdownMs: GRACEFUL_MS } },
+      });
+      const endStreams = await cluster.holdStreams(V4, STREAMS);
+      const ownStreams = await streamsOn('n2');
+      await cluster.client.startTraffic(`http://${V4}/`, SPARSE_TRAFFIC_MS);
+      const startMs = performance.now();
+      const ended = cluster.node('n2').end();
+      await waitFor('the address to be removed', () => !cluster.hasAddress('n2', V4), WAIT);
+      expect(performance.now() - startMs, 'the node waits for gracefulShutdownMs').toBeGreaterThan(GRACEFUL_MS);
       await ended;
-      cluster.node('n3').start();
+      await cluster.configure({ addresses, bgp });
+      await waitForHops(V4, ['10.77.0.1', '10.77.0.3']);
+      expect((await cluster.client.stopTraffic()).failed).toEqual({});
+      const { opened, broken } = await endStreams();
+      expect([opened, Object.values(broken).reduce((sum, count) => sum + count, 0)]).toEqual([STREAMS, ownStreams]);
+      cluster.node('n2').start();
       await cluster.ready();
       await waitForAllHops();
-    }
-    // A session keeps the hold time with which it was opened, so the second kill hits one with the long hold time.
-    await cluster.configure({ addresses, bgp: { ...bgp, holdMs: LONG_HOLD_MS } });
-    await killAndRestart();
-    await cluster.configure({ addresses, bgp });
-    await killAndRestart();
-    expect(router.hops(V4)).toEqual(HOPS_V4);
-  });
+    });
 
-  it('withdraws the routes of a paused node', async () => {
-    cluster.node('n1').signal('SIGSTOP');
-    await waitForHops(V4, HOPS_V4.slice(1));
-    cluster.node('n1').signal('SIGCONT');
-    await waitForAllHops();
-  });
+    it('withdraws the routes of a killed node without waiting for the hold time', async () => {
+      async function killAndRestart(): Promise<void> {
+        const ended = cluster.node('n3').end('SIGKILL');
+        await waitForHops(V4, HOPS_V4.slice(0, 2));
+        await ended;
+        cluster.node('n3').start();
+        await cluster.ready();
+        await waitForAllHops();
+      }
+      // A session keeps the hold time with which it was opened, so the second kill hits one with the long hold time.
+      await cluster.configure({ addresses, bgp: { ...bgp, holdMs: LONG_HOLD_MS } });
+      await killAndRestart();
+      await cluster.configure({ addresses, bgp });
+      await killAndRestart();
+      expect(router.hops(V4)).toEqual(HOPS_V4);
+    });
 
-  it('reports lost BGP sessions and announces again when the router returns', async () => {
-    await router.end();
-    const isReported = async (): Promise<boolean> => {
-      const { body } = await cluster.call('n1', 'GET', '/v1/steering');
-      const { nodes } = body as { nodes: { bgp: { established: boolean; reason: string }[] }[] };
-      const down = nodes.flatMap(({ bgp }) => bgp.filter(({ established, reason }) => !established && reason !== ''));
-      return down.length === NODES.length;
-    };
-    await waitFor('the reasons of all nodes', isReported, WAIT);
-    const { items } = (await cluster.call('n1', 'GET', '/v1/events')).body as { items: readonly object[] };
-    const summary = expect.stringMatching(/^BGP session with 10.77.0.4 ended: ./);
-    for (const target of NODES) expect(items).toContainEqual(expect.objectContaining({ target, summary }));
-    router.start();
-    await waitForSessions();
-    await waitForAllHops();
+    it('withdraws the routes of a paused node', async () => {
+      cluster.node('n1').signal('SIGSTOP');
+      await waitForHops(V4, HOPS_V4.slice(1));
+      cluster.node('n1').signal('SIGCONT');
+      await waitForAllHops();
+    });
+
+    it('reports lost BGP sessions and announces again when the router returns', async () => {
+      const events = async () => ((await cluster.call('n1', 'GET', '/v1/events')).body as { items: object[] }).items;
+      const earlier = new Set((await events()).map((event) => JSON.stringify(event)));
+      await router.end();
+      const isReported = async (): Promise<boolean> => {
+        const { body } = await cluster.call('n1', 'GET', '/v1/steering');
+        const { nodes } = body as { nodes: { bgp: { established: boolean; reason: string }[] }[] };
+        const down = nodes.flatMap(({ bgp }) => bgp.filter(({ established, reason }) => !established && reason !== ''));
+        return down.length === NODES.length;
+      };
+      await waitFor('the reasons of all nodes', isReported, WAIT);
+      const summary = expect.stringMatching(/^BGP session with 10.77.0.4 ended: ./);
+      await waitFor('an event from every node', async () => {
+        const items = (await events()).filter((event) => !earlier.has(JSON.stringify(event)));
+        for (const target of NODES) expect(items).toContainEqual(expect.objectContaining({ target, summary }));
+        return true;
+      });
+      router.start();
+      await waitForSessions();
+      await waitForAllHops();
+    });
   });
 
   it('announces to BIRD with a separate session for IPv6', async () => {
-    await router.remove();
-    router = new BirdRouter(cluster.router, BIRD_CONFIG);
-    router.start();
     const neighbors = [...bgp.neighbors, { address: 'fd77::4', asn: 65_000 }];
-    await cluster.configure({ addresses, bgp: { ...bgp, neighbors } });
+    await useRouter(new BirdRouter(cluster.router, BIRD_CONFIG), { addresses, bgp: { ...bgp, neighbors } });
     await waitForAllHops();
     await waitForHops(V6, HOPS_V6);
     await withClients(async () => {
@@ -237,10 +269,7 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
   });
 
   it('works without BGP settings if a sidecar daemon announces the loopback addresses', async () => {
-    await cluster.configure({ addresses });
-    await router.remove();
-    router = new FrrRouter(cluster.router, FRR_CONFIG);
-    router.start();
+    await useRouter(new FrrRouter(cluster.router, FRR_CONFIG), { addresses });
     const daemons = NODES.map((name, index) => new BirdRouter(cluster.lan.machine(name), sidecarConfig(index)));
     for (const daemon of daemons) daemon.start();
     await waitForAllHops();
@@ -271,50 +300,43 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
       await waitFor(`BFD of ${name}`, async () => (await sessionOf(name))?.bfd === 'up', WAIT);
     }
 
-    it.each([
-      { name: 'FRR', create: () => new FrrRouter(cluster.router, FRR_FABRIC), show: `show ip bgp ${V4}/32` },
-      { name: 'BIRD', create: () => new BirdRouter(cluster.router, BIRD_FABRIC), show: `show route ${V4}/32 all` },
-    ])(
-      'peers with $name, which drops an unreachable node through BFD before the hold time',
-      async ({ create, show }) => {
-        await router.remove();
-        await cluster.configure({ addresses });
-        router = create();
-        router.start();
-        await waitFor('the router', () => router.isListening(), WAIT);
-        await cluster.configure({ addresses, bgp: fabric });
-        await waitForHops(V4, FABRIC_V4);
-        for (const name of NODES) await waitForBfd(name);
-        await waitFor('IPv6 routes of all nodes', () => router.hops(V6).length === 3, WAIT);
-        const hasAttributes = (): boolean => /65011 65011\n[^]*(metric|BGP\.med:) 7\b/.test(router.query(show));
-        await waitFor('the prepended path and the MED', hasAttributes, WAIT);
+    /** The router drops an unreachable node through BFD, before the hold time. `show` is its query for the route. */
+    async function peerAndCutLink(next: FrrRouter | BirdRouter, show: string): Promise<void> {
+      await useRouter(next, { addresses, bgp: fabric });
+      await waitForHops(V4, FABRIC_V4);
+      for (const name of NODES) await waitForBfd(name);
+      await waitFor('IPv6 routes of all nodes', () => router.hops(V6).length === 3, WAIT);
+      const hasAttributes = (): boolean => /65011 65011\n[^]*(metric|BGP\.med:) 7\b/.test(router.query(show));
+      await waitFor('the prepended path and the MED', hasAttributes, WAIT);
 
-        // The BGP session of n3 uses its own link, so cutting it does not affect n3's cluster membership.
-        const firewall = (command: string) => run('ip', ['netns', 'exec', cluster.router.namespace, 'nft', command]);
-        firewall('table inet cut { chain input { type filter hook input priority 0; iifname "link0" drop; }; }');
-        await waitForHops(V4, FABRIC_V4.slice(0, 2));
-        const hasNoticed = async () => (await sessionOf('n3'))?.state !== 'established';
-        await waitFor('n3 to end its session', hasNoticed, WAIT);
-        firewall('delete table inet cut');
-      },
-    );
+      // The BGP session of n3 uses its own link, so cutting it does not affect n3's cluster membership.
+      const firewall = (command: string) => run('ip', ['netns', 'exec', cluster.router.namespace, 'nft', command]);
+      firewall('table inet cut { chain input { type filter hook input priority 0; iifname "link0" drop; }; }');
+      await waitForHops(V4, FABRIC_V4.slice(0, 2));
+      const hasNoticed = async () => (await sessionOf('n3'))?.state !== 'established';
+      await waitFor('n3 to end its session', hasNoticed, WAIT);
+      firewall('delete table inet cut');
+    }
 
-    it('announces the routes again when the next hop changes', async () => {
+    async function announceChangedNextHop(): Promise<void> {
       cluster.ip('n1', 'addr add fd77::11/64 dev eth0 nodad');
       cluster.ip('n1', 'addr del fd77::1/64 dev eth0');
       await waitFor('the new next hop', () => router.hops(V6).includes('fd77::11'), WAIT);
-    });
+      cluster.ip('n1', 'addr add fd77::1/64 dev eth0 nodad');
+      cluster.ip('n1', 'addr del fd77::11/64 dev eth0');
+      await waitFor('the previous next hop', () => router.hops(V6).includes('fd77::1'), WAIT);
+    }
 
-    it('announces a single-holder address and moves it to a node that has a BGP session', async () => {
+    async function moveSingleHolderAddressToNodeWithSession(): Promise<void> {
       const all = [...addresses, { name: 'db', address: `${SINGLE}/24`, prefer: ['n2', 'n1'] }];
       await cluster.configure({ addresses: all, bgp: { ...fabric, announce: ['db'] } });
       await waitForHops(SINGLE, ['10.77.0.2']);
       const neighbors = fabric.neighbors.slice(0, 1);
       await cluster.configure({ addresses: all, bgp: { ...fabric, neighbors, announce: ['db'] } });
       await waitForHops(SINGLE, ['10.77.0.1']);
-    });
+    }
 
-    it('refuses to drain the last node that announces an address unless forced', async () => {
+    async function refuseToDrainLastAnnouncerUnlessForced(): Promise<void> {
       const isRefused = async (): Promise<boolean> => {
         const { status, body } = await cluster.call('n2', 'PUT', '/v1/members/n1/drain');
         // On a starved machine, n1 can lose its routes briefly, and the drain is then accepted.
@@ -323,6 +345,15 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
       };
       await waitFor('the refusal', isRefused, WAIT);
       expect((await cluster.call('n2', 'PUT', '/v1/members/n1/drain?force=true')).status).toBe(200);
+      await setDrained('n1', false);
+    }
+
+    it('peers with FRR and BIRD, and follows changes of links, next hops and neighbors', async () => {
+      await peerAndCutLink(new FrrRouter(cluster.router, FRR_FABRIC), `show ip bgp ${V4}/32`);
+      await peerAndCutLink(new BirdRouter(cluster.router, BIRD_FABRIC), `show route ${V4}/32 all`);
+      await announceChangedNextHop();
+      await moveSingleHolderAddressToNodeWithSession();
+      await refuseToDrainLastAnnouncerUnlessForced();
     });
   });
 });

@@ -61,7 +61,7 @@ async function resumesEverywhere(): Promise<boolean> {
   return resumed.slice(1).every(Boolean);
 }
 
-it('serves a certificate on nodes with the encryption key and reports the missing key on the other', async () => {
+async function serveOnlyOnNodesWithTheKey(): Promise<void> {
   const [first, second, keyless] = ['n1', 'n2', 'n3'].map((id) => cluster.node(id)) as [
     ClusterNode,
     ClusterNode,
@@ -83,9 +83,9 @@ it('serves a certificate on nodes with the encryption key and reports the missin
   await keyless.process.waitForOutput(reason);
   expect(await servedName(keyless)).toBeNull();
   await cluster.converge();
-});
+}
 
-it('serves the certificate once the node is given the encryption key', async () => {
+async function serveOnceTheLastNodeHasTheKey(): Promise<void> {
   const keyless = cluster.node('n3');
   await keyless.process.end();
   appendFileSync(keyless.settingsFile, `keyFile: ${keyFile}\n`);
@@ -93,9 +93,9 @@ it('serves the certificate once the node is given the encryption key', async () 
   await keyless.waitReady();
   expect(await servedName(keyless)).toBe('one.example');
   await waitFor('sessions to resume on all nodes', resumesEverywhere);
-});
+}
 
-it('leaves no plaintext private key on disk or in the logs', () => {
+function expectNoPlaintextOnDiskOrInLogs(): void {
   const files = readdirSync(cluster.directory, { recursive: true, withFileTypes: true }).filter((entry) =>
     entry.isFile(),
   );
@@ -103,9 +103,9 @@ it('leaves no plaintext private key on disk or in the logs', () => {
   expect(texts.some((text) => text.includes('SEALED PRIVATE KEY'))).toBe(true);
   for (const text of [...texts, ...cluster.nodes.map(({ process }) => process.output)])
     expect(text.includes(KEY_FRAGMENT)).toBe(false);
-});
+}
 
-it('rotates the encryption key with a rolling restart and a reseal', async () => {
+async function rotateWithRestartsAndReseal(): Promise<void> {
   const servers = { FLOTILLA_SERVER: cluster.nodes.map(({ api }) => api).join(',') };
   const restartAll = async (): Promise<void> => {
     for (const node of cluster.nodes) {
@@ -122,4 +122,11 @@ it('rotates the encryption key with a rolling restart and a reseal', async () =>
   await restartAll();
   for (const node of cluster.nodes) expect(await servedName(node)).toBe('one.example');
   await waitFor('sessions to resume on all nodes', resumesEverywhere);
+}
+
+it('serves a certificate only with the encryption key, stores no plaintext, and rotates the key', async () => {
+  await serveOnlyOnNodesWithTheKey();
+  await serveOnceTheLastNodeHasTheKey();
+  expectNoPlaintextOnDiskOrInLogs();
+  await rotateWithRestartsAndReseal();
 });

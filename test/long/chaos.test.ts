@@ -10,6 +10,7 @@ import type { ClusterNode } from '../harness/cluster.ts';
 import { THIN_PAUSE_MS, Traffic } from '../harness/traffic.ts';
 import { Writer } from '../harness/writer.ts';
 import type { WriterReport } from '../harness/writer.ts';
+import { SCENARIO_TIMEOUT_MS } from '../harness/scenario-timeout.ts';
 
 const KILLS = rounds(2, 10);
 const RESPONSES_MIN_COUNT = rounds(400, 1_000);
@@ -53,22 +54,22 @@ function expectNoErrors(): void {
   expect({ failed, wrong, errors }).toEqual({ failed: 0, wrong: 0, errors: [] });
 }
 
-it('keeps serving requests and writes while the leader is killed repeatedly', async () => {
+async function killLeaders(): Promise<void> {
   for (let kill = 0; kill < KILLS; kill += 1) {
     await killAndRestart(await cluster.leader(), nextWrite);
     expectNoErrors();
   }
-});
+}
 
-it('keeps serving requests and writes while followers are killed repeatedly', async () => {
+async function killFollowers(): Promise<void> {
   for (let kill = 0; kill < KILLS; kill += 1) {
     const followers = await cluster.followers();
     await killAndRestart(followers[kill % followers.length]!, nextWrite);
     expectNoErrors();
   }
-});
+}
 
-it('keeps serving requests while a backend is killed and restarted', async () => {
+async function killBackend(): Promise<void> {
   const [, backend] = cluster.backends;
   const verdict = async (): Promise<string> => {
     const { body } = await cluster.nodes[0]!.call('GET', '/v1/health');
@@ -81,9 +82,9 @@ it('keeps serving requests while a backend is killed and restarted', async () =>
   const before = traffic.report().okByBackend[backend!.id] ?? 0;
   await waitFor('traffic to it again', () => (traffic.report().okByBackend[backend!.id] ?? 0) > before + 10);
   expectNoErrors();
-});
+}
 
-it('has every acknowledged write and equal digests on all nodes after the kills', async () => {
+async function expectEveryAcknowledgedWrite(): Promise<void> {
   await waitFor('enough responses', () => traffic.okCount > RESPONSES_MIN_COUNT);
   const reports = await Promise.all(writers.map((writer) => writer.stop()));
   const report = await traffic.stop();
@@ -110,8 +111,7 @@ it('has every acknowledged write and equal digests on all nodes after the kills'
       expect([...possible], `${node.id}: weight of ${id}`).toContain(backend.body.weight);
     }
   }
-  await expectEqualDigests();
-});
+}
 
 /** Checks that the nodes' recent digests match at every index they have in common. */
 async function expectEqualDigests(): Promise<void> {
@@ -141,3 +141,13 @@ function summary(reports: readonly WriterReport[]): string {
     `worst ${Math.round(sorted.at(-1) ?? 0)} ms; traffic:`
   );
 }
+
+it('fails no request and loses no write while leaders, followers and a backend are killed', {
+  timeout: SCENARIO_TIMEOUT_MS,
+}, async () => {
+  await killLeaders();
+  await killFollowers();
+  await killBackend();
+  await expectEveryAcknowledgedWrite();
+  await expectEqualDigests();
+});

@@ -11,6 +11,7 @@ import type { OpenBrowser } from '../harness/browser.ts';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
 import { Traffic } from '../harness/traffic.ts';
+import { SCENARIO_TIMEOUT_MS } from '../harness/scenario-timeout.ts';
 
 type Column = readonly (number | null)[];
 
@@ -20,11 +21,13 @@ const TRAFFIC_PAUSE_MS = rounds(300, 25);
 const HIDDEN_STEPS = 4;
 let cluster: Cluster;
 let traffic: Traffic;
-let browser: OpenBrowser | undefined;
+let browser: OpenBrowser;
+if (!hasBrowser) console.log('skipping the chart tests: they require Chromium');
 beforeAll(async () => {
+  if (!hasBrowser) return;
   cluster = await Cluster.start();
   traffic = new Traffic({ targets: targetsOf(cluster.nodes), pauseMs: TRAFFIC_PAUSE_MS }).start();
-  if (hasBrowser) browser = await openBrowser();
+  browser = await openBrowser();
 });
 afterAll(async () => {
   await traffic?.stop();
@@ -52,7 +55,7 @@ interface OpenPage {
 }
 
 async function openCharts(node: ClusterNode): Promise<OpenPage> {
-  const page = await browser!.context.newPage();
+  const page = await browser.context.newPage();
   const errors: string[] = [];
   page.on('pageerror', (error) => errors.push(error.message));
   page.on('console', (message) => {
@@ -63,10 +66,9 @@ async function openCharts(node: ClusterNode): Promise<OpenPage> {
   return { page, errors };
 }
 
-let before: TrafficSeries;
-it('reports traffic per node and per backend', async () => {
+async function reportTrafficPerNodeAndBackend(): Promise<TrafficSeries> {
   const [n1, n2] = cluster.nodes as [ClusterNode, ClusterNode];
-  before = await waitFor(
+  const before = await waitFor(
     'two samples of all nodes',
     async () => {
       const result = await series(n1);
@@ -86,11 +88,12 @@ it('reports traffic per node and per backend', async () => {
   const alone = await series(n1, `?node=n2&pool=api&backend=b1&since=${since}`);
   expect(alone.nodes.map(({ id }) => id)).toEqual(['n2']);
   expect(alone.total.requests[0]).toBeLessThan(last(before.total.requests)!);
-});
+  return before;
+}
 
-it("keeps a dead node's earlier samples and shows the others taking over", async () => {
+/** The dead node's earlier samples remain, and the other nodes take over its share. */
+async function killNode(before: TrafficSeries): Promise<void> {
   const [n1, , n3] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
-  if (browser !== undefined) early = await openCharts(n1);
   // A node stores the samples of its peers half a step after they were taken.
   await waitFor('the next sample', async () => (await series(n1)).lastMs > before.lastMs, WAIT_OPTIONS);
   traffic.markDown('n3');
@@ -108,34 +111,32 @@ it("keeps a dead node's earlier samples and shows the others taking over", async
   expect([lost.error, last(lost.share)]).toEqual(['down', null]);
   expect(samples(lost.requests).length).toBeGreaterThanOrEqual(2);
   expect(last(during.total.requests)).toBeGreaterThan(0);
-});
+}
 
-let early: OpenPage;
-it.runIf(hasBrowser)(
-  'shows the node failure in old and newly opened dashboards, with keyboard navigation',
-  async () => {
-    const late = await openCharts(cluster.nodes[1]!);
-    for (const { page } of [early, late]) {
-      await page.locator('#charts button', { hasText: /n3.*down/ }).waitFor();
-      await page.locator('#charts button', { hasText: /n1 [45]\d %/ }).waitFor();
-    }
-    const { page } = late;
-    await page.locator('#charts button', { hasText: 'Table' }).click();
-    const row = page.locator('.chart-table tr', { hasText: 'n3' });
-    await row.filter({ hasText: '–' }).waitFor();
-    await page.getByRole('slider').first().focus();
-    await waitFor('the moment before the loss', async () => {
-      await page.keyboard.press('ArrowLeft');
-      return /\d %/.test((await row.textContent()) ?? '');
-    });
-    await page.keyboard.press('Escape');
-    await row.filter({ hasText: '–' }).waitFor();
-    expect([...early.errors, ...late.errors]).toEqual([]);
-    await page.close();
-  },
-);
+/** Both an open dashboard and a new one show the failure, and the keyboard reaches the time before it. */
+async function showFailureInDashboards(early: OpenPage): Promise<void> {
+  const late = await openCharts(cluster.nodes[1]!);
+  for (const { page } of [early, late]) {
+    await page.locator('#charts button', { hasText: /n3.*down/ }).waitFor();
+    await page.locator('#charts button', { hasText: /n1 [45]\d %/ }).waitFor();
+  }
+  const { page } = late;
+  await page.locator('#charts button', { hasText: 'Table' }).click();
+  const row = page.locator('.chart-table tr', { hasText: 'n3' });
+  await row.filter({ hasText: '–' }).waitFor();
+  await page.getByRole('slider').first().focus();
+  await waitFor('the moment before the loss', async () => {
+    await page.keyboard.press('ArrowLeft');
+    return /\d %/.test((await row.textContent()) ?? '');
+  });
+  await page.keyboard.press('Escape');
+  await row.filter({ hasText: '–' }).waitFor();
+  expect([...early.errors, ...late.errors]).toEqual([]);
+  await page.close();
+}
 
-it('shows a gap for a restarted node, and no spike from its counter reset', async () => {
+/** The restarted node has a gap, and no spike from its counter reset. */
+async function restartNode(before: TrafficSeries): Promise<void> {
   const [n1, , n3] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
   n3.process.start();
   await n3.waitReady();
@@ -152,9 +153,9 @@ it('shows a gap for a restarted node, and no spike from its counter reset', asyn
   expect(error).toBe(null);
   expect(requests.lastIndexOf(null)).toBeGreaterThan(requests.findIndex((value) => value !== null));
   expect(Math.max(...samples(requests))).toBeLessThan(10 * Math.max(...samples(before.total.requests)));
-});
+}
 
-it.runIf(hasBrowser)('marks a leader change, a configuration change and a drain on the charts', async () => {
+async function markLeaderChangeConfigurationAndDrain({ page }: OpenPage): Promise<void> {
   await cluster.waitAllListedReady();
   const leader = await cluster.leader();
   const [n1, n2] = cluster.nodes as [ClusterNode, ClusterNode];
@@ -167,17 +168,16 @@ it.runIf(hasBrowser)('marks a leader change, a configuration change and a drain 
     const { status, body: result } = await n1.call(method, path, { body });
     expect(status, JSON.stringify(result)).toBe(200);
   }
-  const { page } = early;
   await page.getByRole('button', { name: 'Enlarge: Requests per second' }).click();
   const marks = page.getByRole('dialog').getByRole('option');
   for (const name of [`${next.id} was elected leader`, 'b1: weight 100 → 50', 'n3 drained'])
     await marks.filter({ hasText: name }).last().waitFor();
   await page.keyboard.press('Escape');
   await n1.call('DELETE', '/v1/members/n3/drain');
-});
+}
 
-it.runIf(hasBrowser)('requests no samples while the tab is hidden, and fills them in afterwards', async () => {
-  const { page, errors } = early;
+/** A hidden tab requests no samples, and fills them in afterwards. */
+async function hideTab({ page, errors }: OpenPage): Promise<void> {
   // A headless browser never hides its tabs.
   const setHidden = (value: boolean) =>
     page.evaluate(`Object.defineProperty(document, 'hidden', { value: ${value}, configurable: true });
@@ -196,11 +196,26 @@ it.runIf(hasBrowser)('requests no samples while the tab is hidden, and fills the
     expect(await cursor.getAttribute('aria-valuetext')).toMatch(/: Total [1-9]/);
   }
   expect(errors).toEqual([]);
-});
+}
 
-it('does not change past samples', async () => {
+async function expectPastSamplesUnchanged(before: TrafficSeries): Promise<void> {
   const now = await series(cluster.nodes[0]!);
   const stepsSince = (now.lastMs - before.lastMs) / now.stepMs;
   for (const id of ['n1', 'n2'])
     expect(seriesOf(now, id).requests.slice(0, -stepsSince)).toEqual(seriesOf(before, id).requests.slice(stepsSince));
-});
+}
+
+it.runIf(hasBrowser)(
+  'charts the traffic before, during and after the failure of a node',
+  { timeout: SCENARIO_TIMEOUT_MS },
+  async () => {
+    const before = await reportTrafficPerNodeAndBackend();
+    const early = await openCharts(cluster.nodes[0]!);
+    await killNode(before);
+    await showFailureInDashboards(early);
+    await restartNode(before);
+    await markLeaderChangeConfigurationAndDrain(early);
+    await hideTab(early);
+    await expectPastSamplesUnchanged(before);
+  },
+);

@@ -4,10 +4,11 @@
  */
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { expectIncidents, waitFor } from '@flotilla/shared/testing';
 import { Cluster, type ClusterNode, targetsOf } from '../harness/cluster.ts';
 import { THIN_PAUSE_MS, Traffic } from '../harness/traffic.ts';
+import { SCENARIO_TIMEOUT_MS } from '../harness/scenario-timeout.ts';
 
 /** Sized for a busy machine. Healing normally takes a few seconds. */
 const HEAL_TIMEOUT_MS = 60_000;
@@ -25,7 +26,6 @@ beforeAll(async () => {
   const document = (await node!.call('GET', '/v1/config')).body as object;
   await node!.call('PUT', '/v1/config?wait=all', { body: { ...document, settings } });
 });
-beforeEach(() => expectIncidents('divergence', 'quarantine'));
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 const reasonsOf = async (node: ClusterNode): Promise<string> =>
@@ -73,7 +73,8 @@ async function waitUntilHealed(node: ClusterNode, oldIncarnation: string): Promi
 
 const incarnationOf = async (node: ClusterNode): Promise<string> => (await node.status()).node.incarnation;
 
-it('fences a diverged follower, which rejects reads and writes and then rejoins', async () => {
+/** The fenced follower rejects reads and writes, and then rejoins. */
+async function fenceAndHealFollower(): Promise<void> {
   const leader = await cluster.leader();
   const [diverged] = (await cluster.followers()) as [ClusterNode];
   const oldIncarnation = await incarnationOf(diverged);
@@ -107,9 +108,10 @@ it('fences a diverged follower, which rejects reads and writes and then rejoins'
   expect(readdirSync(join(cluster.directory, diverged.id)).join()).toContain('raft.fenced-');
   expect((await leader.call('PATCH', '/v1/pools/api/backends/b1?wait=all', { body: { weight: 50 } })).status).toBe(200);
   expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, errors: [] });
-});
+}
 
-it('keeps a node fenced after a second divergence in a day, until it rejoins with an empty disk', async () => {
+/** After a second divergence in a day, a node stays fenced until it rejoins with an empty disk. */
+async function divergeAgain(): Promise<void> {
   const leader = await cluster.leader();
   const diverged = await healedBefore(leader);
   await corruptAndWait(diverged);
@@ -127,7 +129,7 @@ it('keeps a node fenced after a second divergence in a day, until it rejoins wit
   await again.waitReady();
   (cluster.nodes as ClusterNode[]).splice(cluster.nodes.indexOf(diverged), 1);
   await cluster.converge();
-});
+}
 
 /** The log messages for each step of healing. The last one comes after the node's restart. */
 const STEPS = [
@@ -139,7 +141,8 @@ const STEPS = [
   'healed: using',
 ];
 
-it('deposes a diverged leader, which heals even if it is killed at every step', async () => {
+/** The diverged leader heals even if it is killed at every step. */
+async function deposeAndHealLeader(): Promise<void> {
   await cluster.waitAllListedReady();
   const leader = await cluster.leader();
   const oldIncarnation = await incarnationOf(leader);
@@ -157,9 +160,18 @@ it('deposes a diverged leader, which heals even if it is killed at every step', 
   await waitUntilHealed(leader, oldIncarnation);
   const written = await other.call('PATCH', '/v1/pools/api/backends/b2', { body: { weight: 60 } });
   expect(written.body.changed).toBe(true);
-});
+}
 
 async function healedBefore(via: ClusterNode): Promise<ClusterNode> {
   for (const node of cluster.nodes) if ((await memberOf(via, node.id))?.healed) return node;
   throw new Error('no node has healed itself');
 }
+
+it('fences diverged followers and leaders, and heals each node at most once a day', {
+  timeout: SCENARIO_TIMEOUT_MS,
+}, async () => {
+  expectIncidents('divergence', 'quarantine');
+  await fenceAndHealFollower();
+  await divergeAgain();
+  await deposeAndHealLeader();
+});

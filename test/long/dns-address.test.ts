@@ -53,7 +53,7 @@ describe.skipIf(!canMakeNetworks() || !has('dig') || !has('setpriv'))('DNS on po
     await waitFor(`${server} to answer with the virtual address`, isAnswered, SLOW_POLL);
   }
 
-  it('answers queries on node addresses and on a virtual address after failover', async () => {
+  async function answerBeforeAndAfterFailover(): Promise<void> {
     await waitFor('an answer from a node', async () => (await query('10.77.0.1', 'www')).length === 3, SLOW_POLL);
     await waitForVirtual('10.77.0.1');
     // Drain n3 so that it cannot hold the virtual address, because it cannot serve DNS.
@@ -63,9 +63,9 @@ describe.skipIf(!canMakeNetworks() || !has('dig') || !has('setpriv'))('DNS on po
     await cluster.node(holder).end('SIGKILL');
     await waitForVirtual(VIRTUAL);
     cluster.node(holder).start();
-  });
+  }
 
-  it('refuses no query while a virtual address moves in a drain', async () => {
+  async function refuseNoQueryDuringDrain(): Promise<void> {
     const isReady = async (name: string) =>
       (await cluster.client.call('GET', cluster.api(name, '/ready'))).status === 200;
     for (const name of ['n1', 'n2']) await waitFor(`${name} to be ready`, () => isReady(name), SLOW_POLL);
@@ -79,9 +79,9 @@ describe.skipIf(!canMakeNetworks() || !has('dig') || !has('setpriv'))('DNS on po
     const { answered, refused } = await cluster.client.stopQueries();
     expect(refused).toBe(0);
     expect(answered).toBeGreaterThan(0);
-  });
+  }
 
-  it('reports a node that lacks the capability to bind port 53', async () => {
+  async function reportMissingCapability(): Promise<void> {
     const { nodes } = await waitFor('a response from n1', async () => {
       const { status, body } = await cluster.client.call('GET', cluster.api('n1', '/v1/steering'));
       return status === 200 ? (body as { nodes: readonly NodeSteering[] }) : null;
@@ -90,5 +90,11 @@ describe.skipIf(!canMakeNetworks() || !has('dig') || !has('setpriv'))('DNS on po
     const reason = 'DNS: cannot listen on port 53 of 10.77.0.3: the capability CAP_NET_BIND_SERVICE is missing';
     expect(unprivileged?.reasons).toContain(reason);
     expect(unprivileged?.can).toEqual(['web']);
+  }
+
+  it('answers on a virtual address through failover and a drain, and reports a node that cannot bind the port', async () => {
+    await answerBeforeAndAfterFailover();
+    await refuseNoQueryDuringDrain();
+    await reportMissingCapability();
   });
 });

@@ -4,7 +4,7 @@
  * is low on space hands over leadership.
  */
 import { FatalError, waitFor } from '@flotilla/shared/testing';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { ClusterNode } from '../harness/cluster.ts';
 import { FaultCluster } from '../harness/fault-cluster.ts';
 import { MachineFaults } from '../harness/machine-faults.ts';
@@ -21,10 +21,25 @@ for (const line of machine.missing) console.log(`cannot inject ${line}`);
 beforeAll(async () => {
   faulty = await FaultCluster.start();
 });
+beforeEach(async () => {
+  // A node notices free space only at its next check, and cannot become the leader until then.
+  for (const node of faulty.cluster.nodes)
+    await waitFor(`${node.id} to have disk space`, async () => !/disk is (nearly )?full/.test(await warningsOf(node)));
+  await faulty.cluster.waitAllListedReady();
+});
 afterEach(() => faulty.heal());
 afterAll(() => faulty?.[Symbol.asyncDispose]());
 
 let weight = 100;
+
+const warningsOf = async (node: ClusterNode): Promise<string> =>
+  String((await node.call('GET', '/v1/status')).body.warnings);
+
+/** Returns a function that gives what the node has logged since this call. */
+function followOutput({ process }: ClusterNode): () => string {
+  const { length } = process.output;
+  return () => process.output.slice(length);
+}
 
 /** Retries a write through a node until it is acknowledged. Returns the weight that was written. */
 async function write(node: ClusterNode): Promise<number> {
@@ -70,21 +85,23 @@ describe.skipIf(!machine.hasFailingDisks)('disk errors', () => {
   it('exits the leader with 74 on an I/O error and loses no acknowledged write', async () => {
     const leader = await faulty.cluster.leader();
     await write(leader);
+    const output = followOutput(leader);
     faulty.machine.failDisk(leader.id, leader.process.pid, SYNC, ERRNO.EIO);
     const [other] = others(leader);
     const written = await write(other!);
     expect(await leader.process.waitForEnd()).toEqual(IO_ERROR);
-    expect(leader.process.output).toMatch(/cannot write the store|disk/i);
+    expect(output()).toMatch(/cannot write the store|disk/i);
     await restartAndCheck(leader, written);
   });
 
   it('keeps serving traffic on ENOSPC and rejoins when writes succeed again', async () => {
     const leader = await faulty.cluster.leader();
     await write(leader);
+    const output = followOutput(leader);
     faulty.machine.failDisk(leader.id, leader.process.pid, SYNC, ERRNO.ENOSPC);
     const [other] = others(leader);
     const written = await write(other!);
-    await leader.process.waitForOutput('the disk is full');
+    await waitFor('the error to be logged', () => output().includes('the disk is full'), { timeoutMs: RECOVERY_MS });
     await expectServing(leader);
     faulty.machine.repairDisk(leader.id, leader.process.pid, SYNC);
     await waitForCatchUp(leader, written);
@@ -106,11 +123,10 @@ describe.skipIf(!machine.hasFailingDisks)('disk errors', () => {
     const broken = fetch(`http://127.0.0.1:${webPort}/slow?ms=60000`).catch(() => null);
     const connections = async () => (await follower!.call('GET', '/v1/status')).body.proxyThreads[0].connections;
     await waitFor('the request to be in flight', async () => (await connections()) > 0);
-    const loggedCount = (): number => process.output.split('cannot write the store').length;
-    const before = loggedCount();
+    const output = followOutput(follower!);
     faulty.machine.failDisk(follower!.id, process.pid, SYNC, ERRNO.EIO);
     const written = await write(await faulty.cluster.leader());
-    await waitFor('the error to be logged', () => loggedCount() > before);
+    await waitFor('the error to be logged', () => output().includes('cannot write the store'));
     expect(await process.end('SIGTERM')).toEqual(IO_ERROR);
     expect(await broken).toBeNull();
     await restartAndCheck(follower!, written);
@@ -128,9 +144,7 @@ describe.skipIf(!machine.hasSmallDisks)('low disk space', () => {
       return now === leader ? null : now;
     });
     // On a busy machine, an election can happen before the node checks its disk, and a transfer can time out.
-    await waitFor('the warning', async () =>
-      String((await leader.call('GET', '/v1/status')).body.warnings).includes('the disk is nearly full'),
-    );
+    await waitFor('the warning', async () => (await warningsOf(leader)).includes('the disk is nearly full'));
     const transferTo = (to: string) =>
       waitFor(`a decision on ${to} as the leader`, async () => {
         const response = await next.call('POST', '/v1/leader/transfer', { body: { to } });
@@ -139,21 +153,21 @@ describe.skipIf(!machine.hasSmallDisks)('low disk space', () => {
     expect((await transferTo(leader.id)).body.error?.code).toBe('CONFLICT');
     const [third] = others(leader).filter((node) => node !== next);
     expect((await transferTo(third!.id)).body).toMatchObject({ id: third!.id });
+    const output = followOutput(leader);
     faulty.machine.freeDisk(faulty.dataOf(leader));
-    await leader.process.waitForOutput('the disk has enough free space again');
+    const hasNoticed = (): boolean => output().includes('the disk has enough free space again');
+    await waitFor('the free space to be logged', hasNoticed, { timeoutMs: RECOVERY_MS });
     await faulty.cluster.converge(RECOVERY_MS);
   });
 
   it('keeps serving traffic with a completely full disk and rejoins when space is freed', async () => {
     const leader = await faulty.cluster.leader();
     const [follower] = await faulty.cluster.followers();
-    const loggedCount = (): number =>
-      follower!.process.output.split('traffic continues with the last configuration').length;
-    const before = loggedCount();
+    const output = followOutput(follower!);
     // Use a follower: a leader would hand over in time, but a follower must store what the others commit.
     await faulty.machine.fillDisk(faulty.dataOf(follower!), 0);
     let written = 0;
-    while (loggedCount() === before) written = await write(leader);
+    while (!output().includes('traffic continues with the last configuration')) written = await write(leader);
     written = await write(leader);
     await expectServing(follower!);
     // The node reports not ready once it learns that other nodes can take its traffic.

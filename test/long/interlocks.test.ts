@@ -11,7 +11,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
-/** Restarts the node that the previous test killed. */
+/** Starts any node that is not running, and waits until all are listed as ready. */
 async function restartAll(): Promise<readonly [leader: ClusterNode, second: ClusterNode, third: ClusterNode]> {
   for (const node of cluster.nodes) if (!node.isRunning) node.process.start();
   await Promise.all(cluster.nodes.map((node) => node.waitReady()));

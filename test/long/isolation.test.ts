@@ -133,7 +133,7 @@ it.for(FAULTS)(
   'keeps verdicts, sessions and pins unchanged when $name',
   { timeout: FAULT_DURATION_MS + 4 * RECOVERY_TIMEOUT_MS },
   async ({ on, begin, undo, isUnresponsive = false, needs }, { skip }) => {
-    skip(needs !== undefined && !faulty.machine[needs]);
+    skip(needs !== undefined && !faulty.machine[needs], `cannot inject ${faulty.machine.missing.join('; ')}`);
     const { cluster } = faulty;
     const { nodes } = cluster;
     const leader = await cluster.leader();

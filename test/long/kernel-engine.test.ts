@@ -4,13 +4,14 @@
  */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { expectIncidents, waitFor } from '@flotilla/shared/testing';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { expectIncidents, takeIncidents, waitFor } from '@flotilla/shared/testing';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { canMakeNetworks, holdStreams, type Machine, monitor, run, SLOW_POLL, streamAgent } from '../harness/lan.ts';
 import { flotilla } from '../harness/process.ts';
 import { SteeredCluster } from '../harness/steered-cluster.ts';
 import type { StreamReport } from '../harness/stream-agent.ts';
 import { expectUnbroken } from './expect-unbroken.ts';
+import { SCENARIO_TIMEOUT_MS } from '../harness/scenario-timeout.ts';
 
 const V4 = '10.77.0.100';
 const V6 = 'fd77::100';
@@ -102,8 +103,8 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     await waitFor(`the addresses to move away from ${from}`, () => isElsewhere(V4) && isElsewhere(V6));
   }
 
-  // This test comes first, because nodes read the counters only every few seconds and would add earlier traffic late.
-  it('counts connections and bytes', async () => {
+  /** Needs a cluster without earlier traffic, which nodes would add late: they read the counters every few seconds. */
+  async function countConnectionsAndBytes(): Promise<void> {
     const client = cluster.lan.machine('client');
     const rules = [`tcp dport ${PORT} tcp flags syn counter`, `tcp dport ${PORT} counter`];
     const chain = ['add chain ip sent out { type filter hook output priority 0; }'];
@@ -134,9 +135,9 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
       return items.reduce((sum, [, traffic]) => sum + traffic, 0) >= STREAMS;
     };
     await waitFor('the charts to show it', isCharted, { everyMs: 500 });
-  });
+  }
 
-  it('keeps connections open when the forwarding node is killed', async () => {
+  async function surviveKilledNode(): Promise<void> {
     const end = await open();
     for (const address of [V4, V6]) {
       const holder = await cluster.holder(address);
@@ -148,9 +149,9 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     const report = await end();
     console.log(`killed: longest gap ${report.longestGapMs} ms`);
     expectUnbroken(report, opened);
-  });
+  }
 
-  it('keeps connections open when the forwarding machine loses power', async ({ onTestFinished }) => {
+  async function survivePowerLoss(): Promise<void> {
     const client = cluster.lan.machine('client');
     const neighborEvents: string[] = [];
     const neighbors = monitor(client, 'neigh', (line) => neighborEvents.push(line));
@@ -179,7 +180,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
       true,
     );
     expectUnbroken(report, opened);
-  });
+  }
 
   /** Sets the state of a machine's IPv4 and IPv6 backends. */
   async function change(name: string, state: 'enabled' | 'draining' | 'maintenance', via = 'n1'): Promise<void> {
@@ -190,13 +191,13 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     }
   }
 
-  it('serves connections from the address holder itself through its proxy', async () => {
+  async function serveHolderThroughItsProxy(): Promise<void> {
     const own = cluster.lan.machine(await cluster.holder(V4));
     const end = await holdStreams(own, { host: V4, port: PORT, count: 1 });
     expectUnbroken(await end(), 1);
-  });
+  }
 
-  it("resets a backend's connections when it enters maintenance", async () => {
+  async function resetConnectionsOnMaintenance(): Promise<void> {
     const client = cluster.lan.machine('client');
     const end = await holdStreams(client, { host: V4, port: PORT, count: STREAMS });
     await change('b1', 'draining');
@@ -210,7 +211,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     await change('b1', 'enabled');
     expect(b1).toBeGreaterThan(0);
     expect({ broken, brokenByServer }).toEqual({ broken: { ECONNRESET: b1 }, brokenByServer: { b1 } });
-  });
+  }
 
   /**
    * Moves all addresses to `successor` by killing `holder` and draining the third node. Returns a function that undoes
@@ -233,7 +234,8 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     };
   }
 
-  it('keeps connections to a draining backend after failover to a restarted node', async () => {
+  /** Connections to a draining backend survive a failover to a node that has restarted since they were opened. */
+  async function keepDrainingBackendAfterFailover(): Promise<void> {
     const ends = [await open()];
     await change('b1', 'draining');
     ends.push(await open());
@@ -248,9 +250,10 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     const reports = await Promise.all(ends.map((end) => end()));
     expect(reports.map(({ broken }) => broken)).toEqual([{}, {}, {}]);
     await undo();
-  });
+  }
 
-  it('syncs flows to a node that was partitioned while a backend was drained and enabled again', async () => {
+  /** A node receives the flows that it missed while a backend was drained and enabled again. */
+  async function syncFlowsAfterPartition(): Promise<void> {
     const holder = await cluster.holder(V4);
     const [absent = '', other = ''] = [...cluster.nodes.keys()].filter((name) => name !== holder);
     const list = (name: string, kind: string): string => on(cluster.lan.machine(name), 'nft', `list ${kind}`);
@@ -278,9 +281,10 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     const report = await end();
     await undo();
     expectUnbroken(report, 2 * STREAMS);
-  });
+  }
 
-  it('resets connections when their backend loses power, even if the client is only receiving', async () => {
+  /** The connections are reset even though the client is only receiving. */
+  async function resetDownloadsOfBackendWithoutPower(): Promise<void> {
     const client = cluster.lan.machine('client');
     const ends = await Promise.all(
       [V4, V6].map((host) => holdStreams(client, { host, port: PORT, count: STREAMS, kind: 'download' })),
@@ -298,7 +302,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
       expect(b3).toBeGreaterThan(0);
       expect({ broken, brokenByServer }).toEqual({ broken: { ECONNRESET: b3 }, brokenByServer: { b3 } });
     }
-  });
+  }
 
   /** Returns how many of a machine's IPv4 and IPv6 backends are down. */
   async function downCount(name: string): Promise<number> {
@@ -307,7 +311,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     return items.filter(({ backend, verdict }) => backend.startsWith(name) && verdict === 'down').length;
   }
 
-  it('breaks only the connections of a dead backend and sends new ones to the others', async () => {
+  async function breakOnlyConnectionsOfDeadBackend(): Promise<void> {
     const end = await open();
     servers.get('b2')?.kill('SIGKILL');
     const isDown = async (): Promise<boolean> => (await downCount('b2')) === 2;
@@ -324,9 +328,11 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     expect(openedByServer['b2']).toBeGreaterThan(0);
     expect(brokenByServer).toEqual({ b2: openedByServer['b2'] });
     expectUnbroken(await endOthers(), opened);
-  });
+  }
 
-  it('keeps connections open when a fenced node releases its addresses and then its rules', async () => {
+  /** The fenced node releases its addresses and then its rules. */
+  async function surviveFencedNode(): Promise<void> {
+    expect(takeIncidents().logged, 'incidents before the corruption').toEqual([]);
     expectIncidents('divergence', 'quarantine');
     const end = await open();
     const holder = await cluster.holder(V4);
@@ -337,5 +343,20 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     await waitFor('the rules to be removed', () => !hasRules(), WAIT);
     for (const address of [V4, V6]) expect(on(machine, 'ip', 'address')).not.toContain(` ${address}/`);
     expectUnbroken(await end(), opened);
+  }
+
+  it('keeps connections open through node failures, and ends only those of failed backends', {
+    timeout: SCENARIO_TIMEOUT_MS,
+  }, async () => {
+    await countConnectionsAndBytes();
+    await surviveKilledNode();
+    await survivePowerLoss();
+    await serveHolderThroughItsProxy();
+    await resetConnectionsOnMaintenance();
+    await keepDrainingBackendAfterFailover();
+    await syncFlowsAfterPartition();
+    await resetDownloadsOfBackendWithoutPower();
+    await breakOnlyConnectionsOfDeadBackend();
+    await surviveFencedNode();
   });
 });

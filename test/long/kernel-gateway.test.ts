@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { waitFor } from '@flotilla/shared/testing';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { canMakeNetworks, holdStreams, run, SLOW_POLL, streamAgent } from '../harness/lan.ts';
 import { SteeredCluster } from '../harness/steered-cluster.ts';
 import { expectUnbroken } from './expect-unbroken.ts';
@@ -91,7 +91,8 @@ describe.skipIf(!isPossible)('the kernel engine without direct server return', (
   });
   afterAll(() => cluster?.remove());
 
-  it('keeps connections open when the holder of the service or gateway address is killed', async () => {
+  /** Connections stay open when the holder of the service address or of the gateway address is killed. */
+  async function killHolders(): Promise<void> {
     const client = cluster.lan.machine('client');
     const ends = await Promise.all(
       FAMILIES.map(({ outer, port }) => holdStreams(client, { host: hostOf(outer), port, count: STREAMS })),
@@ -109,11 +110,10 @@ describe.skipIf(!isPossible)('the kernel engine without direct server return', (
       console.log(`through a gateway: longest gap ${report.longestGapMs} ms`);
       expectUnbroken(report, STREAMS);
     }
-  });
+  }
 
-  it('gives a node without nft no address for engine=kernel, and uses its proxy for engine=auto', async ({
-    onTestFinished,
-  }) => {
+  /** A node without nft gets no address for engine=kernel, and uses its proxy for engine=auto. */
+  async function restartWithoutNft(): Promise<void> {
     const tools = mkdtempSync(join(tmpdir(), 'flotilla-tools-'));
     onTestFinished(() => rmSync(tools, { recursive: true, force: true }));
     for (const tool of ['ip', 'sh']) symlinkSync(run('which', [tool]).trim(), join(tools, tool));
@@ -148,5 +148,10 @@ describe.skipIf(!isPossible)('the kernel engine without direct server return', (
     const end = await holdStreams(cluster.lan.machine('client'), { host: DIRECT, port: BACKEND_PORT, count: STREAMS });
     expectUnbroken(await end(), STREAMS);
     expect(node.output).toContain(`listener db is served by the proxy, not by the kernel: ${missing}`);
+  }
+
+  it('keeps connections through a gateway open in a failover, and uses the proxy on a node without nft', async () => {
+    await killHolders();
+    await restartWithoutNft();
   });
 });

@@ -17,6 +17,7 @@ import { canMakeNetworks, SLOW_POLL } from '../harness/lan.ts';
 import { listenOn } from '../harness/lan-listener.ts';
 import { REPOSITORY } from '../harness/process.ts';
 import { SteeredCluster } from '../harness/steered-cluster.ts';
+import { SCENARIO_TIMEOUT_MS } from '../harness/scenario-timeout.ts';
 
 const API = '10.77.0.100';
 const [SHOP, BLOG] = ['10.77.0.101', '10.77.0.102'];
@@ -117,7 +118,8 @@ describe.skipIf(!isPossible)('Kubernetes behind a virtual address', () => {
     expect(cluster.watch.overlaps, cluster.watch.events.join('\n')).toEqual([]);
   }
 
-  it('holds the address before any API server responds, and then uses only those that are ready', async () => {
+  /** The address is held before any API server responds, and then leads only to those that are ready. */
+  async function balanceApiServers(): Promise<void> {
     for (const node of cluster.nodes.values()) node.start();
     await cluster.configure(steering, { ...recipe, steering });
     await waitForVerdicts('down down down');
@@ -135,9 +137,10 @@ describe.skipIf(!isPossible)('Kubernetes behind a virtual address', () => {
     stopFirst();
     await waitForVerdicts('down up down');
     expect(await waitFor('a response', fetchReadyz, WAIT)).toBe('ok');
-  });
+  }
 
-  it('serves a Service on an allocated address that is not in the document', async () => {
+  /** The Service gets an allocated address that is not in the document. */
+  async function serveService(): Promise<void> {
     expect(await createService('shop')).toBe(SHOP);
     await expectServed(SHOP);
     const { body: status } = await cluster.client.call('GET', cluster.api('n1', '/v1/steering'));
@@ -147,9 +150,10 @@ describe.skipIf(!isPossible)('Kubernetes behind a virtual address', () => {
     });
     const { body: document } = await cluster.client.call('GET', cluster.api('n1', '/v1/config'));
     expect(JSON.stringify(document)).not.toContain(SHOP);
-  });
+  }
 
-  it('moves both addresses when their holders are killed, and serves new Services afterwards', async () => {
+  /** Both addresses move, and new Services are served afterwards. */
+  async function killHolders(): Promise<void> {
     for (const ip of [SHOP, API]) {
       await cluster.settled();
       const holder = await cluster.holder(ip);
@@ -160,5 +164,13 @@ describe.skipIf(!isPossible)('Kubernetes behind a virtual address', () => {
     }
     expect(await createService('blog')).toBe(BLOG);
     await expectServed(BLOG);
+  }
+
+  it('reaches the API servers through its own address, and serves Services before and after failovers', {
+    timeout: SCENARIO_TIMEOUT_MS,
+  }, async () => {
+    await balanceApiServers();
+    await serveService();
+    await killHolders();
   });
 });

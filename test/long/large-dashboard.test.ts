@@ -3,7 +3,7 @@
  * must find the rest, and an idle page must cause little network traffic and no DOM changes.
  */
 import type { Page } from 'playwright-core';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { hasBrowser, openBrowser } from '../harness/browser.ts';
 import type { OpenBrowser } from '../harness/browser.ts';
@@ -32,8 +32,12 @@ beforeAll(async () => {
   browser = await openBrowser();
   await waitFor('first verdicts', isUp, { everyMs: 1_000 });
   proxy = await new LargeClusterProxy(cluster.nodes[0]!, 50, 'n37').start();
+});
+beforeEach(async () => {
+  proxy.responseSizes.clear();
   page = await browser.context.newPage();
 });
+afterEach(() => page.close());
 afterAll(async () => {
   await browser?.close();
   await proxy?.[Symbol.asyncDispose]();
@@ -50,6 +54,7 @@ it.runIf(hasBrowser)('sorts 10,000 routes and finds one', async () => {
   await page.keyboard.press('/');
   await page.keyboard.insertText('site-1234.example.org/part-2');
   await waitForCount(rows, 1);
+  expect(responseSizes('/v1/pools')).toEqual([]);
 });
 
 it.runIf(hasBrowser)('maps 10,000 routes with few elements, and finds one by search and by URL', async () => {
@@ -62,38 +67,41 @@ it.runIf(hasBrowser)('maps 10,000 routes with few elements, and finds one by sea
   await page.getByPlaceholder('Follow a URL').fill('http://site-2001.example.org:8080/part-3/cart');
   await page.keyboard.press('Enter');
   await page.locator('button.map-route.map-lit', { hasText: '/part-3*' }).waitFor();
+  expect(responseSizes('/v1/pools')).toEqual([]);
 });
 
-it.runIf(hasBrowser)('lists down backends first and finds one backend among a thousand', async () => {
-  await page.goto(`${proxy.url}/#/backends?backend=large/b600&q=large/b59`);
-  await page.locator('dialog .pager', { hasText: '1–10 of 50' }).waitFor();
-  await page.keyboard.press('Escape');
-  const rows = page.locator('#backends tbody tr');
-  expect(await rows.count()).toBe(11);
-  await page.locator('input[type="search"]').fill('');
-  await waitForCount(rows, 50);
-  const first = await Promise.all([0, 1].map((index) => rows.nth(index).getAttribute('data-key')));
-  expect(first).toEqual(['large/b600', 'small-50/b2']);
-  await page.locator('#backends').getByText('Next').click();
-  await page.locator('#backends .pager', { hasText: '51–100 of 1,000' }).waitFor();
-});
+it.runIf(hasBrowser)(
+  'lists down backends first, finds one among a thousand, and does little work while idle',
+  async () => {
+    await page.goto(`${proxy.url}/#/backends?backend=large/b600&q=large/b59`);
+    await page.locator('dialog .pager', { hasText: '1–10 of 50' }).waitFor();
+    await page.keyboard.press('Escape');
+    const rows = page.locator('#backends tbody tr');
+    expect(await rows.count()).toBe(11);
+    await page.locator('input[type="search"]').fill('');
+    await waitForCount(rows, 50);
+    const first = await Promise.all([0, 1].map((index) => rows.nth(index).getAttribute('data-key')));
+    expect(first).toEqual(['large/b600', 'small-50/b2']);
+    await page.locator('#backends').getByText('Next').click();
+    await page.locator('#backends .pager', { hasText: '51–100 of 1,000' }).waitFor();
 
-it.runIf(hasBrowser)('makes no DOM changes and transfers little data while the cluster is idle', async () => {
-  await waitFor('a poll without changes', () => responseSizes('/v1/health').at(-1) === 0);
-  await page.evaluate(`{
+    // While the cluster is idle, the page makes no DOM changes and transfers little data.
+    await waitFor('a poll without changes', () => responseSizes('/v1/health').at(-1) === 0);
+    await page.evaluate(`{
     globalThis.changes = 0;
     const count = (records) => { globalThis.changes += records.length; };
     new MutationObserver(count).observe(document.querySelector('#backends'), { childList: true, subtree: true });
   }`);
-  const before = responseSizes('/v1/status').length;
-  const sum = () => [...proxy.responseSizes.values()].flat().reduce((total, bytes) => total + bytes, 0);
-  const bytes = sum();
-  await waitFor('several polls', () => responseSizes('/v1/status').length >= before + POLLS_COUNT);
-  expect(await page.evaluate('globalThis.changes')).toBe(0);
-  expect(responseSizes('/v1/pools')).toEqual([]);
-  expect(await page.locator('#backends .pager').textContent(), 'the page after polling').toContain('51–100');
-  expect((sum() - bytes) / POLLS_COUNT, 'bytes a second').toBeLessThan(60_000);
-});
+    const before = responseSizes('/v1/status').length;
+    const sum = () => [...proxy.responseSizes.values()].flat().reduce((total, bytes) => total + bytes, 0);
+    const bytes = sum();
+    await waitFor('several polls', () => responseSizes('/v1/status').length >= before + POLLS_COUNT);
+    expect(await page.evaluate('globalThis.changes')).toBe(0);
+    expect(responseSizes('/v1/pools')).toEqual([]);
+    expect(await page.locator('#backends .pager').textContent(), 'the page after polling').toContain('51–100');
+    expect((sum() - bytes) / POLLS_COUNT, 'bytes a second').toBeLessThan(60_000);
+  },
+);
 
 it.runIf(hasBrowser)('lists unhealthy nodes first', async () => {
   for (const path of ['', 'nodes']) {

@@ -51,7 +51,7 @@ async function expectListed(moved: ReadonlyMap<string, string>): Promise<void> {
   );
 }
 
-it('updates the member list when a follower and then the leader change address', async () => {
+async function moveFollowerThenLeader(): Promise<void> {
   const [follower] = await cluster.followers();
   for (const node of [follower, await cluster.leader()]) {
     if (node === undefined) throw new Error('no follower');
@@ -62,18 +62,18 @@ it('updates the member list when a follower and then the leader change address',
     await expectListed(moved);
   }
   await cluster.converge();
-});
+}
 
-it('finds the other members through the peers setting when all three change address', async () => {
+async function moveAllWithPeerList(): Promise<void> {
   await Promise.all(cluster.nodes.map((node) => node.process.end('SIGTERM')));
   const moved = await move(cluster.nodes);
   for (const node of cluster.nodes) node.process.start();
   await Promise.all(cluster.nodes.map((node) => node.waitReady(READY_TIMEOUT_MS)));
   await expectListed(moved);
   await cluster.converge();
-});
+}
 
-it('finds the moved members through a join address if it has no peer list', async () => {
+async function moveAllWithJoinAddress(): Promise<void> {
   await Promise.all(cluster.nodes.map((node) => node.process.end('SIGTERM')));
   const [n1, n2, n3] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
   const moved = await move([n1, n2, n3]);
@@ -84,11 +84,13 @@ it('finds the moved members through a join address if it has no peer list', asyn
   n3.process.start();
   await n3.waitReady(READY_TIMEOUT_MS);
   await expectListed(moved);
-});
+}
 
-it('reports in the log and in /ready why it cannot find the other members', async () => {
+async function reportUnreachableMembers(): Promise<void> {
   const [n1, n2, n3] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
   await Promise.all([n1, n2, n3].map((node) => node.process.end('SIGKILL')));
+  const { length } = n1.process.output;
+  const output = (): string => n1.process.output.slice(length);
   n1.process.start();
   const reasons = async (): Promise<string> => String((await n1.call('GET', '/ready')).body.reasons);
   await waitFor('the connection errors in /ready', async () => {
@@ -97,6 +99,13 @@ it('reports in the log and in /ready why it cannot find the other members', asyn
     return true;
   });
   // The message is logged on the node's next attempt.
-  await waitFor('the log line', () => n1.process.output.includes('cannot find the other members'));
-  expect(n1.process.output).toContain('FLOTILLA_JOIN=<API address of a member>');
+  await waitFor('the log line', () => output().includes('cannot find the other members'));
+  expect(output()).toContain('FLOTILLA_JOIN=<API address of a member>');
+}
+
+it('finds members that have changed their addresses, and reports why if it cannot', async () => {
+  await moveFollowerThenLeader();
+  await moveAllWithPeerList();
+  await moveAllWithJoinAddress();
+  await reportUnreachableMembers();
 });

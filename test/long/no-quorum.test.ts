@@ -10,6 +10,7 @@ import { waitFor } from '@flotilla/shared/testing';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
 import { Traffic } from '../harness/traffic.ts';
+import { SCENARIO_TIMEOUT_MS } from '../harness/scenario-timeout.ts';
 
 const OUTAGE_MS = Number(process.env.FLOTILLA_OUTAGE_SECONDS ?? 12) * 1_000;
 /** Only detects a hang, even on a busy machine. docs/failure-modes.md has measurements for the 5 s target. */
@@ -83,7 +84,7 @@ async function expectRecovery(weight: number): Promise<void> {
   }
 }
 
-it('serves traffic and local reads but rejects writes without a quorum', async () => {
+async function serveReadsButRejectWrites(): Promise<void> {
   const traffic = new Traffic({ targets: targetsOf([survivor]), pauseMs: PAUSE_MS }).start();
   await killOthers();
 
@@ -109,78 +110,70 @@ it('serves traffic and local reads but rejects writes without a quorum', async (
   const before = traffic.okCount;
   await waitFor('more responses', () => traffic.okCount > before + 50);
   expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, errors: [] });
-});
+}
 
-it(
-  'serves traffic around a dead backend, rejects writes and reports staleness without a quorum',
-  async () => {
-    const traffic = new Traffic({ targets: targetsOf([survivor]), pauseMs: PAUSE_MS }).start();
-    const revision = (await survivor.status()).revision;
-    await killOthers();
-    await waitFor('the loss of quorum', async () => !(await survivor.status()).quorum);
-    const endMs = performance.now() + OUTAGE_MS;
-    const polls: Poll[] = [];
-    const watching = (async () => {
-      while (performance.now() < endMs) {
-        polls.push(await poll());
-        await sleep(POLL_INTERVAL_MS);
-      }
-    })();
-    await sleep(OUTAGE_MS / 5);
-    await backend.kill();
-    // Once this node's own health checks fail, it no longer sends even the first attempt to that backend.
-    await waitFor('the health checks to fail', async () => (await avoidedBackends()).includes(backend.id));
-    const isAvoided = async (): Promise<boolean> => {
-      const [before, from] = [await retries(), traffic.okCount];
-      await waitFor('more responses', () => traffic.okCount >= from + AVOIDED_COUNT, { timeoutMs: 30_000 });
-      return (await retries()) === before;
-    };
-    await waitFor('a dead backend to be avoided', isAvoided, { timeoutMs: 90_000 });
-    await sleep(OUTAGE_MS / 5);
-    expect(await isAvoided()).toBe(true);
-    // The node reports its own view of its peers and the backend, not the last committed one.
-    const members = await survivor.call('GET', '/v1/members?consistency=local');
-    const alive = (members.body.items as { id: string; alive: boolean }[]).filter((member) => member.alive);
-    expect(alive.map(({ id }) => id)).toEqual([survivor.id]);
-    expect(await avoidedBackends()).toEqual([backend.id]);
-    await backend.start();
-    const served = (): number => traffic.report().okByBackend[backend.id] ?? 0;
-    const before = served();
-    await waitFor('the backend to be used again', () => served() > before + 20);
-    await watching;
-    const ages = polls.map(({ staleMs }) => staleMs);
-    expect(ages).toEqual(ages.toSorted((a, b) => a - b));
-    const last = polls.at(-1)!;
-    // The age is at least the time from the loss of the quorum to the last poll, give or take the rounding.
-    expect(last.staleMs).toBeGreaterThan(last.startedMs - (endMs - OUTAGE_MS) - 1);
-    const slowestMs = Math.max(...polls.map(({ refusedMs }) => refusedMs));
-    expect(slowestMs).toBeLessThan(REJECTION_TIMEOUT_MS);
-    expect((await survivor.status()).revision).toBe(revision);
-    const report = await traffic.stop();
-    console.info({ outageMs: OUTAGE_MS, polls: polls.length, slowestMs, lastStaleMs: ages.at(-1), ...report });
-    expect(report).toMatchObject({ failed: 0, wrong: 0, excused: 0, errors: [] });
-  },
-  OUTAGE_MS + 120_000,
-);
+async function avoidDeadBackendAndReportStaleness(): Promise<void> {
+  const traffic = new Traffic({ targets: targetsOf([survivor]), pauseMs: PAUSE_MS }).start();
+  const revision = (await survivor.status()).revision;
+  await killOthers();
+  await waitFor('the loss of quorum', async () => !(await survivor.status()).quorum);
+  const endMs = performance.now() + OUTAGE_MS;
+  const polls: Poll[] = [];
+  const watching = (async () => {
+    while (performance.now() < endMs) {
+      polls.push(await poll());
+      await sleep(POLL_INTERVAL_MS);
+    }
+  })();
+  await sleep(OUTAGE_MS / 5);
+  await backend.kill();
+  // Once this node's own health checks fail, it no longer sends even the first attempt to that backend.
+  await waitFor('the health checks to fail', async () => (await avoidedBackends()).includes(backend.id));
+  const isAvoided = async (): Promise<boolean> => {
+    const [before, from] = [await retries(), traffic.okCount];
+    await waitFor('more responses', () => traffic.okCount >= from + AVOIDED_COUNT, { timeoutMs: 30_000 });
+    return (await retries()) === before;
+  };
+  await waitFor('a dead backend to be avoided', isAvoided, { timeoutMs: 90_000 });
+  await sleep(OUTAGE_MS / 5);
+  expect(await isAvoided()).toBe(true);
+  // The node reports its own view of its peers and the backend, not the last committed one.
+  const members = await survivor.call('GET', '/v1/members?consistency=local');
+  const alive = (members.body.items as { id: string; alive: boolean }[]).filter((member) => member.alive);
+  expect(alive.map(({ id }) => id)).toEqual([survivor.id]);
+  expect(await avoidedBackends()).toEqual([backend.id]);
+  await backend.start();
+  const served = (): number => traffic.report().okByBackend[backend.id] ?? 0;
+  const before = served();
+  await waitFor('the backend to be used again', () => served() > before + 20);
+  await watching;
+  const ages = polls.map(({ staleMs }) => staleMs);
+  expect(ages).toEqual(ages.toSorted((a, b) => a - b));
+  const last = polls.at(-1)!;
+  // The age is at least the time from the loss of the quorum to the last poll, give or take the rounding.
+  expect(last.staleMs).toBeGreaterThan(last.startedMs - (endMs - OUTAGE_MS) - 1);
+  const slowestMs = Math.max(...polls.map(({ refusedMs }) => refusedMs));
+  expect(slowestMs).toBeLessThan(REJECTION_TIMEOUT_MS);
+  expect((await survivor.status()).revision).toBe(revision);
+  const report = await traffic.stop();
+  console.info({ outageMs: OUTAGE_MS, polls: polls.length, slowestMs, lastStaleMs: ages.at(-1), ...report });
+  expect(report).toMatchObject({ failed: 0, wrong: 0, excused: 0, errors: [] });
+}
 
-it(
-  'recovers automatically when the majority returns',
-  async () => {
-    await expectRecovery(42);
-    const isUp = async (): Promise<boolean> => {
-      const { body } = await survivor.call('GET', '/v1/health');
-      return (body.items as { verdict: string }[]).every(({ verdict }) => verdict === 'up');
-    };
-    await waitFor('every backend to be up', isUp);
-    const { quorum, staleMs } = await survivor.status();
-    expect([quorum, staleMs < FRESH_MS]).toEqual([true, true]);
+async function recoverWithMajority(): Promise<void> {
+  await expectRecovery(42);
+  const isUp = async (): Promise<boolean> => {
     const { body } = await survivor.call('GET', '/v1/health');
-    expect((body.items as { avoidedHere: boolean }[]).some(({ avoidedHere }) => avoidedHere)).toBe(false);
-  },
-  2 * RECOVERY_TIMEOUT_MS,
-);
+    return (body.items as { verdict: string }[]).every(({ verdict }) => verdict === 'up');
+  };
+  await waitFor('every backend to be up', isUp);
+  const { quorum, staleMs } = await survivor.status();
+  expect([quorum, staleMs < FRESH_MS]).toEqual([true, true]);
+  const { body } = await survivor.call('GET', '/v1/health');
+  expect((body.items as { avoidedHere: boolean }[]).some(({ avoidedHere }) => avoidedHere)).toBe(false);
+}
 
-it('rejects the first write on a leader that has just lost all its followers', async () => {
+async function rejectFirstWriteOnLoneLeader(): Promise<void> {
   const leader = await cluster.leader();
   const lost = cluster.nodes.filter((node) => node !== leader);
   await Promise.all(lost.map((node) => node.process.end('SIGKILL')));
@@ -188,22 +181,31 @@ it('rejects the first write on a leader that has just lost all its followers', a
   const refused = await leader.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight: 7 }, timeoutMs: 20_000 });
   expect(performance.now() - startedMs).toBeLessThan(REJECTION_TIMEOUT_MS);
   expect([refused.status, refused.body.error.code]).toEqual([503, 'NO_QUORUM']);
-  // One follower is enough for a quorum. The next test needs the survivor to be running.
+  // One follower is enough for a quorum. The survivor must be running for its restart.
   (lost.find((node) => node === survivor) ?? lost[0]!).process.start();
   const read = await waitFor('a quorum', async () => {
     const response = await leader.call('GET', '/v1/pools/api/backends/b1');
     return response.status === 200 ? response : null;
   });
   expect(read.body.weight).toBe(42);
-});
+}
 
-it('restarts from its own disk and serves traffic with no peer available', async () => {
+async function restartAloneFromDisk(): Promise<void> {
   await killOthers();
   expect(await survivor.process.end('SIGTERM')).toEqual({ code: 0, signal: null });
   survivor.process.start();
   await waitFor('traffic', async () => (await fetch(`http://127.0.0.1:${survivor.webPort}/`)).ok);
   const local = await survivor.call('GET', '/v1/pools/api?consistency=local');
   expect(local.body.backends).toHaveLength(3);
-});
+}
 
-it('accepts writes again automatically when the other nodes return to a restarted node', () => expectRecovery(43));
+it('serves traffic but rejects writes without a quorum, even after a restart, and recovers automatically', {
+  timeout: OUTAGE_MS + SCENARIO_TIMEOUT_MS,
+}, async () => {
+  await serveReadsButRejectWrites();
+  await avoidDeadBackendAndReportStaleness();
+  await recoverWithMajority();
+  await rejectFirstWriteOnLoneLeader();
+  await restartAloneFromDisk();
+  await expectRecovery(43);
+});

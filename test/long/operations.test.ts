@@ -12,6 +12,7 @@ import { Cluster, type ClusterNode, targetsOf, TEST_SETTINGS } from '../harness/
 import { flotilla, FlotillaProcess } from '../harness/process.ts';
 import { balance, PROPAGATION_MS } from '../harness/rolling.ts';
 import { THIN_PAUSE_MS, Traffic } from '../harness/traffic.ts';
+import { SCENARIO_TIMEOUT_MS } from '../harness/scenario-timeout.ts';
 
 const STEP_TIMEOUT_MS = 60_000;
 /** No node takes this address, because all of them have a portOffset. */
@@ -62,7 +63,7 @@ async function weightOf(node: ClusterNode, backend: string): Promise<number> {
   return (await node.call('GET', `/v1/pools/api/backends/${backend}`)).body.weight as number;
 }
 
-it('merges concurrent changes and rolls back a mistake', async () => {
+async function mergeChangesAndRollBack(): Promise<void> {
   const file = join(cluster.directory, 'mine.yaml');
   writeFileSync(file, await run('get', 'config'));
   await run('weight', 'api/b1', '40');
@@ -83,9 +84,10 @@ it('merges concurrent changes and rolls back a mistake', async () => {
   await run('rollback', String(revision));
   expect(await weightOf(node!, 'b1')).toBe(40);
   await expectNoErrors();
-});
+}
 
-it('restores a backup next to the cluster without taking its virtual addresses', async () => {
+/** The restored node must not take the virtual addresses of the cluster. */
+async function restoreBackupNextToCluster(): Promise<void> {
   const file = join(cluster.directory, 'nightly.json');
   const data = join(cluster.directory, 'elsewhere');
   await run('backup', file, '--secrets');
@@ -107,17 +109,17 @@ it('restores a backup next to the cluster without taking its virtual addresses',
   await waitFor('the reason why it holds no address', reason, { timeoutMs: STEP_TIMEOUT_MS });
   expect((await steering()).addresses).toMatchObject([{ name: 'vip', holders: [] }]);
   await other.end('SIGKILL');
-});
+}
 
-it('restarts nodes with rolling-restart without failing a request', async () => {
+async function restartNodes(): Promise<void> {
   await cluster.waitAllListedReady();
   // `rolling-restart.test.ts` restarts all nodes in every run.
   const nodes = IS_RELEASE_RUN ? [] : ['--nodes', (await cluster.leader()).id];
   await run('rolling-restart', ...nodes, '--propagation', `${PROPAGATION_MS}`, '--deadline', '10000');
   await expectNoErrors();
-});
+}
 
-it('replaces a lost node, adds two and removes one without failing a request', async () => {
+async function replaceAddAndRemoveNodes(): Promise<void> {
   const lost = cluster.node('n3');
   traffic.markDown('n3');
   await lost.process.end('SIGKILL');
@@ -135,9 +137,9 @@ it('replaces a lost node, adds two and removes one without failing a request', a
   (cluster.nodes as ClusterNode[]).splice(cluster.nodes.indexOf(leaving), 1);
   await expectNoErrors();
   await cluster.converge();
-});
+}
 
-it('keeps the configuration when all machines lose power', async () => {
+async function cutPowerOfAllMachines(): Promise<void> {
   for (const { id } of cluster.nodes) traffic.markDown(id);
   await Promise.all(cluster.nodes.map((node) => node.process.end('SIGKILL')));
   for (const node of cluster.nodes) node.process.start();
@@ -147,4 +149,12 @@ it('keeps the configuration when all machines lose power', async () => {
   for (const node of cluster.nodes) expect(await weightOf(node, 'b1')).toBe(40);
   await expectNoErrors();
   await cluster.converge();
+}
+
+it('fails no request and loses no change in a month of operations', { timeout: SCENARIO_TIMEOUT_MS }, async () => {
+  await mergeChangesAndRollBack();
+  await restoreBackupNextToCluster();
+  await restartNodes();
+  await replaceAddAndRemoveNodes();
+  await cutPowerOfAllMachines();
 });

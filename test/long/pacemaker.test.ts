@@ -1,7 +1,6 @@
 /**
  * Tests the actions of the OCF resource agent on a node of a real cluster, without Pacemaker. Conditions that a restart
- * cannot fix are not failures, and `stop` always ends the node. Starting is slow, so each test continues from the state
- * that the previous one left.
+ * cannot fix are not failures, and `stop` always ends the node.
  */
 import { execFile } from 'node:child_process';
 import {
@@ -25,6 +24,7 @@ import { MachineFaults } from '../harness/machine-faults.ts';
 import { REPOSITORY } from '../harness/process.ts';
 import { Traffic } from '../harness/traffic.ts';
 import { has } from '../interop/tools.ts';
+import { SCENARIO_TIMEOUT_MS } from '../harness/scenario-timeout.ts';
 
 const SOURCE = join(REPOSITORY, 'deploy/pacemaker/flotilla-node');
 /** The agent is copied to a world-readable directory, which ocf-tester requires. */
@@ -45,7 +45,8 @@ const document = ([backend]: readonly BackendThread[]) => ({
   pools: [{ name: 'api', backends: [{ id: 'b1', address: `127.0.0.1:${backend?.port}` }] }],
 });
 
-const isPossible = process.geteuid?.() === 0 && has('ocf-tester') && has('xmllint') && has('curl');
+const isPossible = process.geteuid?.() === 0 && ['ocf-tester', 'xmllint', 'curl', 'cc'].every((name) => has(name));
+if (!isPossible) console.log('skipping the resource agent tests: they require root, ocf-tester, xmllint, curl and cc');
 
 describe.skipIf(!isPossible)('the Pacemaker resource agent', () => {
   let cluster: Cluster;
@@ -104,14 +105,14 @@ describe.skipIf(!isPossible)('the Pacemaker resource agent', () => {
     expect(await execute('shellcheck', [SOURCE])).toEqual({ code: 0, output: '' });
   });
 
-  // The cluster forms when this test first starts n3.
-  it('passes ocf-tester', async () => {
+  /** The cluster forms when ocf-tester first starts n3. */
+  async function passOcfTester(): Promise<void> {
     const given = Object.entries(parameters).flatMap(([name, value]) => ['-o', `${name}=${value}`]);
     const { output } = await execute('ocf-tester', ['-n', INSTANCE, ...given, AGENT]);
     expect(output).toContain(`${AGENT} passed all tests`);
-  });
+  }
 
-  it('drains the node on stop and undrains it on start', async () => {
+  async function drainOnStopAndUndrainOnStart(): Promise<void> {
     expect(await agent('start')).toMatchObject({ code: 0 });
     await cluster.waitAllListedReady();
     const config = (await node.call('GET', '/v1/config')).body;
@@ -142,9 +143,9 @@ describe.skipIf(!isPossible)('the Pacemaker resource agent', () => {
     expect((await drainOf()).status).toBe(404);
     const restored = await cluster.node('n1').call('PUT', '/v1/config', { body: document(cluster.backends) });
     expect(restored.status).toBe(200);
-  });
+  }
 
-  it("keeps an operator's drain across stop and start", async () => {
+  async function keepDrainOfOperator(): Promise<void> {
     await cluster.waitAllListedReady();
     const path = '/v1/members/n3/drain';
     await cluster.node('n1').call('PUT', path, { body: { reason: 'new disk' } });
@@ -154,18 +155,19 @@ describe.skipIf(!isPossible)('the Pacemaker resource agent', () => {
     expect((await drainOf()).body).toMatchObject({ reason: 'new disk' });
     await cluster.node('n1').call('DELETE', path);
     await node.waitReady();
-  });
+  }
 
-  it('reports a node without a quorum as running, even if it starts without one', async () => {
+  /** A node without a quorum counts as running, even if it starts without one. */
+  async function runWithoutQuorum(): Promise<void> {
     for (const id of ['n1', 'n2']) await cluster.node(id).process.end('SIGKILL');
     expect(await agent('monitor')).toMatchObject({ code: 0 });
     expect(await agent('stop')).toMatchObject({ code: 0 });
     expect(await agent('start', { timeoutMs: 4_000 })).toMatchObject({ code: 0 });
     expect(await node.isReady()).toBe(false);
     expect(await agent('monitor')).toMatchObject({ code: 0 });
-  });
+  }
 
-  it('distinguishes an unresponsive node from a dead one, and stops it', async () => {
+  async function distinguishUnresponsiveFromDead(): Promise<void> {
     const identity = readFileSync(pidFile(), 'utf8');
     process.kill(Number(identity.split(' ')[0]), 'SIGSTOP');
     const unresponsive = await agent('monitor', { timeoutMs: 8_000 });
@@ -175,13 +177,24 @@ describe.skipIf(!isPossible)('the Pacemaker resource agent', () => {
     // Restore the PID file to simulate a node that crashed.
     writeFileSync(pidFile(), identity);
     expect(await agent('monitor')).toMatchObject({ code: NOT_RUNNING });
-  });
+  }
 
-  it('reports a missing binary and invalid settings on start', async () => {
+  async function reportMissingBinaryAndInvalidSettings(): Promise<void> {
     const wrong = await agent('start', { binary: '/nowhere/flotilla' });
     expect(wrong).toMatchObject({ code: 5, output: expect.stringContaining('there is no command /nowhere/flotilla') });
     writeFileSync(join(cluster.directory, 'bad.yaml'), 'nodeId: n3\nproxyThreads: many\n');
     const refused = await agent('start', { config: join(cluster.directory, 'bad.yaml') });
     expect(refused).toMatchObject({ code: 2, output: expect.stringContaining('exit code 78') });
+  }
+
+  it('starts, monitors and stops a node that is healthy, drained, without a quorum or unresponsive', {
+    timeout: SCENARIO_TIMEOUT_MS,
+  }, async () => {
+    await passOcfTester();
+    await drainOnStopAndUndrainOnStart();
+    await keepDrainOfOperator();
+    await runWithoutQuorum();
+    await distinguishUnresponsiveFromDead();
+    await reportMissingBinaryAndInvalidSettings();
   });
 });

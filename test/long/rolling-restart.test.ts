@@ -2,7 +2,7 @@
  * Drains, restarts and undrains each node in turn, while an upstream load balancer sends traffic to the ready nodes. No
  * request may fail.
  */
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { rounds, waitFor } from '@flotilla/shared/testing';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
 import { flotilla } from '../harness/process.ts';
@@ -13,8 +13,8 @@ import { Writer } from '../harness/writer.ts';
 let cluster: Cluster;
 beforeAll(async () => {
   cluster = await Cluster.start();
-  await cluster.waitAllListedReady();
 });
+beforeEach(() => cluster.waitAllListedReady());
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 it('fails no request during a manual rolling restart', async () => {

@@ -12,6 +12,8 @@ import { MACHINE_EVENTS } from '../harness/machine-events.ts';
 import { MachineFaults } from '../harness/machine-faults.ts';
 import { SteeredCluster } from '../harness/steered-cluster.ts';
 import { SeededRandom } from '../harness/random.ts';
+import { SCENARIO_TIMEOUT_MS } from '../harness/scenario-timeout.ts';
+import { has } from '../interop/tools.ts';
 
 const WEB = '10.77.0.100';
 const MAIL = 'fd77::100';
@@ -31,8 +33,8 @@ interface Lease {
   readonly ttlMs: number;
 }
 
-const isPossible = canMakeNetworks();
-if (!isPossible) console.log('skipping the virtual address tests: they require root and nftables');
+const isPossible = canMakeNetworks() && has('cc');
+if (!isPossible) console.log('skipping the virtual address tests: they require root, nftables and cc');
 
 describe.skipIf(!isPossible)('virtual addresses', () => {
   let cluster: SteeredCluster;
@@ -67,7 +69,7 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     await cluster.settled();
   }
 
-  it('spreads addresses over the nodes and reports their holders', async () => {
+  async function spreadAddressesAndReportHolders(): Promise<void> {
     const areApart = () => new Set([WEB, MAIL].flatMap((address) => cluster.watch.holders(address))).size === 2;
     await waitFor('the addresses on two nodes', areApart);
     await cluster.settled();
@@ -87,9 +89,9 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     }
     const explained = await cluster.client.call('GET', cluster.api('n3', '/v1/explain?listener=web&path=/'));
     expect(explained.body).toMatchObject({ reachedBy: [{ name: 'web', holders: [await cluster.holder(WEB)] }, {}] });
-  });
+  }
 
-  it.each([WEB, MAIL])('moves %s away from a stopping node without a failed connection', async (address) => {
+  async function stopHolderWithoutFailedConnections(address: string): Promise<void> {
     await useLongLease();
     const holder = await cluster.holder(address);
     await cluster.client.startTraffic(`http://${address.includes(':') ? `[${address}]` : address}/`);
@@ -101,9 +103,9 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     expect(answered).toBeGreaterThan(0);
     node.start();
     await cluster.settled();
-  });
+  }
 
-  it('runs the address hook with an increasing fencing token', async () => {
+  async function runHookWithIncreasingToken(): Promise<void> {
     const file = join(directory, 'web');
     const tokensOf = (name: string, event: string): number[] =>
       Array.from(
@@ -113,15 +115,17 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     const from = await cluster.holder(WEB);
     const to = from === 'n1' ? 'n2' : 'n1';
     const token = (await leases()).find(({ name }) => name === `address/${WEB}`)?.token ?? NaN;
+    const lostCount = tokensOf(from, 'lost').length;
     await cluster.configure({ addresses: [{ ...BOTH[0], prefer: [to] }], leaseMs: LONG_LEASE_MS });
     await waitFor(
       'both hooks',
-      () => tokensOf(from, 'lost').length > 0 && tokensOf(to, 'gained').some((other) => other > token),
+      () => tokensOf(from, 'lost').length > lostCount && tokensOf(to, 'gained').some((other) => other > token),
     );
     expect(tokensOf(from, 'gained')).toContain(token);
-  });
+  }
 
-  it('moves an address from a killed node without waiting for its lease to expire', async () => {
+  /** The address moves before its lease has expired. */
+  async function killHolder(): Promise<void> {
     await useLongLease();
     const holder = await cluster.holder(WEB);
     const node = cluster.node(holder);
@@ -133,18 +137,20 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     node.start();
     await cluster.configure({ addresses: BOTH });
     await cluster.settled();
-  });
+  }
 
-  it('removes an address from a paused node before another node takes it', async () => {
+  /** The address is removed from the paused node before another node takes it. */
+  async function pauseHolder(): Promise<void> {
     const holder = await cluster.holder(WEB);
     cluster.node(holder).signal('SIGSTOP');
     await waitForMove(holder);
     cluster.node(holder).signal('SIGCONT');
     await cluster.settled();
     expect(cluster.watch.overlaps).toEqual([]);
-  });
+  }
 
-  it('returns an address to a rebooted machine without a gap in traffic', async () => {
+  /** The address returns to the machine without a gap in traffic. */
+  async function rebootHolder(): Promise<void> {
     const holder = await cluster.holder(WEB);
     const others = [...cluster.nodes.keys()].filter((name) => name !== holder);
     const drain = cluster.api(others[0] ?? '', `/v1/members/${holder}/drain`);
@@ -171,9 +177,9 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     expect(longestGapMs).toBeLessThan(LONG_LEASE_MS / 2);
     await cluster.configure({ addresses: BOTH });
     await cluster.settled();
-  });
+  }
 
-  it('waits for the machine to get its own IP address and then starts', async () => {
+  async function startBeforeMachineHasItsAddress(): Promise<void> {
     await cluster.node('n3').end('SIGKILL');
     const addresses = shell('n3', 'ip -4 -o addr show dev eth0');
     expect(addresses).toContain('10.77.0.3/24');
@@ -182,9 +188,10 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     await cluster.node('n3').waitForOutput('waiting for this machine to get the address in apiListen');
     cluster.lan.assignAddresses('n3', 'valid_lft 3600 preferred_lft 3600');
     await cluster.settled();
-  });
+  }
 
-  it('never has an address on two interfaces under random node and machine faults', async () => {
+  /** No address may be on two interfaces under random node and machine faults. */
+  async function injectRandomFaults(): Promise<void> {
     const names = [...cluster.nodes.keys()];
     const kill = async (name: string, random: SeededRandom): Promise<void> => {
       await cluster.node(name).end('SIGKILL');
@@ -246,7 +253,7 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     }
     expect(cluster.watch.events.length, 'address moves').toBeGreaterThan(eventsBefore);
     expect(cluster.watch.overlaps, cluster.watch.events.join('\n')).toEqual([]);
-  });
+  }
 
   async function leases(): Promise<Lease[]> {
     const fetchLeases = async () => {
@@ -258,6 +265,19 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     };
     return waitFor('the leases', fetchLeases);
   }
+
+  it('moves addresses away from stopped, killed and paused nodes, and never has one on two interfaces', {
+    timeout: SCENARIO_TIMEOUT_MS,
+  }, async () => {
+    await spreadAddressesAndReportHolders();
+    for (const address of [WEB, MAIL]) await stopHolderWithoutFailedConnections(address);
+    await runHookWithIncreasingToken();
+    await killHolder();
+    await pauseHolder();
+    await rebootHolder();
+    await startBeforeMachineHasItsAddress();
+    await injectRandomFaults();
+  });
 });
 
 function pause(ms: number): Promise<void> {

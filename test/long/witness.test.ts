@@ -23,7 +23,7 @@ describe.skipIf(!isPossible)('two balancers and a witness', () => {
   });
   afterAll(() => cluster?.remove());
 
-  it('lists the witness as not ready and gives it no address', async () => {
+  async function expectWitnessNotReadyAndWithoutAddress(): Promise<void> {
     const isKnown = async () => {
       const { body } = await cluster.client.call('GET', cluster.api('n1', '/v1/members'));
       const { items } = body as { items: { id: string; witness: boolean; ready: boolean }[] };
@@ -35,9 +35,9 @@ describe.skipIf(!isPossible)('two balancers and a witness', () => {
     expect(await metrics('n1')).toMatch(/^flotilla_node_ready 1$/m);
     expect(await metrics('n3')).not.toMatch(/^flotilla_node_ready /m);
     expect(cluster.watch.holders(WEB)).not.toContain('n3');
-  });
+  }
 
-  it('fails over with the witness, and takes the address without a quorum if no other machine has it', async () => {
+  async function failOverWithAndWithoutQuorum(): Promise<void> {
     const first = await cluster.holder(WEB);
     const second = BALANCERS.find((name) => name !== first) ?? '';
     const isOnSecond = () => cluster.watch.holders(WEB).join() === second;
@@ -56,5 +56,10 @@ describe.skipIf(!isPossible)('two balancers and a witness', () => {
       return status === 200 && (body as { addresses: { holders: string[] }[] }).addresses[0]?.holders.length === 1;
     });
     expect(cluster.watch.overlaps, cluster.watch.events.join('\n')).toEqual([]);
+  }
+
+  it('fails over with the witness, which gets no address, and takes a free address without a quorum', async () => {
+    await expectWitnessNotReadyAndWithoutAddress();
+    await failOverWithAndWithoutQuorum();
   });
 });

@@ -1,4 +1,4 @@
-/** Tests that traffic does not depend on the API server. This suite restarts all processes, so it runs last. */
+/** Tests that traffic does not depend on the API server. */
 import { once } from 'node:events';
 import { get } from 'node:http';
 import { describe, expect, it } from 'vitest';
@@ -6,7 +6,16 @@ import { ingressManifest } from '@flotilla/controlplane/testing';
 import { waitFor } from '@flotilla/shared/testing';
 import { sharedKubernetes } from '../../harness/kubernetes.ts';
 import { THIN_PAUSE_MS, Traffic } from '../../harness/traffic.ts';
-import { addressesOf, balancer, PodServer, sliceOf, targetsAt, waitForAddress, waitForBackends } from './balanced.ts';
+import {
+  addressesOf,
+  balancer,
+  PodServer,
+  remove,
+  sliceOf,
+  targetsAt,
+  waitForAddress,
+  waitForBackends,
+} from './balanced.ts';
 
 /** An Ingress that redirects to a URL with the name of its namespace. */
 const redirecting = (namespace: string, ...hosts: string[]) =>
@@ -44,7 +53,7 @@ describe('outages', () => {
     await leader.process.end('SIGKILL');
     leader.process.start();
     await attemptTakeover('second.test');
-    await server.delete(older, owner);
+    await remove(older, owner);
   });
 
   it('serves while the API server is stopped, the leader is killed and all nodes restart, then catches up', async () => {
@@ -60,13 +69,14 @@ describe('outages', () => {
     await waitForBackends(address, [first.ip]);
     const traffic = new Traffic({ targets: targetsAt(address), pauseMs: THIN_PAUSE_MS }).start();
     cleanup.defer(async () => void (await traffic.stop()));
+    const isOutageReported = async (): Promise<boolean> => {
+      const { warnings } = (await (await cluster.leader()).call('GET', '/v1/status')).body;
+      return /kubernetes/i.test(JSON.stringify(warnings));
+    };
     /** The leader has tried to list the objects, so it has had its chance to delete resources wrongly. */
     const waitForOutageReport = async (): Promise<void> => {
-      const leader = await cluster.leader();
-      await waitFor('a report of the outage', async () => {
-        const { warnings } = (await leader.call('GET', '/v1/status')).body;
-        return /kubernetes/i.test(JSON.stringify(warnings));
-      });
+      await cluster.leader();
+      await waitFor('a report of the outage', isOutageReported);
       const { okCount } = traffic;
       await waitFor('more traffic', () => traffic.okCount > okCount + 24);
     };
@@ -93,5 +103,7 @@ describe('outages', () => {
     await waitFor('the deletion of the other Service', async () => (await server.get(earlier)) === null);
     expect(await addressesOf(service)).toEqual([address]);
     expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, errors: [] });
+    await waitFor('the end of the outage', async () => !(await isOutageReported()), { timeoutMs: 60_000 });
+    await remove(service, sliceOf(service, []));
   });
 });
