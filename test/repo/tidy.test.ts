@@ -19,6 +19,9 @@ import {
 
 const LINES_MAX = 400;
 
+/** The programs that unit tests may start. Every Debian system has them. */
+const BASE_PROGRAMS = ['sh', 'bash', 'mkfifo', 'tar'];
+
 const PURE_FILES = [
   'packages/raft/src/core/**',
   ...pureControlPlane.map((glob) => `packages/controlplane/src/${glob}`),
@@ -38,6 +41,8 @@ interface Ban {
 const everywhere = (): boolean => true;
 const inSources = (path: string): boolean =>
   path.startsWith('packages/') && !isTest(path) && !path.includes('/testing/');
+const inUnitTier = (path: string): boolean =>
+  isTest(path) && /^(packages|test\/(repo|smoke))\//.test(path) && !path.endsWith('.integration.test.ts');
 const isPure = (path: string): boolean => !isTest(path) && PURE_FILES.some((glob) => matchesGlob(path, glob));
 
 const BANS: Readonly<Record<string, Ban>> = {
@@ -56,6 +61,19 @@ const BANS: Readonly<Record<string, Ban>> = {
     pattern: new RegExp(`\\b(it|test|describe)\\.(${word('sk', 'ip')}|${word('on', 'ly')}|${word('to', 'do')})\\b`),
     fix: 'run it or delete it',
     where: everywhere,
+  },
+  'unit test is skipped without a reason': {
+    pattern: new RegExp(`\\.(${word('skip', 'If')}|${word('run', 'If')})\\b`),
+    fix: 'call skipWithout of @flotilla/shared/testing, or context.skip(condition, reason)',
+    where: inUnitTier,
+  },
+  'unit test needs root or a third-party program': {
+    pattern: new RegExp(
+      `\\b(${word('skipUnless', 'Runs')}|${word('portZero', 'Sender')}|gete?uid)\\b|` +
+        `\\b(spawn|execFile)(Sync)?\\)?\\(\\s*'(?!(${BASE_PROGRAMS.join('|')})')[\\w/-]+'`,
+    ),
+    fix: 'move it to NAME.integration.test.ts: `npm test` must pass for any user on a minimal system',
+    where: inUnitTier,
   },
   'file has a machine-specific path': {
     pattern: new RegExp(`${word('/wo', 'rk/')}|/home/[a-z]|/Users/[A-Z]`),

@@ -59,7 +59,10 @@ it('drains and restarts a node without failed requests or divergence', async () 
 });
 
 it('reports no disabled feature on the pinned Node.js', ({ skip }) => {
-  skip(process.platform !== 'linux' || process.env['FLOTILLA_NODEJS'] !== undefined);
+  skip(
+    process.platform !== 'linux' || process.env['FLOTILLA_NODEJS'] !== undefined,
+    'needs Linux and the pinned Node.js',
+  );
   const { output } = cluster.node('n1').process;
   expect(output).toContain(`"nodejs":"${process.versions.node}"`);
   expect(output).not.toContain('is disabled');

@@ -1,6 +1,6 @@
 /** Tests the thread that converts large YAML documents. */
 import { readdirSync, readFileSync } from 'node:fs';
-import { waitFor } from '@flotilla/shared/testing';
+import { skipWithout, waitFor } from '@flotilla/shared/testing';
 import { NICENESS } from '@flotilla/shared/thread-priority';
 import { expect, it } from 'vitest';
 import { yamlToJson } from './yaml.ts';
@@ -11,7 +11,8 @@ function yamlThreadNiceness(): number[] {
   return stats.filter((stat) => stat.includes('(yaml)')).map((stat) => Number(stat.split(') ')[1]!.split(' ')[16]));
 }
 
-it.runIf(process.platform === 'linux')('converts a large document at a lower priority than traffic', async () => {
+it('converts a large document at a lower priority than traffic', async (context) => {
+  skipWithout(context, 'Linux');
   const text = '- a\n'.repeat(20_000);
   const running = new Set<Promise<unknown>>();
   await waitFor('a thread with low priority', () => {

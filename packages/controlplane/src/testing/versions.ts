@@ -2,7 +2,7 @@
  * Loads other versions of the state machine into this process: a release from the git history, or a simulated next
  * version made by patching the current source.
  */
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -25,6 +25,9 @@ export interface Edit {
   readonly to?: string;
   readonly more?: string;
 }
+
+export const hasCommit = (commit: string): boolean =>
+  spawnSync('git', ['cat-file', '-e', commit], { cwd: ROOT }).status === 0;
 
 export class Versions {
   readonly #folder = mkdtempSync(join(tmpdir(), 'flotilla-versions-'));

@@ -3,7 +3,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import type { PoolSpec } from '@flotilla/shared';
-import { CERTIFICATE_ONE, freePorts, waitFor } from '@flotilla/shared/testing';
+import { CERTIFICATE_ONE, freePorts, skipWithout, waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { AccessList } from '../base/access-list.ts';
 import { RawPeer } from '../testing/raw-tcp.ts';
@@ -68,7 +68,9 @@ test.each([
   expect(Object.fromEntries(Object.keys(expected).map((ip) => [ip, list.admits(ip)]))).toEqual(expected);
 });
 
-describe.skipIf(process.platform !== 'linux')('a proxy thread', () => {
+describe('a proxy thread', () => {
+  beforeEach((context) => skipWithout(context, 'Linux'));
+
   beforeAll(() => {
     proxy = new StreamFixture();
     proxy.certificates = [{ name: 'one', certPem: CERTIFICATE_ONE.certPem, keyPem: CERTIFICATE_ONE.keyPem }];

@@ -6,7 +6,7 @@ import { get as getTls } from 'node:https';
 import { createServer } from 'node:net';
 import { text } from 'node:stream/consumers';
 import type { ListenerSpec, PoolSpec, RoutingSnapshot } from '@flotilla/shared';
-import { freePorts, waitFor } from '@flotilla/shared/testing';
+import { freePorts, skipWithout, waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { TestAuthority } from '../testing/certificates.ts';
 import { startHttpBackend } from '../testing/http-backend.ts';
@@ -53,7 +53,9 @@ function udpClient(type: 'udp4' | 'udp6' = 'udp4'): (host: string) => Promise<st
   };
 }
 
-describe.skipIf(process.platform !== 'linux')('listeners with addresses', () => {
+describe('listeners with addresses', () => {
+  beforeEach((context) => skipWithout(context, 'Linux'));
+
   beforeAll(async () => {
     threads = startProxyThreads({ count: 2, bindAddress: '0.0.0.0' });
     cleanups.push(() => threads.close());
@@ -76,7 +78,8 @@ describe.skipIf(process.platform !== 'linux')('listeners with addresses', () => 
     for (const cleanup of cleanups) await cleanup();
   });
 
-  test('serves HTTP, TCP and TLS on one port, with a listener without addresses as the fallback', async () => {
+  test('serves HTTP, TCP and TLS on one port, with a listener without addresses as the fallback', async (context) => {
+    skipWithout(context, 'IPv6');
     const certificate = { name: 'c', ...(await (await TestAuthority.create()).issue('shop.test')) };
     const tls = {
       certificates: ['c'],
@@ -94,7 +97,8 @@ describe.skipIf(process.platform !== 'linux')('listeners with addresses', () => 
     expect(await text(response)).toBe('b');
   });
 
-  test('binds non-local addresses and leaves the port free on other addresses', async () => {
+  test('binds non-local addresses and leaves the port free on other addresses', async (context) => {
+    skipWithout(context, 'IPv6');
     const other = createServer();
     await once(other.listen(port, B), 'listening');
     onTestFinished(() => void other.close());
@@ -105,7 +109,8 @@ describe.skipIf(process.platform !== 'linux')('listeners with addresses', () => 
     expect([await request(A), await request(OTHER)]).toEqual(['a', 'ECONNREFUSED']);
   });
 
-  test('a listener without addresses accepts on a virtual IPv6 address although the bind address is IPv4', async () => {
+  test('a listener without addresses accepts on a virtual IPv6 address although the bind address is IPv4', async (context) => {
+    skipWithout(context, 'IPv6');
     await configure({ rest: {}, a: { protocol: 'udp' } }, { virtualAddresses: ['::1'] });
     expect(await request('::1')).toBe('rest');
     expect(await udpClient('udp6')('::1')).toMatch(/^::1 a /);

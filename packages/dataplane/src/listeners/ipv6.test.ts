@@ -3,17 +3,11 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import type { AddressInfo, Server } from 'node:net';
-import { networkInterfaces } from 'node:os';
-import { freePorts } from '@flotilla/shared/testing';
-import { afterEach, describe, expect, test } from 'vitest';
+import { freePorts, skipWithout } from '@flotilla/shared/testing';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { ListenerSpec, PoolSpec } from '@flotilla/shared';
 import { startProxyThreads } from '../testing/proxy-threads.ts';
 import { backendSpec, listenerSpec, poolSpec, routingSnapshot } from '../testing/snapshots.ts';
-
-const hasIpv6 = Object.values(networkInterfaces()).some((addresses) =>
-  addresses?.some(({ address }) => address === '::1'),
-);
-if (!hasIpv6) console.log('IPv6 is not available, skipping IPv6 tests');
 
 const cleanups: (() => unknown)[] = [];
 afterEach(async () => {
@@ -62,7 +56,9 @@ async function exchange(port: number, text: string): Promise<string> {
   return received;
 }
 
-describe.skipIf(!hasIpv6)('IPv6', () => {
+describe('IPv6', () => {
+  beforeEach((context) => skipWithout(context, 'IPv6'));
+
   test('forwards the IPv6 client address and brackets the address in a generated Host header', async () => {
     const respond = (received: string) =>
       `HTTP/1.1 200 OK\r\nContent-Length: ${received.length}\r\nConnection: close\r\n\r\n${received}`;

@@ -1,10 +1,8 @@
 /** Tests UDP sessions on a real proxy thread: dual-stack clients, unreachable backends and session limits. */
-import { spawnSync } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import type { Socket } from 'node:dgram';
 import { once } from 'node:events';
-import { networkInterfaces } from 'node:os';
-import { freePorts, waitFor } from '@flotilla/shared/testing';
+import { freePorts, skipWithout, waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, test } from 'vitest';
 import type { BackendSpec, ListenerSpec } from '@flotilla/shared';
 import { startProxyThreads } from '../testing/proxy-threads.ts';
@@ -13,8 +11,6 @@ import { backendSpec, listenerSpec, poolSpec, routeTo, routingSnapshot } from '.
 /** Sessions start with a timeout that never expires during a test, even on a stalled machine. */
 const LONG_IDLE_MS = 600_000;
 const SHORT_IDLE_MS = 100;
-
-const hasIpv6 = Object.values(networkInterfaces()).some((each) => each?.some(({ address }) => address === '::1'));
 
 const cleanups: (() => unknown)[] = [];
 afterEach(async () => {
@@ -97,7 +93,8 @@ test('gives each UDP client a session with one backend, and expires it when idle
   expect(new Set(lines.slice(1).map((line) => line['backend']))).toEqual(new Set(['b1', 'b2']));
 });
 
-test.skipIf(!hasIpv6)('logs an IPv4 client of a dual-stack socket with its IPv4 address', async () => {
+test('logs an IPv4 client of a dual-stack socket with its IPv4 address', async (context) => {
+  skipWithout(context, 'IPv6');
   const { port, lines, setIdleMs } = await start([backendSpec('b1', { port: await echo() })], '::');
   const socket = client();
   socket.send('ping', port, '127.0.0.1');
@@ -108,7 +105,8 @@ test.skipIf(!hasIpv6)('logs an IPv4 client of a dual-stack socket with its IPv4 
   expect(lines.map((line) => line['client'])).toEqual(['127.0.0.1']);
 });
 
-test.skipIf(!hasIpv6)('reaches a backend whose host name has only an IPv6 address', async () => {
+test('reaches a backend whose host name has only an IPv6 address', async (context) => {
+  skipWithout(context, 'IPv6');
   const backend = createSocket('udp6');
   cleanups.push(() => backend.close());
   backend.on('message', (message, from) => backend.send(message, from.port, from.address));
@@ -155,26 +153,4 @@ test('limits the sessions per client and admits a new one after another expires'
     refused?.send('ping', port, '127.0.0.1');
     return replied.size === 3;
   });
-});
-
-/** Sends a datagram from source port 0, which requires a raw socket. */
-const RAW = `
-import socket, struct, sys
-raw = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_UDP)
-raw.sendto(struct.pack('!HHHH', 0, int(sys.argv[1]), 12, 0) + b'zero', ('127.0.0.1', 0))
-`;
-const sendsRaw = spawnSync('python3', ['-c', 'import socket; socket.socket(2, 3, 17)']).status === 0;
-
-test.skipIf(!sendsRaw)('drops datagrams from source port 0, which cannot get a reply', async () => {
-  const received: string[] = [];
-  const backend = createSocket('udp4');
-  cleanups.push(() => backend.close());
-  backend.on('message', (message) => received.push(message.toString()));
-  backend.bind(0, '127.0.0.1');
-  await once(backend, 'listening');
-  const { port } = await start([backendSpec('b1', { port: backend.address().port })], '127.0.0.1');
-  expect(spawnSync('python3', ['-c', RAW, String(port)]).status).toBe(0);
-  client().send('ping', port, '127.0.0.1');
-  await waitFor('the other datagram', () => received.includes('ping'));
-  expect(received).toEqual(['ping']);
 });

@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import type { AddressInfo, Server, Socket } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
+import { skipWithout } from '@flotilla/shared/testing';
 import { afterEach, describe, expect, test } from 'vitest';
 import { TestAuthority } from '../testing/certificates.ts';
 import { startProxy } from '../testing/http-fixture.ts';
@@ -13,8 +14,7 @@ import { OK_RESPONSE, rawClient } from '../testing/raw-tcp.ts';
 
 const tls = { verify: false, ca: null, serverName: null, clientCertificate: null };
 const ROUNDS = 5;
-/** Only Linux reports whether sent data was received. With the smallest body, the close is detected before sending. */
-const LENGTHS = process.platform === 'linux' ? [3, 5_000, 65_000, 200_000, 5_000_000] : [3];
+const LENGTHS = [3, 5_000, 65_000, 200_000, 5_000_000];
 const GET = 'GET / HTTP/1.1\r\nHost: a\r\n\r\n';
 const post = (length: number): string =>
   `POST / HTTP/1.1\r\nHost: a\r\nContent-Length: ${length}\r\n\r\n${'x'.repeat(length)}`;
@@ -71,7 +71,9 @@ describe.each([
 ] as const)('%s', (name, upstream) => {
   const isTls = name === 'TLS';
 
-  test.each(LENGTHS)('retries a POST of %i bytes that the backend did not read', async (length) => {
+  test.for(LENGTHS)('retries a POST of %i bytes that the backend did not read', async (length, context) => {
+    // Only Linux reports whether sent data was received. With the smallest body, the close is detected before sending.
+    if (length > 3) skipWithout(context, 'Linux');
     const { port, sockets } = await startServer(isTls);
     const proxy = await startProxy([port], { upstream });
     for (let round = 0; round < ROUNDS; round++) {

@@ -1,12 +1,9 @@
 /** Tests backend connection pools: reuse, limits, queueing, setting changes, backend removal, TLS and PROXY headers. */
-import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { createServer as createTlsServer } from 'node:tls';
 import type { AddressInfo } from 'node:net';
 import { describe, expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
+import { TestAuthority } from '../testing/certificates.ts';
 import { startFixture, fixtureSnapshot, startBackend, startProxy } from '../testing/http-fixture.ts';
 import { OK_RESPONSE, rawClient, rawRequest } from '../testing/raw-tcp.ts';
 import { PoolQueue } from './pool-queue.ts';
@@ -197,33 +194,8 @@ describe('TLS to backends', () => {
   });
 
   test("verifies the backend certificate against the pool's CA and server name unless verify is off", async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'upstream-tls-'));
-    const [keyFile, certFile] = [join(folder, 'key.pem'), join(folder, 'cert.pem')];
-    execFileSync(
-      'openssl',
-      [
-        'req',
-        '-x509',
-        '-newkey',
-        'ec',
-        '-pkeyopt',
-        'ec_paramgen_curve:prime256v1',
-        '-nodes',
-        '-days',
-        '2',
-        '-keyout',
-        keyFile,
-        '-out',
-        certFile,
-        '-subj',
-        '/CN=api.internal',
-        '-addext',
-        'subjectAltName=DNS:api.internal',
-      ],
-      { stdio: 'ignore' },
-    );
-    const [key, cert] = [readFileSync(keyFile, 'utf8'), readFileSync(certFile, 'utf8')];
-    rmSync(folder, { recursive: true });
+    const authority = await TestAuthority.create();
+    const { certPem: cert, keyPem: key } = await authority.issue('api.internal');
     const names: unknown[] = [];
     const server = createTlsServer({ key, cert, requestCert: true, rejectUnauthorized: false }, (socket) => {
       names.push(socket.servername);
@@ -234,8 +206,11 @@ describe('TLS to backends', () => {
     server.on('tlsClientError', () => {});
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const port = (server.address() as AddressInfo).port;
-    const certificates = [{ name: 'corp', certPem: cert, keyPem: key }];
-    const tls = { verify: true, ca: 'corp', serverName: 'api.internal', clientCertificate: 'corp' };
+    const certificates = [
+      { name: 'corp', certPem: authority.certPem, keyPem: '' },
+      { name: 'client', certPem: cert, keyPem: key },
+    ];
+    const tls = { verify: true, ca: 'corp', serverName: 'api.internal', clientCertificate: 'client' };
     const good = await startProxy([port], { upstream: { tls }, snapshot: { certificates } });
     expect(await rawRequest(good.port, GET)).toMatch(/\r\n\r\napi\.internal$/);
     expect(names).toEqual(['api.internal']);

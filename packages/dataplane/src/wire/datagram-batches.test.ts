@@ -5,10 +5,10 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { isIPv6 } from 'node:net';
-import { waitFor } from '@flotilla/shared/testing';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { skipWithout, waitFor } from '@flotilla/shared/testing';
+import { beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { type DatagramPeer, type DatagramReceiver, type DatagramSocket, openDgramSocket } from './datagram-socket.ts';
-import { hasPktinfo, openPktinfoSocket } from './pktinfo-socket.ts';
+import { openPktinfoSocket } from './pktinfo-socket.ts';
 
 type Open = typeof openDgramSocket | typeof openPktinfoSocket;
 
@@ -47,7 +47,9 @@ async function expectEchoes(clients: readonly Client[]): Promise<void> {
 
 const echo: DatagramReceiver['received'] = (datagram, _key, peer) => peer().send(datagram);
 
-describe.skipIf(!hasPktinfo('::')).each([
+beforeEach((context) => skipWithout(context, 'node:ffi on Linux', 'IPv6'));
+
+describe.each([
   ['dgram', openDgramSocket, ['127.0.0.1', '::1', '127.0.0.1']],
   ['IP_PKTINFO', openPktinfoSocket, ['127.0.0.2', '::1', '127.0.0.3']],
 ])('%s', (_, open, hosts) => {
@@ -118,7 +120,7 @@ describe.skipIf(!hasPktinfo('::')).each([
   });
 });
 
-describe.skipIf(!hasPktinfo('::'))('shared batches', () => {
+describe('shared batches', () => {
   test('sends a reply that was accepted just before its socket was closed', async () => {
     const socket = await listen(openPktinfoSocket, (datagram, _key, peer) => {
       peer().send(datagram);

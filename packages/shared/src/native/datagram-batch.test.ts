@@ -1,12 +1,14 @@
 /** Tests the bounds checks of a batch. The tests of the UDP listeners and the DNS server send through it. */
-import { describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test } from 'vitest';
+import { skipWithout } from '../testing/index.ts';
 import { DATAGRAM_MAX_BYTES, DatagramBatch } from './datagram-batch.ts';
-import { libcFunctions } from './libc.ts';
 
 const path = { name: Buffer.alloc(16), control: Buffer.alloc(0) };
 const payload = Buffer.from('payload');
 
-describe.skipIf(libcFunctions({}) === null)('DatagramBatch', () => {
+describe('DatagramBatch', () => {
+  beforeEach((context) => skipWithout(context, 'node:ffi on Linux'));
+
   test('rejects a datagram with a part that is too long, or for which there is no slot', () => {
     const batch = new DatagramBatch();
     expect(() => batch.add(Buffer.alloc(DATAGRAM_MAX_BYTES + 1), path)).toThrow(RangeError);

@@ -1,9 +1,9 @@
 /** Tests the ownership rules of this folder: bounds checks, use after `close`, and release after a crash. */
 import { randomBytes } from 'node:crypto';
 import { constants } from 'node:os';
-import { describe, expect, onTestFinished, test } from 'vitest';
-import { bindListeningSocket, hasNativeIo } from '../runtime/index.ts';
-import { CERTIFICATE_ONE } from '../testing/index.ts';
+import { beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { bindListeningSocket } from '../runtime/index.ts';
+import { CERTIFICATE_ONE, skipWithout } from '../testing/index.ts';
 import { Region } from './region.ts';
 import { allocateResources, releaseResources, Resources } from './resources.ts';
 import { TcpSocket, TRANSFER_BYTES } from './tcp-socket.ts';
@@ -26,7 +26,9 @@ function bind(resources: Resources): TcpSocket {
   return new TcpSocket(fd, resources);
 }
 
-describe.runIf(hasNativeIo())('native objects', () => {
+describe('native objects', () => {
+  beforeEach((context) => skipWithout(context, 'node:ffi on Linux'));
+
   test('a region gives addresses only for ranges inside its buffer', () => {
     const region = new Region(16);
     expect(region.at(4, 12) - region.at(0, 16)).toBe(4n);

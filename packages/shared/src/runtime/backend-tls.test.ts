@@ -7,6 +7,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { skipWithout } from '../testing/index.ts';
 import { ONE, TWO } from '../schema/testing/certificates.ts';
 
 const CODE = `import { connect, createServer } from 'node:tls';
@@ -17,11 +18,12 @@ const server = createServer(${JSON.stringify({ cert: ONE.certPem, key: ONE.keyPe
   const socket = connect(server.address().port, '127.0.0.1', options, () => process.exit(socket.authorized ? 10 : 11));
 });`;
 
-it.runIf(process.platform === 'linux').each([
+it.for([
   ['accepts a backend certificate signed by a system CA', ONE, {}, 10],
   ['rejects a backend certificate from an unknown CA', TWO, {}, 11],
   ['does not trust system CAs in place of a CA that has not been issued', ONE, { ca: { certPem: '' } }, 11],
-])('%s', (_title, { certPem }, credentials, status) => {
+] as const)('%s', ([, { certPem }, credentials, status], context) => {
+  skipWithout(context, 'Linux');
   const directory = mkdtempSync(join(tmpdir(), 'flotilla-ca-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   writeFileSync(join(directory, 'ca.pem'), certPem);

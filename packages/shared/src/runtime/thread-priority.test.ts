@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { getPriority } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import { expect, it } from 'vitest';
+import { skipWithout } from '../testing/index.ts';
 
 /** Worker code that reports its resulting niceness: field 19 of stat, which is the 17th field after the name. */
 const CODE = `
@@ -14,7 +15,8 @@ const CODE = `
     parentPort.postMessage(Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[16]));
   });`;
 
-it.runIf(process.platform === 'linux')('sets the niceness of the calling thread only', async () => {
+it('sets the niceness of the calling thread only', async (context) => {
+  skipWithout(context, 'Linux');
   const before = getPriority();
   // Lowering the priority needs no privileges.
   const niceness = before + 1;

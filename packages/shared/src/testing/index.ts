@@ -6,3 +6,5 @@ export { ONE as CERTIFICATE_ONE, TWO as CERTIFICATE_TWO } from '../schema/testin
 export * from './rounds.ts';
 export { forgetNames, resolveName } from './names.ts';
 export { NameServer, type ServiceRecord } from './name-server.ts';
+export { portZeroSender } from './port-zero.ts';
+export * from './requirements.ts';

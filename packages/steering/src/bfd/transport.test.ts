@@ -1,7 +1,7 @@
 /** The sockets of BFD sessions, on loopback addresses. */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { waitFor } from '@flotilla/shared/testing';
+import { skipWithout, waitFor } from '@flotilla/shared/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { openTransport } from './transport.ts';
 
@@ -16,7 +16,8 @@ function open(local: number, remote: number) {
   return { transport, received };
 }
 
-test.skipIf(process.platform !== 'linux')('accepts BFD packets only from its router with TTL 255', async () => {
+test('accepts BFD packets only from its router with TTL 255', async (context) => {
+  skipWithout(context, 'Linux');
   const [first, second, firstRouter, secondRouter] = [open(1, 2), open(1, 3), open(2, 1), open(3, 1)];
   const distant = createSocket('udp4').bind(0, host(2));
   onTestFinished(() => void distant.close());

@@ -1,10 +1,9 @@
 /** Sends bursts of tagged messages to both implementations of the DNS server's UDP socket. */
-import { spawnSync } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { isIPv6 } from 'node:net';
 import { addressBytes } from '@flotilla/shared';
-import { freePorts, waitFor } from '@flotilla/shared/testing';
+import { freePorts, skipWithout, waitFor } from '@flotilla/shared/testing';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { NetworkCounts } from './rate-limit.ts';
 import { listenUdp, listenWithDgram, type UdpResponder } from './udp.ts';
@@ -25,14 +24,6 @@ async function connect(host: string, port: number) {
   return { replies, send: (text: string) => socket.send(Buffer.from(text)) };
 }
 
-/** Sends a datagram from source port 0, which requires a raw socket. */
-const RAW = `
-import socket, struct, sys
-raw = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_UDP)
-raw.sendto(struct.pack('!HHHH', 0, int(sys.argv[1]), 12, 0) + b'zero', ('127.0.0.1', 0))
-`;
-const sendsRaw = spawnSync('python3', ['-c', 'import socket; socket.socket(2, 3, 17)']).status === 0;
-
 describe.each([
   ['the default', listenUdp],
   ['dgram', listenWithDgram],
@@ -44,7 +35,8 @@ describe.each([
     return port;
   }
 
-  it.each(['127.0.0.1', '::1'])('sends each response of a burst to its own client at %s', async (host) => {
+  it.for(['127.0.0.1', '::1'])('sends each response of a burst to its own client at %s', async (host, context) => {
+    if (isIPv6(host)) skipWithout(context, 'IPv6');
     const seen = new Set<string>();
     const port = await start(host, (message, client) => {
       seen.add(client.toString('hex'));
@@ -63,16 +55,6 @@ describe.each([
     await waitFor('all responses', () => clients.every(({ replies }) => replies.length >= textsOf(0).length));
     for (const [at, { replies }] of clients.entries()) expect(replies).toEqual(textsOf(at));
     expect([...seen]).toEqual([addressBytes(host).toString('hex')]);
-  });
-
-  it.skipIf(!sendsRaw)('answers the queries around one from source port 0, which cannot get a response', async () => {
-    const port = await start('127.0.0.1');
-    const [first, second] = [await connect('127.0.0.1', port), await connect('127.0.0.1', port)];
-    first.send('before');
-    expect(spawnSync('python3', ['-c', RAW, String(port)]).status).toBe(0);
-    second.send('after');
-    await waitFor('both responses', () => first.replies.length > 0 && second.replies.length > 0);
-    expect([first.replies, second.replies]).toEqual([['before'], ['after']]);
   });
 
   it('refuses a UDP port that is in use', async () => {

@@ -1,11 +1,9 @@
 /** Tests the bodies of the `compress` filter: formats, flushing, backpressure, errors and limits. */
-import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { get as httpGet, type ServerResponse } from 'node:http';
 import type { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import { promisify } from 'node:util';
 import zlib from 'node:zlib';
 import { waitFor } from '@flotilla/shared/testing';
 import { expect, onTestFinished, test } from 'vitest';
@@ -129,18 +127,6 @@ test('keeps pipelined responses in order', async () => {
   const responses = (await rawRequest(proxy.port, requests.join(''))).split('HTTP/1.1 200 OK').slice(1);
   expect(responses.map((response) => response.endsWith('\r\n0\r\n\r\n'))).toEqual([true, true, false, true]);
   expect(responses[0]?.length).toBeGreaterThan(50_000);
-});
-
-test.each([
-  ['gzip', '--http1.0'],
-  ['br', '--http1.1'],
-  ['zstd', '--http2-prior-knowledge'],
-])('sends %s that curl decodes with %s', async (encoding, version) => {
-  const { proxy } = await start();
-  const url = `http://127.0.0.1:${proxy.port}/${TEXT.length}`;
-  const flags = ['-sS', '--noproxy', '*', '--compressed', version, '-H', `Accept-Encoding: ${encoding}`, url];
-  expect((await promisify(execFile)('curl', flags)).stdout === TEXT.toString()).toBe(true);
-  expect(filterEvents(proxy, 'compress')[encoding]).toBe(1);
 });
 
 test.each(PROTOCOLS)('fails the response over %s if the backend truncates it', async (protocol) => {

@@ -5,20 +5,21 @@
 import fc from 'fast-check';
 import type { Entry } from '@flotilla/raft';
 import { rounds } from '@flotilla/shared/testing';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { featureLevel } from '../limits.ts';
 import * as present from './index.ts';
 import { step, SETUP_COMMANDS } from './testing/arbitrary.ts';
 import { commandsAt } from './testing/from-schemas.ts';
 import { TEST_PINS_MAX_COUNT, type TestCommand } from './testing/log.ts';
 import { NEXT_VERSION, withLater } from './testing/next-version.ts';
-import { type Version, Versions } from '../testing/versions.ts';
+import { hasCommit, type Version, Versions } from '../testing/versions.ts';
 
 const RELEASES = [
   { commit: '43d2a31', level: 3 },
   { commit: '8a9da4d', level: 4 },
   { commit: 'b985312', level: 5 },
 ];
+const HAS_HISTORY = RELEASES.every(({ commit }) => hasCommit(commit));
 const STEPS_MAX_COUNT = 60;
 
 const versions = new Versions();
@@ -26,9 +27,11 @@ const released: { readonly level: number; readonly version: Version }[] = [];
 let next: Version;
 
 beforeAll(async () => {
+  if (!HAS_HISTORY) return;
   for (const { commit, level } of RELEASES) released.push({ level, version: await versions.released(commit) });
   next = await versions.edited('next', NEXT_VERSION);
 });
+beforeEach((context) => context.skip(!HAS_HISTORY, 'needs git and the history of the repository'));
 afterAll(() => versions.close());
 
 /** Caps the feature level in a command, so that the cluster never exceeds `level`. */

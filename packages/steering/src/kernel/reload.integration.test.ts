@@ -1,7 +1,8 @@
 /** Tests packets that are traversing the rules at the moment when a reload replaces them. */
 import { spawnSync } from 'node:child_process';
 import type { KernelBackend } from '@flotilla/shared';
-import { expect, it } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
+import { skipWithoutNftables } from '../testing/nftables.ts';
 import { testService } from '../testing/service.ts';
 import { returnRules } from './return-rules.ts';
 import { rulesetOf, transaction } from './ruleset.ts';
@@ -64,10 +65,9 @@ function change(weight: number, previous: number | null): string {
   );
 }
 
-const isPossible = spawnSync('unshare', ['-n', 'nft', 'list', 'ruleset']).status === 0;
-if (!isPossible) console.log('skipping the rule reload test: it needs root and nftables');
+beforeEach(skipWithoutNftables);
 
-it.runIf(isPossible)('lets no packet bypass the rules while they are reloaded', () => {
+it('lets no packet bypass the rules while they are reloaded', () => {
   const { stdout, stderr } = spawnSync('unshare', ['-n', 'sh', '-ec', NETWORK], {
     input: change(100, null),
     env: { ...process.env, FLOOD, LOWERED: change(10, 100), RESTORED: change(100, 10) },

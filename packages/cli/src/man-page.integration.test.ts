@@ -1,11 +1,14 @@
 /** Formats the manual page with the programs that lintian uses to check it. */
 import { spawnSync } from 'node:child_process';
 import { Command } from 'commander';
-import { expect, it } from 'vitest';
+import { skipUnlessRuns } from '@flotilla/shared/testing';
+import { beforeEach, expect, it } from 'vitest';
 import { manPage } from './man-page.ts';
 import { buildProgram } from './program.ts';
 
-const hasMan = ['groff', 'lexgrog'].every((program) => spawnSync(program, ['--version']).status === 0);
+beforeEach((context) => {
+  for (const program of ['groff', 'lexgrog']) skipUnlessRuns(context, program, [program, '--version']);
+});
 
 function run(program: string, args: readonly string[], input: string): string {
   const env = { PATH: process.env['PATH'], LC_ALL: 'C.UTF-8', MANWIDTH: '80', MANROFFSEQ: '' };
@@ -17,7 +20,7 @@ function run(program: string, args: readonly string[], input: string): string {
 const format = (page: string): string => run('man', ['--warnings', '-E', 'UTF-8', '-l', '-'], page);
 const all = (command: Command): Command[] => command.commands.flatMap((each) => [each, ...all(each)]);
 
-it.skipIf(!hasMan)('describes every command and option without a warning from man or lexgrog', () => {
+it('describes every command and option without a warning from man or lexgrog', () => {
   const program = buildProgram();
   const page = `${manPage(program)}\n`;
   expect(run('lexgrog', ['-'], page)).toContain('flotilla - cluster of');
@@ -32,7 +35,7 @@ it.skipIf(!hasMan)('describes every command and option without a warning from ma
   expect(text).not.toContain('--port-shift');
 });
 
-it.skipIf(!hasMan)('prints text literally that roff would interpret', () => {
+it('prints text literally that roff would interpret', () => {
   const example = `  $ a --b 'c' "d" ~/e ^f \\fB \`g\` …\n.SH one\n'two`;
   const command = new Command('odd').description('.hidden').addHelpText('after', `\n${example}`);
   const text = format(`${manPage(new Command('flotilla').addCommand(command.helpGroup('Odd:')))}\n`);

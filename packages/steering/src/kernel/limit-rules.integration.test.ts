@@ -1,7 +1,8 @@
 /** Tests the kernel's connection limits with a real client and server in separate network namespaces. */
 import { spawnSync } from 'node:child_process';
 import type { KernelService } from '@flotilla/shared';
-import { describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { skipWithoutNftables } from '../testing/nftables.ts';
 import { testService } from '../testing/service.ts';
 import { bucketsOf } from './buckets.ts';
 import { rulesetOf, transaction } from './ruleset.ts';
@@ -61,10 +62,9 @@ function run(more: Partial<KernelService>, client: string): string {
   return (stdout + stderr).trim().replaceAll('\n', ', ');
 }
 
-const isPossible = spawnSync('unshare', ['-n', 'nft', 'list', 'ruleset']).status === 0;
-if (!isPossible) console.log('skipping the connection limit tests: they need root and nftables');
+beforeEach(skipWithoutNftables);
 
-describe.runIf(isPossible)('kernel connection limits', () => {
+describe('kernel connection limits', () => {
   it.each([{ maxConnections: 2 }, { maxPerBackend: 2, maxConnections: 10 }])(
     'delays a new connection until another one closes, with the limits %j',
     (limits) => {

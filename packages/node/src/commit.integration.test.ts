@@ -1,24 +1,26 @@
 /** Tests that `commitOf` finds the same commit as git, in every repository layout. */
 import { execFileSync } from 'node:child_process';
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { skipUnlessRuns } from '@flotilla/shared/testing';
+import { beforeEach, expect, it } from 'vitest';
 import { commitOf } from './commit.ts';
 
 const REPOSITORY = fileURLToPath(new URL('../../../', import.meta.url));
-const clone = mkdtempSync(join(tmpdir(), 'flotilla-commit-'));
-const second = `${clone}-second`;
+let [clone, second] = ['', ''];
 const author = ['-c', 'user.name=test', '-c', 'user.email=test@localhost'];
 const git = (...args: string[]): string => execFileSync('git', ['-C', clone, ...author, ...args], { encoding: 'utf8' });
 
-beforeAll(() => {
+beforeEach((context) => {
+  skipUnlessRuns(context, 'git', ['git', '--version']);
+  const directory = mkdtempSync(join(tmpdir(), 'flotilla-commit-'));
+  context.onTestFinished(() => rmSync(directory, { recursive: true }));
+  [clone, second] = [join(directory, 'clone'), join(directory, 'second')];
+  for (const path of [clone, second]) mkdirSync(path);
   git('init', '-q');
   git('commit', '-q', '--allow-empty', '-m', 'First');
-});
-afterAll(() => {
-  for (const directory of [clone, second]) rmSync(directory, { recursive: true, force: true });
 });
 
 it('finds the commit of a branch, a packed ref, a worktree and a detached HEAD', () => {
@@ -42,7 +44,6 @@ it('reads the commit of an archive from its COMMIT file, and returns null withou
   const archive = join(second, 'archive.tar');
   git('archive', '--output', archive, 'HEAD');
   execFileSync('tar', ['xf', archive, '-C', second]);
-  rmSync(join(second, '.git'));
   expect(commitOf(second)).toBe(commit);
   writeFileSync(join(second, 'COMMIT'), '');
   expect(commitOf(second)).toBeNull();

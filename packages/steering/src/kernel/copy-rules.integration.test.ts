@@ -3,7 +3,8 @@
  */
 import { spawnSync } from 'node:child_process';
 import type { KernelBackend } from '@flotilla/shared';
-import { describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { skipWithoutNftables } from '../testing/nftables.ts';
 import { testService } from '../testing/service.ts';
 import { rulesetOf, transaction } from './ruleset.ts';
 import { Transition } from './transition.ts';
@@ -79,10 +80,9 @@ function run(rounds: string, rules: Readonly<Record<string, string>>): Record<nu
     });
 }
 
-const isPossible = spawnSync('unshare', ['-n', 'nft', 'list', 'ruleset']).status === 0;
-if (!isPossible) console.log('skipping the packet copy tests: they need root and nftables');
+beforeEach(skipWithoutNftables);
 
-describe.runIf(isPossible)('a node that receives packet copies', () => {
+describe('a node that receives packet copies', () => {
   it.each([
     ['has the same rules', [0]],
     ['has not loaded the change yet', []],
