@@ -32,6 +32,7 @@ beforeAll(async () => {
   cluster = new TestCluster({ seedConfig: DOCUMENT });
   [node] = (await cluster.start(1)) as [TestNode];
   await node.whenReady();
+  await node.whenLevelRaised();
 });
 afterAll(() => cluster.close());
 

@@ -16,6 +16,7 @@ beforeAll(async () => {
   });
   [node] = (await cluster.start(1)) as [TestNode];
   await node.whenReady();
+  await node.whenLevelRaised({ authorization: 'Bearer alpha' });
 });
 afterAll(() => cluster.close());
 

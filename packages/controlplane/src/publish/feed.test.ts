@@ -103,5 +103,6 @@ it('publishes provided routes and secrets although the revision stays the same',
   ] as const;
   log.run({ type: 'provider.update', provider: 'test', put, remove: [] });
   await waitFor('the route', () => proxy.snapshot?.listeners[0]?.routes.length === 2);
+  expect(await publisher.whenActive(revision, 45_000)).toBe(true);
   expect([proxy.snapshot?.secrets, publisher.activeRevision]).toEqual([{ shop: 'text' }, revision]);
 });

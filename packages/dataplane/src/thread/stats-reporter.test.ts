@@ -178,6 +178,11 @@ test.each([
   await expectQueued({ '/a': 1, '/b': 1 });
   for (const at of [0, 1]) (await waitFor('the next request', () => held[at])).end();
   await expectQueued({});
+  // A request that ends after this test would be counted in the next one.
+  (await waitFor('the last request', () => held[2])).end();
+  await expect
+    .poll(() => totals(), { timeout: 10_000, interval: 5 })
+    .toMatchObject({ [idOf({ path: '/a' })]: { requests: 3 }, [idOf({ path: '/b' })]: { requests: 1 } });
 });
 
 test('reports more routes than fit into one message, from an update that left them encoded', async () => {

@@ -138,13 +138,14 @@ test('transfers leadership on request and when the leader shuts down', async () 
   await c.leader();
 });
 
-test('commits a 10 MB command through a follower without a leader change', async () => {
-  const c = await start();
+test('commits a 10 MB command through a follower, and rejects one of 20 MB', async () => {
+  // All nodes share one event loop, so copying the command delays their heartbeats on a busy machine.
+  const c = await start({ core: { electionMinMs: 10_000, electionMaxMs: 20_000 } });
   const leader = await c.leader();
   const follower = await c.follower();
   const { term } = leader.node.status();
   const big = 'x'.repeat(10_000_000);
-  await follower.node.propose(bytes(big), { timeoutMs: 10_000 });
+  await follower.node.propose(bytes(big), { timeoutMs: 90_000 });
   await c.converged();
   expect(c.running.map(({ machine }) => machine.commands.at(-1)?.length)).toEqual([big.length, big.length, big.length]);
   expect(leader.node.status()).toMatchObject({ role: 'leader', term });

@@ -71,12 +71,12 @@ send(b'')`;
       served({ addresses: [ip], isV6: ip[0] === 'f', backends: [] }),
     );
     const client = `
-      unshare -n sleep 20 & other=$!
+      unshare -n sleep 120 & other=$!
       until [ "$(readlink /proc/$other/ns/net)" != "$(readlink /proc/self/ns/net)" ]; do :; done
       on() { nsenter --target $other --net "$@"; }
       ip link set eth0 netns $other
       on ip addr add 10.0.0.2/24 dev eth0; on ip addr add fd00::2/64 dev eth0 nodad; on ip link set eth0 up
-      try() { on timeout 2 bash -c "exec 3<>/dev/tcp/$1/5432" 2>&1 | grep -q refused && echo refused || echo silent; }
+      try() { on timeout 30 bash -c "exec 3<>/dev/tcp/$1/5432" 2>&1 | grep -q refused && echo refused || echo silent; }
       try 10.0.0.100; try fd00::100; kill $other`;
     const own = `ip link add far type veth peer name eth0; ip link set far up
       ip addr add 10.0.0.100/24 dev far; ip addr add fd00::100/64 dev far nodad`;

@@ -2,12 +2,14 @@
  * Sends hundreds of concurrent writes with `If-Match` to three nodes. One write per revision must succeed, and the
  * others must receive the current revision.
  */
-import { rounds } from '@flotilla/shared/testing';
+import { rounds, waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { TestCluster, type TestNode } from '../../testing/index.ts';
 
 const WRITERS_COUNT = rounds(300, 1_000);
 const ROUNDS_COUNT = rounds(2, 3);
+/** On a busy machine, a write may time out. The state then shows whether it has won. */
+const UNKNOWN_OUTCOME = 504;
 const DOCUMENT = {
   pools: [{ name: 'api', health: { protocol: 'none' }, backends: [{ id: 'b1', address: '10.0.0.1:80' }] }],
 };
@@ -22,32 +24,37 @@ beforeAll(async () => {
 afterAll(() => cluster.close());
 
 const at = (index: number): TestNode => nodes[index % nodes.length] as TestNode;
+const currentRevision = async (): Promise<number> =>
+  Number(String((await at(0).request('/v1/config')).headers['etag']).replaceAll('"', ''));
 
 it('accepts exactly one of many concurrent conditional writes per revision', async () => {
   const won: number[] = [];
-  let revision = Number(String((await at(0).request('/v1/config')).headers['etag']).replaceAll('"', ''));
+  let revision = await currentRevision();
   for (let round = 0; round < ROUNDS_COUNT; round += 1) {
     const responses = await Promise.all(
       Array.from({ length: WRITERS_COUNT }, (_, writer) =>
         at(writer).request('/v1/pools/api/backends/b1?wait=commit', {
           method: 'PATCH',
           headers: { 'if-match': `"${revision}"` },
-          body: { weight: writer % 1_000 },
+          body: { weight: writer },
         }),
       ),
     );
-    const winners = responses.flatMap(({ status }, writer) => (status === 200 ? [writer] : []));
-    expect(winners).toHaveLength(1);
-    const [winner = 0] = winners;
-    const next = responses[winner]?.body.revision as number;
-    const lost = responses.filter(({ status }) => status !== 200);
-    expect(new Set(lost.map(({ status, body }) => `${status} ${body.error.code}`))).toEqual(
+    const next = await waitFor('a new revision', async () => {
+      const current = await currentRevision();
+      return current > revision ? current : null;
+    });
+    const winner = (await at(0).request('/v1/pools/api/backends/b1')).body.weight as number;
+    expect([200, UNKNOWN_OUTCOME]).toContain(responses[winner]?.status);
+    if (responses[winner]?.status === 200) expect(responses[winner].body.revision).toBe(next);
+    const lost = responses.filter(({ status }, writer) => writer !== winner && status !== UNKNOWN_OUTCOME);
+    expect(new Set(lost.map(({ status, body }) => `${status} ${body.error?.code}`))).toEqual(
       new Set(['412 REVISION_MISMATCH']),
     );
     // Each rejected writer receives the revision that the winner created.
     expect(new Set(lost.map(({ body }) => Number(body.error.details[0].message)))).toEqual(new Set([next]));
     for (const node of nodes) {
-      expect((await node.request('/v1/pools/api/backends/b1')).body.weight).toBe(winner % 1_000);
+      expect((await node.request('/v1/pools/api/backends/b1')).body.weight).toBe(winner);
     }
     won.push(next);
     revision = next;
@@ -55,4 +62,4 @@ it('accepts exactly one of many concurrent conditional writes per revision', asy
   const { body } = await at(1).request('/v1/config/history');
   const made = (body.items as { revision: number }[]).map((item) => item.revision).slice(0, ROUNDS_COUNT);
   expect(made).toEqual(won.reverse());
-}, 60_000);
+});

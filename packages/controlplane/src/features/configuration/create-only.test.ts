@@ -2,7 +2,6 @@
  * Tests `If-None-Match: *`: one of several concurrent creators succeeds and nothing is replaced, including at the
  * feature level of the first release.
  */
-import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, it } from 'vitest';
 import { featureLevel } from '../../limits.ts';
 import { type TestResponse, TestCluster, type TestNode } from '../../testing/index.ts';
@@ -24,11 +23,7 @@ async function started(level: number): Promise<TestNode[]> {
   cluster = new TestCluster({ seedConfig: DOCUMENT, featureLevel: level });
   const nodes = await cluster.start(3);
   await Promise.all(nodes.map((node) => node.whenReady()));
-  for (const node of nodes)
-    await waitFor('the feature level', async () => {
-      const { text } = await node.request('/v1/audit?consistency=local');
-      return text.includes(`feature level ${level}`);
-    });
+  for (const node of nodes) await node.whenLevelRaised();
   return nodes;
 }
 
