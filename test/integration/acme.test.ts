@@ -3,10 +3,11 @@ import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
 import { connect } from 'node:tls';
 import { CERTIFICATE_ONE, rounds, waitFor } from '@flotilla/shared/testing';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
 import { Pebble } from '../harness/pebble.ts';
 import { flotilla } from '../harness/process.ts';
+import { startStoppedNodes } from '../harness/stopped-nodes.ts';
 
 const EAB_KEY = Buffer.alloc(32, 7).toString('base64url');
 /** Pebble's paths. A lost response to `finalize-order` is the hardest case: the certificate exists already. */
@@ -46,8 +47,8 @@ beforeAll(async () => {
       },
     },
   });
-  await validateThrough(cluster.nodes);
 });
+beforeEach(() => startStoppedNodes(cluster));
 afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
   pebble.close();
@@ -96,7 +97,8 @@ function servedEverywhere(host: string, previous = ''): Promise<string> {
 
 const run = (...args: string[]) => flotilla([...args, '--server', cluster.nodes[0]!.api]);
 
-it('reports a failed validation, and stays ready and serves the other certificates of the listener', async () => {
+/** Reports a failed validation, and stays ready and serves the other certificates of the listener. */
+async function failValidation(): Promise<void> {
   const node = await cluster.leader();
   await order(node, entry('unknown'));
   await serve(node, 'unknown');
@@ -113,9 +115,10 @@ it('reports a failed validation, and stays ready and serves the other certificat
   listed.shift();
   await serve(node);
   expect((await node.call('DELETE', '/v1/certificates/unknown')).status).toBe(200);
-});
+}
 
-it('obtains certificates with http-01, tls-alpn-01 and dns-01, and renews one without a revision', async () => {
+/** Obtains certificates with http-01, tls-alpn-01 and dns-01, and renews one without a revision. */
+async function obtainAndRenew(): Promise<void> {
   const [node] = (await cluster.followers()) as [ClusterNode];
   await order(node, entry('first', { email: 'ops@example.com' }));
   await order(node, entry('alpn', { challenge: 'tls-alpn-01', eab: { keyId: 'customer', secret: 'eab' } }));
@@ -132,13 +135,19 @@ it('obtains certificates with http-01, tls-alpn-01 and dns-01, and renews one wi
   expect((await node.status()).revision).toBe(revision);
   const backup = await node.call('GET', '/v1/backup?secrets=true');
   expect(JSON.stringify(backup.body)).not.toContain('BEGIN PRIVATE KEY');
+  // The wildcard would cover the hosts of other tests.
   listed.splice(listed.indexOf('wild'), 1);
+  await serve(node);
+}
+
+it('keeps serving after a failed validation, and then obtains and renews certificates', async () => {
+  await validateThrough(cluster.nodes);
+  await failValidation();
+  await obtainAndRenew();
 });
 
 it.each(STEPS.slice(0, rounds(1, STEPS.length)))('issues one certificate if the leader dies at %s', async (step) => {
   const name = `step-${STEPS.indexOf(step)}`;
-  for (const node of cluster.nodes) if (!node.isRunning) node.process.start();
-  await Promise.all(cluster.nodes.map((node) => node.waitReady()));
   const leader = await cluster.leader();
   await validateThrough(cluster.nodes.filter((node) => node !== leader));
   pebble.accepted.length = 0;

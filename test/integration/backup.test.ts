@@ -14,7 +14,7 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 const USERS = Array.from({ length: 60 }, (_, index) => `user-${index}`);
 
-it('restores configuration, history, sessions and audit log into a new cluster', async () => {
+it('restores configuration, history, sessions and audit log into a new cluster, and refuses edited files', async () => {
   const file = join(directory, 'backup.json');
   const paths = ['/v1/config', '/v1/config/history', '/v1/sessions?limit=1000', '/v1/audit?limit=1000'];
   const readState = async (call: ApiCall): Promise<unknown[]> =>
@@ -32,6 +32,7 @@ it('restores configuration, history, sessions and audit log into a new cluster',
     const saved = await flotilla(['backup', file, '--server', node!.api]);
     expect(saved.code, saved.stderr).toBe(0);
   }
+  await expectRefusedIfModified(file);
   const data = join(directory, 'restored');
   const restored = await flotilla(['restore', file], { env: { FLOTILLA_DATA_DIR: data } });
   expect(restored.code, restored.stderr).toBe(0);
@@ -80,15 +81,14 @@ async function startNode(id: string, data: string, more: readonly string[]) {
   return { process, call, api: address };
 }
 
-it('refuses to restore a backup that was modified', async () => {
-  const file = join(directory, 'backup.json');
+async function expectRefusedIfModified(file: string): Promise<void> {
   const changed = join(directory, 'changed.json');
   writeFileSync(changed, readFileSync(file, 'utf8').replace(/"weight":78/g, '"weight":87'));
   const refused = await flotilla(['restore', changed, '--data', join(directory, 'never')]);
   expect(refused.code).toBe(78);
   expect(refused.stderr).toContain('was truncated or modified');
   expect(existsSync(join(directory, 'never'))).toBe(false);
-});
+}
 
 it('refuses to restore a file that is not a backup', async () => {
   const file = join(directory, 'other.json');

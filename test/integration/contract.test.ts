@@ -23,6 +23,12 @@ beforeAll(async () => {
   node = (await cluster.followers())[0] as ClusterNode;
   const users = Array.from({ length: 20 }, (_, index) => `user-${index}`);
   await pinSessions(node, 'x-user', users);
+  await waitFor('three healthy backends with observers', async () => {
+    const items = (await get('/v1/health')).items as { verdict: string; observers: unknown[] }[];
+    return items.filter(({ verdict, observers }) => verdict === 'up' && observers.length > 0).length === 3;
+  });
+  // One change makes the first revision stale, and gives the propagation metric a sample.
+  await node.call('PATCH', '/v1/pools/api/backends/b2?wait=all', { body: { weight: 99 } });
   // Provoke one proxy error, so that the error metric has a sample.
   await new Promise((done) => {
     const socket = connect(node.webPort, '127.0.0.1', () => socket.end('GET / HTTP/1.1\r\nHost: a\r\nHost: b\r\n\r\n'));
@@ -161,6 +167,7 @@ describe('API responses', () => {
       details: [],
     });
     await node.waitReady();
+    await cluster.waitAllListedReady();
   });
 
   it('returns the documented status, code and fields for errors', async () => {
@@ -236,10 +243,11 @@ describe('metrics', () => {
     ['flotilla_event_loop_delay_seconds', 'quantile'],
     ['process_cpu_seconds_total', ''],
   ])('exports %s with labels {%s}', async (name, labels) => {
-    const text = (await get('/metrics')) as string;
-    const line = text.split('\n').find((entry) => entry.startsWith(`${name}{`) || entry.startsWith(`${name} `));
-    expect(line, name).toBeDefined();
-    expect([...(line ?? '').matchAll(/([a-z_]+)="/g)].map(([, label]) => label).join()).toBe(labels);
+    const line = await waitFor(`a sample of ${name}`, async () => {
+      const text = (await get('/metrics')) as string;
+      return text.split('\n').find((entry) => entry.startsWith(`${name}{`) || entry.startsWith(`${name} `));
+    });
+    expect([...line.matchAll(/([a-z_]+)="/g)].map(([, label]) => label).join()).toBe(labels);
   });
 
   it('exports the retry counter and per-peer lag on the leader', async () => {

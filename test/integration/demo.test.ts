@@ -42,7 +42,8 @@ const rememberPids = (): void => {
 const waitAllExited = (): Promise<boolean> =>
   waitFor('every process of the demo to be gone', () => pids.every((pid) => !isAlive(pid)), { timeoutMs: 15_000 });
 
-it('starts the demo and serves traffic on three ports', async () => {
+/** Starts the demo and serves traffic on three ports. */
+async function startDemo(): Promise<void> {
   demo.start();
   await demo.waitForOutput('Ctrl-C stops everything', 60_000);
   rememberPids();
@@ -52,9 +53,10 @@ it('starts the demo and serves traffic on three ports', async () => {
     const response = await fetch(`http://127.0.0.1:${8080 + number + SHIFT}/hello`);
     expect(((await response.json()) as { path: string }).path).toBe('/hello');
   }
-});
+}
 
-it('leaves a drained node out of DNS answers', async () => {
+/** Leaves a drained node out of DNS answers. */
+async function drainNode(): Promise<void> {
   const resolver = new Resolver();
   resolver.setServers([`127.0.0.1:${5303 + SHIFT}`]);
   const resolveAll = async () => (await resolver.resolve4('www.demo.test')).toSorted().join(' ');
@@ -64,9 +66,10 @@ it('leaves a drained node out of DNS answers', async () => {
   await waitFor('n2 to be left out', async () => (await resolveAll()) === '127.0.0.1 127.0.0.3');
   await api(1)('DELETE', '/v1/members/n2/drain');
   await waitFor('n2 to be back', async () => (await resolveAll()) === '127.0.0.1 127.0.0.2 127.0.0.3');
-});
+}
 
-it('survives a killed node, which the printed command restarts', async () => {
+/** Survives a killed node, which the printed command restarts. */
+async function killAndRestartNode(): Promise<void> {
   process.kill(pids[0]!, 'SIGKILL');
   await demo.waitForOutput('n1 stopped');
   await waitFor('another leader', async () => /^n[23]$/.test((await api(2)('GET', '/v1/leader')).body.id));
@@ -77,23 +80,26 @@ it('survives a killed node, which the printed command restarts', async () => {
   await demo.waitForOutput('n1 is ready again', 30_000);
   rememberPids();
   expect((await api(1)('GET', '/v1/pools/api/backends/b1')).body.weight).toBe(33);
-});
+}
 
-it('refuses to start a second demo on the same ports and leaves the first running', async () => {
+/** Refuses to start a second demo on the same ports and leaves the first running. */
+async function startSecondDemo(): Promise<void> {
   const { code, stderr } = await flotilla(['demo', '--data', data, '--port-shift', String(SHIFT)]);
   expect([code, stderr]).toEqual([
     69,
     expect.stringContaining(`port ${7401 + SHIFT} (API of n1) is in use by an earlier`),
   ]);
   expect(pids.every(isAlive)).toBe(true);
-});
+}
 
-it('stops everything on Ctrl-C, including the node that was started by hand', async () => {
+/** Stops everything on Ctrl-C, including the node that was started by hand. */
+async function pressCtrlC(): Promise<void> {
   expect(await demo.end('SIGINT')).toEqual({ code: 0, signal: null });
   await waitAllExited();
-});
+}
 
-it('keeps the demo state across a restart', async () => {
+/** Keeps the demo state across a restart. */
+async function restartDemo(): Promise<void> {
   demo.start();
   await waitFor('the state', async () => (await api(3)('GET', '/v1/pools/api/backends/b1')).body.weight === 33, {
     timeoutMs: 60_000,
@@ -102,11 +108,22 @@ it('keeps the demo state across a restart', async () => {
     rememberPids();
     return pids.every((pid) => pid > 0 && isAlive(pid));
   });
-});
+}
 
-it('leaves no process behind if the demo is killed', async () => {
+/** Leaves no process behind if the demo is killed. */
+async function killDemo(): Promise<void> {
   await demo.end('SIGKILL');
   await waitAllExited();
+}
+
+it('runs the demo through a drain, a killed node, Ctrl-C and a second run, and leaves no process behind', async () => {
+  await startDemo();
+  await drainNode();
+  await killAndRestartNode();
+  await startSecondDemo();
+  await pressCtrlC();
+  await restartDemo();
+  await killDemo();
 });
 
 it('exits with 69 and names the port that is in use', async () => {

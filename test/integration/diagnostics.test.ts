@@ -8,7 +8,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { stringify } from 'yaml';
 import { CERTIFICATE_ONE, waitFor } from '@flotilla/shared/testing';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
@@ -48,7 +48,8 @@ async function run(...args: string[]) {
 const get = (node: ClusterNode, path: string, headers: Record<string, string> = {}): Promise<Response> =>
   fetch(`http://127.0.0.1:${node.webPort}${path}`, { headers: { connection: 'close', ...headers } });
 
-it('streams matching requests from all nodes and ends the trace when the command exits', async () => {
+/** Streams matching requests from all nodes and ends the trace when the command exits. */
+async function streamTrace(): Promise<void> {
   const [first, second, third] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
   const command = new FlotillaProcess(['trace', '--path', '/checkout', '--server', first.api]);
   command.start();
@@ -70,9 +71,10 @@ it('streams matching requests from all nodes and ends the trace when the command
     .map((line) => JSON.parse(line) as { access: { target: string } });
   expect(lines.map(({ access }) => access.target)).toEqual(['/checkout/1', '/checkout/2']);
   expect((await flotilla(['trace', '--server', second.api])).stdout).toMatch(new RegExp(`${id}.*/checkout.*ended`));
-});
+}
 
-it("finds a backend's 500 response by request ID through any node", async () => {
+/** Finds a backend's 500 response by request ID through any node. */
+async function findFailure(): Promise<void> {
   const [first, second] = cluster.nodes as [ClusterNode, ClusterNode];
   await using failing = createServer((_request, response) => void response.writeHead(500).end());
   await once(failing.listen(0, '127.0.0.1'), 'listening');
@@ -88,9 +90,10 @@ it("finds a backend's 500 response by request ID through any node", async () => 
   );
   expect(await search('order-8')).toBe('');
   expect((await setPool(original)).status).toBe(200);
-});
+}
 
-it('warns immediately that health checks fail and suggests changing health.path', async () => {
+/** Warns immediately that health checks fail and suggests changing health.path. */
+async function applyFailingHealthCheck(): Promise<void> {
   const apply = async (health: object) => {
     writeFileSync(file, stringify(documentOf(health)));
     return (await run('apply', '--yes', file)).stderr;
@@ -102,9 +105,10 @@ it('warns immediately that health checks fail and suggests changing health.path'
   expect((await run('status')).stdout).not.toContain('warning');
   const [node] = cluster.nodes;
   expect((await fetch(`http://127.0.0.1:${node!.webPort}/`)).status).toBe(200);
-});
+}
 
-it('picks the listener for explain, or asks for --listener if it is ambiguous', async () => {
+/** Picks the listener for explain, or asks for --listener if it is ambiguous. */
+async function explainWithTwoListeners(): Promise<void> {
   expect((await run('explain', '/x')).stdout).toContain('routes[0] of listener shop');
   writeFileSync(
     file,
@@ -122,17 +126,19 @@ it('picks the listener for explain, or asks for --listener if it is ambiguous', 
   expect((await run('explain', 'http://example.com:8081/x')).stdout).toContain('listener office');
   const open = await flotilla(['explain', '/x'], { env: { FLOTILLA_SERVER: cluster.nodes[0]!.api } });
   expect([open.code, open.stderr]).toEqual([64, expect.stringContaining('--listener with one of: shop, office')]);
-});
+}
 
-it('puts a backend into maintenance and ends the maintenance', async () => {
+/** Puts a backend into maintenance and ends the maintenance. */
+async function toggleMaintenance(): Promise<void> {
   expect((await run('maintenance', 'plain/b1')).stdout).toContain('--end');
   expect((await run('health')).stdout).toMatch(/STATE[^]*plain +b1 +up +maintenance/);
   expect((await run('status')).stdout).toContain('b1: maintenance');
   await run('maintenance', 'plain/b1', '--end');
   expect((await run('health')).stdout).not.toContain('STATE');
-});
+}
 
-it('reports whether a saved backup can be restored', async () => {
+/** Reports whether a saved backup can be restored. */
+async function saveBackups(): Promise<void> {
   const backup = join(directory, 'backup.json');
   expect((await run('backup', backup)).stderr).toMatch(/^saved to .*; to restore it: /);
   const { certPem, keyPem } = CERTIFICATE_ONE;
@@ -142,49 +148,63 @@ it('reports whether a saved backup can be restored', async () => {
   expect(stderr).toMatch(/^saved to .* without the private key, so it cannot be restored; .* --secrets$/m);
   expect(stderr).not.toContain('flotilla restore');
   expect((await run('backup', backup, '--secrets')).stderr).toContain('to restore it: ');
-});
+}
 
-describe('without a quorum', () => {
-  beforeAll(async () => {
-    const [survivor, ...others] = cluster.nodes;
-    await Promise.all(others.map((node) => node.process.end('SIGKILL')));
-    await waitFor('no quorum', async () => !(await survivor!.status()).quorum);
-  });
+async function loseQuorum(): Promise<void> {
+  const [survivor, ...others] = cluster.nodes;
+  await Promise.all(others.map((node) => node.process.end('SIGKILL')));
+  await waitFor('no quorum', async () => !(await survivor!.status()).quorum);
+}
 
-  it('serves explain, backup and history without a quorum and reports the age of the state', async () => {
-    const staleNotice = /^There is no quorum\. This is the state of 127\.0\.0\.1:\d+ as of \d/;
-    const explained = await run('explain', 'http://example.com:8080/x');
-    expect([explained.stdout, explained.stderr]).toEqual([
-      expect.stringContaining('routes[0] of listener shop'),
-      expect.stringMatching(staleNotice),
-    ]);
-    expect((await run('backup', join(directory, 'late.json'), '--secrets')).stderr).toMatch(staleNotice);
-    expect((await run('history', '--local')).stdout).toContain('pool plain');
-  });
+/** Serves explain, backup and history without a quorum and reports the age of the state. */
+async function readStaleState(): Promise<void> {
+  const staleNotice = /^There is no quorum\. This is the state of 127\.0\.0\.1:\d+ as of \d/;
+  const explained = await run('explain', 'http://example.com:8080/x');
+  expect([explained.stdout, explained.stderr]).toEqual([
+    expect.stringContaining('routes[0] of listener shop'),
+    expect.stringMatching(staleNotice),
+  ]);
+  expect((await run('backup', join(directory, 'late.json'), '--secrets')).stderr).toMatch(staleNotice);
+  expect((await run('history', '--local')).stdout).toContain('pool plain');
+}
 
-  it('traces a failed request by its request ID without a quorum', async () => {
-    const first = cluster.node('n1');
-    plain.close();
-    plain.closeAllConnections();
-    const started = await flotilla(['trace', '--client', '127.0.0.1', '--detach', '--server', first.api]);
-    expect(started.code, started.stderr).toBe(0);
-    const failed = await get(first, '/broken');
-    expect(failed.status).toBeGreaterThanOrEqual(502);
-    const id = failed.headers.get('x-request-id') ?? 'none';
-    const reason = failed.headers.get('x-flotilla-error') ?? 'none';
-    await first.process.waitForOutput(new RegExp(`"status":50\\d,"reason":"${reason}".*"requestId":"${id}"`));
-    const [trace = ''] = /[0-9a-f]{8}$/m.exec(started.stdout) ?? [];
-    expect((await flotilla(['trace', trace, '--server', first.api])).stdout).toMatch(new RegExp(`${reason}.*${id}`));
-  });
+/** Traces a failed request by its request ID without a quorum. */
+async function traceFailedRequest(): Promise<void> {
+  const first = cluster.node('n1');
+  plain.close();
+  plain.closeAllConnections();
+  const started = await flotilla(['trace', '--client', '127.0.0.1', '--detach', '--server', first.api]);
+  expect(started.code, started.stderr).toBe(0);
+  const failed = await get(first, '/broken');
+  expect(failed.status).toBeGreaterThanOrEqual(502);
+  const id = failed.headers.get('x-request-id') ?? 'none';
+  const reason = failed.headers.get('x-flotilla-error') ?? 'none';
+  await first.process.waitForOutput(new RegExp(`"status":50\\d,"reason":"${reason}".*"requestId":"${id}"`));
+  const [trace = ''] = /[0-9a-f]{8}$/m.exec(started.stdout) ?? [];
+  expect((await flotilla(['trace', trace, '--server', first.api])).stdout).toMatch(new RegExp(`${reason}.*${id}`));
+}
 
-  it('rejects traces with a missing or invalid filter, and too many concurrent traces', async () => {
-    const { call } = cluster.node('n1');
-    expect((await call('POST', '/v1/traces', { body: {} })).status).toBe(400);
-    expect((await call('POST', '/v1/traces', { body: { client: 'somebody' } })).status).toBe(400);
-    const start = () => call('POST', '/v1/traces', { body: { path: '/' } });
-    for (let count = 0; count < 3; count++) expect((await start()).status).toBe(200);
-    const refused = [await start(), await start()].at(-1);
-    expect(refused?.status).toBe(409);
-    expect(refused?.body.error.hint).toContain('--end');
-  });
+/** Rejects traces with a missing or invalid filter, and too many concurrent traces. */
+async function exceedTraceLimits(): Promise<void> {
+  const { call } = cluster.node('n1');
+  expect((await call('POST', '/v1/traces', { body: {} })).status).toBe(400);
+  expect((await call('POST', '/v1/traces', { body: { client: 'somebody' } })).status).toBe(400);
+  const start = () => call('POST', '/v1/traces', { body: { path: '/' } });
+  for (let count = 0; count < 3; count++) expect((await start()).status).toBe(200);
+  const refused = [await start(), await start()].at(-1);
+  expect(refused?.status).toBe(409);
+  expect(refused?.body.error.hint).toContain('--end');
+}
+
+it('diagnoses requests, health checks and backups, first with a quorum and then without one', async () => {
+  await streamTrace();
+  await findFailure();
+  await applyFailingHealthCheck();
+  await explainWithTwoListeners();
+  await toggleMaintenance();
+  await saveBackups();
+  await loseQuorum();
+  await readStaleState();
+  await traceFailedRequest();
+  await exceedTraceLimits();
 });

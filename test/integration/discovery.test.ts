@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { NameServer, rounds, waitFor } from '@flotilla/shared/testing';
 import { hasBrowser, openBrowser } from '../harness/browser.ts';
 import { Cluster, type ClusterNode, targetsOf } from '../harness/cluster.ts';
@@ -63,7 +63,8 @@ async function waitUntilUp(...indexes: readonly number[]): Promise<void> {
   });
 }
 
-it('fails no requests when an instance leaves DNS just as the leader dies', async () => {
+/** Fails no requests when an instance leaves DNS just as the leader dies. */
+async function removeInstanceAndKillLeader(): Promise<void> {
   await waitUntilUp(0, 1, 2);
   const traffic = new Traffic({ targets: targetsOf(cluster.nodes), pauseMs: rounds(200, 25) }).start();
   await waitFor('traffic to all instances', () => Object.keys(traffic.report().okByBackend).length === 3);
@@ -79,6 +80,40 @@ it('fails no requests when an instance leaves DNS just as the leader dies', asyn
   expect(report).toMatchObject({ failed: 0, wrong: 0, errors: [] });
   expect(Object.keys(okByBackend).toSorted()).toEqual(['b1', 'b2', 'b3']);
   await cluster.converge();
+}
+
+/** Keeps a discovered backend drained across an apply and a full restart without DNS. */
+async function drainAndRestartWithoutDns(): Promise<void> {
+  const drained = `api/${idOf(0)}`;
+  expect((await run('drain', drained)).stdout).toContain('gets no new sessions');
+  const file = join(directory, 'cluster.yaml');
+  const { stdout } = await run('get', 'config');
+  expect(stdout).not.toContain(idOf(0));
+  writeFileSync(file, stdout.replace('slowStartMs: 0', 'slowStartMs: 5'));
+  const applied = await run('apply', '--yes', file);
+  expect(applied.code, applied.stderr).toBe(0);
+  const listed = JSON.parse((await run('get', 'backends', 'api', '--output', 'json')).stdout) as { items: object[] };
+  expect(listed.items).toContainEqual(expect.objectContaining({ id: idOf(0), state: 'draining' }));
+  expect((await run('audit')).stdout).toContain(`backend ${drained}: state enabled → draining`);
+  const { mode } = server;
+  onTestFinished(() => void (server.mode = mode));
+  server.mode = 'silent';
+  await Promise.all(cluster.nodes.map((node) => node.process.end('SIGKILL')));
+  for (const node of cluster.nodes) node.process.start();
+  await Promise.all(cluster.nodes.map((node) => node.waitReady()));
+  await waitUntilUp(0, 1);
+  const responses = await Promise.all(
+    cluster.nodes.map(async (node) => (await fetch(`http://127.0.0.1:${node.webPort}/`)).json()),
+  );
+  expect(responses).toMatchObject([{ backend: 'b2' }, { backend: 'b2' }, { backend: 'b2' }]);
+  const explained = await run('explain', 'http://any.test/');
+  expect(explained.stdout).toContain(idOf(1));
+  await waitFor('the warning', async () => (await run('status')).stdout.includes(`${NAME} has no answer`));
+}
+
+it('follows DNS through the loss of the leader, and keeps its backends and their states without DNS', async () => {
+  await removeInstanceAndKillLeader();
+  await drainAndRestartWithoutDns();
 });
 
 it.runIf(hasBrowser)('shows discovered backends in the dashboard and changes their weight', async () => {
@@ -94,30 +129,4 @@ it.runIf(hasBrowser)('shows discovered backends in the dashboard and changes the
   } finally {
     await browser.close();
   }
-});
-
-it('keeps a discovered backend drained across an apply and a full restart without DNS', async () => {
-  const drained = `api/${idOf(0)}`;
-  expect((await run('drain', drained)).stdout).toContain('gets no new sessions');
-  const file = join(directory, 'cluster.yaml');
-  const { stdout } = await run('get', 'config');
-  expect(stdout).not.toContain(idOf(0));
-  writeFileSync(file, stdout.replace('slowStartMs: 0', 'slowStartMs: 5'));
-  const applied = await run('apply', '--yes', file);
-  expect(applied.code, applied.stderr).toBe(0);
-  const listed = JSON.parse((await run('get', 'backends', 'api', '--output', 'json')).stdout) as { items: object[] };
-  expect(listed.items).toContainEqual(expect.objectContaining({ id: idOf(0), state: 'draining' }));
-  expect((await run('audit')).stdout).toContain(`backend ${drained}: state enabled → draining`);
-  server.mode = 'silent';
-  await Promise.all(cluster.nodes.map((node) => node.process.end('SIGKILL')));
-  for (const node of cluster.nodes) node.process.start();
-  await Promise.all(cluster.nodes.map((node) => node.waitReady()));
-  await waitUntilUp(0, 1);
-  const responses = await Promise.all(
-    cluster.nodes.map(async (node) => (await fetch(`http://127.0.0.1:${node.webPort}/`)).json()),
-  );
-  expect(responses).toMatchObject([{ backend: 'b2' }, { backend: 'b2' }, { backend: 'b2' }]);
-  const explained = await run('explain', 'http://any.test/');
-  expect(explained.stdout).toContain(idOf(1));
-  await waitFor('the warning', async () => (await run('status')).stdout.includes(`${NAME} has no answer`));
 });

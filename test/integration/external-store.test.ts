@@ -12,6 +12,8 @@ import { Cluster, type ClusterNode, targetsOf } from '../harness/cluster.ts';
 import { flotilla } from '../harness/process.ts';
 import { Traffic } from '../harness/traffic.ts';
 
+const SCENARIO_TIMEOUT_MS = 900_000;
+
 const hasEtcd = spawnSync('etcd', ['--version']).status === 0;
 if (!hasEtcd) console.log('skipping the etcd store tests: etcd is not installed');
 
@@ -34,7 +36,6 @@ describe.skipIf(!hasEtcd)('two nodes with their log in etcd', () => {
   beforeAll(async () => {
     await etcd.start();
     url = `etcd://${etcd.members.map(({ port }) => `127.0.0.1:${port}`).join(',')}`;
-    for (const member of etcd.members.keys()) await etcd.kill(member);
     cluster = await Cluster.prepare({ nodes: 2, settings: { store: `${url}/first` } });
     await Promise.all(cluster.backends.map((backend) => backend.start()));
   });
@@ -44,7 +45,9 @@ describe.skipIf(!hasEtcd)('two nodes with their log in etcd', () => {
     await etcd.stop();
   });
 
-  it('forms one cluster when etcd starts after the nodes', async () => {
+  /** Forms one cluster when etcd starts after the nodes. */
+  async function startBeforeEtcd(): Promise<void> {
+    for (const member of etcd.members.keys()) await etcd.kill(member);
     for (const node of cluster.nodes) node.process.start();
     await waitFor('the reason', async () => {
       const { body } = await first().call('GET', '/ready');
@@ -56,9 +59,10 @@ describe.skipIf(!hasEtcd)('two nodes with their log in etcd', () => {
     expect(await weightOf(first())).toBe(30);
     const { body } = await first().call('GET', '/v1/members');
     expect(body.items).toHaveLength(2);
-  });
+  }
 
-  it('serves traffic and rejects writes during an etcd outage, then recovers automatically', async () => {
+  /** Serves traffic and rejects writes during an etcd outage, then recovers automatically. */
+  async function interruptEtcd(): Promise<void> {
     traffic = new Traffic({ targets: targetsOf(cluster.nodes) }).start();
     for (const member of etcd.members.keys()) await etcd.kill(member);
     // A write with an unknown outcome may take effect later, so it uses the value that is expected at the end.
@@ -86,9 +90,10 @@ describe.skipIf(!hasEtcd)('two nodes with their log in etcd', () => {
     expect(report).toMatchObject({ failed: 0, wrong: 0, errors: [] });
     expect(report.ok).toBeGreaterThan(500);
     await cluster.converge();
-  });
+  }
 
-  it('loses no state when all nodes are replaced at once', async () => {
+  /** Loses no state when all nodes are replaced at once. */
+  async function replaceAllNodes(): Promise<void> {
     const before = await first().status();
     await Promise.all(cluster.nodes.map((node) => node.process.end('SIGKILL')));
     for (const { id } of cluster.nodes) rmSync(join(cluster.directory, id), { recursive: true });
@@ -100,17 +105,19 @@ describe.skipIf(!hasEtcd)('two nodes with their log in etcd', () => {
     expect(after.node.incarnation).not.toBe(before.node.incarnation);
     const { body } = await first().call('GET', '/v1/members');
     expect(body.items).toHaveLength(2);
-  });
+  }
 
-  it('drains one of two nodes without force, but not the last one', async () => {
+  /** Drains one of two nodes without force, but not the last one. */
+  async function drainNodes(): Promise<void> {
     await cluster.waitAllListedReady();
     const drain = (id: string) => first().call('PUT', `/v1/members/${id}/drain`, { body: {} });
     expect((await drain('n2')).body).toMatchObject({ changed: true });
     expect((await drain('n1')).body.error.message).toContain('no other node is ready');
     expect((await first().call('DELETE', '/v1/members/n2/drain')).status).toBe(200);
-  });
+  }
 
-  it('removes one of two members and lets it rejoin with an empty disk', async () => {
+  /** Removes one of two members and lets it rejoin with an empty disk. */
+  async function removeAndRejoin(): Promise<void> {
     expect((await first().call('DELETE', '/v1/members/n2')).status).toBeLessThan(300);
     await waitFor('n2 to report its removal', async () => {
       const { body } = await second().call('GET', '/ready');
@@ -122,7 +129,38 @@ describe.skipIf(!hasEtcd)('two nodes with their log in etcd', () => {
     second().process.start();
     await second().waitReady();
     expect(await weightOf(second())).toBe(41);
-  });
+  }
+
+  /** Migrates to another store and to the built-in log with a backup. */
+  async function migrate(): Promise<void> {
+    const file = join(cluster.directory, 'backup.json');
+    const saved = await flotilla(['backup', file, '--server', first().api]);
+    expect(saved.code, saved.stderr).toBe(0);
+    await Promise.all(cluster.nodes.map((node) => node.process.end('SIGTERM')));
+    for (const [index, settings] of [{ store: `${url}/second` }, {}].entries()) {
+      const data = join(cluster.directory, `restored-${index}`);
+      expect((await flotilla(['restore', file, '--data', data])).code).toBe(0);
+      await using moved = await Cluster.prepare({ nodes: 1, backends: 0, settings: { dataDir: data, ...settings } });
+      const [node] = moved.nodes as [ClusterNode];
+      node.process.start();
+      await waitFor('the state', async () => (await setWeight(node, 50 + index)).status === 200);
+      const { body } = await node.call('GET', '/v1/pools/api');
+      expect(body.backends).toHaveLength(3);
+    }
+  }
+
+  it(
+    'keeps its state through etcd outages, replaced nodes, a removal and a migration',
+    async () => {
+      await startBeforeEtcd();
+      await interruptEtcd();
+      await replaceAllNodes();
+      await drainNodes();
+      await removeAndRejoin();
+      await migrate();
+    },
+    SCENARIO_TIMEOUT_MS,
+  );
 
   it('expires a member that is down for long and lets it rejoin, unless it was removed', async () => {
     const settings = { store: `${url}/cloud`, forgetAfterMs: 500 };
@@ -142,22 +180,5 @@ describe.skipIf(!hasEtcd)('two nodes with their log in etcd', () => {
       return (body.reasons as string[]).some((reason) => reason.startsWith('removed from the cluster'));
     });
     expect(await members()).toBe(1);
-  });
-
-  it('migrates to another store and to the built-in log with a backup', async () => {
-    const file = join(cluster.directory, 'backup.json');
-    const saved = await flotilla(['backup', file, '--server', first().api]);
-    expect(saved.code, saved.stderr).toBe(0);
-    await Promise.all(cluster.nodes.map((node) => node.process.end('SIGTERM')));
-    for (const [index, settings] of [{ store: `${url}/second` }, {}].entries()) {
-      const data = join(cluster.directory, `restored-${index}`);
-      expect((await flotilla(['restore', file, '--data', data])).code).toBe(0);
-      await using moved = await Cluster.prepare({ nodes: 1, backends: 0, settings: { dataDir: data, ...settings } });
-      const [node] = moved.nodes as [ClusterNode];
-      node.process.start();
-      await waitFor('the state', async () => (await setWeight(node, 50 + index)).status === 200);
-      const { body } = await node.call('GET', '/v1/pools/api');
-      expect(body.backends).toHaveLength(3);
-    }
   });
 });

@@ -77,7 +77,8 @@ const get = (host: string, url = `http://127.0.0.1:${web}/page`) =>
     tls: { ca: CERTIFICATE_ONE.certPem, checkServerIdentity: () => undefined },
   });
 
-it('serves a backend with the command of the README', async () => {
+/** Serves a backend with the command of the README. */
+async function startFromReadme(): Promise<void> {
   const args = documented('README.md', 'proxy');
   expect(documented('docs/getting-started.md', 'proxy')).toEqual(args);
   const started = await startProxy(args);
@@ -86,15 +87,17 @@ it('serves a backend with the command of the README', async () => {
   expect(started.output).toContain(`http://localhost:${web}/`);
   expect(started.output).toContain(`Dashboard  http://127.0.0.1:${api}/`);
   expect(started.output).not.toContain('{"');
-});
+}
 
-it('refuses a second proxy on the same port instead of sharing it', async () => {
+/** Refuses a second proxy on the same port instead of sharing it. */
+async function startSecondProxy(): Promise<void> {
   const args = ['proxy', `:${web}`, '--to', `:${second}`, '--data-dir', join(directory, 'other')];
   const { code, stderr } = await flotilla(args);
   expect([code, stderr]).toEqual([69, expect.stringContaining(`port ${web} is already in use\nStop the program`)]);
-});
+}
 
-it('adds a site ahead of the catch-all route, after a dry run, and only once', async () => {
+/** Adds a site ahead of the catch-all route, after a dry run, and only once. */
+async function exposeSite(): Promise<void> {
   const args = documented('docs/getting-started.md', 'expose').slice(1);
   const before = (await call('GET', '/v1/config')).body;
   const dry = await expose(...args, '--dry-run');
@@ -111,9 +114,10 @@ it('adds a site ahead of the catch-all route, after a dry run, and only once', a
     changed: false,
     problems: [],
   });
-});
+}
 
-it('keeps both sites if two commands run at once, and serves one whose health check fails', async () => {
+/** Keeps both sites if two commands run at once, and serves one whose health check fails. */
+async function exposeTwoAtOnce(): Promise<void> {
   const results = await Promise.all(
     ['a.test', 'b.internal'].map((name) => expose(name, '--to', `127.0.0.1:${second}`)),
   );
@@ -124,9 +128,10 @@ it('keeps both sites if two commands run at once, and serves one whose health ch
   await call('PATCH', '/v1/pools/b-internal', { body: { health: { unhealthyAfter: 1, intervalMs: 2_000 } } });
   await proxy!.waitForOutput(`backend 127.0.0.1:${second} is down`);
   expect([(await get('a.test')).text, (await get('b.internal')).text]).toEqual(['second http', 'second http']);
-});
+}
 
-it('serves HTTPS with an uploaded certificate in front of an https backend, and redirects HTTP', async () => {
+/** Serves HTTPS with an uploaded certificate in front of an https backend, and redirects HTTP. */
+async function exposeHttps(): Promise<void> {
   await call('PUT', '/v1/certificates/one', { body: CERTIFICATE_ONE });
   const args = ['one.example', '--to', `https://127.0.0.1:${tlsBackend}`, '--skip-verify', '--certificate', 'one'];
   const taken = await expose(...args, '--https-port', `${first}`);
@@ -136,9 +141,10 @@ it('serves HTTPS with an uploaded certificate in front of an https backend, and 
   expect((await get(`one.example:${web}`)).headers.location).toBe(`https://one.example:${secure}/page`);
   expect((await get('one.example', `https://127.0.0.1:${secure}/page`)).text).toBe('tls https');
   await proxy!.waitForOutput(`backend 127.0.0.1:${tlsBackend} is up`);
-});
+}
 
-it('checks a running node without taking its own ports for conflicts, and fails if there is none', async () => {
+/** Checks a running node without taking its own ports for conflicts, and fails if there is none. */
+async function runDoctor(): Promise<void> {
   const { code, stdout } = await cli('doctor', '--output', 'json');
   const { ok, findings } = JSON.parse(stdout) as { ok: boolean; findings: Record<string, string>[] };
   // The speed of the disk and the limits of this machine decide some of the results.
@@ -153,9 +159,10 @@ it('checks a running node without taking its own ports for conflicts, and fails 
   expect(stdout).toContain('of synced writes take');
   const absent = await cli('doctor', '--server', `127.0.0.1:${unused}`);
   expect([absent.code, absent.stdout]).toEqual([1, expect.stringMatching(/^failure +node .*\n +fix: Start/)]);
-});
+}
 
-it('keeps edits on a second start, and replaces only the backends if the arguments differ', async () => {
+/** Keeps edits on a second start, and replaces only the backends if the arguments differ. */
+async function editAndRestart(): Promise<void> {
   const file = join(directory, 'proxy.yaml');
   writeFileSync(file, (await cli('get', 'config')).stdout.replace(`localhost:${first}`, `127.0.0.1:${second}`));
   expect((await cli('apply', '--yes', file)).code).toBe(0);
@@ -165,9 +172,10 @@ it('keeps edits on a second start, and replaces only the backends if the argumen
   await startProxy(['proxy', `:${web}`, '--to', `https://localhost:${tlsBackend}`, '--skip-verify']);
   await waitFor('the new backend', async () => (await get('localhost')).text === 'tls http');
   expect((await get('wiki.test')).text).toBe('second http');
-});
+}
 
-it('serves an imported configuration, and exits with an error if the import closes a pool', async () => {
+/** Serves an imported configuration, and exits with an error if the import closes a pool. */
+async function importConfiguration(): Promise<void> {
   const [haproxy, keepalived, result] = ['haproxy.cfg', 'lvs', 'imported.yaml'].map((name) => join(directory, name));
   const writeService = (checker: string): void =>
     writeFileSync(keepalived!, `virtual_server 127.0.0.1 ${unused} { real_server 127.0.0.1 ${second} { ${checker} } }`);
@@ -190,4 +198,15 @@ it('serves an imported configuration, and exits with an error if the import clos
   writeFileSync(keepalived!, `virtual_server 127.0.0.1 99999 { real_server 127.0.0.1 ${second} { } }`);
   const invalid = await cli('import', keepalived!);
   expect([invalid.code, invalid.stderr]).toEqual([78, expect.stringMatching(/lvs:1: .*listeners\[0\]\.port/)]);
+}
+
+it('takes a new user from the command of the README to several sites, a restart and an import', async () => {
+  await startFromReadme();
+  await startSecondProxy();
+  await exposeSite();
+  await exposeTwoAtOnce();
+  await exposeHttps();
+  await runDoctor();
+  await editAndRestart();
+  await importConfiguration();
 });

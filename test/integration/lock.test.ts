@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
 import { flotilla, FlotillaProcess } from '../harness/process.ts';
@@ -11,6 +11,8 @@ let cluster: Cluster;
 beforeAll(async () => {
   cluster = await Cluster.start({ nodes: 1, backends: 1 });
 });
+// Some tests suspend the node.
+beforeEach(() => cluster.node('n1').waitReady());
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 const server = () => ({ FLOTILLA_SERVER: cluster.nodes[0]?.api ?? '' });

@@ -4,7 +4,7 @@
  */
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { freePorts, rounds, waitFor } from '@flotilla/shared/testing';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
@@ -15,6 +15,7 @@ import { Writer } from '../harness/writer.ts';
 
 const TRAFFIC_PAUSE_MS = rounds(250, 25);
 const WRITE_PAUSE_MS = rounds(150, 60);
+const SCENARIO_TIMEOUT_MS = 900_000;
 
 async function voters(node: ClusterNode): Promise<string[]> {
   const { body } = await node.call('GET', '/v1/members');
@@ -84,13 +85,11 @@ it('grows from one node to five and shrinks to three without losing a request or
   }
 });
 
-// Each test leaves three ready voters for the next one.
 describe('a cluster of three', () => {
   let cluster: Cluster;
   beforeAll(async () => {
     cluster = await Cluster.start({ backends: 1 });
   });
-  beforeEach(() => cluster.waitAllListedReady());
   afterAll(() => cluster?.[Symbol.asyncDispose]());
 
   const members = () => ['n1', 'n2', 'n3'].map((id) => cluster.node(id)) as [ClusterNode, ClusterNode, ClusterNode];
@@ -114,16 +113,18 @@ describe('a cluster of three', () => {
     await waitFor(`${node.id} to lead`, leads, { everyMs: 200 });
   }
 
-  it('rejects a node from another cluster', async () => {
+  /** Rejects a node from another cluster. */
+  async function joinForeignNode(): Promise<void> {
     const [first] = members();
     const foreign = await cluster.addJoining('n9', first, { clusterName: 'other' });
     foreign.process.start();
     await foreign.process.waitForOutput('this is cluster test, not other');
     expect(await voters(first)).toEqual(['n1', 'n2', 'n3']);
     await discard(foreign);
-  });
+  }
 
-  it('refuses to remove a member that is needed for a quorum, and replaces a dead node with a wiped one', async () => {
+  /** Refuses to remove a member that is needed for a quorum, and replaces a dead node with a wiped one. */
+  async function replaceDeadNode(): Promise<void> {
     const [first, second, third] = members();
     await discard(second);
     rmSync(join(cluster.directory, 'n2'), { recursive: true });
@@ -146,9 +147,10 @@ describe('a cluster of three', () => {
     await waitForVoters(first, 'n1,n2,n3');
     const written = await again.call('PATCH', '/v1/pools/api/backends/b1?wait=all', { body: { weight: 9 } });
     expect(written.status, JSON.stringify(written.body)).toBe(200);
-  });
+  }
 
-  it('informs a node that was removed while down, and lets it rejoin under a leader that joined later', async () => {
+  /** Informs a node that was removed while down, and lets it rejoin under a leader that joined later. */
+  async function removeStoppedNode(): Promise<void> {
     const [first, joined, away] = members();
     const reasons = async (): Promise<string> =>
       ((await away.call('GET', '/ready')).body as { reasons: string[] }).reasons.join('\n');
@@ -181,10 +183,10 @@ describe('a cluster of three', () => {
     await waitForVoters(first, 'n1,n2,n3');
     expect((await cluster.leader()).id).toBe('n2');
     await cluster.converge();
-  });
+  }
 
-  // Only the new leader can bring the node up to date, so the node must not reject it as an unknown peer.
-  it('follows a leader that joined while the node was down', async () => {
+  /** Follows a leader that joined while the node was down. */
+  async function returnToNewLeader(): Promise<void> {
     const [away, second, third] = members();
     await away.process.end('SIGKILL');
     const late = await cluster.addJoining('n4', second);
@@ -195,14 +197,16 @@ describe('a cluster of three', () => {
     await remove('n3', second);
     await discard(third);
     await transferTo(late, second);
+    // Only the new leader can bring the node up to date, so the node must not reject it as an unknown peer.
     away.process.start();
     await away.waitReady();
     expect((await cluster.leader()).id).toBe('n4');
     const write = await away.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight: 7 } });
     expect(write.status).toBe(200);
-  });
+  }
 
-  it('keeps a member across an ordinary restart, and rejects a clone of it', async () => {
+  /** Keeps a member across an ordinary restart, and rejects a clone of it. */
+  async function startClone(): Promise<void> {
     const [original, other] = [cluster.node('n1'), cluster.node('n2')];
     await original.process.end('SIGTERM');
     const [unused] = await freePorts(1);
@@ -221,5 +225,16 @@ describe('a cluster of three', () => {
     const written = await other.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight: 5 } });
     expect(written.status).toBe(200);
     await discard(copy);
-  });
+  }
+
+  it(
+    'replaces members while others are down, and rejects unsafe removals, foreign nodes and clones',
+    async () => {
+      for (const step of [joinForeignNode, replaceDeadNode, removeStoppedNode, returnToNewLeader, startClone]) {
+        await cluster.waitAllListedReady();
+        await step();
+      }
+    },
+    SCENARIO_TIMEOUT_MS,
+  );
 });

@@ -1,6 +1,6 @@
 /**
  * Tests a cluster that uses a private CA for its API and between its nodes: verification, reloading and rotating files
- * with SIGHUP, and rejecting nodes with a wrong certificate. The tests follow one rotation of the CA, in order.
+ * with SIGHUP, and rejecting nodes with a wrong certificate.
  */
 import { once } from 'node:events';
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -23,6 +23,7 @@ const activePath = (name: string): string => join(directory, name);
 let cluster: Cluster;
 const [ca, tokens] = [activePath('ca.pem'), activePath('tokens')];
 const TOKENS = 'admin@alice:alpha\nviewer:vega\n';
+const SCENARIO_TIMEOUT_MS = 900_000;
 let servers = '';
 
 async function certs(...args: string[]): Promise<void> {
@@ -125,14 +126,6 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-it('forms a cluster over mutual TLS and replicates a write', async () => {
-  const { status, text } = await call(cluster.node('n2'), 'PATCH', '/v1/pools/api/backends/b1?wait=all', {
-    weight: 42,
-  });
-  expect(status, text).toBe(200);
-  await converge();
-});
-
 it('rejects a private key if no encryption key is configured', async () => {
   const { status, text } = await call(cluster.node('n1'), 'PUT', '/v1/certificates/site', CERTIFICATE_ONE);
   const [detail] = JSON.parse(text).error.details;
@@ -163,15 +156,6 @@ it('suggests the missing --ca, --token or https:// in CLI errors', async () => {
   expect([plain.code, plain.stderr]).toEqual([69, expect.stringContaining('try https:// instead of http://')]);
 });
 
-it('applies writes and transfers leadership when nodes call each other over TLS', async () => {
-  const updated = await run('weight', 'api/b1', '7');
-  expect(updated.code, updated.stderr).toBe(0);
-  for (const to of ['n1', 'n3', 'n2']) {
-    const { code, stderr } = await run('transfer', to);
-    expect(code, stderr).toBe(0);
-  }
-});
-
 it('reloads tokens on SIGHUP and keeps the old ones if the new file is invalid', async () => {
   const replaceTokens = (text: string): void => {
     writeFileSync(tokens, text);
@@ -195,7 +179,27 @@ it('reloads tokens on SIGHUP and keeps the old ones if the new file is invalid',
   for (const node of cluster.nodes) await reload(node);
 });
 
-it('logs why reloaded certificate files are invalid and keeps the current certificate', async () => {
+/** Forms a cluster over mutual TLS and replicates a write. */
+async function replicateWrite(): Promise<void> {
+  const { status, text } = await call(cluster.node('n2'), 'PATCH', '/v1/pools/api/backends/b1?wait=all', {
+    weight: 42,
+  });
+  expect(status, text).toBe(200);
+  await converge();
+}
+
+/** Applies writes and transfers leadership when nodes call each other over TLS. */
+async function transferLeadership(): Promise<void> {
+  const updated = await run('weight', 'api/b1', '7');
+  expect(updated.code, updated.stderr).toBe(0);
+  for (const to of ['n1', 'n3', 'n2']) {
+    const { code, stderr } = await run('transfer', to);
+    expect(code, stderr).toBe(0);
+  }
+}
+
+/** Logs why reloaded certificate files are invalid and keeps the current certificate. */
+async function reloadInvalidFiles(): Promise<void> {
   const node = cluster.node('n1');
   const before = await fingerprintAt(portOf(node.api));
   const refused = async (reason: RegExp): Promise<void> => {
@@ -213,9 +217,10 @@ it('logs why reloaded certificate files are invalid and keeps the current certif
   await refused(/tlsCert.*has no complete PEM certificate/);
   install('n1', previous);
   expect(await fingerprintAt(portOf(node.api))).toBe(before);
-});
+}
 
-it('rotates the CA and all node certificates under traffic without a restart', async () => {
+/** Rotates the CA and all node certificates under traffic without a restart. */
+async function rotateCa(): Promise<void> {
   const traffic = new Traffic({ targets: targetsOf(cluster.nodes) }).start();
   const startedAt = await startTimes();
   // First trust both CAs, then switch each node to its new certificate, then stop trusting the old CA.
@@ -234,14 +239,18 @@ it('rotates the CA and all node certificates under traffic without a restart', a
   await allReady();
   expect(await startTimes()).toEqual(startedAt);
   expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, errors: [] });
-});
+}
 
-it.each([
+const WRONG_CERTIFICATES = [
   // This node accepts the certificates of its peers, and sees only that they close its connections.
   { problem: 'that has been replaced', folder: previous, name: 'n3', trusted: next, loggedBy: ['n1'] },
   { problem: 'from another CA', folder: previous, name: 'n3', trusted: previous, loggedBy: ['n1', 'n3'] },
   { problem: 'for another node', folder: next, name: 'n2', trusted: next, loggedBy: ['n1', 'n3'] },
-])('rejects a node with a certificate $problem and logs why', async ({ folder, name, trusted, loggedBy }) => {
+];
+
+/** Rejects a node with a wrong certificate and logs why. */
+async function startWithWrongCertificate(wrong: (typeof WRONG_CERTIFICATES)[number]): Promise<void> {
+  const { problem, folder, name, trusted, loggedBy } = wrong;
   const node = cluster.node('n3');
   const reporters = loggedBy.map((id) => cluster.node(id));
   await node.process.end();
@@ -252,14 +261,15 @@ it.each([
   const refusal = /BAD_CERTIFICATE[^\n]*its certificate has expired, is from another CA or is for another node/;
   for (const [index, { id, process }] of reporters.entries()) {
     const isLogged = (): boolean => refusal.test(process.output.slice(logOffsets[index]));
-    await waitFor(`the refusal in the log of ${id}`, isLogged);
+    await waitFor(`${id} to log the refusal of a certificate ${problem}`, isLogged);
   }
   // The rejection can be logged before the node has loaded its state, so wait for the status.
   const { role, quorum } = await waitFor('its status', () => statusOf(node));
-  expect({ role, quorum }).toEqual({ role: expect.stringMatching(/follower|candidate/), quorum: false });
-});
+  expect({ role, quorum }, problem).toEqual({ role: expect.stringMatching(/follower|candidate/), quorum: false });
+}
 
-it('lets the node rejoin once it uses its new certificate', async () => {
+/** Lets the node rejoin once it uses its new certificate. */
+async function rejoin(): Promise<void> {
   const node = cluster.node('n3');
   await node.process.end();
   install('n3', next);
@@ -269,9 +279,10 @@ it('lets the node rejoin once it uses its new certificate', async () => {
   await allReady();
   expect((await run('weight', 'api/b1', '9')).code).toBe(0);
   await converge();
-});
+}
 
-it('reports expiring certificates in the status, the log and a metric', async () => {
+/** Reports expiring certificates in the status, the log and a metric. */
+async function expectExpiryWarnings(): Promise<void> {
   const { stdout } = await run('status');
   expect(stdout).toMatch(/the node certificate CN=n\d expires in 2 days, on .*SIGHUP/);
   expect(stdout).toMatch(/the api certificate CN=n\d expires in 2 days/);
@@ -281,4 +292,18 @@ it('reports expiring certificates in the status, the log and a metric', async ()
   expect((Number(end) * 1_000 - Date.now()) / 86_400_000).toBeGreaterThan(2);
   expect((Number(end) * 1_000 - Date.now()) / 86_400_000).toBeLessThanOrEqual(3);
   expect(metrics).toContain('use="authority",name="CN=flotilla cluster CA"');
-});
+}
+
+it(
+  'replicates over mutual TLS, rotates the CA, and then admits only nodes with their new certificates',
+  async () => {
+    await replicateWrite();
+    await transferLeadership();
+    await reloadInvalidFiles();
+    await rotateCa();
+    for (const wrong of WRONG_CERTIFICATES) await startWithWrongCertificate(wrong);
+    await rejoin();
+    await expectExpiryWarnings();
+  },
+  SCENARIO_TIMEOUT_MS,
+);

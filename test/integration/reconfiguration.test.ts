@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:net';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { isFree, rounds, waitFor } from '@flotilla/shared/testing';
 import { Cluster, type ClusterNode, targetsOf } from '../harness/cluster.ts';
 import { flotilla } from '../harness/process.ts';
@@ -18,9 +18,9 @@ const LISTENER = { port: OTHER_PORT, protocol: 'http', routes: [{ match: {}, poo
 let cluster: Cluster;
 beforeAll(async () => {
   cluster = await Cluster.start({ proxyThreads: 2 });
-  // `wait=all` and the check of ports cover only the nodes that are listed as alive.
-  await cluster.waitAllListedReady();
 });
+// `wait=all` and the check of ports cover only the nodes that are listed as alive.
+beforeEach(() => cluster.waitAllListedReady());
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 it('fails no requests while the configuration is replaced repeatedly', async () => {
@@ -85,18 +85,26 @@ async function sharedFreePort(webPort: number): Promise<{ extraPort: number; por
 }
 
 describe('a port that is in use on one node', () => {
-  let occupant: Server;
   let blocked: ClusterNode;
   let first: ClusterNode;
-  beforeAll(async () => {
+  beforeAll(() => {
     [first, , blocked] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
-    // Another program occupies the port on which n3 would listen.
-    occupant = createServer((socket) => socket.end());
-    await new Promise<void>((done) => occupant.listen({ host: '127.0.0.1', port: blocked.webPort + 1 }, done));
   });
-  afterAll(() => void occupant?.close());
+
+  /** Occupies the port on which n3 would listen, as another program would. A deleted listener may still hold it. */
+  async function occupy(host: string): Promise<Server> {
+    const occupant = createServer((socket) => socket.end());
+    onTestFinished(() => void occupant.close());
+    await waitFor('the port to be free', () => once(occupant.listen(blocked.webPort + 1, host), 'listening'));
+    return occupant;
+  }
+
+  async function deleteListener(name: string): Promise<void> {
+    expect((await first.call('DELETE', `/v1/listeners/${name}?wait=all`)).status).toBe(200);
+  }
 
   it('rejects a listener whose port is in use, naming the node, the port and the field', async () => {
+    await occupy('127.0.0.1');
     const { revision } = await first.status();
     const refused = await first.call('PUT', '/v1/listeners/other', { body: LISTENER });
     expect([refused.status, refused.body.error.code], JSON.stringify(refused.body)).toEqual([409, 'CONFLICT']);
@@ -118,6 +126,7 @@ describe('a port that is in use on one node', () => {
   });
 
   it('reports a forced listener that a node cannot open, and recovers when the port is free', async () => {
+    const occupant = await occupy('127.0.0.1');
     const forced = await first.call('PUT', '/v1/listeners/other?force=true&wait=all&timeoutMs=60000', {
       body: LISTENER,
     });
@@ -141,13 +150,11 @@ describe('a port that is in use on one node', () => {
     await new Promise((done) => occupant.close(done));
     await blocked.waitReady();
     expect((await fetch(`http://127.0.0.1:${blocked.webPort + 1}/`)).status).toBe(200);
+    await deleteListener('other');
   });
 
   it("checks only a listener's own addresses for conflicts, and explains requests by address", async () => {
-    const other = createServer((socket) => socket.end());
-    await new Promise<void>((done) => other.listen({ host: '127.0.0.2', port: blocked.webPort + 1 }, done));
-    onTestFinished(() => void other.close());
-    expect((await first.call('DELETE', '/v1/listeners/other?wait=all')).status).toBe(200);
+    await occupy('127.0.0.2');
     const put = (name: string, address: string) =>
       first.call('PUT', `/v1/listeners/${name}?wait=all`, { body: { ...LISTENER, addresses: [address] } });
     const message = expect.stringMatching(/^n3 cannot listen on 127.0.0.2:\d+: .*EADDRINUSE/);
@@ -158,6 +165,7 @@ describe('a port that is in use on one node', () => {
       flotilla(['explain', `http://${host}:${OTHER_PORT}/`], { env: { FLOTILLA_SERVER: first.api } });
     expect((await explain('127.0.0.4')).stdout).toContain('of listener four');
     expect((await explain('shop.example')).stderr).toContain('add --listener with one of:');
+    for (const name of ['three', 'four']) await deleteListener(name);
   });
 
   it("checks every port of a range on every node, and finds the nodes' own ports", async () => {

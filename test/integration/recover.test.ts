@@ -22,7 +22,8 @@ const weight = async (node: ClusterNode): Promise<number> =>
   (await node.call('GET', '/v1/pools/api/backends/b1')).body.weight as number;
 const data = (): string => join(cluster.directory, 'n1');
 
-it('refuses to recover without confirmation or while the data directory is in use', async () => {
+/** Refuses to recover without confirmation or while the data directory is in use. */
+async function recoverTooEarly(): Promise<void> {
   const unconfirmed = await flotilla(['recover', '--data', data()]);
   expect(unconfirmed.code).toBe(64);
   expect(unconfirmed.stderr).toContain('--yes-i-lost-the-quorum');
@@ -35,9 +36,10 @@ it('refuses to recover without confirmation or while the data directory is in us
     expect.stringContaining('in use by a running node; stop the node first'),
   ]);
   expect(await survivor.isReady()).toBe(true);
-});
+}
 
-it('recovers a new cluster from the survivor with all its state', async () => {
+/** Recovers a new cluster from the survivor with all its state. */
+async function recoverSurvivor(): Promise<void> {
   const written = await survivor.call('PATCH', '/v1/pools/api/backends/b1?wait=all', { body: { weight: 61 } });
   expect(written.status).toBe(200);
   const history = (await survivor.call('GET', '/v1/config/history')).body.items as object[];
@@ -63,18 +65,20 @@ it('recovers a new cluster from the survivor with all its state', async () => {
   const { body } = await survivor.call('GET', '/v1/members');
   expect(body.items.map(({ id }: { id: string }) => id)).toEqual(['n1']);
   expect((await survivor.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight: 62 } })).status).toBe(200);
-});
+}
 
-it('rejects a member of the old cluster that returns with its old data', async () => {
+/** Rejects a member of the old cluster that returns with its old data. */
+async function returnWithOldData(): Promise<void> {
   const oldMember = cluster.node('n2');
   oldMember.process.start();
   await oldMember.process.waitForOutput('WRONG_CLUSTER');
   await waitFor('n2 without a quorum', async () => !(await oldMember.status()).quorum);
   expect((await survivor.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight: 63 } })).status).toBe(200);
   await oldMember.process.end('SIGKILL');
-});
+}
 
-it('lets the old members join the recovered cluster after they are wiped', async () => {
+/** Lets the old members join the recovered cluster after they are wiped. */
+async function rejoinWiped(): Promise<void> {
   rmSync(join(cluster.directory, 'n2'), { recursive: true });
   const joined = [await cluster.addJoining('n2', survivor), await cluster.addJoining('n3', survivor)];
   for (const node of joined) node.process.start();
@@ -90,4 +94,11 @@ it('lets the old members join the recovered cluster after they are wiped', async
     async () => (await joined[0]!.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight: 64 } })).status === 200,
     { timeoutMs: 20_000 },
   );
+}
+
+it('turns the last survivor into a new cluster that only wiped members can join', async () => {
+  await recoverTooEarly();
+  await recoverSurvivor();
+  await returnWithOldData();
+  await rejoinWiped();
 });

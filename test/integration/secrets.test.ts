@@ -63,7 +63,8 @@ async function request(method: string, path: string, body?: unknown, token = TOK
   return response.status;
 }
 
-it('accepts secrets in valid requests and rejects them in invalid ones', async () => {
+/** Accepts secrets in valid requests and rejects them in invalid ones. */
+async function sendSecrets(): Promise<void> {
   expect(await request('PUT', '/v1/certificates/site?wait=all', CERTIFICATE_ONE)).toBe(200);
   expect(await request('PUT', '/v1/certificates/site?dryRun=true', CERTIFICATE_TWO)).toBe(200);
   expect(await request('PUT', '/v1/certificates/site', CERTIFICATE_TWO)).toBe(200);
@@ -81,9 +82,10 @@ it('accepts secrets in valid requests and rejects them in invalid ones', async (
   for (const [method, path, body] of wrong) expect(await request(method, path, body), path).toBeGreaterThanOrEqual(400);
   expect(await request('GET', '/v1/config', undefined, WRONG_TOKEN)).toBe(401);
   expect(await request('POST', '/v1/config/rollback', { revision: TOKEN })).toBe(400);
-});
+}
 
-it('leaks no secret in any API response, including a backup with encrypted keys', async () => {
+/** Leaks no secret in any API response, including a backup with encrypted keys. */
+async function searchResponses(): Promise<void> {
   const { paths } = (await cluster.nodes[0]!.call('GET', '/openapi.json')).body as {
     paths: Record<string, { get?: unknown }>;
   };
@@ -106,9 +108,10 @@ it('leaks no secret in any API response, including a backup with encrypted keys'
   expect(await request('GET', '/v1/backup?secrets=true')).toBe(200);
   expect(readable.length).toBeGreaterThan(20);
   for (const [label, text] of responses) expect(secretsIn(text), label).toEqual([]);
-});
+}
 
-it('leaks no secret in CLI output', async () => {
+/** Leaks no secret in CLI output. */
+async function searchCliOutput(): Promise<void> {
   const server = cluster.nodes.map(({ api }) => api).join(',');
   const env = { FLOTILLA_SERVER: server, FLOTILLA_TOKEN: TOKEN };
   const file = join(directory, 'bad.yaml');
@@ -129,9 +132,10 @@ it('leaks no secret in CLI output', async () => {
     expect(secretsIn(stdout + stderr), args[0]).toEqual([]);
   }
   expect(codes).toEqual([0, 0, 0, 1, 0, 0, 78]);
-});
+}
 
-it('leaks no secret to the logs or the data directory', async () => {
+/** Leaks no secret to the logs or the data directory. */
+async function stopAndSearchLogsAndFiles(): Promise<void> {
   for (const { id, process } of cluster.nodes) {
     expect(process.isOutputTruncated, id).toBe(false);
     expect(secretsIn(process.output), id).toEqual([]);
@@ -147,9 +151,10 @@ it('leaks no secret to the logs or the data directory', async () => {
   for (const file of regularFiles) expect(secretsIn(readFileSync(file)), file).toEqual([]);
   // Positive control: the search finds the token in the settings file.
   expect(secretsIn(readFileSync(cluster.nodes[0]!.settingsFile))).toEqual([0]);
-});
+}
 
-it('makes its data files private, even if other users could read them before', async () => {
+/** Makes its data files private, even if other users could read them before. */
+async function restartWithReadableFiles(): Promise<void> {
   const [node] = cluster.nodes as [ClusterNode];
   const data = join(cluster.directory, node.id);
   const readableByOthers = (): string[] =>
@@ -161,4 +166,12 @@ it('makes its data files private, even if other users could read them before', a
   node.process.start();
   await node.process.waitForOutput('files of this node were readable by other users');
   expect(readableByOthers()).toEqual([]);
+}
+
+it('leaks none of the secrets that it was given to responses, CLI output, logs or files', async () => {
+  await sendSecrets();
+  await searchResponses();
+  await searchCliOutput();
+  await stopAndSearchLogsAndFiles();
+  await restartWithReadableFiles();
 });

@@ -36,30 +36,34 @@ describe.skipIf(!canReceive)('a node under a service manager', () => {
     for (const receiver of receivers) await receiver[Symbol.asyncDispose]();
   });
 
-  it('sends READY=1 while waiting for the other initial members, which may be started later', async () => {
+  /** Sends READY=1 while waiting for the other initial members, which may be started later. */
+  async function startBeforePeers(): Promise<void> {
     first.process.start();
     await notifications.waitForLine(READY, START_TIMEOUT_MS);
     await notifications.waitForLine(/^STATUS=.*waiting for n2, n3 to form the cluster/);
     expect(notifications.lines).not.toContain(IN_SERVICE);
     for (const node of cluster.nodes.slice(1)) node.process.start();
     await Promise.all(receivers.map((receiver) => receiver.waitForLine(IN_SERVICE, START_TIMEOUT_MS)));
-  });
+  }
 
-  it('sends watchdog keep-alives to the service manager', async () => {
+  /** Sends watchdog keep-alives to the service manager. */
+  async function waitForKeepAlives(): Promise<void> {
     const before = notifications.count('WATCHDOG=1');
     await waitFor('two more', () => notifications.count('WATCHDOG=1') >= before + 2);
-  });
+  }
 
-  it('notifies the service manager when a reload begins and ends', async () => {
+  /** Notifies the service manager when a reload begins and ends. */
+  async function reload(): Promise<void> {
     first.process.signal('SIGHUP');
     await waitFor('the end of the reload', () => notifications.count(READY) === 2);
     expect(notifications.lines).toContain('RELOADING=1');
     expect(notifications.lines.findIndex((line) => line === 'RELOADING=1')).toBeLessThan(
       notifications.lines.lastIndexOf(READY),
     );
-  });
+  }
 
-  it('sends READY=1 after a restart only once the node is in service again', async () => {
+  /** Sends READY=1 after a restart only once the node is in service again. */
+  async function restart(): Promise<void> {
     const before = notifications.messages.length;
     await first.process.end('SIGTERM');
     const stop = await waitFor('STOPPING=1', () =>
@@ -70,11 +74,20 @@ describe.skipIf(!canReceive)('a node under a service manager', () => {
     first.process.start();
     await waitFor('it to be ready', () => notifications.count(READY) > count, { timeoutMs: START_TIMEOUT_MS });
     expect(await first.isReady()).toBe(true);
-  });
+  }
 
-  it('reports in STATUS that a drained node is not in service', async () => {
+  /** Reports in STATUS that a drained node is not in service. */
+  async function drain(): Promise<void> {
     await cluster.waitAllListedReady();
     expect((await first.call('PUT', `/v1/members/${first.id}/drain`, { body: {} })).status).toBe(200);
     await notifications.waitForLine('STATUS=not in service: draining');
+  }
+
+  it('notifies the service manager of its start, a reload, a restart and a drain', async () => {
+    await startBeforePeers();
+    await waitForKeepAlives();
+    await reload();
+    await restart();
+    await drain();
   });
 });

@@ -11,6 +11,7 @@ import { SessionClients } from '../harness/sessions.ts';
 const CLIENTS = rounds(300, 4_000);
 /** The chance that 100 sessions miss one of five backends is 5 × 0.8^100, about 1e-9. */
 const NEW_SESSIONS = rounds(100, 300);
+const SCENARIO_TIMEOUT_MS = 900_000;
 const HEADER = 'x-user';
 const POOL = {
   affinity: { type: 'header', name: HEADER, ttlMs: 3_600_000 },
@@ -120,12 +121,14 @@ const requestNewSessions = async (): Promise<void> => {
   expect([...spread].sort()).toEqual(['b1', 'b2', 'b3', 'b4', 'b5']);
 };
 
-it('picks the same backend on all nodes for concurrent first requests of a session', async () => {
+/** Picks the same backend on all nodes for concurrent first requests of a session. */
+async function openSessions(): Promise<void> {
   await requestNewSessions();
   await waitForPins(NEW_SESSIONS, requestNewSessions);
-});
+}
 
-it('keeps sessions on their backends while weights, states and pool members change', async () => {
+/** Keeps sessions on their backends while weights, states and pool members change. */
+async function changePool(): Promise<void> {
   await clients.round(0);
   await waitForPins(CLIENTS + NEW_SESSIONS, () => clients.round(0));
 
@@ -160,9 +163,10 @@ it('keeps sessions on their backends while weights, states and pool members chan
   await clients.round(5);
   expect(clients.violations).toEqual([]);
   expect(clients.failedCount).toBe(0);
-});
+}
 
-it('keeps sessions on their backends when the leader is killed and restarts', async () => {
+/** Keeps sessions on their backends when the leader is killed and restarts. */
+async function killLeader(): Promise<void> {
   const victim = await cluster.leader();
   const others = nodes.filter((node) => node !== victim);
   const dying = clients.round(7);
@@ -184,9 +188,10 @@ it('keeps sessions on their backends when the leader is killed and restarts', as
   // Pins of the removed backend are still being swept.
   await waitFor('equal numbers of pins', async () => (await pinsOf(victim)) === (await pinsOf(others[0]!)));
   await cluster.converge();
-});
+}
 
-it('lists, explains and unpins sessions through any node', async () => {
+/** Lists, explains and unpins sessions through any node. */
+async function listAndUnpin(): Promise<void> {
   const [first, second, third] = nodes as [ClusterNode, ClusterNode, ClusterNode];
   const pinned = clients.backends.get(42);
   const path = '/v1/sessions/api/client-42';
@@ -204,4 +209,15 @@ it('lists, explains and unpins sessions through any node', async () => {
   expect(cleared.status, JSON.stringify(cleared.body)).toBe(200);
   const { body } = await second.call('GET', '/v1/sessions?pool=api&limit=10000');
   expect(body.items.some((item: { backend: string }) => item.backend === 'b3')).toBe(false);
-});
+}
+
+it(
+  'keeps sessions on their backends through changes of the pool and the leader, until they are unpinned',
+  async () => {
+    await openSessions();
+    await changePool();
+    await killLeader();
+    await listAndUnpin();
+  },
+  SCENARIO_TIMEOUT_MS,
+);

@@ -52,15 +52,14 @@ async function restart(): Promise<{ readonly version: string; readonly stderr: s
   return { version: (await node.status()).node.version, stderr: result.stderr };
 }
 
-it('runs the version that the symlink points to after an in-place restart', async () => {
+it('restarts in place with the version behind the symlink, or reports a fallback if that cannot start', async () => {
   const { pid } = node.process;
   expect((await node.status()).node.version).toBe(versionOf(OLD_COMMIT));
   switchTo(await install(NEW_COMMIT));
   expect(await restart()).toEqual({ version: versionOf(NEW_COMMIT), stderr: '' });
   expect(node.process.pid).toBe(pid);
-});
 
-it('falls back to the previous version and reports it if the new one cannot start', async () => {
+  // This directory has no code that could start.
   const bare = join(cluster.directory, 'flotilla-empty');
   mkdirSync(bare);
   switchTo(bare);

@@ -125,7 +125,8 @@ describe('current traffic', () => {
 
   const traffic = async () => (await n1.call('GET', '/v1/traffic?consistency=local')).body as CurrentTraffic;
 
-  it('sums the requests and queues of all nodes under the keys of the topology', async () => {
+  /** Sums the requests and queues of all nodes under the keys of the topology. */
+  async function queueRequests(): Promise<void> {
     const held: ServerResponse[] = [];
     const { port } = await startApp((_, response) => void held.push(response));
     const added = await n1.call('PUT', '/v1/pools/api/backends/b1?wait=all', {
@@ -161,9 +162,10 @@ describe('current traffic', () => {
       backends: [{ pool: 'api', backend: 'b1', errors: 0, ...isTimed }],
       nodes: [{ id: 'n2', error: null }],
     });
-  });
+  }
 
-  it('reports a hanging peer, and still responds without a quorum', async () => {
+  /** Reports a hanging peer, and still responds without a quorum. */
+  async function suspendPeer(): Promise<void> {
     n2.process.signal('SIGSTOP');
     onTestFinished(() => n2.process.signal('SIGCONT'));
     const afterRequest = () => send(n1.webPort, '/broken').then(traffic);
@@ -171,5 +173,10 @@ describe('current traffic', () => {
       .poll(afterRequest, { timeout: 20_000, interval: 250 })
       .toMatchObject({ listeners: [{ listener: 'web' }], nodes: [{ id: 'n2', error: expect.any(String) }] });
     expect((await n1.call('GET', '/v1/topology?consistency=local')).status).toBe(200);
+  }
+
+  it('reports the traffic of all nodes, and then of the only one that responds', async () => {
+    await queueRequests();
+    await suspendPeer();
   });
 });
