@@ -6,7 +6,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { FatalError, rounds, waitFor } from '@flotilla/shared/testing';
 import { runCombined } from '../chaos/schedule.ts';
-import { Compose, composeCommand } from '../harness/compose.ts';
+import { Compose, composeCommand, PROJECT } from '../harness/compose.ts';
 import type { ComposeDocument, ComposeNode } from '../harness/compose.ts';
 import { expectDashboardServed } from '../harness/dashboard-files.ts';
 import { SeededRandom } from '../harness/random.ts';
@@ -14,10 +14,13 @@ import { Traffic } from '../harness/traffic.ts';
 import { Writer } from '../harness/writer.ts';
 import { OPERATIONS_MIN, Scenario } from '../linearizability/scenario.ts';
 import { CONTAINER_FAULTS, ContainerLab, EXTRA_NODE } from './faults.ts';
+import { buildImage } from './image.ts';
 
 const LEADER_KILLS = rounds(1, 5);
 const FAULTS_COUNT = rounds(4, 30);
 const TRAFFIC_PAUSE_MS = rounds(100, 20);
+const SCENARIO_TIMEOUT_MS = rounds(900_000, 3_600_000);
+const START_TIMEOUT_MS = 600_000;
 const DATA = '/var/lib/flotilla';
 
 const command = composeCommand();
@@ -50,14 +53,16 @@ describe.skipIf(command === null)('a cluster of containers', () => {
       // The lab replaces the volumes of the nodes, so another container gets an ordinary one.
       document.services['b1']!.volumes = [DATA];
     });
-    await Promise.all([cluster.compose('down', '--volumes', '--timeout', '1'), cluster.compose('build')]);
+    await Promise.all([cluster.compose('down', '--volumes', '--timeout', '1'), buildImage(PROJECT)]);
+    await cluster.compose('build');
     await cluster.compose('up', '--detach', 'n1', 'n2', 'n3', 'b1', 'b2', 'b3');
     await cluster.waitReady();
     const targets = cluster.nodes.map(({ id, webPort }) => ({ id, host: '127.0.0.1', port: webPort }));
     traffic = new Traffic({ targets, pauseMs: TRAFFIC_PAUSE_MS }).start();
     writer = new Writer(cluster.nodes, 'b1', 200).start();
-  });
+  }, START_TIMEOUT_MS);
   afterAll(async () => {
+    await Promise.all([writer?.stop(), traffic?.stop()]);
     await cluster?.[Symbol.asyncDispose]();
     lab?.close();
   });
@@ -108,32 +113,32 @@ describe.skipIf(command === null)('a cluster of containers', () => {
     return cluster.nodes.find((node) => node !== leader)!;
   };
 
-  it('serves the dashboard from the image', () => expectDashboardServed(cluster.nodes[0]!.call));
-
-  it('rejects an API request without the token', async () => {
+  async function expectTokenRequired(): Promise<void> {
     const response = await fetch(`http://127.0.0.1:${7401 + 5_000}/v1/members`);
     expect(response.status).toBe(401);
-  });
+  }
 
-  it('passes the health checks of a node and a backend', async () => {
+  async function expectHealthChecksToPass(): Promise<void> {
     for (const id of ['n1', 'b1']) {
       const test = await cluster.docker(['inspect', '--format', '{{json .Config.Healthcheck.Test}}'], id);
       const [, ...check] = JSON.parse(test) as string[];
       await waitFor(`${id} to be healthy`, async () => (await cluster.docker(['exec'], id, ...check)) === '');
     }
-  });
+  }
 
-  it('lets the user of the image write to a new data volume', async () => {
+  async function expectNewVolumeWritable(): Promise<void> {
     expect(await cluster.docker(['exec'], 'b1', 'sh', '-c', `touch ${DATA}/file && id -un`)).toBe('node');
-  });
+  }
 
-  it('keeps serving while the leader is killed', async () => {
+  async function killLeaders(): Promise<void> {
     for (let count = 0; count < LEADER_KILLS; count += 1) await kill(await cluster.leader());
-  });
+  }
 
-  it('keeps serving while a follower is killed', async () => kill(await follower()));
+  async function killFollower(): Promise<void> {
+    await kill(await follower());
+  }
 
-  it('keeps serving while a node is disconnected, and lets the node rejoin', async () => {
+  async function disconnectFollower(): Promise<void> {
     const node = await follower();
     const cutOff = async (): Promise<void> => {
       await cluster.disconnect(node.id);
@@ -143,9 +148,9 @@ describe.skipIf(command === null)('a cluster of containers', () => {
       expect((await cluster.inside(node.id, '/v1/pools/api')).status).toBe(503);
     };
     await whileDown(node, cutOff, () => cluster.connect(node.id));
-  });
+  }
 
-  it('keeps serving while a backend is killed and restarted', async () => {
+  async function killBackend(): Promise<void> {
     const verdict = async (): Promise<string> => {
       const { body } = await cluster.nodes[0]!.call('GET', '/v1/health');
       return body.items.find((item: { backend: string }) => item.backend === 'b3').verdict as string;
@@ -155,9 +160,9 @@ describe.skipIf(command === null)('a cluster of containers', () => {
     await cluster.docker(['start'], 'b3');
     await waitFor('the verdict up', async () => (await verdict()) === 'up', { timeoutMs: 40_000, everyMs: 100 });
     expectNoErrors();
-  });
+  }
 
-  it('ends with no failed requests, no lost writes and equal digests', async () => {
+  async function expectNothingLost(): Promise<void> {
     await waitFor('enough responses', () => traffic.okCount > 500);
     const { possible, acknowledged } = await writer.stop();
     const report = await traffic.stop();
@@ -172,11 +177,10 @@ describe.skipIf(command === null)('a cluster of containers', () => {
       const { body } = await node.call('GET', '/v1/pools/api/backends/b1?consistency=local');
       expect([...possible]).toContain(body.weight);
     }
-  });
+  }
 
-  it('keeps a cluster of containers linearizable under combined faults', async () => {
-    // The history must contain every write, even if the previous test has not stopped the writer.
-    await Promise.all([writer.stop(), traffic.stop()]);
+  /** The history must contain every write, so the writer must have stopped. */
+  async function expectLinearizableUnderCombinedFaults(): Promise<void> {
     const scenario = await Scenario.start(cluster.nodes);
     const counts = await runCombined(
       { compose: cluster, lab, random: new SeededRandom() },
@@ -194,11 +198,27 @@ describe.skipIf(command === null)('a cluster of containers', () => {
     expect(end.operations).toBeGreaterThan(OPERATIONS_MIN);
     expect(end.injected).toBeGreaterThanOrEqual(FAULTS_COUNT);
     await waitForEqualDigests();
-  });
+  }
 
-  it('stops all containers on compose stop', async () => {
+  async function stopAllContainers(): Promise<void> {
     await cluster.compose('stop');
     const states = await cluster.compose('ps');
     expect(states).not.toMatch(/\bUp\b|running/);
+  }
+
+  it('serves through single faults, stays linearizable under combined faults, and stops', {
+    timeout: SCENARIO_TIMEOUT_MS,
+  }, async () => {
+    await expectDashboardServed(cluster.nodes[0]!.call);
+    await expectTokenRequired();
+    await expectHealthChecksToPass();
+    await expectNewVolumeWritable();
+    await killLeaders();
+    await killFollower();
+    await disconnectFollower();
+    await killBackend();
+    await expectNothingLost();
+    await expectLinearizableUnderCombinedFaults();
+    await stopAllContainers();
   });
 });

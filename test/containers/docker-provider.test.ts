@@ -11,10 +11,10 @@ import { apiOf } from '../harness/api.ts';
 import { composeCommand } from '../harness/compose.ts';
 import { REPOSITORY } from '../harness/process.ts';
 import { Traffic } from '../harness/traffic.ts';
+import { buildImage } from './image.ts';
 
 const PROJECT = 'flotilla-labels';
-/** The image of the other container tests, so that only the first of them waits for a build. */
-const IMAGE = 'flotilla-test';
+const SCENARIO_TIMEOUT_MS = 600_000;
 const EXAMPLE = join(REPOSITORY, 'examples/docker');
 const NODES = ['n1', 'n2', 'n3'];
 
@@ -28,7 +28,7 @@ function testedExample(): string {
   const { services } = parse(text, { merge: true }) as { services: Record<string, Record<string, unknown>> };
   for (const [name, { build: _build, ports: _ports, ...service }] of Object.entries(services)) {
     const own = name === 'app' ? {} : { container_name: `${PROJECT}-${name}`, healthcheck: { disable: true } };
-    services[name] = { ...service, ...own, image: IMAGE };
+    services[name] = { ...service, ...own, image: PROJECT };
   }
   services['sick'] = {
     ...services['app'],
@@ -69,22 +69,19 @@ describe.skipIf(command === null)('the Docker example', () => {
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'flotilla-labels-'));
     writeFileSync(join(directory, 'test.yml'), testedExample());
-    await Promise.all([
-      compose('down', '--volumes', '--timeout', '0'),
-      docker('build', '--quiet', '--tag', IMAGE, REPOSITORY),
-    ]);
+    await Promise.all([compose('down', '--volumes', '--timeout', '0'), buildImage(PROJECT)]);
     await compose('up', '--detach');
     const format = '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}';
     hosts = (await docker('inspect', '--format', format, ...NODES.map((id) => `${PROJECT}-${id}`))).split('\n');
     await waitForBackends(1);
-  });
+  }, SCENARIO_TIMEOUT_MS);
   afterAll(async () => {
     new NodeLog('docker-provider').append(await compose('logs', '--no-color'));
     await compose('down', '--volumes', '--timeout', '0');
     rmSync(directory, { recursive: true, force: true });
   });
 
-  it('scales up and down without a failed request, and sends none to an unhealthy container', async () => {
+  async function scaleUnderTraffic(): Promise<void> {
     const targets = hosts.map((host) => ({ id: host, host, port: 8080 }));
     const traffic = new Traffic({ targets, pauseMs: 100 }).start();
     try {
@@ -98,12 +95,19 @@ describe.skipIf(command === null)('the Docker example', () => {
     expect({ failed, wrong, errors }).toEqual({ failed: 0, wrong: 0, errors: [] });
     expect(Object.keys(okByBackend)).toHaveLength(3);
     expect(okByBackend).not.toHaveProperty('sick');
-  });
+  }
 
-  it('responds with 503 from the empty pool after the last container is removed', async () => {
+  async function removeAllContainers(): Promise<void> {
     await compose('up', '--detach', '--scale', 'app=0', '--scale', 'sick=0', 'app', 'sick');
     await waitForBackends(0);
     const response = await fetch(`http://${hosts[0]}:8080/`);
     expect([response.status, await response.text()]).toEqual([503, expect.stringContaining('no-backend')]);
+  }
+
+  it('scales without a failed request, avoids an unhealthy container, and responds with 503 from the empty pool', {
+    timeout: SCENARIO_TIMEOUT_MS,
+  }, async () => {
+    await scaleUnderTraffic();
+    await removeAllContainers();
   });
 });

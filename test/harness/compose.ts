@@ -15,9 +15,10 @@ import { TEST_SETTINGS } from './cluster.ts';
 import { REPOSITORY } from './process.ts';
 
 const run = promisify(execFile);
-const PROJECT = 'flotilla-test';
+export const PROJECT = 'flotilla-test';
 const NETWORK = `${PROJECT}_default`;
 const TOKEN = 'container-test';
+/** The shifted ports are above those of `freeDemoShift`, and below those that `freePorts` gives to the first eight workers. */
 const PORT_SHIFT = 5_000;
 const OUTPUT_MAX_BYTES = 64 * 1024 * 1024;
 
