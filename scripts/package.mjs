@@ -55,10 +55,10 @@ function target(specifier, from) {
   return undefined;
 }
 
-/** Returns only the identifying fields of a manifest. Dependencies are declared in the root manifest. */
+/** Returns only the identifying fields of a manifest. The version and the dependencies are in the root manifest. */
 function publicManifest(path) {
-  const { name, version, description, license, type } = readJson(path);
-  return { name, version, description, license, type };
+  const { name, description, license, type } = readJson(path);
+  return { name, version: readJson('package.json').version, description, license, type };
 }
 
 const taken = new Set(ENTRIES);

@@ -1,6 +1,6 @@
 /**
  * Tests the sd_notify messages of nodes during start, reload and stop, with a socket in place of systemd.
- * test/packaging/debian-package.test.ts covers a real systemd.
+ * test/packaging/release.test.ts covers a real systemd.
  */
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

@@ -4,12 +4,13 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { NodeLog, waitFor } from '@flotilla/shared/testing';
+import { BASE_IMAGE } from '../../scripts/versions.ts';
 
 const IMAGE = 'flotilla-test-systemd';
 const OUTPUT_MAX_BYTES = 1 << 24;
 
 /** The slim image is set up to omit manual pages. Without `force-unsafe-io`, dpkg syncs each file that it installs. */
-const DOCKERFILE = `FROM node:26-bookworm-slim
+const DOCKERFILE = `FROM ${BASE_IMAGE}
 RUN rm -f /etc/dpkg/dpkg.cfg.d/docker && echo force-unsafe-io > /etc/dpkg/dpkg.cfg.d/test && apt-get update \\
  && apt-get install -y --no-install-recommends systemd adduser libatomic1 curl iproute2 procps nftables pebble
 RUN systemctl mask timers.target

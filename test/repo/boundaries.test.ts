@@ -167,6 +167,8 @@ describe('entries', () => {
   test('relative imports stay inside their package', () => {
     const violations = edges()
       .filter(({ specifier }) => specifier.startsWith('.'))
+      // The root manifest has the version of all packages.
+      .filter(({ path, specifier }) => resolveImport(path, specifier) !== 'package.json')
       .filter(({ path, from, specifier }) => !resolveImport(path, specifier).startsWith(`packages/${from}/`))
       .map(({ path, specifier }) => `${path} imports ${specifier}`);
     expect(report(violations, 'import the other package by name: @flotilla/…')).toBe('');

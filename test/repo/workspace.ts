@@ -31,7 +31,7 @@ export const codeFiles = (): string[] => [
   ...sourceFiles(),
   ...filesBelow('test').filter((path) => path.endsWith('.ts')),
   ...filesBelow('bench').filter((path) => /\.(ts|mjs)$/.test(path)),
-  ...filesBelow('scripts').filter((path) => path.endsWith('.mjs')),
+  ...filesBelow('scripts').filter((path) => /\.(ts|mjs)$/.test(path)),
 ];
 
 export interface Manifest {

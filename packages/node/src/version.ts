@@ -3,7 +3,7 @@
  * it, so that operators can track an upgrade.
  */
 import { fileURLToPath } from 'node:url';
-import manifest from '../package.json' with { type: 'json' };
+import manifest from '../../../package.json' with { type: 'json' };
 import { commitOf } from './commit.ts';
 
 const commit = commitOf(fileURLToPath(new URL('../../../', import.meta.url)));

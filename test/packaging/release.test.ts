@@ -1,21 +1,29 @@
 /**
- * Builds the Debian package once and uses it on machines with systemd. One machine installs, configures, reloads,
- * upgrades, removes and purges it: the service must report its state at each step, and only the purge may delete data.
- * Three others become a highly available HTTPS site with the commands of a new user.
+ * Builds a release once and checks its artifacts. The Debian package is used on machines with systemd. One machine
+ * installs, configures, reloads, upgrades, removes and purges it: the service must report its state at each step, and
+ * only the purge may delete data. Three others become a highly available HTTPS site with the commands of a new user.
  */
 import { execFile, spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { parse } from 'yaml';
+import { VERSION as VERSION_WITH_COMMIT } from '@flotilla/node';
 import { IS_RELEASE_RUN, waitFor } from '@flotilla/shared/testing';
+import { VERSION } from '../../scripts/versions.ts';
 import { REPOSITORY } from '../harness/process.ts';
-import { buildMachineImage, Machine } from './machine.ts';
+import { buildMachineImage, docker, Machine } from './machine.ts';
 import { ACME_OPTIONS, SITE, SiteNetwork } from './site-network.ts';
 
 const run = promisify(execFile);
 const OUTPUT_MAX_BYTES = 1 << 24;
+const BUILD_TIMEOUT_MS = 1_200_000;
+const SCENARIO_TIMEOUT_MS = 900_000;
+const IMAGE_NAME = 'flotilla-test-release';
+const IMAGE = `${IMAGE_NAME}:${VERSION}`;
+const HELM = join(process.env['FLOTILLA_TEST_KUBERNETES'] ?? join(REPOSITORY, '.tools/kubernetes'), 'bin/helm');
 /** The highest acceptable score from `systemd-analyze security`. An unprotected service scores 9.6. */
 const EXPOSURE_MAX = 3;
 /** Compressing the package and unpacking it for each installation is slow, so only a release run does it. */
@@ -30,18 +38,22 @@ const CONFIGURATION = `listeners:
   - { name: web, port: 80, protocol: http, routes: [{ redirect: { scheme: https, status: 308 } }] }
 `;
 
-const hasEngine = spawnSync('docker', ['info']).status === 0 && spawnSync('dpkg-deb', ['--version']).status === 0;
-if (!hasEngine) console.log('skipping the Debian package tests: they need a container engine and dpkg-deb');
+const works = (program: string, argument: string): boolean => spawnSync(program, [argument]).status === 0;
+const hasTools = works('docker', 'info') && works('dpkg-deb', '--version') && works(HELM, 'version');
+if (!hasTools) console.log('skipping the release tests: they need a container engine, dpkg-deb and Helm');
 
-const directory = mkdtempSync(join(tmpdir(), 'flotilla-debian-'));
-let file = '';
+const directory = mkdtempSync(join(tmpdir(), 'flotilla-release-'));
+const output = join(directory, 'release');
+let files: Readonly<Record<'npm' | 'debian' | 'image' | 'chart', string>>;
 let lintianOutput: Promise<string>;
 
-async function buildPackage(): Promise<void> {
-  const options = { maxBuffer: OUTPUT_MAX_BYTES, env: { ...process.env, ...BUILD_ENV } };
-  file = (await run(join(REPOSITORY, 'deploy/debian/build'), [directory], options)).stdout.trim();
+async function buildRelease(): Promise<void> {
+  const options = { cwd: REPOSITORY, maxBuffer: OUTPUT_MAX_BYTES, env: { ...process.env, ...BUILD_ENV } };
+  const command = ['run', '--silent', 'release', '--', '--output', output, '--image', IMAGE_NAME];
+  const [npm = '', debian = '', image = '', chart = ''] = (await run('npm', command, options)).stdout.split('\n');
+  files = { npm, debian, image, chart };
   // Run lintian in the background, because it takes as long as many other tests together.
-  lintianOutput = run('lintian', ['--fail-on', 'none', ...LINTIAN_OPTIONS, file], options).then(
+  lintianOutput = run('lintian', ['--fail-on', 'none', ...LINTIAN_OPTIONS, debian], options).then(
     (result) => result.stdout,
     String,
   );
@@ -57,15 +69,65 @@ async function copyAsNextVersion(): Promise<void> {
     tar --create --auto-compress --owner 0 --group 0 --file "$member" --directory control .
     cp "$1" next.deb
     ar r next.deb "$member"`;
-  await run('sh', ['-ec', script, 'sh', file], { cwd });
+  await run('sh', ['-ec', script, 'sh', files.debian], { cwd });
 }
 
 beforeAll(async () => {
-  if (hasEngine) await Promise.all([buildPackage(), buildMachineImage(join(directory, 'image'))]);
-});
+  if (hasTools) await Promise.all([buildRelease(), buildMachineImage(join(directory, 'image'))]);
+}, BUILD_TIMEOUT_MS);
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-describe.skipIf(!hasEngine)('the Debian package', () => {
+describe.skipIf(!hasTools)('a release', () => {
+  const outputOf = async (program: string, ...args: readonly string[]): Promise<string> =>
+    (await run(program, args, { cwd: output })).stdout.trim();
+
+  it('consists of four artifacts and their checksums, which sha256sum accepts', async () => {
+    const architecture = await outputOf('dpkg', '--print-architecture');
+    const names = [
+      `flotilla-${VERSION}.tgz`,
+      `flotilla_${VERSION}_${architecture}.deb`,
+      `flotilla-image-${VERSION}-${architecture}.tar`,
+      `flotilla-chart-${VERSION}.tgz`,
+    ];
+    expect(Object.values(files).map((file) => basename(file))).toEqual(names);
+    expect(readdirSync(output).toSorted()).toEqual([...names, 'SHA256SUMS'].toSorted());
+    expect(await outputOf('sha256sum', '-c', 'SHA256SUMS')).toBe(names.map((name) => `${name}: OK`).join('\n'));
+  });
+
+  it('writes the version into the npm package, its libraries and the Debian package', async () => {
+    for (const folder of ['', 'dist/packages/raft/', 'dist/packages/plugin/']) {
+      const manifest = await outputOf('tar', '-xOf', files.npm, `package/${folder}package.json`);
+      expect(JSON.parse(manifest).version, folder).toBe(VERSION);
+    }
+    expect(await outputOf('dpkg-deb', '--field', files.debian, 'Version')).toBe(VERSION);
+  });
+
+  it('has an image archive that loads, with the version in its tag, labels and command', async () => {
+    // Other test files may be building on the parent layers.
+    await docker('rmi', '--no-prune', IMAGE);
+    expect(await docker('load', '--quiet', '--input', files.image)).toBe(`Loaded image: ${IMAGE}`);
+    expect(JSON.parse(await docker('inspect', '--format={{json .Config.Labels}}', IMAGE))).toMatchObject({
+      'org.opencontainers.image.version': VERSION,
+      'org.opencontainers.image.revision': VERSION_WITH_COMMIT.split('+')[1] ?? '',
+    });
+    expect(await docker('run', '--rm', '--network=none', IMAGE, '--version')).toBe(VERSION_WITH_COMMIT);
+  });
+
+  it('has a chart with the version, which renders the same objects as the chart of the checkout', async () => {
+    expect(parse(await outputOf(HELM, 'show', 'chart', files.chart))).toMatchObject({
+      name: 'flotilla',
+      version: VERSION,
+      appVersion: VERSION,
+    });
+    const render = (chart: string): Promise<string> =>
+      outputOf(HELM, 'template', 'flotilla', chart, '--set', `image=${IMAGE},machines.n1=127.0.0.1`);
+    const objects = await render(files.chart);
+    expect(objects).toContain('kind: StatefulSet');
+    expect(objects).toBe(await render(join(REPOSITORY, 'deploy/helm/flotilla')));
+  });
+});
+
+describe.skipIf(!hasTools)('the Debian package', () => {
   const machine = new Machine('single');
   const inContainer = (command: string): Promise<string> => machine.output(command);
   const show = (property: string): Promise<string> => inContainer(`systemctl show --value -p ${property} flotilla`);
@@ -78,24 +140,25 @@ describe.skipIf(!hasEngine)('the Debian package', () => {
   });
   afterAll(() => KEEPS_MACHINES || machine.remove());
 
-  it('installs a service that stays inactive until configured and names the next command', async () => {
-    expect(await install('*.deb')).toContain('to create a cluster, run: flotilla init');
+  async function installUnconfigured(): Promise<void> {
+    expect(await install('release/*.deb')).toContain('to create a cluster, run: flotilla init');
     expect(await inContainer('systemctl is-enabled flotilla')).toBe('enabled');
     expect(await inContainer('systemctl is-active flotilla')).toBe('inactive');
     expect(await inContainer('systemctl is-failed flotilla')).toBe('inactive');
     expect(await inContainer('systemctl status flotilla')).toContain('not configured yet: run flotilla init');
-  });
+    expect(await inContainer('flotilla --version')).toBe(VERSION_WITH_COMMIT);
+  }
 
-  it('installs the manual page and a completion script that works', async () => {
+  async function expectManualAndCompletion(): Promise<void> {
     const page = await inContainer('zcat /usr/share/man/man1/flotilla.1.gz');
     expect(page).toMatch(/^\.TH FLOTILLA 1 [^]*^\.SH COMMANDS$[^]*expose[^]*^\.SH "EXIT STATUS"$/m);
     const pressTab = 'COMP_LINE="flotilla expo" COMP_POINT=13 _flotilla flotilla expo && echo "${COMPREPLY[@]}"';
     expect(await inContainer(`bash -c '. /usr/share/bash-completion/completions/flotilla && ${pressTab}'`)).toBe(
       'expose',
     );
-  });
+  }
 
-  it('serves port 80 as the flotilla user by the time systemctl start returns', async () => {
+  async function configureAndStart(): Promise<void> {
     await inContainer(`cat > /etc/flotilla/first.yaml <<'END'\n${CONFIGURATION}END`);
     await inContainer(
       `printf 'nodeId: n1\\ninitialConfig: /etc/flotilla/first.yaml\\n' >> /etc/flotilla/flotilla.yaml`,
@@ -111,21 +174,21 @@ describe.skipIf(!hasEngine)('the Debian package', () => {
     for (const port of ['0.0.0.0:80 ', '127.0.0.1:7400 ', '127.0.0.1:7500 ']) expect(ports).toContain(port);
     expect(await inContainer('journalctl --unit flotilla --output cat')).toMatch(/"msg":"node started"/);
     expect(await inContainer('flotilla status')).toMatch(/n1 +leader/);
-  });
+  }
 
-  it('can load every dependency, including those that a node loads only on demand', async () => {
+  async function expectAllDependenciesToLoad(): Promise<void> {
     const script = `for (const name in require('./package.json').dependencies) await import(name); console.log('loaded')`;
     const command = `.tools/node/bin/node -e "(async () => { require('reflect-metadata'); ${script} })()"`;
     expect(await inContainer(`cd /usr/lib/flotilla/node_modules/flotilla && ${command}`)).toBe('loaded');
-  });
+  }
 
-  it('sandboxes the service well enough to pass systemd-analyze', async () => {
+  async function expectSandboxed(): Promise<void> {
     const verdict = await inContainer('systemd-analyze security --no-pager flotilla | tail -n 1');
     expect(Number(/([\d.]+) OK/.exec(verdict)?.[1]), verdict).toBeLessThan(EXPOSURE_MAX);
     expect(await inContainer('systemd-analyze verify --man=no flotilla.service')).toBe('');
-  });
+  }
 
-  it('reloads the service without restarting the process', async () => {
+  async function reloadInSameProcess(): Promise<void> {
     const before = await show('MainPID');
     expect(await inContainer('systemctl reload flotilla')).toBe('');
     await waitFor('the node to be in service', async () => (await show('SubState')) === 'running');
@@ -133,35 +196,49 @@ describe.skipIf(!hasEngine)('the Debian package', () => {
       'tokens and certificates were reloaded',
     );
     expect(await show('MainPID')).toBe(before);
-  });
+  }
 
-  it('restarts the service on upgrade and keeps settings and data', async () => {
+  async function upgradeKeepingData(): Promise<void> {
     const [before, revision] = [await show('MainPID'), await inContainer('flotilla get config | head -n 1')];
     await copyAsNextVersion();
     expect(await install('next/*.deb')).toMatch(/^flotilla: in service$/m);
     expect(await show('MainPID')).not.toBe(before);
     expect(await inContainer('flotilla get config | head -n 1')).toBe(revision);
     expect(await inContainer('systemctl is-active flotilla')).toBe('active');
-  });
+  }
 
-  it('keeps settings and data on removal and reuses them after reinstallation', async () => {
+  async function removeAndReinstall(): Promise<void> {
     await inContainer('dpkg --remove flotilla');
     expect(await inContainer('pgrep -u flotilla; ls /etc/flotilla /var/lib/flotilla')).toMatch(
       /^\/etc[^]*flotilla.yaml[^]*data$/,
     );
     expect(await install('next/*.deb')).toMatch(/^flotilla: in service$/m);
-  });
+  }
 
-  it('leaves no files behind when the package is purged', async () => {
+  async function purgeAllFiles(): Promise<void> {
     await inContainer('dpkg --purge flotilla');
     const left = '/etc/flotilla /var/lib/flotilla /var/cache/flotilla /usr/lib/flotilla';
     expect(await inContainer(`ls -d ${left} 2>/dev/null; find /etc/systemd /var/lib/systemd -name 'flotilla*'`)).toBe(
       '',
     );
+  }
+
+  it('installs, serves, reloads, upgrades and reinstalls, and deletes data only when purged', {
+    timeout: SCENARIO_TIMEOUT_MS,
+  }, async () => {
+    await installUnconfigured();
+    await expectManualAndCompletion();
+    await configureAndStart();
+    await expectAllDependenciesToLoad();
+    await expectSandboxed();
+    await reloadInSameProcess();
+    await upgradeKeepingData();
+    await removeAndReinstall();
+    await purgeAllFiles();
   });
 });
 
-describe.skipIf(!hasEngine)('three machines with the Debian package', () => {
+describe.skipIf(!hasTools)('three machines with the Debian package', () => {
   const network = new SiteNetwork();
   const [first, second, third] = network.nodes;
   const getPage = (): Promise<string> => network.curl(`https://${SITE}/page`);
@@ -171,11 +248,11 @@ describe.skipIf(!hasEngine)('three machines with the Debian package', () => {
 
   beforeAll(async () => {
     await network.start(directory);
-    await Promise.all(network.nodes.map((node) => node.run('dpkg -i /packages/*.deb')));
+    await Promise.all(network.nodes.map((node) => node.run('dpkg -i /packages/release/*.deb')));
   });
   afterAll(() => KEEPS_MACHINES || network.remove());
 
-  it('forms a cluster of services with init and the join command that it prints', async () => {
+  async function formCluster(): Promise<void> {
     const joinCommand = await first.run('flotilla init');
     expect(joinCommand).toMatch(/^flotilla join [\d.]+ --token join1_\w+$/);
     await second.run(joinCommand);
@@ -183,9 +260,9 @@ describe.skipIf(!hasEngine)('three machines with the Debian package', () => {
     // The commands wait for the node's API, which can respond before the node has notified systemd.
     for (const node of network.nodes)
       await waitFor(`the service of ${node.hostname}`, () => node.run('systemctl is-active flotilla'));
-  });
+  }
 
-  it('serves HTTPS with a certificate from the CA at the virtual address after expose, and redirects HTTP', async () => {
+  async function exposeSite(): Promise<void> {
     const site = `${SITE} --to ${network.backend} --address ${network.virtualAddress}`;
     expect(await first.run(`flotilla expose ${site} ${ACME_OPTIONS}`)).toMatch(
       new RegExp(`is valid until[^]*^Serving https://${SITE}/$`, 'm'),
@@ -193,9 +270,9 @@ describe.skipIf(!hasEngine)('three machines with the Debian package', () => {
     // The holder of the address may apply the certificate later than the node that ran the command.
     expect(await waitFor('the site', getPage, { everyMs: 300 })).toMatch(/^\/page via /);
     expect(await getRedirect()).toBe(REDIRECT);
-  });
+  }
 
-  it('reports a healthy cluster in status and doctor without options', async () => {
+  async function expectHealthyReports(): Promise<void> {
     // On a busy machine, the commands may report an election that is under way, or a slow disk.
     const untilOutput = (node: Machine, command: string, check: (output: string) => void) =>
       waitFor(command, async () => {
@@ -212,9 +289,9 @@ describe.skipIf(!hasEngine)('three machines with the Debian package', () => {
       for (const { hostname } of network.nodes)
         expect(findings).toMatch(new RegExp(`^ok +peers +${hostname}\\b.*responds at`, 'm'));
     });
-  });
+  }
 
-  it('keeps the site up with a valid certificate when the first machine loses power', async () => {
+  async function losePowerOfFirstMachine(): Promise<void> {
     const via = await Promise.all(network.nodes.map(async (node) => `/page via ${await network.addressOf(node)}`));
     await second.run(`flotilla get config | sed 's/prefer: \\[\\]/prefer: [n1]/' > /run/cluster.yaml`);
     await second.run('flotilla apply --yes /run/cluster.yaml');
@@ -225,10 +302,19 @@ describe.skipIf(!hasEngine)('three machines with the Debian package', () => {
     // Only one of them holds the address, but each needs the certificate for the next failover.
     for (const node of [second, third])
       await network.curl(`--resolve ${SITE}:443:${await network.addressOf(node)} https://${SITE}/page`);
+  }
+
+  it('forms a cluster with init, join and expose, whose HTTPS site survives the loss of a machine', {
+    timeout: SCENARIO_TIMEOUT_MS,
+  }, async () => {
+    await formCluster();
+    await exposeSite();
+    await expectHealthyReports();
+    await losePowerOfFirstMachine();
   });
 });
 
-it.skipIf(!hasEngine || spawnSync('lintian', ['--version']).status !== 0)(
+it.skipIf(!hasTools || !works('lintian', '--version'))(
   'passes lintian without findings for the Debian package',
   async () => {
     expect(await lintianOutput).toBe('');
