@@ -1,9 +1,9 @@
-/** A cluster and a browser that the tests of one file share, and the checks that every page must pass. */
+/** A cluster and a browser for one test file, a new tab for each test, and the checks that every page must pass. */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { AxeResults } from 'axe-core';
 import type { Locator, Page } from 'playwright-core';
-import { afterAll, afterEach, beforeAll, expect } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { type ApiCall, apiOf } from './api.ts';
 import { hasBrowser, type OpenBrowser, openBrowser } from './browser.ts';
@@ -41,7 +41,12 @@ export class Dashboard {
       this.cluster = await Cluster.start({ nodes: 1, ...options, settings });
       this.node = this.cluster.nodes[0]!;
       this.call = apiOf(`http://${this.node.api}`, hasTokens ? { authorization: `Bearer ${tokenOf('admin')}` } : {});
-      ({ page: this.page, errors: this.#errors } = await this.#browser.open(`http://${this.node.api}/live`));
+    });
+    // A tab has its own session storage, viewport, emulation and request handlers.
+    beforeEach(async () => {
+      await this.page?.close();
+      this.#foreignUrls.length = 0;
+      ({ page: this.page, errors: this.#errors } = await this.#browser!.open(`http://${this.node.api}/live`));
       this.page.on('request', (request) => {
         const { protocol, hostname } = new URL(request.url());
         if (protocol.startsWith('http') && hostname !== '127.0.0.1') this.#foreignUrls.push(request.url());
@@ -63,6 +68,25 @@ export class Dashboard {
     await page.goto(`http://${this.node.api}/#/${path}`);
     await page.locator('main h1').waitFor();
     return page;
+  }
+
+  async replaceConfig(document: object): Promise<void> {
+    const { status, body } = await this.call('PUT', '/v1/config', { body: document });
+    if (status !== 200) throw new Error(`the configuration was rejected: ${JSON.stringify(body)}`);
+  }
+
+  /** Restores the current configuration when the test has finished. */
+  async restoreConfigAfterTest(): Promise<void> {
+    const { body } = await this.call('GET', '/v1/config');
+    onTestFinished(() => this.replaceConfig(body));
+  }
+
+  /** Waits until every backend is known to be up or down. */
+  async waitForVerdicts(): Promise<void> {
+    await waitFor('all verdicts', async () => {
+      const { items } = (await this.call('GET', '/v1/health')).body as { items: { verdict: string }[] };
+      return items.length > 0 && items.every(({ verdict }) => verdict === 'up' || verdict === 'down');
+    });
   }
 
   /** Clicks a button of the open dialog. */

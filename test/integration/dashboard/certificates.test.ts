@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import { Resolver } from 'node:dns/promises';
 import { TestAuthority } from '@flotilla/dataplane/testing';
 import { waitFor } from '@flotilla/shared/testing';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { hasBrowser } from '../../harness/browser.ts';
 import { Dashboard, waitForCount } from '../../harness/dashboard.ts';
 import { Pebble } from '../../harness/pebble.ts';
@@ -46,6 +46,7 @@ const dashboard = new Dashboard({
 });
 beforeAll(() => (hasBrowser ? pebble.start({}) : undefined));
 afterAll(() => pebble.close());
+beforeEach(() => dashboard.restoreConfigAfterTest());
 
 async function write(method: string, path: string, body: object): Promise<number> {
   const response = await dashboard.call(method, path, { body });

@@ -51,7 +51,6 @@ async function edit(change: (text: string) => string): Promise<void> {
 }
 
 async function open(role: Role = 'admin'): Promise<void> {
-  await dashboard.page.evaluate(`sessionStorage.removeItem('flotilla-draft')`);
   await dashboard.open('config', role);
   await find('.cm-line', 'listeners').waitFor();
 }
@@ -76,11 +75,7 @@ const weights = async (): Promise<string> =>
 const stored = (): Promise<string> => dashboard.page.evaluate('JSON.stringify({ ...sessionStorage, ...localStorage })');
 
 describe.runIf(hasBrowser)('the configuration editor', () => {
-  beforeEach(async () => {
-    // Leaving the page stores its draft once more, so `open` could not remove it.
-    await dashboard.page.goto(`http://${dashboard.node.api}/live`);
-    await dashboard.call('PUT', '/v1/config', { body: DOCUMENT });
-  });
+  beforeEach(() => dashboard.replaceConfig(DOCUMENT));
 
   it('marks errors while typing, previews a change, and applies and undoes it with the keyboard', async () => {
     await open();

@@ -45,7 +45,8 @@ async function send(path: string, headers: Record<string, string> = {}): Promise
 /** Makes the page poll now, as it does when its tab becomes visible. */
 const poll = () => dashboard.page.evaluate(`document.dispatchEvent(new Event('visibilitychange'))`);
 
-it.runIf(hasBrowser)('lists limited clients without whole API keys, and sorts and searches them', async () => {
+/** Lists limited clients without whole API keys, and sorts and searches them. */
+async function listLimitedClients(): Promise<void> {
   const page = await dashboard.open('limits', 'operator');
   await page.getByText('No client is being limited').waitFor();
   for (let sent = 0; sent < 3; sent++) await send('/login');
@@ -64,15 +65,22 @@ it.runIf(hasBrowser)('lists limited clients without whole API keys, and sorts an
   await page.getByRole('searchbox').fill('127.0.0');
   await waitForCount(page.locator('tbody tr'), 2);
   expect(await counts()).toBe('2');
-});
+}
 
-it.runIf(hasBrowser)('shows a viewer the totals of the limits, but no clients', async () => {
+/** Shows a viewer the totals of the limits, but no clients. */
+async function showTotalsToViewer(): Promise<void> {
   const page = await dashboard.open('limits', 'viewer');
   await page.getByText('Clients are shown only to operators').waitFor();
   expect(await page.locator('td.col-count').allTextContents()).toEqual(['4', '2']);
+}
+
+it.runIf(hasBrowser)('lists limited clients for an operator, and only their totals for a viewer', async () => {
+  await listLimitedClients();
+  await showTotalsToViewer();
 });
 
-it.runIf(hasBrowser)('finds a failed request by a pasted header line, and explains a missing ID', async () => {
+/** Finds a failed request by a pasted header line, and explains a missing ID. */
+async function findFailedRequest(): Promise<void> {
   const page = await dashboard.open('failures', 'operator');
   await page.getByText('No failed requests since').waitFor();
   await send('/pay', { 'x-request-id': MARKUP });
@@ -88,9 +96,10 @@ it.runIf(hasBrowser)('finds a failed request by a pasted header line, and explai
   const missing = page.locator('.failures-missing');
   expect(await missing.textContent()).toMatch(/filters above also apply.*status of 500 or more.*last 10,000/);
   expect(page.url()).toContain('pool=empty');
-});
+}
 
-it.runIf(hasBrowser)('applies the filters of a link, and opens the details with the keyboard', async () => {
+/** Applies the filters of a link, and opens the details with the keyboard. */
+async function filterFailedRequests(): Promise<void> {
   const page = await dashboard.open('failures?pool=app&backend=b1&host=127.0.0.1', 'operator');
   await waitForCount(page.locator('tbody tr'), 2);
   await dashboard.expectAccessible();
@@ -102,9 +111,10 @@ it.runIf(hasBrowser)('applies the filters of a link, and opens the details with 
   await dashboard.expectAccessible();
   await page.keyboard.press('Escape');
   await row.and(page.locator(':focus')).waitFor();
-});
+}
 
-it.runIf(hasBrowser)('holds the list while text is selected, the pointer is on it, or it is paused', async () => {
+/** Holds the list while text is selected, the pointer is on it, or it is paused. */
+async function holdFailedRequests(): Promise<void> {
   const page = await dashboard.open('failures', 'operator');
   const rows = page.locator('tbody tr');
   await waitForCount(rows, 3);
@@ -123,4 +133,10 @@ it.runIf(hasBrowser)('holds the list while text is selected, the pointer is on i
     await release();
     await waitForCount(rows, 4 + round);
   }
+}
+
+it.runIf(hasBrowser)('finds and filters failed requests, and holds their list while it is in use', async () => {
+  await findFailedRequest();
+  await filterFailedRequests();
+  await holdFailedRequests();
 });

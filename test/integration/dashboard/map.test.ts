@@ -1,7 +1,7 @@
 /** Tests the map and the Explain page in a browser, with a real node, traffic and a Docker engine. */
 import { once } from 'node:events';
 import { createServer } from 'node:net';
-import { afterAll, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { container, EngineServer } from '@flotilla/controlplane/testing';
 import { hasBrowser } from '../../harness/browser.ts';
 import { TEST_HEALTH } from '../../harness/cluster.ts';
@@ -44,6 +44,7 @@ const dashboard = new Dashboard({
     };
   },
 });
+beforeEach(() => dashboard.waitForVerdicts());
 
 const box = (id: string) => dashboard.page.locator(`button[data-id="${id}"]`);
 const route = (text: string) => dashboard.page.locator('button.map-route', { hasText: text });
@@ -165,6 +166,7 @@ it.runIf(hasBrowser)('follows a URL with a port offset, also into a closed group
     match: { host: index < 396 ? `h${index >> 2}.example` : 'xn--bcher-kva.example', pathPrefix: `/p${index % 4}` },
     pool: 'canary',
   }));
+  onTestFinished(async () => expect((await putListener(WEB)).status).toBe(200));
   expect((await putListener({ ...WEB, routes: [...ROUTES, ...more] })).status).toBe(200);
   await trace(/Route 40\d matches/).waitFor();
   expect(await litTitles()).toEqual(['*:8080', 'web', 'xn--bcher-kva.example/p3*', 'canary', 'b2']);
@@ -182,6 +184,7 @@ it.runIf(hasBrowser)('shows one path on a phone, and a listener whose port is in
   onTestFinished(() => void squatter.close());
   const port = WEB.port + 1;
   const { body } = await putListener({ ...WEB, name: 'blocked', port, routes: [{ pool: 'api' }] });
+  onTestFinished(async () => expect((await dashboard.call('DELETE', '/v1/listeners/blocked')).status).toBe(200));
   expect(body.error.code).toBe('NOT_SERVED');
   await page.setViewportSize({ width: 390, height: 800 });
   await dashboard.open('map?listener=blocked');

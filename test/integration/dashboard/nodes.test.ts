@@ -1,13 +1,12 @@
-/**
- * Tests the Nodes and Events pages with three nodes, and what the dashboard shows while the cluster falls apart. The
- * tests share one cluster and depend on their order: the last ones stop its nodes.
- */
+/** Tests the Nodes and Events pages with three nodes, and what the dashboard shows while the cluster falls apart. */
 import type { Locator } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { apiOf } from '../../harness/api.ts';
 import { hasBrowser } from '../../harness/browser.ts';
-import { Dashboard, tokenOf, waitForCount } from '../../harness/dashboard.ts';
+import { Dashboard, type Role, tokenOf, waitForCount } from '../../harness/dashboard.ts';
+
+const SCENARIO = { timeout: 600_000 };
 
 const dashboard = new Dashboard({ nodes: 3, backends: 1, hasTokens: true });
 
@@ -54,11 +53,8 @@ const COVERED_CONTROLS = `{
     .map((control) => control.outerHTML);
 }`;
 
-it.runIf(hasBrowser).each([
-  ['viewer', [], []],
-  ['operator', ['Drain …', 'More …'], ['Drain …', 'Make leader', 'Restart …', 'Stop …']],
-  ['admin', ['Drain …', 'More …'], ['Drain …', 'Make leader', 'Restart …', 'Stop …', 'Remove …']],
-] as const)('offers the role %s only the actions that it may use', async (role, inRow, inDialog) => {
+/** Offers a role only the actions that it may use. */
+async function offerActions(role: Role, inRow: readonly string[], inDialog: readonly string[]): Promise<void> {
   const change = await dashboard.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight: role.length } });
   expect(change.status).toBe(200);
   const page = await dashboard.open('nodes', role);
@@ -71,9 +67,10 @@ it.runIf(hasBrowser).each([
   await page.getByLabel('Search events').fill('');
   await waitForText(page.locator('.events li'), `→ ${role.length}`);
   expect(await page.getByRole('link', { name: 'Undo' }).count()).toBe(role === 'admin' ? 1 : 0);
-});
+}
 
-it.runIf(hasBrowser)('filters and searches events, and offers to undo only the latest change', async () => {
+/** Filters and searches events, and offers to undo only the latest change. */
+async function filterEvents(): Promise<void> {
   const page = await dashboard.open('events');
   const items = page.locator('.events li');
   const undo = page.getByRole('link', { name: 'Undo' });
@@ -89,9 +86,10 @@ it.runIf(hasBrowser)('filters and searches events, and offers to undo only the l
   await page.getByLabel('Filter events').selectOption('Nodes and leaders');
   await page.getByRole('link', { name: 'Show all events' }).click();
   await undo.waitFor();
-});
+}
 
-it.runIf(hasBrowser)('drains a node with the keyboard, returns it to service and undoes that', async () => {
+/** Drains a node with the keyboard, returns it to service and undoes that. */
+async function drainNode(): Promise<void> {
   const body = { ...(await dashboard.call('GET', '/v1/config')).body, settings: { drainPropagationMs: 0 } };
   expect((await dashboard.call('PUT', '/v1/config', { body })).status).toBe(200);
   const page = await dashboard.open('nodes', 'operator');
@@ -126,9 +124,10 @@ it.runIf(hasBrowser)('drains a node with the keyboard, returns it to service and
   await dashboard.undo('n3 is back in service');
   await waitForText(row('n3'), 'Reason: new kernel');
   expect((await dashboard.call('GET', '/v1/members/n3/drain')).body.deadlineMs).toBe(1000);
-});
+}
 
-it.runIf(hasBrowser)('transfers leadership, undoes that and restarts a drained node', async () => {
+/** Transfers leadership, undoes that and restarts a drained node. */
+async function transferLeadershipAndRestart(): Promise<void> {
   await setLeader('n1');
   const { page } = dashboard;
   await waitForLeader('n1');
@@ -155,9 +154,10 @@ it.runIf(hasBrowser)('transfers leadership, undoes that and restarts a drained n
   await waitForText(page.locator('button:focus'), 'More …');
   await waitFor('new threads', async () => (await startedAt()) !== before);
   await waitFor('the restarted node', async () => (await call('GET', '/v1/status')).body.quorum);
-});
+}
 
-it.runIf(hasBrowser)('stops the leader, shows its successor and lists both as events', async () => {
+/** Stops the leader, shows its successor and lists both as events. */
+async function stopLeader(): Promise<void> {
   const { page, cluster } = dashboard;
   await setLeader('n3');
   await page.getByRole('link', { name: 'Events' }).click();
@@ -173,9 +173,10 @@ it.runIf(hasBrowser)('stops the leader, shows its successor and lists both as ev
   await waitForText(page.locator('main .hint'), 'the next failure stops them');
   await page.getByRole('link', { name: 'Events' }).click();
   await waitForText(page.locator('.events li'), 'n3 does not respond');
-});
+}
 
-it.runIf(hasBrowser)('claims no health without a quorum, and shows a failed change until it returns', async () => {
+/** Claims no health without a quorum, and shows a failed change until it returns. */
+async function loseQuorum(): Promise<void> {
   const { cluster, node } = dashboard;
   const page = await dashboard.open('nodes');
   const overview = await page.context().newPage();
@@ -215,9 +216,10 @@ it.runIf(hasBrowser)('claims no health without a quorum, and shows a failed chan
     expect(contradictions).toEqual([]);
   }
   await overview.close();
-});
+}
 
-it.runIf(hasBrowser)('removes a dead node, and reports the loss of the node that serves the page', async () => {
+/** Removes a dead node, and reports the loss of the node that serves the page. */
+async function removeDeadNode(): Promise<void> {
   const { page } = dashboard;
   await choose('n3', 'Remove …');
   await waitForText(dialog('Remove n3'), '2 voting nodes remain, 2 of them alive');
@@ -229,4 +231,17 @@ it.runIf(hasBrowser)('removes a dead node, and reports the loss of the node that
   expect(await page.locator('tbody .badge').allTextContents()).toEqual(['○unknown', '○unknown']);
   expect(await page.locator('tbody').textContent()).not.toContain('leader');
   expect(await button(row('n2'), 'Drain …').isDisabled()).toBe(true);
+}
+
+it.runIf(hasBrowser)('operates the nodes of a cluster, and reports their loss one by one', SCENARIO, async () => {
+  const actions = ['Drain …', 'Make leader', 'Restart …', 'Stop …'];
+  await offerActions('viewer', [], []);
+  await offerActions('operator', ['Drain …', 'More …'], actions);
+  await offerActions('admin', ['Drain …', 'More …'], [...actions, 'Remove …']);
+  await filterEvents();
+  await drainNode();
+  await transferLeadershipAndRestart();
+  await stopLeader();
+  await loseQuorum();
+  await removeDeadNode();
 });

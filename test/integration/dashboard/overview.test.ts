@@ -11,7 +11,6 @@ const EVENTS_COUNT = 200;
 
 const dashboard = new Dashboard({ hasTokens: true, backends: 3 });
 let traffic: Traffic | undefined;
-// The charts get their first traffic sample after up to ten seconds, so the tests that need no chart data come first.
 beforeAll(() => {
   if (hasBrowser)
     traffic = new Traffic({ targets: targetsOf([dashboard.node]), workersPerKind: 1, pauseMs: 500 }).start();
@@ -45,7 +44,8 @@ const waitForPaint = (color: string): Promise<boolean> =>
     })()`),
   );
 
-it.runIf(hasBrowser)('explains an unknown node in the URL, and shows unknown values as such', async () => {
+/** Explains an unknown node in the URL, and shows unknown values as such. */
+async function showUnknownValues(): Promise<void> {
   const page = await dashboard.open('?node=n9');
   await page.getByRole('alert').filter({ hasText: 'n9 is not a member' }).waitFor();
   await page.getByRole('button', { name: 'n9 ✕' }).click();
@@ -56,9 +56,10 @@ it.runIf(hasBrowser)('explains an unknown node in the URL, and shows unknown val
   await chart('requests').getByRole('slider').press('Home');
   await chart('requests').locator('.chart-cursor').waitFor();
   expect(await chart('requests').locator('.chart-value').innerText()).toBe('–');
-});
+}
 
-it.runIf(hasBrowser)('shows a virtual address without a holder, and fits long names on narrow screens', async () => {
+/** Shows a virtual address without a holder, and fits long names on narrow screens. */
+async function showAddressAndLongNames(): Promise<void> {
   const name = `a${'-long-name'.repeat(6)}`;
   const backends = [{ id: name, address: `127.0.0.1:${dashboard.cluster.backends[0]!.port}` }];
   await change('PUT', `/v1/pools/${name}`, { name, backends });
@@ -80,44 +81,43 @@ it.runIf(hasBrowser)('shows a virtual address without a holder, and fits long na
     });
   }
   await page.setViewportSize(size);
-});
+}
 
-it.runIf(hasBrowser)(
-  'merges 200 events into marks outside the plot area, and describes them on hover and focus',
-  async () => {
-    const setWeight = (weight: number) => change('PATCH', '/v1/pools/api/backends/b2', { weight });
-    await Promise.all(Array.from({ length: EVENTS_COUNT - 1 }, (_, index) => setWeight(200 + index)));
-    await setWeight(7);
-    const page = await dashboard.open('');
-    const marks = chart('requests').getByRole('option');
-    await chart('requests').getByRole('option', { name: '→ 7' }).waitFor();
-    const plot = await boxOf(chart('requests').locator('canvas'));
-    const boxes = await Promise.all((await marks.all()).map(boxOf));
-    for (const [index, { x, y, width }] of boxes.entries()) {
-      expect(y).toBeGreaterThanOrEqual(plot.y + plot.height);
-      expect(x + width).toBeLessThanOrEqual(boxes[index + 1]?.x ?? plot.x + plot.width);
-    }
-    const labels = await marks.allTextContents();
-    const counts = labels.map((label) => label.split('→').length - 1 + Number(/and (\d+) more/.exec(label)?.[1] ?? 0));
-    expect(counts.reduce((sum, count) => sum + count)).toBeGreaterThanOrEqual(EVENTS_COUNT);
+/** Merges 200 events into marks outside the plot area, and describes them on hover and focus. */
+async function mergeEventMarks(): Promise<void> {
+  const setWeight = (weight: number) => change('PATCH', '/v1/pools/api/backends/b2', { weight });
+  await Promise.all(Array.from({ length: EVENTS_COUNT - 1 }, (_, index) => setWeight(200 + index)));
+  await setWeight(7);
+  const page = await dashboard.open('');
+  const marks = chart('requests').getByRole('option');
+  await chart('requests').getByRole('option', { name: '→ 7' }).waitFor();
+  const plot = await boxOf(chart('requests').locator('canvas'));
+  const boxes = await Promise.all((await marks.all()).map(boxOf));
+  for (const [index, { x, y, width }] of boxes.entries()) {
+    expect(y).toBeGreaterThanOrEqual(plot.y + plot.height);
+    expect(x + width).toBeLessThanOrEqual(boxes[index + 1]?.x ?? plot.x + plot.width);
+  }
+  const labels = await marks.allTextContents();
+  const counts = labels.map((label) => label.split('→').length - 1 + Number(/and (\d+) more/.exec(label)?.[1] ?? 0));
+  expect(counts.reduce((sum, count) => sum + count)).toBeGreaterThanOrEqual(EVENTS_COUNT);
 
-    const tooltip = page.locator('.chart-tooltip', { hasText: /b2: weight \d+ → 7/ });
-    await chart('requests').getByRole('slider').focus();
-    await page.keyboard.press('Tab');
-    await tooltip.waitFor();
-    await page.keyboard.press('Escape');
-    await tooltip.waitFor({ state: 'detached' });
+  const tooltip = page.locator('.chart-tooltip', { hasText: /b2: weight \d+ → 7/ });
+  await chart('requests').getByRole('slider').focus();
+  await page.keyboard.press('Tab');
+  await tooltip.waitFor();
+  await page.keyboard.press('Escape');
+  await tooltip.waitFor({ state: 'detached' });
 
-    // The last chart's mark is in the bottom right corner of the window, where a tooltip has the least room.
-    await page.evaluate(`document.querySelector('[data-chart="backends"]').scrollIntoView({ block: 'end' })`);
-    await chart('backends').getByRole('option').last().hover();
-    const { x, y, width, height } = await boxOf(tooltip);
-    expect(x + width).toBeLessThanOrEqual(page.viewportSize()!.width);
-    expect(y + height).toBeLessThanOrEqual(page.viewportSize()!.height);
-  },
-);
+  // The last chart's mark is in the bottom right corner of the window, where a tooltip has the least room.
+  await page.evaluate(`document.querySelector('[data-chart="backends"]').scrollIntoView({ block: 'end' })`);
+  await chart('backends').getByRole('option').last().hover();
+  const { x, y, width, height } = await boxOf(tooltip);
+  expect(x + width).toBeLessThanOrEqual(page.viewportSize()!.width);
+  expect(y + height).toBeLessThanOrEqual(page.viewportSize()!.height);
+}
 
-it.runIf(hasBrowser)('releases its elements and listeners when the page is left', async () => {
+/** Releases its elements and listeners when the page is left. */
+async function releaseElements(): Promise<void> {
   const page = await dashboard.open('');
   const session = await page.context().newCDPSession(page);
   const visit = async (times: number) => {
@@ -138,9 +138,10 @@ it.runIf(hasBrowser)('releases its elements and listeners when the page is left'
   const after = await visit(rounds(3, 100));
   expect(after.canvases).toBeLessThanOrEqual(before.canvases);
   expect(after.listeners).toBeLessThanOrEqual(before.listeners);
-});
+}
 
-it.runIf(hasBrowser)('enlarges a chart with the keyboard, updates it and reads its values, for a viewer', async () => {
+/** Enlarges a chart with the keyboard, updates it and reads its values, for a viewer. */
+async function enlargeChart(): Promise<void> {
   const page = await dashboard.open('', 'viewer');
   const enlarge = page.getByRole('button', { name: 'Enlarge: Requests per second' });
   await enlarge.focus();
@@ -170,9 +171,10 @@ it.runIf(hasBrowser)('enlarges a chart with the keyboard, updates it and reads i
   await chart('errors').getByRole('slider').click();
   await page.getByRole('dialog', { name: 'Errors per second' }).locator('canvas').waitFor();
   await dashboard.press('Close');
-});
+}
 
-it.runIf(hasBrowser)('repaints the charts when the theme of the system or of the page changes', async () => {
+/** Repaints the charts when the theme of the system or of the page changes. */
+async function changeTheme(): Promise<void> {
   const page = await dashboard.open('');
   const light = await legendColor('api/b3');
   await waitForPaint(light);
@@ -184,29 +186,38 @@ it.runIf(hasBrowser)('repaints the charts when the theme of the system or of the
   await waitForPaint(light);
   await page.evaluate(`localStorage.removeItem('flotilla-theme')`);
   await page.emulateMedia({ colorScheme: 'light' });
+}
+
+/** Keeps the color of a backend when others come and go, after a reload and on other pages. */
+async function keepBackendColors(): Promise<void> {
+  const page = await dashboard.open('');
+  const keys = ['api/b1', 'api/b2', 'api/b3'];
+  const before = await Promise.all(keys.map(legendColor));
+  expect(new Set(before).size).toBe(3);
+  await change('DELETE', '/v1/pools/api/backends/b1');
+  const address = `127.0.0.1:${dashboard.cluster.backends[0]!.port}`;
+  for (const id of ['a1', 'a2']) await change('PUT', `/v1/pools/api/backends/${id}`, { id, address });
+  await dashboard.open('backends');
+  const listed = await Promise.all(['a1', 'a2', 'b2', 'b3'].map((id) => colorOf(`[data-key="api/${id}"] .swatch`)));
+  expect(listed.slice(2)).toEqual(before.slice(1));
+  expect(new Set([...listed, ...before]).size).toBe(5);
+
+  await page.getByRole('link', { name: 'Overview' }).click();
+  expect(await Promise.all(keys.map(legendColor))).toEqual(before);
+  await page.locator('[data-line="api/b2"]').click();
+  await waitForCount(page.locator('[data-line^="api/"]'), 1);
+  expect(await legendColor('api/b2')).toBe(before[1]);
+  await page.getByRole('button', { name: 'api/b2 ✕' }).click();
+  await waitForCount(page.locator('[data-line^="api/b"]'), 3);
+}
+
+// One scenario, because the charts show the node's whole history: its start, every event and every backend.
+it.runIf(hasBrowser)('charts the traffic, events and backends of a node from its start', async () => {
+  await showUnknownValues();
+  await showAddressAndLongNames();
+  await mergeEventMarks();
+  await releaseElements();
+  await enlargeChart();
+  await changeTheme();
+  await keepBackendColors();
 });
-
-it.runIf(hasBrowser)(
-  'keeps the color of a backend when others come and go, after a reload and on other pages',
-  async () => {
-    const page = await dashboard.open('');
-    const keys = ['api/b1', 'api/b2', 'api/b3'];
-    const before = await Promise.all(keys.map(legendColor));
-    expect(new Set(before).size).toBe(3);
-    await change('DELETE', '/v1/pools/api/backends/b1');
-    const address = `127.0.0.1:${dashboard.cluster.backends[0]!.port}`;
-    for (const id of ['a1', 'a2']) await change('PUT', `/v1/pools/api/backends/${id}`, { id, address });
-    await dashboard.open('backends');
-    const listed = await Promise.all(['a1', 'a2', 'b2', 'b3'].map((id) => colorOf(`[data-key="api/${id}"] .swatch`)));
-    expect(listed.slice(2)).toEqual(before.slice(1));
-    expect(new Set([...listed, ...before]).size).toBe(5);
-
-    await page.getByRole('link', { name: 'Overview' }).click();
-    expect(await Promise.all(keys.map(legendColor))).toEqual(before);
-    await page.locator('[data-line="api/b2"]').click();
-    await waitForCount(page.locator('[data-line^="api/"]'), 1);
-    expect(await legendColor('api/b2')).toBe(before[1]);
-    await page.getByRole('button', { name: 'api/b2 ✕' }).click();
-    await waitForCount(page.locator('[data-line^="api/b"]'), 3);
-  },
-);

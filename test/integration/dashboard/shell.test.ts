@@ -92,6 +92,7 @@ it.runIf(hasBrowser)('reports a pool that is down without moving the page, and w
 
 it.runIf(hasBrowser)('works below a path of a reverse proxy, with storage blocked in the browser', async () => {
   const { call, node } = dashboard;
+  await dashboard.restoreConfigAfterTest();
   await call('PUT', '/v1/pools/nodes', { body: { backends: [{ id: 'n1', address: node.api }] } });
   const routes = [{ match: { pathPrefix: '/admin/' }, rewrite: { pathPrefix: '/' }, pool: 'nodes' }];
   expect((await call('PATCH', '/v1/listeners/web', { body: { routes } })).status).toBe(200);

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { container, EngineServer } from '@flotilla/controlplane/testing';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { hasBrowser } from '../../harness/browser.ts';
@@ -99,6 +99,8 @@ async function expectNoSidewaysScrolling(): Promise<void> {
 }
 
 describe.runIf(hasBrowser)('tables', () => {
+  beforeAll(() => dashboard.waitForVerdicts());
+
   it('finds the slowest backend, the failing route and the queue by sorting', async () => {
     const traffic = () => Promise.all(['/', '/', '/', '/slow', '/broken'].map((path) => send(path)));
     const waitForFirst = (table: string, text: string, meanwhile?: () => Promise<unknown>) =>
@@ -257,6 +259,13 @@ describe.runIf(hasBrowser)('tables', () => {
     engine.put(container(2, { hots: 'typo.test' }, address), 'start');
     await waitFor('the container', async () => (await dashboard.call('GET', '/v1/pools/app')).status === 200);
     await engine.stop();
+    onTestFinished(async () => {
+      engine.containers = [];
+      await engine.start();
+      expect((await dashboard.call('DELETE', '/v1/listeners/taken')).status).toBe(200);
+      const backends = async () => (await dashboard.call('GET', '/v1/pools/app/backends')).body.items;
+      await waitFor('the backend of the container to be removed', async () => (await backends()).length === 0);
+    });
     const taken = { port: 8080 + slowPort - dashboard.node.webPort, protocol: 'tcp', routes: [{ pool: 'api' }] };
     await dashboard.call('PUT', '/v1/listeners/taken?force=true', { body: taken });
     await waitFor('the error', async () => (await dashboard.call('GET', '/v1/providers')).body.items[0].error !== '');
