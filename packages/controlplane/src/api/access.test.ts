@@ -2,7 +2,7 @@
  * Checks authorization for every operation in the OpenAPI document, with every role and without a token. The required
  * roles are listed here independently of the code.
  */
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { publicBodyLimitBytes } from '../limits.ts';
 import { TestCluster, type TestNode, testToken } from '../testing/index.ts';
 
@@ -40,10 +40,12 @@ function requiredRole(method: string, path: string): Role | null {
   return (method === 'get' || method === 'head') && !ADMIN_READS.has(path) ? 'viewer' : 'admin';
 }
 
+const TOKENS = ROLES.map((role) => testToken(role, `token-of-${role}`));
+
 let cluster: TestCluster;
 let node: TestNode;
 beforeAll(async () => {
-  cluster = new TestCluster({ tokens: ROLES.map((role) => testToken(role, `token-of-${role}`)) });
+  cluster = new TestCluster({ tokens: TOKENS });
   [node] = (await cluster.start(1)) as [TestNode];
   await node.whenReady();
 });
@@ -68,7 +70,7 @@ async function outcome({ method, path }: Operation, authorization: string | null
   // No resource has this name, so authorized requests change nothing.
   const url = path.replaceAll(/\{\w+\}/g, 'nobody');
   const { status } = await node.request(url, { method: method.toUpperCase(), headers });
-  return status === 401 || status === 403 ? status : 'let in';
+  return [401, 403, 429].includes(status) ? status : 'let in';
 }
 
 it('documents the token and role that each operation requires', async () => {
@@ -126,7 +128,11 @@ it('parses only small JSON bodies on routes that need no token, and no body on u
 });
 
 it('sends WWW-Authenticate with 401, and 429 with Retry-After after too many wrong tokens', async () => {
-  const guess = (at = 0) => node.request('/v1/status', { headers: { authorization: `Bearer guessed-${at}` } });
+  // The node refuses this client afterwards, so other tests cannot share it.
+  const own = new TestCluster({ tokens: TOKENS });
+  onTestFinished(() => own.close());
+  const [target] = (await own.start(1)) as [TestNode];
+  const guess = (at = 0) => target.request('/v1/status', { headers: { authorization: `Bearer guessed-${at}` } });
   const first = await guess();
   expect(first.status).toBe(401);
   expect(first.headers['www-authenticate']).toBe('Bearer');

@@ -30,7 +30,7 @@ async function gauges(): Promise<string> {
   return ['ready', 'draining', 'fenced'].map((name) => text.match(`\nflotilla_node_${name} (\\d)\n`)?.[1]).join('');
 }
 
-it('reports a node without a configuration as operational but not ready, and allows draining it', async () => {
+it('reports a node as ready only while it has a listener and is not draining, and allows draining it before', async () => {
   expect(await readiness()).toEqual([503, false, ['the cluster has no configuration yet']]);
   expect(await gauges()).toBe('000');
   await waitFor('all nodes to be operational', async () => {
@@ -42,9 +42,7 @@ it('reports a node without a configuration as operational but not ready, and all
   expect((await first.request('/v1/status')).body).toMatchObject({ ready: false, operational: true });
   await waitFor('a drain', async () => (await first.request('/v1/members/n2/drain', { method: 'PUT' })).status === 200);
   expect((await first.request('/v1/members/n2/drain', { method: 'DELETE' })).status).toBe(200);
-});
 
-it('reports a node as ready only while it has a listener and is not draining', async () => {
   const path = '/v1/listeners/web';
   expect((await first.request(`${path}?wait=all`, { method: 'PUT', body: { name: 'web', ...LISTENER } })).status).toBe(
     200,

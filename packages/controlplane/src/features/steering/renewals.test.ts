@@ -63,15 +63,17 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.close());
 
-it('ends the lease of a stopped holder by vote and grants it to another node', async () => {
+/** The lease of a stopped holder ends by vote, and another node gets it. */
+async function stopHolder(): Promise<void> {
   const first = await holder();
   const token = addressOf(first)?.token ?? 0;
   await promisify(execFile)(process.execPath, await readerArguments(first, 1, 0));
   await first.stop();
   expect(addressOf(await holder())?.token).toBeGreaterThan(token);
-});
+}
 
-it('renews the lease with keep-alives while all control threads are blocked, despite invalid datagrams', async () => {
+/** Keep-alives renew the lease while all control threads are blocked, despite invalid datagrams. */
+async function blockControlThreads(): Promise<void> {
   await configure({ leaseMs: LONG_LEASE_MS, takeWithoutQuorum: true });
   const node = await holder();
   await promisify(execFile)(process.execPath, await readerArguments(node, 1, 2_000));
@@ -83,13 +85,20 @@ it('renews the lease with keep-alives while all control threads are blocked, des
   // All nodes run in this thread, so nothing is committed until the reader has exited.
   const reader = await readerArguments(node, 5, 2_000);
   expect(() => execFileSync(process.execPath, reader, { timeout: 30_000 })).not.toThrow();
-});
+}
 
-it('keeps the address on the last surviving node if takeWithoutQuorum is set', async () => {
+/** With `takeWithoutQuorum`, the last surviving node keeps the address. */
+async function loseQuorum(): Promise<void> {
   const node = await holder();
   renewed.delete(ORPHAN_TOKEN);
   for (const other of running()) if (other !== node) await other.stop();
   // If this thread stalls at the wrong moment, the node takes the address only after its turn among the survivors.
   await waitFor('a renewal without a lease', () => renewed.has(ORPHAN_TOKEN), { timeoutMs: 45_000 });
   expect(addressOf(node)).toMatchObject({ task: 'hold', isOrphan: true });
+}
+
+it('keeps a holder while a node stops, the control threads block and the quorum is lost', async () => {
+  await stopHolder();
+  await blockControlThreads();
+  await loseQuorum();
 });
