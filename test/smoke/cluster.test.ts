@@ -1,7 +1,4 @@
-/**
- * Smoke test of the main features on three real nodes under traffic. The other process tests run in `npm run
- * test:long`.
- */
+/** Smoke test of the main features on three real nodes under traffic. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { rounds, waitFor } from '@flotilla/shared/testing';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
@@ -27,19 +24,15 @@ async function expectWeight(weight: number): Promise<void> {
   for (const { id, call } of cluster.nodes) expect((await call('GET', BACKEND)).body.weight, id).toBe(weight);
 }
 
-it('proxies requests to every backend', async () => {
+it('serves traffic through a change on a follower, a killed leader and a drained restart', async () => {
   await waitFor('a response from each backend', () => Object.keys(traffic.report().okByBackend).length === 3);
   expect(traffic.report()).toMatchObject({ failed: 0, wrong: 0 });
-});
 
-it('accepts a change from the command line through a follower', async () => {
   const [follower] = await cluster.followers();
   const { code, stderr } = await flotillaProcess(['weight', 'api/b1', '7', '--server', follower!.api]);
   expect(code, stderr).toBe(0);
   await expectWeight(7);
-});
 
-it('accepts changes after the leader is killed, and the killed node catches up', async () => {
   const killed = await cluster.leader();
   traffic.markDown(killed.id);
   await killed.process.end('SIGKILL');
@@ -49,14 +42,12 @@ it('accepts changes after the leader is killed, and the killed node catches up',
   await killed.waitReady();
   traffic.markUp(killed.id);
   await expectWeight(8);
-});
 
-it('drains and restarts a node without failed requests or divergence', async () => {
   await cluster.waitAllListedReady();
   await restartNode(cluster, cluster.node('n2'), traffic);
   expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, errors: [] });
   await cluster.converge();
-});
+}, 300_000);
 
 it('reports no disabled feature on the pinned Node.js', ({ skip }) => {
   skip(

@@ -14,7 +14,6 @@ beforeAll(async () => {
   cluster = new TestCluster({ seedConfig: { pools: [{ name: 'api', health: { protocol: 'none' }, backends: [] }] } });
   [node] = (await cluster.start(1)) as [TestNode];
   await node.whenReady();
-  await node.whenLevelRaised();
 });
 afterAll(() => cluster.close());
 

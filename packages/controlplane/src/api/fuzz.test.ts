@@ -6,7 +6,7 @@
  */
 import { ERROR_CODES, type ErrorCode } from '@flotilla/shared';
 import fc from 'fast-check';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it } from 'vitest';
 import { rounds, TEST_SEED, IS_RELEASE_RUN } from '@flotilla/shared/testing';
 import { exchangeRaw, isTruncated, type RawResponse } from '../testing/fuzz/raw-exchange.ts';
 import { type FuzzRequest, operationsOf, requestArbitrary } from '../testing/fuzz/request-arbitrary.ts';
@@ -28,13 +28,13 @@ const LEFT_OUT = [/^GET \/v1\/watch/, /^GET \/v1\/served/, /^DELETE \/v1\/member
 
 let cluster: TestCluster;
 let node: TestNode;
-beforeAll(async () => {
+// Fuzzed requests may replace the whole configuration.
+beforeEach(async () => {
   cluster = new TestCluster({ seedConfig: DOCUMENT });
   [node] = (await cluster.start(1)) as [TestNode];
   await node.whenReady();
-  await node.whenLevelRaised();
 });
-afterAll(() => cluster.close());
+afterEach(() => cluster.close());
 
 interface Change {
   readonly index: number;

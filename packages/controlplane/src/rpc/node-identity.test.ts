@@ -26,6 +26,12 @@ beforeAll(async () => {
   cluster = new TestCluster({ tokens: PREVIOUS });
   [first, ...others] = (await cluster.start(3)) as [TestNode, TestNode, TestNode];
   await Promise.all(cluster.nodes.map((node) => node.whenReady()));
+  // Nodes announce their keys after the feature level has risen. Until then, they forward the client's token.
+  for (const node of cluster.nodes)
+    await waitFor('the keys of all nodes', async () => {
+      const { members } = (await withToken(node, 'previous', '/v1/backup')).body.tables;
+      return members.filter(([, row]: [string, { callKey?: string }]) => row.callKey).length === 3;
+    });
   await waitFor('the nodes to know one another', async () => {
     const responses = await Promise.all(
       cluster.nodes.flatMap((node) =>

@@ -23,7 +23,6 @@ async function started(level: number): Promise<TestNode[]> {
   cluster = new TestCluster({ seedConfig: DOCUMENT, featureLevel: level });
   const nodes = await cluster.start(3);
   await Promise.all(nodes.map((node) => node.whenReady()));
-  for (const node of nodes) await node.whenLevelRaised();
   return nodes;
 }
 

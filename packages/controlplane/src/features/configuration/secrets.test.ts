@@ -18,11 +18,13 @@ const MARK = 'Zq8xW3confidential';
 let cluster: TestCluster;
 let node: TestNode;
 
-beforeAll(async () => {
+async function startCluster(): Promise<void> {
   cluster = new TestCluster({ keys: [FIRST] });
   [node] = (await cluster.start(1)) as [TestNode];
   await node.whenReady();
-});
+}
+
+beforeAll(startCluster);
 afterAll(() => cluster.close());
 beforeEach(() => put('/v1/config', {}));
 
@@ -159,6 +161,8 @@ it('keeps a rotated secret in a rollback and if an older file is applied again',
 });
 
 it('limits the size of a secret before encryption, and re-encrypts the largest one with a new key', async () => {
+  // The other tests need the first key, and search the data directory.
+  onTestFinished(() => cluster.close().then(startCluster));
   const largest = 'é'.repeat(SECRET_MAX_BYTES / 2);
   expect((await set('large', `${largest}x`)).text).toContain('must have at most 2097152 bytes, has 2097153');
   expect((await set('large', largest)).status).toBe(200);

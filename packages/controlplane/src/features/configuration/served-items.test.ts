@@ -49,6 +49,7 @@ it('rejects changes to a provided pool, but lets its backends be drained', async
   expect(error).toMatchObject({ code: 'CONFLICT', message: expect.stringContaining(OWNER.object) as unknown });
   await node.request('/v1/pools/cart/backends/127-0-0-1-1', { method: 'PATCH', body: { state: 'draining' } });
   await waitFor('the drain', () => node.thread.deltas.some(({ state }) => state === 'draining'));
+  expect((await node.request('/v1/config')).text).not.toContain('cart');
 });
 
 it('stays ready and warns if a provided listener cannot open its port', async () => {

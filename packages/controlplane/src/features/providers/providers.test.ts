@@ -192,6 +192,9 @@ it('unites the endpoints of all nodes, and lets an admin remove those of a disab
   expect((await remove()).body).toEqual({ name: 'local', found: true, removed: 2 });
   await whenAllServe('app', [81]);
   expect(await statusOf('local', 'n2')).toBeUndefined();
+  // Other tests compare the complete list of warnings.
+  await local.list([], 'n1');
+  await waitFor('all warnings to end', async () => (await warnings()).length === 0);
 });
 
 it('waits for the feature level, and warns if the leader lacks the settings', async () => {
