@@ -5,6 +5,7 @@
 import { randomInt } from 'node:crypto';
 import { availableParallelism } from 'node:os';
 import { defineConfig, type Plugin, type TestProjectInlineConfiguration } from 'vitest/config';
+import { normalizeEnvironment } from './test/runner/environment.ts';
 import { FileOrder } from './test/runner/file-order.ts';
 import { Gate } from './test/runner/gate.ts';
 
@@ -25,6 +26,8 @@ const EXCLUSIVE_FOLDER = 'test/exclusive/**/*.test.ts';
 const CONTAINER_FOLDERS = 'test/{containers,packaging}/**/*.test.ts';
 
 const IS_RELEASE = process.env['FLOTILLA_TEST_RELEASE'] === '1';
+
+normalizeEnvironment();
 
 const seed = (process.env['FLOTILLA_TEST_SEED'] ||= String(randomInt(2 ** 31)));
 if (!/^\d{1,10}$/.test(seed))

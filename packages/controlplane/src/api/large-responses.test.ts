@@ -20,7 +20,6 @@ beforeAll(async () => {
   cluster = new TestCluster({ apiTls: CERTIFICATE_ONE });
   [node] = (await cluster.start(1)) as [TestNode];
   await node.whenReady();
-  expect((await node.request('/v1/pools/api', { method: 'PUT', body: POOL })).status).toBe(200);
 });
 afterAll(() => cluster.close());
 
@@ -43,6 +42,7 @@ async function expectComplete(path: string): Promise<void> {
 
 it('delivers complete backups around the high-water mark, and the long history that results', async () => {
   const sizes: number[] = [];
+  expect((await node.request('/v1/pools/api', { method: 'PUT', body: POOL })).status).toBe(200);
   for (let change = 1; change <= CHANGES.last; change += 1) {
     const body = { weight: change + 1 };
     expect((await node.request('/v1/pools/api/backends/b1', { method: 'PATCH', body })).status).toBe(200);

@@ -1,7 +1,7 @@
 /** Tests that a peer is found again after its address changes, and that it is identified only by authentication. */
 import dns from 'node:dns';
 import { afterEach, describe, expect, test } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { skipWithout, waitFor } from '@flotilla/shared/testing';
 import { silentLogger } from '../driver/system.ts';
 import { TestAuthority } from '../testing/certificates.ts';
 import { introduce, isUp, startEndpoint } from '../testing/transport-suite.ts';
@@ -39,7 +39,8 @@ async function node(replica: string, options: Partial<TcpTransportOptions> = {})
 }
 
 describe('a peer that moved', () => {
-  test.each(['127.0.0.1', '::1'])('dials a moved peer at the address that it advertises: %s', async (host) => {
+  test.for(['127.0.0.1', '::1'])('dials a moved peer at its advertised address: %s', async (host, context) => {
+    if (host === '::1') skipWithout(context, 'IPv6');
     const [a, b] = [await node('n1#a'), await node('n2#b')];
     await introduce(a, b);
     await b.transport.close();

@@ -1,0 +1,16 @@
+/** Removes the differences between machines that tests are not about. Workers and their children inherit the result. */
+import { tmpdir } from 'node:os';
+
+/** The path of a Unix socket has at most 103 bytes on macOS, and tests add up to 60 to the temporary directory. */
+const TMPDIR_MAX_BYTES = 40;
+const LOOPBACK = 'localhost,127.0.0.1,::1';
+
+export function normalizeEnvironment(): void {
+  // Tests check that secrets are private and that programs are not.
+  process.umask(0o022);
+  if (Buffer.byteLength(tmpdir()) > TMPDIR_MAX_BYTES) process.env['TMPDIR'] = '/tmp';
+  // Some clients send even loopback requests to `http_proxy`. Installations still need that proxy.
+  const exceptions = process.env['no_proxy'] ?? process.env['NO_PROXY'];
+  if (exceptions === '*') return;
+  process.env['no_proxy'] = process.env['NO_PROXY'] = exceptions ? `${exceptions},${LOOPBACK}` : LOOPBACK;
+}
