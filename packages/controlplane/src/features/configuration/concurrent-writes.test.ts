@@ -45,8 +45,8 @@ it('accepts exactly one of many concurrent conditional writes per revision', asy
       return current > revision ? current : null;
     });
     const winner = (await at(0).request('/v1/pools/api/backends/b1')).body.weight as number;
-    const won = responses[winner];
-    expect([`200 ${next}`, `${UNKNOWN_OUTCOME} undefined`]).toContain(`${won?.status} ${won?.body.revision}`);
+    const accepted = responses[winner];
+    expect([`200 ${next}`, `${UNKNOWN_OUTCOME} undefined`]).toContain(`${accepted?.status} ${accepted?.body.revision}`);
     const lost = responses.filter(({ status }, writer) => writer !== winner && status !== UNKNOWN_OUTCOME);
     expect(new Set(lost.map(({ status, body }) => `${status} ${body.error?.code}`))).toEqual(
       new Set(['412 REVISION_MISMATCH']),
