@@ -68,14 +68,16 @@ it('sends no resources before every kind is listed', async () => {
     url.pathname.endsWith('secrets') ? 403 : undefined,
   );
   expect(await next()).toEqual({ type: 'error', message: 'cannot watch Secret objects: scripted (status 403)' });
-  await waitFor(
-    'several attempts',
-    () => server.requests.filter(({ url }) => url.pathname.endsWith('secrets')).length > 5,
-  );
+  const attemptsCount = (): number => server.requests.filter(({ url }) => url.pathname.endsWith('secrets')).length;
+  await waitFor('the watch of Services', () => server.isWatched('services'));
   server.change('services', 'ADDED', service('b'));
+  const before = attemptsCount();
+  await waitFor('several more attempts', () => attemptsCount() > before + 2);
   server.intercept = () => undefined;
-  expect(await next()).toEqual({ type: 'error', message: null });
-  expect(await next()).toMatchObject({ type: 'complete', resources: { length: 4 } });
+  // A complete update also clears the error, so the separate notice is sent only if its timer fires first.
+  const first = await next();
+  const update = first.type === 'error' && first.message === null ? await next() : first;
+  expect(update).toMatchObject({ type: 'complete', resources: { length: 4 } });
 });
 
 it('sends only differences, and runs no translator for a change of endpoints', async () => {
