@@ -9,8 +9,6 @@ export function normalizeEnvironment(): void {
   // Tests check that secrets are private and that programs are not.
   process.umask(0o022);
   if (Buffer.byteLength(tmpdir()) > TMPDIR_MAX_BYTES) process.env['TMPDIR'] = '/tmp';
-  // Some clients send even loopback requests to `http_proxy`. Installations still need that proxy.
-  const exceptions = process.env['no_proxy'] ?? process.env['NO_PROXY'];
-  if (exceptions === '*') return;
-  process.env['no_proxy'] = process.env['NO_PROXY'] = exceptions ? `${exceptions},${LOOPBACK}` : LOOPBACK;
+  // The gRPC client sends even loopback requests to `http_proxy`. `no_proxy` would also affect tests of forward proxies.
+  process.env['no_grpc_proxy'] = LOOPBACK;
 }
