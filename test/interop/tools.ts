@@ -130,10 +130,10 @@ export class ExternalServer {
     this.#child.kill('SIGHUP');
   }
 
-  async end(): Promise<void> {
+  async end(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
     if (this.#hasEnded) return;
     const gone = new Promise<void>((settle) => this.#child.once('close', () => settle()));
-    this.#child.kill('SIGTERM');
+    this.#child.kill(signal);
     await gone;
   }
 }

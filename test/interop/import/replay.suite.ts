@@ -21,7 +21,8 @@ describe.skipIf(!has('haproxy'))('flotilla import --replay', () => {
   async function record(name: string, lines: readonly string[], logOptions = 'format raw') {
     const logging = [`log stdout ${logOptions} local0`, ...lines].join('\n');
     const source = readFileSync(join(CASES, name), 'utf8').replace(/^frontend .*/gm, (head) => `${head}\n${logging}`);
-    const { path, probes } = proxies.prepare('logged.cfg', source, 0);
+    // HAProxy drops a log line if another thread is writing to stdout.
+    const { path, probes } = proxies.prepare('logged.cfg', `global\n  nbthread 1\n${source}`, 0);
     const { seen, output } = await proxies.runOriginal(path, probes);
     return { path, seen, log: proxies.scratch.file('access.log', output) };
   }

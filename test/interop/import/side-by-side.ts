@@ -84,7 +84,8 @@ export class SideBySide {
     try {
       seen = await this.#observe(probes);
     } finally {
-      await server.end();
+      // HAProxy logs a request after its response, and only a soft stop waits for that.
+      await server.end(path.endsWith('.conf') ? 'SIGTERM' : 'SIGUSR1');
     }
     return { seen, output: server.output };
   }
