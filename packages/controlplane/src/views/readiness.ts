@@ -69,7 +69,7 @@ export class Readiness {
     if (facts.stopping) return ['stopping'];
     if (facts.removed) return [REMOVED];
     const { awaitsConfig } = facts;
-    // Whoever waits for a new node expects to find it among the members. A node that already serves keeps serving.
+    // Clients expect a ready node in the member list. After startup, a missing entry must not stop traffic.
     const caughtUp = facts.caughtUp && (facts.isListed || this.#verdictsKnown);
     // Scanning many backends is expensive, so skip it once all verdicts have been known.
     const unknown = this.#verdictsKnown || !caughtUp || awaitsConfig ? [] : facts.unknownBackends();

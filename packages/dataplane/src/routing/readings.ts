@@ -19,7 +19,7 @@ export interface RouteQuery {
   readonly clientIp: string;
   /** Joins repeated lines. */
   header(lowerName: string): string | undefined;
-  /** Returns the lines that some server takes for this header, such as `X_User` for `x-user`. */
+  /** Returns the header fields that a backend may treat as this header, such as `X_User` for `x-user`. */
   headerLines(lowerName: string): readonly HeaderField[];
 }
 

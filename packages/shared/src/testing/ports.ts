@@ -10,7 +10,7 @@ const RANGES_COUNT = 20;
 const RANGE_PORTS_COUNT = 1_000;
 /** Ports are spaced apart because a node's additional listeners use the ports after its first. */
 const SLOT_PORTS_COUNT = 5;
-/** The last slot of a range holds the reservation. */
+/** Excludes the last slot, which a test process uses to reserve its port range against other processes. */
 const SLOTS_COUNT = RANGE_PORTS_COUNT / SLOT_PORTS_COUNT - 1;
 
 /** Ports are handed out in rotation, so that each is reused as late as possible. */
