@@ -46,7 +46,9 @@ const FORMS: Readonly<Record<Part, readonly [plain: string[], unusual: string[]]
   ],
   method: [words('GET POST DELETE PUT HEAD'), words('PROPPATCH PATCH OPTIONS')],
   client: [
-    ['127.0.0.1', '127.1.0.1', '127.1.0.5', '127.2.0.1', '127.8.0.1 127.1.0.1', '127.8.0.1 127.2.0.1'],
+    ['127.0.0.1', '127.1.0.1', '127.1.0.5', '127.2.0.1', '127.8.0.1 127.1.0.1', '127.8.0.1 127.2.0.1'].concat(
+      words('2002:7f01:5::1 2002:7f02:1::1 ::127.1.0.1 ::ffff:127.1.0.1 2001:db8::1').map((ip) => `127.8.0.1 ${ip}`),
+    ),
     ['127.2.0.1 127.1.0.1', '127.8.0.1 127.1.0.1, 127.8.0.2', '127.8.0.1 127.1.0.1, 127.2.0.1', '127.8.0.1'],
   ],
   login: [
@@ -223,6 +225,9 @@ const HAPROXY_RULES: readonly Rule[] = [
   ['http-request auth unless { http_auth(staff) } || { cook(k) red }', ['login', 'cookie']],
   ['http-request allow if { http_auth(staff) } | http-request deny if { path_beg /a }', ['login', 'path']],
   ['tcp-request content reject if { src 127.1.0.0/16 } !{ src 127.1.0.5 }', 'client'],
+  ['http-request deny if { src,map_ip(DIR/clients.map,allow) -m str deny }', 'client'],
+  ['http-request deny unless { src,map_ip(DIR/clients.map) -m str deny }', 'client'],
+  ['http-request deny unless { src,map_ip(DIR/ambiguous.map) -m str allow }', 'client', true],
   ['stats uri /a | stats auth root:hunter2', 'path'],
   ['http-request return status 403 if { url_reg k.*d }', 'query', true],
   ['http-request set-path /b | http-request deny if { url_sub red }', 'query', true],

@@ -38,7 +38,9 @@ for (const [program, file, generate] of [
 
         expect.soft(where((at) => before[at] !== 'served' && after[at] === 'served')).toEqual([]);
         expect.soft(where((at) => isPlain(at) && before[at] === 'served' && after[at] !== 'served')).toEqual([]);
-        const closable = sites.filter(({ mayClose }) => mayClose).map(({ rule }) => rule);
+        const closable = sites
+          .filter(({ mayClose }) => mayClose)
+          .map(({ rule }) => rule.replace('DIR', proxies.scratch.directory));
         expect(closed.filter((directive) => !closable.some((rule) => rule.includes(directive)))).toEqual([]);
         expect(where((at) => isPlain(at) && before[at] === 'served').length).toBeGreaterThan(sites.length);
         expect(where((at) => before[at] !== 'served').length).toBeGreaterThan(sites.length);

@@ -43,7 +43,7 @@ export class Conditions {
   readonly #path: ConfiguredPath;
   readonly #prefix: ConfiguredPath;
   readonly #pathRegex: string | undefined;
-  /** For each path that a route builds for a backend, the groups of `pathRegex` that it contains. */
+  /** One entry per path template of the route: the numbers of the capture groups that it sends to a backend. */
   readonly #forwardedGroups: readonly (readonly number[])[];
   /** The less common conditions. */
   readonly #tests: readonly Test[];

@@ -111,7 +111,8 @@ function listenerOf(frontends: Frontends, frontend: Scope, group: BindGroup, por
     return null;
   }
   for (const key of keys) taken.set(key, proxy.name);
-  const bind = { tls: tls !== undefined, port, acceptsProxy: options.has('accept-proxy') };
+  const acceptsIpv6 = [...hosts].some((host) => host.includes(':'));
+  const bind = { tls: tls !== undefined, port, acceptsProxy: options.has('accept-proxy'), acceptsIpv6 };
   const listener: Listener = {
     name: '',
     port,

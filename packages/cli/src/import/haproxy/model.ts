@@ -29,4 +29,5 @@ export interface Bind {
   readonly tls: boolean;
   readonly port: number;
   readonly acceptsProxy: boolean;
+  readonly acceptsIpv6: boolean;
 }

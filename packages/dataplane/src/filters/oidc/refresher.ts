@@ -12,7 +12,10 @@ import type { Provider } from './provider.ts';
 import { type Copy, ENDED, type Failure, type Records } from './records.ts';
 
 const FAILURE_PAUSE_MS = 30_000;
-/** How long a request that could continue with its session waits for another thread, and the pause after that. */
+/**
+ * How long a request whose session is still valid waits for another thread's refresh. If that does not finish, the
+ * session's requests pass without waiting for the same time again.
+ */
 const POSTPONE_MS = 5_000;
 /**
  * How long a refresh is postponed while no majority responds. After that, the token is used without one, because a

@@ -14,7 +14,7 @@ import { skippedAddressRegex } from '../../list-regex.ts';
 import { escapeRegex } from '../../regex.ts';
 import { headerAtom, withDoubts } from './doubts.ts';
 import { and, type Atom, atom, type Formula, or, Untranslatable } from './formula.ts';
-import { parseNetwork } from './networks.ts';
+import { coversMappedForms, embeddedFormsOf, parseNetwork } from './networks.ts';
 import { literalStart, matches, regexesOf, type Test } from './patterns.ts';
 import { differs, type Site, unknown } from './scope.ts';
 
@@ -170,19 +170,21 @@ export function methodTest(test: Test): Formula {
   return methodAtom([...known, ...others.map((name) => (test.ignoresCase ? name.toUpperCase() : name))]);
 }
 
-export function clientTest({ method, patterns }: Test, site: Site): Formula {
+export function clientTest({ method, patterns, forms }: Test, site: Site): Formula {
   if (method === 'found') return true;
   if (method !== 'ip' && method !== 'str') return unknown(site, 'Clients can only be matched by network.', 'identity');
   const listed = method === 'ip' ? patterns : patterns.filter((pattern) => canonicalIp(pattern) === pattern);
-  const networks = listed.flatMap((pattern) => parseNetwork(pattern) ?? []);
-  // HAProxy compares an IPv4 client with IPv6 networks in its mapped form.
-  if (networks.some((network) => /^[0:]+\/(?:[1-7]?\d|80)$|^::ffff:0(?::0|\.0\.0\.0)\/96$/i.test(network)))
-    networks.push('0.0.0.0/0');
+  const { bind, trustedProxies } = site.scope;
+  const hasIpv6Clients = bind.acceptsIpv6 || bind.acceptsProxy || trustedProxies.length > 0;
+  const own = listed.flatMap((pattern) => parseNetwork(pattern) ?? []);
+  const networks = forms === 'embedded' ? [] : [...own];
+  if (networks.some(coversMappedForms)) networks.push('0.0.0.0/0');
+  const all =
+    hasIpv6Clients && method === 'ip' && forms !== 'own' ? networks.concat(own.flatMap(embeddedFormsOf)) : networks;
   const parts: Formula[] = [];
-  for (let at = 0; at < networks.length; at += CLIENT_NETWORKS_MAX_COUNT) {
-    parts.push(atom('client', { clientIp: networks.slice(at, at + CLIENT_NETWORKS_MAX_COUNT) }));
+  for (let at = 0; at < all.length; at += CLIENT_NETWORKS_MAX_COUNT) {
+    parts.push(atom('client', { clientIp: all.slice(at, at + CLIENT_NETWORKS_MAX_COUNT) }));
   }
-  const { trustedProxies } = site.scope;
   const skipped = {
     requests: headerAtom('x-forwarded-for', skippedAddressRegex(trustedProxies)),
     description: 'an X-Forwarded-For that has several addresses and ends with that of a trusted proxy',

@@ -1,7 +1,8 @@
 /** Translates `tcp-request` rules into the listener's lists of allowed and denied clients. */
+import { CLIENT_NETWORKS_MAX_COUNT } from '@flotilla/shared/schema';
 import type { Listener } from '../../draft.ts';
 import { and, type Formula, leavesOf, not, or, possibly, substitute, unknownsOf } from './formula.ts';
-import { complement, networksOf, rangesOf } from './networks.ts';
+import { complement, networksOf, type Ranges, rangesOf, withAllEmbeddedForms } from './networks.ts';
 import { applyStateRule, noEquivalent, REJECTION } from './request-rules.ts';
 import { assume } from './restrictions.ts';
 import { CONNECTION_RULES, type Rule, rulesOf } from './rule-list.ts';
@@ -65,9 +66,20 @@ export function limitConnections(rejections: readonly Rejection[], access: Acces
 }
 
 /** Returns the shorter of the two lists that can express which clients are rejected. */
-export function accessLists(rejected: readonly Formula[]): Access {
-  const ranges = rangesOf(possibly(or(rejected)));
-  const [deny, allow] = [networksOf(ranges), networksOf(complement(ranges))];
+function shorterList(rejected: Ranges): Access {
+  const [deny, allow] = [networksOf(rejected), networksOf(complement(rejected))];
   if (deny.length === 0) return {};
   return allow.length > 0 && allow.length <= deny.length ? { allow } : { deny };
+}
+
+export function accessLists(rejected: readonly Formula[], { context, frontend }: Scope): Access {
+  const ranges = rangesOf(possibly(or(rejected)));
+  const fits = ({ allow, deny }: Access): boolean => (allow ?? deny ?? []).length <= CLIENT_NETWORKS_MAX_COUNT;
+  const exact = shorterList(ranges);
+  if (fits(exact)) return exact;
+  const stricter = shorterList(withAllEmbeddedForms(ranges));
+  if (!fits(stricter)) return exact;
+  const difference = 'All 6to4 and IPv4-compatible clients are rejected, because the exact list would be too long.';
+  context.report.different(frontend.section.header, difference);
+  return stricter;
 }

@@ -40,7 +40,14 @@ function translateStage(scope: Scope, access: Access | null): Stage {
   const all = rejectionsOf(scope);
   const rejections = access === null ? all : limitConnections(all, access);
   const listed = access === null ? [] : rejections.filter(({ condition }) => testsOnlyClients(condition));
-  if (access !== null) Object.assign(access, accessLists(listed.map(({ condition }) => condition)));
+  if (access !== null)
+    Object.assign(
+      access,
+      accessLists(
+        listed.map(({ condition }) => condition),
+        scope,
+      ),
+    );
   for (const { condition, rule } of rejections.filter((rejection) => !listed.includes(rejection))) {
     attempt(
       () => restrict(condition, rule, plan),

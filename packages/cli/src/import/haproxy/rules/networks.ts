@@ -6,6 +6,7 @@ import type { Formula } from './formula.ts';
 export type Ranges = readonly (readonly [start: bigint, end: bigint])[];
 
 const IPV4_START = 1n << 128n;
+const SIX_TO_FOUR_START = 0x2002n << 112n;
 const END = IPV4_START + (1n << 32n);
 
 function numberOf(ip: string): bigint {
@@ -45,6 +46,28 @@ function rangeOf(network: string): Ranges[number] {
   const start = (numberOf(ip) / size) * size;
   return [start, start + size];
 }
+
+/**
+ * Returns the 6to4 (RFC 3056) and IPv4-compatible (RFC 4291) forms of an IPv4 network. HAProxy compares such clients
+ * with IPv4 networks by the address that they embed.
+ */
+export function embeddedFormsOf(network: string): string[] {
+  if (network.includes(':')) return [];
+  const [start, end] = rangeOf(network);
+  const [first, last] = [start - IPV4_START, end - IPV4_START];
+  return networksOf([
+    [SIX_TO_FOUR_START + (first << 80n), SIX_TO_FOUR_START + (last << 80n)],
+    [first, last],
+  ]);
+}
+
+/** HAProxy compares an IPv4 client with IPv6 networks in its mapped form, `::ffff:a.b.c.d`. */
+export const coversMappedForms = (network: string): boolean =>
+  /^[0:]+\/(?:[1-7]?\d|80)$|^::ffff:0(?::0|\.0\.0\.0)\/96$/i.test(network);
+
+/** Adds all clients that embed an IPv4 address, except for the loopback address `::1`. */
+export const withAllEmbeddedForms = (ranges: Ranges): Ranges =>
+  union([...ranges, [2n, 1n << 32n], rangeOf('2002::/16')]);
 
 /** Returns the clients for which a formula is true. It must test nothing but their address. */
 export function rangesOf(formula: Formula): Ranges {

@@ -11,6 +11,8 @@ export interface Test {
   readonly ignoresCase: boolean;
   /** True if only one of several values is tested. */
   readonly isSingle?: boolean;
+  /** Restricts IPv4 networks to IPv4 clients (`own`), or to the IPv6 clients that embed an IPv4 address. */
+  readonly forms?: 'own' | 'embedded';
 }
 
 /** Leaves room for the anchors and flags around the alternatives. */

@@ -12,6 +12,7 @@ const BACKENDS = 'backend b | server s 127.0.0.1:9002 | backend c | server s 127
 const USERS = 'userlist staff | user ann insecure-password sesame';
 const SET_SRC = 'http-request set-src hdr(x-forwarded-for)';
 const FILES = {
+  'blocked.lst': Array.from({ length: 4_000 }, (_, at) => `10.${at >> 6}.0.${(at % 64) * 2}\n`).join(''),
   'busy.http': 'HTTP/1.0 503 Busy\r\nContent-Type: text/plain\r\n\r\nBusy',
   'hosts.map': 'one.test b\ntwo.test c\nlost.test missing\n',
   'large.map': Array.from({ length: rounds(200, 10_000) }, (_, at) => `h${at}.test ${at % 2 === 0 ? 'b' : 'c'}\n`).join(
@@ -195,6 +196,24 @@ describe('HAProxy rules', { timeout: 60_000 }, () => {
     const result = await importRules(rules);
     expect(result.directives('unsupported')).toHaveLength(1);
     expect(result.draft.listeners[0]).not.toHaveProperty('trustedProxies');
+  });
+
+  it.each([
+    ['bind :81', ['10.0.0.0/8']],
+    ['bind :::81 v4v6', ['::a00:0/104', '2002:a00::/24', '10.0.0.0/8']],
+    ['bind :81 accept-proxy', ['::a00:0/104', '2002:a00::/24', '10.0.0.0/8']],
+  ])('denies the IPv6 forms of an IPv4 network only if %s can have such clients', async (bind, deny) => {
+    const result = await importRules(`${bind} | tcp-request content reject if { src 10.0.0.0/8 }`);
+    expect(result.draft.listeners[1]?.deny).toEqual(deny);
+  });
+
+  it('denies all 6to4 clients if their networks would make a list too long', async () => {
+    const result = await importRules('bind :::81 v4v6 | tcp-request connection reject if { src -f blocked.lst }');
+    const { deny } = result.draft.listeners[1]!;
+    expect(validateConfig(result.document).ok).toBe(true);
+    expect(deny).toEqual(expect.arrayContaining(['2002::/16', '::8000:0/97', '10.0.0.2']));
+    expect(deny).not.toContain('::1');
+    expect(result.directives('different')).toContain('frontend f');
   });
 
   it.each(['monitor-uri /up', 'http-response set-header X-A 1'])('reports that %s differs', async (rule) => {

@@ -215,5 +215,5 @@ export function translateStream(scope: Scope): Access & { routes: Route[] } & Pa
   const passesTls =
     !scope.bind.tls && (requiresTls || own.fetched.has('hello') || routes.some(({ match }) => match !== undefined));
   if (passesTls && !requiresTls) reportOtherProtocols(choices, scope);
-  return { ...(passesTls && { protocol: 'tls' }), ...access, ...accessLists(rejected), routes };
+  return { ...(passesTls && { protocol: 'tls' }), ...access, ...accessLists(rejected, scope), routes };
 }

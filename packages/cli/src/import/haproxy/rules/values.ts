@@ -3,7 +3,7 @@ import { escapeRegex } from '../../regex.ts';
 import { clientTest, hostTest, methodTest, nameTest, pathTest, serverNameTest } from './atoms.ts';
 import { choose, type Formula, or, substitute, Untranslatable } from './formula.ts';
 import { cookieTest, headerTest, parameterTest } from './lists.ts';
-import { parseNetwork } from './networks.ts';
+import { coversMappedForms, parseNetwork } from './networks.ts';
 import { matches, type Test } from './patterns.ts';
 import { type Case, readEntries, type RequestValue, type Site, type Value } from './scope.ts';
 
@@ -95,14 +95,21 @@ function lookUp(input: Value, method: string, [path = '', fallback]: readonly st
   // Prefixes and networks are kept in a tree, in which the longest one wins. Other keys are tried in order.
   const length = (key: string): number =>
     method === 'ip' ? Number(parseNetwork(key)?.split('/')[1] ?? 128) : method === 'beg' ? key.length : 0;
-  const cases = [...entries]
-    .sort(([a], [b]) => length(b) - length(a))
-    .map(
-      ([key, text]): Case => [
-        testValue(single(input), { method, patterns: [key], ignoresCase: false }, site),
-        constant(text),
-      ],
-    );
+  const sorted = [...entries].sort(([a], [b]) => length(b) - length(a));
+  const casesOf = (listed: typeof sorted, test: Partial<Test> = {}): Case[] =>
+    listed.map(([key, text]) => [
+      testValue(single(input), { method, patterns: [key], ignoresCase: false, ...test }, site),
+      constant(text),
+    ]);
+  const { ipv4 = [], other = [] } = Object.groupBy(sorted, ([key]) =>
+    method === 'ip' && parseNetwork(key)?.includes(':') === false ? 'ipv4' : 'other',
+  );
+  // Each address family has its own tree. A client is looked up in the other one only if its own has no match.
+  const embedded = casesOf(ipv4, { forms: 'embedded' }).filter(([condition]) => condition !== false);
+  // Where IPv6 clients can connect, an IPv4 client may arrive in either form, and so start in either tree.
+  if (embedded.length > 0 && other.some(([key]) => coversMappedForms(key)))
+    throw new Untranslatable('IPv4 clients match both IPv4 and IPv6 keys of the map. Use `2000::/3` for IPv6 clients.');
+  const cases = [...casesOf(ipv4, { forms: 'own' }), ...casesOf(other), ...embedded];
   const otherwise = fallback === undefined ? constant(null) : constant(fallback);
   return firstOf([[isPresent(input, site), firstOf(cases, otherwise, method === 'str')]], constant(null));
 }
