@@ -7,7 +7,7 @@ import { waitFor } from '@flotilla/shared/testing';
 import type { Place } from '../driver/ports.ts';
 import { isUp, startEndpoint } from '../testing/transport-suite.ts';
 import type { Endpoint } from '../testing/transport-suite.ts';
-import { RESET_IDLE_MAX_MS } from './limits.ts';
+import { IDLE_TIMEOUT_MS, RESET_IDLE_MAX_MS } from './limits.ts';
 import { TcpTransport } from './tcp-transport.ts';
 
 const closers: (() => Promise<void>)[] = [];
@@ -34,7 +34,7 @@ async function node(replica: string, advertise?: Place): Promise<Endpoint> {
   );
 }
 
-/** A TCP relay that can discard all data or close all of its connections. */
+/** A TCP relay that can limit its bandwidth, discard all data or close all of its connections. */
 class Relay {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
@@ -42,9 +42,13 @@ class Relay {
 
   /** The port to forward to. */
   port = 0;
+  /** The bandwidth of each connection. */
+  bytesPerMs = Infinity;
+  acceptedCount = 0;
 
   constructor() {
     this.#server = createServer((inbound) => {
+      this.acceptedCount += 1;
       const outbound = connect({ host: '127.0.0.1', port: this.port });
       for (const [from, to] of [
         [inbound, outbound],
@@ -53,6 +57,9 @@ class Relay {
         this.#sockets.add(from);
         from.on('data', (bytes) => {
           if (!this.#silent) to.write(bytes);
+          if (this.bytesPerMs === Infinity) return;
+          from.pause();
+          setTimeout(() => from.resume(), bytes.length / this.bytesPerMs);
         });
         from.on('error', () => undefined);
         from.on('close', () => {
@@ -116,4 +123,18 @@ test('does not report a reset if the peer closes the connection after a network 
   relay.cut();
   await waitFor('the loss', () => !isUp(a, 'n2#b'));
   expect(a.links.at(-1)).toBe('down n2#b');
+});
+
+test('delivers a message that takes longer than the idle timeout, while control messages overtake it', async () => {
+  const { a, b, relay } = await pair();
+  await waitFor('the bulk lane', () => a.transport.send('n2#b', { type: 'timeout-now', term: 1 }, 'bulk'));
+  await waitFor('its first message', () => b.messages.shift());
+  const { acceptedCount } = relay;
+  const data = Buffer.alloc(2_000_000);
+  relay.bytesPerMs = data.length / (1.5 * IDLE_TIMEOUT_MS);
+  a.transport.send('n2#b', { type: 'forward', term: 1, proposals: [{ seq: 1, data }] }, 'bulk');
+  a.transport.send('n2#b', { type: 'timeout-now', term: 2 }, 'control');
+  await waitFor('both messages', () => b.messages.length === 2);
+  expect(b.messages.map(({ message }) => message.type)).toEqual(['timeout-now', 'forward']);
+  expect(relay.acceptedCount).toBe(acceptedCount);
 });

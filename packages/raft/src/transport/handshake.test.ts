@@ -7,8 +7,8 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { afterEach, describe, expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { ByteWriter } from '../codec/bytes.ts';
-import type { RaftLogger } from '../driver/ports.ts';
-import { silentLogger } from '../driver/system.ts';
+import type { Clock, RaftLogger } from '../driver/ports.ts';
+import { silentLogger, systemClock } from '../driver/system.ts';
 import { introduce, isUp, startEndpoint } from '../testing/transport-suite.ts';
 import type { Endpoint } from '../testing/transport-suite.ts';
 import { FrameReader, FrameType, writeFrame } from './framing.ts';
@@ -245,7 +245,13 @@ describe('links', () => {
   test('drops messages to a slow peer once the send queue is full', async () => {
     const dropped: string[] = [];
     const metrics = { messageDropped: (lane: string, reason: string) => void dropped.push(`${lane} ${reason}`) };
-    const [a, b] = [await node('n1#a', { metrics }), await node('n2#b')];
+    // Both nodes share one event loop. If copying the messages stalls it, neither may take the other for dead.
+    const clock: Clock = {
+      ...systemClock,
+      nowMs: () => 0,
+      setTimer: (atMs, run) => systemClock.setTimer(systemClock.nowMs() + atMs, run),
+    };
+    const [a, b] = [await node('n1#a', { metrics, clock }), await node('n2#b', { clock })];
     await introduce(a, b);
     // The link is reported as up before the bulk lane is connected.
     await waitFor('the bulk lane', () => a.transport.send('n2#b', { type: 'timeout-now', term: 1 }, 'bulk'));

@@ -33,6 +33,8 @@ interface Accepted {
   readonly connection: Connection;
   readonly hello: Hello;
   readonly idleTimeoutMs: number;
+  /** Time of the last pong. Null if the connection is not a message lane. */
+  pongedMs: number | null;
 }
 
 export class TcpTransport implements Transport {
@@ -295,7 +297,7 @@ export class TcpTransport implements Transport {
     const { from, channel } = hello;
     const snapshot = channel === 'snapshot';
     const idleTimeoutMs = snapshot ? limits.SNAPSHOT_IDLE_TIMEOUT_MS : limits.IDLE_TIMEOUT_MS;
-    const accepted = { connection, hello, idleTimeoutMs };
+    const accepted: Accepted = { connection, hello, idleTimeoutMs, pongedMs: null };
     this.#accepted.add(accepted);
     const control = channel === 'control' || channel === 'formation';
     connection.admit(
@@ -304,7 +306,7 @@ export class TcpTransport implements Transport {
     );
     if (channel === 'formation') serveFormation(connection, () => this.#formation?.() ?? null);
     else if (snapshot) acceptSnapshot(connection, from, this.#handlers as TransportHandlers);
-    else this.#receive(connection, from);
+    else this.#receive(accepted);
     const { onFrame, onClosed } = connection.handlers;
     connection.handlers = {
       onFrame,
@@ -322,11 +324,13 @@ export class TcpTransport implements Transport {
     peer.bulk.redialNow();
   }
 
-  #receive(connection: Connection, from: ReplicaId): void {
+  #receive(accepted: Accepted): void {
+    const { connection, hello } = accepted;
+    accepted.pongedMs = connection.lastReceivedMs;
     connection.handlers = {
       onFrame: (type, payload) => {
-        if (type === FrameType.ping) connection.send(FrameType.pong, () => undefined);
-        else if (type <= MESSAGE_TAG_MAX) this.#deliver(from, readMessage(type, payload));
+        if (type === FrameType.ping) pong(accepted);
+        else if (type <= MESSAGE_TAG_MAX) this.#deliver(hello.from, readMessage(type, payload));
         else throw new FormatError(`frame ${type} on a message lane`);
       },
       onClosed: () => undefined,
@@ -359,10 +363,18 @@ export class TcpTransport implements Transport {
       control.watch(nowMs, this.#busyUntilMs.has(peer));
       bulk.watch(nowMs, this.#busyUntilMs.has(peer));
     }
-    for (const { connection, idleTimeoutMs } of [...this.#accepted]) {
+    for (const accepted of [...this.#accepted]) {
+      const { connection, idleTimeoutMs, pongedMs } = accepted;
       if (nowMs - connection.lastReceivedMs > idleTimeoutMs && this.#busyUntilMs.size === 0) connection.close('silent');
+      // On a slow link, the peer's ping waits behind its large messages for longer than the peer waits for a pong.
+      else if (pongedMs !== null && connection.lastReceivedMs - pongedMs > limits.PING_EVERY_MS) pong(accepted);
     }
   }
+}
+
+function pong(accepted: Accepted): void {
+  accepted.pongedMs = accepted.connection.lastReceivedMs;
+  accepted.connection.send(FrameType.pong, () => undefined);
 }
 
 function appendBytes(message: AppendRequest): number {
