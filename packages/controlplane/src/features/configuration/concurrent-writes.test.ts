@@ -10,6 +10,8 @@ const WRITERS_COUNT = rounds(300, 1_000);
 const ROUNDS_COUNT = rounds(2, 3);
 /** On a busy machine, a write may time out. The state then shows whether it has won. */
 const UNKNOWN_OUTCOME = 504;
+/** All nodes share one event loop, so a burst of requests can delay heartbeats until an election starts. */
+const isLeaderless = (code: unknown): boolean => code === 'NO_LEADER';
 const DOCUMENT = {
   pools: [{ name: 'api', health: { protocol: 'none' }, backends: [{ id: 'b1', address: '10.0.0.1:80' }] }],
 };
@@ -47,7 +49,9 @@ it('accepts exactly one of many concurrent conditional writes per revision', asy
     const winner = (await at(0).request('/v1/pools/api/backends/b1')).body.weight as number;
     const accepted = responses[winner];
     expect([`200 ${next}`, `${UNKNOWN_OUTCOME} undefined`]).toContain(`${accepted?.status} ${accepted?.body.revision}`);
-    const lost = responses.filter(({ status }, writer) => writer !== winner && status !== UNKNOWN_OUTCOME);
+    const lost = responses.filter(
+      ({ status, body }, writer) => writer !== winner && status !== UNKNOWN_OUTCOME && !isLeaderless(body.error?.code),
+    );
     expect(new Set(lost.map(({ status, body }) => `${status} ${body.error?.code}`))).toEqual(
       new Set(['412 REVISION_MISMATCH']),
     );
