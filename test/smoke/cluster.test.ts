@@ -58,3 +58,9 @@ it('reports no disabled feature on the pinned Node.js', ({ skip }) => {
   expect(output).toContain(`"nodejs":"${process.versions.node}"`);
   expect(output).not.toContain('is disabled');
 });
+
+it('logs the name of a severity in the field `level`, also when it raises the feature level', async () => {
+  const lines = (): string[] => cluster.nodes.flatMap(({ process }) => process.output.match(/^\{.*\}$/gm) ?? []);
+  await waitFor('the feature level', () => lines().some((line) => line.includes('feature level raised')));
+  expect(lines().filter((line) => typeof JSON.parse(line).level !== 'string')).toEqual([]);
+});

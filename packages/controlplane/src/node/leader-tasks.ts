@@ -95,7 +95,7 @@ export class LeaderTasks {
     const level = raisableLevel(host.state, replicasOf(host.status().conf));
     if (level === null) return;
     await host.proposeOwn({ type: 'features.raise', level });
-    log.info({ level }, 'feature level raised: all members support it');
+    log.info({ featureLevel: level }, 'feature level raised: all members support it');
   }
 
   async #tick(): Promise<void> {
