@@ -34,6 +34,8 @@ COPY --from=dashboard /tmp/dashboard packages/dashboard/dist
 # Record the commit that nodes report. The build context has just enough of .git for that, and the image has none of it.
 RUN node -e "import('./packages/node/src/commit.ts').then(({ commitOf }) => fs.writeFileSync('COMMIT', commitOf('.') ?? ''))" \
  && rm -rf .git
+# COPY keeps the modes of the sources, and a strict umask would hide them from the user that runs the node.
+RUN find . -name node_modules -prune -o -exec chmod go+rX {} +
 
 FROM node:26-bookworm-slim
 # libuv reads this only at startup. A larger pool keeps LevelDB's fsyncs from queuing behind DNS and file reads.

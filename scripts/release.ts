@@ -1,6 +1,15 @@
 /** Builds the artifacts of a release and their checksums into one directory. It publishes nothing. See docs/releases.md. */
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { basename, delimiter, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import manifest from '../package.json' with { type: 'json' };
@@ -11,10 +20,11 @@ const USAGE = `usage: npm run release -- [--output DIRECTORY] [--image NAME] [--
 
   --output DIRECTORY  where the artifacts are written (default: release/ in the repository)
   --image NAME        the name of the image, without its version (default: flotilla)
-  --tag TAG           fail unless this Git tag matches the version, and the changelog has the date of the release`;
+  --tag TAG           fail unless the tag matches the version, the changelog is dated and the checkout is clean`;
 
 const ROOT = resolve(import.meta.dirname, '..');
 const CHECKSUMS = 'SHA256SUMS';
+const PUBLIC_MODE = 0o644;
 /** `.ci/run` installs Helm there. */
 const KUBERNETES = process.env['FLOTILLA_TEST_KUBERNETES'] ?? join(ROOT, '.tools/kubernetes');
 const ENV = { ...process.env, PATH: [process.env['PATH'], join(KUBERNETES, 'bin')].join(delimiter) };
@@ -73,6 +83,9 @@ function checkTag(tag: string): void {
   const heading = /^## (.*)$/m.exec(readFileSync(join(ROOT, 'CHANGELOG.md'), 'utf8'))?.[1] ?? '';
   if (/^(\S+) \(\d{4}-\d\d-\d\d\)$/.exec(heading)?.[1] !== VERSION)
     fail(`CHANGELOG.md starts with "${heading}"; change that to "${VERSION} (YYYY-MM-DD)"`);
+  // Stray files, such as private values for the chart, would become part of the artifacts.
+  const changes = existsSync(join(ROOT, '.git')) ? run(['git', 'status', '--porcelain', '--untracked-files=all']) : '';
+  if (changes !== '') fail(`the checkout differs from its commit; commit or remove these files:\n${changes}`);
 }
 
 function checkTools(): void {
@@ -88,9 +101,15 @@ function checkTools(): void {
     );
 }
 
+/** npm keeps the modes of the sources, which depend on the umask of the checkout, so its archive is packed again. */
 function buildNpmPackage(directory: string): string {
-  run(['npm', 'pack', '--loglevel=warn', '--pack-destination', directory]);
-  return `flotilla-${VERSION}.tgz`;
+  const [cwd, file] = [mkdtempSync(join(directory, 'npm-')), `flotilla-${VERSION}.tgz`];
+  run(['npm', 'pack', '--loglevel=warn', '--pack-destination', cwd]);
+  const members = run(['tar', '--extract', '--verbose', `--file=${file}`], { cwd }).split('\n');
+  const uniform = ['--mode=u=rwX,go=rX', '--owner=0', '--group=0', '--numeric-owner'];
+  run(['tar', '--create', '--gzip', ...uniform, `--file=${join(directory, file)}`, ...members], { cwd });
+  rmSync(cwd, { recursive: true });
+  return file;
 }
 
 function buildImage(directory: string, name: string): string {
@@ -147,4 +166,7 @@ const files = [
   step('the chart', () => buildChart(output)),
 ];
 writeFileSync(join(output, CHECKSUMS), `${run(['sha256sum', ...files], { cwd: output })}\n`);
-for (const file of [...files, CHECKSUMS]) console.log(join(output, file));
+for (const file of [...files, CHECKSUMS]) {
+  chmodSync(join(output, file), PUBLIC_MODE);
+  console.log(join(output, file));
+}

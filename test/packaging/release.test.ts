@@ -4,18 +4,17 @@
  * only the purge may delete data. Three others become a highly available HTTPS site with the commands of a new user.
  */
 import { execFile, spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { VERSION as VERSION_WITH_COMMIT } from '@flotilla/node';
 import { IS_RELEASE_RUN, waitFor } from '@flotilla/shared/testing';
-import { VERSION } from '../../scripts/versions.ts';
 import { REPOSITORY } from '../harness/process.ts';
 import { buildMachineImage, docker, Machine } from './machine.ts';
 import { ACME_OPTIONS, SITE, SiteNetwork } from './site-network.ts';
+import { COMMIT, copySources, FINAL_VERSION, STRAY_FILE, VERSION } from './sources.ts';
 
 const run = promisify(execFile);
 const OUTPUT_MAX_BYTES = 1 << 24;
@@ -23,7 +22,9 @@ const BUILD_TIMEOUT_MS = 1_200_000;
 const SCENARIO_TIMEOUT_MS = 900_000;
 const IMAGE_NAME = 'flotilla-test-release';
 const IMAGE = `${IMAGE_NAME}:${VERSION}`;
-const HELM = join(process.env['FLOTILLA_TEST_KUBERNETES'] ?? join(REPOSITORY, '.tools/kubernetes'), 'bin/helm');
+const VERSION_WITH_COMMIT = `${VERSION}+${COMMIT}`;
+const KUBERNETES = process.env['FLOTILLA_TEST_KUBERNETES'] ?? join(REPOSITORY, '.tools/kubernetes');
+const HELM = join(KUBERNETES, 'bin/helm');
 /** The highest acceptable score from `systemd-analyze security`. An unprotected service scores 9.6. */
 const EXPOSURE_MAX = 3;
 /** Compressing the package and unpacking it for each installation is slow, so only a release run does it. */
@@ -43,14 +44,24 @@ const hasTools = works('docker', 'info') && works('dpkg-deb', '--version') && wo
 if (!hasTools) console.log('skipping the release tests: they need a container engine, dpkg-deb and Helm');
 
 const directory = mkdtempSync(join(tmpdir(), 'flotilla-release-'));
-const output = join(directory, 'release');
+const [sources, output] = [join(directory, 'the sources'), join(directory, 'release')];
 let files: Readonly<Record<'npm' | 'debian' | 'image' | 'chart', string>>;
 let lintianOutput: Promise<string>;
 
 async function buildRelease(): Promise<void> {
-  const options = { cwd: REPOSITORY, maxBuffer: OUTPUT_MAX_BYTES, env: { ...process.env, ...BUILD_ENV } };
-  const command = ['run', '--silent', 'release', '--', '--output', output, '--image', IMAGE_NAME];
-  const [npm = '', debian = '', image = '', chart = ''] = (await run('npm', command, options)).stdout.split('\n');
+  copySources(sources);
+  const env = { ...process.env, ...BUILD_ENV, FLOTILLA_TEST_KUBERNETES: KUBERNETES };
+  const options = { cwd: sources, maxBuffer: OUTPUT_MAX_BYTES, env };
+  const command = [
+    '-c',
+    'umask 077 && npm run --silent release -- "$@"',
+    'sh',
+    '--output',
+    output,
+    '--image',
+    IMAGE_NAME,
+  ];
+  const [npm = '', debian = '', image = '', chart = ''] = (await run('sh', command, options)).stdout.split('\n');
   files = { npm, debian, image, chart };
   // Run lintian in the background, because it takes as long as many other tests together.
   lintianOutput = run('lintian', ['--fail-on', 'none', ...LINTIAN_OPTIONS, debian], options).then(
@@ -99,7 +110,33 @@ describe.skipIf(!hasTools)('a release', () => {
       const manifest = await outputOf('tar', '-xOf', files.npm, `package/${folder}package.json`);
       expect(JSON.parse(manifest).version, folder).toBe(VERSION);
     }
-    expect(await outputOf('dpkg-deb', '--field', files.debian, 'Version')).toBe(VERSION);
+    expect(await outputOf('dpkg-deb', '--field', files.debian, 'Version')).toBe(`${FINAL_VERSION}~rc.1`);
+  });
+
+  it('is readable by all users, whatever the umask of the build', async () => {
+    expect(new Set(readdirSync(output).map((file) => statSync(join(output, file)).mode & 0o777))).toEqual(
+      new Set([0o644]),
+    );
+    const modes = (await outputOf('tar', '-tvf', files.npm)).match(/^\S+/gm);
+    expect(new Set(modes)).toEqual(new Set(['-rw-r--r--', '-rwxr-xr-x']));
+  });
+
+  it('has only the dependencies of the lockfile in the Debian package', async () => {
+    const cwd = join(directory, 'unpacked');
+    await run('dpkg-deb', ['--extract', files.debian, cwd]);
+    const lockfile = parse(readFileSync(join(REPOSITORY, 'pnpm-lock.yaml'), 'utf8'));
+    const installed = readdirSync(cwd, { recursive: true, encoding: 'utf8' })
+      .filter((path) => /node_modules\/(?!@?flotilla\/)(@[^/]+\/)?[^/]+\/package\.json$/.test(path))
+      .map((path) => JSON.parse(readFileSync(join(cwd, path), 'utf8')))
+      .map(({ name, version }) => `${name}@${version}`);
+    expect(installed.length).toBeGreaterThan(100);
+    expect(installed.filter((name) => !(name in lockfile.packages))).toEqual([]);
+  });
+
+  it('refuses to build a tag from a checkout with untracked files', async () => {
+    await run('git', ['init', '--quiet', sources]);
+    const release = run('npm', ['run', 'release', '--', '--tag', `v${VERSION}`], { cwd: sources });
+    await expect(release).rejects.toThrow(new RegExp(`differs from its commit[^]*${STRAY_FILE}`));
   });
 
   it('has an image archive that loads, with the version in its tag, labels and command', async () => {
@@ -108,9 +145,13 @@ describe.skipIf(!hasTools)('a release', () => {
     expect(await docker('load', '--quiet', '--input', files.image)).toBe(`Loaded image: ${IMAGE}`);
     expect(JSON.parse(await docker('inspect', '--format={{json .Config.Labels}}', IMAGE))).toMatchObject({
       'org.opencontainers.image.version': VERSION,
-      'org.opencontainers.image.revision': VERSION_WITH_COMMIT.split('+')[1] ?? '',
+      'org.opencontainers.image.revision': COMMIT,
     });
     expect(await docker('run', '--rm', '--network=none', IMAGE, '--version')).toBe(VERSION_WITH_COMMIT);
+    const find = ['/opt/flotilla', '-name', 'node_modules', '-prune', '-o', '-printf', '%P\\n'];
+    const paths = (await docker('run', '--rm', '--network=none', '--entrypoint=find', IMAGE, ...find)).split('\n');
+    expect(paths).toContain('LICENSE');
+    expect(paths).not.toContain(STRAY_FILE);
   });
 
   it('has a chart with the version, which renders the same objects as the chart of the checkout', async () => {
