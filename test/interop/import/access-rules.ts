@@ -238,14 +238,14 @@ export function haproxySites(random: SeededRandom): { source: string; sites: Sit
   const refuse = (): string => `http-request ${random.pick(['deny', 'deny', 'return status 403', 'tarpit', 'reject'])}`;
   const not = (): string => random.pick(['', '!']);
   const simple = HAPROXY_CONDITIONS.filter(([text]) => !/-m (reg|len)|map|url[ _][^p]/.test(text));
-  const distinct = (a: string, b: string): boolean => !/hdr|path/.test(a) || !/hdr|path/.test(b);
+  const distinct = (a: string, b: string): boolean => !/hdr|path|cook/.test(a) || !/hdr|path|cook/.test(b);
   const sites = sitesOf([
     ...HAPROXY_CONDITIONS.flatMap(([text, parts]): Rule[] => [
       [`${refuse()} if ${text}`, parts],
       [random.pick([`${refuse()} unless ${text}`, `http-request allow if ${text} | ${refuse()}`]), parts],
       [`use_backend if ${not()}${text}`, parts],
     ]),
-    // One condition cannot have two expressions for the same header or for the path.
+    // One condition cannot have two expressions for the same header, cookie or path.
     ...pairs(simple, random, (a, b) =>
       distinct(a, b)
         ? `${refuse()} ${random.pick(['if', 'unless'])} ${not()}${a} ${random.pick(['', '|| '])}${not()}${b}`
