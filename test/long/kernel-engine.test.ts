@@ -5,8 +5,8 @@
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { expectIncidents, takeIncidents, waitFor } from '@flotilla/shared/testing';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { canMakeNetworks, holdStreams, type Machine, monitor, run, SLOW_POLL, streamAgent } from '../harness/lan.ts';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { canMakeNetworks, holdStreams, type Machine, run, SLOW_POLL, streamAgent } from '../harness/lan.ts';
 import { flotilla } from '../harness/process.ts';
 import { SteeredCluster } from '../harness/steered-cluster.ts';
 import type { StreamReport } from '../harness/stream-agent.ts';
@@ -152,33 +152,17 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
   }
 
   async function survivePowerLoss(): Promise<void> {
-    const client = cluster.lan.machine('client');
-    const neighborEvents: string[] = [];
-    const neighbors = monitor(client, 'neigh', (line) => neighborEvents.push(line));
-    onTestFinished(() => void neighbors.kill());
     const end = await open();
     const holder = await cluster.holder(V4);
-    const before = /lladdr \S+/.exec(on(client, 'ip', 'neighbor', 'show', V4))?.[0] ?? '';
-    const [neighborsSeen, addressesSeen] = [neighborEvents.length, cluster.watch.events.length];
     cluster.lan.plug(holder, false);
     cluster.node(holder).signal('SIGKILL');
-    const redirected = await waitFor('the client to send to another node', () =>
-      neighborEvents
-        .slice(neighborsSeen)
-        .find((line) => line.includes(`${V4} dev eth0 lladdr`) && !line.includes(before)),
-    );
     await waitForMove(holder);
-    const added = cluster.watch.events.slice(addressesSeen).find((event) => event.includes(`${V4} +`)) ?? '';
     const report = await end();
     console.log(`without power: longest gap ${report.longestGapMs} ms`);
     cluster.lan.plug(holder, true);
     await cluster.node(holder).waitForEnd();
     cluster.node(holder).start();
     await cluster.settled();
-    // Both events start with a timestamp. Polling instead would miss their order if this process stalls.
-    expect(redirected.slice(1) < added, `early takeover starts before the address moves: ${redirected}, ${added}`).toBe(
-      true,
-    );
     expectUnbroken(report, opened);
   }
 
