@@ -11,4 +11,6 @@ export function normalizeEnvironment(): void {
   if (Buffer.byteLength(tmpdir()) > TMPDIR_MAX_BYTES) process.env['TMPDIR'] = '/tmp';
   // The gRPC client sends even loopback requests to `http_proxy`. `no_proxy` would also affect tests of forward proxies.
   process.env['no_grpc_proxy'] = LOOPBACK;
+  // A developer's profile would take precedence over the test credentials for DynamoDB.
+  for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) delete process.env[name];
 }

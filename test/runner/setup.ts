@@ -56,3 +56,10 @@ function errorsOf({ result }: RunnerTask): string[] {
 function hookErrors(task: RunnerTask): string[] {
   return task.type === 'suite' ? [...errorsOf(task), ...task.tasks.flatMap(hookErrors)] : [];
 }
+
+// Test files share their process, so a variable that one of them changes would affect the next.
+const environment = { ...process.env };
+afterAll(() => {
+  for (const name of Object.keys(process.env)) if (!(name in environment)) delete process.env[name];
+  Object.assign(process.env, environment);
+});
