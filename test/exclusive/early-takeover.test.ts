@@ -32,7 +32,7 @@ it.skipIf(!canMakeNetworks())('diverts a client to another node before the addre
   onTestFinished(() => void neighbors.kill());
   const end = await holdStreams(client, { host: ADDRESS, port: PORT, count: 4 });
   const holder = await cluster.holder(ADDRESS);
-  const [program = '', ...args] = [...client.within, 'ip', 'neighbor', 'show', ADDRESS];
+  const [program, ...args] = [...client.within, 'ip', 'neighbor', 'show', ADDRESS];
   const before = /lladdr \S+/.exec(run(program, args))?.[0] ?? '';
   const [neighborsSeen, addressesSeen] = [neighborEvents.length, cluster.watch.events.length];
 
