@@ -129,7 +129,7 @@ interface Row {
 }
 
 async function run(): Promise<boolean> {
-  const faulty = await FaultCluster.start();
+  const faulty = await FaultCluster.start({ bypassesRelays: true });
   const load = saturate(faulty.cluster.nodes);
   const rows = new Map<string, Row>();
   const startedMs = performance.now();
@@ -138,11 +138,13 @@ async function run(): Promise<boolean> {
       for (const stressor of stressorsOf(faulty)) {
         const leader = await faulty.cluster.leader();
         const before = await termOf(leader);
+        const loggedChars = leader.process.output.length;
         const note = await stressor.run(leader, round);
         // If the load triggers an election, it does so within one or two election timeouts.
         await sleep(QUIET_MS);
         const after = await faulty.cluster.leader();
         const terms = (await termOf(after)) - before;
+        if (terms > 0) console.log(leader.process.output.slice(loggedChars));
         const row = rows.get(stressor.name) ?? { times: 0, kept: 0, terms: 0, note: '' };
         rows.set(stressor.name, row);
         row.times += 1;

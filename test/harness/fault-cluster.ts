@@ -24,8 +24,11 @@ export class FaultCluster {
     this.machine = machine;
   }
 
-  /** Starts the cluster and waits until all nodes are ready. */
-  static async start(options: ClusterOptions = {}): Promise<FaultCluster> {
+  /**
+   * Starts the cluster and waits until all nodes are ready. The relays run in the caller's thread, so a caller that
+   * blocks it for an election timeout needs `bypassesRelays`.
+   */
+  static async start(options: ClusterOptions & { readonly bypassesRelays?: boolean } = {}): Promise<FaultCluster> {
     let machine: MachineFaults | null = null;
     const envOf = (id: string, directory: string): Record<string, string> => {
       machine ??= new MachineFaults(join(directory, 'faults'));
@@ -33,7 +36,7 @@ export class FaultCluster {
     };
     const cluster = await Cluster.prepare({ ...options, envOf });
     if (machine === null) throw new Error('the cluster needs at least one node');
-    const network = await openNetwork(cluster);
+    const network = await (options.bypassesRelays === true ? Network.open([], []) : openNetwork(cluster));
     const faulty = new FaultCluster(cluster, network, machine);
     try {
       for (const node of cluster.nodes) faulty.machine.mountSmallDisk(faulty.dataOf(node));

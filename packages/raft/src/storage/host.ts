@@ -26,6 +26,8 @@ export interface Database {
   get(key: Buffer): Promise<Buffer | undefined>;
   /** Writes the operations atomically. With `sync`, they are durable when the promise resolves. */
   batch(operations: Operation[], options: { readonly sync: boolean }): Promise<void>;
+  /** Rewrites the files that hold this range, without the deleted values. A simulated disk does not need it. */
+  compactRange?(start: Buffer, end: Buffer): Promise<void>;
   iterator(options: KeyRange & { readonly highWaterMarkBytes: number }): {
     nextv(count: number): Promise<[Buffer, Buffer][]>;
     close(): Promise<void>;

@@ -10,9 +10,18 @@ import { RaftError } from '../driver/errors.ts';
 import type { Identity, PersistBatch, Recovered, SnapshotSink, Storage } from '../driver/ports.ts';
 import { levelHost } from './host.ts';
 import type { Database, Operation, StoreHost } from './host.ts';
-import { BLOCK_MAX_BYTES, DELETES_PER_BATCH_COUNT } from './limits.ts';
+import { BLOCK_MAX_BYTES, DELETES_PER_BATCH_COUNT, RECLAIM_EVERY_BYTES } from './limits.ts';
 import { LogIndex } from './log-index.ts';
-import { blockKey, decodeBlock, encodeBlock, encodeHard, encodeIdentity, encodeReserved, KEY } from './records.ts';
+import {
+  blockKey,
+  chunkKey,
+  decodeBlock,
+  encodeBlock,
+  encodeHard,
+  encodeIdentity,
+  encodeReserved,
+  KEY,
+} from './records.ts';
 import { recover } from './recover.ts';
 import { SnapshotStore } from './snapshot-store.ts';
 import { WriteLane } from './write-lane.ts';
@@ -41,6 +50,7 @@ export class LevelStorage implements Storage {
   #lastTerm: Term = 0;
   #persisting = false;
   #compaction: Promise<void> = Promise.resolve();
+  #reclaimAtBytes = RECLAIM_EVERY_BYTES;
   #opened = false;
   #intact = false;
 
@@ -140,6 +150,8 @@ export class LevelStorage implements Storage {
     await this.#writeWitness();
     this.#compaction = this.#compaction.then(() => this.#compact(Math.min(compactTo, saved.index)));
     await this.#compaction;
+    // The caller must learn of the snapshot without waiting for this. LevelDB reports an error with the next write.
+    this.#reclaim(Math.min(compactTo, saved.index), snapshots.currentGeneration).catch(() => undefined);
     return saved;
   }
 
@@ -246,6 +258,23 @@ export class LevelStorage implements Storage {
       // Update the index only after the write, so that a concurrent snapshot install sees every remaining block.
       this.#log.shiftTo(last.last);
     }
+  }
+
+  /**
+   * Frees the space of deleted entries and snapshots. LevelDB rewrites a file only if later writes overlap it or its
+   * level is full. The keys of a log only grow, so deleted data would otherwise occupy gigabytes.
+   */
+  async #reclaim(compactedIndex: Index, generation: number): Promise<void> {
+    if (this.#lane.writtenBytes < this.#reclaimAtBytes) return;
+    const nextBytes = this.#lane.writtenBytes + RECLAIM_EVERY_BYTES;
+    // Appends would wait behind a second compaction that overlaps this one.
+    this.#reclaimAtBytes = Infinity;
+    for (const [start, end] of [
+      [blockKey(0), blockKey(compactedIndex)],
+      [chunkKey(0, 0), chunkKey(generation, 0)],
+    ] as const)
+      if (this.#database.status === 'open') await this.#database.compactRange?.(start, end);
+    this.#reclaimAtBytes = nextBytes;
   }
 
   async #writeWitness(): Promise<void> {

@@ -14,3 +14,5 @@ export const READ_AHEAD_COUNT = 256;
 export const PACKED_PIECE_BYTES = 256 * 1024;
 /** Larger than LevelDB's default, which gives fewer and larger table files for an append-mostly log. */
 export const WRITE_BUFFER_BYTES = 16 * 1024 * 1024;
+/** The space of deleted data is reclaimed at the first snapshot after this much was written. */
+export const RECLAIM_EVERY_BYTES = 32 * 1024 * 1024;

@@ -47,6 +47,10 @@ export class SnapshotStore {
     return this.#current?.meta ?? null;
   }
 
+  get currentGeneration(): number {
+    return this.#current?.generation ?? 0;
+  }
+
   /** Writes a snapshot and makes it current, unless a newer one became current meanwhile. Returns the current one. */
   async save(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>): Promise<SnapshotMeta> {
     const generation = ++this.#lastGeneration;

@@ -20,6 +20,8 @@ export class WriteLane {
   #writing = false;
   #failed: RaftError | null = null;
   #idle: (() => void)[] = [];
+  /** The size of all values written so far. */
+  writtenBytes = 0;
 
   constructor(database: Database) {
     this.#database = database;
@@ -51,6 +53,7 @@ export class WriteLane {
     }
     if (this.#writing) throw new Error('two batches in flight');
     this.#writing = true;
+    for (const operation of job.operations) if (operation.type === 'put') this.writtenBytes += operation.value.length;
     this.#database.batch(job.operations, { sync: true }).then(
       () => {
         this.#writing = false;
