@@ -77,13 +77,13 @@ export class FlotillaProcess {
   }
 
   /** Starts the same process as `./flotilla ARGS`, but skips the launcher's setup check. */
-  start(): void {
+  start(env: Readonly<Record<string, string>> = {}): void {
     if (this.isRunning) throw new Error(`already running: flotilla ${this.#args.join(' ')}`);
     const [program = '', ...args] = [...this.within, process.execPath, ...launch(this.code, this.#args)];
     const child = spawn(program, args, {
       cwd: REPOSITORY,
       stdio: ['pipe', 'pipe', 'pipe'],
-      env: { ...process.env, ...launcherEnv(this.code), ...this.#env },
+      env: { ...process.env, ...launcherEnv(this.code), ...this.#env, ...env },
     });
     this.#log.follow(child.stdout);
     this.#log.follow(child.stderr);

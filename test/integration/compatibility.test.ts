@@ -24,6 +24,10 @@ const UNCHECKED_ROUTES = [
   'POST /v1/join-tokens',
   'POST /v1/enrollments',
   'POST /v1/acme/certificates/{}/renew',
+  // These need credentials that can be replaced: see rotate.test.ts.
+  'POST /v1/rotation',
+  'POST /v1/rotation/steps',
+  'POST /v1/rotation/transfers',
   // Not JSON.
   'GET /metrics',
 ];

@@ -25,6 +25,7 @@ import { registerProxy } from './commands/proxy.ts';
 import { registerRecover } from './commands/recover.ts';
 import { registerRestore } from './commands/restore.ts';
 import { registerRollingRestart } from './commands/rolling-restart.ts';
+import { registerRotate } from './commands/rotate.ts';
 import { registerSchema } from './commands/schema.ts';
 import { registerSecrets } from './commands/secrets.ts';
 import { registerSteering } from './commands/steering.ts';
@@ -67,6 +68,7 @@ export function buildProgram(): Command {
     registerRecover,
     registerRestore,
     registerRollingRestart,
+    registerRotate,
     registerTop,
     registerDevelop,
     registerVersion,

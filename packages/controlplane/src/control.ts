@@ -166,6 +166,11 @@ class Control implements ControlHandle {
     this.#boot.renew(credentials);
     this.#authenticator.replace(tokens);
     this.#credentials.replace(credentials);
+    this.#sealing.keyring.replace({ ...credentials, clusterName: this.#settings.clusterName });
+    // A new key may decrypt certificates and secrets that the proxy threads lack.
+    if (this.#member !== null && this.#member.feed.errors.length > 0) this.#member.feed.replaced();
+    this.#member?.tasks.run();
+    if (credentials.reloadError) return;
     this.#log.info({ tokenCount: tokens.length }, 'tokens and certificates were reloaded');
     this.#warnOfExpiry();
   }

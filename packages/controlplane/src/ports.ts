@@ -5,6 +5,7 @@
 import type { MessagePort } from 'node:worker_threads';
 import type { RaftLogger, RaftNodeOptions, Recovered, ReplicatedLog } from '@flotilla/raft';
 import type {
+  CredentialKind,
   ExplainRequest,
   HostPort,
   KernelService,
@@ -30,6 +31,8 @@ export interface ApiToken {
   readonly hash: string;
   /** The token's owner, for the audit trail, or '' if not specified. */
   readonly label: string;
+  /** True if the settings have the token itself, instead of its hash. */
+  readonly isPlain?: boolean;
 }
 
 export interface TlsFiles {
@@ -49,8 +52,7 @@ export interface Authority {
 }
 
 /**
- * Tokens and certificates that authenticate clients and nodes. They can be replaced at runtime, but a null field must
- * stay null.
+ * Tokens, certificates and keys. They can be replaced at runtime, but TLS cannot be turned on or off.
  */
 export interface Credentials {
   /** If empty, the API requires no token. The caller allows this only on loopback or in insecure mode. */
@@ -61,6 +63,32 @@ export interface Credentials {
   /** CA for the APIs of other nodes. If null, the cluster's CA and the CAs that Node.js trusts are used. */
   readonly apiTlsCa?: string | null;
   readonly authority?: Authority | null;
+  /** Keys that encrypt private keys and secrets at rest: 32 bytes each in hex, newest first. */
+  readonly keys?: readonly string[];
+  /** Authenticates nodes to each other, in the form that `parseClusterSecrets` reads. '' if not set. */
+  readonly clusterSecret: string;
+  /** Keys and secrets that a reload has removed. They still decrypt, so that a wrong edit causes no outage. */
+  readonly removed?: { readonly keys: readonly string[]; readonly secrets: readonly string[] } | undefined;
+  /** Why the latest reload failed, if it did. */
+  readonly reloadError?: string | null;
+  readonly sources?: Readonly<Record<CredentialKind, CredentialSource>> | undefined;
+}
+
+export interface CredentialSource {
+  /** The file, variable or flag, for messages. */
+  readonly location: string;
+  /** The files that hold the whole credential, or none if a part comes from elsewhere. For the CA: key, then certificate. */
+  readonly files: readonly string[];
+}
+
+/** What a new process would find on disk. */
+export interface SettingsOnDisk {
+  /** Null if the settings are invalid. */
+  readonly credentials: Credentials | null;
+  /** Why the node would not start, or not return to its cluster. */
+  readonly errors: readonly string[];
+  /** The names of the settings that differ from those in use, and that a reload does not apply. */
+  readonly changed: readonly string[];
 }
 
 export interface KubernetesSettings {
@@ -94,13 +122,6 @@ export interface ControlSettings extends Credentials {
   readonly joinToken?: string | null;
   /** The join token that `flotilla init` printed: the SHA-256 of its secret in hex, and its expiry. */
   readonly initialJoinToken?: { readonly hash: string; readonly expiresMs: number } | null;
-  /**
-   * Keys that encrypt private keys and secrets at rest: 32 bytes each in hex, newest first. Must be the same on all
-   * nodes.
-   */
-  readonly keys?: readonly string[];
-  /** Authenticates nodes to each other if mutual TLS is not used. '' if not set. */
-  readonly clusterSecret: string;
   /** A configuration document that is proposed once if the cluster has none yet, or null. */
   readonly seedConfig: unknown;
   /** The absolute path of the directory from which the proxy threads load plug-ins, or null. */
@@ -127,7 +148,7 @@ export type OpenExternalLog = (
   options: Omit<RaftNodeOptions, 'transport' | 'core' | 'clock' | 'random'> & {
     readonly replica: string;
     readonly clusterName: string;
-    readonly clusterSecret: string;
+    readonly clusterSecrets: () => readonly [string, ...string[]];
     readonly logger: RaftLogger;
     readonly signal: AbortSignal;
     /** Reports a human-readable description of the current step. */
@@ -160,6 +181,8 @@ export interface ControlLinks {
   readonly steering?: StartSteering;
   /** Undefined if the nodes keep the log themselves. */
   readonly openLog?: OpenExternalLog;
+  /** Reads the settings from disk. With `reload`, `renew` is called first. Absent if they come from no file. */
+  readonly readSettings?: (options: { readonly reload: boolean }) => Promise<SettingsOnDisk>;
   /** Stops all threads of this node, then either restarts them in the same process or exits. */
   readonly onEnd?: (how: 'restart' | 'stop') => void;
   /** Restarts the control thread while the proxy threads keep running. */

@@ -14,3 +14,4 @@ export { SETTINGS, SETTING_KEYS, environmentName, flagName, isSwitch } from './s
 export type { SettingKey } from './settings/definitions.ts';
 export type { NodeSettings } from './settings/types.ts';
 export { configuredDataDir } from './settings/configured-data-dir.ts';
+export { watchEnvironment } from './service-manager/next-environment.ts';

@@ -8,10 +8,9 @@ import { createLogger, disabledFeatures, type Logger, reserveFileTable } from '@
 import { dataDirError, tightenDataDir } from './data-dir.ts';
 import { type IssueCertificate, renewDaily, withOwnCertificate } from './own-certificate.ts';
 import { removePidFile, writePidFile } from './pid-file.ts';
-import { renewalError } from './settings/certificates.ts';
+import { type ReadSettings, Reloader } from './reloader.ts';
 import { STOP_GRACE_MS, WITHDRAW_MAX_MS } from './limits.ts';
-import { type ServiceManager, serviceManagerOf } from './service-manager/service-manager.ts';
-import type { ResolvedSettings } from './settings/resolve.ts';
+import { serviceManagerOf } from './service-manager/service-manager.ts';
 import type { NodeSettings } from './settings/types.ts';
 import { Supervisor } from './supervisor/supervisor.ts';
 import { VERSION } from './version.ts';
@@ -21,7 +20,7 @@ const OWNER_ONLY_MASK = 0o077;
 /** Resolves with the exit code. `reload` is called on SIGHUP to read the settings again. */
 export async function runNode(
   settings: NodeSettings,
-  reload?: () => ResolvedSettings,
+  reload?: ReadSettings,
   issue?: IssueCertificate,
 ): Promise<number> {
   const error = dataDirError(settings.dataDir);
@@ -32,7 +31,7 @@ export async function runNode(
 
 function superviseUntilStopped(
   settings: NodeSettings,
-  reload?: () => ResolvedSettings,
+  reload?: ReadSettings,
   issue?: IssueCertificate,
 ): Promise<number> {
   const log = createLogger({ level: settings.logLevel, nodeId: settings.nodeId, thread: 'main' });
@@ -66,6 +65,10 @@ function superviseUntilStopped(
         if (stopCode !== null) manager?.stopping(text, waitMs + stopMaxMs);
       },
       onCondition: (condition) => manager?.condition(condition),
+      async readSettings(options) {
+        if (options.reload && stopCode === null) await reloader.reload();
+        return reloader.inspect();
+      },
       onFatal(exitCode, message) {
         if (stopCode !== null) return;
         log.fatal({ exitCode }, message);
@@ -74,11 +77,14 @@ function superviseUntilStopped(
         stop(exitCode, message);
       },
     });
-    const reloadCredentials = credentialReloader({ supervisor, log, manager, issue });
-    const stopRenewing = renewDaily(async () => {
-      const current = (): ResolvedSettings => ({ ok: true, settings: supervisor.settings });
-      return supervisor.settings.authority === null || (await reloadCredentials(current));
+    const reloader: Reloader = new Reloader({
+      supervisor,
+      log,
+      manager,
+      issue,
+      read: reload ?? (() => ({ ok: true, settings })),
     });
+    const stopRenewing = renewDaily(() => reloader.renewCertificate());
     const writePid = (path: string): void => {
       try {
         writePidFile(path);
@@ -97,7 +103,7 @@ function superviseUntilStopped(
     process.on('SIGHUP', () => {
       // On a terminal, SIGHUP means that it was closed, so stop the node gracefully.
       if (reload === undefined || process.stdout.isTTY) return onSignal('SIGHUP');
-      return void reloadCredentials(reload);
+      return void reloader.reload();
     });
     if (process.env.FLOTILLA_DEBUG === '1') process.on('SIGUSR2', () => supervisor.crashControl());
     if (process.env.FLOTILLA_DEBUG === 'diverge') process.on('SIGUSR2', () => supervisor.divergeControl());
@@ -124,66 +130,6 @@ function restrictPermissions({ dataDir, exposedFiles }: NodeSettings, log: Logge
   if (open.length > 0)
     log.warn({ open }, 'files of this node may be readable by other users; correct their owner or permissions');
   if (exposedFiles.length > 0) log.warn({ files: exposedFiles }, 'all users can read these secrets; run chmod 600');
-}
-
-/**
- * Returns a function that switches to the credentials in the settings that it reads, with a new certificate if the
- * node issues its own, and resolves with true on success. Calls run in order, so that a renewal cannot undo a reload.
- */
-function credentialReloader(node: {
-  readonly supervisor: Supervisor;
-  readonly log: Logger;
-  readonly manager: ServiceManager | null;
-  readonly issue: IssueCertificate | undefined;
-}): (read: () => ResolvedSettings) => Promise<boolean> {
-  const { supervisor, manager, issue } = node;
-  const complete = async (resolved: ResolvedSettings): Promise<ResolvedSettings> => {
-    if (!resolved.ok) return resolved;
-    try {
-      return { ok: true, settings: await withOwnCertificate(resolved.settings, issue, supervisor.settings) };
-    } catch (error) {
-      return { ok: false, errors: [{ path: 'tlsCaKey', message: `cannot issue a certificate: ${errorText(error)}` }] };
-    }
-  };
-  const run = async (read: () => ResolvedSettings): Promise<boolean> => {
-    const resolved = await complete(read());
-    let error: string | null = null;
-    const apply = (): string | null => (error = renew(supervisor.settings, resolved, node));
-    if (manager === null) apply();
-    else manager.reload(apply);
-    return error === null;
-  };
-  let last = Promise.resolve(true);
-  return (read) => (last = last.then(() => run(read)));
-}
-
-/** Reloads tokens and certificates; other settings need a restart. Returns an error message, or null on success. */
-function renew(
-  before: NodeSettings,
-  resolved: ResolvedSettings,
-  { supervisor, log }: { readonly supervisor: Supervisor; readonly log: Logger },
-): string | null {
-  if (!resolved.ok) {
-    log.error({ faults: resolved.errors }, 'invalid settings; tokens and certificates were not reloaded');
-    return `invalid settings: ${resolved.errors.map(({ path, message }) => `${path}: ${message}`).join('; ')}`;
-  }
-  const error = transitionError(before, resolved.settings) ?? renewalError(resolved.settings);
-  if (error === null) supervisor.renew(resolved.settings);
-  else log.error(`tokens and certificates were not reloaded: ${error}`);
-  return error;
-}
-
-/** Returns why a running node cannot switch to the new settings, or null if it can. */
-function transitionError(before: NodeSettings, after: NodeSettings): string | null {
-  if (before.apiTokens.length > 0 && after.apiTokens.length === 0)
-    return 'the new settings have no API token; to allow access without a token, restart the node';
-  for (const [key, what] of [
-    ['tls', 'TLS between nodes'],
-    ['apiTls', 'TLS of the API'],
-  ] as const) {
-    if ((before[key] === null) !== (after[key] === null)) return `to turn ${what} on or off, restart the node`;
-  }
-  return null;
 }
 
 function watchStdin(onClose: () => void): void {

@@ -7,6 +7,7 @@ export type * from './api/index.ts';
 export * from './balancing/hash.ts';
 export * from './balancing/maglev-table.ts';
 export * from './bind-address.ts';
+export * from './credentials.ts';
 export type * from './contract/explain.ts';
 export type * from './contract/dns.ts';
 export type * from './contract/filter.ts';

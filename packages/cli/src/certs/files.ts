@@ -3,15 +3,18 @@
  * atomically, and nothing is overwritten without `--force`.
  */
 import {
-  chmodSync,
   closeSync,
+  constants,
   existsSync,
   fchmodSync,
+  fchownSync,
   fstatSync,
+  fsyncSync,
   mkdirSync,
   openSync,
   renameSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -51,15 +54,28 @@ export function writePair(files: PairFiles, pair: PemPair): void {
   writeAtomically(files.cert, pair.certPem, PUBLIC_MODE);
 }
 
-/** Writes a file atomically. It has the given mode before any data is written. */
+/**
+ * Writes a file atomically. It has the given mode before any data is written. A replaced file keeps its owner and what
+ * only its group could read, so that root does not lock a service out.
+ */
 export function writeAtomically(path: string, text: string, mode: number): void {
   try {
     mkdirSync(dirname(path), { recursive: true, mode: DIRECTORY_MODE });
+    const before = statSync(path, { throwIfNoEntry: false });
     const temporary = `${path}.new`;
     // A leftover temporary file could be world-readable or a symlink.
     rmSync(temporary, { force: true });
-    writeFileSync(temporary, text, { mode, flag: 'wx' });
-    chmodSync(temporary, mode);
+    const file = openSync(temporary, 'wx', mode);
+    try {
+      if (before !== undefined && process.getuid?.() === 0) fchownSync(file, before.uid, before.gid);
+      const isForGroup =
+        before?.gid === fstatSync(file).gid && (before.mode & GROUP_AND_OTHER_BITS) === constants.S_IRGRP;
+      fchmodSync(file, isForGroup ? mode | constants.S_IRGRP : mode);
+      writeFileSync(file, text);
+      fsyncSync(file);
+    } finally {
+      closeSync(file);
+    }
     renameSync(temporary, path);
   } catch (error) {
     throw new CliError(EXIT.disk, `cannot write ${path}: ${errorText(error)}`);

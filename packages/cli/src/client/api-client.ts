@@ -112,6 +112,16 @@ export class ApiClient {
     this.#servers = options.servers;
   }
 
+  get token(): string | null {
+    return this.#options.token ?? null;
+  }
+
+  /** Returns a client that uses `token`, and that also trusts `caPem` if this one has its own list of CAs. */
+  withCredentials(token: string | null, caPem: string | null): ApiClient {
+    const { ca = null } = this.#options;
+    return new ApiClient({ ...this.#options, token, ca: ca && `${ca}\n${caPem ?? ''}` });
+  }
+
   /** Throws {@link ApiError} if the status is not 2xx, and {@link UnreachableError} if no server responds. */
   call<E extends Endpoint>(
     endpoint: E,

@@ -9,7 +9,7 @@ import { CliError } from '../cli-error.ts';
 
 export const SYSTEM_DIRECTORY = '/etc/flotilla';
 export const SETTINGS_FILE = 'flotilla.yaml';
-const PLAIN_ADMIN_TOKEN = /^\s*admin(?:@[a-z0-9._-]+)?[:=](?!sha256:)([\x21-\x7e]+)\s*$/m;
+const PLAIN_ADMIN_TOKEN = /^\s*admin(?:@[a-z0-9._-]+)?[:=](?!sha256:)([\x21-\x7e]+)\s*$/gm;
 
 export interface LocalNode {
   readonly settingsFile: string;
@@ -52,10 +52,13 @@ function readSettings(file: string): Readonly<Record<string, unknown>> {
   }
 }
 
-/** Returns the node's admin token, or null if its file has only hashes. */
-export function localToken({ tokensFile }: LocalNode): string | null {
+/** Returns the admin token for local commands, or null if the node has only hashes. */
+export const localToken = (node: LocalNode): string | null => localTokens(node)[0] ?? null;
+
+/** Returns the admin tokens that the node has in plain text. */
+export function localTokens({ tokensFile }: LocalNode): string[] {
   try {
-    return PLAIN_ADMIN_TOKEN.exec(readFileSync(tokensFile, 'utf8'))?.[1] ?? null;
+    return Array.from(readFileSync(tokensFile, 'utf8').matchAll(PLAIN_ADMIN_TOKEN), ([, token = '']) => token);
   } catch (error) {
     throw new CliError(
       EXIT.disk,

@@ -3,7 +3,7 @@
  * rest. Only `put`, `list`, `renew` and `reseal` call the API; the other subcommands work on local files.
  */
 import { randomBytes } from 'node:crypto';
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync, readdirSync, statSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { join, resolve } from 'node:path';
 import { Command, InvalidArgumentError, Option } from 'commander';
@@ -12,6 +12,7 @@ import { examples, FLOTILLA } from '../invocation.ts';
 import type { CertificateView } from '../certs/authority.ts';
 import { filesOf, readText, refuseToOverwrite, SECRET_MODE, writePair, writeAtomically } from '../certs/files.ts';
 import { CliError } from '../cli-error.ts';
+import { localNodeIn } from '../client/local-node.ts';
 import { type OutputFormat, OUTPUT_FORMATS, renderList, renderRecord } from '../output/render.ts';
 import { remark } from '../output/terminal.ts';
 import { apiCommand, apiContext, show, wholeNumber } from './api-command.ts';
@@ -22,6 +23,7 @@ const AUTHORITY_DAYS = 3650;
 const NODE_DAYS = 825;
 const DAYS_MAX = 36_500;
 const KEY_BYTES = 32;
+const PERMISSION_BITS = 0o777;
 const ID = /^[a-z0-9]([a-z0-9-]{0,62})$/;
 const HOST = /^(\*\.)?[a-zA-Z0-9]([a-zA-Z0-9._-]{0,251})$/;
 
@@ -85,6 +87,11 @@ function initCommand(): Command {
     .action(async ({ dir, name, days, force }: InitOptions) => {
       const files = filesOf(dir, 'ca');
       refuseToOverwrite([files.cert, files.key], force === true);
+      if (localNodeIn(dir) !== null && existsSync(files.key))
+        throw new CliError(
+          EXIT.failure,
+          `a new CA in ${dir} would cut its node off from the cluster; run: ${FLOTILLA} rotate ca`,
+        );
       const { createAuthority } = await loadAuthority();
       writePair(files, await createAuthority(name, days));
       show(
@@ -181,10 +188,13 @@ function keyCommand(): Command {
       const old = rotate === true ? readText(file, 'there is no key to rotate') : '';
       if (rotate !== true && existsSync(file))
         throw new CliError(EXIT.failure, `${file} already exists; use --rotate to add a new key to it`);
-      writeAtomically(file, `${randomBytes(KEY_BYTES).toString('base64')}\n${old}`, SECRET_MODE);
+      const mode = rotate === true ? statSync(file).mode & PERMISSION_BITS : SECRET_MODE;
+      writeAtomically(file, `${randomBytes(KEY_BYTES).toString('base64')}\n${old}`, mode);
       show(`FLOTILLA_KEY_FILE=${resolve(file)}`);
       remark(
-        `Next, copy this file to every node and restart the nodes one by one. Keep a spare copy, separate from your backups. After a rotation, run: ${FLOTILLA} certs reseal`,
+        rotate === true
+          ? `Next, copy this file to every node, and run: ${FLOTILLA} certs reseal\nKeep the old key until that has succeeded, and for earlier backups. "${FLOTILLA} rotate key" does all of this.`
+          : 'Next, copy this file to every node and restart the nodes one by one. Keep a spare copy, separate from your backups.',
       );
     })
     .addHelpText('after', examples('certs key /etc/flotilla/key.txt', 'certs key /etc/flotilla/key.txt --rotate'));

@@ -14,7 +14,10 @@ const CHECK_WIDTH = 14;
 
 export function registerDoctor(program: Command): void {
   program.addCommand(
-    apiCommand('doctor', 'Check capabilities, ports, clocks, disks, file limits and peers, and show what to fix')
+    apiCommand(
+      'doctor',
+      'Check capabilities, ports, clocks, disks, file limits, peers and restarts, and show what to fix',
+    )
       .option(
         '--config <file>',
         'settings file of this node (default: that of init or join, or flotilla.yaml here or in /etc/flotilla)',

@@ -5,6 +5,7 @@ import {
   removePidFile,
   resolveSettings,
   runNode,
+  watchEnvironment,
   SETTING_KEYS,
   SETTINGS,
   flagName,
@@ -38,7 +39,9 @@ function nodeCommand(): Command {
   return command
     .action(async (flags: Partial<Record<SettingKey, string | boolean>> & { config?: string }) => {
       const { config, ...rest } = flags;
-      const resolve = () => resolveSettings({ file: config, environment: process.env, flags: rest });
+      const nextEnvironment = watchEnvironment(config, process.env);
+      const resolve = ({ atRestart } = { atRestart: false }) =>
+        resolveSettings({ file: config, environment: atRestart ? nextEnvironment() : process.env, flags: rest });
       const resolved = resolve();
       if (!resolved.ok) {
         remark('flotilla: invalid settings:');

@@ -22,6 +22,8 @@ import { CAPABILITIES_FIX } from './machine.ts';
 
 const PORT_FIX = 'Stop the program that has the port (sudo ss -ltnup). Ports below 1024 need CAP_NET_BIND_SERVICE.';
 
+const CREDENTIAL_WARNING = /could not reload its credentials|^the rotation of/;
+
 /** Selects advice for a problem that a node reports as text. */
 function fixFor(text: string, otherwise: string): string {
   if (/CAP_NET_(ADMIN|RAW)/.test(text)) return CAPABILITIES_FIX;
@@ -34,7 +36,12 @@ export async function checkCluster(context: ApiContext, status: NodeStatus): Pro
   try {
     const { items: members } = await client.get('GET /v1/members', { query: LOCAL_READ });
     found.push(...rateMembership(members));
-    found.push(...(await Promise.all(members.map((member) => checkMember(context, member, status)))).flat());
+    const perMember = (await Promise.all(members.map((member) => checkMember(context, member, status)))).flat();
+    // Every member repeats the warnings about credentials, which name their node themselves.
+    const isRepeated = ({ message, node }: Finding): boolean =>
+      CREDENTIAL_WARNING.test(message) && node !== status.node.id && status.warnings.includes(message);
+    found.push(...perMember.filter((finding) => !isRepeated(finding)));
+    found.push(...(await checkRestart(client)));
     found.push(...(await checkPorts(client, members, status.quorum)), ...(await checkAddresses(client)));
     const { warning } = findings('backends');
     for (const text of await describePoolsDown(client, await findPoolsDown(client)))
@@ -145,6 +152,17 @@ export function rateMetrics(id: string, metrics: string, { sentMs, receivedMs }:
       ? findings('open-files', id).skipped('the limit is unknown')
       : rateOpenFiles(id, limit, value('process_open_fds') ?? 0),
   ];
+}
+
+/** Each node reads its own files, so the result holds for the service's user and sandbox. */
+async function checkRestart(client: ApiClient): Promise<Finding[]> {
+  try {
+    return (await client.get('GET /v1/restart-check')).items.map((item) => ({ check: 'restart', ...item }));
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 404)
+      return [findings('restart').skipped('this version cannot check its files')];
+    throw error;
+  }
 }
 
 /** The readiness of each node covers its listeners. Before there are any, a dry run tests the usual ports. */

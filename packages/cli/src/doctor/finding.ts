@@ -9,6 +9,7 @@ export type CheckName =
   | 'disk'
   | 'open-files'
   | 'peers'
+  | 'restart'
   | 'backends';
 
 export interface Finding {

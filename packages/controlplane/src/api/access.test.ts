@@ -32,7 +32,7 @@ const OPERATORS = new Set([
   'get /v1/failures',
 ]);
 /** Reads that require the admin role. */
-const ADMIN_READS = new Set(['/v1/backup', '/v1/ports']);
+const ADMIN_READS = new Set(['/v1/backup', '/v1/credentials', '/v1/ports']);
 
 function requiredRole(method: string, path: string): Role | null {
   if (OPEN.has(path)) return null;

@@ -41,7 +41,12 @@ it('closes only the streams whose token is removed or changes role', async () =>
   const kept = testToken('viewer', 'kept');
   const node = await start({ tokens: [testToken('admin', 'a'), testToken('viewer', 'lost'), kept] });
   const [demoted, lost, other] = [await watch(node, 'a'), await watch(node, 'lost'), await watch(node, 'kept')];
-  node.handle?.renew({ tokens: [testToken('viewer', 'a'), kept], raftTls: null, apiTls: null });
+  node.handle?.renew({
+    tokens: [testToken('viewer', 'a'), kept],
+    raftTls: null,
+    apiTls: null,
+    clusterSecret: node.settings.clusterSecret,
+  });
   await waitFor('the end of both', () => demoted.ended && lost.ended);
   expect(other.ended).toBe(false);
 });

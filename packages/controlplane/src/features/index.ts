@@ -3,6 +3,7 @@ import type { Feature } from '../node/feature.ts';
 import { acme } from './acme/index.ts';
 import { certificates } from './certificates/index.ts';
 import { configuration } from './configuration/index.ts';
+import { credentials } from './credentials/index.ts';
 import { discovery } from './discovery/index.ts';
 import { enrollment } from './enrollment/index.ts';
 import { explain } from './explain/index.ts';
@@ -30,6 +31,7 @@ export const FEATURES: readonly Feature[] = [
   traffic,
   sessions,
   certificates,
+  credentials,
   tickets,
   steering,
   locks,

@@ -1,6 +1,7 @@
 /** The pure parts of all features. They have their own list because the simulator must not load the runtime parts. */
 import { acmeState } from './acme/state/index.ts';
 import { configurationState } from './configuration/state/index.ts';
+import { credentialsState } from './credentials/state/index.ts';
 import { discoveryState } from './discovery/state/index.ts';
 import { enrollmentState } from './enrollment/state/index.ts';
 import { healthState } from './health/state/index.ts';
@@ -26,4 +27,5 @@ export const STATE_FEATURES = [
   providersState,
   providerReportsState,
   ticketsState,
+  credentialsState,
 ] as const;

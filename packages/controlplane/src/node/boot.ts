@@ -20,7 +20,14 @@ import {
   TcpTransport,
   type TransportTls,
 } from '@flotilla/raft';
-import { errorText, FlotillaError, formatHostPort, type HostPort, parseHostPort } from '@flotilla/shared';
+import {
+  errorText,
+  FlotillaError,
+  formatHostPort,
+  type HostPort,
+  parseClusterSecrets,
+  parseHostPort,
+} from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import { replicasOf } from '../host/cluster-host.ts';
 import { digestEveryCount, featureLevel, joinRetryMs } from '../limits.ts';
@@ -102,6 +109,7 @@ export class Boot {
   renew(credentials: Credentials): void {
     const tls = transportTls(credentials);
     if (tls !== null) this.#transport?.renewTls(tls);
+    this.#transport?.renewSecrets(parseClusterSecrets(credentials.clusterSecret));
     this.#credentials = credentials;
   }
 
@@ -192,7 +200,7 @@ export class Boot {
       recovered: withCommitted(own.recovered, own.activeIndex),
       replica,
       clusterName: this.#settings.clusterName,
-      clusterSecret: this.#settings.clusterSecret,
+      clusterSecrets: () => parseClusterSecrets(this.#credentials.clusterSecret),
       signal: this.#abort.signal,
       onProgress: (text) => (this.progress = text),
     });
@@ -229,19 +237,22 @@ export class Boot {
   }
 
   #createTransport(replica: string): TcpTransport {
-    const { raftListen, raftAdvertise, clusterName, clusterSecret } = this.#settings;
+    const { raftListen, raftAdvertise, clusterName } = this.#settings;
+    const secrets = parseClusterSecrets(this.#credentials.clusterSecret);
     const tls = transportTls(this.#credentials);
-    return new TcpTransport({
+    const transport = new TcpTransport({
       listen: raftListen,
       clusterName,
       replica,
       clusterId: '',
-      secret: clusterSecret,
+      secret: secrets[0],
       logger: this.#log,
       metrics: this.#metrics,
       ...(raftAdvertise === null ? {} : { advertise: raftAdvertise }),
       ...(tls === null ? {} : { tls }),
     });
+    transport.renewSecrets(secrets);
+    return transport;
   }
 
   /** Returns the configured initial members, or the members from the join response. */

@@ -19,8 +19,7 @@ let others: TestNode[];
 
 const withToken = (node: TestNode, token: string, path: string, options: TestRequest = {}) =>
   node.request(path, { ...options, headers: { authorization: `Bearer ${token}`, ...options.headers } });
-const renew = (node: TestNode, tokens: readonly ApiToken[]): void =>
-  node.handle?.renew({ tokens, raftTls: null, apiTls: null });
+const renew = (node: TestNode, tokens: readonly ApiToken[]): void => node.handle?.renew({ ...node.settings, tokens });
 
 beforeAll(async () => {
   cluster = new TestCluster({ tokens: PREVIOUS });

@@ -62,6 +62,12 @@ export class NodeIdentity {
 
   /** Returns the client's identity if a member has signed the request for this node, otherwise null. */
   verify(field: string, request: SignedRequest): Principal | null {
+    const claim = this.verifiedClaim(field, request);
+    return claim && { role: claim.role, actor: claim.actor };
+  }
+
+  /** Like `verify`, but also names the member that has signed. */
+  verifiedClaim(field: string, request: SignedRequest): Claim | null {
     const host = this.#host();
     const [text = '', signature = ''] = field.split('.');
     const claim = parseClaim(text);
@@ -69,7 +75,7 @@ export class NodeIdentity {
     const key = this.#keyOf(host.state.members.get(claim.from)?.callKey);
     if (key === null || Math.abs(host.state.meta.logTimeMs - claim.atMs) > nodeCallAgeMaxMs) return null;
     const isValid = verify(null, signedBytes(host, request, text), key, Buffer.from(signature, 'base64url'));
-    return isValid ? { role: claim.role, actor: claim.actor } : null;
+    return isValid ? claim : null;
   }
 
   #keyOf(text: string | undefined): KeyObject | null {

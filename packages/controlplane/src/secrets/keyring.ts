@@ -1,15 +1,18 @@
 /**
  * Encrypts private keys and secrets with AES-256-GCM before they enter the log. The encryption keys are never
- * written to a store. The newest key encrypts, and all keys decrypt.
+ * written to a store. The newest key that all members have encrypts, and all keys decrypt.
  *
  * Encryption is deterministic (the nonce is an HMAC of the plaintext), so a repeated request is recognized and
  * uploading the same certificate again is a no-op. The owner's kind and name are authenticated, so a ciphertext cannot
  * be moved to another certificate or secret.
  */
 import { createCipheriv, createDecipheriv, createHmac, hkdfSync } from 'node:crypto';
+import { parseClusterSecrets } from '@flotilla/shared';
+import type { ControlSettings } from '../ports.ts';
 
 const KEY_BYTES = 32;
 const ID_BYTES = 4;
+const FINGERPRINT_BYTES = 16;
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 const CIPHER = 'aes-256-gcm';
@@ -29,13 +32,8 @@ const FORMATS = {
   secret: format('SECRET', 'flotilla secret v1'),
 };
 
-export interface KeySources {
-  /** Hex-encoded 32-byte keys, newest first. */
-  readonly keys: readonly string[];
-  /** Source of a derived fallback key, which encrypts only if `keys` is empty but can always decrypt. '' if unset. */
-  readonly clusterSecret: string;
-  readonly clusterName: string;
-}
+/** A key is also derived from each cluster secret. Those encrypt only if `keys` is empty, but can always decrypt. */
+export type KeySources = Pick<ControlSettings, 'keys' | 'clusterSecret' | 'clusterName' | 'removed'>;
 
 export type Opened = { readonly ok: true; readonly text: string } | { readonly ok: false; readonly reason: string };
 
@@ -46,23 +44,46 @@ interface Key {
 }
 
 export class Keyring {
-  readonly #keys: readonly Key[];
+  /** Returns the key IDs of each other member. */
+  peerIds: () => readonly (readonly string[])[] = () => [];
+  #keys: readonly Key[] = [];
+  /** The keys that may encrypt, in order of preference. */
+  #candidates: readonly Key[] = [];
+  #configuredIds: readonly string[] = [];
 
-  constructor({ keys, clusterSecret, clusterName }: KeySources) {
-    const derived =
-      clusterSecret === ''
-        ? []
-        : [derive(Buffer.from(clusterSecret), `key from the secret of ${clusterName}`, KEY_BYTES)];
-    this.#keys = [...keys.map((key) => Buffer.from(key, 'hex')), ...derived].map((key) => ({
-      id: derive(key, 'key id', ID_BYTES).toString('hex'),
-      encryption: derive(key, 'encryption of private keys', KEY_BYTES),
-      nonces: derive(key, 'nonces', KEY_BYTES),
-    }));
+  constructor(sources: KeySources) {
+    this.replace(sources);
+  }
+
+  replace({ keys = [], clusterSecret, clusterName, removed = { keys: [], secrets: [] } }: KeySources): void {
+    const fromHex = (list: readonly string[]): Key[] => list.map((hex) => expand(Buffer.from(hex, 'hex')));
+    const fromSecrets = (list: readonly string[]): Key[] =>
+      list
+        .filter((secret) => secret !== '')
+        .map((secret) => expand(derive(Buffer.from(secret), `key from the secret of ${clusterName}`, KEY_BYTES)));
+    const [given, derived] = [fromHex(keys), fromSecrets(parseClusterSecrets(clusterSecret))];
+    const allGiven = [...given, ...fromHex(removed.keys)];
+    this.#configuredIds = [...given, ...derived].map(({ id }) => id);
+    this.#keys = [...allGiven, ...derived, ...fromSecrets(removed.secrets)];
+    this.#candidates = allGiven.length > 0 ? allGiven : this.#keys;
+  }
+
+  /** The IDs of the keys that are still in the settings, newest first. */
+  get configuredIds(): readonly string[] {
+    return this.#configuredIds;
   }
 
   /** The ID of the key used for encryption, or null if there is none. */
   get currentId(): string | null {
-    return this.#keys[0]?.id ?? null;
+    return this.#current()?.id ?? null;
+  }
+
+  #current(): Key | undefined {
+    const candidates = this.#candidates;
+    if (candidates.length <= 1) return candidates[0];
+    // No choice helps a peer that has none of the keys.
+    const peers = this.peerIds().filter((ids) => candidates.some(({ id }) => ids.includes(id)));
+    return candidates.find(({ id }) => peers.every((ids) => ids.includes(id))) ?? candidates[0];
   }
 
   has(id: string): boolean {
@@ -71,7 +92,7 @@ export class Keyring {
 
   /** Encrypts `text` for the named resource. Returns it unchanged if there is no key. */
   seal(name: string, text: string, kind: SealedKind = 'certificate'): string {
-    const key = this.#keys[0];
+    const key = this.#current();
     if (key === undefined) return text;
     const bound = boundTo(key.id, name, kind);
     const nonce = createHmac('sha256', key.nonces)
@@ -124,6 +145,17 @@ export function sealedWith(text: string, kind: SealedKind = 'certificate'): stri
 export function isSealed(text: string, kind: SealedKind = 'certificate'): boolean {
   return text.startsWith(FORMATS[kind].begin);
 }
+
+/** Identifies a credential without revealing it. The ID of an encryption key is the start of its fingerprint. */
+export const fingerprintOf = (bytes: Buffer): string => derive(bytes, 'key id', FINGERPRINT_BYTES).toString('hex');
+
+export const shortId = (fingerprint: string): string => fingerprint.slice(0, 2 * ID_BYTES);
+
+const expand = (key: Buffer): Key => ({
+  id: shortId(fingerprintOf(key)),
+  encryption: derive(key, 'encryption of private keys', KEY_BYTES),
+  nonces: derive(key, 'nonces', KEY_BYTES),
+});
 
 const boundTo = (id: string, name: string, kind: SealedKind): Buffer =>
   Buffer.from(`${FORMATS[kind].context}\0${id}\0${name}`);

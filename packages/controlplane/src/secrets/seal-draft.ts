@@ -26,9 +26,7 @@ export interface Sealing {
 }
 
 export function sealingOf(settings: ControlSettings): Sealing {
-  const { keys = [], clusterSecret, clusterName, raftTls } = settings;
-  const keyring = new Keyring({ keys, clusterSecret, clusterName });
-  return { keyring, required: raftTls !== null };
+  return { keyring: new Keyring(settings), required: settings.raftTls !== null };
 }
 
 /** Throws INVALID_CONFIG if a key or secret cannot be encrypted, or was encrypted with a key that this node lacks. */

@@ -36,9 +36,9 @@ export class SecretOpener {
 
   #entryOf({ name, value }: SecretConfig): Entry {
     const known = this.#entries.get(name);
-    if (known?.stored === value) return known;
+    if (known?.stored === value && known.opened.ok) return known;
     const opened = this.#keyring.open(name, value, 'secret');
-    if (!opened.ok) this.#onError(errorOf(name, opened.reason));
+    if (!opened.ok && known?.stored !== value) this.#onError(errorOf(name, opened.reason));
     return { stored: value, opened };
   }
 }

@@ -148,7 +148,7 @@ export const SETTINGS = {
   },
   keyFile: {
     value: 'FILE',
-    help: 'A file with one encryption key per line, newest first. Create it with "flotilla certs key FILE".',
+    help: 'A file with one encryption key per line, newest first. Create it with "flotilla certs key FILE". It is reloaded on SIGHUP.',
   },
   clusterSecret: {
     value: 'SECRET',
@@ -156,7 +156,7 @@ export const SETTINGS = {
   },
   clusterSecretFile: {
     value: 'FILE',
-    help: 'A file that contains the cluster secret. Create it with "openssl rand -base64 32 > FILE".',
+    help: 'A file that contains the cluster secret. Create it with "openssl rand -base64 32 > FILE". A further line "accept: SECRET" admits nodes with another secret. It is reloaded on SIGHUP.',
   },
   logLevel: {
     value: 'LEVEL',

@@ -136,9 +136,9 @@ describe('sources', () => {
       FLOTILLA_API_TOKENS_FILE: tokens,
     });
     expect(settings.apiTokens).toEqual([
-      { role: 'operator', hash: sha256('orion'), label: '' },
-      { role: 'admin', hash: sha256('alpha'), label: 'alice' },
-      { role: 'viewer', hash: sha256('vega'), label: '' },
+      { role: 'operator', hash: sha256('orion'), label: '', isPlain: true },
+      { role: 'admin', hash: sha256('alpha'), label: 'alice', isPlain: true },
+      { role: 'viewer', hash: sha256('vega'), label: '', isPlain: false },
     ]);
     expect(JSON.stringify(settings)).not.toMatch(/alpha|orion|vega/);
     writeFileSync(tokens, 'admin:a\nroot:hunter2\n');

@@ -23,6 +23,7 @@ import {
 import { isLoopback, isWildcard, parseEndpoint } from './addresses.ts';
 import { readAuthority, readInitialJoinToken } from './authority.ts';
 import { checkTlsFiles } from './certificates.ts';
+import { credentialSources } from './credential-sources.ts';
 import { environmentName } from './definitions.ts';
 import type { SettingKey } from './definitions.ts';
 import { exposedFiles } from './exposed-files.ts';
@@ -51,14 +52,18 @@ export function resolveSettings(sources: SettingSources): ResolvedSettings {
   const errors: ErrorDetail[] = [];
   const given = collectSettings(sources, errors);
   const reader = new Reader(given, errors);
-  const settings = { ...assemble(reader), exposedFiles: exposedFiles(given) };
+  const settings = {
+    ...assemble(reader),
+    exposedFiles: exposedFiles(given),
+    credentialSources: credentialSources(given),
+  };
   const report = (key: SettingKey, message: string): void => reader.report(key, message);
   checkRelations(settings, report);
   checkTlsFiles(settings, report);
   return errors.length === 0 ? { ok: true, settings } : { ok: false, errors };
 }
 
-function assemble(reader: Reader): Omit<NodeSettings, 'exposedFiles'> {
+function assemble(reader: Reader): Omit<NodeSettings, 'exposedFiles' | 'credentialSources'> {
   const nodeId = reader.id('nodeId', null);
   const clusterName = reader.id('clusterName', 'flotilla');
   const apiListen = reader.address('apiListen') ?? { host: '127.0.0.1', port: 7400 };

@@ -35,7 +35,7 @@ export function readTokens(reader: SettingsReader): ReadTokens {
     const [, role, label = '', token = ''] = match;
     const hashed = HASHED.exec(token)?.[1];
     const hash = hashed ?? createHash('sha256').update(token).digest('hex');
-    tokens.push({ role: role as Role, hash, label });
+    tokens.push({ role: role as Role, hash, label, isPlain: hashed === undefined });
     if (role === 'admin' && hashed === undefined) firstAdmin ??= token;
   };
   for (const [at, item] of numbered(listed)) read('apiTokens', `item ${at}`, item);

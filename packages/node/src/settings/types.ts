@@ -1,5 +1,5 @@
 /** The validated settings of a node. Unset values are null. */
-import type { KubernetesSettings } from '@flotilla/controlplane';
+import type { Credentials, KubernetesSettings } from '@flotilla/controlplane';
 import type { HostPort, ProxyIo } from '@flotilla/shared';
 
 export interface PeerSetting extends HostPort {
@@ -15,6 +15,8 @@ export interface ApiToken {
   readonly hash: string;
   /** The token's owner, or '' if none was given. */
   readonly label: string;
+  /** True if the settings have the token itself, instead of its hash. */
+  readonly isPlain: boolean;
 }
 
 export type StoreSettings =
@@ -111,7 +113,8 @@ export interface NodeSettings {
   readonly stopOnStdinClose: boolean;
   /** Files with secrets that every user of the machine can read. */
   readonly exposedFiles: readonly string[];
+  readonly credentialSources: Credentials['sources'];
+  /** Set by reloads. */
+  readonly removedCredentials?: Credentials['removed'];
+  readonly reloadError?: string | null;
 }
-
-/** The settings that a running node reloads on SIGHUP. All others need a restart. */
-export type RenewableSettings = Pick<NodeSettings, 'apiTokens' | 'tls' | 'apiTls' | 'apiTlsCa' | 'authority' | 'store'>;

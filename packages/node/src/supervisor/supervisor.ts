@@ -24,8 +24,8 @@ import {
   WITHDRAW_MAX_MS,
   WITNESS_YOUNG_MAX_MB,
 } from '../limits.ts';
-import type { NodeSettings, RenewableSettings } from '../settings/types.ts';
-import type { ControlThreadData, ToControlThread } from '../threads/control-thread-data.ts';
+import type { NodeSettings } from '../settings/types.ts';
+import type { ControlThreadData, Inspection, ToControlThread } from '../threads/control-thread-data.ts';
 import { CodeLocation } from './code-location.ts';
 import { SupervisedThread } from './supervised-thread.ts';
 import { allocateMemory, forgetThread } from './memory.ts';
@@ -40,6 +40,7 @@ export interface SupervisorEvents {
   readonly onWithdrawing: (waitMs: number) => void;
   /** Called with the control thread's response to a liveness probe. */
   readonly onCondition: (condition: NodeCondition) => void;
+  readonly readSettings: (options: { readonly reload: boolean }) => Promise<Inspection>;
   /** Called when the node must stop and exit with this code. */
   readonly onFatal: (exitCode: number, message: string) => void;
 }
@@ -121,13 +122,8 @@ export class Supervisor {
   }
 
   /** Applies reloaded credentials to the running control thread and to any that start later. */
-  renew(settings: RenewableSettings): void {
-    const { apiTokens, tls, apiTls, apiTlsCa, authority, store: next } = settings;
-    const { store: current } = this.#settings;
-    // Reload only the store's credentials. A new address needs a restart.
-    const store =
-      current?.kind === 'etcd' && next?.kind === 'etcd' ? { ...current, tls: next.tls, user: next.user } : current;
-    this.#settings = { ...this.#settings, apiTokens, tls, apiTls, apiTlsCa, authority, store };
+  renew(settings: NodeSettings): void {
+    this.#settings = settings;
     const message: ToControlThread = { type: 'renew', settings: this.#settings };
     this.#control.worker?.postMessage(message);
   }
@@ -228,11 +224,11 @@ export class Supervisor {
       },
     });
     worker.once('exit', () => releaseResources(resources));
-    worker.on('message', (message: ControlToSupervisor) => this.#onControl(message));
+    worker.on('message', (message: ControlToSupervisor) => this.#onControl(message, worker));
     return worker;
   }
 
-  #onControl(message: ControlToSupervisor): void {
+  #onControl(message: ControlToSupervisor, worker: Worker): void {
     switch (message.type) {
       case 'started':
         this.#wasUp = true;
@@ -253,6 +249,12 @@ export class Supervisor {
         return this.#events.onStop();
       case 'restart':
         return void this.restart(this.#settings.drainMs);
+      case 'read-settings':
+        return void this.#events
+          .readSettings(message)
+          .then((inspection) =>
+            worker.postMessage({ type: 'settings', id: message.id, inspection } satisfies ToControlThread),
+          );
       case 'again':
         return void this.#restartControl();
     }

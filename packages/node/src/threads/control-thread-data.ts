@@ -1,5 +1,6 @@
 /** The startup data and messages that the supervisor sends to the control thread. */
 import type { MessagePort } from 'node:worker_threads';
+import type { SettingsOnDisk } from '@flotilla/controlplane';
 import type { SharedMemory, SupervisorToControl } from '@flotilla/shared';
 import type { NodeSettings } from '../settings/types.ts';
 
@@ -39,8 +40,13 @@ export interface ControlThreadData {
   readonly proxyPorts: readonly { readonly threadId: number; readonly port: MessagePort }[];
 }
 
+/** What a new process would find. `settings` is null if they are invalid. */
+export type Inspection = Omit<SettingsOnDisk, 'credentials'> & { readonly settings: NodeSettings | null };
+
 /** Messages to a running control thread. */
 export type ToControlThread =
   | SupervisorToControl
+  /** The response to `read-settings`. */
+  | { readonly type: 'settings'; readonly id: number; readonly inspection: Inspection }
   /** The settings were reloaded. Use their tokens and certificates from now on. */
   | { readonly type: 'renew'; readonly settings: ThreadSettings };

@@ -5,16 +5,16 @@
  * supervisor handles the crash.
  */
 import { parentPort, workerData } from 'node:worker_threads';
-import { startControl } from '@flotilla/controlplane';
+import { type SettingsOnDisk, startControl } from '@flotilla/controlplane';
 import { dashboardFiles } from '@flotilla/dashboard';
 import { explain } from '@flotilla/dataplane/table';
-import { errorText } from '@flotilla/shared';
+import { errorText, FlotillaError } from '@flotilla/shared';
 import type { ControlToSupervisor } from '@flotilla/shared';
 import { createLogger, threadResources } from '@flotilla/shared/runtime';
 import { NICENESS, setThreadNiceness } from '@flotilla/shared/thread-priority';
 import { kernelChoice, startSteering } from '@flotilla/steering';
 import { finishLoading } from '../supervisor/startup-memory.ts';
-import type { ControlThreadData, ToControlThread } from './control-thread-data.ts';
+import type { ControlThreadData, Inspection, ToControlThread } from './control-thread-data.ts';
 import { toControlSettings } from './control-settings.ts';
 import { exitCodeOf } from './exit-code.ts';
 
@@ -37,6 +37,22 @@ function onWorkload(workload: keyof typeof NICENESS_FOR): void {
   if (mayRaisePriority) setThreadNiceness(NICENESS_FOR[workload]);
 }
 
+const settingsReads = new Map<number, (inspection: Inspection) => void>();
+let lastReadId = 0;
+async function readSettings({ reload }: { readonly reload: boolean }): Promise<SettingsOnDisk> {
+  // After an upgrade in place, the supervisor runs released code, which would not respond.
+  if (settings.credentialSources === undefined)
+    throw new FlotillaError(
+      'CONFLICT',
+      'its process was started by an older version; restart it (systemctl restart flotilla)',
+    );
+  const id = ++lastReadId;
+  send({ type: 'read-settings', id, reload });
+  const { settings: stored, ...rest } = await new Promise<Inspection>((resolve) => void settingsReads.set(id, resolve));
+  settingsReads.delete(id);
+  return { ...rest, credentials: stored && toControlSettings(stored) };
+}
+
 try {
   const control = await startControl(
     toControlSettings(settings),
@@ -47,6 +63,7 @@ try {
       onEnd,
       onStartAgain,
       onWorkload,
+      readSettings,
       explain,
       kernelChoice,
       pages: dashboardFiles(),
@@ -63,6 +80,8 @@ try {
       case 'renew':
         if (message.settings.store) externalLog?.renew(message.settings.store);
         return control.renew(toControlSettings(message.settings));
+      case 'settings':
+        return settingsReads.get(message.id)?.(message.inspection);
       case 'ping':
         return send({ type: 'alive', condition: control.condition });
       case 'debug-diverge':

@@ -28,6 +28,8 @@ export class Connection {
   maxQueueBytes: number = FRAME_HANDSHAKE_MAX_BYTES;
   /** The feature bits that the peer announced in the handshake. */
   features = 0;
+  /** The secret that the peer proved in the handshake. */
+  secret = '';
   readonly #reader = new FrameReader(FRAME_HANDSHAKE_MAX_BYTES);
   readonly #clock: Clock;
   #writer = new ByteWriter(512);

@@ -13,7 +13,8 @@ export interface LocalIdentity {
   address: { readonly host: string; readonly port: number };
   /** Log index of the current local configuration. */
   confIndex: Index;
-  readonly secret: string;
+  /** A peer may prove any of these. Outgoing connections try them in order. */
+  secrets: readonly [string, ...string[]];
   readonly session: string;
   /** Credentials for new connections. They can be renewed, but TLS cannot be turned on or off. */
   tls: TransportTls | undefined;

@@ -151,10 +151,11 @@ class PendingHandshake {
   }
 
   #verify(hello: Hello, proof: Buffer): void {
-    const { secret, tls, replica } = this.#local;
-    if (!proofMatches(prove(secret, 'client', this.#helloBytes, this.#challengeBytes), proof)) {
-      return this.#refuse('BAD_SECRET', hello.from, 'wrong secret');
-    }
+    const { secrets, tls, replica } = this.#local;
+    const secret = secrets.find((each) =>
+      proofMatches(prove(each, 'client', this.#helloBytes, this.#challengeBytes), proof),
+    );
+    if (secret === undefined) return this.#refuse('BAD_SECRET', hello.from, 'wrong secret');
     if (tls && !certificateNames(this.#connection.socket, replicaName(hello.from))) {
       return this.#refuse('BAD_CERTIFICATE', hello.from, `its certificate is not for ${replicaName(hello.from)}`);
     }
@@ -165,6 +166,7 @@ class PendingHandshake {
     if (refused !== null) return this.#refuse(refused, hello.from, hello.channel);
     this.#finish();
     this.#connection.features = hello.features;
+    this.#connection.secret = secret;
     const ready = prove(secret, 'server', this.#helloBytes, this.#challengeBytes);
     this.#connection.send(FrameType.ready, (frame) => frame.raw(ready));
     this.#handlers.accepted(this.#connection, hello);

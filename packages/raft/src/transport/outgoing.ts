@@ -45,8 +45,16 @@ export function dialPeer(
   local: LocalIdentity,
   target: DialTarget,
 ): { readonly result: Promise<Dialled>; readonly cancel: () => void } {
-  const attempt = new Attempt(local, target);
-  return { result: attempt.result, cancel: () => attempt.fail(null, 'local') };
+  const [first, ...untried] = local.secrets;
+  let attempt = new Attempt(local, target, first);
+  // While a secret is being replaced, the peer may have only the other one.
+  const retry = (error: DialError): Promise<Dialled> => {
+    const secret = untried.shift();
+    if (error.refused !== 'BAD_SECRET' || secret === undefined) throw error;
+    attempt = new Attempt(local, target, secret);
+    return attempt.result.catch(retry);
+  };
+  return { result: attempt.result.catch(retry), cancel: () => attempt.fail(null, 'local') };
 }
 
 class Attempt {
@@ -62,7 +70,7 @@ class Attempt {
   #reject: (error: DialError) => void = () => undefined;
   #settled = false;
 
-  constructor(local: LocalIdentity, target: DialTarget) {
+  constructor(local: LocalIdentity, target: DialTarget, secret: string) {
     this.#local = local;
     this.#target = target;
     this.result = new Promise((resolve, reject) => {
@@ -98,6 +106,7 @@ class Attempt {
       onFrame: (type, payload) => this.#onFrame(type, payload),
       onClosed: (cause) => this.#settleClosed(cause),
     });
+    this.#connection.secret = secret;
     this.#timer = clock.setTimer(clock.nowMs() + DIAL_TIMEOUT_MS, () => this.fail(null, 'unreachable'));
   }
 
@@ -129,7 +138,7 @@ class Attempt {
 
   #respondToChallenge(payload: Buffer): void {
     const challenge = readChallenge(payload);
-    const { clusterName, clusterId, secret, tls } = this.#local;
+    const { clusterName, clusterId, tls } = this.#local;
     const { expected } = this.#target;
     if (challenge.clusterName !== clusterName) return this.fail('WRONG_CLUSTER', 'local', challenge.clusterName);
     if (clusterId !== '' && challenge.clusterId !== '' && challenge.clusterId !== clusterId) {
@@ -141,12 +150,12 @@ class Attempt {
     }
     this.#challenge = challenge;
     this.#challengeBytes = Buffer.from(payload);
-    const proof = prove(secret, 'client', this.#hello, this.#challengeBytes);
+    const proof = prove(this.#connection.secret, 'client', this.#hello, this.#challengeBytes);
     this.#connection.send(FrameType.auth, (frame) => frame.raw(proof));
   }
 
   #finish(proof: Buffer, challenge: Challenge, challengeBytes: Buffer): void {
-    if (!proofMatches(prove(this.#local.secret, 'server', this.#hello, challengeBytes), proof)) {
+    if (!proofMatches(prove(this.#connection.secret, 'server', this.#hello, challengeBytes), proof)) {
       return this.fail('BAD_SECRET', 'local', 'wrong secret');
     }
     if (this.#settled) return;

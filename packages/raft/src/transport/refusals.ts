@@ -8,7 +8,8 @@ import type { RefusalCode } from './options.ts';
 
 const HINTS: Record<RefusalCode, string> = {
   WRONG_CLUSTER: 'it belongs to another cluster; check the cluster name and the address',
-  BAD_SECRET: 'it has another cluster secret; use the same secret on all nodes',
+  BAD_SECRET:
+    'it has another cluster secret; use the same secret on all nodes, and replace it with flotilla rotate secret',
   BAD_CERTIFICATE:
     'its certificate has expired, is from another CA or is for another node; check with `flotilla certs show`',
   VERSION: 'no common protocol version; upgrade all nodes without skipping releases',

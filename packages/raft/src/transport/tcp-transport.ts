@@ -69,7 +69,7 @@ export class TcpTransport implements Transport {
       replica: options.replica,
       address: options.advertise ?? options.listen,
       confIndex: 0,
-      secret: options.secret,
+      secrets: [options.secret],
       session: Buffer.from(random.bytes(SESSION_BYTES)).toString('hex'),
       tls: options.tls,
       clock,
@@ -131,11 +131,19 @@ export class TcpTransport implements Transport {
     const isTrusted = trustedBy(tls);
     this.#incoming.renew(tls);
     this.#local.tls = tls;
-    for (const { connection } of [...this.#accepted]) if (!isTrusted(connection.socket)) connection.close('local');
-    for (const { control, bulk } of this.#peers.values()) {
-      for (const { connection } of [control, bulk])
-        if (connection !== null && !isTrusted(connection.socket)) connection.close('local');
-    }
+    this.#closeUnless(({ socket }) => isTrusted(socket));
+  }
+
+  /** Presents the first secret, accepts all of them, and closes the connections that proved any other. */
+  renewSecrets(secrets: LocalIdentity['secrets']): void {
+    this.#local.secrets = secrets;
+    this.#closeUnless(({ secret }) => secrets.includes(secret));
+  }
+
+  #closeUnless(isTrusted: (connection: Connection) => boolean): void {
+    const dialed = [...this.#peers.values()].flatMap(({ control, bulk }) => [control, bulk]);
+    for (const { connection } of [...this.#accepted, ...dialed])
+      if (connection !== null && !isTrusted(connection)) connection.close('local');
   }
 
   /** Sets the source of the state that is returned to formation requests. */

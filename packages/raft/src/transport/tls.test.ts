@@ -114,6 +114,18 @@ describe('TLS', () => {
     expect(a.links.slice(before).filter((line) => line.endsWith('n3#c'))).toEqual([]);
   });
 
+  test('connects peers that share any secret, and disconnects them when that secret is removed', async () => {
+    const [a, b] = [await node('n1#a'), await node('n2#b')];
+    (a.transport as TcpTransport).renewSecrets(['new', 'old']);
+    (b.transport as TcpTransport).renewSecrets(['old']);
+    a.transport.setPeers([b.address]);
+    b.transport.setPeers([a.address]);
+    await waitFor('both links', () => a.links.includes('up n2#b') && b.links.includes('up n1#a'));
+    (a.transport as TcpTransport).renewSecrets(['new']);
+    await waitFor('the link to end', () => b.links.at(-1)?.startsWith('down'));
+    expect((a.transport as TcpTransport).contacts).toMatchObject([{ reached: false, heard: false }]);
+  });
+
   test('closes a connection that never starts the TLS handshake', async () => {
     const a = await node('n1#a');
     const socket = connect({ host: '127.0.0.1', port: a.address.port });

@@ -10,6 +10,7 @@ import { BackendHealthSchema, BackendLoadSchema, DiscoverySchema, SessionSchema 
 import { CERTIFICATE_RESPONSES } from './certificates.ts';
 import * as cluster from './cluster.ts';
 import * as config from './configuration.ts';
+import { CREDENTIAL_RESPONSES } from './credentials.ts';
 import { ENROLLMENT_RESPONSES } from './enrollment.ts';
 import { AuditEntrySchema, ClusterEventSchema } from './events.ts';
 import { ExplanationSchema } from './explain.ts';
@@ -135,6 +136,7 @@ export const RESPONSES = {
   ...ACME_RESPONSES,
   ...CERTIFICATE_RESPONSES,
   ...ENROLLMENT_RESPONSES,
+  ...CREDENTIAL_RESPONSES,
   ...PROVIDER_RESPONSES,
 } as const;
 

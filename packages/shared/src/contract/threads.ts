@@ -285,6 +285,8 @@ export type ControlToSupervisor =
   | { readonly type: 'restart' | 'stop' }
   /** Restart only the control thread. The proxy threads keep running. */
   | { readonly type: 'again' }
+  /** Read the settings from disk and return them. With `reload`, first switch to their credentials. */
+  | { readonly type: 'read-settings'; readonly id: number; readonly reload: boolean }
   /** Exit the process with this code, such as 74 for a disk failure or 78 for invalid settings. */
   | { readonly type: 'fatal'; readonly exitCode: number; readonly message: string };
 

@@ -30,8 +30,8 @@ const CLUSTER_ID_BYTES = 16;
 const STORE_FORMAT = 1;
 
 export interface OpenStoreLogOptions extends Omit<StoreNodeOptions, 'seed' | 'wasEmbedded' | 'ownership'> {
-  /** Empty if the cluster has no secret. */
-  readonly clusterSecret: string;
+  /** Returns the current cluster secret, which may be empty, and the others that are accepted. */
+  readonly clusterSecrets: () => readonly [string, ...string[]];
   readonly replica: ReplicaId;
   readonly signal: AbortSignal;
   /** Receives a human-readable description of what the node is waiting for. */
@@ -41,7 +41,7 @@ export interface OpenStoreLogOptions extends Omit<StoreNodeOptions, 'seed' | 'wa
 /** Resolves when this node belongs to a cluster; rejects with STOPPED when `signal` aborts. */
 export async function openStoreLog(options: OpenStoreLogOptions): Promise<{ log: StoreNode; recovered: Recovered }> {
   const { storage, replica, store, clusterName } = options;
-  const ownership = new Ownership(store, options.clusterSecret);
+  const ownership = new Ownership(store, options.clusterSecrets);
   let { recovered } = options;
   if (recovered.identity === null) {
     const clusterId = await joinOrCreate(options, ownership).catch(async (error: unknown) => {

@@ -20,12 +20,12 @@ interface OwnerRecord {
 
 export class Ownership {
   readonly #store: Store;
-  readonly #secret: string;
+  readonly #secrets: () => readonly [string, ...string[]];
   readonly #proofs = new Map<string, Promise<string>>();
 
-  constructor(store: Store, secret: string) {
+  constructor(store: Store, secrets: () => readonly [string, ...string[]]) {
     this.#store = store;
-    this.#secret = secret;
+    this.#secrets = secrets;
   }
 
   /** Returns the record to write with the first entry of a new log. */
@@ -36,7 +36,9 @@ export class Ownership {
   /** Throws if the cluster has a different secret. Clusters that have not been upgraded yet have no record. */
   async check(cluster: string): Promise<void> {
     const record = await this.#read(cluster);
-    if (record !== null && record.proof !== (await this.#proof(cluster))) throw new WrongStore('OTHER_SECRET');
+    if (record === null) return;
+    for (const secret of this.#secrets()) if (record.proof === (await this.#proof(cluster, secret))) return;
+    throw new WrongStore('OTHER_SECRET');
   }
 
   /**
@@ -61,12 +63,12 @@ export class Ownership {
     return { key: ownerKey(cluster), value: Buffer.from(JSON.stringify(record)) };
   }
 
-  #proof(cluster: string): Promise<string> {
+  #proof(cluster: string, secret = this.#secrets()[0]): Promise<string> {
     const derive = promisify<string, string, number, Buffer>(scrypt);
     const proof =
-      this.#proofs.get(cluster) ?? derive(this.#secret, cluster, PROOF_BYTES).then((key) => key.toString('hex'));
+      this.#proofs.get(cluster + secret) ?? derive(secret, cluster, PROOF_BYTES).then((key) => key.toString('hex'));
     this.#proofs.clear();
-    this.#proofs.set(cluster, proof);
+    this.#proofs.set(cluster + secret, proof);
     return proof;
   }
 }

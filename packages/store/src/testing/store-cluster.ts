@@ -57,7 +57,7 @@ export class StoreCluster implements LogCluster {
       recovered,
       replica: await replicaOf({ storage, recovered, name }),
       clusterName: 'test',
-      clusterSecret: this.#options.secretOf?.(name) ?? '',
+      clusterSecrets: () => [this.#options.secretOf?.(name) ?? ''],
       stateMachine: machine,
       logger,
       snapshots,

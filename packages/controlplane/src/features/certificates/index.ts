@@ -1,20 +1,13 @@
-/**
- * The status and expiry metrics of certificates, and re-encryption of private keys. The certificates themselves are
- * stored in the configuration.
- */
+/** The status and expiry metrics of certificates. The certificates themselves are stored in the configuration. */
 import type { Feature } from '../../node/feature.ts';
 import { chainFamily, expiryFamily } from './metrics.ts';
-import { resealRoutes } from './routes.ts';
 import { StatusList } from './status-list.ts';
 import { statusRoutes } from './status-routes.ts';
 
 export const certificates: Feature = ({ api, credentials }) => {
   const statusList = new StatusList();
   return {
-    routes(app) {
-      resealRoutes(app, api);
-      statusRoutes(app, api, statusList);
-    },
+    routes: (app) => statusRoutes(app, api, statusList),
     metrics() {
       const ages = credentials.ages(Date.now());
       return [expiryFamily(ages), chainFamily(ages)];

@@ -5,6 +5,7 @@ import { type ClusterHost, nameOf, replicasOf } from '../../host/cluster-host.ts
 import type { NodeServices } from '../../node/feature.ts';
 import type { Authority } from '../../ports.ts';
 import { clusterLevel, commandLevel } from '../../state-machine/index.ts';
+import { unfinishedRotation, unfinishedText } from '../credentials/state/rotation.ts';
 import type { RequestOrigin } from '../membership/membership.ts';
 
 /** Too long to guess, so failed attempts need no rate limit. */
@@ -27,6 +28,7 @@ export async function createJoinToken(
 ): Promise<ApiResponse<'POST /v1/join-tokens'>> {
   const { certPem } = authorityOf(node);
   const host = await currentHost(node);
+  assertNoRotation(host);
   // Otherwise a node that joins with the new token could not revoke the initial one.
   await storeInitialToken(node, host);
   const secret = randomBytes(SECRET_BYTES).toString('hex');
@@ -55,11 +57,13 @@ export async function admit(
   by: RequestOrigin,
 ): Promise<ApiResponse<'POST /v1/enrollments'>> {
   const { trustedPem, keyPem, adminToken } = authorityOf(node);
-  const { clusterName, clusterSecret, keys = [], initialJoinToken } = node.settings;
+  const { tokens, clusterSecret, keys = [] } = node.credentials.current;
+  const { clusterName, initialJoinToken } = node.settings;
   const host = await currentHost(node);
   const hash = sha256(secret);
   if (hash === initialJoinToken?.hash) await storeInitialToken(node, host);
   assertValidToken(host, hash);
+  assertNoRotation(host);
   assertUnusedName(host, id);
   assertSimilarClock(nowMs);
   if (adminToken === null)
@@ -68,7 +72,6 @@ export async function admit(
     });
   await host.propose({ type: 'join-token.use', hash, id, ...by });
   const api = node.status.apiOf(host.raft.replica);
-  const { tokens } = node.credentials.current;
   return { clusterName, api, caPem: trustedPem, caKeyPem: keyPem, clusterSecret, keys, adminToken, tokens };
 }
 
@@ -110,6 +113,13 @@ function assertValidToken(host: ClusterHost, hash: string): void {
   if (row === undefined) throw refuse('is not known to this cluster');
   if (row.revoked) throw refuse('was revoked');
   if (row.expiresMs <= Date.now()) throw refuse(`expired on ${new Date(row.expiresMs).toISOString()}`);
+}
+
+/** The old admin token is valid until a rotation ends, and must not lead to the new credentials. */
+function assertNoRotation({ state }: ClusterHost): void {
+  const rotation = unfinishedRotation(state);
+  if (rotation !== undefined)
+    throw new FlotillaError('CONFLICT', unfinishedText(rotation), { hint: 'Machines can join afterwards.' });
 }
 
 function assertUnusedName(host: ClusterHost, id: string): void {

@@ -19,8 +19,10 @@ export class SourceStore implements ResourceStore<Resource> {
   readonly #host: ClusterHost;
   readonly #source: Source;
   readonly #sealing: Sealing;
-  readonly #sealed = new WeakMap<Resource, Submission>();
-  readonly #checked = new WeakMap<Resource, Submission>();
+  #sealed = new WeakMap<Resource, Submission>();
+  #checked = new WeakMap<Resource, Submission>();
+  /** The encryption key of the cached submissions. */
+  #keyId: string | null = null;
 
   constructor(host: ClusterHost, source: Source, sealing: Sealing) {
     this.#host = host;
@@ -72,13 +74,17 @@ export class SourceStore implements ResourceStore<Resource> {
   }
 
   #seal(resource: Resource): Submission {
+    const { currentId } = this.#sealing.keyring;
+    if (currentId !== this.#keyId)
+      [this.#keyId, this.#sealed, this.#checked] = [currentId, new WeakMap(), new WeakMap()];
     const submission = this.#sealed.get(resource) ?? sealResource(this.#sealing, resource);
     this.#sealed.set(resource, submission);
     return submission;
   }
 
   #check(resource: Resource): Submission {
-    const submission = this.#checked.get(resource) ?? checkSubmission(this.#seal(resource), resource);
+    const sealed = this.#seal(resource);
+    const submission = this.#checked.get(resource) ?? checkSubmission(sealed, resource);
     this.#checked.set(resource, submission);
     return submission;
   }

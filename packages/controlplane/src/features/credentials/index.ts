@@ -1,0 +1,40 @@
+/** Replaces the credentials that all nodes share, and compares the loaded ones with the files on disk. */
+import { sample } from '../../metrics/exposition.ts';
+import type { Feature } from '../../node/feature.ts';
+import type { ReadonlyState } from '../../state-machine/index.ts';
+import { surveyOf } from './members.ts';
+import { OwnCredentials } from './own-credentials.ts';
+import { credentialRoutes } from './routes.ts';
+import { unfinishedRotation, unfinishedText } from './state/rotation.ts';
+
+const RELOAD_METRIC = 'flotilla_last_reload_successful';
+
+export const credentials: Feature = (node) => {
+  const { nodeId } = node.settings;
+  const own = new OwnCredentials(node);
+  const peerReports = ({ credentialReports, members }: ReadonlyState) =>
+    [...credentialReports.entries()].filter(([id]) => id !== nodeId && members.has(id));
+  return {
+    routes: (app) => credentialRoutes(app, { node, own, survey: surveyOf(node, own) }),
+    metrics: () => [
+      {
+        name: RELOAD_METRIC,
+        help: '0 if the latest reload of tokens, certificates and keys failed, otherwise 1.',
+        type: 'gauge',
+        lines: [sample(RELOAD_METRIC, {}, node.credentials.current.reloadError ? 0 : 1)],
+      },
+    ],
+    clusterWarnings(state) {
+      const rotation = unfinishedRotation(state);
+      // This node's own error must also appear without a quorum.
+      const failed = [[nodeId, node.credentials.current] as const, ...peerReports(state)].flatMap(
+        ([id, { reloadError }]) => (reloadError ? `${id} could not reload its credentials: ${reloadError}` : []),
+      );
+      return rotation === undefined ? failed : [...failed, unfinishedText(rotation)];
+    },
+    attach({ host }) {
+      node.api.sealing.keyring.peerIds = () => peerReports(host.state).map(([, { keyIds }]) => keyIds);
+      return { nodeTasks: [() => own.publish(host)] };
+    },
+  };
+};

@@ -1,0 +1,96 @@
+/** Collects the credential reports of all members, including those that are down. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { STORE_REPLICA } from '@flotilla/raft';
+import { errorText, FlotillaError } from '@flotilla/shared';
+import { type ClusterHost, nameOf, replicasOf } from '../../host/cluster-host.ts';
+import { livenessCheckMs, proposalTimeoutMs } from '../../limits.ts';
+import type { NodeServices } from '../../node/feature.ts';
+import type { Caller } from '../../rpc/delegated-call.ts';
+import { clusterLevel, commandLevel } from '../../state-machine/index.ts';
+import type { NodeCredentials } from './fingerprints.ts';
+
+/** No token has this actor, so a request with it was not merely forwarded for a client. */
+export const AS_MEMBER: Caller = { role: 'admin', actor: 'node:credentials', authorization: null };
+/** A reload may wait for a leader, a peer and several synced writes. */
+const RELOAD_TIMEOUT_MS = 20_000;
+
+export interface Survey {
+  readonly reports: readonly NodeCredentials[];
+  readonly failures: readonly { readonly id: string; readonly message: string; readonly isTemporary: boolean }[];
+}
+
+export type SurveyMembers = (action: 'inspect' | 'reload') => Promise<Survey>;
+
+export const memberReplicas = (host: ClusterHost): string[] =>
+  replicasOf(host.status().conf)
+    .filter((replica) => replica !== STORE_REPLICA)
+    .toSorted();
+
+export function surveyOf(
+  { gate, api }: NodeServices,
+  own: Record<'inspect' | 'reload', () => Promise<NodeCredentials>>,
+): SurveyMembers {
+  return async (action) => {
+    const host = gate.host();
+    const ids = [...new Set(memberReplicas(host).map(nameOf))];
+    const call =
+      action === 'inspect'
+        ? ({ method: 'GET', path: '/v1/credentials' } as const)
+        : ({ method: 'POST', path: '/v1/credentials/reload', timeoutMs: RELOAD_TIMEOUT_MS } as const);
+    const results = await Promise.all(
+      ids.map((id) =>
+        (id === host.nodeId ? own[action]() : api.callMember(id, { ...call, caller: AS_MEMBER })).then(
+          (report) => report as NodeCredentials,
+          (error: unknown) => failureOf(host, id, error),
+        ),
+      ),
+    );
+    return {
+      reports: results.filter((each) => 'loaded' in each),
+      failures: results.filter((each) => 'message' in each),
+    };
+  };
+}
+
+function failureOf({ state }: ClusterHost, id: string, error: unknown): Survey['failures'][number] {
+  const code = error instanceof FlotillaError ? error.code : null;
+  const row = state.members.get(id);
+  if (row !== undefined && row.featureLevel < commandLevel('credentials.report'))
+    return { id, message: 'runs an older version; upgrade it', isTemporary: false };
+  if (code === 'UNREACHABLE')
+    return {
+      id,
+      message: `${errorText(error).replace(`${id} at`, 'its API at')}. Start it, or run: flotilla members remove ${id}`,
+      isTemporary: true,
+    };
+  // A node's signature is unknown to its peers for a moment after its start.
+  if (code === 'UNAUTHENTICATED') return { id, message: 'has not caught up with the cluster', isTemporary: true };
+  return { id, message: errorText(error), isTemporary: code !== 'CONFLICT' };
+}
+
+/** Throws unless all members have responded. */
+export function allReports({ reports, failures }: Survey): readonly NodeCredentials[] {
+  if (failures.length === 0) return reports;
+  const code = failures.every(({ isTemporary }) => isTemporary) ? 'UNREACHABLE' : 'CONFLICT';
+  throw new FlotillaError(code, failures.map(({ id, message }) => `${id}: ${message}`).join('; '), {
+    hint: 'Nothing was changed, because every member must confirm its credentials.',
+  });
+}
+
+/** Returns the host once it has all committed entries. Throws if a member is too old to report its credentials. */
+export async function currentHost({ gate }: NodeServices): Promise<ClusterHost> {
+  const host = gate.host();
+  await host.read('linearizable');
+  const level = commandLevel('credentials.report');
+  // A new cluster raises its level moments after it has started.
+  for (let waitedMs = 0; clusterLevel(host.state) < level; waitedMs += livenessCheckMs) {
+    const behind = [...host.state.members.entries()].flatMap(([id, row]) => (row.featureLevel < level ? id : []));
+    if (behind.length > 0)
+      throw new FlotillaError('CONFLICT', `${behind.join(', ')} cannot confirm credentials yet`, {
+        hint: 'Finish the upgrade first.',
+      });
+    if (waitedMs > proposalTimeoutMs) throw new FlotillaError('NO_LEADER', 'the cluster is still starting');
+    await sleep(livenessCheckMs);
+  }
+  return host;
+}

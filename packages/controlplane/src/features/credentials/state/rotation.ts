@@ -1,0 +1,48 @@
+/** Records the phase of a rotation, so that any node can continue it and no node acts on an outdated request. */
+import { CREDENTIAL_NAMES, ROTATION_PHASES } from '@flotilla/shared';
+import { type Context, ok, refuse } from '../../../state/context.ts';
+import { recordAudit } from '../../../state/journal.ts';
+import type { CommandResult } from '../../../state/result.ts';
+import type { ReadonlyState } from '../../../state/state.ts';
+import { applyRevoke } from '../../enrollment/state/join-tokens.ts';
+import type { RotationAdvance, RotationStart } from './commands.ts';
+import { LATEST, type RotationRow } from './tables.ts';
+
+export const hasEnded = ({ phase }: RotationRow): boolean => phase === 'done' || phase === 'aborted';
+export const isExternal = ({ items }: RotationRow): boolean => items.some(({ next }) => next === null);
+
+/** Ignores a rotation from a restored backup, none of whose replicas exist. */
+export function unfinishedRotation({ rotations, members }: ReadonlyState): RotationRow | undefined {
+  const row = rotations.get(LATEST);
+  if (row === undefined || hasEnded(row)) return undefined;
+  return [...members.entries()].some(([, { replica }]) => row.replicas.includes(replica)) ? row : undefined;
+}
+
+export function unfinishedText({ items }: RotationRow): string {
+  const names = items.map(({ kind }) => CREDENTIAL_NAMES[kind]).join(', ');
+  const argument = items.length > 1 ? 'all' : items[0]?.kind;
+  return `the rotation of the ${names} is not finished; to continue it, run: flotilla rotate ${argument}`;
+}
+
+const kindsOf = ({ items }: Pick<RotationRow, 'items'>): string => items.map(({ kind }) => kind).join(', ');
+
+export function applyStart(context: Context, { id, replaces, items, replicas }: RotationStart): CommandResult {
+  const { rotations } = context.state;
+  if ((rotations.get(LATEST)?.id ?? '') !== replaces)
+    return refuse(context, 'CONFLICT', 'another rotation has started');
+  rotations.set(LATEST, { id, phase: 'distribute', items, replicas });
+  recordAudit(context, 'cluster', `rotation of ${kindsOf({ items })}: started`);
+  return ok(context, true);
+}
+
+export function applyAdvance(context: Context, { id, phase }: RotationAdvance): CommandResult {
+  const { rotations } = context.state;
+  const row = rotations.get(LATEST);
+  if (row?.id !== id) return refuse(context, 'CONFLICT', 'another rotation has started');
+  if (hasEnded(row) || ROTATION_PHASES.indexOf(phase) <= ROTATION_PHASES.indexOf(row.phase)) return ok(context, false);
+  rotations.set(LATEST, { ...row, phase });
+  // A removed machine may still have its join token, which it could trade for the new credentials.
+  applyRevoke(context);
+  recordAudit(context, 'cluster', `rotation of ${kindsOf(row)}: ${phase}`);
+  return ok(context, true);
+}

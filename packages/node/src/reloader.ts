@@ -1,0 +1,173 @@
+/** Switches a running node to the credentials in its files, and compares all its settings with those on disk. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { type ErrorDetail, errorText, parseClusterSecrets } from '@flotilla/shared';
+import type { Logger } from '@flotilla/shared/runtime';
+import { dataDirError } from './data-dir.ts';
+import { type IssueCertificate, withOwnCertificate } from './own-certificate.ts';
+import type { ServiceManager } from './service-manager/service-manager.ts';
+import { renewalError } from './settings/certificates.ts';
+import type { ResolvedSettings } from './settings/resolve.ts';
+import type { NodeSettings } from './settings/types.ts';
+import type { Supervisor } from './supervisor/supervisor.ts';
+import type { Inspection } from './threads/control-thread-data.ts';
+
+/** With `atRestart`, it uses the environment that a new process would get, as far as that is known. */
+export type ReadSettings = (options?: { readonly atRestart: boolean }) => ResolvedSettings;
+
+interface ReloaderOptions {
+  readonly supervisor: Pick<Supervisor, 'settings' | 'renew'>;
+  readonly log: Logger;
+  readonly manager: ServiceManager | null;
+  readonly issue: IssueCertificate | undefined;
+  readonly read: ReadSettings;
+}
+
+/** A node with another value is no longer this member. */
+const IDENTITY = ['nodeId', 'clusterName', 'dataDir'] as const;
+/** Compared by their fingerprints instead, or without effect on a node that has run before. */
+const NOT_COMPARED: readonly (keyof NodeSettings)[] = [
+  'keys',
+  'clusterSecret',
+  'authority',
+  'credentialSources',
+  'exposedFiles',
+  'initialConfig',
+  'initialJoinToken',
+  'joinToken',
+];
+
+export class Reloader {
+  readonly #options: ReloaderOptions;
+  #last: Promise<unknown> = Promise.resolve();
+
+  constructor(options: ReloaderOptions) {
+    this.#options = options;
+  }
+
+  /** After an error, the node keeps its credentials and reports the error until a reload succeeds. */
+  reload(): Promise<void> {
+    const { supervisor, manager, log } = this.#options;
+    return this.#inOrder(async () => {
+      const next = await this.#load().catch((error: unknown) => ({
+        ...supervisor.settings,
+        reloadError: errorText(error),
+      }));
+      const apply = (): string | null => {
+        supervisor.renew(next);
+        return next.reloadError ?? null;
+      };
+      if (next.reloadError) log.error(`tokens and certificates were not reloaded: ${next.reloadError}`);
+      if (manager === null) apply();
+      else manager.reload(apply);
+    });
+  }
+
+  /** Issues a new certificate if the node has the key of the CA. Resolves with false after an error. */
+  renewCertificate(): Promise<boolean> {
+    const { supervisor, issue, log } = this.#options;
+    return this.#inOrder(async () => {
+      try {
+        if (supervisor.settings.authority !== null)
+          supervisor.renew(await withOwnCertificate(supervisor.settings, issue));
+        return true;
+      } catch (error) {
+        log.error(`cannot renew the certificate of this node: ${errorText(error)}`);
+        return false;
+      }
+    });
+  }
+
+  inspect(): Inspection {
+    const running = this.#options.supervisor.settings;
+    let resolved: ResolvedSettings;
+    try {
+      resolved = this.#options.read({ atRestart: true });
+    } catch (error) {
+      resolved = { ok: false, errors: [{ path: 'settings', message: errorText(error) }] };
+    }
+    if (!resolved.ok) return { settings: null, errors: resolved.errors.map(publicText), changed: [] };
+    const { settings } = resolved;
+    const ignored = settings.authority === null ? NOT_COMPARED : [...NOT_COMPARED, 'tls', 'apiTls'];
+    const changed = (Object.keys(settings) as (keyof NodeSettings)[]).filter(
+      (key) => !ignored.includes(key) && !isDeepStrictEqual(settings[key], running[key]),
+    );
+    const { dataDir } = running;
+    const errors = [
+      ...IDENTITY.map((key) => (changed.includes(key) ? `${key} is now ${settings[key]}, not ${running[key]}` : null)),
+      existsSync(join(dataDir, 'raft', 'db', 'CURRENT'))
+        ? dataDirError(dataDir)
+        : `its data in ${dataDir} is missing or unreadable`,
+      renewalError(settings),
+    ];
+    return { settings, errors: errors.filter((error) => error !== null), changed };
+  }
+
+  /** Keeps a renewal from undoing a reload. */
+  #inOrder<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#last.then(work);
+    this.#last = result;
+    return result;
+  }
+
+  async #load(): Promise<NodeSettings> {
+    const { supervisor, issue, read } = this.#options;
+    const resolved = read();
+    if (!resolved.ok) throw new Error(`invalid settings: ${resolved.errors.map(publicText).join('; ')}`);
+    const after = await withOwnCertificate(resolved.settings, issue, supervisor.settings);
+    const error = transitionError(supervisor.settings, after) ?? renewalError(after);
+    if (error !== null) throw new Error(error);
+    return withCredentials(supervisor.settings, after);
+  }
+}
+
+/** Viewers can read the result, so it omits the excerpt of a YAML error and the password of a URL. */
+const publicText = ({ path, message }: ErrorDetail): string =>
+  `${path}: ${message.replace(/:?\n[^]*/, '').replaceAll(/\/\/\S*@/g, '//')}`;
+
+function withCredentials(before: NodeSettings, after: NodeSettings): NodeSettings {
+  const { apiTokens, tls, apiTls, apiTlsCa, authority, keys, credentialSources, joinToken } = after;
+  const secretsOf = ({ clusterSecret }: NodeSettings): string[] => parseClusterSecrets(clusterSecret ?? '');
+  // A node that shares no secret with its peers would lose all connections to them.
+  const overlaps = secretsOf(after).some((secret) => secretsOf(before).includes(secret));
+  const withSecret = overlaps ? after : before;
+  const removed = before.removedCredentials ?? { keys: [], secrets: [] };
+  const without = (all: readonly string[], kept: readonly string[]): string[] =>
+    all.filter((each) => !kept.includes(each));
+  const [current, next] = [before.store, after.store];
+  return {
+    ...before,
+    apiTokens,
+    tls,
+    apiTls,
+    apiTlsCa,
+    authority,
+    keys,
+    credentialSources,
+    joinToken,
+    // A new address of the store needs a restart.
+    store: current?.kind === 'etcd' && next?.kind === 'etcd' ? { ...current, tls: next.tls, user: next.user } : current,
+    clusterSecret: withSecret.clusterSecret,
+    removedCredentials: {
+      keys: without([...before.keys, ...removed.keys], keys),
+      secrets: without([...secretsOf(before), ...removed.secrets], secretsOf(withSecret)),
+    },
+    reloadError: overlaps
+      ? null
+      : 'the new cluster secret was not loaded, because peers would refuse it; add a line "accept: OLD-SECRET" to it',
+  };
+}
+
+/** Returns why a running node cannot switch to the new settings, or null if it can. */
+function transitionError(before: NodeSettings, after: NodeSettings): string | null {
+  if (before.apiTokens.length > 0 && after.apiTokens.length === 0)
+    return 'the new settings have no API token; to allow access without a token, restart the node';
+  for (const [key, what] of [
+    ['tls', 'TLS between nodes'],
+    ['apiTls', 'TLS of the API'],
+  ] as const) {
+    if ((before[key] === null) !== (after[key] === null)) return `to turn ${what} on or off, restart the node`;
+  }
+  return null;
+}
