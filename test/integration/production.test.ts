@@ -144,7 +144,7 @@ echo "refused: $(eventually refused)"
 # The steering process would outlive its node.
 pid=$(cat '${scratch}/pid-n1')
 kill -KILL $pid $(cat /proc/$pid/task/*/children)
-on 1 "rm -rf /var/lib/flotilla/data /etc/flotilla '${scratch}/pid-n1'"
+on 1 "rm -rf /var/lib/flotilla/data '${scratch}/pid-n1'"
 echo "without n1: $(eventually curl --fail --silent --max-time 2 https://shop.example.com/)"
 has_leader() {
   local etc='${scratch}/etc2/flotilla'
@@ -152,6 +152,10 @@ has_leader() {
     grep '"id":"n[23]"'
 }
 eventually has_leader
+echo "lost data: $(on 1 ${quoted(init)} 2>&1 | xargs)"
+# A new directory has no trace of the cluster, like a reinstalled machine.
+reinstall() { on 1 "flotilla init --dir $(mktemp -d -p "$PWD") --advertise 10.0.0.1" > again 2>&1; grep 'expects a' again; }
+echo "reinstalled: $(eventually reinstall)"
 on 2 ${quoted(replace)} > replaced
 on 1 "$(grep -o 'flotilla join .*' replaced)"
 echo "replaced: $(eventually on 1 'flotilla members | grep -E "^n1 +[a-z]+ +yes +yes +yes"')"
@@ -236,6 +240,11 @@ grep -E "^(Uid|CapEff)" /proc/$(cat '${scratch}/pid-n2')/status
   it('keeps serving when the first node is lost for good, and replaces it', () => {
     expect(output).toMatch(/^without n1: backend: [^]*^new n1: backend: /m);
     expect(/^replaced: (.*)/m.exec(output)?.[1]).toMatch(/^n1 +(follower|leader) +yes +yes +yes/);
+  });
+
+  it('refuses init on a member that has lost its data or was reinstalled', () => {
+    expect(output).toMatch(/^lost data: .*has no data, so init could create a second cluster/m);
+    expect(output).toMatch(/^reinstalled: .*expects a node at port 7500/m);
   });
 
   it('allows binding port 80 without capabilities after loading the example sysctl.conf', async () => {

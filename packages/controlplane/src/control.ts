@@ -84,6 +84,7 @@ class Control implements ControlHandle {
     this.#boot = new Boot(settings, {
       log,
       metrics: this.#metrics.raft,
+      onFatal: (error) => this.#fatal(error),
       activeIndex: () => this.#publisher.followedIndex(threadReportTimeoutMs),
       openLog: links.openLog,
     });

@@ -55,3 +55,4 @@ export { QUOTA_LEASE_MS, sharedClockMs } from './quotas/shares.ts';
 export * from './quotas/top-counts.ts';
 export * from './stored-texts.ts';
 export * from './template.ts';
+export { DATA_FILES } from './data-files.ts';

@@ -28,6 +28,10 @@ const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as con
 const DAY_MS = 86_400_000;
 /** Certificates are backdated by this much, to tolerate nodes whose clocks are behind. */
 const BACKDATED_MS = 3_600_000;
+/** A clock that shows an earlier time is certainly wrong, as on a machine without a hardware clock. */
+const EARLIEST_NOW_MS = Date.UTC(2026, 0, 1);
+/** A CA is trusted because it is configured, so a later start date would only make it depend on its creator's clock. */
+const AUTHORITY_START = new Date(0);
 const SERIAL_BYTES = 16;
 
 export interface PemPair {
@@ -46,12 +50,11 @@ export interface IssueRequest {
 
 export async function createAuthority(name: string, days: number): Promise<PemPair> {
   const keys = await generateKeys();
-  const nowMs = Date.now();
   const certificate = await X509CertificateGenerator.createSelfSigned({
     serialNumber: serialNumber(),
     name: [{ CN: [name] }],
-    notBefore: new Date(nowMs - BACKDATED_MS),
-    notAfter: new Date(nowMs + days * DAY_MS),
+    notBefore: AUTHORITY_START,
+    notAfter: new Date(plausibleNowMs() + days * DAY_MS),
     signingAlgorithm: ALGORITHM,
     keys,
     extensions: [
@@ -64,6 +67,28 @@ export async function createAuthority(name: string, days: number): Promise<PemPa
   return { certPem: pem(certificate), keyPem: await exportKey(keys) };
 }
 
+/**
+ * Returns the CA certificate with dates that include the next `days`, and never with an earlier end. Key, subject and
+ * extensions stay, so the old and the new certificate verify the same node certificates.
+ */
+export async function redateAuthority({ certPem, keyPem }: PemPair, days: number): Promise<string> {
+  const { subjectName, notAfter, publicKey, extensions } = new X509Certificate(certPem);
+  const certificate = await X509CertificateGenerator.create({
+    serialNumber: serialNumber(),
+    subject: subjectName,
+    issuer: subjectName,
+    notBefore: AUTHORITY_START,
+    notAfter: new Date(Math.max(notAfter.getTime(), plausibleNowMs() + days * DAY_MS)),
+    signingAlgorithm: ALGORITHM,
+    publicKey,
+    signingKey: await importKey(keyPem),
+    extensions,
+  });
+  return pem(certificate);
+}
+
+const plausibleNowMs = (): number => Math.max(Date.now(), EARLIEST_NOW_MS);
+
 /** Throws if the CA key does not match the CA certificate. */
 export async function issueCertificate(authority: PemPair, request: IssueRequest): Promise<PemPair> {
   const { nodeId, hosts, days, startsWithAuthority = false } = request;
@@ -74,7 +99,7 @@ export async function issueCertificate(authority: PemPair, request: IssueRequest
   const keys = await generateKeys();
   // A machine without a hardware clock may start with a time before the CA existed.
   const nowMs = Math.max(Date.now(), issuer.notBefore.getTime());
-  const endMs = Math.min(nowMs + days * DAY_MS, issuer.notAfter.getTime());
+  const endMs = Math.min(Math.max(nowMs, EARLIEST_NOW_MS) + days * DAY_MS, issuer.notAfter.getTime());
   const certificate = await X509CertificateGenerator.create({
     serialNumber: serialNumber(),
     subject: [{ CN: [nodeId] }],

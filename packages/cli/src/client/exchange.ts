@@ -74,5 +74,7 @@ function describeError(error: HttpClientError, protocol: string): string {
   if (protocol === 'http:' && (code === 'ECONNRESET' || code.startsWith('HPE_')))
     return `connection closed (${error.message}); check the address, or try https:// instead of http://`;
   if (UNTRUSTED_CODES.includes(code)) return `the certificate is not trusted (${code}); set --ca or FLOTILLA_CA`;
+  if (code === 'CERT_NOT_YET_VALID' || code === 'CERT_HAS_EXPIRED')
+    return `${error.message}; check the clocks, and run "flotilla doctor" on that node`;
   return error.message;
 }

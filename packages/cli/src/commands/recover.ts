@@ -51,5 +51,6 @@ function nextSteps(nodeId: string, removed: readonly string[]): string {
   return `Next:
   1. Start ${nodeId} with the same settings as before.
   2. For ${others}: stop the node, move its data directory away, and start it with FLOTILLA_JOIN=<API of ${nodeId}> instead of FLOTILLA_PEERS.
+     On nodes from init or join, run the command that ${FLOTILLA} join-token prints on ${nodeId} instead of setting that.
   3. Check with ${FLOTILLA} status that all members are alive and voters.`;
 }

@@ -1,10 +1,12 @@
 /** Decides what `flotilla doctor` examines: the cluster if a node responds, and otherwise this machine. */
 import { existsSync } from 'node:fs';
-import { resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { configuredDataDir, type NodeSettings, resolveSettings } from '@flotilla/node';
-import { formatHostPort, isWildcard } from '@flotilla/shared';
+import { DATA_FILES, formatHostPort, isWildcard } from '@flotilla/shared';
 import { ApiError } from '../client/api-client.ts';
 import type { ApiContext } from '../commands/api-command.ts';
+import { AUTHORITY_DATES_FIX, authorityDatesError } from '../setup/authority-dates.ts';
+import { lacksData, lostDataAdvice } from '../setup/new-cluster.ts';
 import { checkCluster, reasonOf } from './cluster.ts';
 import { type Finding, findings } from './finding.ts';
 import { checkMachine } from './machine.ts';
@@ -63,9 +65,26 @@ export async function examine(context: ApiContext, local: LocalNode | null): Pro
     reason = reasonOf(error);
   }
   if (local === null) return [failure(reason, 'Start the node, or correct --server. On its machine, omit --server.')];
+  const datesError = local.settings && authorityDatesError(local.settings);
+  // The node may well be running, in which case the checks of the machine would report its ports as taken.
+  if (datesError !== null) return [failure(datesError, AUTHORITY_DATES_FIX), ...local.findings];
   const node =
     local.settings === null
       ? skipped('no node responds, so only this machine is checked')
-      : failure(reason, 'Start the node (systemctl start flotilla, or flotilla node). If it is running, check --ca.');
+      : explainNoResponse(local.settings, reason);
   return [node, ...local.findings, ...(await checkMachine(local.settings, local.dataDir))];
+}
+
+function explainNoResponse({ dataDir, nodeId, initialJoinToken, authority }: NodeSettings, reason: string): Finding {
+  const { failure } = findings('node');
+  const mark = join(dataDir, DATA_FILES.secondCluster);
+  if (existsSync(mark))
+    return failure('the node has stopped, because it would be a second cluster', `Follow the steps in ${mark}.`);
+  if (initialJoinToken !== null && lacksData(dataDir))
+    return failure(`${dataDir} has no data`, lostDataAdvice(nodeId).replaceAll('\n', ' '));
+  const ifRunning = authority === null ? 'check --ca' : 'reload it (SIGHUP), so that it renews its certificate';
+  return failure(
+    reason,
+    `Start the node (systemctl start flotilla, or flotilla node). If it is running, ${ifRunning}.`,
+  );
 }

@@ -3,15 +3,18 @@ import { randomBytes, X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { EXIT, formatHostPort } from '@flotilla/shared';
-import { createAuthority } from '../certs/authority.ts';
-import { readText } from '../certs/files.ts';
+import { certificatesOf } from '@flotilla/shared/runtime';
+import { createAuthority, redateAuthority } from '../certs/authority.ts';
+import { readText, writeAtomically } from '../certs/files.ts';
 import { CliError } from '../cli-error.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { remark } from '../output/terminal.ts';
+import { authorityDatesError } from './authority-dates.ts';
 import { chooseAddress } from './identity.ts';
 import { sha256 } from './join-token.ts';
 import { showJoinCommand, toleranceText } from './messages.ts';
-import { type InitOptions, JOIN_TOKEN_TTL_MS } from './options.ts';
+import { assertFirstCluster, writeNewClusterMark } from './new-cluster.ts';
+import { type InitOptions, JOIN_TOKEN_TTL_MS, RAFT_PORT } from './options.ts';
 import { alreadySetUp, assertSameNode, ownSettings } from './own-settings.ts';
 import { choosePlace, type Place, readNodeSettings } from './place.ts';
 import { startNode } from './start.ts';
@@ -23,19 +26,27 @@ const JOIN_SECRET_BYTES = 16;
 
 export async function init(options: InitOptions): Promise<void> {
   const place = choosePlace(options.dir);
+  if (options.repairCa === true) return repairAuthority(place);
   if (place.hasData) return resume(place, options);
-  if (place.document.has('join'))
+  if (place.document.has('join') && options.newCluster !== true)
     throw new CliError(
       EXIT.failure,
-      `this machine is set up to join a cluster; repeat ${FLOTILLA} join, or remove ${place.settingsFile} first`,
+      `this machine is set up to join a cluster; repeat ${FLOTILLA} join, or add --new-cluster if no member is left`,
     );
+  const host = chooseAddress(options.advertise);
+  const own = await ownSettings(host, options);
+  if (options.newCluster !== true)
+    await assertFirstCluster(place, own.nodeId, { host, port: options.raftPort ?? RAFT_PORT });
   const secret = randomBytes(JOIN_SECRET_BYTES).toString('hex');
   const expiresAt = new Date(Date.now() + JOIN_TOKEN_TTL_MS).toISOString();
   const values = {
-    ...(await ownSettings(chooseAddress(options.advertise), options)),
+    ...own,
+    join: null,
     ...(options.clusterName === undefined ? {} : { clusterName: options.clusterName }),
     initialJoinToken: `sha256:${sha256(secret)} until ${expiresAt}`,
   };
+  // The mark comes first, because settings without it look like a node that has lost its data.
+  writeNewClusterMark(place);
   // The credentials of an earlier run stay valid, because they may already have been copied.
   if (place.document.has('tlsCaKey')) writeSettings(place, values);
   else writeNode(place, values, await createCredentials(place));
@@ -58,6 +69,22 @@ async function resume(place: Place, options: InitOptions): Promise<void> {
   if (client === null) return remark(`To add machines afterwards, run: ${FLOTILLA} join-token`);
   remark(toleranceText((await client.get('GET /v1/members')).items.length));
   return showJoinCommand((await client.call('POST /v1/join-tokens', { body: { ttlMs: JOIN_TOKEN_TTL_MS } })).body);
+}
+
+async function repairAuthority({ document, settingsFile, hasService }: Place): Promise<void> {
+  const node = document.has('tlsCaKey') ? readNodeSettings(settingsFile) : null;
+  if (!node?.authority) throw new CliError(EXIT.configuration, `${settingsFile} has no node from init or join`);
+  const { authority } = node;
+  const reload = hasService ? 'systemctl reload flotilla' : 'send it SIGHUP';
+  if (authorityDatesError(node) === null)
+    return remark(`The CA is valid; nothing was changed. If the node still uses an earlier one, reload it: ${reload}`);
+  const file = document.get('tlsCa') as string;
+  const repaired = await redateAuthority(authority, AUTHORITY_DAYS);
+  const trusted = certificatesOf(authority.trustedPem).map((each) => each.toString());
+  writeAtomically(file, trusted.map((each) => (each === authority.certPem ? repaired : each)).join(''), 0o644);
+  remark(`corrected the dates in ${file}; the key is unchanged`);
+  remark(`Copy that file to all other nodes and clients. Then reload each node: ${reload}`);
+  return remark(`Earlier join commands no longer work; print a new one with: ${FLOTILLA} join-token`);
 }
 
 async function createCredentials({ directory }: Place): Promise<Credentials> {

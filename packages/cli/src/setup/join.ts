@@ -22,6 +22,12 @@ export async function join(member: string, options: JoinOptions): Promise<void> 
   const server = parseMember(member);
   const token = parseJoinToken(options.token === '-' ? readTextFile(0).text : options.token);
   const place = choosePlace(options.dir);
+  if (place.isRestored)
+    throw new CliError(
+      EXIT.configuration,
+      `${place.dataDir} has a restored backup, from which this node would create a second cluster; nothing was changed.\n` +
+        'Only the first node needs the backup. Move that directory away, and repeat this command.',
+    );
   if (place.hasData) checkExisting(place, token, options);
   else await setUp(place, server, token, options);
   const client = await startNode(place, options.start);
@@ -42,7 +48,7 @@ function checkExisting(place: Place, { caFingerprint }: JoinToken, options: Join
   const node = readNodeSettings(place.settingsFile);
   const trusted = certificatesOf(node.authority?.trustedPem ?? '');
   if (!trusted.some(({ raw }) => sha256(raw) === caFingerprint)) throw alreadySetUp(place, 'a node of another cluster');
-  // A first node that lost its data forms a new cluster with the same CA, which must not look like a successful join.
+  // A first node may have created another cluster with the same CA, which must not look like a successful join.
   if (node.join === null) throw alreadySetUp(place, 'a node that created its own cluster');
   assertSameNode(place, node, options);
   remark(`${node.nodeId} is already set up in ${place.directory}`);
@@ -90,7 +96,9 @@ function post(server: HostPort, ca: X509Certificate, body: object): Promise<Http
     idleTimeoutMs: RESPONSE_TIMEOUT_MS,
   }).catch((error: NodeJS.ErrnoException) => {
     const isClock = error.code === 'CERT_NOT_YET_VALID' || error.code === 'CERT_HAS_EXPIRED';
-    const advice = isClock ? `; check the clocks: this machine has ${new Date().toISOString()}` : '';
+    const advice = isClock
+      ? `; check the clocks: this machine has ${new Date().toISOString()}. If they are right, run "flotilla doctor" on that member`
+      : '';
     throw new CliError(EXIT.unavailable, `cannot join through ${formatHostPort(server)}: ${errorText(error)}${advice}`);
   });
 }

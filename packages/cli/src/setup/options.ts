@@ -18,6 +18,8 @@ export interface SetupOptions {
 
 export interface InitOptions extends SetupOptions {
   readonly clusterName?: string;
+  readonly newCluster?: boolean;
+  readonly repairCa?: boolean;
 }
 
 export interface JoinOptions extends SetupOptions {

@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { type Document, isMap, parseDocument } from 'yaml';
 import { type NodeSettings, resolveSettings } from '@flotilla/node';
-import { EXIT } from '@flotilla/shared';
+import { DATA_FILES, EXIT } from '@flotilla/shared';
 import { readText } from '../certs/files.ts';
 import { CliError } from '../cli-error.ts';
 import { isRoot, SETTINGS_FILE, SYSTEM_DIRECTORY, userDirectory } from '../client/local-node.ts';
@@ -21,6 +21,8 @@ export interface Place {
   readonly dataDir: string;
   /** Whether a node has started with this data directory. */
   readonly hasData: boolean;
+  /** Whether the data directory has a backup, from which the next start creates a cluster. */
+  readonly isRestored: boolean;
   /** Whether systemd runs the node. */
   readonly hasService: boolean;
   /** The user of the service, or null if the files belong to the current user. */
@@ -48,7 +50,9 @@ export function choosePlace(chosen: string | undefined): Place {
         'To replace it, stop it, move its data directory away, and remove its node id from the settings.',
     );
   const hasService = isSystem && hasUnit && existsSync('/run/systemd/system');
-  return { directory, settingsFile, document, dataDir, hasData, hasService, owner: isSystem ? serviceUser() : null };
+  const isRestored = existsSync(join(dataDir, DATA_FILES.restored));
+  const owner = isSystem ? serviceUser() : null;
+  return { directory, settingsFile, document, dataDir, hasData, isRestored, hasService, owner };
 }
 
 function readDocument(file: string): Document {

@@ -84,6 +84,25 @@ it('never changes a node that has run, or one that was set up by hand', async ()
   expect((await init()).stderr).toContain('set up by hand');
 });
 
+it('repeats init after the loss of the data only with --new-cluster', async () => {
+  await init();
+  rmSync(join(directory, 'data'), { recursive: true });
+  const before = files();
+  expect(await init()).toMatchObject({ code: 78, stderr: expect.stringContaining('members remove n1') });
+  expect(files()).toEqual(before);
+  expect(readdirSync(directory)).not.toContain('data');
+  expect((await init('--new-cluster')).code).toBe(0);
+  expect(readdirSync(join(directory, 'data'))).toEqual(['new-cluster']);
+});
+
+it('accepts a restored backup for init, but not for join', async () => {
+  const token = tokenOf(await init());
+  rmSync(join(directory, 'data/new-cluster'));
+  write('data/restored-state', '');
+  expect((await flotilla(['join', `127.0.0.1:${otherPort}`, '--token', token])).stderr).toContain('restored backup');
+  expect((await init()).code).toBe(0);
+});
+
 it('reports a port that is in use before it writes anything', async () => {
   await serve(raftPort, await createAuthority('other', 1));
   expect((await init()).stderr).toMatch(/is in use; .* --raft-port/);

@@ -12,8 +12,9 @@ import { findLocalNode, type LocalNode, localNodeIn, localToken } from '../clien
 import { FLOTILLA } from '../invocation.ts';
 import { VERIFY_TIMEOUT_MS } from '../limits.ts';
 import { oneLine, remark } from '../output/terminal.ts';
+import { AUTHORITY_DATES_FIX, authorityDatesError } from './authority-dates.ts';
 import { shellWord } from './messages.ts';
-import type { Place } from './place.ts';
+import { type Place, readNodeSettings } from './place.ts';
 
 const START_TIMEOUT_MS = 60_000;
 const POLL_MS = 200;
@@ -27,6 +28,8 @@ AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW
 export async function startNode(place: Place, shouldStart: boolean): Promise<ApiClient | null> {
   const node = localNodeIn(place.directory);
   if (node === null) throw new CliError(EXIT.configuration, `${place.settingsFile} lacks apiListen or apiTokensFile`);
+  const datesError = authorityDatesError(readNodeSettings(place.settingsFile));
+  if (datesError !== null) throw new CliError(EXIT.configuration, `${datesError}\n${AUTHORITY_DATES_FIX}`);
   const ca = readFileSync(node.caFile, 'utf8');
   const client = new ApiClient({ servers: [node.server], ca, token: localToken(node) });
   if (place.hasData && (await obstacle(node, ca)) === null) return client;

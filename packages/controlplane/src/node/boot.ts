@@ -2,6 +2,7 @@
  * Turns a data directory, empty or not, into a Raft node that knows its cluster. Opens the store, listens for peers,
  * and forms a new cluster or joins an existing one. There is no timeout; `progress` reports what it is waiting for.
  */
+import { existsSync } from 'node:fs';
 import { join as joinPath } from 'node:path';
 import {
   formCluster,
@@ -27,6 +28,13 @@ import { digestEveryCount, featureLevel, joinRetryMs } from '../limits.ts';
 import type { ControlSettings, Credentials, OpenExternalLog } from '../ports.ts';
 import { finishRecovery } from '../recovery/recover.ts';
 import { bootstrapFromRestored } from '../recovery/restore.ts';
+import {
+  assertMayCreateCluster,
+  assertNotSecondCluster,
+  assertOnlyRestoredNode,
+  removeNewClusterMark,
+  watchForSurvivors,
+} from '../recovery/second-cluster.ts';
 import { becomeSuccessor, type Successor } from '../recovery/successor.ts';
 import { requestJoin } from '../rpc/node-call.ts';
 import { nodeTlsOf } from '../rpc/node-tls.ts';
@@ -55,6 +63,8 @@ export interface BootOptions {
   readonly activeIndex: () => Promise<Index>;
   /** Set if the log is in an external store. */
   readonly openLog: OpenExternalLog | undefined;
+  /** Called if the node turns out to be a second cluster after it has opened. */
+  readonly onFatal: (error: Error) => void;
 }
 
 export class Boot {
@@ -64,6 +74,7 @@ export class Boot {
   readonly #metrics: RaftMetrics;
   readonly #activeIndex: () => Promise<Index>;
   readonly #openLog: OpenExternalLog | undefined;
+  readonly #onFatal: (error: Error) => void;
   readonly #abort = new AbortController();
   #storage: LevelStorage | null = null;
   #transport: TcpTransport | null = null;
@@ -73,13 +84,14 @@ export class Boot {
   /** True if the disk has no cluster data yet, so there is no state to wait for. */
   unformed = false;
 
-  constructor(settings: ControlSettings, { log, metrics, activeIndex, openLog }: BootOptions) {
+  constructor(settings: ControlSettings, { log, metrics, activeIndex, openLog, onFatal }: BootOptions) {
     this.#settings = settings;
     this.#credentials = settings;
     this.#log = log;
     this.#metrics = metrics;
     this.#activeIndex = activeIndex;
     this.#openLog = openLog;
+    this.#onFatal = onFatal;
   }
 
   get raftAddress(): HostPort {
@@ -89,7 +101,9 @@ export class Boot {
   /** Returns null if it was aborted, after closing everything that it had opened. */
   async open(api: string): Promise<Opened | null> {
     try {
-      return await this.#open(api);
+      const opened = await this.#open(api);
+      removeNewClusterMark(this.#settings.dataDir);
+      return opened;
     } catch (error) {
       await this.#transport?.close();
       await this.#storage?.close();
@@ -115,10 +129,14 @@ export class Boot {
     this.progress = 'opening the store';
     if (finishRecovery(settings.dataDir))
       this.#log.info({ dataDir: settings.dataDir }, 'completed an interrupted recovery');
-    if (await bootstrapFromRestored(settings.dataDir, settings.nodeId))
-      this.#log.info({ dataDir: settings.dataDir }, 'created a new cluster from a backup');
+    assertNotSecondCluster(settings.dataDir);
+    const restored = await bootstrapFromRestored(settings.dataDir, settings.nodeId);
+    if (restored !== null) this.#log.info({ dataDir: settings.dataDir }, 'created a new cluster from a backup');
     const successor = await becomeSuccessor(settings.dataDir, this.#log);
-    const storage = (this.#storage = new LevelStorage({ directory: joinPath(settings.dataDir, 'raft') }));
+    const directory = joinPath(settings.dataDir, 'raft');
+    // Refuse before the store is created, because `flotilla join` and `restore` do not touch a directory that has one.
+    if (this.#openLog === undefined && !existsSync(directory)) assertMayCreateCluster(settings);
+    const storage = (this.#storage = new LevelStorage({ directory }));
     const recovered = await storage.open();
     this.unformed = recovered.identity === null;
     // Wait for the proxy threads before listening: once peers learn this node's cluster ID, they expect a working
@@ -127,6 +145,7 @@ export class Boot {
     const replica = await replicaOf({ storage, recovered, name: settings.nodeId });
     if (this.#openLog !== undefined)
       return this.#openExternal(this.#openLog, { api, replica, storage, recovered, activeIndex, successor });
+    if (this.unformed && recovered.faults.length === 0) assertMayCreateCluster(settings);
     const transport = (this.#transport = this.#createTransport(replica));
     await whenAddressExists(
       () => transport.listen(),
@@ -136,6 +155,7 @@ export class Boot {
     const raftAddress = formatHostPort(settings.raftAdvertise ?? this.raftAddress);
     const learnedAddresses = new Map(successor === null ? [] : addressesOf(successor));
     rejectExternalStoreData(recovered);
+    if (restored !== null) await assertOnlyRestoredNode({ settings, transport, recovered }, restored.raftAddresses);
     const peers =
       recovered.identity === null
         ? await this.#firstContacts({ api, raft: raftAddress, replica, learnedAddresses })
@@ -150,6 +170,7 @@ export class Boot {
       logger: this.#log,
       signal: this.#abort.signal,
     });
+    watchForSurvivors({ settings, transport, recovered: formed }, this.#onFatal);
     this.progress = 'reading the state';
     const known = withCommitted(formed, activeIndex);
     const machine = this.#createMachine();

@@ -8,12 +8,11 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { RaftError } from '@flotilla/raft';
-import { errorText } from '@flotilla/shared';
+import { DATA_FILES, errorText } from '@flotilla/shared';
 import { clusterIdBytes, incarnationBytes } from '../limits.ts';
 import { type Backup, captureState, checkState, ClusterStateMachine, restoreBackup } from '../state-machine/index.ts';
 import { removeMembers, writeStore } from './recover.ts';
 
-const RESTORED_FILE = 'restored-state';
 const HINT = 'The restore was interrupted; empty this directory and run flotilla restore again';
 const EMPTY_CONF = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
@@ -27,15 +26,20 @@ export function restoreInto(dataDir: string, backup: Backup): void {
   const parts: Uint8Array[] = [Buffer.from(`${JSON.stringify({ index: state.meta.index, digest, sizeBytes })}\n`)];
   for (const slice of slices) parts.push(Uint8Array.from(slice));
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
-  writeFileSync(join(dataDir, RESTORED_FILE), Buffer.concat(parts), { mode: 0o600, flush: true });
+  writeFileSync(join(dataDir, DATA_FILES.restored), Buffer.concat(parts), { mode: 0o600, flush: true });
 }
 
 /**
- * Bootstraps a single-node store from restored state, and returns false if the directory has none. Safe to interrupt.
+ * Bootstraps a single-node store from restored state, and returns the addresses of the members in the backup, or null
+ * if the directory has no such state. Safe to interrupt.
  */
-export async function bootstrapFromRestored(dataDir: string, nodeId: string): Promise<boolean> {
-  const file = join(dataDir, RESTORED_FILE);
-  if (!existsSync(file)) return false;
+export async function bootstrapFromRestored(
+  dataDir: string,
+  nodeId: string,
+): Promise<{ readonly raftAddresses: readonly string[] } | null> {
+  const file = join(dataDir, DATA_FILES.restored);
+  if (!existsSync(file)) return null;
+  const raftAddresses: string[] = [];
   const store = join(dataDir, 'raft');
   if (!existsSync(store)) {
     const machine = await readState(file).catch((error: unknown) => {
@@ -43,6 +47,7 @@ export async function bootstrapFromRestored(dataDir: string, nodeId: string): Pr
     });
     const { index } = machine.state.meta;
     const removed = [...machine.state.members.keys()].sort();
+    for (const [, { raft }] of machine.state.members.entries()) raftAddresses.push(raft);
     const last = removeMembers(machine, { removed, term: 1, index, author: 'flotilla restore' });
     const replica = `${nodeId}#${randomBytes(incarnationBytes).toString('hex')}`;
     const clusterId = randomBytes(clusterIdBytes).toString('hex');
@@ -53,7 +58,7 @@ export async function bootstrapFromRestored(dataDir: string, nodeId: string): Pr
   }
   // The store now has the state, and the file may contain secrets.
   rmSync(file);
-  return true;
+  return { raftAddresses };
 }
 
 async function readState(file: string): Promise<ClusterStateMachine> {

@@ -17,6 +17,8 @@ import type { RefusalCode, TransportTls } from './options.ts';
 import { certificateNames, listener, renewListener } from './tls.ts';
 
 export interface IncomingHandlers {
+  /** Called first after authentication, also if the peer expects another replica of this node. False rejects it. */
+  screen(hello: Hello): boolean;
   /** Called after authentication. Returns null to accept the connection, or a code to reject it. */
   admit(hello: Hello): RefusalCode | null;
   /** Takes ownership of an accepted connection and handles all further frames. */
@@ -128,6 +130,13 @@ class PendingHandshake {
     else throw new FormatError(`frame ${type} during the handshake`);
   }
 
+  #mismatch(hello: Hello): { readonly code: RefusalCode; readonly detail: string } | null {
+    const { clusterId, replica } = this.#local;
+    if (hello.clusterId !== '' && clusterId !== '' && hello.clusterId !== clusterId)
+      return { code: 'WRONG_CLUSTER', detail: `cluster id ${hello.clusterId}` };
+    return hello.to === '' || hello.to === replica ? null : { code: 'WRONG_PEER', detail: `it expects ${hello.to}` };
+  }
+
   #challenge(payload: Buffer): void {
     const hello = readHello(payload);
     const { clusterName, clusterId, replica, random } = this.#local;
@@ -136,16 +145,17 @@ class PendingHandshake {
       return this.#refuse('VERSION', hello.from, `it supports versions ${hello.versionMin} to ${hello.versionMax}`);
     }
     if (hello.clusterName !== clusterName) return this.#refuse('WRONG_CLUSTER', hello.from, hello.clusterName);
-    if (hello.clusterId !== '' && clusterId !== '' && hello.clusterId !== clusterId) {
-      return this.#refuse('WRONG_CLUSTER', hello.from, `cluster id ${hello.clusterId}`);
-    }
-    if (hello.to !== '' && hello.to !== replica)
-      return this.#refuse('WRONG_PEER', hello.from, `it expects ${hello.to}`);
+    const mismatch = this.#mismatch(hello);
+    if (mismatch !== null && replicaName(hello.to) !== replicaName(replica))
+      return this.#refuse(mismatch.code, hello.from, mismatch.detail);
+    // A peer that expects another replica of this node is evidence of a lost disk, but only once it has proved the
+    // secret. It sends that proof only to the identity that it expects, and is refused afterwards.
+    const identity = mismatch === null ? { clusterId, replica } : { clusterId: hello.clusterId, replica: hello.to };
     this.#hello = hello;
     this.#helloBytes = Buffer.from(payload);
     const writer = new ByteWriter(256);
     const nonce = random.bytes(NONCE_BYTES);
-    writeChallenge(writer, { version, clusterName, clusterId, replica, features: FEATURES, nonce });
+    writeChallenge(writer, { version, clusterName, ...identity, features: FEATURES, nonce });
     this.#challengeBytes = writer.done();
     this.#connection.send(FrameType.challenge, (frame) => frame.raw(this.#challengeBytes));
   }
@@ -161,7 +171,10 @@ class PendingHandshake {
     if (hello.from === replica && hello.channel !== 'formation') {
       return this.#refuse('IDENTITY_IN_USE', hello.from, 'it has the identity of this node');
     }
-    const refused = this.#handlers.admit(hello);
+    const isWelcome = this.#handlers.screen(hello);
+    const mismatch = this.#mismatch(hello);
+    if (mismatch !== null) return this.#refuse(mismatch.code, hello.from, mismatch.detail);
+    const refused = isWelcome ? this.#handlers.admit(hello) : 'BUSY';
     if (refused !== null) return this.#refuse(refused, hello.from, hello.channel);
     this.#finish();
     this.#connection.features = hello.features;

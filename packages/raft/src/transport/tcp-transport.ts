@@ -53,6 +53,7 @@ export class TcpTransport implements Transport {
   #formation: (() => FormationState) | null = null;
   /** Peers that have announced that they are busy. Their connections do not time out meanwhile. */
   readonly #busyUntilMs = new Map<ReplicaId, number>();
+  #screen: (hello: Hello) => boolean = () => true;
   #port = 0;
   #listening: Promise<void> | null = null;
   #watch: TimerHandle | null = null;
@@ -77,6 +78,7 @@ export class TcpTransport implements Transport {
       refusals: new Refusals(options.logger ?? silentLogger, this.#metrics, clock.nowMs),
     };
     this.#incoming = new Incoming(this.#local, {
+      screen: (hello) => this.#screen(hello),
       admit: (hello) => this.#admit(hello),
       accepted: (connection, hello) => this.#accept(connection, hello),
     });
@@ -141,6 +143,11 @@ export class TcpTransport implements Transport {
   /** Sets the source of the state that is returned to formation requests. */
   answerFormation(state: () => FormationState): void {
     this.#formation = state;
+  }
+
+  /** Sets a check of each authenticated peer, including those that expect another replica of this node. */
+  screenPeers(accepts: (hello: Hello) => boolean): void {
+    this.#screen = accepts;
   }
 
   async start(handlers: TransportHandlers): Promise<void> {

@@ -1,6 +1,9 @@
 /** Tests join tokens and the admission of machines through the API of a cluster of two nodes. */
 import { createHash } from 'node:crypto';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { DATA_FILES } from '@flotilla/shared';
 import { CERTIFICATE_ONE, waitFor } from '@flotilla/shared/testing';
 import { restoreBackup } from '../../state-machine/index.ts';
 import { TestCluster, type TestNode, testToken } from '../../testing/index.ts';
@@ -26,6 +29,8 @@ const refusal = async (secret: string, more = {}, node = n2): Promise<string> =>
 };
 
 beforeAll(async () => {
+  mkdirSync(join(cluster.directory, 'n1'));
+  writeFileSync(join(cluster.directory, 'n1', DATA_FILES.newCluster), '');
   [n1] = (await cluster.start(1)) as [TestNode];
   await waitFor('the feature level of join tokens', () => create());
   n2 = await cluster.join('n2', n1, { initialJoinToken: null, joinToken: 'admin-token' });

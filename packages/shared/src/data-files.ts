@@ -1,0 +1,10 @@
+/** The files in a data directory that decide whether a node may create a cluster. Commands and nodes both use them. */
+
+export const DATA_FILES = {
+  /** Written by `flotilla init`, and removed by the node once it belongs to a cluster. */
+  newCluster: 'new-cluster',
+  /** Written by `flotilla restore`, and turned into a store at the next start. */
+  restored: 'restored-state',
+  /** Contains the reason why the node must not start. It is inside the store, so that it is moved away with it. */
+  secondCluster: 'raft/second-cluster',
+} as const;
