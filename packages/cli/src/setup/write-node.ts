@@ -1,8 +1,26 @@
 /**
  * Writes the credentials and settings of a new node. The settings are replaced last and atomically, so an interrupted
  * run leaves no node that could start, and can be repeated.
+ *
+ * The service can create links in its directory, so files are changed through descriptors, and its links are refused.
  */
-import { chmodSync, chownSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  closeSync,
+  constants,
+  existsSync,
+  fchmodSync,
+  fchownSync,
+  fsyncSync,
+  lstatSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import type { SettingKey } from '@flotilla/node';
 import { EXIT, errorText } from '@flotilla/shared';
@@ -14,6 +32,8 @@ import { type Place, readNodeSettings } from './place.ts';
 const PUBLIC_MODE = 0o644;
 /** Other users need the settings and the CA certificate to reach the node with their own tokens. */
 const DIRECTORY_MODE = 0o755;
+/** The group may create files. With the sticky bit, a user may replace only its own. */
+const SERVICE_DIRECTORY_MODE = 0o1775;
 
 const SECRET_SETTINGS: readonly SettingKey[] = ['apiTokens', 'joinToken', 'key', 'clusterSecret', 'storePassword'];
 
@@ -42,7 +62,7 @@ export function writeNode(place: Place, values: SettingValues, credentials: Cred
 }
 
 /** Keeps the other settings and the comments. Changes nothing if a node would reject the result. */
-export function writeSettings({ document, settingsFile }: Place, values: SettingValues): void {
+export function writeSettings({ directory, document, settingsFile, owner }: Place, values: SettingValues): void {
   for (const [key, value] of Object.entries(values)) {
     if (value !== null) document.set(key, value);
     else if (document.has(key)) document.delete(key);
@@ -60,15 +80,47 @@ export function writeSettings({ document, settingsFile }: Place, values: Setting
       rmSync(temporary, { force: true });
     }
   });
+  if (owner !== null) writing(directory, () => shareWithService(directory, owner.gid));
+}
+
+/** Lets the service replace its credentials. The files that it must not replace have to exist first. */
+function shareWithService(directory: string, gid: number): void {
+  // systemd reads this file as root.
+  const variables = join(directory, 'node.env');
+  const found = lstatSync(variables, { throwIfNoEntry: false });
+  if (found === undefined) renameSync(writeTemporary(variables, '', SECRET_MODE), variables);
+  else if (found.uid !== 0)
+    throw new CliError(
+      EXIT.configuration,
+      `${variables} must belong to root; check or remove it, and repeat the command`,
+    );
+  chownSync(directory, 0, gid);
+  chmodSync(directory, SERVICE_DIRECTORY_MODE);
+}
+
+/** Returns null if the file does not exist. Throws if it is a special file, or a link of another user. */
+function readCredential(path: string): string | null {
+  const found = lstatSync(path, { throwIfNoEntry: false });
+  if (found === undefined) return null;
+  if (found.isSymbolicLink() && found.uid === process.getuid?.())
+    return existsSync(path) ? readFileSync(path, 'utf8') : null;
+  if (!found.isFile())
+    throw new CliError(EXIT.disk, `${path} is not a regular file; remove it, and repeat the command`);
+  const file = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  try {
+    return readFileSync(file, 'utf8');
+  } finally {
+    closeSync(file);
+  }
 }
 
 function writeCredential({ directory, owner }: Place, path: string, text: string, isSecret: boolean): void {
   // The mode is set separately, because a strict umask would lock the service out.
   if (mkdirSync(directory, { recursive: true }) !== undefined) chmodSync(directory, DIRECTORY_MODE);
-  const temporary = writeTemporary(path, text, isSecret ? SECRET_MODE : PUBLIC_MODE);
-  if (isSecret && owner !== null) chownSync(temporary, owner.uid, owner.gid);
+  const previous = readCredential(path);
+  const temporary = writeTemporary(path, text, isSecret ? SECRET_MODE : PUBLIC_MODE, owner);
   // An existing key may be the only one that can decrypt a backup.
-  if (existsSync(path) && readFileSync(path, 'utf8') !== text) {
+  if (previous !== null && previous !== text) {
     const aside = `${path}.old-${Date.now()}`;
     renameSync(path, aside);
     remark(`kept the previous ${path} as ${aside}`);
@@ -76,12 +128,19 @@ function writeCredential({ directory, owner }: Place, path: string, text: string
   renameSync(temporary, path);
 }
 
-function writeTemporary(path: string, text: string, mode: number): string {
+function writeTemporary(path: string, text: string, mode: number, owner: Place['owner'] = null): string {
   const temporary = `${path}.new`;
   // A leftover could be world-readable or a symbolic link.
   rmSync(temporary, { force: true });
-  writeFileSync(temporary, text, { mode, flag: 'wx', flush: true });
-  chmodSync(temporary, mode);
+  const file = openSync(temporary, 'wx', mode);
+  try {
+    writeFileSync(file, text);
+    fchmodSync(file, mode);
+    if (owner !== null) fchownSync(file, owner.uid, owner.gid);
+    fsyncSync(file);
+  } finally {
+    closeSync(file);
+  }
   return temporary;
 }
 
