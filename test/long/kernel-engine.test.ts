@@ -151,6 +151,15 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     expectUnbroken(report, opened);
   }
 
+  async function surviveStoppedNode(): Promise<void> {
+    const end = await open();
+    const node = cluster.node(await cluster.holder(V4));
+    await node.end();
+    node.start();
+    await cluster.settled();
+    expectUnbroken(await end(), opened);
+  }
+
   async function survivePowerLoss(): Promise<void> {
     const end = await open();
     const holder = await cluster.holder(V4);
@@ -334,6 +343,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
   }, async () => {
     await countConnectionsAndBytes();
     await surviveKilledNode();
+    await surviveStoppedNode();
     await survivePowerLoss();
     await serveHolderThroughItsProxy();
     await resetConnectionsOnMaintenance();

@@ -13,6 +13,7 @@ import { parse } from 'yaml';
 import { IS_RELEASE_RUN, waitFor } from '@flotilla/shared/testing';
 import { REPOSITORY } from '../harness/process.ts';
 import { buildMachineImage, docker, Machine } from './machine.ts';
+import { expectRootToIgnoreLinks, expectToReplaceOnlyCredentials, maintainHolder } from './maintenance.ts';
 import { ACME_OPTIONS, SITE, SiteNetwork } from './site-network.ts';
 import { COMMIT, copySources, FINAL_VERSION, STRAY_FILE, VERSION } from './sources.ts';
 
@@ -63,6 +64,7 @@ async function buildRelease(): Promise<void> {
   ];
   const [npm = '', debian = '', image = '', chart = ''] = (await run('sh', command, options)).stdout.split('\n');
   files = { npm, debian, image, chart };
+  await copyAsNextVersion();
   // Run lintian in the background, because it takes as long as many other tests together.
   lintianOutput = run('lintian', ['--fail-on', 'none', ...LINTIAN_OPTIONS, debian], options).then(
     (result) => result.stdout,
@@ -241,7 +243,6 @@ describe.skipIf(!hasTools)('the Debian package', () => {
 
   async function upgradeKeepingData(): Promise<void> {
     const [before, revision] = [await show('MainPID'), await inContainer('flotilla get config | head -n 1')];
-    await copyAsNextVersion();
     expect(await install('next/*.deb')).toMatch(/^flotilla: in service$/m);
     expect(await show('MainPID')).not.toBe(before);
     expect(await inContainer('flotilla get config | head -n 1')).toBe(revision);
@@ -332,10 +333,16 @@ describe.skipIf(!hasTools)('three machines with the Debian package', () => {
     });
   }
 
+  /** With the default lease, a saturated machine can renew too late, which breaks open requests. */
+  async function preferFirstMachine(): Promise<void> {
+    await second.run(
+      `flotilla get config | sed 's/prefer: \\[\\]/prefer: [n1]/; s/leaseMs: .*/leaseMs: 8000/' > /run/cluster.yaml`,
+    );
+    await second.run('flotilla apply --yes /run/cluster.yaml');
+  }
+
   async function losePowerOfFirstMachine(): Promise<void> {
     const via = await Promise.all(network.nodes.map(async (node) => `/page via ${await network.addressOf(node)}`));
-    await second.run(`flotilla get config | sed 's/prefer: \\[\\]/prefer: [n1]/' > /run/cluster.yaml`);
-    await second.run('flotilla apply --yes /run/cluster.yaml');
     await waitFor('n1 to serve the virtual address', async () => (await getPage()) === via[0], { everyMs: 300 });
     await first.losePower();
     expect(via.slice(1)).toContain(await waitFor('another node to serve the site', getPage, { everyMs: 300 }));
@@ -345,12 +352,16 @@ describe.skipIf(!hasTools)('three machines with the Debian package', () => {
       await network.curl(`--resolve ${SITE}:443:${await network.addressOf(node)} https://${SITE}/page`);
   }
 
-  it('forms a cluster with init, join and expose, whose HTTPS site survives the loss of a machine', {
+  it('forms a cluster with init, join and expose, whose HTTPS site survives maintenance and the loss of a machine', {
     timeout: SCENARIO_TIMEOUT_MS,
   }, async () => {
+    await expectRootToIgnoreLinks(first);
     await formCluster();
+    for (const node of [first, second]) await expectToReplaceOnlyCredentials(node);
     await exposeSite();
     await expectHealthyReports();
+    await preferFirstMachine();
+    await maintainHolder(network);
     await losePowerOfFirstMachine();
   });
 });

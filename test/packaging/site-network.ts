@@ -2,7 +2,7 @@
  * An isolated network with three fresh machines. A fourth one is the rest of the world: it runs the backend, the client,
  * and Pebble as the CA. On it, the name of the site resolves to the virtual address.
  */
-import { writeFileSync } from 'node:fs';
+import { copyFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { TestAuthority } from '@flotilla/dataplane/testing';
 import { waitFor } from '@flotilla/shared/testing';
@@ -13,8 +13,7 @@ export const SITE = 'shop.example.com';
 export const ACME_OPTIONS = '--acme-directory https://world:14000/dir --acme-ca /packages/pebble-ca.pem';
 
 const NETWORK = 'flotilla-test-site';
-const BACKEND = `http.createServer((request, response) =>
-  response.end(request.url + " via " + request.socket.remoteAddress)).listen(3000, "0.0.0.0")`;
+const BACKEND = new URL('../harness/open-requests-agent.ts', import.meta.url);
 const PEBBLE_SETTINGS = {
   listenAddress: '0.0.0.0:14000',
   managementListenAddress: '0.0.0.0:15000',
@@ -43,8 +42,9 @@ export class SiteNetwork {
     const world = [...options, '--network-alias=world', `--add-host=${SITE}:${this.virtualIp}`];
     await Promise.all(this.#machines.map((each) => each.boot(directory, each === this.#world ? world : options)));
     this.backend = `${await this.addressOf(this.#world)}:3000`;
-    await this.#world.run(`systemd-run node -e '${BACKEND}'`);
     await this.#startPebble(directory);
+    copyFileSync(BACKEND, join(directory, 'backend.mts'));
+    await this.#world.run('systemd-run --setenv NODE_EXTRA_CA_CERTS=/run/root.pem node /packages/backend.mts');
     await waitFor('the backend', () => this.#world.run(`curl --silent http://${this.backend}/`));
   }
 

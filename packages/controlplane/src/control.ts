@@ -17,7 +17,7 @@ import { coreRoutes } from './api/routes/index.ts';
 import { createServer, type CallRecord, renewCertificate } from './api/server.ts';
 import { FEATURES } from './features/index.ts';
 import { WatchHub } from './host/watch-hub.ts';
-import { apiCloseMs, expiryWarnEveryMs, threadReportTimeoutMs } from './limits.ts';
+import { apiCloseMs, closeAfterDrainMs, expiryWarnEveryMs, threadReportTimeoutMs } from './limits.ts';
 import { ControlMetrics } from './metrics/control-metrics.ts';
 import { Boot } from './node/boot.ts';
 import type { FeatureHooks } from './node/feature-hooks.ts';
@@ -62,6 +62,7 @@ class Control implements ControlHandle {
   #server: FastifyInstance | null = null;
   #opening: Promise<void> = Promise.resolve();
   #closed: Promise<void> | null = null;
+  #isWithdrawn = false;
   #apiUrl = '';
   #expiry: NodeJS.Timeout | undefined;
 
@@ -171,6 +172,7 @@ class Control implements ControlHandle {
   }
 
   async withdraw(onWait: (waitMs: number) => void): Promise<void> {
+    this.#isWithdrawn = true;
     const hooks = this.#node.gate.member?.hooks ?? [];
     await Promise.all(hooks.flatMap((feature) => feature.withdraw?.(onWait) ?? []));
   }
@@ -238,8 +240,21 @@ class Control implements ControlHandle {
   }
 
   async #close(deadlineMs: number): Promise<void> {
-    const timer = new Promise<void>((resolve) => void setTimeout(resolve, deadlineMs).unref());
+    const timer = pause(deadlineMs + (this.#isWithdrawn ? closeAfterDrainMs : 0));
+    if (this.#isWithdrawn) await Promise.race([this.#outlastConnections(deadlineMs), timer]);
     await Promise.race([this.#closeAll(), timer]);
+  }
+
+  /**
+   * Peers forward the packets of open connections only to a live member. The order is enforced here because the
+   * supervisor keeps its old code after an upgrade in place.
+   */
+  async #outlastConnections(deadlineMs: number): Promise<void> {
+    const { member } = this.#node.gate;
+    if (member === null) return;
+    const endMs = performance.now() + deadlineMs;
+    await this.#publisher.whenThreadsEnded();
+    await Promise.all(member.hooks.flatMap((feature) => feature.flush?.(endMs - performance.now()) ?? []));
   }
 
   async #closeAll(): Promise<void> {

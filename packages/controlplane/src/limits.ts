@@ -172,6 +172,8 @@ export const shareWindowMs = 60_000;
 export const shareFirstSampleMs = 250;
 /** Grace period for API requests in flight when the node stops. */
 export const apiCloseMs = 1_000;
+/** The time to transfer leadership and close the log if open connections have used up the drain deadline. */
+export const closeAfterDrainMs = 2_000;
 export const joinRetryMs = 1_000;
 /**
  * How often a node that cannot reach its cluster searches for it, when it first logs this, and how often it logs it

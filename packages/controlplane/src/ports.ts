@@ -189,6 +189,9 @@ export interface ControlHandle {
    * time.
    */
   withdraw(onWait: (waitMs: number) => void): Promise<void>;
-  /** Transfers leadership and stops all components in reverse order. Idempotent; resolves within `deadlineMs`. */
+  /**
+   * Transfers leadership and stops all components in reverse order. Idempotent; resolves within `deadlineMs`. After
+   * `withdraw`, it first waits for the proxy threads to end, and may take `closeAfterDrainMs` longer.
+   */
   close(options: { readonly deadlineMs: number }): Promise<void>;
 }

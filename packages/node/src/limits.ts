@@ -25,7 +25,7 @@ export const FORGET_AFTER_MAX_MS = 90 * 86_400_000;
 export const SNAPSHOT_EVERY_MIN_COUNT = 50;
 export const SNAPSHOT_EVERY_MAX_COUNT = 20_000;
 
-/** The shutdown deadline when only the control thread restarts. Traffic does not wait for it. */
+/** The time that the control thread gets to close: after the proxy threads, or when it restarts alone. */
 export const CONTROL_CLOSE_MS = 2_000;
 /** Threads that are still running this long after the drain deadline are terminated. */
 export const STOP_GRACE_MS = 600;

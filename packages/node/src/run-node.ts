@@ -9,7 +9,7 @@ import { dataDirError, tightenDataDir } from './data-dir.ts';
 import { type IssueCertificate, renewDaily, withOwnCertificate } from './own-certificate.ts';
 import { removePidFile, writePidFile } from './pid-file.ts';
 import { renewalError } from './settings/certificates.ts';
-import { STOP_GRACE_MS, WITHDRAW_MAX_MS } from './limits.ts';
+import { CONTROL_CLOSE_MS, STOP_GRACE_MS, WITHDRAW_MAX_MS } from './limits.ts';
 import { type ServiceManager, serviceManagerOf } from './service-manager/service-manager.ts';
 import type { ResolvedSettings } from './settings/resolve.ts';
 import type { NodeSettings } from './settings/types.ts';
@@ -39,7 +39,7 @@ function superviseUntilStopped(
   logStart(settings, log);
   restrictPermissions(settings, log);
   const manager = serviceManagerOf(process.env, log);
-  const stopMaxMs = settings.drainMs + WITHDRAW_MAX_MS + STOP_GRACE_MS;
+  const stopMaxMs = settings.drainMs + WITHDRAW_MAX_MS + CONTROL_CLOSE_MS + STOP_GRACE_MS;
   return new Promise((settle) => {
     /** The exit code of the shutdown in progress, or null if the node is not stopping. */
     let stopCode: number | null = null;

@@ -79,6 +79,8 @@ export class SteeringAgent {
         return this.#pendingRequests.get(message.id)?.(message.memory);
       case 'closing':
         return void Promise.resolve(parts?.addresses.closing()).then(() => this.#options.send({ type: 'closed' }));
+      case 'flush':
+        return void Promise.resolve(parts?.addresses.flush()).then(() => this.#options.send({ type: 'flushed' }));
     }
   }
 

@@ -54,6 +54,8 @@ export interface MemberHooks {
 
   /** Moves clients to other nodes before a shutdown. Calls `onWait` at once if that will take time. */
   readonly withdraw?: (onWait: (waitMs: number) => void) => Promise<void>;
+  /** Called in a shutdown when the proxy threads have ended. Waits until clients have received their last data. */
+  readonly flush?: (withinMs: number) => Promise<void>;
   /** The first step of closing. All other features are still running, and commands can still be proposed. */
   readonly stop?: () => Promise<void>;
   /** The second step of closing: cancels timers and pending work. */

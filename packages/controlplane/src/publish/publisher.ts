@@ -253,6 +253,10 @@ export class Publisher {
     return (await this.#stats.refresh(timeoutMs)) ? this.#stats.current() : null;
   }
 
+  async whenThreadsEnded(): Promise<void> {
+    await Promise.all(Array.from(this.#links.values(), ({ ended }) => ended));
+  }
+
   close(): void {
     for (const link of this.#links.values()) link.close();
     this.#links.clear();

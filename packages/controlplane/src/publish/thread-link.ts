@@ -45,6 +45,8 @@ export class ThreadLink {
   drained: number | null = null;
   /** Resolves when the thread has reported its position or has exited. */
   readonly reported: Promise<void>;
+  /** Resolves when the thread has closed its port or has exited. */
+  readonly ended: Promise<void>;
   #onReported: () => void = () => undefined;
   readonly #port: MessagePort;
   #closed = false;
@@ -53,6 +55,7 @@ export class ThreadLink {
     this.threadId = threadId;
     this.#port = port;
     this.reported = new Promise((resolve) => (this.#onReported = resolve));
+    this.ended = new Promise((resolve) => port.once('close', resolve));
     port.on('message', (message: ProxyToControl) => events.onMessage(this, message));
     port.on('close', () => {
       this.#closed = true;

@@ -73,9 +73,13 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
   }
 
   get isEnding(): boolean {
+    return this.#endsItself || this.accepted.listener.closing();
+  }
+
+  get #endsItself(): boolean {
     // Requests that the client sent before its FIN still get responses.
     const clientIsDone = this.#clientEnded && this.#rest === null && !this.#isPipelined;
-    return this.#draining || clientIsDone || this.accepted.listener.closing();
+    return this.#draining || clientIsDone;
   }
 
   idle(): boolean {
@@ -119,8 +123,9 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     }
     this.#state = STATE.head;
     if (this.#processing) return;
+    // A drain that began during the response leaves the connection open: the client was told that it can reuse it.
     if (this.#rest !== null) this.#processRest();
-    else if (this.isEnding) this.#startClosing();
+    else if (this.#endsItself) this.#startClosing();
     if (this.#state === STATE.head) this.resumeReading();
   }
 

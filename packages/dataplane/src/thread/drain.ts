@@ -31,9 +31,11 @@ export class Drain {
 
   /** Starts a drain, or replaces its deadline. Pass `onStopped` to stop the thread once no connections remain. */
   begin(deadlineMs: number, onStopped: ((cutCount: number) => void) | null): void {
+    // A drain through the API must not move the deadline of a shutdown, after which the thread is terminated.
+    if (this.stopping && onStopped === null) return;
     this.#cancel();
     this.active = true;
-    this.#onStopped = onStopped ?? this.#onStopped;
+    this.#onStopped = onStopped;
     const { timers } = this.#context;
     const check: Timer = timers.after(0, () => {
       if (this.#listeners.connectionCount() === 0) this.#finish(0);

@@ -147,6 +147,31 @@ describe('drain', () => {
     await waitFor('keep-alive again', async () => !(await closes()));
   });
 
+  test('serves one more request on a connection whose response began before the drain', async () => {
+    const threads = proxy();
+    const [port = 0] = await freePorts(1);
+    let end: (() => void) | undefined;
+    const streaming = await backend('streaming', (request, response) => {
+      if (request.url !== '/slow') return void response.end('second');
+      response.write('first');
+      end = () => response.end();
+    });
+    await threads.apply(webSnapshot(1, port, [streaming]));
+    const socket = connect(port, '127.0.0.1');
+    let received = '';
+    socket.on('data', (chunk: Buffer) => {
+      received += chunk.toString();
+      if (received.endsWith('first\r\n0\r\n\r\n')) socket.write('GET / HTTP/1.1\r\nHost: a\r\n\r\n');
+    });
+    socket.write('GET /slow HTTP/1.1\r\nHost: a\r\n\r\n');
+    await once(socket, 'data');
+    threads.threads[0]!.send({ type: 'drain', draining: true, deadlineMs: 60_000 });
+    await threads.threads[0]!.stats();
+    end?.();
+    await once(socket, 'close');
+    expect(received).toMatch(/first[^]*connection: close[^]*second/i);
+  });
+
   test('destroys and counts the connections that remain at the drain deadline', async () => {
     const threads = proxy();
     const [port = 0] = await freePorts(1);

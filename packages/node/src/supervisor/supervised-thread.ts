@@ -82,14 +82,14 @@ export class SupervisedThread {
   /**
    * Asks the thread to exit within `deadlineMs`, and terminates it after a grace period. Resolves when it has exited.
    */
-  async stop(deadlineMs: number): Promise<void> {
+  async stop(deadlineMs: number, extraGraceMs = 0): Promise<void> {
     this.#stopping = true;
     if (this.#timer !== null) clearTimeout(this.#timer);
     const worker = this.#worker;
     if (worker === null) return;
     const gone = new Promise<void>((settle) => worker.once('exit', () => settle()));
     worker.postMessage({ type: 'stop', deadlineMs });
-    const limit = setTimeout(() => void worker.terminate(), deadlineMs + STOP_GRACE_MS);
+    const limit = setTimeout(() => void worker.terminate(), deadlineMs + STOP_GRACE_MS + extraGraceMs);
     await gone;
     clearTimeout(limit);
   }

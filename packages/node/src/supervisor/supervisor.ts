@@ -153,7 +153,9 @@ export class Supervisor {
 
   async #end(deadlineMs: number): Promise<void> {
     await this.#withdraw();
-    await Promise.all([...this.#proxies, this.#control].map((thread) => thread.stop(deadlineMs)));
+    const proxies = this.#proxies.map((thread) => thread.stop(deadlineMs));
+    // The control thread waits for the proxy threads before it closes, so it needs time beyond their deadline.
+    await Promise.all([...proxies, this.#control.stop(deadlineMs, CONTROL_CLOSE_MS)]);
   }
 
   /** Steers new clients to other nodes before any connection is closed. */

@@ -92,6 +92,8 @@ export type ToSteering =
   | { readonly type: 'answer'; readonly id: number; readonly memory: FlowSyncResult }
   /** Listeners are closing. New connections to a released address must retry, so that they reach its new holder. */
   | { readonly type: 'closing' }
+  /** The proxy has closed all connections. The response is `flushed`. */
+  | { readonly type: 'flush' }
   /** The node is stopping: remove all addresses and rules, then exit. */
   | { readonly type: 'stop' };
 
@@ -136,6 +138,8 @@ export type FromSteering =
   | { readonly type: 'recalled'; readonly id: number; readonly memory: FlowSyncResult }
   /** The response to `closing`: this machine no longer accepts new connections. */
   | { readonly type: 'closed' }
+  /** Clients have acknowledged all data of the closed connections to virtual addresses. */
+  | { readonly type: 'flushed' }
   /** The address of this lease has been removed from the interface. */
   | { readonly type: 'released'; readonly token: number; readonly link: string };
 

@@ -2,9 +2,11 @@
  * The reconciliation loop: decides when a pass runs, and owns the connections to the kernel that passes use. A pass is
  * synchronous and takes well under a millisecond if nothing has changed.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { AddressStatus, SteeringView } from '@flotilla/shared';
 import { isSystemError, type SystemError } from '@flotilla/shared/runtime';
 import type { HeldAddress } from '../hooks/hook-runner.ts';
+import { isFlushing } from '../system/connections.ts';
 import { type Blackhole, EMPTY_MACHINE, type Machine } from '../system/machine.ts';
 import type { NetlinkEvents } from '../system/netlink.ts';
 import { hasNetAdmin, MachineNetwork } from '../system/network.ts';
@@ -13,7 +15,13 @@ import { NftTable } from '../system/nft-table.ts';
 import { readNeighbors, resolveNeighbor } from '../system/rtnetlink.ts';
 import { checkAnnouncements } from './announcer.ts';
 import { anycastIps, type EcmpForwarding, ecmpRules, forwardingOf, type Ring, ringOf } from './ecmp-forwarding.ts';
-import { EVENT_DELAY_MS, HANDOVER_IDLE_MS, HANDOVER_IDLE_WITH_HOOK_MS, PASS_EVERY_MS } from './limits.ts';
+import {
+  EVENT_DELAY_MS,
+  FLUSH_CHECK_MS,
+  HANDOVER_IDLE_MS,
+  HANDOVER_IDLE_WITH_HOOK_MS,
+  PASS_EVERY_MS,
+} from './limits.ts';
 import { routingFor } from './next-hop.ts';
 import { AddressReconciler } from './reconciler.ts';
 
@@ -141,6 +149,18 @@ export class AddressLayer {
     this.#reconciler.closing();
     this.#pass();
     await this.#reconciler.rules.idle();
+  }
+
+  /** Resolves when no closed connection has unacknowledged data on an address that this machine still serves. */
+  async flush(): Promise<void> {
+    const served = (): string[] =>
+      this.#reconciler.states.flatMap(({ isHeld, handover, cidr }) => (isHeld || handover !== null ? [cidr.ip] : []));
+    try {
+      while (isFlushing(served())) await sleep(FLUSH_CHECK_MS);
+    } catch (error) {
+      // Without socket diagnostics, there is nothing to wait for.
+      if (!isSystemError(error)) throw error;
+    }
   }
 
   /**

@@ -41,6 +41,8 @@ export const HANDOVER_IDLE_MS = 5_000;
  */
 export const HANDOVER_IDLE_WITH_HOOK_MS = 90_000;
 export const HANDOVER_CHECK_MS = 900;
+/** How often a stopping node checks whether its closed connections still have data to send. */
+export const FLUSH_CHECK_MS = 50;
 /** During a handover, SYNs are remembered for this long, because a handshake with a SYN cookie has no socket yet. */
 export const HANDSHAKE_S = 3;
 /** During a handover, closed connections are remembered for this long, which covers FIN_WAIT2 and TIME_WAIT. */

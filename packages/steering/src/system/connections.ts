@@ -9,6 +9,8 @@ const BYTECODE = { jump: 1, sourceMatches: 7 } as const;
 const [AF_INET, AF_INET6, IPPROTO_TCP] = [2, 10, 6];
 /** All states but TIME_WAIT (6), CLOSE (7) and LISTEN (10). */
 const OPEN_STATES = 0xfff & ~((1 << 6) | (1 << 7) | (1 << 10));
+/** FIN_WAIT1 (4), LAST_ACK (9) and CLOSING (11): closed on this side, but not yet acknowledged by the peer. */
+const FLUSHING_STATES = (1 << 4) | (1 << 9) | (1 << 11);
 const SOCKET_ID_BYTES = 48;
 const SOURCE_OFFSET = 8;
 const V4_MAPPED_PREFIX = Buffer.from('00000000000000000000ffff', 'hex');
@@ -41,8 +43,8 @@ function filterFor(ips: ReadonlySet<string>): Buffer {
  * Returns one of `ips` that has a connection, or null. It stops at the first match,
  * because there may be a million sockets.
  */
-function firstInUse(family: number, ips: ReadonlySet<string>): string | null {
-  const header = [Buffer.of(family, IPPROTO_TCP, 0, 0), u32(OPEN_STATES), Buffer.alloc(SOCKET_ID_BYTES)];
+function firstInUse(family: number, ips: ReadonlySet<string>, states: number): string | null {
+  const header = [Buffer.of(family, IPPROTO_TCP, 0, 0), u32(states), Buffer.alloc(SOCKET_ID_BYTES)];
   const request = Buffer.concat([...header, attribute(INET_DIAG_REQ_BYTECODE, filterFor(ips))]);
   const [first] = query('diagnostics', SOCK_DIAG_BY_FAMILY, NLM_F.dump, request).take(1);
   if (first === undefined) return null;
@@ -59,9 +61,16 @@ export function addressesInUse(ips: readonly string[]): ReadonlySet<string> {
   // IPv6 sockets also carry IPv4 connections.
   for (const family of [AF_INET, AF_INET6]) {
     while (unused.size > 0) {
-      const ip = firstInUse(family, unused);
+      const ip = firstInUse(family, unused, OPEN_STATES);
       if (ip === null || !unused.delete(ip)) break;
     }
   }
   return new Set(ips).difference(unused);
+}
+
+/** Whether the kernel is still sending data of a closed connection from one of `ips`. Throws like `addressesInUse`. */
+export function isFlushing(ips: readonly string[]): boolean {
+  return (
+    ips.length > 0 && [AF_INET, AF_INET6].some((family) => firstInUse(family, new Set(ips), FLUSHING_STATES) !== null)
+  );
 }

@@ -45,7 +45,11 @@ export function runNft(args: readonly string[], options: NftOptions = {}): Promi
         message: code === 'ENOENT' ? 'the program nft is missing (package nftables)' : message,
       }),
     );
-    child.on('close', (code) => resolve(exitError(code, stderr)));
+    child.on('close', (code, signal) => {
+      // systemd sends SIGTERM to all processes of a stopping service, just when the handover depends on the rules.
+      const shouldRepeat = signal === 'SIGTERM' && onOutput === undefined;
+      resolve(shouldRepeat ? runNft(args, options) : exitError(code, stderr));
+    });
   });
 }
 

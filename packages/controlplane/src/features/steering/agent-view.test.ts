@@ -95,6 +95,37 @@ it('forwards packets to the previous holder until it has no connections, leaves 
   }
 });
 
+const RUNNING = { returned: new Set<number>(), ready: true, leaving: false, takesOrphans: false };
+
+it('postpones a move while the previous holder finishes its requests, unless the holder is unfit', () => {
+  const { log, report, release } = preferringN1();
+  const task = () => steeredAddresses(log.state, { ...RUNNING, nodeId: 'n2', session: 'n2' })[0]?.task;
+  log.join('n3');
+  report('n3');
+  report('n1', { can: [] });
+  release();
+  const addresses = [{ ...ADDRESS, prefer: ['n3'] }];
+  log.run({ type: 'config.replace', document: { steering: { leaseMs: 60_000, addresses } } });
+  while (planAddresses(log.state).get('web') === 'n2') {
+    log.pass(1_000);
+    log.run({ type: 'tick' });
+  }
+  expect(task()).toBe('hold');
+  report('n2', { unreachable: ['web'] });
+  expect(task()).toBe('yield');
+  report('n2');
+  report('n1', { can: [], reasons: ['web: interface eth0 is down'] });
+  expect(task()).toBe('yield');
+});
+
+it('keeps an address after its listeners have closed only if no other node can take it', () => {
+  const { log, report } = preferringN1();
+  const own = { ...RUNNING, nodeId: 'n1', session: 'n1', leaving: true, areListenersClosing: true };
+  expect(steeredAddresses(log.state, own)[0]?.task).toBe('yield');
+  for (const id of ['n2', 'n1']) report(id, { can: [] });
+  expect(steeredAddresses(log.state, own)[0]?.task).toBe('hold');
+});
+
 it('does not forward packets to itself when a node regains its own address', () => {
   const { log, release } = preferringN1();
   release();

@@ -9,6 +9,7 @@ import {
   type ReadonlyState,
   activeSteering,
 } from '../../state-machine/index.ts';
+import { eligibleAddresses } from './state/address-plan.ts';
 
 /**
  * The renewal status of a lease that this node holds.
@@ -27,6 +28,8 @@ export interface LocalNode {
   readonly ready: boolean;
   /** Whether the node is shutting down gracefully. */
   readonly leaving: boolean;
+  /** Whether the shutdown has reached the point at which the node accepts no new connections. */
+  readonly areListenersClosing?: boolean;
   /** Tokens of released leases. They are never used again, even if the release is not committed. */
   readonly returned: ReadonlySet<number>;
   /** True if quorum has been lost for so long that this node may take unheld addresses without a lease. */
@@ -40,6 +43,8 @@ export function steeredAddresses(state: ReadonlyState, node: LocalNode): Steered
   const { takeWithoutQuorum } = activeSteering(state);
   const plan = planAddresses(state);
   const anycast = anycastTask(state, node);
+  let eligible: ReadonlySet<string> | undefined;
+  const isEligible = (name: string): boolean => (eligible ??= eligibleAddresses(state, nodeId)).has(name);
   return activeSteering(state).addresses.map(({ name, address, mode, interface: device }) => {
     const common = { name, address, mode, interface: device, formerLink: null, isOrphan: false };
     if (mode === 'anycast') return { ...common, task: anycast, token: 0 };
@@ -57,7 +62,13 @@ export function steeredAddresses(state: ReadonlyState, node: LocalNode): Steered
     // An address can return to the node that released it, if the plan has changed in the meantime.
     const isServing = former !== undefined && former.node !== nodeId && hasConnections(state, former.node, name);
     const formerLink = isServing && former.link !== '' ? former.link : null;
-    const task = next === nodeId && !returned.has(lease.token) ? 'hold' : 'yield';
+    // Packets are forwarded only to the latest previous holder, so another move would cut its last requests.
+    const postponesMove = next !== null && isServing && isFinishing(state, former.node) && isEligible(name);
+    // The node could not commit that it is leaving. Renewing the lease would keep clients from a node that accepts them.
+    const blocksSuccessor =
+      node.areListenersClosing === true && state.steerers.get(nodeId)?.can.includes(name) === true;
+    const task =
+      (next === nodeId || postponesMove) && !blocksSuccessor && !returned.has(lease.token) ? 'hold' : 'yield';
     if (task === 'hold' && takeWithoutQuorum && (status ?? 'valid') !== 'valid') {
       // The holder cannot wait to find out whether quorum is lost, because the address would expire first. So it keeps
       // the address without a lease. When that ends, the address must be removed immediately, or it would stay for the
@@ -72,6 +83,15 @@ export function steeredAddresses(state: ReadonlyState, node: LocalNode): Steered
 function hasConnections(state: ReadonlyState, id: string, address: string): boolean {
   const report = state.steerers.get(id);
   return state.members.get(id)?.alive === true && report !== undefined && report.drained?.includes(address) !== true;
+}
+
+/** Whether a node is draining or stopping, so that its connections end within a deadline. */
+function isFinishing(state: ReadonlyState, id: string): boolean {
+  const drain = state.drains.get(id);
+  if (drain !== undefined) return drain.phase !== 'drained';
+  const report = state.steerers.get(id);
+  // A node that cannot hold addresses for any other cause gives its reasons.
+  return report?.can.length === 0 && (report.reasons.length === 0 || state.members.get(id)?.ready === false);
 }
 
 /**

@@ -47,6 +47,7 @@ export const steering: Feature = (node) => ({
         return counts.length === 0 ? [] : [kernelStats(host.state, counts)];
       },
       withdraw: (onWait) => withdraw({ host, steering: controller, tasks: member.tasks }, node.log, onWait),
+      flush: (withinMs) => controller.flush(withinMs),
       stop: () => controller.close(),
     };
   },

@@ -88,8 +88,10 @@ export class Steering {
   #released: ReadonlySet<number> = new Set<number>();
   #quorumMs = performance.now();
   #leaving = false;
+  #areListenersClosing = false;
   #isClosed = false;
   #closed: () => void = () => undefined;
+  #flushed: () => void = () => undefined;
 
   constructor(options: SteeringOptions) {
     this.#options = options;
@@ -186,15 +188,12 @@ export class Steering {
     return this.#leaving;
   }
 
-  /**
-   * Hands all addresses over gracefully, and resolves when other nodes hold them or the deadline passes. Returns false
-   * if the node held none.
-   */
-  async leave(deadlineMs: number): Promise<boolean> {
+  /** Hands all addresses over gracefully, and resolves when other nodes hold them or the deadline passes. */
+  async leave(deadlineMs: number): Promise<void> {
     const { host } = this.#options;
     const names = ownLeases(host.state, this.#own()).map(({ name }) => name);
     this.#leaving = true;
-    if (names.length === 0 && !this.hasAnycast) return false;
+    if (names.length === 0 && !this.hasAnycast) return;
     const endMs = performance.now() + deadlineMs;
     const isDone = (): boolean => !this.hasAnycast && names.every((name) => this.#isTaken(name));
     while (!isDone() && performance.now() < endMs) {
@@ -203,7 +202,6 @@ export class Steering {
       await pause(withdrawCheckMs);
     }
     await pause(neighborUpdateMs);
-    return true;
   }
 
   /**
@@ -212,10 +210,22 @@ export class Steering {
    */
   async rejectNewConnections(): Promise<void> {
     if (this.#port === null) return;
+    this.#areListenersClosing = true;
+    this.reconcile();
     const closed = new Promise<void>((resolve) => (this.#closed = resolve));
     this.#port.send({ type: 'closing' });
     await Promise.race([closed, pause(steeringClosingMaxMs)]);
     await pause(handshakeGraceMs);
+  }
+
+  /** Waits until the kernel has sent the data of closed connections, which it cannot do without their addresses. */
+  async flush(withinMs: number): Promise<void> {
+    if (this.#port === null || withinMs <= 0) return;
+    const flushed = new Promise<void>((resolve) => (this.#flushed = resolve));
+    const timer = setTimeout(this.#flushed, withinMs);
+    this.#port.send({ type: 'flush' });
+    await flushed;
+    clearTimeout(timer);
   }
 
   /** Whether the node still holds an anycast address, in which case routers may still send it traffic. */
@@ -266,7 +276,8 @@ export class Steering {
     const { host, ready } = this.#options;
     const takesOrphans = !this.#leaving && this.#mayTakeOrphans();
     const own = { nodeId: host.nodeId, session: this.session, returned: this.#released };
-    return { ...own, ready: ready(), leaving: this.#leaving, takesOrphans, leaseStatuses: this.#renewals.statuses };
+    const shutdown = { leaving: this.#leaving, areListenersClosing: this.#areListenersClosing };
+    return { ...own, ...shutdown, ready: ready(), takesOrphans, leaseStatuses: this.#renewals.statuses };
   }
 
   /**
@@ -303,6 +314,7 @@ export class Steering {
 
   #onAgentMessage(message: FromSteering): void {
     if (message.type === 'closed') return this.#closed();
+    if (message.type === 'flushed') return this.#flushed();
     if (message.type === 'challenges-served') return this.dns.onChallengesServed(message.id);
     if (message.type === 'recalled') return this.#flowSync.onAgentResponse(message.id, message.memory);
     if (message.type === 'ask') return void this.#fetchPeerFlows(message);

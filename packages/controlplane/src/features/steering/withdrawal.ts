@@ -38,11 +38,11 @@ export async function withdraw(parts: Parts, log: Logger, onWait: (waitMs: numbe
       { resolversMs },
       'resolvers cache this node for longer than a shutdown waits; use drain --then-stop instead',
     );
-  const [hadAddresses] = await Promise.all([
+  await Promise.all([
     steering.leave(withdrawMaxMs + Math.min(routersMs, waitMs)),
     waitForDnsRemoval(parts, Math.min(resolversMs, waitMs)),
   ]);
-  if (hadAddresses) await steering.rejectNewConnections();
+  await steering.rejectNewConnections();
 }
 
 /**

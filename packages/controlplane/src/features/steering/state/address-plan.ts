@@ -89,6 +89,11 @@ export function earlyTakeoverNode(state: ReadonlyState, { name, address, prefer 
   return prefer.find((id) => capable.includes(id)) ?? capable[0] ?? null;
 }
 
+/** Returns the names of the addresses for which the node is as fit as any other, apart from preference and balance. */
+export function eligibleAddresses(state: ReadonlyState, id: string): ReadonlySet<string> {
+  return limitToAnnouncers(state, candidates(state)).find((node) => node.id === id)?.can ?? new Set();
+}
+
 interface Candidate {
   readonly id: string;
   readonly can: ReadonlySet<string>;

@@ -1,0 +1,66 @@
+/** Steps of the scenario with three machines: maintenance under systemd, and what the service may do to its files. */
+import { expect } from 'vitest';
+import { waitFor } from '@flotilla/shared/testing';
+import type { Machine } from './machine.ts';
+import { SITE, type SiteNetwork } from './site-network.ts';
+
+const WAIT = { everyMs: 300, timeoutMs: 120_000 };
+
+/** Stops, restarts and upgrades the first node, which the virtual address must prefer, while requests are open. */
+export async function maintainHolder(network: SiteNetwork): Promise<void> {
+  const [holder] = network.nodes;
+  const page = `/page via ${await network.addressOf(holder)}`;
+  const isServing = async () => (await network.curl(`https://${SITE}/page`)) === page;
+  const requests = async (step: 'begin' | 'finish', during: string): Promise<void> =>
+    expect(await network.curl(`--max-time 60 'http://${network.backend}/${step}?https://${SITE}'`), during).toBe('ok');
+
+  async function withOpenRequests(command: string): Promise<void> {
+    await waitFor('the address to return', isServing, WAIT);
+    await requests('begin', command);
+    const isClosed = async () => (await holder.run('ss -Hltn sport = 443')) === '';
+    const finished = waitFor('the listener to close', isClosed, WAIT).then(() => requests('finish', command));
+    await Promise.all([holder.run(command), finished]);
+  }
+
+  await withOpenRequests('systemctl restart flotilla');
+  // The owners and modes that version 0.3.0 left.
+  await holder.run('cd /etc/flotilla && rm node.env && chown root:root . ca.pem && chmod 00755 .');
+  await withOpenRequests('dpkg -i /packages/next/next.deb');
+  await expectToReplaceOnlyCredentials(holder);
+  await withOpenRequests('systemctl stop flotilla');
+  const leftovers = 'pgrep -u flotilla; nft list tables | grep flotilla; ip route show table all proto 117';
+  expect(await holder.output(`systemctl show --value -p Result flotilla; ${leftovers}`)).toBe('success');
+
+  await requests('begin', 'the return');
+  await holder.run('systemctl start flotilla');
+  await waitFor('the address to return', isServing, WAIT);
+  await requests('finish', 'the return');
+}
+
+export async function expectToReplaceOnlyCredentials(node: Machine): Promise<void> {
+  const sandbox = 'nsenter --mount --target $(systemctl show --value -p MainPID flotilla)';
+  const asService = (script: string): Promise<string> =>
+    node.output(
+      `${sandbox} setpriv --reuid flotilla --regid flotilla --clear-groups sh -c 'cd /etc/flotilla; ${script}'`,
+    );
+  expect(await node.run('stat -c "%U:%G %a" /etc/flotilla')).toBe('root:flotilla 1775');
+  const credentials = 'ca.pem ca-key.pem cluster-secret key.txt tokens';
+  expect(await asService(`for file in ${credentials}; do cp -p $file new && mv -f new $file; done`)).toBe('');
+  for (const file of ['flotilla.yaml', 'node.env'])
+    expect(await asService(`touch new; mv -f new ${file}; rm new; echo >> ${file}`), file).toMatch(
+      /Operation not permitted\n.*Permission denied$/,
+    );
+}
+
+/** Needs a machine that has the package but no node yet, and leaves it so. */
+export async function expectRootToIgnoreLinks(node: Machine): Promise<void> {
+  const inDirectory = (script: string): Promise<string> => node.run(`cd /etc/flotilla && ${script}`);
+  await inDirectory('cp -a . /run/original && install -m 0600 /dev/null /run/private && flotilla init --no-start');
+  await inDirectory('for file in ca.pem flotilla.yaml.new; do runuser -u flotilla -- ln -sf /run/private $file; done');
+  await inDirectory('FLOTILLA_RESTART=later /var/lib/dpkg/info/flotilla.postinst configure 0.3.0');
+  await inDirectory('cp /run/original/flotilla.yaml .');
+  expect(await node.output('flotilla init --no-start')).toContain('ca.pem is not a regular file');
+  await inDirectory('rm ca.pem && flotilla init --no-start');
+  expect(await node.run('stat -c "%U %a %s" /run/private')).toBe('root 600 0');
+  await node.run('rm -r /etc/flotilla && mv /run/original /etc/flotilla');
+}
