@@ -4,4 +4,6 @@ export const ACME_REQUESTS = [
   ['GET', '/v1/acme/certificates', 200],
   ['GET', '/v1/acme/served?index=1', 200],
   ['POST', '/v1/acme/certificates/{site}/renew', 404],
+  ['POST', '/v1/acme/key-changes', 200],
+  ['POST', '/v1/acme/deactivations', 404, { body: { account: 'https://ca.test/account/1' } }],
 ] as const;

@@ -2,6 +2,7 @@
 import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
 import { connect } from 'node:tls';
+import { sendRequest } from '@flotilla/shared/runtime';
 import { CERTIFICATE_ONE, rounds, waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
@@ -25,7 +26,7 @@ const entry = (name: string, settings: object = {}) => ({
 beforeAll(async () => {
   await pebble.start({ customer: EAB_KEY });
   const routes = [{ redirect: { host: 'www.acme.test' } }];
-  const names = ['first', 'alpn', ...STEPS.map((_, at) => `step-${at}`)];
+  const names = ['first', 'alpn', 'rekeyed', 'moved', ...STEPS.map((_, at) => `step-${at}`)];
   cluster = await Cluster.start({
     backends: 0,
     env: { FLOTILLA_CLUSTER_SECRET: 'a secret that encrypts the keys of this test' },
@@ -144,6 +145,50 @@ it('keeps serving after a failed validation, and then obtains and renews certifi
   await validateThrough(cluster.nodes);
   await failValidation();
   await obtainAndRenew();
+});
+
+it('renews with the same account after a key change, and with another after a deactivation', async () => {
+  await validateThrough(cluster.nodes);
+  const [node] = (await cluster.followers()) as [ClusterNode];
+  await order(node, entry('rekeyed', { email: 'rekeyed@example.com' }));
+  await serve(node, 'rekeyed');
+  const accountUrl = async (): Promise<string> => {
+    const items: { name: string; account: string }[] = (await node.call('GET', '/v1/acme/certificates')).body.items;
+    return items.find(({ name }) => name === 'rekeyed')!.account;
+  };
+  let serial = await servedEverywhere('rekeyed.acme.test');
+  const url = await accountUrl();
+  for (const args of [['change-key'], ['deactivate', url, '--yes']]) {
+    const { stdout, stderr } = await flotilla(['certs', 'account', ...args, '--server', node.api]);
+    expect(stdout, stderr).toContain(`account ${url} `);
+    await run('certs', 'renew', 'rekeyed');
+    serial = await servedEverywhere('rekeyed.acme.test', serial);
+    expect((await accountUrl()) === url).toBe(args[0] === 'change-key');
+  }
+});
+
+it('keeps a site on HTTP while `expose` gets no certificate, and then redirects it', async () => {
+  await validateThrough(cluster.nodes);
+  const [node] = cluster.nodes as [ClusterNode];
+  const host = 'moved.acme.test';
+  const ports = ['--http-port', '8080', '--https-port', '8081'];
+  const expose = (...args: string[]) =>
+    run('expose', host, '--to', node.api, ...ports, '--acme-directory', pebble.directory, ...args);
+  const location = async () =>
+    (await sendRequest(`http://127.0.0.1:${node.webPort}/live`, { method: 'GET', headers: { host }, agent: false }))
+      .headers.location;
+  await order(node, entry('moved', { email: 'two..dots@example.com' }));
+  await waitFor('the failure', async () => (await run('certs', 'list')).stderr.includes('invalidContact'));
+  const failed = await expose('--timeout', '1s');
+  expect([failed.code, (failed.stdout + failed.stderr).match(/invalidContact|--acme-email|reach port/g)]).toEqual([
+    1,
+    ['invalidContact', '--acme-email'],
+  ]);
+  expect(await location()).toBe('http://www.acme.test/live');
+  const done = await expose('--acme-email', 'moved@example.com');
+  expect(done.code, done.stderr).toBe(0);
+  expect(await location()).toBe(`https://${host}:8081/live`);
+  await servedEverywhere(host);
 });
 
 it.each(STEPS.slice(0, rounds(1, STEPS.length)))('issues one certificate if the leader dies at %s', async (step) => {

@@ -24,6 +24,7 @@ const UNCHECKED_ROUTES = [
   'POST /v1/join-tokens',
   'POST /v1/enrollments',
   'POST /v1/acme/certificates/{}/renew',
+  'POST /v1/acme/deactivations',
   // Not JSON.
   'GET /metrics',
 ];

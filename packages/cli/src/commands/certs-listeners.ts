@@ -110,6 +110,9 @@ export function listCommand(): Command {
       for (const { name, missingIssuer: missing, acme } of format === 'table' ? rows : []) {
         if (missing !== null) remark(colors.yellow(oneLine(`warning: ${name} ${chainAdvice(missing)}`)));
         if (acme?.status === 'failing') remark(colors.yellow(oneLine(`warning: ${name}: ${acme.fault}`)));
+        if (acme?.advice) remark(`  ${oneLine(acme.advice)}`);
+        if (acme?.explanationUrl)
+          remark(oneLine(`${name}: the CA explains the renewal time at ${acme.explanationUrl}`));
       }
     })
     .addHelpText('after', examples('certs list', 'certs list --output json'));
@@ -152,7 +155,7 @@ function acmeView(acme: AcmeCertificate, users: ReadonlyMap<string, readonly str
 
 function acmeText(acme: AcmeCertificate | undefined): string {
   if (acme === undefined) return '-';
-  if (acme.status === 'failing') return `failing, next attempt ${acme.nextAttemptAt}`;
+  if (acme.status === 'failing') return acme.nextAttemptAt ? `failing, next attempt ${acme.nextAttemptAt}` : 'failing';
   return acme.status === 'valid' ? `renews ${acme.renewAt}` : 'pending';
 }
 

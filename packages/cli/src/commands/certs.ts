@@ -15,6 +15,7 @@ import { CliError } from '../cli-error.ts';
 import { type OutputFormat, OUTPUT_FORMATS, renderList, renderRecord } from '../output/render.ts';
 import { remark } from '../output/terminal.ts';
 import { apiCommand, apiContext, show, wholeNumber } from './api-command.ts';
+import { accountCommand } from './certs-account.ts';
 import { listCommand, putCommand, renewCommand } from './certs-listeners.ts';
 
 const DIRECTORY_DEFAULT = 'certs';
@@ -49,6 +50,7 @@ export function registerCerts(program: Command): void {
     .addCommand(putCommand())
     .addCommand(listCommand())
     .addCommand(renewCommand())
+    .addCommand(accountCommand())
     .addCommand(resealCommand())
     .addHelpText(
       'after',

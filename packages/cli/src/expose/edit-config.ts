@@ -15,14 +15,14 @@ export interface Edited<E> {
 }
 
 /** `review` sees each preview that has changes. If it returns false, nothing is written. */
-export async function editConfig<E extends Edit>(
+export async function editConfig<E extends Pick<Edit, 'document'>>(
   client: ApiClient,
-  change: (current: Document) => E,
+  change: (current: Document) => E | Promise<E>,
   review: (edit: E, preview: DryRunResponse) => boolean | Promise<boolean>,
 ): Promise<Edited<E>> {
   for (let attempt = 1; ; attempt++) {
     const { body: current, revision } = await client.call('GET /v1/config');
-    const edit = change(current);
+    const edit = await change(current);
     const request = { body: edit.document, ifMatch: revision ?? '0' };
     try {
       const preview = await client.dryRun('PUT /v1/config', request);

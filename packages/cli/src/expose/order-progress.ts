@@ -5,39 +5,56 @@ import { type ApiClient, UnreachableError } from '../client/api-client.ts';
 import { LOCAL_READ } from '../client/endpoint.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { oneLine } from '../output/terminal.ts';
+import type { Document } from './document.ts';
 
 const POLL_MS = 250;
 
-/** Returns why the site has no certificate, or null if it has one or `timeoutMs` is 0. */
+interface Wait {
+  readonly timeoutMs: number;
+  readonly print: (text: string) => void;
+  /** If false, the reason of a failure appears only in the result, which a program reads. */
+  readonly printsReasons: boolean;
+}
+
+/** `problem` is why the site has no certificate. An order that is pending with a `timeoutMs` of 0 is no problem. */
 export async function waitForCertificate(
   client: ApiClient,
   name: string,
-  timeoutMs: number,
-  print: (text: string) => void,
-): Promise<string | null> {
+  { timeoutMs, print, printsReasons }: Wait,
+): Promise<{ readonly isIssued: boolean; readonly problem: string | null }> {
   const deadlineMs = performance.now() + timeoutMs;
-  let printed = '';
+  const printed = new Set<string>();
   const printOnce = (text: string): void => {
-    if (text !== printed) print(oneLine(`certificate ${name} ${text}`));
-    printed = text;
+    if (!printed.has(text)) print(oneLine(`certificate ${name} ${text}`));
+    printed.add(text);
   };
+  const failure = (text: string) => ({ isIssued: false, problem: `certificate ${name} ${text}` });
   for (;;) {
     const order = await readOrder(client, name);
     const leftMs = deadlineMs - performance.now();
     if (order?.status === 'valid') {
       printOnce(`is valid until ${order.validTo}, and renews itself`);
-      return null;
+      return { isIssued: true, problem: null };
     }
     if (order?.status === 'failing') {
-      const text = `was not issued: ${order.fault}. The next attempt is at ${order.nextAttemptAt}`;
-      if (!(Date.parse(order.nextAttemptAt ?? '') - Date.now() < leftMs))
-        return `certificate ${name} ${text}. ${adviceFor(order)}`;
-      printOnce(text);
+      const reason = `is failing: ${order.fault}.${order.advice ? ` ${order.advice}` : ''}`;
+      const waitMs = order.isAttempting === true ? 0 : Date.parse(order.nextAttemptAt ?? '') - Date.now();
+      if (!(Math.max(0, waitMs) < leftMs))
+        return failure(`${printed.has(reason) ? 'is still failing.' : reason} ${nextStep(order)}`);
+      if (printsReasons && waitMs > 0) printOnce(reason);
     } else printOnce('is being ordered');
-    if (timeoutMs === 0) return null;
-    if (leftMs <= 0) return `certificate ${name} is not issued yet; see ${FLOTILLA} certs list`;
+    if (timeoutMs === 0) return { isIssued: false, problem: null };
+    if (leftMs <= 0) return failure(`is not issued yet; see ${FLOTILLA} certs list`);
     await sleep(POLL_MS);
   }
+}
+
+/** Returns the names of the valid ACME certificates. */
+export async function readIssued(client: ApiClient, { certificates }: Document): Promise<string[]> {
+  // Versions without ACME lack the route.
+  if (!certificates.some(({ acme }) => acme)) return [];
+  const { items } = await client.get('GET /v1/acme/certificates');
+  return items.flatMap(({ name, status }) => (status === 'valid' ? name : []));
 }
 
 /** The order continues while a node restarts, so an unreachable API does not end the wait. */
@@ -51,9 +68,7 @@ async function readOrder(client: ApiClient, name: string): Promise<AcmeCertifica
   }
 }
 
-function adviceFor({ name, domains }: AcmeCertificate): string {
-  const need = domains.some((domain) => domain.startsWith('*.'))
-    ? "A wildcard needs Flotilla's DNS"
-    : 'The name must resolve to the cluster, and the CA must reach port 80';
-  return `${need}. After a fix, run: ${FLOTILLA} certs renew ${name}`;
+function nextStep({ name, nextAttemptAt }: AcmeCertificate): string {
+  const attempt = nextAttemptAt === null ? '' : `The next attempt is at ${nextAttemptAt}. `;
+  return `${attempt}After a fix, run: ${FLOTILLA} certs renew ${name}`;
 }

@@ -28,6 +28,13 @@ function overlaps(route: Route, host: string): boolean {
   return pattern === null || (pattern !== host && pattern.startsWith('*.') && host.endsWith(pattern.slice(1)));
 }
 
+/** Whether requests for the host get anything but a redirect to HTTPS, also through a route for many hosts. */
+export function servesPlainly(routes: readonly Route[], host: string): boolean {
+  const matching = routes.filter((route) => isForHost(route, host) || overlaps(route, host));
+  const main = matching.find((route) => !isConditional(route));
+  return main === undefined ? matching.some(forwards) : main.redirect?.scheme !== 'https';
+}
+
 /** Whether the route is for one of the hosts that a wildcard site covers. */
 const isBelow = (route: Route, host: string): boolean =>
   host.startsWith('*.') && hostOf(route)?.endsWith(host.slice(1)) === true;

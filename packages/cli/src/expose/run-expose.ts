@@ -15,13 +15,14 @@ import { colors, oneLine, remark } from '../output/terminal.ts';
 import { isLoopback } from './arguments.ts';
 import { backendLine, readBackends } from './backend-health.ts';
 import { editConfig } from './edit-config.ts';
-import { waitForCertificate } from './order-progress.ts';
-import { exposeSite, type Site, type SiteEdit } from './site.ts';
+import { readIssued, waitForCertificate } from './order-progress.ts';
+import { exposeSite, redirectSite, type Site, type SiteEdit } from './site.ts';
 
 /** Time for the steering processes to start and for one node to get the lease. */
 const ADDRESS_WAIT_MS = 20_000;
+const SERVED_WAIT_MS = 5_000;
 
-export interface ExposeOptions extends Omit<Site, 'host' | 'acmeCaPem'> {
+export interface ExposeOptions extends Omit<Site, 'host' | 'acmeCaPem' | 'issued'> {
   readonly acmeCa?: string;
   readonly timeout: number;
   readonly dryRun?: boolean;
@@ -36,7 +37,7 @@ export async function runExpose({ client, format }: ApiContext, host: string, op
   const site = siteOf(host, options);
   // Keep standard output clean for JSON and YAML.
   const print = format === 'table' ? show : remark;
-  const review = async ({ warnings }: SiteEdit, preview: DryRunResponse): Promise<boolean> => {
+  const review = async ({ warnings }: Pick<SiteEdit, 'warnings'>, preview: DryRunResponse): Promise<boolean> => {
     print(renderDiff(preview.diff));
     for (const text of [...warnings, ...preview.warnings.map(({ path, message }) => `${path}: ${message}`)]) warn(text);
     if (options.dryRun === true) return false;
@@ -46,7 +47,7 @@ export async function runExpose({ client, format }: ApiContext, host: string, op
   };
   const { edit, preview, revision, isWritten } = await editConfig(
     client,
-    (current) => exposeSite(current, site, Date.now()),
+    async (current) => exposeSite(current, { ...site, issued: await readIssued(client, current) }, Date.now()),
     review,
   ).catch(withOwnHint);
   const { url, pool, certificate } = edit;
@@ -58,6 +59,7 @@ export async function runExpose({ client, format }: ApiContext, host: string, op
     changed: isWritten,
     diff: preview.diff,
   };
+  if (edit.isRedirectDeferred) print('HTTP keeps serving the site until it has a certificate.');
   if (options.dryRun === true) return showDone(format, preview.changed ? 'nothing was changed' : 'no changes', result);
   print(isWritten ? `revision ${revision}` : 'no changes');
   await reportBackends(client, edit, print);
@@ -65,9 +67,20 @@ export async function runExpose({ client, format }: ApiContext, host: string, op
   const problems = [await waitForAddress(client, edit.address, print)];
   if (certificate === null && site.plainHttp !== true)
     print(`${host} is not a public name, so it uses plain HTTP. For HTTPS, add --certificate or --acme.`);
-  if (certificate?.acme) problems.push(await waitForCertificate(client, certificate.name, options.timeout, print));
+  const wait = { timeoutMs: options.timeout, print, printsReasons: format === 'table' };
+  const order = certificate?.acme ? await waitForCertificate(client, certificate.name, wait) : null;
+  const problem = order?.problem ?? (await listenerProblem(client, edit.listener, revision));
+  problems.push(problem);
+  if (edit.isRedirectDeferred && order?.isIssued === true && problem === null) {
+    const redirected = await editConfig(client, (current) => redirectSite(current, site, edit.address), review);
+    result.revision = redirected.revision;
+    result.changed ||= redirected.isWritten;
+    print(`revision ${redirected.revision}`);
+  } else if (edit.isRedirectDeferred)
+    warn('HTTP does not redirect yet; repeat this command once the certificate is issued');
   const unsolved = problems.filter((problem) => problem !== null);
-  if (unsolved.length === 0) return showDone(format, `Serving ${url}`, { ...result, problems: unsolved });
+  const outcome = order?.isIssued === false ? `${url} is served once its certificate is issued` : `Serving ${url}`;
+  if (unsolved.length === 0) return showDone(format, outcome, { ...result, problems: unsolved });
   if (format !== 'table') showDone(format, '', { ...result, problems: unsolved });
   const advice = 'The site is configured and the cluster keeps trying. To check on it, repeat this command.';
   throw new CliError(EXIT.failure, [...unsolved.map(oneLine), advice].join('\n'));
@@ -126,6 +139,12 @@ async function reportBackends(client: ApiClient, { document, pool }: SiteEdit, p
 async function warnOfLoopback(client: ApiClient): Promise<void> {
   const { items } = await client.get('GET /v1/members', { query: LOCAL_READ });
   if (items.length > 1) warn('a backend has a loopback address, so each node sends requests to its own machine');
+}
+
+/** An unchanged configuration may not work either, for example if a private key cannot be decrypted. */
+async function listenerProblem(client: ApiClient, listener: string, revision: number): Promise<string | null> {
+  const { faults } = await client.get('GET /v1/served', { query: { revision, listener, timeoutMs: SERVED_WAIT_MS } });
+  return faults.length === 0 ? null : `${faults.join('; ')}. See ${FLOTILLA} status`;
 }
 
 /** Returns why no node holds the address, or null. */

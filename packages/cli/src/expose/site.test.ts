@@ -4,7 +4,7 @@ import { CERTIFICATE_ONE, CERTIFICATE_TWO } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
 import { collectTargets } from './arguments.ts';
 import type { Document, Route } from './document.ts';
-import { exposeSite, proxyAll, type Site, type SiteEdit } from './site.ts';
+import { exposeSite, proxyAll, redirectSite, type Site, type SiteEdit } from './site.ts';
 
 const NOW_MS = Date.UTC(2027, 0, 1);
 const EMPTY: Document = { listeners: [], pools: [], certificates: [] };
@@ -196,6 +196,19 @@ describe('HTTPS', () => {
       ['shop.example.com>https'],
       ['shop.example.com>shop-example-com'],
     ]);
+  });
+
+  it.each([
+    ['its own routes', { host: 'shop.example.com' }, []],
+    ['routes for all hosts', {}, ['/api>old', '>old']],
+  ])('redirects a site that HTTP serves with %s only once it has a certificate', (_name, match, staying) => {
+    const before = withRoutes({ match: { ...match, pathPrefix: '/api' }, pool: 'old' }, { match, pool: 'old' });
+    const site = { host: 'shop.example.com', to: collectTargets(':1'), httpPort: 80, httpsPort: 443 };
+    const { document, isRedirectDeferred } = expose(before, site.host, ':1');
+    expect([isRedirectDeferred, document.listeners[0]]).toEqual([true, before.listeners[0]]);
+    const redirected = redirectSite(document, site, null);
+    expect([routesOf(redirected.document), redirected.warnings]).toEqual([['shop.example.com>https', ...staying], []]);
+    expect(expose(document, site.host, ':1', { issued: ['shop-example-com'] }).document).toEqual(redirected.document);
   });
 
   it('adds a second site to the same listeners with the same CA', () => {

@@ -10,7 +10,15 @@ import { isAddress } from './arguments.ts';
 import { chooseCertificate, covers, type TlsRequest } from './certificate.ts';
 import { type Certificate, type Document, freeName, type Listener, namesOf, type Route, withItem } from './document.ts';
 import { type Backends, newPool, withBackends } from './pool.ts';
-import { divertingRoutes, forwards, isForHost, type SiteHost, siteRoute, withSiteRoutes } from './routes.ts';
+import {
+  divertingRoutes,
+  forwards,
+  isForHost,
+  servesPlainly,
+  type SiteHost,
+  siteRoute,
+  withSiteRoutes,
+} from './routes.ts';
 
 export interface Site extends Backends, TlsRequest {
   readonly host: string;
@@ -18,6 +26,8 @@ export interface Site extends Backends, TlsRequest {
   readonly address?: string;
   readonly httpPort: number;
   readonly httpsPort: number;
+  /** The names of the ACME certificates that are valid already. */
+  readonly issued?: readonly string[];
 }
 
 export interface Edit {
@@ -32,6 +42,10 @@ export interface SiteEdit extends Edit {
   readonly certificate: Certificate | null;
   /** The name of the virtual address that was requested. */
   readonly address: string | null;
+  /** The name of the listener that serves `url`. */
+  readonly listener: string;
+  /** True if HTTP keeps its routes, because HTTPS has no certificate yet. See `redirectSite`. */
+  readonly isRedirectDeferred: boolean;
 }
 
 const DEFAULT_PORTS = { http: 80, https: 443 };
@@ -50,23 +64,34 @@ export function exposeSite(current: Document, site: Site, nowMs: number): SiteEd
   if (chosen === null) {
     const secure = document.listeners.find(({ protocol, routes }) => protocol === 'https' && siteRoute(routes, host));
     const edit = serve(document, adopt(http, secure, host), host, site);
-    return { ...edit, url, certificate: null, address };
+    return { ...edit, url, certificate: null, address, listener: http.name, isRedirectDeferred: false };
   }
   if (httpPort === httpsPort) throw new CliError(EXIT.usage, '--http-port and --https-port must differ');
   const https = listenerFor(document, 'https', httpsPort, place);
   const names = [...new Set([...(https.tls?.certificates ?? []), chosen.name])];
   const presenting = { ...https, tls: { ...https.tls, certificates: names } };
-  const isMoving = !isServing(https, host) && isServing(http, host);
-  const redirecting = withRedirect(http, host, httpsPort, isMoving);
+  const isPending = Boolean(chosen.acme) && site.issued?.includes(chosen.name) !== true;
+  const isRedirectDeferred = isPending && servesPlainly(http.routes, host);
+  const redirecting = isRedirectDeferred ? http : withRedirect(http, https, host);
   const redirected = { ...document, listeners: withItem(document.listeners, redirecting) };
   const edit = serve(redirected, adopt(presenting, http, host), host, site);
-  const warnings = [...edit.warnings];
+  const warnings = [...edit.warnings, ...(isRedirectDeferred ? [] : differences(http, https, host))];
   if (!covers(chosen, host) && !isAddress(host)) warnings.push(`certificate ${chosen.name} is not valid for ${host}`);
   if (!isServing(https, host))
     for (const field of ['allow', 'deny', 'filters'] as const)
       if (http[field] !== undefined && https[field] === undefined)
         warnings.push(`listener ${http.name} has ${field}, but ${https.name}, which serves the site, does not`);
-  return { ...edit, warnings, url, certificate: chosen, address };
+  return { ...edit, warnings, url, certificate: chosen, address, listener: https.name, isRedirectDeferred };
+}
+
+/** Adds the deferred redirect and nothing else, so that changes made during the order stay. */
+export function redirectSite(current: Document, site: Site, address: string | null): Omit<Edit, 'pool'> {
+  const { host } = site;
+  const http = listenerFor(current, 'http', site.httpPort, { host, address });
+  const https = listenerFor(current, 'https', site.httpsPort, { host, address });
+  if (!isServing(https, host)) throw new CliError(EXIT.failure, `the HTTPS route of ${host} was removed meanwhile`);
+  const listeners = withItem(current.listeners, withRedirect(http, https, host));
+  return { document: { ...current, listeners }, warnings: differences(http, https, host) };
 }
 
 /** The edit of `flotilla proxy`: a site for all hosts on one port. */
@@ -99,12 +124,26 @@ function adopt(listener: Listener, previous: Listener | undefined, host: string)
   return { ...listener, routes: withSiteRoutes(listener.routes, host, [...missing, main]) };
 }
 
-/** With `isMoving`, the site's more specific routes are removed, because they would still be served without TLS. */
-function withRedirect(http: Listener, host: string, httpsPort: number, isMoving: boolean): Listener {
+/** The pool is ignored, because the site may have received its own copy of a shared pool. */
+const hasCopy = ({ routes }: Listener, route: Route): boolean =>
+  routes.some((other) => isDeepStrictEqual({ ...other, pool: null }, { ...route, pool: null }));
+
+/** While a site has both schemes, a filter may have been added to only one of them. */
+function differences(http: Listener, https: Listener, host: string): string[] {
+  if (!isServing(http, host) || !isServing(https, host)) return [];
+  const isSame = http.routes.every((route) => !isForHost(route, host) || hasCopy(https, route));
+  return isSame ? [] : [`the routes of ${host} on listener ${http.name} differ from those on ${https.name}`];
+}
+
+/** The more specific routes that move to HTTPS are removed, because they would still be served without TLS. */
+function withRedirect(http: Listener, https: Listener, host: string): Listener {
+  const httpsPort = https.port;
+  const isMoving = (route: Route): boolean =>
+    isForHost(route, host) && isServing(http, host) && (!isServing(https, host) || hasCopy(https, route));
   const current = siteRoute(http.routes, host);
   const isDone = current?.redirect?.scheme === 'https' && (current.redirect.port ?? DEFAULT_PORTS.https) === httpsPort;
   const redirect = { scheme: 'https', ...(httpsPort === DEFAULT_PORTS.https ? {} : { port: httpsPort }) };
-  const staying = http.routes.filter((route) => !isMoving || route === current || !isForHost(route, host));
+  const staying = http.routes.filter((route) => route === current || !isMoving(route));
   return { ...http, routes: withSiteRoutes(staying, host, [isDone ? current : { match: { host }, redirect }]) };
 }
 

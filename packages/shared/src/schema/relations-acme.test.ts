@@ -15,7 +15,9 @@ function findings(certificate: object, rest: object = {}, level?: number): strin
 it('accepts a listener whose certificate has only ACME settings', () => {
   const secure = { ...HTTP, name: 'secure', port: 443, protocol: 'https', tls: { certificates: ['shop'] } };
   const listeners = [HTTP, { ...secure, routes: [{ redirect: { host: 'example.com' } }] }];
-  expect(findings({ acme: { domains: ['Shop.example.com.', '2001:DB8::1'] } }, { listeners })).toEqual([]);
+  expect(
+    findings({ acme: { domains: ['Shop.example.com.', '2001:DB8::1'], profile: 'shortlived' } }, { listeners }),
+  ).toEqual([]);
 });
 
 it.each([
@@ -33,7 +35,7 @@ it.each([
   [{ challenge: 'tls-alpn-01' }, 'warning: acme needs an https listener on port 443'],
   [{ domains: ['shop.test', '*.shop.test'] }, 'warning: acme needs a zone in steering.dns'],
   [{ domains: ['*.shop.test'], challenge: 'http-01' }, 'warning: acme has a wildcard'],
-  [{ domains: ['10.0.0.1'], challenge: 'dns-01' }, 'warning: acme has an IP address'],
+  [{ domains: ['10.0.0.1'], profile: 'shortlived', challenge: 'dns-01' }, 'warning: acme has an IP address'],
 ])('reports the settings %j', (settings, text) => {
   expect(findings({ acme: { domains: ['shop.test'], ...settings } })).toEqual([expect.stringContaining(text)]);
 });
@@ -45,4 +47,14 @@ it('requires either certPem or acme, and keeps the messages of level 4', () => {
   expect(findings({ acme: null })).toEqual(['acme must be an object, is null']);
   expect(findings({ acme }, {}, 4)).toEqual(['certPem is required', expect.stringMatching(/^acme is not a/)]);
   expect(findings({ certPem: '' }, {}, 4)).toEqual([expect.stringContaining('certPem must be PEM text')]);
+});
+
+it.each([
+  ['allows 25', { domains: Array.from({ length: 26 }, (_, at) => `s${at}.test`), profile: 'tlsserver' }, {}],
+  ['needs the profile shortlived', { domains: ['10.0.0.1'] }, {}],
+  ['without allow', { domains: ['shop.test'] }, { allow: ['10.0.0.0/8'] }],
+])('warns "%s" only for the default CA', (text, acme, listener) => {
+  const rest = { listeners: [{ ...HTTP, ...listener }] };
+  expect(findings({ acme }, rest)).toEqual([expect.stringContaining(text)]);
+  expect(findings({ acme: { ...acme, directory: 'https://ca.test/dir' } }, rest)).toEqual([]);
 });

@@ -12,6 +12,10 @@ const OBSTACLES: Readonly<Record<AcmeChallengeType, string>> = {
   'dns-01': 'needs a zone in steering.dns for dns-01',
 };
 
+const LETS_ENCRYPT = /^https:\/\/[^/]+\.letsencrypt\.org[:/]/i;
+/** The limit of Let's Encrypt for the profiles `shortlived` and `tlsserver`. */
+const PROFILE_DOMAINS_MAX_COUNT = 25;
+
 export function checkAcme({ certPem, keyPem, acme }: CertificateConfig, path: string, context: RelationContext): void {
   const { errors, secrets } = context;
   if (acme === undefined || errors.has(`${path}.acme`)) return;
@@ -39,16 +43,33 @@ function domainError(domain: string): string | null {
   return 'must be a host name, a wildcard such as *.example.com, or an IP address, without a scheme or port';
 }
 
-/** Returns the challenges that a configuration with these listeners can answer. */
+/** Returns from which clients a configuration with these listeners can answer each challenge. */
 export function answerableChallenges(
-  listeners: readonly { readonly protocol: string; readonly port: number }[],
+  listeners: readonly { readonly protocol: string; readonly port: number; readonly allow?: readonly string[] }[],
   hasDns: boolean,
-): Readonly<Record<AcmeChallengeType, boolean>> {
-  return {
-    'http-01': listeners.some(({ protocol, port }) => protocol === 'http' && port === 80),
-    'tls-alpn-01': listeners.some(({ protocol, port }) => protocol === 'https' && port === 443),
-    'dns-01': hasDns,
+): Readonly<Record<AcmeChallengeType, 'all' | 'listed' | 'none'>> {
+  const clientsOf = (protocol: string, port: number) => {
+    const found = listeners.filter((listener) => listener.protocol === protocol && listener.port === port);
+    if (found.length === 0) return 'none';
+    const isOpen = found.some(({ allow = [] }) => allow.length === 0 || allow.some((range) => range.endsWith('/0')));
+    return isOpen ? 'all' : 'listed';
   };
+  return {
+    'http-01': clientsOf('http', 80),
+    'tls-alpn-01': clientsOf('https', 443),
+    'dns-01': hasDns ? 'all' : 'none',
+  };
+}
+
+function profileWarnings(acme: AcmeConfig): string[] {
+  const { profile } = acme;
+  const domains = acmeDomains(acme);
+  const messages: string[] = [];
+  if ((profile === 'shortlived' || profile === 'tlsserver') && domains.length > PROFILE_DOMAINS_MAX_COUNT)
+    messages.push(`has ${domains.length} domains, but the profile ${profile} allows ${PROFILE_DOMAINS_MAX_COUNT}`);
+  if (profile !== 'shortlived' && domains.some((domain) => canonicalIp(domain) !== null))
+    messages.push("has an IP address, for which Let's Encrypt needs the profile shortlived");
+  return messages;
 }
 
 export function acmeWarnings(
@@ -56,13 +77,16 @@ export function acmeWarnings(
   path: string,
   answerable: ReturnType<typeof answerableChallenges>,
 ): ErrorDetail[] {
-  const messages = new Set<string>();
+  const isLetsEncrypt = LETS_ENCRYPT.test(acme.directory);
+  const messages = new Set(isLetsEncrypt ? profileWarnings(acme) : []);
   for (const domain of acmeDomains(acme)) {
     const type = acmeChallengeFor(acme, domain.replace(/^\*\./, ''));
     if (domain.startsWith('*.') && type !== 'dns-01') messages.add('has a wildcard, which needs the challenge dns-01');
     else if (type === 'dns-01' && canonicalIp(domain) !== null)
       messages.add('has an IP address, which dns-01 cannot validate');
-    else if (!answerable[type]) messages.add(OBSTACLES[type]);
+    else if (answerable[type] === 'none') messages.add(OBSTACLES[type]);
+    else if (answerable[type] === 'listed' && isLetsEncrypt)
+      messages.add(`needs a listener without allow for ${type}, because Let's Encrypt does not publish its addresses`);
   }
   return Array.from(messages, (message) => ({ path, message }));
 }

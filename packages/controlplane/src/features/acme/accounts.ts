@@ -1,7 +1,8 @@
 /** Registers ACME accounts (RFC 8555 §7.3). A key is in the log before the CA sees it, so no account is lost. */
+import type { KeyObject } from 'node:crypto';
 import { type Account, bodyOf, externalBinding, locationOf } from './client.ts';
 import { AcmeError } from './errors.ts';
-import type { Job } from './job.ts';
+import type { AccountJob, Job } from './job.ts';
 import { createKey, openKey } from './keys.ts';
 import { PAUSE_MS } from './limits.ts';
 import { accountId } from './state/reads.ts';
@@ -16,7 +17,7 @@ export class Accounts {
     const row = job.state().acmeAccounts.get(id);
     const running = this.#pending.get(id);
     if (running !== undefined) return running;
-    if (row?.url && !verify) return { key: openKey(job.sealing, row.keyPem), url: row.url };
+    if (row?.url && row.next === undefined && !verify) return { key: openKey(job.sealing, row.keyPem), url: row.url };
     const pending = ensureAccount(job, id).finally(() => this.#pending.delete(id));
     this.#pending.set(id, pending);
     return pending;
@@ -24,21 +25,42 @@ export class Accounts {
 }
 
 async function ensureAccount(job: Job, id: string): Promise<Account> {
-  const stored = job.state().acmeAccounts.get(id);
-  let keyPem = stored?.keyPem ?? '';
-  const store = async (nextKeyPem: string, url: string): Promise<void> => {
-    await job.propose({ type: 'acme.account', account: id, previousKeyPem: keyPem, keyPem: nextKeyPem, url });
-    keyPem = nextKeyPem;
-  };
-  const found = stored === undefined ? 'unusable' : await lookUp(job, keyPem);
+  // The stored key may be encrypted again during any request, so it is read when it is needed.
+  const stored = () => job.state().acmeAccounts.get(id) ?? { keyPem: '', url: '' };
+  const store = (keyPem: string, url: string) =>
+    job.propose({ type: 'acme.account', account: id, previousKeyPem: stored().keyPem, keyPem, url });
+  const found = await findAccount(job, id).catch((error: unknown) => {
+    // Registering is harmless if the CA knows the key, but after a key change it would create a second account.
+    const isRejected = error instanceof AcmeError && !error.facts.isTemporary;
+    if (isRejected && job.state().acmeAccounts.get(id)?.next === undefined) return 'unknown' as const;
+    throw error;
+  });
   if (found === 'unusable') await store(createKey(job.sealing), '');
-  const account = typeof found === 'string' ? await register(job, keyPem) : found;
-  if (account.url !== job.state().acmeAccounts.get(id)?.url) await store(keyPem, account.url);
+  const account = typeof found === 'string' ? await register(job, openKey(job.sealing, stored().keyPem)) : found;
+  if (!account.key.equals(openKey(job.sealing, stored().keyPem)))
+    throw new AcmeError('the key of the account has changed', { isTemporary: true });
+  if (account.url !== stored().url) await store(stored().keyPem, account.url);
   return account;
 }
 
+type Found = Account | 'unknown' | 'unusable';
+
+/** Looks up a stored account at the CA, and completes a key change whose response was lost. */
+export async function findAccount(job: AccountJob, id: string): Promise<Found> {
+  const row = job.state().acmeAccounts.get(id);
+  if (row === undefined) return 'unusable';
+  // The old key comes first, so that a change that takes effect between the two lookups cannot hide the account.
+  const found = await lookUp(job, row.keyPem);
+  const next = job.state().acmeAccounts.get(id)?.next;
+  if (typeof found !== 'string' || next === undefined) return found;
+  const changed = await lookUp(job, next.keyPem);
+  if (changed === 'unknown') return found;
+  await job.propose({ type: 'acme.key-end', account: id, beginIndex: next.index });
+  return changed;
+}
+
 /** A lookup needs no external account key, which may be valid only once. */
-async function lookUp({ client, sealing }: Job, keyPem: string): Promise<Account | 'unknown' | 'unusable'> {
+async function lookUp({ client, sealing }: AccountJob, keyPem: string): Promise<Found> {
   const key = openKey(sealing, keyPem);
   const { newAccount } = await client.directory();
   try {
@@ -48,13 +70,14 @@ async function lookUp({ client, sealing }: Job, keyPem: string): Promise<Account
   } catch (error) {
     if (!(error instanceof AcmeError) || error.facts.isTemporary) throw error;
     // A deactivated account is unauthorized (§7.3.6), and its key cannot be used again.
-    return error.facts.code === 'unauthorized' ? 'unusable' : 'unknown';
+    if (error.facts.code === 'unauthorized') return 'unusable';
+    if (error.facts.code === 'accountDoesNotExist') return 'unknown';
+    throw error;
   }
 }
 
-async function register(job: Job, keyPem: string): Promise<Account> {
+async function register(job: Job, key: KeyObject): Promise<Account> {
   const { client, acme } = job;
-  const key = openKey(job.sealing, keyPem);
   const { newAccount, meta } = await client.directory();
   try {
     if (meta?.externalAccountRequired === true && acme.eab === null)

@@ -1,13 +1,18 @@
 /** The transport of ACME (RFC 8555 §6): the directory, nonces and signed requests. It knows nothing about orders. */
 import { createHash, createHmac, createPublicKey, type KeyObject, sign } from 'node:crypto';
 import { Agent } from 'node:https';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { type CertificateSpec, errorText } from '@flotilla/shared';
 import { backendTlsContext, type HttpResponse, sendRequest } from '@flotilla/shared/runtime';
 import { AcmeError, type Problem, problemCode, problemText, retryAfterMs } from './errors.ts';
 import {
   ACCOUNT_PAUSE_MAX_MS,
+  CONNECTION_IDLE_MS,
+  DIRECTORY_MAX_AGE_MS,
+  JOBS_MAX_COUNT,
   NONCE_RETRIES_COUNT,
   PAUSE_MS,
+  REQUEST_GAPS_MS,
   REQUEST_TIMEOUT_MS,
   RESPONSE_MAX_BYTES,
 } from './limits.ts';
@@ -16,6 +21,7 @@ export interface Directory {
   readonly newNonce: string;
   readonly newAccount: string;
   readonly newOrder: string;
+  readonly keyChange?: string;
   readonly renewalInfo?: string;
   readonly meta?: {
     readonly externalAccountRequired?: boolean;
@@ -37,46 +43,56 @@ export interface ClientOptions {
   readonly signal: AbortSignal;
 }
 
+type RequestKind = keyof typeof REQUEST_GAPS_MS;
+
+/** Concurrent jobs share one client, and so its connections, directory, nonces and request rate. */
 export class AcmeClient {
   readonly #options: ClientOptions;
   readonly #agent: Agent;
-  #directory: Directory | null = null;
-  #nonce: string | null = null;
+  #directory: { readonly untilMs: number; readonly result: Promise<Directory> } | null = null;
+  /** The newest is last and is used first, because a retry after `badNonce` must use that of the error (§6.5). */
+  readonly #nonces: string[] = [];
+  readonly #turns = new Map<RequestKind, Promise<void>>();
 
   constructor(options: ClientOptions) {
     this.#options = options;
     const secureContext = backendTlsContext({ ca: options.ca, client: undefined });
-    this.#agent = new Agent({ keepAlive: true, secureContext });
+    this.#agent = new Agent({ keepAlive: true, timeout: CONNECTION_IDLE_MS, secureContext });
   }
 
   close(): void {
     this.#agent.destroy();
   }
 
-  async directory(): Promise<Directory> {
-    if (this.#directory !== null) return this.#directory;
+  directory(): Promise<Directory> {
+    if (this.#directory !== null && performance.now() < this.#directory.untilMs) return this.#directory.result;
+    const result = this.#fetchDirectory().catch((error: unknown) => {
+      this.#directory = null;
+      throw error;
+    });
+    this.#directory = { untilMs: performance.now() + DIRECTORY_MAX_AGE_MS, result };
+    return result;
+  }
+
+  async #fetchDirectory(): Promise<Directory> {
     const { directory: url } = this.#options;
-    const directory = parseJson<Partial<Directory>>((await this.get(url)).text);
+    const directory = parseJson<Partial<Directory>>((await this.#send('directory', url, null)).text);
     if (!directory?.newNonce || !directory.newAccount || !directory.newOrder)
       throw new AcmeError(`${url} is not an ACME directory`, { isTemporary: true, pauseMs: PAUSE_MS });
-    return (this.#directory = directory as Directory);
+    return directory as Directory;
   }
 
   get(url: string): Promise<HttpResponse> {
-    return this.#send('GET', url, null);
+    return this.#send('other', url, null);
   }
 
   /** Without a payload, this is a POST-as-GET request. */
   async post(account: Account, url: string, payload?: object): Promise<HttpResponse> {
     for (let retries = 0; ; retries++) {
-      if (this.#nonce === null) await this.#send('HEAD', (await this.directory()).newNonce, null);
-      const signer = account.url === '' ? { jwk: publicJwk(account.key) } : { kid: account.url };
-      const body = jws({ alg: 'ES256', ...signer, nonce: this.#nonce, url }, payload, (input) =>
-        sign('sha256', input, { key: account.key, dsaEncoding: 'ieee-p1363' }),
-      );
-      this.#nonce = null;
+      if (this.#nonces.length === 0) await this.#send('nonce', (await this.directory()).newNonce, null);
+      const body = signed(account, { nonce: this.#nonces.pop(), url }, payload);
       try {
-        return await this.#send('POST', url, JSON.stringify(body));
+        return await this.#send(account.url === '' ? 'account' : 'other', url, JSON.stringify(body));
       } catch (error) {
         const isStale = error instanceof AcmeError && error.facts.code === 'badNonce';
         if (!isStale || retries === NONCE_RETRIES_COUNT) throw error;
@@ -84,12 +100,18 @@ export class AcmeClient {
     }
   }
 
-  async #send(method: string, url: string, body: string | null): Promise<HttpResponse> {
+  async #send(kind: RequestKind, url: string, body: string | null): Promise<HttpResponse> {
     const { signal, version } = this.#options;
     if (!URL.canParse(url) || new URL(url).protocol !== 'https:')
       throw new AcmeError(`"${url}" is not a valid https URL`);
+    const turn = this.#turns.get(kind) ?? Promise.resolve();
+    this.#turns.set(
+      kind,
+      turn.then(() => sleep(signal.aborted ? 0 : REQUEST_GAPS_MS[kind])),
+    );
+    await turn;
     const response = await sendRequest(url, {
-      method,
+      method: body !== null ? 'POST' : kind === 'nonce' ? 'HEAD' : 'GET',
       body,
       headers: {
         'user-agent': `flotilla/${version}`,
@@ -100,10 +122,12 @@ export class AcmeClient {
       responseMaxBytes: RESPONSE_MAX_BYTES,
     }).catch((error: unknown) => {
       const message = `cannot reach ${new URL(url).host}: ${networkText(error)}`;
-      throw new AcmeError(message, { isTemporary: true, pauseMs: PAUSE_MS });
+      const { code = '' } = error as NodeJS.ErrnoException;
+      throw new AcmeError(message, { code, isTemporary: true, pauseMs: PAUSE_MS });
     });
     const nonce = response.headers['replay-nonce'];
-    if (typeof nonce === 'string') this.#nonce = nonce;
+    if (typeof nonce === 'string') this.#nonces.push(nonce);
+    if (this.#nonces.length > JOBS_MAX_COUNT) this.#nonces.shift();
     if (response.status >= 300) throw responseError(url, response);
     return response;
   }
@@ -123,6 +147,7 @@ function responseError(url: string, { status, headers, text }: HttpResponse): Ac
   const delayMs = retryAfterMs(headers);
   return new AcmeError(code === '' ? `${url} returned status ${status}` : `the CA reports: ${problemText(problem)}`, {
     code,
+    status,
     isTemporary,
     retryAfterMs: delayMs,
     pauseMs: isTemporary ? Math.min(Math.max(delayMs, PAUSE_MS), ACCOUNT_PAUSE_MAX_MS) : 0,
@@ -160,6 +185,18 @@ export function keyAuthorization({ key }: Account, token: string): string {
 export function externalBinding(key: KeyObject, url: string, eab: { readonly keyId: string; readonly hmac: Buffer }) {
   return jws({ alg: 'HS256', kid: eab.keyId, url }, publicJwk(key), (input) =>
     createHmac('sha256', eab.hmac).update(input).digest(),
+  );
+}
+
+/** The inner JWS of RFC 8555 §7.3.5. */
+export function keyChangePayload(account: Account, newKey: KeyObject, url: string): object {
+  return signed({ key: newKey, url: '' }, { url }, { account: account.url, oldKey: publicJwk(account.key) });
+}
+
+function signed({ key, url }: Account, header: object, payload: object | undefined): object {
+  const signer = url === '' ? { jwk: publicJwk(key) } : { kid: url };
+  return jws({ alg: 'ES256', ...signer, ...header }, payload, (input) =>
+    sign('sha256', input, { key, dsaEncoding: 'ieee-p1363' }),
   );
 }
 

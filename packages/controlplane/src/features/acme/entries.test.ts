@@ -13,7 +13,7 @@ import { TEST_PINS_MAX_COUNT } from '../../state-machine/testing/log.ts';
 import { resealDrafts } from './keys.ts';
 import { storedKeys } from './state/reads.ts';
 import { AcmeFixture, keyringOf } from './testing/fixture.ts';
-import { acmeViews } from './views.ts';
+import { acmeViews, withKeyCheck } from './views.ts';
 
 const DAY_MS = 86_400_000;
 
@@ -96,6 +96,8 @@ it('reports keys that cannot be decrypted only while the configuration uses them
     return unreadable.length;
   };
   expect(unreadableCount()).toBe(2);
+  const statuses = [keyringOf(), keyring].map((keys) => withKeyCheck(acme.log.state, keys, acme.view()!).status);
+  expect(statuses).toEqual(['valid', 'failing']);
   acme.put('shop', { email: 'ops@example.com' });
   expect(unreadableCount()).toBe(1);
   remove('shop');

@@ -12,8 +12,12 @@ export interface Problem {
 }
 
 interface Facts {
-  /** The problem type without its prefix, such as `badNonce`. */
+  /** The problem type without its prefix, such as `badNonce`, or the code of a network error. */
   readonly code?: string;
+  /** The HTTP status, or 0 if there was no error response. */
+  readonly status?: number;
+  /** The type of the challenge, if its validation failed. */
+  readonly challenge?: string;
   /** True if the same request may succeed later, so that the order is worth keeping. */
   readonly isTemporary?: boolean;
   readonly retryAfterMs?: number;
@@ -27,7 +31,7 @@ export class AcmeError extends Error {
   constructor(message: string, facts: Facts = {}) {
     super(message);
     this.name = 'AcmeError';
-    this.facts = { code: '', isTemporary: false, retryAfterMs: 0, pauseMs: 0, ...facts };
+    this.facts = { code: '', status: 0, challenge: '', isTemporary: false, retryAfterMs: 0, pauseMs: 0, ...facts };
   }
 }
 

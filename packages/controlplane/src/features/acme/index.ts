@@ -1,39 +1,47 @@
 /** ACME: the leader orders and renews certificates, and records each step in the log. */
 import type { Feature } from '../../node/feature.ts';
+import { accountRoutes } from './account-routes.ts';
 import { Issuer } from './issuer.ts';
 import type { JobServices } from './job.ts';
 import { acmeRoutes } from './routes.ts';
 import { requireSharedKey, whenServedEverywhere } from './served.ts';
 import { acmeFamilies, acmeWarnings } from './views.ts';
 
-export const acme: Feature = (node) => ({
-  routes: (app) => acmeRoutes(app, node),
-  metrics: (member) => (member === null ? [] : acmeFamilies(member.host.state)),
-  clusterWarnings: acmeWarnings,
-  attach(member) {
-    const { host } = member;
-    const { api, log } = node;
-    const isLeader = (): boolean => host.status().role === 'leader';
-    let x509: ReturnType<JobServices['x509']> | undefined;
-    const issuer = new Issuer({
-      state: () => host.state,
-      propose: (draft) => host.proposeOwn(draft),
-      sealing: api.sealing,
-      nowMs: Date.now,
-      whenServed: (index, signal) => whenServedEverywhere({ member, api }, index, signal),
-      requireSharedKey: () => requireSharedKey({ member, api }),
-      // On a slow machine, loading the library blocks this thread for longer than an election timeout.
-      x509: () => (x509 ??= import('./x509.ts').finally(host.announceBusy())),
-      isLeader,
-      version: api.version,
-      log,
-    });
-    return {
-      leaderTasks: [{ run: () => issuer.run() }],
-      onNodeRound() {
-        if (!issuer.isIdle && !isLeader()) issuer.abort();
-      },
-      close: () => issuer.abort(),
-    };
-  },
-});
+export const acme: Feature = (node) => {
+  let current: Issuer | undefined;
+  return {
+    routes(app) {
+      acmeRoutes(app, node);
+      accountRoutes(app, node.api, () => current);
+    },
+    metrics: (member) => (member === null ? [] : acmeFamilies(member.host.state)),
+    clusterWarnings: acmeWarnings,
+    attach(member) {
+      const { host } = member;
+      const { api, log } = node;
+      const isLeader = (): boolean => host.status().role === 'leader';
+      let x509: ReturnType<JobServices['x509']> | undefined;
+      const issuer = new Issuer({
+        state: () => host.state,
+        propose: (draft) => host.proposeOwn(draft),
+        sealing: api.sealing,
+        nowMs: Date.now,
+        whenServed: (index, signal) => whenServedEverywhere({ member, api }, index, signal),
+        requireSharedKey: () => requireSharedKey({ member, api }),
+        // On a slow machine, loading the library blocks this thread for longer than an election timeout.
+        x509: () => (x509 ??= import('./x509.ts').finally(host.announceBusy())),
+        isLeader,
+        version: api.version,
+        log,
+      });
+      current = issuer;
+      return {
+        leaderTasks: [{ run: () => issuer.run() }],
+        onNodeRound() {
+          if (!issuer.isIdle && !isLeader()) issuer.abort();
+        },
+        close: () => issuer.abort(),
+      };
+    },
+  };
+};

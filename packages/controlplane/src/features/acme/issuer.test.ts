@@ -5,6 +5,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Keyring } from '../../secrets/keyring.ts';
 import { pendingChallenges } from '../../state-machine/index.ts';
 import { JOBS_MAX_COUNT, WARNINGS_MAX_COUNT } from './limits.ts';
+import { initialSchedule } from './renewal.ts';
 import { AcmeFixture } from './testing/fixture.ts';
 import { LIFETIME_MS, problem, type StubCa, type StubReply } from './testing/stub-ca.ts';
 import { acmeFamilies, acmeWarnings } from './views.ts';
@@ -149,6 +150,8 @@ it('requests validation only after all nodes serve the challenge', async () => {
 it.each([
   ['new', problem(400, 'badNonce'), 3],
   ['finalize', problem(403, 'orderNotReady'), 1],
+  ['order', problem(404, 'malformed'), 2],
+  ['authorization', problem(404, 'malformed'), 1],
   ['order', { body: { status: 'processing' } }, 1],
 ])('completes the attempt despite an interim response to the step "%s"', async (step, reply, count) => {
   refuse(step, reply, count);
@@ -225,8 +228,9 @@ it('rejects a certificate for another key, and reports the failure while it serv
 
 it('registers again if the CA has lost the account and reports that with status 500', async () => {
   await acme.after();
-  ca.hasAccount = false;
-  ca.intercept = ({ step }) => (step === 'new' && !ca.hasAccount ? problem(500, 'serverInternal') : undefined);
+  ca.accountKeys.clear();
+  ca.intercept = ({ step }) =>
+    step === 'new' && ca.accountKeys.size === 0 ? problem(500, 'serverInternal') : undefined;
   await acme.after(61 * DAY_MS);
   await acme.after(5_000);
   expect([acme.view()?.status, ca.orders.length]).toEqual(['valid', 2]);
@@ -263,4 +267,97 @@ it('limits concurrent orders, registers one account, and pauses all orders at a 
   await acme.after(35_000);
   expect([ca.received('account').length, ca.received('new').length]).toEqual([1, JOBS_MAX_COUNT]);
   expect(acmeWarnings(acme.log.state).at(-1)).toContain(`${count + 1 - WARNINGS_MAX_COUNT} more certificates`);
+});
+
+function failedAuthorization(status: string): StubReply {
+  const error = problem(400, 'connection').body;
+  const challenges = [{ type: 'http-01', status, url: `${ca.url}/challenge/0`, token: 't', error }];
+  return {
+    body: { status: status === 'invalid' ? status : 'pending', identifier: { value: 'shop.test' }, challenges },
+  };
+}
+
+it.each(['pending', 'processing'])('reports a failed challenge, and posts it again if it is %s', async (status) => {
+  ca.intercept = ({ step }) => ({ challenge: {}, authorization: failedAuthorization('pending') })[step];
+  await acme.after();
+  expect(acme.view()?.fault).toBe('the CA cannot validate shop.test with http-01: refused (connection)');
+  expect(acme.view()?.advice).toContain('port 80');
+  refuse('authorization', failedAuthorization(status));
+  acme.log.run({ type: 'acme.renew', name: 'shop' });
+  await acme.after();
+  expect([acme.view()?.status, acme.view()?.advice, ca.orders.length]).toEqual(['valid', undefined, 1]);
+});
+
+it('leaves the fifth validation to the operator, and finally tries a dead name once a day', async () => {
+  refuse('authorization', failedAuthorization('invalid'));
+  for (let minute = 0; minute < 20; minute++) await acme.after(MINUTE_MS);
+  expect(ca.orders).toHaveLength(4);
+  for (let count = 4; count < 20; count++) {
+    acme.log.run({ type: 'acme.renew', name: 'shop' });
+    await acme.after();
+  }
+  await acme.after(DAY_MS - 1);
+  expect(ca.orders).toHaveLength(20);
+  await acme.after(1);
+  expect(ca.orders).toHaveLength(21);
+});
+
+it('applies Retry-After only to the account that received it', async () => {
+  refuse('new', problem(429, 'rateLimited', { 'retry-after': '86400' }), 1);
+  await acme.after();
+  expect(acme.view()?.advice).toContain('rate limit');
+  acme.put('shop', { email: 'ops@example.com' });
+  acme.put('shop');
+  await acme.after(HOUR_MS);
+  expect(ca.orders).toHaveLength(0);
+  acme.put('shop', { email: 'ops@example.com' });
+  await acme.after();
+  expect(acme.view()?.status).toBe('valid');
+});
+
+it.each([
+  [503, 5],
+  [404, 1],
+])('after status %i, makes %i requests for ARI and then waits six hours', async (status, count) => {
+  ca.window = windowIn(DAY_MS);
+  refuse('ari', { status });
+  for (let minute = 0; minute < 30; minute++) await acme.after(MINUTE_MS);
+  await acme.after(5 * HOUR_MS);
+  expect(ca.received('ari')).toHaveLength(count);
+  await acme.after(HOUR_MS);
+  expect(ca.received('ari')).toHaveLength(count + 1);
+});
+
+it('shows the explanation of a renewal window only if it is a web page', async () => {
+  ca.window = windowIn(30 * DAY_MS);
+  const shown = [];
+  for (const explanationURL of ['https://ca.test/incident', 'data:text/html,x']) {
+    refuse('ari', { body: { suggestedWindow: ca.window, explanationURL } });
+    await acme.after(DAY_MS);
+    shown.push(acme.view()?.explanationUrl);
+  }
+  expect(shown).toEqual(['https://ca.test/incident', undefined]);
+});
+
+it('renews a certificate of 160 hours after half of its lifetime', () => {
+  expect(initialSchedule({ notBeforeMs: 0, notAfterMs: 160 * HOUR_MS }, 0).renewAtMs).toBe(80 * HOUR_MS);
+});
+
+it('shares the directory and the nonces among orders and requests for ARI', async () => {
+  ca.window = windowIn(DAY_MS);
+  for (let at = 1; at < 12; at++) acme.put(`site-${at}`);
+  await acme.after();
+  expect([ca.received('ari').length, ca.received('directory').length]).toEqual([12, 1]);
+  expect(ca.received('nonce').length).toBeLessThanOrEqual(JOBS_MAX_COUNT);
+});
+
+it('stores failures and renewal windows while the cluster is at feature level 5', async () => {
+  acme = new AcmeFixture(ca, 5);
+  acme.put();
+  ca.window = windowIn(DAY_MS);
+  refuse('new', problem(429, 'rateLimited'), 1);
+  await acme.after();
+  expect([acme.view()?.status, acme.view()?.advice]).toEqual(['failing', undefined]);
+  await acme.after(MINUTE_MS);
+  expect(Date.parse(acme.view()!.renewAt!)).toBeLessThanOrEqual(ca.window.end.getTime());
 });

@@ -3,17 +3,18 @@ import { RaftError } from '@flotilla/raft';
 import { errorText, FlotillaError } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { AcmeConfig } from '@flotilla/shared/schema';
-import { type ReadonlyState, TEXT_MAX_CHARS } from '../../state-machine/index.ts';
+import { clusterLevel, type ReadonlyState, TEXT_MAX_CHARS } from '../../state-machine/index.ts';
 import { Accounts } from './accounts.ts';
 import { AcmeClient } from './client.ts';
 import { AcmeError } from './errors.ts';
-import type { Job, JobServices } from './job.ts';
-import { JOBS_MAX_COUNT, PAUSE_MS } from './limits.ts';
+import { adviceFor, delayAfter } from './failures.ts';
+import type { AccountJob, Job, JobServices } from './job.ts';
+import { ACCOUNT_CHANGE_MAX_MS, JOBS_MAX_COUNT, PAUSE_MS } from './limits.ts';
 import { OrderAttempt } from './order.ts';
 import { fetchSchedule } from './renewal.ts';
 import { isObsolete } from './state/entries.ts';
-import { accountId, settingsOf } from './state/reads.ts';
-import type { AcmeCertificateRow } from './state/tables.ts';
+import { accountId, DETAILS_LEVEL, serverOf, settingsOf } from './state/reads.ts';
+import type { AcmeCertificateRow, IssuedCertificate } from './state/tables.ts';
 
 export interface IssuerOptions extends JobServices {
   readonly isLeader: () => boolean;
@@ -33,7 +34,13 @@ interface Due {
 export class Issuer {
   readonly #options: IssuerOptions;
   readonly #accounts = new Accounts();
-  readonly #jobs = new Map<string, AbortController>();
+  readonly #jobs = new Map<string, Promise<void>>();
+  /** By directory and CA bundle. They are closed when no job is left. */
+  readonly #clients = new Map<string, AcmeClient>();
+  /** Early retries of the request for renewal information. A new leader starts counting again. */
+  readonly #checkRetries = new WeakMap<IssuedCertificate, number>();
+  #controller = new AbortController();
+  #isSuspended = false;
   /** Log time. Set if a result could not be stored, because the same job would be due again at once. */
   #pausedUntilMs = 0;
 
@@ -42,67 +49,113 @@ export class Issuer {
   }
 
   get isIdle(): boolean {
-    return this.#jobs.size === 0;
+    return this.#jobs.size === 0 && !this.#isSuspended;
   }
 
   /** Starts the jobs that are due, without waiting for them. */
   run(): void {
     const state = this.#options.state();
-    if (this.#jobs.size >= JOBS_MAX_COUNT || state.meta.logTimeMs < this.#pausedUntilMs) return;
+    if (this.#isSuspended || this.#jobs.size >= JOBS_MAX_COUNT || state.meta.logTimeMs < this.#pausedUntilMs) return;
     const nowMs = this.#options.nowMs();
     const due: Due[] = [];
     for (const [id, row] of state.acmeCertificates.entries()) {
       const task = this.#jobs.has(id) ? null : dueTask(state, id, row, nowMs);
       if (task !== null) due.push({ task, id, row });
     }
-    for (const next of due.sort(byUrgency).slice(0, JOBS_MAX_COUNT - this.#jobs.size)) void this.#start(next);
+    for (const next of due.sort(byUrgency).slice(0, JOBS_MAX_COUNT - this.#jobs.size))
+      this.#jobs.set(next.id, this.#start(next));
   }
 
   /** Abandons all jobs. The next leader continues them. */
   abort(): void {
-    for (const controller of this.#jobs.values()) controller.abort();
+    this.#controller.abort();
+    this.#controller = new AbortController();
+    this.#closeClients();
+  }
+
+  /** Runs a change of accounts. Orders would fail with the previous key, so they are interrupted and then resumed. */
+  async withoutOrders<T>(
+    change: (jobFor: (account: string) => AccountJob) => Promise<T>,
+    propose = this.#options.propose,
+  ): Promise<T> {
+    if (this.#isSuspended) throw new FlotillaError('TOO_MANY', 'another change of ACME accounts is running');
+    this.#isSuspended = true;
+    this.abort();
+    const { signal } = this.#controller;
+    const limited = AbortSignal.any([signal, AbortSignal.timeout(ACCOUNT_CHANGE_MAX_MS)]);
+    try {
+      await Promise.all(this.#jobs.values());
+      const result = await change((account) => ({
+        ...this.#options,
+        propose: this.#asLeader(propose, signal),
+        client: this.#client(serverOf(this.#options.state(), account), limited),
+      }));
+      signal.throwIfAborted();
+      return result;
+    } catch (error) {
+      if (!signal.aborted) throw error;
+      throw new FlotillaError('NO_LEADER', 'the leader has changed', { hint: 'Repeat the request.', cause: error });
+    } finally {
+      this.#closeClients();
+      this.#isSuspended = false;
+    }
+  }
+
+  #client({ directory, ca: name }: Pick<AcmeConfig, 'directory' | 'ca'>, signal: AbortSignal): AcmeClient {
+    const { state, version } = this.#options;
+    const ca = state().certificates.get(name ?? '');
+    const create = () => new AcmeClient({ directory, ca, version, signal });
+    return this.#clients.getOrInsertComputed(`${directory} ${ca?.certPem ?? ''}`, create);
+  }
+
+  #closeClients(): void {
+    for (const client of this.#clients.values()) client.close();
+    this.#clients.clear();
+  }
+
+  /** A follower would forward the proposal, and compete with the new leader for the same order. */
+  #asLeader(propose: Job['propose'], signal: AbortSignal): Job['propose'] {
+    return (draft) => {
+      if (!this.#options.isLeader()) this.abort();
+      signal.throwIfAborted();
+      return propose(draft);
+    };
   }
 
   async #start(due: Due): Promise<void> {
     const { state, log, isLeader } = this.#options;
-    const controller = new AbortController();
-    this.#jobs.set(due.id, controller);
+    const { signal } = this.#controller;
     try {
-      await this.#work(due, controller.signal);
+      await this.#work(due, signal);
     } catch (error) {
-      if (!controller.signal.aborted) {
+      if (!signal.aborted) {
         this.#pausedUntilMs = state().meta.logTimeMs + PAUSE_MS;
         log.warn({ certificate: due.row.names[0], reason: errorText(error) }, 'cannot store the progress of ACME');
       }
     }
     this.#jobs.delete(due.id);
-    if (!controller.signal.aborted && isLeader()) this.run();
+    if (!signal.aborted && isLeader()) this.run();
+    if (this.isIdle) this.#closeClients();
   }
 
   async #work({ task, id, row }: Due, signal: AbortSignal): Promise<void> {
-    const { state, version, isLeader } = this.#options;
-    // A follower would forward the proposal, and compete with the new leader for the same order.
-    const propose: Job['propose'] = (draft) => {
-      if (!isLeader()) this.abort();
-      signal.throwIfAborted();
-      return this.#options.propose(draft);
-    };
-    const acme = settingsOf(state(), row);
+    const propose = this.#asLeader(this.#options.propose, signal);
+    const acme = settingsOf(this.#options.state(), row);
     if (acme === undefined) return void (await propose({ type: 'acme.forget', id }));
-    const ca = state().certificates.get(acme.ca ?? '');
-    const client = new AcmeClient({ directory: acme.directory, ca, version, signal });
-    const job: Job = { ...this.#options, propose, id, acme, client, signal };
-    try {
-      if (task === 'check' && row.issued !== null) {
-        const schedule = await fetchSchedule(job, row.issued, row.renewAtMs);
-        await propose({ type: 'acme.schedule', id, issuedIndex: row.issued.index, ...schedule });
-      } else {
-        if (task === 'begin') await propose({ type: 'acme.begin', id });
-        await this.#order(job, row);
-      }
-    } finally {
-      client.close();
-    }
+    const job: Job = { ...this.#options, propose, id, acme, client: this.#client(acme, signal), signal };
+    if (task === 'check' && row.issued !== null) return this.#check(job, row, row.issued);
+    if (task === 'begin') await propose({ type: 'acme.begin', id });
+    await this.#order(job, row);
+  }
+
+  async #check(job: Job, row: AcmeCertificateRow, issued: IssuedCertificate): Promise<void> {
+    const retries = this.#checkRetries.get(issued) ?? 0;
+    const { isRetry, explanationUrl, ...schedule } = await fetchSchedule(job, issued, row.renewAtMs, retries);
+    this.#checkRetries.set(issued, isRetry ? retries + 1 : 0);
+    if (explanationUrl && explanationUrl !== row.explanationUrl)
+      this.#options.log.info({ certificate: row.names[0], explanationUrl }, 'the CA explains its renewal window');
+    const details = explanationUrl !== undefined && clusterLevel(job.state()) >= DETAILS_LEVEL && { explanationUrl };
+    await job.propose({ type: 'acme.schedule', id: job.id, issuedIndex: issued.index, ...schedule, ...details });
   }
 
   async #order(job: Job, { names: [certificate], fault: previousFault }: AcmeCertificateRow): Promise<void> {
@@ -124,7 +177,11 @@ export class Issuer {
       const { isTemporary, retryAfterMs, pauseMs } =
         error instanceof AcmeError ? error.facts : { isTemporary: isLocal, retryAfterMs: 0, pauseMs: 0 };
       log.warn({ certificate, reason: fault }, 'cannot obtain a certificate');
-      await propose({ type: 'acme.failed', id, attempt, fault, keepsOrder: isTemporary, retryAfterMs, pauseMs });
+      const row = state().acmeCertificates.get(id);
+      const hasDetails = error instanceof AcmeError && row !== undefined && clusterLevel(state()) >= DETAILS_LEVEL;
+      const details = hasDetails && { advice: adviceFor(error), delayMs: delayAfter(error, row, job.nowMs()) };
+      const failure = { fault, keepsOrder: isTemporary, retryAfterMs, pauseMs, ...details };
+      await propose({ type: 'acme.failed', id, attempt, ...failure });
     }
   }
 }

@@ -19,12 +19,16 @@ export interface JobServices {
   readonly x509: () => Promise<typeof X509>;
 }
 
+/** The work with one CA. */
+export interface AccountJob extends JobServices {
+  readonly client: AcmeClient;
+}
+
 /** The work on one certificate. */
-export interface Job extends JobServices {
+export interface Job extends AccountJob {
   /** See `certificateId`. */
   readonly id: string;
   readonly acme: AcmeConfig;
-  readonly client: AcmeClient;
-  /** Aborted when this node stops or is no longer the leader. */
+  /** Aborted when this node stops, is no longer the leader, or changes accounts. */
   readonly signal: AbortSignal;
 }

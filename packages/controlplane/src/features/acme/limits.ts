@@ -8,6 +8,12 @@ export const JOBS_MAX_COUNT = 8;
 export const REQUEST_TIMEOUT_MS = 30_000;
 export const RESPONSE_MAX_BYTES = 262_144;
 export const NONCE_RETRIES_COUNT = 10;
+/** The shortest intervals between requests to one CA. Let's Encrypt has lower limits for the first three kinds. */
+export const REQUEST_GAPS_MS = { directory: 100, nonce: 100, account: 200, other: 10 } as const;
+export const DIRECTORY_MAX_AGE_MS = MINUTE_MS;
+export const CONNECTION_IDLE_MS = 4_000;
+/** With delays that double from `POLL_FIRST_MS`, a replica of the CA gets three seconds to learn of an order. */
+export const NOT_FOUND_RETRIES_COUNT = 5;
 /** After this time, an order frees its slot. The next attempt continues it. */
 export const ATTEMPT_MAX_MS = 5 * MINUTE_MS;
 export const POLL_FIRST_MS = 100;
@@ -26,5 +32,17 @@ export const REORDER_MIN_MS = HOUR_MS;
 export const CHECK_MIN_MS = MINUTE_MS;
 export const CHECK_DEFAULT_MS = 6 * HOUR_MS;
 export const CHECK_MAX_MS = 24 * HOUR_MS;
+/** After a temporary error, the delay starts at this value and doubles (RFC 9773 §4.3.3). */
+export const CHECK_RETRY_FIRST_MS = 30_000;
+export const CHECK_RETRIES_COUNT = 4;
+/** Let's Encrypt allows five failed validations, and one more every 12 minutes. One is left for `certs renew`. */
+export const QUICK_VALIDATIONS_COUNT = 4;
+export const VALIDATION_DELAY_MS = 20 * MINUTE_MS;
+/** Let's Encrypt eventually pauses a name that keeps failing more than once a day. 20 attempts take three days. */
+export const DEAD_NAME_ATTEMPTS_COUNT = 20;
+export const DEAD_NAME_DELAY_MS = 24 * HOUR_MS;
+/** Time limits of a change of accounts on the leader, and on the node that forwards it. The CLI waits longer. */
+export const ACCOUNT_CHANGE_MAX_MS = 40_000;
+export const ACCOUNT_FORWARD_MAX_MS = 50_000;
 export const WARNINGS_MAX_COUNT = 10;
 export const RESEAL_BATCH_COUNT = 64;

@@ -8,10 +8,10 @@ import { type AcmeChallenge, canonicalIp } from '@flotilla/shared';
 import { certificateFacts, certificatesOf, type HttpResponse } from '@flotilla/shared/runtime';
 import { acmeChallengeFor, acmeDomains } from '@flotilla/shared/schema';
 import { type Account, bodyOf, keyAuthorization, locationOf } from './client.ts';
-import { AcmeError, type Problem, problemText, retryAfterMs } from './errors.ts';
+import { AcmeError, type Problem, problemCode, problemText, retryAfterMs } from './errors.ts';
 import type { Job } from './job.ts';
 import { createKey, openKey } from './keys.ts';
-import { ATTEMPT_MAX_MS, POLL_FIRST_MS, POLL_MAX_MS } from './limits.ts';
+import { ATTEMPT_MAX_MS, NOT_FOUND_RETRIES_COUNT, POLL_FIRST_MS, POLL_MAX_MS } from './limits.ts';
 import { initialSchedule } from './renewal.ts';
 import type { AcmeStep } from './state/commands.ts';
 
@@ -39,6 +39,9 @@ export class OrderAttempt {
   readonly #job: Job;
   readonly #account: Account;
   readonly #attempt: number;
+  #isNew = false;
+  /** The URLs of the authorizations that are not valid yet. */
+  readonly #open = new Set<string>();
 
   constructor(job: Job, account: Account, attempt: number) {
     this.#job = job;
@@ -47,26 +50,30 @@ export class OrderAttempt {
   }
 
   async run(): Promise<void> {
-    if (this.#stored('url') === '') await this.#record({ url: locationOf(await this.#place()) });
+    this.#isNew = this.#stored('url') === '';
+    if (this.#isNew) await this.#record({ url: locationOf(await this.#place()) });
     const url = this.#stored('url');
     const deadlineMs = performance.now() + ATTEMPT_MAX_MS;
     let isAuthorized = false;
     let isFinalized = false;
     for (let pollMs = POLL_FIRST_MS; ; pollMs = Math.min(pollMs * 2, POLL_MAX_MS)) {
-      let response = await this.#post(url);
+      let response = await this.#postToOrder(url);
+      let validationDelayMs = 0;
       const order = bodyOf<Order>(response);
       if (order.status === 'valid') return this.#download(order);
       if (!['pending', 'ready', 'processing'].includes(order.status)) throw await this.#rejection(order);
       if (order.status === 'pending' && !isAuthorized) {
         await this.#authorize(order);
         isAuthorized = true;
+      } else if (order.status === 'pending') {
+        validationDelayMs = await this.#pollValidations(Math.max(pollMs, retryAfterMs(response.headers)));
       } else if (order.status === 'ready' && !isFinalized) {
         const finalized = await this.#finalize(order);
         isFinalized = finalized !== null;
         response = finalized ?? response;
         if (isFinalized) pollMs = POLL_FIRST_MS;
       }
-      const delayMs = retryAfterMs(response.headers);
+      const delayMs = Math.max(validationDelayMs, retryAfterMs(response.headers));
       if (performance.now() + delayMs > deadlineMs)
         throw new AcmeError('the CA has not completed the order yet', { isTemporary: true, retryAfterMs: delayMs });
       await sleep(Math.max(pollMs, delayMs), undefined, { signal: this.#job.signal });
@@ -75,6 +82,20 @@ export class OrderAttempt {
 
   #post(url: string, payload?: object): Promise<HttpResponse> {
     return this.#job.client.post(this.#account, url, payload);
+  }
+
+  /** A replica of the CA may not know a new order or its parts yet. If the next attempt fails too, it is gone. */
+  async #postToOrder(url: string, payload?: object): Promise<HttpResponse> {
+    for (let retries = 0; ; retries++) {
+      try {
+        return await this.#post(url, payload);
+      } catch (error) {
+        if (!(error instanceof AcmeError) || error.facts.status !== 404) throw error;
+        if (retries === NOT_FOUND_RETRIES_COUNT)
+          throw new AcmeError(error.message, { ...error.facts, isTemporary: this.#isNew });
+      }
+      await sleep(POLL_FIRST_MS * 2 ** retries, undefined, { signal: this.#job.signal });
+    }
   }
 
   #stored(field: 'url' | 'keyPem'): string {
@@ -112,12 +133,11 @@ export class OrderAttempt {
     const challenges: AcmeChallenge[] = [];
     const unstarted: string[] = [];
     for (const url of authorizations) {
-      const authorization = bodyOf<Authorization>(await this.#post(url));
+      const authorization = bodyOf<Authorization>(await this.#postToOrder(url));
       // The CA may reuse an earlier validation.
       if (authorization.status === 'valid') continue;
       if (authorization.status !== 'pending') throw validationError(authorization);
-      const { value } = authorization.identifier;
-      const identifier = canonicalIp(value) ?? value.toLowerCase().replace(/^\*\./, '');
+      const identifier = identifierOf(authorization);
       const type = acmeChallengeFor(acme, identifier);
       const offered = authorization.challenges ?? [];
       const chosen = offered.find((challenge) => challenge.type === type);
@@ -128,11 +148,36 @@ export class OrderAttempt {
       const { token = '' } = chosen;
       if (!/^[\w-]{1,512}$/.test(token)) throw new AcmeError(`the CA sent an invalid token for ${identifier}`);
       challenges.push({ type, identifier, token, keyAuthorization: keyAuthorization(this.#account, token) });
-      if (chosen.status === 'pending') unstarted.push(chosen.url);
+      this.#open.add(url);
+      // Posting a failed challenge again requests a retry (§8.2).
+      if (chosen.status === 'pending' || (chosen.status === 'processing' && chosen.error)) unstarted.push(chosen.url);
     }
     const index = await this.#record({ challenges });
     if (unstarted.length > 0) await whenServed(index, signal);
-    for (const url of unstarted) await this.#post(url, {});
+    for (const url of unstarted) await this.#postToOrder(url, {});
+  }
+
+  /**
+   * Throws if a validation has failed, which the order does not show while the CA allows retries (§8.2). Otherwise
+   * returns the delay that the CA requests.
+   */
+  async #pollValidations(pollMs: number): Promise<number> {
+    for (const url of this.#open) {
+      const response = await this.#postToOrder(url);
+      const authorization = bodyOf<Authorization>(response);
+      if (authorization.status === 'valid') {
+        this.#open.delete(url);
+        continue;
+      }
+      const delayMs = retryAfterMs(response.headers);
+      const type = acmeChallengeFor(this.#job.acme, identifierOf(authorization));
+      const failed = authorization.challenges?.find((challenge) => challenge.type === type && challenge.error);
+      // While the CA is processing a retry, the error is still that of the previous validation.
+      const isRetrying = failed?.status === 'processing' && pollMs < POLL_MAX_MS;
+      if (authorization.status !== 'pending' || (failed && !isRetrying)) throw validationError(authorization);
+      return isRetrying ? 0 : delayMs;
+    }
+    return 0;
   }
 
   /** Returns null if the CA is not ready after all. */
@@ -141,7 +186,7 @@ export class OrderAttempt {
     if (this.#stored('keyPem') === '') await this.#record({ keyPem: createKey(sealing), challenges: [] });
     const csr = await (await x509()).signingRequest(openKey(sealing, this.#stored('keyPem')), acmeDomains(acme));
     try {
-      return await this.#post(finalize, { csr });
+      return await this.#postToOrder(finalize, { csr });
     } catch (error) {
       // The CA's replicas may lag, or the request of a previous leader may just have arrived.
       if (error instanceof AcmeError && error.facts.code === 'orderNotReady') return null;
@@ -178,12 +223,21 @@ export class OrderAttempt {
       const authorization = bodyOf<Authorization>(await this.#post(url));
       if (authorization.status === 'invalid') return validationError(authorization);
     }
-    return new AcmeError(`the order is ${status}${error ? `: ${problemText(error)}` : ''}`);
+    return new AcmeError(`the order is ${status}${error ? `: ${problemText(error)}` : ''}`, {
+      code: problemCode(error ?? {}),
+    });
   }
 }
+
+const identifierOf = ({ identifier: { value } }: Authorization): string =>
+  canonicalIp(value) ?? value.toLowerCase().replace(/^\*\./, '');
 
 function validationError({ status, identifier, challenges = [] }: Authorization): AcmeError {
   const failed = challenges.find(({ error }) => error);
   if (!failed?.error) return new AcmeError(`the authorization for ${identifier.value} is ${status}`);
-  return new AcmeError(`the CA cannot validate ${identifier.value} with ${failed.type}: ${problemText(failed.error)}`);
+  return new AcmeError(`the CA cannot validate ${identifier.value} with ${failed.type}: ${problemText(failed.error)}`, {
+    code: problemCode(failed.error),
+    challenge: failed.type,
+    isTemporary: status === 'pending' && failed.status !== 'invalid',
+  });
 }

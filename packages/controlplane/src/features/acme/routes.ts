@@ -8,8 +8,8 @@ import { addRoute } from '../../api/route.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import { nextAttemptMs } from './issuer.ts';
 import { servesChallenges } from './served.ts';
-import { certificateId } from './state/reads.ts';
-import { acmeViews, dateOf } from './views.ts';
+import { blockedUntil, certificateId } from './state/reads.ts';
+import { acmeViews, dateOf, withKeyCheck } from './views.ts';
 
 const ServedQuery = closed({
   index: Type.Integer({ minimum: 0, description: 'A log index.' }),
@@ -26,7 +26,8 @@ export function acmeRoutes(app: FastifyInstance, { api, gate }: NodeServices): v
     },
     async (request, reply) => {
       const host = await fresh(api, request, reply);
-      return list(host, request, acmeViews(host.state));
+      const views = acmeViews(host.state).map((view) => withKeyCheck(host.state, api.sealing.keyring, view));
+      return list(host, request, views);
     },
   );
 
@@ -52,7 +53,7 @@ export function acmeRoutes(app: FastifyInstance, { api, gate }: NodeServices): v
       await host.propose({ type: 'acme.renew', name, author, source });
       const row = host.state.acmeCertificates.get(certificateId(acme));
       // The leader may have started the attempt already, which schedules the one after it.
-      const atMs = row && nextAttemptMs(host.state, { ...row, nextAttemptMs: row.blockedUntilMs }, acme);
+      const atMs = row && nextAttemptMs(host.state, { ...row, nextAttemptMs: blockedUntil(row, acme) }, acme);
       return { name, attemptAt: dateOf(host.state, atMs ?? 0) };
     },
   );

@@ -3,11 +3,12 @@ import type { AcmeCertificate } from '@flotilla/shared';
 import { certificateFacts } from '@flotilla/shared/runtime';
 import { acmeDomains } from '@flotilla/shared/schema';
 import { type Family, sample } from '../../metrics/exposition.ts';
+import { type Keyring, sealedWith } from '../../secrets/keyring.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { nextAttemptMs } from './issuer.ts';
 import { WARNINGS_MAX_COUNT } from './limits.ts';
 import { isOverdue } from './renewal.ts';
-import { accountId, certificateId, settingsOf } from './state/reads.ts';
+import { accountId, certificateId, servedCertificate, settingsOf } from './state/reads.ts';
 import type { AcmeCertificateRow } from './state/tables.ts';
 
 const iso = (ms: number): string => new Date(ms).toISOString();
@@ -35,7 +36,7 @@ function servedUntilMs(state: ReadonlyState, name: string, { issued }: AcmeCerti
 function viewOf(state: ReadonlyState, name: string, row: AcmeCertificateRow): AcmeCertificate[] {
   const acme = settingsOf(state, row);
   if (acme === undefined) return [];
-  const { issued, attempts, fault } = row;
+  const { issued, attempts, fault, advice, explanationUrl } = row;
   const endMs = servedUntilMs(state, name, row);
   return [
     {
@@ -48,12 +49,25 @@ function viewOf(state: ReadonlyState, name: string, row: AcmeCertificateRow): Ac
       nextAttemptAt: fault === '' ? null : dateOf(state, nextAttemptMs(state, row, acme)),
       fault,
       account: state.acmeAccounts.get(accountId(acme))?.url || null,
+      isAttempting: (state.acmeOrders.get(certificateId(acme))?.attempt ?? 0) !== 0,
+      ...(advice ? { advice } : {}),
+      ...(explanationUrl ? { explanationUrl } : {}),
     },
   ];
 }
 
 export function acmeViews(state: ReadonlyState, nowMs = Date.now()): AcmeCertificate[] {
   return entriesOf(state, nowMs).flatMap(([name, row]) => viewOf(state, name, row));
+}
+
+/** A certificate is not served if this node lacks its encryption key, for example after a restore. */
+export function withKeyCheck(state: ReadonlyState, keyring: Keyring, view: AcmeCertificate): AcmeCertificate {
+  const keyId = sealedWith(servedCertificate(state, view.name)?.keyPem ?? '');
+  if (view.status !== 'valid' || keyId === null || keyring.has(keyId)) return view;
+  const fault = `its private key is encrypted with key ${keyId}, which this node lacks`;
+  const advice =
+    'Add that key to FLOTILLA_KEY_FILE. If it is lost, change acme.email or acme.eab to get a new account.';
+  return { ...view, status: 'failing', validTo: null, fault, advice };
 }
 
 /** Returns undefined unless the entry has `acme` settings. */
@@ -66,8 +80,7 @@ export function acmeViewOf(
   const row = state.acmeCertificates.get(id);
   if (row === undefined) return undefined;
   const [acme] = viewOf(state, name, withOverdue(row, Date.now()));
-  const isRunning = (state.acmeOrders.get(id)?.attempt ?? 0) !== 0;
-  return acme && { acme, isOrdering: isRunning || (row.isRequested && row.fault === '') };
+  return acme && { acme, isOrdering: acme.isAttempting === true || (row.isRequested && row.fault === '') };
 }
 
 export function acmeWarnings(state: ReadonlyState, nowMs = Date.now()): string[] {

@@ -12,6 +12,27 @@ export interface AcmeAccount extends Envelope {
   readonly url: string;
 }
 
+/** Stores the next key of an account, before the CA receives it. */
+export interface AcmeKeyBegin extends Envelope {
+  readonly type: 'acme.key-begin';
+  readonly account: string;
+  readonly keyPem: string;
+}
+
+/** Switches to the next key, once the CA has accepted it. */
+export interface AcmeKeyEnd extends Envelope {
+  readonly type: 'acme.key-end';
+  readonly account: string;
+  readonly beginIndex: number;
+}
+
+/** Deletes an account that the CA no longer accepts, and its orders. */
+export interface AcmeAccountDelete extends Envelope {
+  readonly type: 'acme.account-delete';
+  readonly account: string;
+  readonly url: string;
+}
+
 /** Counts an attempt and schedules the next one, so that the backoff holds even if the leader dies. */
 export interface AcmeBegin extends Envelope {
   readonly type: 'acme.begin';
@@ -44,6 +65,9 @@ export interface AcmeFailed extends OfAttempt {
   readonly retryAfterMs: number;
   /** How long the other certificates of the account must wait. */
   readonly pauseMs: number;
+  /** Extends the backoff. Unlike `retryAfterMs`, an operator can skip it. */
+  readonly delayMs?: number;
+  readonly advice?: string;
 }
 
 /** Stores the result of a request for renewal information (RFC 9773). */
@@ -53,6 +77,8 @@ export interface AcmeSchedule extends Envelope {
   readonly issuedIndex: number;
   readonly renewAtMs: number;
   readonly checkInMs: number;
+  /** If absent, the stored one stays. */
+  readonly explanationUrl?: string;
 }
 
 /** Requests an order without waiting for the renewal time or the backoff. */
@@ -75,6 +101,9 @@ export interface AcmeReseal extends Envelope {
 
 export type AcmeFeatureCommand =
   | AcmeAccount
+  | AcmeKeyBegin
+  | AcmeKeyEnd
+  | AcmeAccountDelete
   | AcmeBegin
   | AcmeStep
   | AcmeIssued

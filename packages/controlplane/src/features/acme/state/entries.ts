@@ -4,7 +4,7 @@ import { type Context, ok, refuse } from '../../../state/context.ts';
 import { recordAudit } from '../../../state/journal.ts';
 import type { CommandResult } from '../../../state/result.ts';
 import type { AcmeForget, AcmeRenew, AcmeReseal } from './commands.ts';
-import { certificateId, servedCertificate } from './reads.ts';
+import { blockedUntil, certificateId, servedCertificate, settingsOf } from './reads.ts';
 import type { AcmeCertificateRow } from './tables.ts';
 
 /** The period over which Let's Encrypt counts duplicate certificates. */
@@ -36,8 +36,9 @@ export function beforeCertificateChanges(context: Context, name: string, next: S
   }
   const id = certificateId(next.acme);
   const stored = acmeCertificates.get(id) ?? NEW_ROW;
+  const settings = (stored.names[0] ?? name) === name ? next.acme : settingsOf(context.state, stored);
   // The change may correct the cause of a failure, also if it adds a removed entry again.
-  const row = stored.fault === '' ? stored : { ...stored, nextAttemptMs: stored.blockedUntilMs };
+  const row = stored.fault === '' ? stored : { ...stored, nextAttemptMs: blockedUntil(stored, settings) };
   if (id === before) return acmeCertificates.set(id, row);
   if (before !== null) release(context, before, name);
   acmeCertificates.set(id, { ...row, names: [...row.names, name] });
@@ -75,7 +76,8 @@ export function applyRenew(context: Context, { name }: AcmeRenew): CommandResult
   const id = acme === undefined ? '' : certificateId(acme);
   const row = acmeCertificates.get(id);
   if (row === undefined) return refuse(context, 'NOT_FOUND', `there is no certificate ${name} with acme settings`);
-  acmeCertificates.set(id, { ...row, isRequested: true, nextAttemptMs: row.blockedUntilMs });
+  const nextAttemptMs = blockedUntil(row, settingsOf(context.state, row));
+  acmeCertificates.set(id, { ...row, isRequested: true, nextAttemptMs });
   recordAudit(context, `certificate ${name}`, 'renewal requested');
   return ok(context, true);
 }
@@ -88,7 +90,8 @@ export function applyReseal(context: Context, { items }: AcmeReseal): CommandRes
     keyPem: sealed.get(row.keyPem) ?? row.keyPem,
   });
   for (const [id, row] of state.acmeAccounts.entries())
-    if (sealed.has(row.keyPem)) state.acmeAccounts.set(id, resealed(row));
+    if (sealed.has(row.keyPem) || sealed.has(row.next?.keyPem ?? ''))
+      state.acmeAccounts.set(id, { ...resealed(row), ...(row.next && { next: resealed(row.next) }) });
   for (const [id, row] of state.acmeOrders.entries())
     if (sealed.has(row.keyPem)) state.acmeOrders.set(id, resealed(row));
   for (const [name, row] of state.acmeInterims.entries()) {

@@ -1,13 +1,21 @@
 /** Registers the tables and commands of ACME with the replicated state machine. */
-import { ACME_CHALLENGE_TYPES, ACME_DOMAINS_MAX_COUNT, closed, oneOf, PEM_MAX_CHARS } from '@flotilla/shared/schema';
+import {
+  ACME_CHALLENGE_TYPES,
+  ACME_DOMAINS_MAX_COUNT,
+  closed,
+  oneOf,
+  PEM_MAX_CHARS,
+  since,
+} from '@flotilla/shared/schema';
 import Type from 'typebox';
 import { commandSchema, countField, textField } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
 import { REDACTED, unredacted } from '../../../state/secrecy.ts';
 import { Table } from '../../../state/table.ts';
+import { applyAccount, applyAccountDelete, applyKeyBegin, applyKeyEnd } from './accounts.ts';
 import type { AcmeFeatureCommand } from './commands.ts';
 import { applyForget, applyRenew, applyReseal } from './entries.ts';
-import { applyAccount, applyBegin, applyFailed, applyIssued, applySchedule, applyStep } from './orders.ts';
+import { applyBegin, applyFailed, applyIssued, applySchedule, applyStep } from './orders.ts';
 import type { AcmeTables } from './tables.ts';
 
 /** It contains the directory and all domains. */
@@ -43,6 +51,24 @@ export const acmeState: StateFeature<AcmeFeatureCommand, AcmeTables> = {
       apply: applyAccount,
       redact: (command) => ({ ...command, previousKeyPem: REDACTED, keyPem: REDACTED }),
     },
+    'acme.key-begin': {
+      level: 6,
+      schema: commandSchema({ account: textField, keyPem: key }),
+      apply: applyKeyBegin,
+      redact: (command) => ({ ...command, keyPem: REDACTED }),
+    },
+    'acme.key-end': {
+      level: 6,
+      schema: commandSchema({ account: textField, beginIndex: countField }),
+      apply: applyKeyEnd,
+      redact: unredacted,
+    },
+    'acme.account-delete': {
+      level: 6,
+      schema: commandSchema({ account: textField, url: textField }),
+      apply: applyAccountDelete,
+      redact: unredacted,
+    },
     'acme.begin': { level: 5, schema: commandSchema({ id }), apply: applyBegin, redact: unredacted },
     'acme.step': {
       level: 5,
@@ -76,13 +102,21 @@ export const acmeState: StateFeature<AcmeFeatureCommand, AcmeTables> = {
         keepsOrder: Type.Boolean(),
         retryAfterMs: countField,
         pauseMs: countField,
+        delayMs: since(6, Type.Optional(countField)),
+        advice: since(6, Type.Optional(textField)),
       }),
       apply: applyFailed,
       redact: unredacted,
     },
     'acme.schedule': {
       level: 5,
-      schema: commandSchema({ id, issuedIndex: countField, renewAtMs: countField, checkInMs: countField }),
+      schema: commandSchema({
+        id,
+        issuedIndex: countField,
+        renewAtMs: countField,
+        checkInMs: countField,
+        explanationUrl: since(6, Type.Optional(textField)),
+      }),
       apply: applySchedule,
       redact: unredacted,
     },

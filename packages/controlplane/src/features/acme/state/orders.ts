@@ -1,12 +1,12 @@
 /** Applies the steps of an ACME order. The backoff is enforced here, so that it holds for every leader. */
 import { type Context, ok, refuse } from '../../../state/context.ts';
+import { clusterLevel } from '../../../state/feature-level.ts';
 import { recordAudit } from '../../../state/journal.ts';
 import type { CommandResult } from '../../../state/result.ts';
-import type { AcmeAccount, AcmeBegin, AcmeFailed, AcmeIssued, AcmeSchedule, AcmeStep } from './commands.ts';
-import { accountId, settingsOf } from './reads.ts';
+import type { AcmeBegin, AcmeFailed, AcmeIssued, AcmeSchedule, AcmeStep } from './commands.ts';
+import { accountId, blockedUntil, DETAILS_LEVEL, settingsOf } from './reads.ts';
 import type { AcmeCertificateRow, AcmeOrderRow } from './tables.ts';
 
-/** Let's Encrypt allows five failed validations of a name at once, and another one every 12 minutes. */
 const BACKOFF_FIRST_MS = 5_000;
 const BACKOFF_FACTOR = 4;
 const BACKOFF_MAX_MS = 6 * 3_600_000;
@@ -21,13 +21,6 @@ function backoffMs({ issued }: AcmeCertificateRow, attempts: number): number {
   let delayMs = BACKOFF_FIRST_MS;
   for (let count = 1; count < attempts && delayMs < maxMs; count++) delayMs *= BACKOFF_FACTOR;
   return Math.min(delayMs, maxMs);
-}
-
-export function applyAccount(context: Context, { account, previousKeyPem, keyPem, url }: AcmeAccount): CommandResult {
-  const row = context.state.acmeAccounts.get(account);
-  if ((row?.keyPem ?? '') !== previousKeyPem) return refuse(context, 'CONFLICT', 'the ACME account has changed');
-  context.state.acmeAccounts.set(account, { keyPem, url, pausedUntilMs: row?.pausedUntilMs ?? 0 });
-  return ok(context, true);
 }
 
 export function applyBegin(context: Context, { id }: AcmeBegin): CommandResult {
@@ -73,8 +66,9 @@ export const applyIssued = duringAttempt<AcmeIssued>((context, command, row, { k
   const { state, changes, index, timeMs } = context;
   const { id, certPem, notBeforeMs, notAfterMs, renewAtMs, holdMs } = command;
   state.acmeOrders.delete(id);
+  const { advice: _advice, explanationUrl: _explanationUrl, ...rest } = row;
   state.acmeCertificates.set(id, {
-    ...row,
+    ...rest,
     issued: { certPem, keyPem, notBeforeMs, notAfterMs, index },
     renewAtMs,
     isRequested: false,
@@ -92,22 +86,25 @@ export const applyIssued = duringAttempt<AcmeIssued>((context, command, row, { k
 });
 
 export const applyFailed = duringAttempt<AcmeFailed>(({ state, changes, timeMs }, command, row, order) => {
-  const { id, fault, keepsOrder, retryAfterMs, pauseMs } = command;
+  const { id, fault, keepsOrder, retryAfterMs, pauseMs, delayMs = 0, advice = '' } = command;
   if (keepsOrder && order.url !== '') state.acmeOrders.set(id, { ...order, attempt: 0 });
   else state.acmeOrders.delete(id);
   if (order.challenges.length > 0) changes.acme = true;
-  const blockedUntilMs = timeMs + retryAfterMs;
-  const nextAttemptMs = Math.max(blockedUntilMs, timeMs + backoffMs(row, row.attempts));
-  state.acmeCertificates.set(id, { ...row, fault, blockedUntilMs, nextAttemptMs });
+  const details = clusterLevel(state) >= DETAILS_LEVEL && { advice, blockedAccount: order.account };
+  const failed = { ...row, fault, blockedUntilMs: timeMs + retryAfterMs, ...details };
+  const backoffEndMs = timeMs + Math.max(delayMs, backoffMs(row, row.attempts));
+  const nextAttemptMs = Math.max(blockedUntil(failed, settingsOf(state, row)), backoffEndMs);
+  state.acmeCertificates.set(id, { ...failed, nextAttemptMs });
   const account = state.acmeAccounts.get(order.account);
   if (account !== undefined && timeMs + pauseMs > account.pausedUntilMs)
     state.acmeAccounts.set(order.account, { ...account, pausedUntilMs: timeMs + pauseMs });
 });
 
 export function applySchedule(context: Context, command: AcmeSchedule): CommandResult {
-  const { id, issuedIndex, renewAtMs, checkInMs } = command;
+  const { id, issuedIndex, renewAtMs, checkInMs, explanationUrl } = command;
   const row = context.state.acmeCertificates.get(id);
   if (row?.issued?.index !== issuedIndex) return ok(context, false);
-  context.state.acmeCertificates.set(id, { ...row, renewAtMs, checkAtMs: context.timeMs + checkInMs });
+  const details = explanationUrl !== undefined && { explanationUrl };
+  context.state.acmeCertificates.set(id, { ...row, ...details, renewAtMs, checkAtMs: context.timeMs + checkInMs });
   return ok(context, true);
 }

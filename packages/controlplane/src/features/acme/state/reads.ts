@@ -7,6 +7,9 @@ import type { AcmeCertificateRow, ServedCertificate } from './tables.ts';
 /** The encryption of ACME keys is bound to this name, which no certificate of the configuration can have. */
 export const ACME_KEY_OWNER = 'acme/key';
 
+/** From this level on, failures and renewal windows are stored with their optional fields. */
+export const DETAILS_LEVEL = 6;
+
 /** Entries that would get the same certificate share one. */
 export function certificateId(acme: AcmeConfig): string {
   return `${acme.directory} ${acme.profile ?? ''} ${acmeDomains(acme).sort().join(',')}`;
@@ -15,6 +18,27 @@ export function certificateId(acme: AcmeConfig): string {
 /** Many CAs accept an external account key only once, so its account does not depend on the email address. */
 export function accountId({ directory, email, eab }: AcmeConfig): string {
   return eab === null ? `${directory} email ${email ?? ''}` : `${directory} eab ${eab.keyId}`;
+}
+
+/** Returns the accounts that the configuration uses, with the settings of one of their entries. */
+export function usedAccounts(state: ReadonlyState): Map<string, AcmeConfig> {
+  const all = [...state.certificates.entries()].flatMap(([, { acme }]) => acme ?? []);
+  return new Map(all.map((acme) => [accountId(acme), acme]));
+}
+
+/** Returns how to reach the CA of an account. An unused account gets the CA bundle of another with its directory. */
+export function serverOf(state: ReadonlyState, account: string): Pick<AcmeConfig, 'directory' | 'ca'> {
+  const used = usedAccounts(state);
+  const [directory = ''] = account.split(' ');
+  return used.get(account) ?? used.values().find((acme) => acme.directory === directory) ?? { directory, ca: null };
+}
+
+/** Returns the end of the CA's `Retry-After` in log time, or 0 if it was meant for another account. */
+export function blockedUntil(
+  { blockedAccount, blockedUntilMs }: AcmeCertificateRow,
+  acme: AcmeConfig | undefined,
+): number {
+  return blockedAccount === undefined || acme === undefined || blockedAccount === accountId(acme) ? blockedUntilMs : 0;
 }
 
 /** Returns the settings of the first entry that uses the certificate, or undefined if it is unused. */
@@ -46,11 +70,12 @@ interface StoredKey extends Omit<ServedCertificate, 'certPem'> {
 
 /** Lists all private keys of this feature, as they are stored. */
 export function storedKeys(state: ReadonlyState): StoredKey[] {
-  const accounts = new Set(Array.from(state.certificates.entries(), ([, { acme }]) => acme && accountId(acme)));
+  const accounts = usedAccounts(state);
   const hasNames = (id: string): boolean => state.acmeCertificates.get(id)?.names.length !== 0;
   const own = (keyPem: string, isUsed: boolean): StoredKey => ({ keyPem, sealedFor: ACME_KEY_OWNER, isUsed });
   return [
     ...Array.from(state.acmeAccounts.entries(), ([id, { keyPem }]) => own(keyPem, accounts.has(id))),
+    ...Array.from(state.acmeAccounts.entries(), ([id, { next }]) => own(next?.keyPem ?? '', accounts.has(id))),
     ...Array.from(state.acmeOrders.entries(), ([id, { keyPem }]) => own(keyPem, hasNames(id))),
     ...Array.from(state.acmeCertificates.entries(), ([id, { issued }]) => own(issued?.keyPem ?? '', hasNames(id))),
     ...Array.from(state.acmeInterims.entries(), ([, interim]) => ({ ...interim, isUsed: true })),

@@ -13,6 +13,8 @@ export interface AcmeAccountRow {
   readonly url: string;
   /** Log time before which no attempt with this account starts. */
   readonly pausedUntilMs: number;
+  /** An unfinished key change and its log index. The CA may have either key. */
+  readonly next?: { readonly keyPem: string; readonly index: number };
 }
 
 export interface IssuedCertificate {
@@ -42,7 +44,13 @@ export interface AcmeCertificateRow {
   readonly nextAttemptMs: number;
   /** The end of the CA's `Retry-After` in log time, which an operator cannot shorten. */
   readonly blockedUntilMs: number;
+  /** The account that received that `Retry-After`. If absent, it applies to every account. */
+  readonly blockedAccount?: string;
   readonly fault: string;
+  /** What an operator can do about `fault`. */
+  readonly advice?: string;
+  /** The CA's page about the renewal window. */
+  readonly explanationUrl?: string;
 }
 
 export interface AcmeOrderRow {

@@ -13,11 +13,12 @@ export const keyringOf = (...keys: string[]): Keyring =>
   new Keyring({ keys, clusterSecret: 'between us', clusterName: 'test' });
 
 export class AcmeFixture {
-  readonly log = new TestLog();
+  readonly log: TestLog;
   readonly ca: StubCa;
   issuer: Issuer;
 
-  constructor(ca: StubCa) {
+  constructor(ca: StubCa, level?: number) {
+    this.log = new TestLog(level);
     this.ca = ca;
     this.log.isChecked = false;
     this.log.join('n1');

@@ -20,6 +20,8 @@ export interface StubRequest {
   /** The first segment of the path. */
   readonly step: string;
   readonly path: string;
+  /** The x coordinate of the public key in the header, or ''. */
+  readonly key: string;
   readonly payload: Readonly<Record<string, unknown>>;
 }
 
@@ -32,6 +34,8 @@ export interface StubReply {
 export function problem(status: number, code: string, headers = {}): StubReply {
   return { status, headers, body: { type: `urn:ietf:params:acme:error:${code}`, detail: 'refused' } };
 }
+
+const decode = (part: unknown) => JSON.parse(Buffer.from((part ?? '') as string, 'base64url').toString() || '{}');
 
 interface StubOrder {
   status: string;
@@ -46,7 +50,8 @@ export class StubCa {
   intercept: (request: StubRequest) => StubReply | undefined | Promise<StubReply | undefined> = () => undefined;
   /** If null, the directory does not offer renewal information. */
   window: { readonly start: Date; readonly end: Date } | null = null;
-  hasAccount = false;
+  /** See `StubRequest.key`. */
+  readonly accountKeys = new Set<string>();
   nowMs = Date.now();
   certPem = '';
   url = '';
@@ -87,25 +92,36 @@ export class StubCa {
   }
 
   async #handle(incoming: IncomingMessage): Promise<StubReply> {
-    const { payload: encoded = '' } = JSON.parse((await text(incoming)) || '{}');
+    const jws = JSON.parse((await text(incoming)) || '{}');
     const path = incoming.url ?? '';
-    const payload = JSON.parse(Buffer.from(encoded, 'base64url').toString() || '{}');
-    const request = { step: path.split('/')[1] ?? '', path, payload };
+    const key = decode(jws.protected).jwk?.x ?? '';
+    const request = { step: path.split('/')[1] ?? '', path, key, payload: decode(jws.payload) };
     this.requests.push(request);
     return (await this.intercept(request)) ?? this.reply(request);
   }
 
   /** The regular reply. */
-  async reply({ step, path, payload }: StubRequest): Promise<StubReply> {
+  async reply({ step, path, key, payload }: StubRequest): Promise<StubReply> {
     const { url, window } = this;
     if (step === 'nonce') return {};
     if (step === 'ari') return { headers: { 'retry-after': '7200' }, body: { suggestedWindow: window } };
     if (step === 'directory') {
-      const urls = { newNonce: `${url}/nonce`, newAccount: `${url}/account`, newOrder: `${url}/new` };
+      const urls = {
+        newNonce: `${url}/nonce`,
+        newAccount: `${url}/account`,
+        newOrder: `${url}/new`,
+        keyChange: `${url}/key`,
+      };
       return { body: { ...urls, ...(window && { renewalInfo: `${url}/ari` }), meta: { profiles: { short: '' } } } };
     }
-    if (step === 'account') this.hasAccount ||= payload['onlyReturnExisting'] !== true;
-    if (!this.hasAccount) return problem(400, 'accountDoesNotExist');
+    const { accountKeys } = this;
+    if (payload['termsOfServiceAgreed'] === true) accountKeys.add(key);
+    if (key === '' ? accountKeys.size === 0 : !accountKeys.has(key)) return problem(400, 'accountDoesNotExist');
+    if (step === 'key') {
+      if (!accountKeys.delete(decode(payload['payload']).oldKey.x)) return problem(400, 'malformed');
+      accountKeys.add(decode(payload['protected']).jwk.x);
+      return {};
+    }
     if (step === 'account') return { headers: { location: `${url}/account/1` }, body: { status: 'valid' } };
     if (step !== 'new') return this.#orderReply(step, Number(path.split('/')[2]), payload);
     const [identifier] = payload['identifiers'] as unknown[];

@@ -19,6 +19,7 @@ function Problems({ certificate: { acme, chain } }: { certificate: CertificateSt
       {acme?.status === 'failing' && (
         <Notice tone="warn">
           {acme.attempts > 0 && `${count(acme.attempts, 'attempt')} so far. `}Last error: <bdi>{acme.fault}</bdi>
+          {acme.advice !== undefined && `. ${acme.advice}`}
         </Notice>
       )}
       {chain?.missingIssuer !== undefined && (
@@ -118,6 +119,16 @@ export function Details({ row: { certificate, state }, onClose }: { row: Row; on
         <dd>
           <Renewal certificate={certificate} />
         </dd>
+        {acme?.explanationUrl !== undefined && (
+          <>
+            <dt>Note from the CA</dt>
+            <dd>
+              <a href={acme.explanationUrl} target="_blank" rel="noreferrer">
+                About the renewal time
+              </a>
+            </dd>
+          </>
+        )}
         {typeof acme?.account === 'string' && (
           <>
             <dt>Account</dt>
