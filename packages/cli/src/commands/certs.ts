@@ -16,6 +16,7 @@ import { localNodeIn } from '../client/local-node.ts';
 import { type OutputFormat, OUTPUT_FORMATS, renderList, renderRecord } from '../output/render.ts';
 import { remark } from '../output/terminal.ts';
 import { apiCommand, apiContext, show, wholeNumber } from './api-command.ts';
+import { accountCommand } from './certs-account.ts';
 import { listCommand, putCommand, renewCommand } from './certs-listeners.ts';
 
 const DIRECTORY_DEFAULT = 'certs';
@@ -51,6 +52,7 @@ export function registerCerts(program: Command): void {
     .addCommand(putCommand())
     .addCommand(listCommand())
     .addCommand(renewCommand())
+    .addCommand(accountCommand())
     .addCommand(resealCommand())
     .addHelpText(
       'after',
