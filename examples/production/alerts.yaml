@@ -101,6 +101,13 @@ groups:
           summary: DNS discovery for pool {{ $labels.pool }} is failing
           description: The last known backends stay in use. `flotilla status` shows the reason. Fix DNS or the pool's `discover` setting.
 
+      - alert: FlotillaReloadFailed
+        expr: flotilla_last_reload_successful == 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} could not reload its credentials"
+          description: Removed tokens may still work, and a restart may fail. `flotilla doctor` shows the reason.
+
       - alert: FlotillaCertificateEnds
         expr: min by (job, use, name) (flotilla_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
         labels: { severity: warning }

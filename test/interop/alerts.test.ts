@@ -169,6 +169,10 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
     silent('30m', { 'flotilla_discovery_fault{instance="n1",pool="api"}': '1+0x20 0+0x200' }),
   ],
   // promtool's clock starts at 0.
+  FlotillaReloadFailed: [
+    { series: { 'flotilla_last_reload_successful{instance="n1"}': always(0) }, at: '1m', fires: [{ instance: 'n1' }] },
+    silent('1m', { 'flotilla_last_reload_successful{instance="n1"}': always(1) }),
+  ],
   FlotillaCertificateEnds: [
     {
       series: {

@@ -47,3 +47,6 @@ export const FIRST_CHECKS_POLL_MS = 100;
 
 /** How often `lock` retries while another machine holds the lock. */
 export const LOCK_RETRY_MS = 500;
+
+/** The lifetime of a CA from `init` or `rotate`. */
+export const AUTHORITY_DAYS = 7_300;

@@ -2,11 +2,19 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Argument, type Command, Option } from 'commander';
-import { type ApiResponse, CREDENTIAL_KINDS, CREDENTIAL_NAMES, type CredentialKind, EXIT } from '@flotilla/shared';
+import {
+  type ApiResponse,
+  CREDENTIAL_KINDS,
+  CREDENTIAL_NAMES,
+  type CredentialKind,
+  errorText,
+  EXIT,
+} from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
 import { type ApiClient, ApiError, UnknownOutcomeError, UnreachableError } from '../client/api-client.ts';
 import { findLocalNode, localTokens } from '../client/local-node.ts';
 import { examples, FLOTILLA } from '../invocation.ts';
+import { AUTHORITY_DAYS } from '../limits.ts';
 import type { OutputFormat } from '../output/render.ts';
 import { oneLine, remark } from '../output/terminal.ts';
 import { apiCommand, apiContext, showDone, showStep } from './api-command.ts';
@@ -27,7 +35,6 @@ interface RotateOptions {
 const TIMEOUT_DEFAULT_MS = 60_000;
 const POLL_MS = 1_000;
 const TOKEN_BYTES = 32;
-const AUTHORITY_DAYS = 7_300;
 
 const COMPLETED: Partial<Record<Rotation['phase'], string>> = {
   switch: '1/3 distributed: all members have stored and loaded the new',
@@ -101,7 +108,22 @@ async function rotate(kind: Kind | undefined, options: RotateOptions, command: C
     report(format, `${COMPLETED[rotation.phase]} ${names}`, rotation);
   }
   for (const note of rotation.notes) remark(oneLine(note));
-  if (kind === 'all') remark(AFTER_THEFT);
+  if (kind !== 'all') return;
+  remark(AFTER_THEFT);
+  await changeAccountKeys(current());
+}
+
+/** Runs last, so that the new account keys are never encrypted with the old encryption key. */
+async function changeAccountKeys(client: ApiClient): Promise<void> {
+  const { body } = await client.call('POST /v1/acme/key-changes').catch((error: unknown) => {
+    const advice = `Everything else is done. Repeat only this: ${FLOTILLA} certs account change-key`;
+    throw new CliError(
+      EXIT.failure,
+      `cannot replace the keys of the ACME accounts: ${oneLine(errorText(error))}\n${advice}`,
+    );
+  });
+  for (const line of [...body.changed.map((url) => `ACME account ${url} has a new key.`), ...body.warnings])
+    remark(oneLine(line));
 }
 
 function report(format: OutputFormat, sentence: string, { phase, members, items, notes }: Rotation): void {

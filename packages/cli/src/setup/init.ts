@@ -8,6 +8,7 @@ import { createAuthority, redateAuthority } from '../certs/authority.ts';
 import { readText, writeAtomically } from '../certs/files.ts';
 import { CliError } from '../cli-error.ts';
 import { FLOTILLA } from '../invocation.ts';
+import { AUTHORITY_DAYS } from '../limits.ts';
 import { remark } from '../output/terminal.ts';
 import { authorityDatesError } from './authority-dates.ts';
 import { chooseAddress } from './identity.ts';
@@ -20,7 +21,6 @@ import { choosePlace, type Place, readNodeSettings } from './place.ts';
 import { startNode } from './start.ts';
 import { CREDENTIAL_FILES, type Credentials, writeNode, writeSettings } from './write-node.ts';
 
-const AUTHORITY_DAYS = 7_300;
 const KEY_BYTES = 32;
 const JOIN_SECRET_BYTES = 16;
 
