@@ -50,15 +50,17 @@ export class Reloader {
   reload(): Promise<void> {
     const { supervisor, manager, log } = this.#options;
     return this.#inOrder(async () => {
-      const next = await this.#load().catch((error: unknown) => ({
-        ...supervisor.settings,
-        reloadError: errorText(error),
-      }));
+      let faults: unknown;
+      const next = await this.#load().catch((error: Error) => {
+        faults = error.cause;
+        return { ...supervisor.settings, reloadError: errorText(error) };
+      });
       const apply = (): string | null => {
         supervisor.renew(next);
         return next.reloadError ?? null;
       };
-      if (next.reloadError) log.error(`tokens and certificates were not reloaded: ${next.reloadError}`);
+      if (faults !== undefined) log.error({ faults }, 'invalid settings; tokens and certificates were not reloaded');
+      else if (next.reloadError) log.error(`tokens and certificates were not reloaded: ${next.reloadError}`);
       if (manager === null) apply();
       else manager.reload(apply);
     });
@@ -114,7 +116,8 @@ export class Reloader {
   async #load(): Promise<NodeSettings> {
     const { supervisor, issue, read } = this.#options;
     const resolved = read();
-    if (!resolved.ok) throw new Error(`invalid settings: ${resolved.errors.map(publicText).join('; ')}`);
+    if (!resolved.ok)
+      throw new Error(`invalid settings: ${resolved.errors.map(publicText).join('; ')}`, { cause: resolved.errors });
     const after = await withOwnCertificate(resolved.settings, issue, supervisor.settings);
     const error = transitionError(supervisor.settings, after) ?? renewalError(after);
     if (error !== null) throw new Error(error);
