@@ -79,7 +79,6 @@ it('keeps the last member running while a removed one dials it', async () => {
   expect((await n1.request('/v1/members/n2?force=true', { method: 'DELETE' })).status).toBeLessThan(300);
   await n2.stop();
   n1 = await cluster.restart(n1);
-  await n1.whenReady();
   await cluster.restart(n2);
   await expectToSurvive(n1, 'NOT_MEMBER');
 });
