@@ -5,10 +5,11 @@
  * `GET /begin?URL` opens an upload, a download and a WebSocket, and keeps sending POSTs over keep-alive connections.
  * `GET /finish?URL` completes them, and responds with "ok" or with the failures.
  */
-import { createHash } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
 import http, { type ClientRequest, type IncomingMessage } from 'node:http';
 import https from 'node:https';
+import type { Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -19,7 +20,7 @@ const FINISH_TIMEOUT_MS = 30_000;
 /** More than a paused client receives, but little enough for the node to leave the rest to its kernel. */
 const DOWNLOAD_BYTES = 400_000;
 const WEBSOCKET_GUID = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';
-const CLOSE_FRAME = 0x88;
+const [TEXT_FRAME, CLOSE_FRAME, MASKED_AND_EMPTY] = [0x81, 0x88, 0x80];
 
 type Finish = () => Promise<void>;
 
@@ -76,14 +77,18 @@ async function posts(url: string): Promise<Finish> {
 }
 
 async function webSocket(url: string): Promise<Finish> {
-  const socket = new WebSocket(url.replace('http', 'ws'));
+  const key = { 'sec-websocket-version': '13', 'sec-websocket-key': randomBytes(16).toString('base64') };
+  const headers = { connection: 'upgrade', upgrade: 'websocket', ...key };
+  const [, socket] = (await once(clientFor(url).get(url, { headers, agent: false }), 'upgrade')) as [unknown, Socket];
   const closed = once(socket, 'close').then(() => Promise.reject(new Error('closed')));
-  await Promise.race([once(socket, 'open'), closed]);
-  const echo = (): Promise<unknown> => {
-    socket.send('hello');
-    return Promise.race([once(socket, 'message'), closed]);
+  const exchange = (type: number): Promise<unknown> => {
+    socket.write(Buffer.of(type, MASKED_AND_EMPTY, ...randomBytes(4)));
+    return Promise.race([once(socket, 'data'), closed]);
   };
-  return repeat(echo, () => socket.close());
+  return repeat(
+    () => exchange(TEXT_FRAME),
+    () => exchange(CLOSE_FRAME).then(() => socket.end()),
+  );
 }
 
 /** Is read last, when the proxy has no other connection left. */
@@ -131,7 +136,7 @@ server.on('upgrade', ({ headers }, socket) => {
   socket.write(
     `HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Accept: ${accept}\r\n\r\n`,
   );
-  // The client sends one small frame at a time. The reply is an empty frame of the same type.
+  // The client sends one empty frame at a time.
   socket.on('data', ([type = 0]: Buffer) => {
     socket.write(Buffer.of(type, 0));
     if (type === CLOSE_FRAME) socket.end();

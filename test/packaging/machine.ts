@@ -21,6 +21,8 @@ CMD ["/lib/systemd/systemd"]
 const SYSTEMD_OPTIONS = [
   '--cap-add=SYS_ADMIN',
   '--cap-add=NET_ADMIN',
+  // For nsenter, with which tests enter the sandbox of the service.
+  '--cap-add=SYS_PTRACE',
   '--security-opt=seccomp=unconfined',
   '--security-opt=apparmor=unconfined',
   '--env=container=docker',

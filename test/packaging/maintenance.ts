@@ -57,7 +57,7 @@ export async function expectRootToIgnoreLinks(node: Machine): Promise<void> {
   const inDirectory = (script: string): Promise<string> => node.run(`cd /etc/flotilla && ${script}`);
   await inDirectory('cp -a . /run/original && install -m 0600 /dev/null /run/private && flotilla init --no-start');
   await inDirectory('for file in ca.pem flotilla.yaml.new; do runuser -u flotilla -- ln -sf /run/private $file; done');
-  await inDirectory('FLOTILLA_RESTART=later /var/lib/dpkg/info/flotilla.postinst configure 0.3.0');
+  await inDirectory('dpkg-reconfigure --frontend noninteractive flotilla');
   await inDirectory('cp /run/original/flotilla.yaml .');
   expect(await node.output('flotilla init --no-start')).toContain('ca.pem is not a regular file');
   await inDirectory('rm ca.pem && flotilla init --no-start');
