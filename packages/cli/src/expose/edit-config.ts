@@ -18,7 +18,7 @@ export interface Edited<E> {
 export async function editConfig<E extends Pick<Edit, 'document'>>(
   client: ApiClient,
   change: (current: Document) => E | Promise<E>,
-  review: (edit: E, preview: DryRunResponse) => boolean | Promise<boolean>,
+  review: (edit: NoInfer<E>, preview: DryRunResponse) => boolean | Promise<boolean>,
 ): Promise<Edited<E>> {
   for (let attempt = 1; ; attempt++) {
     const { body: current, revision } = await client.call('GET /v1/config');
