@@ -37,10 +37,11 @@ export async function waitForCertificate(
       return { isIssued: true, problem: null };
     }
     if (order?.status === 'failing') {
-      const reason = `is failing: ${order.fault}.${order.advice ? ` ${order.advice}` : ''}`;
+      const outcome = order.nextAttemptAt === null ? 'is not served' : 'was not issued';
+      const reason = `${outcome}: ${order.fault}.${order.advice ? ` ${order.advice}` : ''}`;
       const waitMs = order.isAttempting === true ? 0 : Date.parse(order.nextAttemptAt ?? '') - Date.now();
       if (!(Math.max(0, waitMs) < leftMs))
-        return failure(`${printed.has(reason) ? 'is still failing.' : reason} ${nextStep(order)}`);
+        return failure(`${printed.has(reason) ? `${outcome}.` : reason} ${nextStep(order)}`);
       if (printsReasons && waitMs > 0) printOnce(reason);
     } else printOnce('is being ordered');
     if (timeoutMs === 0) return { isIssued: false, problem: null };

@@ -13,7 +13,7 @@ export const AcmeCertificateSchema = object({
   validTo: nullable(string(), 'Expiry of the certificate that is served, in ISO 8601. Null if there is none.'),
   renewAt: nullable(string(), 'Time of the planned renewal. Null until the certificate is issued.'),
   attempts: integer('Attempts since the last success.'),
-  nextAttemptAt: nullable(string(), 'Null unless the status is `failing`.'),
+  nextAttemptAt: nullable(string(), 'Null unless an attempt has failed or the renewal is overdue.'),
   fault: string('Why the last attempt failed, or empty.'),
   account: nullable(string(), 'The URL of the account at the CA, for example for a CAA record.'),
   isAttempting: optional(boolean('An attempt is running, so `fault` is that of the previous one.')),
