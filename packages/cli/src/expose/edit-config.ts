@@ -15,10 +15,10 @@ export interface Edited<E> {
 }
 
 /** `review` sees each preview that has changes. If it returns false, nothing is written. */
-export async function editConfig<E extends Pick<Edit, 'document'>>(
+export async function editConfig<E extends Omit<Edit, 'pool'>>(
   client: ApiClient,
   change: (current: Document) => E | Promise<E>,
-  review: (edit: NoInfer<E>, preview: DryRunResponse) => boolean | Promise<boolean>,
+  review: (edit: E, preview: DryRunResponse) => boolean | Promise<boolean>,
 ): Promise<Edited<E>> {
   for (let attempt = 1; ; attempt++) {
     const { body: current, revision } = await client.call('GET /v1/config');
