@@ -27,6 +27,11 @@ export async function maintainHolder(network: SiteNetwork): Promise<void> {
   await holder.run('cd /etc/flotilla && rm node.env && chown root:root . ca.pem && chmod 00755 .');
   await withOpenRequests('dpkg -i /packages/next/next.deb');
   await expectToReplaceOnlyCredentials(holder);
+  await waitFor('the address to return', isServing, WAIT);
+  await requests('begin', 'the rotation');
+  expect(await holder.run('flotilla rotate all 2>&1')).toMatch(/3\/3 retired[^]*ACME account \S+ has a new key/);
+  await requests('finish', 'the rotation');
+  await expectDoctorToReadAsService(holder);
   await withOpenRequests('systemctl stop flotilla');
   const leftovers = 'pgrep -u flotilla; nft list tables | grep flotilla; ip route show table all proto 117';
   expect(await holder.output(`systemctl show --value -p Result flotilla; ${leftovers}`)).toBe('success');
@@ -37,18 +42,25 @@ export async function maintainHolder(network: SiteNetwork): Promise<void> {
   await requests('finish', 'the return');
 }
 
+async function expectDoctorToReadAsService(node: Machine): Promise<void> {
+  const setting = "sed -i '$a drainMs: soon' flotilla.yaml";
+  await node.run(`cd /etc/flotilla && chown root key.txt && echo FLOTILLA_LOG_LEVEL=loud >> node.env && ${setting}`);
+  expect(await node.output('flotilla doctor')).toMatch(/n1: would not return.*EACCES[^]*n1: .*"loud"[^]*n1: .*"soon"/);
+  await node.run("cd /etc/flotilla && chown flotilla key.txt && sed -i '$d' node.env flotilla.yaml");
+}
+
 export async function expectToReplaceOnlyCredentials(node: Machine): Promise<void> {
   const sandbox = 'nsenter --mount --target $(systemctl show --value -p MainPID flotilla)';
   const asService = (script: string): Promise<string> =>
     node.output(
       `${sandbox} setpriv --reuid flotilla --regid flotilla --clear-groups sh -c 'cd /etc/flotilla; ${script}'`,
     );
-  expect(await node.run('stat -c "%U:%G %a" /etc/flotilla')).toBe('root:flotilla 1775');
+  expect(await node.run('stat -c "%U:%G %a" /etc/flotilla')).toBe('root:flotilla 775');
   const credentials = 'ca.pem ca-key.pem cluster-secret key.txt tokens';
   expect(await asService(`for file in ${credentials}; do cp -p $file new && mv -f new $file; done`)).toBe('');
   for (const file of ['flotilla.yaml', 'node.env'])
     expect(await asService(`touch new; mv -f new ${file}; rm new; echo >> ${file}`), file).toMatch(
-      /Operation not permitted\n.*Permission denied$/,
+      /Device or resource busy\n.*(Read-only file system|Permission denied)$/,
     );
 }
 

@@ -32,8 +32,9 @@ import { type Place, readNodeSettings } from './place.ts';
 const PUBLIC_MODE = 0o644;
 /** Other users need the settings and the CA certificate to reach the node with their own tokens. */
 const DIRECTORY_MODE = 0o755;
-/** The group may create files. With the sticky bit, a user may replace only its own. */
-const SERVICE_DIRECTORY_MODE = 0o1775;
+/** No sticky bit: with Debian's `fs.protected_regular`, it would keep even root from editing the service's files. */
+const SERVICE_DIRECTORY_MODE = 0o775;
+const GROUP_READABLE_MODE = 0o640;
 
 const SECRET_SETTINGS: readonly SettingKey[] = ['apiTokens', 'joinToken', 'key', 'clusterSecret', 'storePassword'];
 
@@ -88,7 +89,7 @@ function shareWithService(directory: string, gid: number): void {
   // systemd reads this file as root.
   const variables = join(directory, 'node.env');
   const found = lstatSync(variables, { throwIfNoEntry: false });
-  if (found === undefined) renameSync(writeTemporary(variables, '', SECRET_MODE), variables);
+  if (found === undefined) renameSync(writeTemporary(variables, '', GROUP_READABLE_MODE, { uid: 0, gid }), variables);
   else if (found.uid !== 0)
     throw new CliError(
       EXIT.configuration,
