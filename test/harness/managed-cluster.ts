@@ -6,7 +6,7 @@ import { BackendThread, type CommandResult } from '@flotilla/cli/testing';
 import { sendRequest } from '@flotilla/shared/runtime';
 import { CERTIFICATE_ONE, freePorts, waitFor } from '@flotilla/shared/testing';
 import { TEST_SETTINGS } from './cluster.ts';
-import { flotilla, FlotillaProcess } from './process.ts';
+import { flotilla, FlotillaProcess, REPOSITORY } from './process.ts';
 import { THIN_PAUSE_MS, Traffic } from './traffic.ts';
 
 const SITE_PORT = 8443;
@@ -56,7 +56,7 @@ export class ManagedNode {
 
   /** Runs a command as on the node's machine. */
   run(...args: string[]): Promise<CommandResult> {
-    return flotilla(args, { env: { FLOTILLA_DIR: this.directory } });
+    return flotilla(args, { env: { FLOTILLA_DIR: this.directory }, code: this.process.code });
   }
 
   /** Like `run`, but throws if the command fails. Returns its standard output and error. */
@@ -109,10 +109,12 @@ export class ManagedCluster {
     this.traffic = new Traffic({ targets, pauseMs: THIN_PAUSE_MS });
   }
 
-  static async start(): Promise<ManagedCluster> {
+  /** `code` is the checkout that sets the nodes up and runs them. */
+  static async start(code = REPOSITORY): Promise<ManagedCluster> {
     await using cleanup = new AsyncDisposableStack();
     const cluster = cleanup.use(new ManagedCluster(await freePorts(10)));
     const [first, ...others] = cluster.nodes;
+    for (const { process } of cluster.nodes) process.code = code;
     await cluster.#backend.start();
     await first.must('init', ...first.setupOptions);
     await first.start();

@@ -1,11 +1,15 @@
-/** Runs the routine procedures in a seeded order under traffic, interrupts them with kills, and restarts every node. */
+/**
+ * Upgrades a cluster that 0.3.0 has set up. Then runs the routine procedures in a seeded order under traffic, interrupts
+ * them with kills, and restarts every node.
+ */
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { rounds, waitFor } from '@flotilla/shared/testing';
-import { ManagedCluster } from '../harness/managed-cluster.ts';
-import { FlotillaProcess } from '../harness/process.ts';
+import { ManagedCluster, type ManagedNode } from '../harness/managed-cluster.ts';
+import { FlotillaProcess, REPOSITORY } from '../harness/process.ts';
 import { SeededRandom } from '../harness/random.ts';
+import { hasRelease, releasedCode, RELEASES } from '../harness/released-code.ts';
 import { SCENARIO_TIMEOUT_MS } from '../harness/scenario-timeout.ts';
 
 const FILES = { key: ['key.txt'], secret: ['cluster-secret'], ca: ['ca.pem', 'ca-key.pem'], token: ['tokens'] };
@@ -60,31 +64,38 @@ const rotateKeyByHand: Procedure = async (cluster, random) => {
   for (const node of cluster.nodes) node.write('key.txt', `${node.read('key.txt').split('\n')[0]}\n`);
 };
 
-const restartGracefully: Procedure = async ({ nodes, traffic }, random) => {
-  const node = random.pick(nodes);
+async function restartWithCurrentCode({ nodes, traffic }: ManagedCluster, node: ManagedNode): Promise<void> {
   traffic.withdraw(node.id);
   await node.must('drain', node.id, '--wait', '--force', '--propagation', '1s');
   expect(await node.process.end()).toMatchObject({ code: 0 });
   await nodes.find((other) => other !== node)!.must('undrain', node.id);
+  node.process.code = REPOSITORY;
   await node.start();
   traffic.restore(node.id);
-};
+}
 
-const PROCEDURES = [
+const PROCEDURES: readonly Procedure[] = [
   ...Object.entries({ ...FILES, all: Object.values(FILES).flat() }).map(([kind, files]) => rotation(kind, files)),
   replaceLostDisk,
   rotateKeyByHand,
-  restartGracefully,
+  (cluster, random) => restartWithCurrentCode(cluster, random.pick(cluster.nodes)),
 ];
 
 it('keeps one cluster, every key and every request through interrupted maintenance', {
   timeout: SCENARIO_TIMEOUT_MS,
-}, async () => {
-  await using cluster = await ManagedCluster.start();
+}, async ({ skip }) => {
+  const { commit } = RELEASES['0.3.0'];
+  skip(!hasRelease(commit), 'needs the Git history');
+  await using cluster = await ManagedCluster.start(await releasedCode(commit));
   const { nodes, traffic } = cluster;
   const random = new SeededRandom();
   const revision = await cluster.write('PUT', '/v1/secrets/early', { value: 'only in the history' });
   await cluster.write('PUT', '/v1/secrets/early', { value: 'current' });
+  for (const node of nodes) {
+    if (node === nodes[2]) expect((await nodes[0].run('rotate', 'key')).stderr).toContain('Finish the upgrade first');
+    await restartWithCurrentCode(cluster, node);
+    await cluster.waitHealthy();
+  }
   const remaining = Array.from({ length: rounds(1, 4) }, () => PROCEDURES).flat();
   while (remaining.length > 0) {
     const [procedure] = remaining.splice(random.integer(0, remaining.length - 1), 1);
