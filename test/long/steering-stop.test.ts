@@ -35,6 +35,9 @@ describe.skipIf(!isPossible)('a stopping holder of virtual addresses', () => {
 
   beforeAll(async () => {
     cluster = new SteeredCluster([V4, V6], () => ({ FLOTILLA_DRAIN_MS: '3000000' }));
+    // With these buffers, the end of a paused download waits in the kernel of the node.
+    await shell('client', 'sysctl net.ipv4.tcp_rmem="4096 65536 65536"');
+    await shell('n1', 'sysctl net.ipv4.tcp_wmem="4096 2097152 2097152"');
     spawn('ip', [...on('client'), process.execPath, AGENT], { stdio: 'inherit' });
     await waitFor('the backend', () => get('http://127.0.0.1:3000/'), WAIT);
     await cluster.start(steering(['n1', 'n2']), SERVICE);
