@@ -1,11 +1,10 @@
 /** Sets up the first node of a cluster. */
 import { randomBytes, X509Certificate } from 'node:crypto';
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { EXIT, formatHostPort } from '@flotilla/shared';
 import { certificatesOf } from '@flotilla/shared/runtime';
 import { createAuthority, redateAuthority } from '../certs/authority.ts';
-import { readText, writeAtomically } from '../certs/files.ts';
+import { writeAtomically } from '../certs/files.ts';
 import { CliError } from '../cli-error.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { AUTHORITY_DAYS } from '../limits.ts';
@@ -19,7 +18,7 @@ import { type InitOptions, JOIN_TOKEN_TTL_MS, RAFT_PORT } from './options.ts';
 import { alreadySetUp, assertSameNode, ownSettings } from './own-settings.ts';
 import { choosePlace, type Place, readNodeSettings } from './place.ts';
 import { startNode } from './start.ts';
-import { CREDENTIAL_FILES, type Credentials, writeNode, writeSettings } from './write-node.ts';
+import { CREDENTIAL_FILES, type Credentials, readCredential, writeNode, writeSettings } from './write-node.ts';
 
 const KEY_BYTES = 32;
 const JOIN_SECRET_BYTES = 16;
@@ -96,7 +95,7 @@ async function createCredentials({ directory }: Place): Promise<Credentials> {
     tlsCaKey: keyPem,
     clusterSecretFile: random('base64'),
     // An existing key is kept, so that a restored backup can be decrypted.
-    keyFile: existsSync(keyFile) ? readText(keyFile, 'check its permissions') : random('base64'),
+    keyFile: readCredential(keyFile) ?? random('base64'),
     apiTokensFile: `admin@cluster:${random('hex')}`,
   };
 }

@@ -100,7 +100,7 @@ function shareWithService(directory: string, gid: number): void {
 }
 
 /** Returns null if the file does not exist. Throws if it is a special file, or a link of another user. */
-function readCredential(path: string): string | null {
+export function readCredential(path: string): string | null {
   const found = lstatSync(path, { throwIfNoEntry: false });
   if (found === undefined) return null;
   if (found.isSymbolicLink() && found.uid === process.getuid?.())
