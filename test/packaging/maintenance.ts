@@ -43,7 +43,7 @@ export async function maintainHolder(network: SiteNetwork): Promise<void> {
 }
 
 async function expectDoctorToReadAsService(node: Machine): Promise<void> {
-  const setting = "sed -i '$a drainMs: soon' flotilla.yaml";
+  const setting = "sed -i '$a snapshotEvery: soon' flotilla.yaml";
   await node.run(`cd /etc/flotilla && chown root key.txt && echo FLOTILLA_LOG_LEVEL=loud >> node.env && ${setting}`);
   expect(await node.output('flotilla doctor')).toMatch(/n1: would not return.*EACCES[^]*n1: .*"loud"[^]*n1: .*"soon"/);
   await node.run("cd /etc/flotilla && chown flotilla key.txt && sed -i '$d' node.env flotilla.yaml");

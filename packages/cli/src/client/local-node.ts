@@ -45,7 +45,7 @@ export function localNodeIn(directory: string): LocalNode | null {
 
 function readSettings(file: string): Readonly<Record<string, unknown>> {
   try {
-    return { ...(parse(readTextFile(file).text, { logLevel: 'error' }) as object) };
+    return { ...(parse(readTextFile(file).text, { logLevel: 'error', uniqueKeys: false }) as object) };
   } catch {
     // Commands for other clusters must keep working if this file is missing, private or invalid.
     return {};
