@@ -91,11 +91,13 @@ it('keeps one cluster, every key and every request through interrupted maintenan
   const random = new SeededRandom();
   const revision = await cluster.write('PUT', '/v1/secrets/early', { value: 'only in the history' });
   await cluster.write('PUT', '/v1/secrets/early', { value: 'current' });
-  for (const node of nodes) {
-    if (node === nodes[2]) expect((await nodes[0].run('rotate', 'key')).stderr).toContain('Finish the upgrade first');
+  for (const node of nodes.slice(0, 2)) {
     await restartWithCurrentCode(cluster, node);
     await cluster.waitHealthy();
   }
+  expect((await nodes[0].run('rotate', 'key')).stderr).toContain('Finish the upgrade first');
+  await restartWithCurrentCode(cluster, nodes[2]);
+  await cluster.waitHealthy();
   const remaining = Array.from({ length: rounds(1, 4) }, () => PROCEDURES).flat();
   while (remaining.length > 0) {
     const [procedure] = remaining.splice(random.integer(0, remaining.length - 1), 1);

@@ -43,6 +43,10 @@ export async function maintainHolder(network: SiteNetwork): Promise<void> {
 }
 
 async function expectDoctorToReadAsService(node: Machine): Promise<void> {
+  const current = '/var/lib/flotilla/data/raft/db/CURRENT';
+  await node.run(`chown root ${current}`);
+  expect(await node.output('flotilla doctor')).toMatch(/n1: would not return.*cannot open its data: EACCES/);
+  await node.run(`chown flotilla ${current}`);
   const setting = "sed -i '$a snapshotEvery: soon' flotilla.yaml";
   await node.run(`cd /etc/flotilla && chown root key.txt && echo FLOTILLA_LOG_LEVEL=loud >> node.env && ${setting}`);
   expect(await node.output('flotilla doctor')).toMatch(/n1: would not return.*EACCES[^]*n1: .*"loud"[^]*n1: .*"soon"/);

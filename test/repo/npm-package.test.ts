@@ -69,3 +69,12 @@ test('the dashboard imports only types from other packages', () => {
     '',
   );
 });
+
+test('sources name their threads and files in the form that the package build follows', () => {
+  const problems = sourceFiles().filter(
+    (path) => !isTest(path) && /import\.meta\.(url\.(replace|slice)|filename)/.test(read(path)),
+  );
+  expect(
+    report(problems, "write new URL('NAME.ts', import.meta.url), or the file is missing from the npm package"),
+  ).toBe('');
+});

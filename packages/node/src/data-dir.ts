@@ -39,6 +39,25 @@ export function dataDirError(path: string): string | null {
   }
 }
 
+/** Returns why a new process could not open the store that this one has open, or null. */
+export function storeError(dataDir: string): string | null {
+  const store = join(dataDir, 'raft');
+  try {
+    accessSync(join(store, 'db', 'CURRENT'));
+    for (const name of ['..', '.', ...readdirSync(store, { recursive: true, encoding: 'utf8' })]) {
+      try {
+        accessSync(join(store, name), constants.R_OK | constants.W_OK);
+      } catch (error) {
+        // LevelDB deletes files at any time.
+        if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+      }
+    }
+    return null;
+  } catch (error) {
+    return `${userName()} cannot open its data: ${errorText(error)}`;
+  }
+}
+
 export interface Tightened {
   /** Paths that other users could read before they were restricted. */
   readonly closed: readonly string[];

@@ -1,12 +1,13 @@
 /** Switches a running node to the credentials in its files, and compares all its settings with those on disk. */
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { isIP, SocketAddress } from 'node:net';
+import { networkInterfaces } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
 import { type ErrorDetail, errorText, parseClusterSecrets } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
-import { dataDirError } from './data-dir.ts';
+import { storeError } from './data-dir.ts';
 import { type IssueCertificate, withOwnCertificate } from './own-certificate.ts';
 import type { ServiceManager } from './service-manager/service-manager.ts';
+import { isLoopback, isWildcard } from './settings/addresses.ts';
 import { renewalError } from './settings/certificates.ts';
 import type { ResolvedSettings } from './settings/resolve.ts';
 import type { NodeSettings } from './settings/types.ts';
@@ -95,12 +96,12 @@ export class Reloader {
     const changed = (Object.keys(settings) as (keyof NodeSettings)[]).filter(
       (key) => !ignored.includes(key) && !isDeepStrictEqual(settings[key], running[key]),
     );
-    const { dataDir } = running;
     const errors = [
       ...IDENTITY.map((key) => (changed.includes(key) ? `${key} is now ${settings[key]}, not ${running[key]}` : null)),
-      existsSync(join(dataDir, 'raft', 'db', 'CURRENT'))
-        ? dataDirError(dataDir)
-        : `its data in ${dataDir} is missing or unreadable`,
+      storeError(running.dataDir),
+      ...(['apiListen', 'raftListen'] as const).map((key) =>
+        changed.includes(key) && isForeign(settings[key].host) ? `this machine lacks the address in ${key}` : null,
+      ),
       renewalError(settings),
     ];
     return { settings, errors: errors.filter((error) => error !== null), changed };
@@ -123,6 +124,12 @@ export class Reloader {
     if (error !== null) throw new Error(error);
     return withCredentials(supervisor.settings, after);
   }
+}
+
+function isForeign(host: string): boolean {
+  if (isIP(host) === 0 || isLoopback(host) || isWildcard(host)) return false;
+  const { address } = new SocketAddress({ address: host, family: isIP(host) === 4 ? 'ipv4' : 'ipv6' });
+  return !Object.values(networkInterfaces()).some((list) => list?.some((each) => each.address === address));
 }
 
 /** Viewers can read the result, so it omits the excerpt of a YAML error and the password of a URL. */

@@ -200,10 +200,7 @@ async function untilReady<T extends object>(
     });
     if (typeof result !== 'string') return result;
     if (performance.now() >= deadlineMs)
-      throw new CliError(
-        EXIT.unavailable,
-        `${result}\nThe cluster can stay as it is. Run the same command again to continue.`,
-      );
+      throw new CliError(EXIT.unavailable, `${result}\nRun the same command again to continue.`);
     if (result !== shown) remark(`waiting: ${(shown = result)}`);
   }
 }

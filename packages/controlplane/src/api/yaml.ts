@@ -15,7 +15,7 @@ import {
 } from '../limits.ts';
 import type { YamlJob, YamlResult } from './yaml-thread.ts';
 
-const THREAD = new URL(import.meta.url.replace(/yaml(\.[jt]s)$/, 'yaml-thread$1'));
+const THREAD = new URL('yaml-thread.ts', import.meta.url);
 const MEGABYTE = 1_048_576;
 let last: Promise<unknown> = Promise.resolve();
 let jobsCount = 0;

@@ -77,5 +77,11 @@ export interface RaftStatus extends CoreStatus {
   /**
    * Name and current error of the external database that holds the log. Absent if the nodes store the log themselves.
    */
-  readonly store?: { readonly name: string; readonly fault: string | null; readonly warning?: string | null };
+  readonly store?: {
+    readonly name: string;
+    readonly fault: string | null;
+    readonly warning?: string | null;
+    /** True on a leader that has not recorded its cluster secret in the database yet. */
+    readonly hasOldSecret?: boolean;
+  };
 }

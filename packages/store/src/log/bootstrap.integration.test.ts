@@ -100,6 +100,23 @@ it('writes nothing to the log of a cluster with a different secret', async () =>
   await cluster.member('n2').log.propose(Buffer.from('with the same secret'));
 });
 
+it('admits a node with the new secret as soon as the leader has replaced its own', async () => {
+  const database = new MemoryDatabase();
+  let secret = 'old';
+  cluster = await StoreCluster.start({
+    open: () => Promise.resolve(database.client()),
+    names: ['n1'],
+    secretOf: () => secret,
+  });
+  const status = () => cluster.member('n1').log.status();
+  await waitFor('the first record', () => status().role === 'leader' && status().store?.hasOldSecret === false);
+  secret = 'new';
+  expect(status().store).toMatchObject({ hasOldSecret: true });
+  await waitFor('the next record', () => status().store?.hasOldSecret === false);
+  await cluster.restart('n2');
+  await cluster.member('n2').log.propose(Buffer.from('with the new secret'));
+});
+
 it('seeds an empty store from a restored backup, but only once', async () => {
   const database = new MemoryDatabase();
   const open = () => Promise.resolve(database.client());

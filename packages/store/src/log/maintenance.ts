@@ -3,6 +3,7 @@ import type { RaftLogger, RaftNodeOptions, SnapshotMeta } from '@flotilla/raft';
 import { errorText } from '@flotilla/shared';
 import { type Store, TIDY_EVERY_MS } from '../port.ts';
 import { TRAILING_ENTRIES_COUNT, TRAILING_MAX_BYTES } from './limits.ts';
+import { RETRY_MAX_MS } from './limits.ts';
 import type { Ownership } from './ownership.ts';
 import { Retention } from './retention.ts';
 import { removeSurplus, writeSnapshot } from './snapshots.ts';
@@ -26,11 +27,12 @@ export class Maintenance {
     this.#options = options;
   }
 
-  /** Runs maintenance every few minutes, and when the node becomes the leader. It may be called at any rate. */
+  /** Runs maintenance every few minutes, and when the node becomes the leader or gets another secret. Call it at any rate. */
   runIfDue(isLeader: boolean): void {
-    const { store, logger } = this.#options;
+    const { store, logger, ownership } = this.#options;
     const nowMs = performance.now();
-    if (nowMs - this.#last.atMs < TIDY_EVERY_MS && (this.#last.isLeader || !isLeader)) return;
+    const everyMs = isLeader && !ownership.isUpToDate ? RETRY_MAX_MS : TIDY_EVERY_MS;
+    if (nowMs - this.#last.atMs < everyMs && (this.#last.isLeader || !isLeader)) return;
     this.#last = { atMs: nowMs, isLeader };
     this.#tidy(isLeader, nowMs).catch((error: unknown) =>
       logger.warn({ reason: errorText(error) }, `maintenance of ${store.name} failed`),

@@ -22,10 +22,16 @@ export class Ownership {
   readonly #store: Store;
   readonly #secrets: () => readonly [string, ...string[]];
   readonly #proofs = new Map<string, Promise<string>>();
+  /** The secret that the latest update found or wrote. */
+  #recorded: string | null = null;
 
   constructor(store: Store, secrets: () => readonly [string, ...string[]]) {
     this.#store = store;
     this.#secrets = secrets;
+  }
+
+  get isUpToDate(): boolean {
+    return this.#recorded === this.#secrets()[0];
   }
 
   /** Returns the record to write with the first entry of a new log. */
@@ -46,10 +52,12 @@ export class Ownership {
    * default.
    */
   async update(cluster: string): Promise<boolean> {
+    const [secret] = this.#secrets();
     const record = await this.#read(cluster);
     const compactsByDefault = record?.compactsByDefault ?? true;
     if (record?.proof !== (await this.#proof(cluster)))
       await this.#store.put(await this.#pair(cluster, compactsByDefault));
+    this.#recorded = secret;
     return compactsByDefault;
   }
 

@@ -200,7 +200,12 @@ export class StoreNode implements ReplicatedLog {
       conf: nodesOf(status.conf),
       peers: role === 'leader' ? peers : [],
       linked: peers.filter(({ silentMs }) => silentMs < this.#leaseMs).map(({ id }) => id),
-      store: { name: this.#options.store.name, fault: this.#leader.health.text, warning: this.#maintenance.warning },
+      store: {
+        name: this.#options.store.name,
+        fault: this.#leader.health.text,
+        warning: this.#maintenance.warning,
+        hasOldSecret: this.#election.isLeader && !this.#options.ownership.isUpToDate,
+      },
     };
   }
 

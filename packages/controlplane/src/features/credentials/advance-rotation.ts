@@ -23,6 +23,9 @@ export interface StepRequest {
   readonly tokenId: string;
 }
 
+const OLD_SNAPSHOTS =
+  'Never start an earlier snapshot or image of a node: the members can no longer stop it from running a second cluster.';
+
 const CALLER_HAS_OLD_TOKEN: Obstacle = {
   nodes: [],
   message: 'give the new admin token to all its users, and use it for this command too',
@@ -85,7 +88,7 @@ export function viewOf({ credentials }: NodeServices, rotation: RotationRow): Ro
 }
 
 function notesOf({ items }: RotationRow, { sources, loaded, plainTokens }: NodeCredentials): string[] {
-  return items.flatMap(({ kind, next, old }) => {
+  const notes = items.flatMap(({ kind, next, old }) => {
     const { location } = sources[kind];
     const backups = (what: string): string[] => [
       `Backups with secrets from before ${new Date().toISOString()} need ${what}; "flotilla restore" names the key of a backup.`,
@@ -110,4 +113,5 @@ function notesOf({ items }: RotationRow, { sources, loaded, plainTokens }: NodeC
         ];
     }
   });
+  return items.some(({ kind }) => kind === 'secret' || kind === 'ca') ? [...notes, OLD_SNAPSHOTS] : notes;
 }

@@ -27,7 +27,7 @@ const INSTRUCTIONS: Readonly<Record<CredentialKind, Readonly<Record<Step, string
     distribute:
       'add the certificate of a new CA (flotilla certs init --dir new-ca) after the old one, also for API clients',
     switch:
-      'keep both CAs, and give the node a certificate from the new one (flotilla certs issue), or its key in tlsCaKey',
+      'keep both CAs, and give the node a certificate from the new one (flotilla certs issue), or its key in tlsCaKey, which must be ECDSA P-256',
     retire: 'remove the old CA',
   },
   token: {

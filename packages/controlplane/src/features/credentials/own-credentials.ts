@@ -73,6 +73,9 @@ export class OwnCredentials {
     const isLoaded = before.reloadError === null && isDeepStrictEqual(before.loaded, before.stored);
     const report = isLoaded ? before : await this.#describe(await this.#read(true));
     await this.publish(host);
+    // A node with an empty disk recognizes its cluster by the secret in the database.
+    if (rotation !== undefined && host.status().store?.hasOldSecret === true)
+      throw new FlotillaError('NO_LEADER', 'is recording the cluster secret in the database');
     return report;
   }
 
