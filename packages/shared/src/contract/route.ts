@@ -11,7 +11,7 @@ const ROUTE_ID_CHARS = 11;
 export interface RouteSpec
   extends Pick<
     RouteConfig,
-    'passthrough' | 'rewrite' | 'filters' | 'timeouts' | 'maxRequestBodyBytes' | 'maxResponseBodyBytes'
+    'passthrough' | 'rewrite' | 'filters' | 'timeouts' | 'buffering' | 'maxRequestBodyBytes' | 'maxResponseBodyBytes'
   > {
   readonly match: ExtendedConditions & {
     /** Exact host or `*.suffix`, lower case, no port. */

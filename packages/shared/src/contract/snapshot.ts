@@ -4,6 +4,7 @@
  * A pure function compiles it from the replicated state, so all nodes have the same snapshot at the same index. All
  * defaults are explicit, and unset values are null. It must remain structured-cloneable.
  */
+import type { ListenerConfig } from '../schema/listener.ts';
 import type { FilterConfig } from '../schema/filters/index.ts';
 import type { PoolConfig } from '../schema/pool.ts';
 import type { RouteSpec } from './route.ts';
@@ -82,9 +83,12 @@ export interface ListenerSpec {
   readonly maxRequestBodyBytes: number;
   /** 0: no limit. */
   readonly maxResponseBodyBytes: number;
+  readonly maxHeaderBytes?: number;
+  readonly udp?: ListenerConfig['udp'];
   readonly timeouts: {
     readonly headerMs: number;
     readonly idleMs: number;
+    readonly uploadMs?: number;
     readonly requestMs: number;
     readonly tunnelMs: number;
     readonly udpIdleMs: number;

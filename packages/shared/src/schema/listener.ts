@@ -25,6 +25,7 @@ import {
   LISTENER_ADDRESSES_MAX_COUNT,
   ROUTES_MAX_COUNT,
 } from './limits.ts';
+import { ListenerUdpSchema } from './listener-udp.ts';
 import { RouteSchema } from './route.ts';
 
 const ALPN_MAX_COUNT = 16;
@@ -135,6 +136,7 @@ export const ListenerSchema = closed(
         ),
       ),
     ),
+    udp: sparse(6, ListenerUdpSchema),
     tls: orNull(ListenerTlsSchema),
     proxyProtocol: withDefault(
       closed(
@@ -191,6 +193,15 @@ export const ListenerSchema = closed(
         false,
       ),
     ),
+    maxHeaderBytes: sparse(
+      6,
+      Type.Integer({
+        minimum: 32_768,
+        maximum: 262_144,
+        description:
+          'The maximum size of the start line and all headers of a request or response. If it is not set, they may have 32 KiB, of which the URL may have 16 KiB.',
+      }),
+    ),
     maxRequestBodyBytes: withDefault(
       Type.Integer({
         minimum: 0,
@@ -217,6 +228,13 @@ export const ListenerSchema = closed(
           idleMs: withDefault(
             durationMs(10, 'The maximum idle time between requests, and within a request or response body.'),
             75_000,
+          ),
+          uploadMs: sparse(
+            6,
+            durationMs(
+              10,
+              'The maximum time for which a client may pause within a request body. The default is `idleMs`.',
+            ),
           ),
           requestMs: withDefault(
             durationMs(10, 'The maximum time from the end of a request to the start of its response.'),

@@ -9,7 +9,14 @@ import type { RouteConfig } from './route.ts';
 
 const PERCENT = 100;
 const CONDITION_NAMES = [...Object.keys(EXTENDED_CONDITIONS), 'not'];
-const HTTP_ONLY = ['respond', 'filters', 'timeouts', 'maxRequestBodyBytes', 'maxResponseBodyBytes'] as const;
+const HTTP_ONLY = [
+  'respond',
+  'filters',
+  'timeouts',
+  'buffering',
+  'maxRequestBodyBytes',
+  'maxResponseBodyBytes',
+] as const;
 
 export function checkRoutes(listener: ListenerConfig, path: string, context: RelationContext): void {
   const http = listener.protocol === 'http' || listener.protocol === 'https';

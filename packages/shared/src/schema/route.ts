@@ -25,10 +25,27 @@ const RespondSchema = closed(
 const TimeoutsSchema = closed(
   {
     idleMs: sparse(5, durationMs(10, 'The maximum idle time within a request or response body.')),
+    uploadMs: sparse(6, durationMs(10, 'The maximum time for which a client may pause within a request body.')),
     requestMs: sparse(5, durationMs(10, 'The maximum time from the end of a request to the start of its response.')),
     tunnelMs: sparse(5, durationMs(10, 'The maximum idle time of WebSockets.')),
   },
   "Overrides the listener's timeouts for this route.",
+);
+
+const BufferingSchema = closed(
+  {
+    request: withDefault(
+      Type.Boolean({ description: 'If true, a backend gets the request only when its whole body has arrived.' }),
+      false,
+    ),
+    response: withDefault(
+      Type.Boolean({
+        description: 'If true, the response is read from the backend even while the client does not read.',
+      }),
+      false,
+    ),
+  },
+  'Keeps slow clients from occupying a backend. Event streams, gRPC and upgrades are never delayed.',
 );
 
 const HeaderEditsSchema = {
@@ -154,6 +171,7 @@ export const RouteSchema = closed(
     ),
     filters: sparse(5, filterList('Filters for the requests of this route.')),
     timeouts: sparse(5, TimeoutsSchema),
+    buffering: sparse(6, BufferingSchema),
     maxRequestBodyBytes: sparse(5, bodyBytes("Overrides the listener's limit for request bodies. 0 means no limit.")),
     maxResponseBodyBytes: sparse(5, bodyBytes("Overrides the listener's limit for response bodies. 0 means no limit.")),
   },
