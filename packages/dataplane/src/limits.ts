@@ -4,8 +4,10 @@
  * They keep a client or backend from consuming unbounded memory or time on a proxy thread.
  */
 
-/** Maximum size of a request or response head, including the start line. */
+/** Maximum size of a request or response head, including the start line, unless the listener has `maxHeaderBytes`. */
 export const HEAD_MAX_BYTES = 32_768;
+/** The largest `maxHeaderBytes`, plus room for the headers that the proxy adds. */
+export const HEAD_CEILING_BYTES = 262_144 + HEAD_MAX_BYTES;
 /** Maximum number of header fields in a message. */
 export const FIELDS_MAX_COUNT = 128;
 export const TARGET_MAX_BYTES = 16_384;

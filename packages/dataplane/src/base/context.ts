@@ -8,6 +8,7 @@ import type { PinTable } from '../affinity/pin-table.ts';
 import type { StatsRecorder } from '../metrics/stats-recorder.ts';
 import type { Backend, RoutingTable } from '../routing/table.ts';
 import type { LimitCounters } from './limit-counters.ts';
+import type { SpoolDisk } from './spool-disk.ts';
 import type { Timers } from './timers.ts';
 import type { Traces } from './traces.ts';
 
@@ -57,6 +58,8 @@ export interface DataplaneContext {
   /** Reports the access log entry of a 5xx response. The node retains recent ones. */
   reportFailure(access: AccessRecord): void;
   readonly traces: Traces;
+  /** Absent if buffered bodies use the default directory and limit. */
+  readonly spoolDisk?: SpoolDisk;
   /** Absent if span export is disabled. */
   readonly spans?: Spans;
   /** Absent if the node has no plug-ins. */

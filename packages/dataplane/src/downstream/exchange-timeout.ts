@@ -1,5 +1,5 @@
 /**
- * Evaluates the timeouts of a request. While a body is in transit, only the idle timeout applies, so uploads, downloads
+ * Evaluates the timeouts of a request. While a body is in transit, only idle timeouts apply, so uploads, downloads
  * and event streams can run as long as they make progress. The request timeout applies from the end of the request to
  * the response head.
  */
@@ -20,7 +20,11 @@ export interface ExchangeWait {
 
 export function exchangeTimeout(exchange: Exchange, wait: ExchangeWait): HttpError | null {
   const { timeouts } = exchange.listener.spec;
-  const { idleMs = timeouts.idleMs, requestMs = timeouts.requestMs } = exchange.route?.spec.timeouts ?? {};
+  const {
+    idleMs = timeouts.idleMs,
+    requestMs = timeouts.requestMs,
+    uploadMs = timeouts.uploadMs ?? idleMs,
+  } = exchange.route?.spec.timeouts ?? {};
   const { nowMs, clientSinceMs, backendSinceMs, readsBody } = wait;
   const inactiveMs = nowMs - Math.max(clientSinceMs, backendSinceMs);
   if (exchange.responseSent) return inactiveMs >= idleMs ? ERROR.upstreamTimeout : null;
@@ -28,13 +32,19 @@ export function exchangeTimeout(exchange: Exchange, wait: ExchangeWait): HttpErr
   const awaitsContinue = exchange.head.expectContinue && exchange.bytesIn === exchange.head.end;
   if (exchange.requestDone || awaitsContinue)
     return nowMs - exchange.requestDoneMs >= requestMs ? ERROR.upstreamTimeout : null;
-  if (inactiveMs < idleMs) return null;
+  if (inactiveMs < (readsBody ? uploadMs : idleMs)) return null;
   return readsBody ? ERROR.timeout : ERROR.upstreamTimeout;
 }
 
 /** The maximum interval between timeout checks. There is one timer per connection and none per request. */
 export const WATCH_MAX_MS = 1_000;
 
-export function watchMs({ headerMs, idleMs, requestMs, tunnelMs }: ListenerSpec['timeouts']): number {
-  return Math.min(WATCH_MAX_MS, headerMs, idleMs, requestMs, tunnelMs);
+export function watchMs({
+  headerMs,
+  idleMs,
+  requestMs,
+  tunnelMs,
+  uploadMs = idleMs,
+}: ListenerSpec['timeouts']): number {
+  return Math.min(WATCH_MAX_MS, headerMs, idleMs, requestMs, tunnelMs, uploadMs);
 }

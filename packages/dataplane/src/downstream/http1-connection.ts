@@ -214,6 +214,8 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
   #readHead(buffer: Buffer, start: number, length: number): number {
     const head = (this.#head ??= takeRequestHead());
     const before = head.raw.length;
+    // The first read is below any limit, so most requests need no lookup.
+    if (before > 0) head.maxBytes = this.listener().spec.maxHeaderBytes;
     const taken = Math.min(length - start, before === 0 ? FIRST_READ_BYTES : HEAD_MAX_BYTES);
     head.feed(buffer, start, start + taken);
     const result = parseRequest(head);

@@ -42,7 +42,7 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
       this.#watch.cancel();
       this.#session.lost();
     });
-    this.#session.start();
+    this.#session.start(this.listener().spec.maxHeaderBytes);
   }
 
   /** Handles bytes from the client. `buffer` is valid only during the call. */

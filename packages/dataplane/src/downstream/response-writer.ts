@@ -11,6 +11,7 @@ import { responseFields, trailerFields } from '../http2/message-fields.ts';
 import { CODE } from '../http2/protocol.ts';
 import type { Http2Stream } from '../http2/stream.ts';
 import { acceptsKey } from '../http2/websocket-key.ts';
+import { HEAD_CEILING_BYTES } from '../limits.ts';
 
 const STATE = { head: 0, body: 1, tunnel: 2, ended: 3 } as const;
 const UNKNOWN = -1;
@@ -113,7 +114,7 @@ export class ResponseWriter implements MessageWriter {
       this.#content({ buffer, start: 0, end: buffer.length, isBorrowed: false });
       return;
     }
-    const head = takeResponseHead();
+    const head = takeResponseHead(HEAD_CEILING_BYTES);
     head.feedText(text);
     const isComplete = parseResponse(head) === DONE;
     const rest = isComplete && head.end < text.length ? text.slice(head.end) : '';

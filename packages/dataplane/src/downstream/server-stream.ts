@@ -102,7 +102,7 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
       this.#reject(text);
       return;
     }
-    const head = takeRequestHead();
+    const head = takeRequestHead(this.#pipeline.exchange.listener.spec.maxHeaderBytes);
     head.feedText(text);
     // Validate the assembled head again with the HTTP/1.1 parser, which must consume exactly this text.
     if (parseRequest(head) !== DONE || head.end !== text.length) {

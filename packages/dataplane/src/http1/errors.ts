@@ -56,6 +56,7 @@ export const ERROR = {
   noRoute: httpError(503, 'no-route'),
   noBackend: httpError(503, 'no-backend'),
   overload: httpError(503, 'overload'),
+  bufferFull: httpError(503, 'buffer-full'),
   queueFull: httpError(503, 'queue-full'),
   queueTimeout: httpError(503, 'queue-timeout'),
   unsupportedUpstream: httpError(502, 'upstream-protocol-unsupported'),

@@ -18,6 +18,8 @@ export class MessageHead {
   /** The bytes of `raw`, starting at {@link base}. The buffer is borrowed and valid only while parsing. */
   bytes: Uint8Array = NO_BYTES;
   base = 0;
+  /** Replaces the default limits of the head and of the request target. */
+  maxBytes: number | undefined = undefined;
   /** The offset of the next line to parse. */
   position = 0;
   startLineDone = false;
@@ -156,8 +158,10 @@ const FREE_MAX_COUNT = 1_024;
 const freeRequests: RequestHead[] = [];
 const freeResponses: ResponseHead[] = [];
 
-export function takeRequestHead(): RequestHead {
-  return freeRequests.pop() ?? new RequestHead();
+export function takeRequestHead(maxBytes?: number): RequestHead {
+  const head = freeRequests.pop() ?? new RequestHead();
+  head.maxBytes = maxBytes;
+  return head;
 }
 
 export function releaseRequestHead(head: RequestHead): void {
@@ -165,8 +169,10 @@ export function releaseRequestHead(head: RequestHead): void {
   if (freeRequests.length < FREE_MAX_COUNT) freeRequests.push(head);
 }
 
-export function takeResponseHead(): ResponseHead {
-  return freeResponses.pop() ?? new ResponseHead();
+export function takeResponseHead(maxBytes?: number): ResponseHead {
+  const head = freeResponses.pop() ?? new ResponseHead();
+  head.maxBytes = maxBytes;
+  return head;
 }
 
 export function releaseResponseHead(head: ResponseHead): void {

@@ -26,13 +26,13 @@ export function fail(head: MessageHead, error: HttpError): typeof FAILED {
 
 /** Returns the end of the parsable input. Bytes beyond the head size limit are ignored. */
 export function readableEnd(head: MessageHead): number {
-  return Math.min(head.raw.length, head.startLine + HEAD_MAX_BYTES);
+  return Math.min(head.raw.length, head.startLine + (head.maxBytes ?? HEAD_MAX_BYTES));
 }
 
 /** Saves the position and returns `MORE`, or fails if the head has reached its size limit. */
 export function needMore(head: MessageHead, position: number): ParseResult {
   head.position = position;
-  return head.raw.length >= head.startLine + HEAD_MAX_BYTES ? fail(head, ERROR.headTooLarge) : MORE;
+  return head.raw.length >= head.startLine + (head.maxBytes ?? HEAD_MAX_BYTES) ? fail(head, ERROR.headTooLarge) : MORE;
 }
 
 /**

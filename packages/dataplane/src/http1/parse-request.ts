@@ -46,7 +46,7 @@ function parseRequestLine(head: RequestHead): ParseResult {
   if (at === start || head.at(at) !== SP) return fail(head, ERROR.badMethod);
   head.method = isGet ? 'GET' : raw.slice(start, at);
   const targetStart = ++at;
-  const targetLimit = targetStart + TARGET_MAX_BYTES;
+  const targetLimit = targetStart + (head.maxBytes ?? TARGET_MAX_BYTES);
   while (at < end && ((BYTE_CLASS[head.at(at)] as number) & TARGET) !== 0) {
     if (at >= targetLimit) return fail(head, ERROR.targetTooLong);
     at++;

@@ -2,7 +2,7 @@
  * Assembles a header block from HEADERS and CONTINUATION frames. Its size and frame count are limited, because it is
  * not validated until it is complete (CVE-2024-27316 and related attacks).
  */
-import { CONTINUATIONS_MAX_COUNT, HEADER_BLOCK_MAX_BYTES } from './limits.ts';
+import { HEADER_BLOCK_RATIO, HEADER_BYTES_PER_FRAME } from './limits.ts';
 
 export class HeaderBlock {
   /** The stream whose header block is incomplete, or 0 if there is none. */
@@ -19,10 +19,12 @@ export class HeaderBlock {
   }
 
   /** Appends a fragment. Returns false if the block exceeds its limits. */
-  add(buffer: Buffer, start: number, end: number): boolean {
+  add(buffer: Buffer, start: number, end: number, maxListBytes: number): boolean {
     this.#parts.push(Buffer.concat([buffer.subarray(start, end)]));
     this.#bytes += end - start;
-    return this.#parts.length <= CONTINUATIONS_MAX_COUNT && this.#bytes <= HEADER_BLOCK_MAX_BYTES;
+    return (
+      this.#parts.length <= maxListBytes / HEADER_BYTES_PER_FRAME && this.#bytes <= maxListBytes * HEADER_BLOCK_RATIO
+    );
   }
 
   close(): Buffer {

@@ -2,12 +2,13 @@
  * The HPACK decoder (RFC 7541). An oversized header list is still decoded to its end, to keep the dynamic table in
  * sync, but its fields are discarded.
  */
+import { HEAD_CEILING_BYTES } from '../limits.ts';
 import { ENTRY_OVERHEAD_BYTES, DynamicTable, STATIC_COUNT, STATIC_NAMES, STATIC_VALUES } from './hpack-table.ts';
 import { huffmanDecode } from './huffman.ts';
-import { HEADER_BLOCK_MAX_BYTES, HEADER_TABLE_BYTES } from './limits.ts';
+import { HEADER_BLOCK_RATIO, HEADER_TABLE_BYTES } from './limits.ts';
 
 /** Sized for the largest possible output, since the shortest Huffman code has five bits. */
-const scratch = Buffer.allocUnsafeSlow(Math.ceil((HEADER_BLOCK_MAX_BYTES * 8) / 5));
+const scratch = Buffer.allocUnsafeSlow(Math.ceil((HEAD_CEILING_BYTES * HEADER_BLOCK_RATIO * 8) / 5));
 const INTEGER_MAX = 0x0fffffff;
 
 export class HpackDecoder {

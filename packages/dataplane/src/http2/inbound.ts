@@ -1,7 +1,6 @@
 /**
  * Applies incoming frames to an HTTP/2 connection and its streams. Each handler returns OK or a connection error code.
  */
-import { HEAD_MAX_BYTES } from '../limits.ts';
 import { ENDING } from './closed-streams.ts';
 import type { ClosedStreams } from './closed-streams.ts';
 import type { FrameHeader, FrameSink } from './frame-reader.ts';
@@ -19,6 +18,7 @@ const OK: number = CODE.noError;
 
 /** The part of the session that the frame handlers use. */
 export interface FrameHost {
+  readonly maxHeaderBytes: number;
   readonly role: Role;
   readonly guard: FloodGuard;
   readonly out: Outbound;
@@ -174,7 +174,7 @@ export class Inbound implements FrameSink {
 
   #blockPart(flags: number, buffer: Buffer, start: number, end: number): number {
     const block = this.#block;
-    if (!block.add(buffer, start, end)) return CODE.enhanceYourCalm;
+    if (!block.add(buffer, start, end, this.#session.maxHeaderBytes)) return CODE.enhanceYourCalm;
     if ((flags & FLAG.endHeaders) === 0) return OK;
     const { streamId, endStream } = block;
     return this.#blockDone(streamId, endStream, block.close());
@@ -182,7 +182,7 @@ export class Inbound implements FrameSink {
 
   #blockDone(streamId: number, endStream: boolean, block: Buffer): number {
     // Decode the block even if the stream is rejected, to keep the HPACK table in sync.
-    const fields = this.#decoder.decode(block, 0, block.length, HEAD_MAX_BYTES);
+    const fields = this.#decoder.decode(block, 0, block.length, this.#session.maxHeaderBytes);
     if (fields === null) return CODE.compressionError;
     const { tooLarge } = this.#decoder;
     const session = this.#session;

@@ -12,10 +12,10 @@ export const CONCURRENT_STREAMS_MAX_COUNT = 128;
 export const CLOSED_STREAMS_COUNT = 128;
 /** The stream limit assumed for a backend that has not advertised one. */
 export const UPSTREAM_STREAMS_DEFAULT_COUNT = 100;
-/** The maximum compressed size of a header block across all its frames. */
-export const HEADER_BLOCK_MAX_BYTES = 65_536;
-/** The maximum number of frames in a header block. */
-export const CONTINUATIONS_MAX_COUNT = 16;
+/** A compressed header block may be this many times as large as the limit of its header list. */
+export const HEADER_BLOCK_RATIO = 2;
+/** A header block may have one frame for this much of that limit: 16 by default. */
+export const HEADER_BYTES_PER_FRAME = 2_048;
 /** The size of the HPACK table in each direction. This is the protocol default. */
 export const HEADER_TABLE_BYTES = 4_096;
 /** A stream's source is paused if the stream has more unsent bytes than this. */

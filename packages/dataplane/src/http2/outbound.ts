@@ -1,6 +1,6 @@
 /** Serializes outgoing HTTP/2 frames in call order, and tracks the connection's send window. */
 import type { Wire } from '../wire/wire.ts';
-import { HEAD_MAX_BYTES } from '../limits.ts';
+import { HEAD_CEILING_BYTES } from '../limits.ts';
 import { FrameOutput } from './frame-output.ts';
 import { HpackEncoder } from './hpack-encoder.ts';
 import { FRAME_MAX_BYTES, OUTPUT_HIGH_BYTES } from './limits.ts';
@@ -9,7 +9,7 @@ import { ownSettings } from './settings.ts';
 import type { Role } from './settings.ts';
 
 /** Large enough for the biggest head plus the encoding overhead of each field. */
-const blockScratch = Buffer.allocUnsafeSlow(4 * HEAD_MAX_BYTES);
+const blockScratch = Buffer.allocUnsafeSlow(4 * HEAD_CEILING_BYTES);
 
 export class Outbound {
   readonly encoder = new HpackEncoder();
@@ -30,9 +30,9 @@ export class Outbound {
   }
 
   /** Sends the connection preface and the initial SETTINGS. */
-  sendPreface(role: Role): void {
+  sendPreface(role: Role, maxHeaderBytes: number): void {
     if (role === 'client') this.#output.raw(PREFACE);
-    const settings = ownSettings(role);
+    const settings = ownSettings(role, maxHeaderBytes);
     const at = this.#output.frame(FRAME.settings, 0, 0, settings.length * 3);
     const { slab } = this.#output;
     for (let index = 0; index < settings.length; index += 2) {

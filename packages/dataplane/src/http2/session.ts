@@ -5,6 +5,7 @@
  * Any violation that could desynchronize the two sides closes the connection with GOAWAY. The work and memory that a
  * peer can cause are bounded (see `flood-guard.ts` and `limits.ts`).
  */
+import { HEAD_MAX_BYTES } from '../limits.ts';
 import { ClosedStreams, ENDING } from './closed-streams.ts';
 import { FloodGuard } from './flood-guard.ts';
 import { FrameReader } from './frame-reader.ts';
@@ -42,6 +43,7 @@ export interface SessionOwner {
 export class Http2Session implements FrameHost, StreamHost {
   readonly role: Role;
   readonly socket: Wire;
+  maxHeaderBytes = HEAD_MAX_BYTES;
   readonly #owner: SessionOwner;
   readonly peer = new PeerSettings();
   readonly streams = new OpenStreams<Http2Stream>();
@@ -74,8 +76,9 @@ export class Http2Session implements FrameHost, StreamHost {
   }
 
   /** Sends the preface and initial settings. A client's socket must be connected. */
-  start(): void {
-    this.out.sendPreface(this.role);
+  start(maxHeaderBytes = HEAD_MAX_BYTES): void {
+    this.maxHeaderBytes = maxHeaderBytes;
+    this.out.sendPreface(this.role, maxHeaderBytes);
     this.out.window(0, CONNECTION_WINDOW_BYTES - WINDOW_DEFAULT_BYTES);
   }
 

@@ -1,5 +1,4 @@
 /** Our HTTP/2 settings, and the parsing of the peer's (RFC 9113 §6.5.2). An invalid value is a connection error. */
-import { HEAD_MAX_BYTES } from '../limits.ts';
 import { CONCURRENT_STREAMS_MAX_COUNT, STREAM_WINDOW_BYTES, UPSTREAM_STREAMS_DEFAULT_COUNT } from './limits.ts';
 import { CODE, SETTING, WINDOW_DEFAULT_BYTES, WINDOW_MAX_BYTES } from './protocol.ts';
 
@@ -8,8 +7,8 @@ export type Role = 'server' | 'client';
 const SETTING_BYTES = 6;
 
 /** Returns our settings as alternating identifiers and values. */
-export function ownSettings(role: Role): readonly number[] {
-  const common = [SETTING.initialWindowSize, STREAM_WINDOW_BYTES, SETTING.maxHeaderListSize, HEAD_MAX_BYTES];
+export function ownSettings(role: Role, maxHeaderBytes: number): readonly number[] {
+  const common = [SETTING.initialWindowSize, STREAM_WINDOW_BYTES, SETTING.maxHeaderListSize, maxHeaderBytes];
   if (role === 'client') return [SETTING.enablePush, 0, ...common];
   const connect = [SETTING.enableConnectProtocol, 1];
   return [SETTING.maxConcurrentStreams, CONCURRENT_STREAMS_MAX_COUNT, ...connect, ...common];

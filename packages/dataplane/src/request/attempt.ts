@@ -4,19 +4,23 @@
  * A pipeline reuses one object for all attempts and requests. The pipeline decides when to start and drop an attempt.
  */
 import type { Timer } from '../base/timers.ts';
-import type { HttpError } from '../http1/errors.ts';
+import { ERROR, type HttpError } from '../http1/errors.ts';
 import { poolQueueOf, upstreamPoolOf } from '../upstream/pool-factory.ts';
 import type { QueuedRequest } from '../upstream/pool-queue.ts';
 import type { UpstreamHandle, Upstreams, UpstreamUser } from '../upstream/user.ts';
+import { BufferedRequest } from './buffered-request.ts';
 import type { Exchange } from './exchange.ts';
 import { requestHeadText } from './forward.ts';
 import { adaptToHttp10 } from './http10.ts';
 import type { ReplayBuffer } from './replay-buffer.ts';
+import { sendContinue } from './respond.ts';
 
 export class Attempt {
   connection: UpstreamHandle | null = null;
   /** The backend or the pool in whose queue the request is waiting. */
   queue: Pick<Upstreams, 'cancelWaiting'> | null = null;
+  /** Replaces the replay buffer on a route that buffers requests. */
+  buffered: BufferedRequest | null = null;
   readonly #request: UpstreamUser & QueuedRequest;
   readonly #exchange: Exchange;
   readonly #replay: ReplayBuffer;
@@ -55,6 +59,29 @@ export class Attempt {
     return null;
   }
 
+  /** Moves what has arrived of the body into the route's buffer. Returns true if it is complete. */
+  bufferBody(host: { fail(error: HttpError): void }): boolean {
+    const exchange = this.#exchange;
+    if (exchange.head.contentLength > exchange.engine.spoolDisk.maxBytes) {
+      host.fail(ERROR.bodyTooLarge);
+      return false;
+    }
+    const buffered = (this.buffered ??= new BufferedRequest(exchange, this, (error) => host.fail(error)));
+    const { requestDone } = exchange;
+    for (const part of this.#replay.take()) buffered.add(part);
+    sendContinue(exchange);
+    if (requestDone) buffered.complete();
+    else buffered.regulate();
+    return requestDone;
+  }
+
+  /** Called at the end of the request. */
+  finish(): void {
+    this.cancelTimer();
+    this.buffered?.close();
+    this.buffered = null;
+  }
+
   assign(connection: UpstreamHandle): void {
     this.queue = null;
     this.#exchange.noteAssigned();
@@ -65,6 +92,7 @@ export class Attempt {
   send(connection: UpstreamHandle): void {
     const exchange = this.#exchange;
     connection.out.text(requestHeadText(exchange));
+    if (this.buffered !== null) return this.buffered.sendTo(connection);
     this.#replay.writeTo(connection.out);
     this.startTimer();
     if (!exchange.requestDone) exchange.client.resumeReading();

@@ -18,7 +18,7 @@ export function releaseConnection(exchange: Exchange, connection: UpstreamHandle
   const { client, own, backend } = exchange;
   const isDedicated = exchange.hasConnectionAuth || own?.connection === connection;
   // An HTTP/2 stream carries only one request, so an authenticated connection cannot be kept for it.
-  if (!exchange.requestDone || (isDedicated && client.out.framesBodies)) connection.destroy();
+  if (!exchange.requestDone || exchange.hasUnsentBody || (isDedicated && client.out.framesBodies)) connection.destroy();
   else if (!isDedicated || backend === null) connection.release();
   else {
     if (own !== null && own.connection !== connection) own.connection.destroy();

@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { Affinity } from '../affinity/affinity.ts';
 import type { DataplaneContext } from '../base/context.ts';
 import { PerSecond } from '../base/per-second.ts';
+import { SpoolDisk } from '../base/spool-disk.ts';
 import { FilterInstances } from '../filter/instances.ts';
 import { FILTERS } from '../filters/index.ts';
 import { FAILURES_REPORTED_PER_SECOND_COUNT, ERRORS_LOGGED_PER_SECOND_COUNT } from '../limits.ts';
@@ -23,6 +24,7 @@ export class HttpEngine {
   readonly context: DataplaneContext;
   readonly affinity: Affinity;
   readonly filters: FilterInstances;
+  readonly spoolDisk: SpoolDisk;
   /** The name from which the Via lines below were built. */
   #viaName = '';
   via10 = '';
@@ -42,6 +44,7 @@ export class HttpEngine {
 
   constructor(context: DataplaneContext) {
     this.context = context;
+    this.spoolDisk = context.spoolDisk ?? new SpoolDisk();
     const clock = { nowMs: () => context.timers.nowMs, logNowMs: () => context.table().logNowMs() };
     this.affinity = new Affinity(clock, context.pins);
     this.filters = new FilterInstances(context, FILTERS, (pool, request) => sendSubrequest(context, pool, request));

@@ -69,6 +69,10 @@ export class Exchange implements PickContext, RouteQuery {
   /** The Set-Cookie line for session affinity, including CRLF, or '' if there is none. */
   setCookie = '';
   requestDone = false;
+  /** True while a buffered body is on its way to the backend. */
+  hasUnsentBody = false;
+  /** True if the client sent no Content-Length, but the length is known by now. */
+  addsLength = false;
   /** True once the final response head has been accepted. It can be replaced only until it is flushed. */
   responded = false;
   /** True once part of the final response has been flushed to the client. */

@@ -47,6 +47,7 @@ export function requestHeadText(exchange: Exchange): string {
   if (exchange.traceLine !== '' && !edits.request.drop.includes('traceparent')) text += exchange.traceLine;
   if (view === null) text += add;
   if (head.chunked) text += 'Transfer-Encoding: chunked\r\n';
+  else if (exchange.addsLength) text += `Content-Length: ${head.contentLength}\r\n`;
   if (exchange.upgradeRequested) text += `Connection: Upgrade\r\nUpgrade: ${head.field('upgrade')}\r\n`;
   if (!edits.hidesVia)
     text += exchange.client.out.framesBodies ? engine.via2 : head.minorVersion === 0 ? engine.via10 : engine.via11;

@@ -15,6 +15,7 @@ import type { QueuedRequest } from '../upstream/pool-queue.ts';
 import type { BodyFraming, ReuseCheck, UpstreamHandle, UpstreamUser } from '../upstream/user.ts';
 import { accept } from './accept.ts';
 import { Attempt } from './attempt.ts';
+import { shouldBuffer } from './buffered-request.ts';
 import { chooseAgain, chooseBackend } from './choose-backend.ts';
 import type { ClientSide } from './client.ts';
 import type { HttpEngine } from './engine.ts';
@@ -70,7 +71,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
   }
 
   get isInsideChunk(): boolean {
-    return this.#attempt.connection?.isInsideChunk === true;
+    return this.#attempt.connection?.isInsideChunk === true || this.#sender.hasBacklog;
   }
 
   get reuseCheck(): ReuseCheck {
@@ -108,6 +109,9 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
     this.exchange.bytesIn += end - start;
     const { filters } = this.exchange;
     filters?.bodyBytes(buffer, start, end);
+    const { buffered } = this.#attempt;
+    buffered?.add(buffer, start, end);
+    if (buffered !== null) return buffered.regulate();
     const hasRoom = this.#replay.forward(buffer, start, end, this.#attempt.connection);
     if (!hasRoom && filters?.needsBody !== true) this.#client.pauseReading();
   }
@@ -128,6 +132,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
     this.#client.resumeReading();
     exchange.requestDoneMs = this.#engine.context.timers.nowMs;
     if (this.#attempt.connection?.isConnecting === false && !exchange.responded) this.#attempt.startTimer();
+    if (this.#attempt.buffered !== null) this.#forward();
     return true;
   }
 
@@ -237,7 +242,8 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
     }
     if (exchange.responseSent) {
       recordOutcome(exchange, true);
-      this.#abort(error.reason);
+      if (error === ERROR.responseTooLarge) this.#abort(error.reason);
+      else this.#sender.afterBacklog(this.#abort.bind(this, error.reason));
       return;
     }
     this.#client.out.discard();
@@ -290,6 +296,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
   }
 
   upstreamDrain(): void {
+    this.#attempt.buffered?.pump();
     this.#client.resumeReading();
   }
 
@@ -311,6 +318,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
 
   #forward(): void {
     const { exchange } = this;
+    if (shouldBuffer(exchange) && !this.#attempt.bufferBody(this)) return;
     const reply = runAction(exchange);
     if (reply !== null) return this.#sender.reply(reply);
     if (exchange.pool !== null) this.#engine.budget(exchange.pool).request(this.#engine.context.timers.nowMs);
@@ -351,7 +359,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
 
   #finish(): void {
     this.#active = false;
-    this.#attempt.cancelTimer();
+    this.#attempt.finish();
     this.#sender.stop();
     log(this.exchange, this.#client.out.takeBytes());
     this.exchange.end();

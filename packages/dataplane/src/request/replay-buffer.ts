@@ -50,6 +50,13 @@ export class ReplayBuffer {
     if (this.#bytes > REPLAY_MAX_BYTES) this.#overflow();
   }
 
+  /** Removes and returns everything that it holds. */
+  take(): Buffer[] {
+    const parts = this.#parts.map((part) => (typeof part === 'string' ? Buffer.from(part, 'latin1') : part));
+    this.reset();
+    return parts;
+  }
+
   /** Returns the buffered body, without its trailers. */
   held(): Buffer[] {
     return this.#parts.filter((part) => typeof part !== 'string');

@@ -1,4 +1,5 @@
 /** The one path by which responses reach the client, from a backend or generated. Both pass the response filters. */
+import { Spool } from '../base/spool.ts';
 import { ResponseView } from '../filter/response.ts';
 import { TransformedBody } from '../filter/transformed-body.ts';
 import { ERROR, type HttpError } from '../http1/errors.ts';
@@ -6,10 +7,14 @@ import type { ResponseHead } from '../http1/head.ts';
 import { errorReply, type Reply, replyText } from '../http1/reply.ts';
 import type { BodyFraming } from '../upstream/user.ts';
 import type { Attempt } from './attempt.ts';
+import { isStreaming, warnOfBuffer } from './buffered-request.ts';
 import { releaseConnection } from './connection-auth.ts';
 import type { Exchange } from './exchange.ts';
 import { requestIdLine } from './request-id.ts';
 import { finishHead, mayPersist, responseFields, switchingFields, writeContent, writeEnd } from './respond.ts';
+
+/** Responses can wait for space, so they leave the rest to requests, which would fail. */
+const DISK_SHARE = 0.5;
 
 /** The pipeline, as the sender sees it. */
 export interface SenderHost {
@@ -29,6 +34,10 @@ export class ResponseSender {
   /** Null unless a filter transforms the body. */
   #body: TransformedBody | null = null;
   #trailers = '';
+  #mayBuffer = false;
+  /** With `buffering.response`, the content that arrived while the client could not take it. */
+  #backlog: Spool | null = null;
+  #afterBacklog: (() => void) | null = null;
 
   constructor(exchange: Exchange, attempt: Attempt, host: SenderHost) {
     this.#exchange = exchange;
@@ -44,6 +53,7 @@ export class ResponseSender {
     const fields = this.#filter(head, responseFields(exchange, head));
     if (fields === null) return true;
     exchange.responded = true;
+    this.#mayBuffer = exchange.route?.spec.buffering?.response === true && !isStreaming(head);
     // The length of a transformed body is unknown, like that of a body that ends with its connection.
     exchange.client.out.text(finishHead(exchange, head, this.#body === null ? framing : 'close', fields));
     return exchange.responseFraming === 'chunked' && this.#body === null;
@@ -62,7 +72,7 @@ export class ResponseSender {
   }
 
   content(buffer: Buffer, start: number, end: number): void {
-    if (this.#body === null) writeContent(this.#exchange, buffer, start, end);
+    if (this.#body === null) this.#write(buffer, start, end);
     else this.#body.write(buffer, start, end);
   }
 
@@ -84,14 +94,71 @@ export class ResponseSender {
 
   /** Called when the client can take more data. */
   drain(): void {
-    if (this.#body === null) this.#attempt.connection?.resumeReading();
-    else this.#body.resume();
+    if (this.#backlog === null) this.#resumeSource();
+    else this.#backlog.pump();
+  }
+
+  get hasBacklog(): boolean {
+    return this.#backlog !== null;
+  }
+
+  /** Ends the response with `end`, once the client has everything that was buffered. */
+  afterBacklog(end: () => void): void {
+    if (this.#backlog === null) end();
+    else this.#afterBacklog = end;
   }
 
   /** Discards the transforms of a response that will not be completed. */
   stop(): void {
     this.#body?.destroy();
     this.#body = null;
+    if (!this.#mayBuffer) return;
+    this.#mayBuffer = false;
+    this.#backlog?.close();
+    this.#backlog = this.#afterBacklog = null;
+  }
+
+  #write(buffer: Buffer, start: number, end: number): void {
+    if (this.#backlog === null) return writeContent(this.#exchange, buffer, start, end);
+    this.#backlog.append(buffer, start, end);
+    if (this.#backlog.isCongested) this.#pauseSource();
+  }
+
+  #startBacklog(): void {
+    const exchange = this.#exchange;
+    const backlog: Spool = new Spool(exchange.engine.spoolDisk, DISK_SHARE, () =>
+      backlog.isCongested ? this.#pauseSource() : this.#resumeSource(),
+    );
+    this.#backlog = backlog;
+    backlog.readInto({
+      isReady: () => !exchange.client.out.isCongested,
+      data: (chunk) => {
+        writeContent(exchange, chunk, 0, chunk.length);
+        this.#flushOutput();
+      },
+      caughtUp: () => {
+        if (exchange.client.out.isCongested) return;
+        if (backlog.error !== null) warnOfBuffer(exchange, backlog.error);
+        backlog.close();
+        this.#backlog = null;
+        if (this.#afterBacklog === null) this.#resumeSource();
+        else this.#afterBacklog();
+      },
+      failed: (error) => {
+        warnOfBuffer(exchange, error);
+        this.#host.fail(ERROR.bufferFull);
+      },
+    });
+  }
+
+  #pauseSource(): void {
+    if (this.#body === null) this.#attempt.connection?.pauseReading();
+    else this.#body.pause();
+  }
+
+  #resumeSource(): void {
+    if (this.#body === null) this.#attempt.connection?.resumeReading();
+    else this.#body.resume();
   }
 
   /** Returns the status line and fields as the filters have edited them, or null if another response was sent instead. */
@@ -113,7 +180,7 @@ export class ResponseSender {
   #transform({ transforms }: ResponseView): void {
     this.#body = new TransformedBody(transforms, {
       data: (chunk) => {
-        writeContent(this.#exchange, chunk, 0, chunk.length);
+        this.#write(chunk, 0, chunk.length);
         this.#flushOutput();
       },
       end: () => {
@@ -131,7 +198,13 @@ export class ResponseSender {
     this.#trailers = '';
   }
 
+  #endBodyLater(trailers: string): void {
+    this.#releaseBackend();
+    this.afterBacklog(() => this.#endBody(trailers));
+  }
+
   #endBody(trailers: string): void {
+    if (this.#backlog !== null) return this.#endBodyLater(trailers);
     const exchange = this.#exchange;
     const error = writeEnd(exchange, trailers);
     if (error !== null) return this.#host.refuseResponse(error);
@@ -155,8 +228,8 @@ export class ResponseSender {
     if (exchange.responded) exchange.responseSent = true;
     out.flush();
     if (!out.isCongested) return;
-    if (this.#body === null) this.#attempt.connection?.pauseReading();
-    else this.#body.pause();
+    if (!this.#mayBuffer) this.#pauseSource();
+    else if (this.#backlog === null) this.#startBacklog();
   }
 
   // ---- generated responses ----

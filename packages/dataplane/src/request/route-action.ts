@@ -29,6 +29,9 @@ export function runAction(exchange: Exchange): Reply | null {
       if ((rewrite.path !== undefined || exchange.view !== null) && !replaceTarget(exchange, rewrite))
         return errorReply(ERROR.ambiguousPath);
       exchange.pool = route.pool(engine.context.random);
+      // The pool may have changed during the upload.
+      if (route.spec.buffering?.request === true)
+        exchange.pool = engine.context.table().pools.get(exchange.pool?.spec.name ?? '') ?? exchange.pool;
       return exchange.pool === null ? errorReply(ERROR.noRoute) : chooseBackend(exchange);
   }
 }

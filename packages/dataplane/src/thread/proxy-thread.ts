@@ -23,6 +23,7 @@ import { createLogger } from '@flotilla/shared/runtime';
 import { SharedPinTable } from '../affinity/shared-pin-table.ts';
 import type { DataplaneContext } from '../base/context.ts';
 import { LimitCounters } from '../base/limit-counters.ts';
+import { SpoolDisk } from '../base/spool-disk.ts';
 import { Timers } from '../base/timers.ts';
 import { Traces } from '../base/traces.ts';
 import { Admission } from '../listeners/admission.ts';
@@ -164,6 +165,7 @@ class ProxyThread {
       logins: (request) => this.#logins.send(request),
       log: this.#log,
       traces: this.#traces,
+      spoolDisk: new SpoolDisk(this.#data.buffers, this.#data.threadId),
       ...(this.#spans === null ? {} : { spans: this.#spans }),
       ...(this.#data.pluginDir === undefined ? {} : { pluginDir: this.#data.pluginDir }),
       accessLog: (access) => this.#accessLog.write(access),

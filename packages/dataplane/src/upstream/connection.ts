@@ -250,6 +250,7 @@ export class UpstreamConnection implements UpstreamHandle {
       const head = (this.#head ??= takeResponseHead());
       const maxBytes = head.raw === '' ? FIRST_READ_BYTES : HEAD_MAX_BYTES;
       const before = head.raw.length;
+      if (before > 0) head.maxBytes = this.#user?.exchange.listener?.spec.maxHeaderBytes;
       const taken = Math.min(length - offset, maxBytes);
       head.feed(chunk, offset, offset + taken);
       const result = parseResponse(head);

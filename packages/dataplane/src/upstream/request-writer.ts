@@ -11,6 +11,7 @@ import { DONE } from '../http1/parse-fields.ts';
 import { parseRequest } from '../http1/parse-request.ts';
 import { trailerFields } from '../http2/message-fields.ts';
 import type { Http2Stream } from '../http2/stream.ts';
+import { HEAD_CEILING_BYTES } from '../limits.ts';
 
 const STATE = { head: 0, body: 1, tunnel: 2, ended: 3 } as const;
 
@@ -89,7 +90,7 @@ export class RequestWriter implements MessageWriter, BodySink {
   }
 
   #head(text: string): void {
-    const head = takeRequestHead();
+    const head = takeRequestHead(HEAD_CEILING_BYTES);
     head.feedText(text);
     // The head was valid on arrival, but headers added by the proxy or the route may have made it too large.
     if (parseRequest(head) === DONE) this.#open(head);

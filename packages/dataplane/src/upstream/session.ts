@@ -12,6 +12,7 @@ import { PROBE_TIMEOUT_MS, UPSTREAM_STREAMS_DEFAULT_COUNT } from '../http2/limit
 import { Http2Session } from '../http2/session.ts';
 import type { SessionOwner } from '../http2/session.ts';
 import type { Http2Stream, StreamUser } from '../http2/stream.ts';
+import { HEAD_CEILING_BYTES } from '../limits.ts';
 import { keepReadingOnWriteError } from '../wire/keep-reading.ts';
 import type { Wire } from '../wire/wire.ts';
 import { connectError } from './dial.ts';
@@ -149,7 +150,8 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
       socket.write(proxyHeader(this.#spec.proxyProtocol, addresses), 'latin1');
     keepReadingOnWriteError(socket);
     this.#session = new Http2Session(socket, 'client', { owner: this, nowMs: () => performance.now() });
-    this.#session.start();
+    // Listeners share the connection, so each stream applies the limit of its own.
+    this.#session.start(HEAD_CEILING_BYTES);
   }
 
   #received(buffer: Buffer, length: number): void {

@@ -193,7 +193,7 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   }
 
   #parsed(text: string | null): ResponseHead | null {
-    const head = takeResponseHead();
+    const head = takeResponseHead(this.#user?.exchange.listener?.spec.maxHeaderBytes);
     head.feedText(text ?? '');
     if (text !== null && parseResponse(head) === DONE && head.end === text.length) return head;
     releaseResponseHead(head);

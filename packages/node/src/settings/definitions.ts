@@ -72,6 +72,14 @@ export const SETTINGS = {
   },
   addressHook: { value: 'COMMAND', help: 'A shell command that runs when this node gains or loses a virtual address.' },
   zone: { value: 'NAME', help: 'The zone of this node. The node prefers backends with the same zone tag.' },
+  bufferDir: {
+    value: 'DIR',
+    help: 'The directory in which routes with buffering keep large bodies. The default is TMPDIR or /tmp.',
+  },
+  bufferMaxBytes: {
+    value: 'N',
+    help: 'The disk space that all buffered bodies of this node may use together. The default is 1073741824 (1 GiB).',
+  },
   pluginDir: {
     value: 'DIR',
     help: 'The directory from which plug-ins are loaded. They run with all privileges of the node. By default, there is none.',

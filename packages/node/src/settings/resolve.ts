@@ -7,7 +7,14 @@ import { availableParallelism, hostname } from 'node:os';
 import { isIP } from 'node:net';
 import { join, resolve } from 'node:path';
 import { parseYaml } from '@flotilla/shared/yaml';
-import { type ErrorDetail, errorText, type HostPort, parseDurationMs, PROXY_IO } from '@flotilla/shared';
+import {
+  BUFFER_DISK_DEFAULT_BYTES,
+  type ErrorDetail,
+  errorText,
+  type HostPort,
+  parseDurationMs,
+  PROXY_IO,
+} from '@flotilla/shared';
 import { readTextFile, reusePort, type TextFile } from '@flotilla/shared/runtime';
 import {
   DRAIN_DEFAULT_MS,
@@ -40,6 +47,7 @@ const CONTROLLER_NAME = /^[a-z0-9][a-z0-9.-]*\/[A-Za-z0-9][\w.-]{0,62}$/;
 const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'];
 /** This directory exists in the data directory of a node that has started before. */
 const STORE = 'raft';
+const BUFFER_DISK_MIN_BYTES = 1_048_576;
 const PORT_OFFSET_MAX = 65_534;
 const PUBLIC_ADDRESSES_MAX = 16;
 
@@ -98,6 +106,11 @@ function assemble(reader: Reader): Omit<NodeSettings, 'exposedFiles' | 'credenti
     addressHook: reader.text('addressHook'),
     zone: reader.text('zone'),
     pluginDir: reader.directory('pluginDir'),
+    bufferDir: reader.directory('bufferDir'),
+    bufferMaxBytes: reader.integer('bufferMaxBytes', BUFFER_DISK_DEFAULT_BYTES, {
+      min: BUFFER_DISK_MIN_BYTES,
+      max: Number.MAX_SAFE_INTEGER,
+    }),
     kubernetes: readKubernetes(reader),
     dockerSocket: reader.text('dockerSocket'),
     dockerAddress: reader.text('dockerAddress') === null ? null : reader.ip('dockerAddress', ''),

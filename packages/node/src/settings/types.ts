@@ -68,6 +68,8 @@ export interface NodeSettings {
   readonly zone: string | null;
   /** An absolute path. */
   readonly pluginDir: string | null;
+  readonly bufferDir: string | null;
+  readonly bufferMaxBytes: number;
   readonly kubernetes: KubernetesSettings | null;
   readonly dockerSocket: string | null;
   readonly dockerAddress: string | null;

@@ -6,6 +6,7 @@ import { MessageChannel, Worker } from 'node:worker_threads';
 import type { MessagePort } from 'node:worker_threads';
 import { EXIT, errorText } from '@flotilla/shared';
 import type {
+  BufferSettings,
   ControlToSupervisor,
   NodeCondition,
   ProxyThreadData,
@@ -50,6 +51,7 @@ export class Supervisor {
   readonly #log: Logger;
   readonly #events: SupervisorEvents;
   readonly #memory: SharedMemory;
+  readonly #buffers: BufferSettings;
   readonly #code = new CodeLocation();
   readonly #proxies: SupervisedThread[];
   readonly #control: SupervisedThread;
@@ -69,6 +71,8 @@ export class Supervisor {
     this.#log = log;
     this.#events = events;
     this.#memory = allocateMemory(settings.proxyThreads);
+    const usedBytes = new Float64Array(new SharedArrayBuffer(settings.proxyThreads * Float64Array.BYTES_PER_ELEMENT));
+    this.#buffers = { directory: settings.bufferDir, maxBytes: settings.bufferMaxBytes, usedBytes };
     const { otlpEndpoint, clusterName, nodeId } = settings;
     this.#spans = otlpEndpoint === null ? null : new SpanExport({ url: otlpEndpoint, clusterName, nodeId, log });
     this.#proxies = Array.from({ length: settings.proxyThreads }, (_, threadId) => this.#proxyThread(threadId));
@@ -189,7 +193,7 @@ export class Supervisor {
     const { nodeId, bindAddress, portOffset, logLevel, zone, pluginDir, proxyIo } = this.#settings;
     const io = { wanted: proxyIo, resources: allocateResources() };
     const location = { bindAddress, portOffset, ...(zone === null ? {} : { zone }) };
-    const own = { nodeId, threadId, logLevel, io, spans: this.#spans !== null, ...location };
+    const own = { nodeId, threadId, logLevel, io, buffers: this.#buffers, spans: this.#spans !== null, ...location };
     const data: ProxyThreadData = { ...own, ...(pluginDir === null ? {} : { pluginDir }), memory: this.#memory };
     const worker = new Worker(this.#code.thread('proxy-thread'), {
       name: `proxy-${threadId}`,

@@ -41,6 +41,17 @@ export interface SharedMemory {
   readonly quotas?: SharedArrayBuffer;
 }
 
+export const BUFFER_DISK_DEFAULT_BYTES = 1_073_741_824;
+
+/** Where routes with `buffering` keep large bodies. */
+export interface BufferSettings {
+  /** Null for the system's directory for temporary files. */
+  readonly directory: string | null;
+  readonly maxBytes: number;
+  /** In shared memory, with one element for each proxy thread. */
+  readonly usedBytes: Float64Array;
+}
+
 /** Given to a proxy thread when it starts. */
 export interface ProxyThreadData {
   readonly nodeId: string;
@@ -55,6 +66,7 @@ export interface ProxyThreadData {
   readonly spans?: boolean;
   /** The directory from which plug-ins are loaded. */
   readonly pluginDir?: string;
+  readonly buffers?: BufferSettings;
   /** The supervisor releases the `resources` that the thread leaves. Released versions do not, and omit this. */
   readonly io?: { readonly wanted: ProxyIo; readonly resources: SharedArrayBuffer };
 }

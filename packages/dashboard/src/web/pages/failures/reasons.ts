@@ -15,6 +15,10 @@ const REASONS: Readonly<Record<string, Explanation>> = {
   ],
   'no-backend': ['The pool had no available backend.', 'The Backends page shows why each one is unavailable.'],
   overload: ['The proxy thread was overloaded and rejected new requests.', 'Add nodes or proxy threads.'],
+  'buffer-full': [
+    'The node could not buffer the body.',
+    'Raise `bufferMaxBytes`, or check `bufferDir`. The log has the cause.',
+  ],
   'queue-full': ['Too many requests were waiting for a backend.', MORE_CAPACITY],
   'queue-timeout': ['The request waited for a backend longer than `upstream.queueTimeoutMs`.', MORE_CAPACITY],
   'upstream-connect-failure': ['None of the backends that were tried accepted the connection.', CHECK_NETWORK],

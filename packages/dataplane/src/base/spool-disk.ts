@@ -1,0 +1,59 @@
+/** The disk space that the buffered bodies of a node share, and one thread's queue of file operations. */
+import { randomUUID } from 'node:crypto';
+import { type FileHandle, open, unlink } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { BUFFER_DISK_DEFAULT_BYTES, type BufferSettings } from '@flotilla/shared';
+
+/** The same thread pool writes the Raft log, so a slow disk must not occupy much of it. */
+const OPERATIONS_MAX_COUNT = 2;
+
+export class SpoolDisk {
+  readonly maxBytes: number;
+  /** The bytes that this thread's spools have in memory. */
+  memoryBytes = 0;
+  readonly #directory: string;
+  /** Each thread writes only its own element. */
+  readonly #usedBytes: Float64Array;
+  readonly #threadId: number;
+  readonly #lanes = Array.from({ length: OPERATIONS_MAX_COUNT }, (): Promise<unknown> => Promise.resolve());
+  #nextLane = 0;
+
+  /** The supervisors of released versions provide no settings. */
+  constructor(settings?: BufferSettings, threadId = 0) {
+    this.maxBytes = settings?.maxBytes ?? BUFFER_DISK_DEFAULT_BYTES;
+    this.#directory = settings?.directory ?? tmpdir();
+    this.#usedBytes = settings?.usedBytes ?? new Float64Array(threadId + 1);
+    this.#threadId = threadId;
+    // The files of a thread that has crashed are gone.
+    this.#usedBytes[threadId] = 0;
+  }
+
+  /** Returns false if the node would then use more than `share` of the space. */
+  reserve(bytes: number, share: number): boolean {
+    if (this.#usedBytes.reduce((sum, used) => sum + used, bytes) > this.maxBytes * share) return false;
+    this.release(-bytes);
+    return true;
+  }
+
+  release(bytes: number): void {
+    this.#usedBytes[this.#threadId] = (this.#usedBytes[this.#threadId] ?? 0) - bytes;
+  }
+
+  /** The file has no name, so it ends with its descriptor, even after a crash. */
+  async createFile(): Promise<FileHandle> {
+    const path = join(this.#directory, `flotilla-body-${randomUUID()}`);
+    const file = await open(path, 'wx+', 0o600);
+    // A cleaner of temporary files may have been faster.
+    await unlink(path).catch(() => undefined);
+    return file;
+  }
+
+  /** The queue is bounded, because a spool waits for each write and each read before it begins the next. */
+  run<T>(operation: () => Promise<T>): Promise<T> {
+    const lane = (this.#nextLane = (this.#nextLane + 1) % OPERATIONS_MAX_COUNT);
+    const result = (this.#lanes[lane] as Promise<unknown>).then(operation);
+    this.#lanes[lane] = result.catch(() => undefined);
+    return result;
+  }
+}
