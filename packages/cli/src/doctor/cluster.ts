@@ -37,7 +37,6 @@ export async function checkCluster(context: ApiContext, status: NodeStatus): Pro
     const { items: members } = await client.get('GET /v1/members', { query: LOCAL_READ });
     found.push(...rateMembership(members));
     const perMember = (await Promise.all(members.map((member) => checkMember(context, member, status)))).flat();
-    if (members.length === 1) found.push(...rateRefusals(status.node.id, await client.text('/metrics')));
     // Every member repeats the warnings about credentials, which name their node themselves.
     const isRepeated = ({ message, node }: Finding): boolean =>
       CREDENTIAL_WARNING.test(message) && node !== status.node.id && status.warnings.includes(message);
@@ -77,17 +76,6 @@ export function rateMembership(members: readonly Pick<MemberStatus, 'voter' | 'v
     );
   if (versions.length > 1) found.push(warning(`the nodes run versions ${versions.join(', ')}`, 'Finish the upgrade.'));
   return found;
-}
-
-/** A node with outdated credentials cannot authenticate the members that would otherwise stop it. */
-function rateRefusals(id: string, metrics: string): Finding[] {
-  if (!/^flotilla_raft_connections_refused_total\{code="BAD_(SECRET|CERTIFICATE)"\} [1-9]/m.test(metrics)) return [];
-  return [
-    findings('peers', id).warning(
-      'is the only member, but nodes with other credentials have dialed it, so it may be a second cluster',
-      'If it was started from an old snapshot or image, stop it, and let it join with an empty data directory.',
-    ),
-  ];
 }
 
 async function checkMember(context: ApiContext, member: MemberStatus, queried: NodeStatus): Promise<Finding[]> {
