@@ -217,12 +217,13 @@ grep -E "^(Uid|CapEff)" /proc/$(cat '${scratch}/pid-n2')/status
 
   it('makes secrets readable only by the service', () => {
     expect([...output.matchAll(/^file: (.*)/gm)].map(([, line]) => line)).toEqual([
-      '755 root /etc/flotilla',
+      '775 root /etc/flotilla',
       '600 flotilla /etc/flotilla/ca-key.pem',
-      '644 root /etc/flotilla/ca.pem',
+      '644 flotilla /etc/flotilla/ca.pem',
       '600 flotilla /etc/flotilla/cluster-secret',
       '644 root /etc/flotilla/flotilla.yaml',
       '600 flotilla /etc/flotilla/key.txt',
+      '640 root /etc/flotilla/node.env',
       '600 flotilla /etc/flotilla/tokens',
     ]);
   });
