@@ -17,6 +17,7 @@ import type { ListenerTable } from '../routing/table.ts';
 import type { Wire } from '../wire/wire.ts';
 import type { Admission } from './admission.ts';
 import { portMapping } from './backend-port.ts';
+import { ClientQueue } from './client-queue.ts';
 import { CONNECTION_AGE_JITTER_RATIO } from './limits.ts';
 import { peekServerName } from './peek-server-name.ts';
 import type { Protocols } from './protocols.ts';
@@ -34,6 +35,8 @@ export interface ListenerEnvironment {
 interface Tracked extends RosterItem {
   readonly socket: Wire;
   readonly backendPort: PortMapping;
+  /** False while the client waits at the listener's connection limit. */
+  hasSlot: boolean;
   /** Null until the client is identified. */
   clientIp: string | null;
   /** Null while waiting for a PROXY header or the TLS handshake. */
@@ -50,6 +53,7 @@ export class StreamListener implements ListenerHandle {
   readonly #connections = new Roster<Tracked>();
   readonly #tls: TlsTermination;
   readonly #access = new AccessList();
+  readonly #queue: ClientQueue;
   #table: ListenerTable;
   #removed = false;
 
@@ -59,6 +63,10 @@ export class StreamListener implements ListenerHandle {
     this.#environment = environment;
     this.#table = table;
     this.#tls = new TlsTermination(this.name, environment.context.timers, environment.tickets);
+    this.#queue = new ClientQueue(environment.context.timers, {
+      enter: () => this.#enter(),
+      refuse: (socket) => this.#refuse(socket),
+    });
   }
 
   /** Applies the table to new connections and requests. Returns '' or the error in its TLS settings. */
@@ -122,7 +130,6 @@ export class StreamListener implements ListenerHandle {
 
   /** `port` is the configured port of the listening socket. */
   accept(socket: Wire, port: number): void {
-    const { admission } = this.#environment;
     const { spec } = this.#table;
     const peerIp = socket.remoteAddress;
     if (peerIp === undefined) {
@@ -131,15 +138,15 @@ export class StreamListener implements ListenerHandle {
     }
     const isProxy = this.#table.trustsProxyProtocol(peerIp);
     if (!isProxy && !this.#admitOrReset(socket, peerIp)) return;
-    if (!admission.enterListener(this.name, spec.maxConnections)) {
-      this.stats.error('max-connections');
-      socket.resetAndDestroy();
-      return;
-    }
+    this.#queue.serve();
+    const hasSlot = this.#enter();
+    const { queueMs = 0 } = spec.timeouts;
+    if (!hasSlot && (queueMs === 0 || this.#queue.isFull)) return this.#refuse(socket);
     const backendPort = portMapping(spec, port);
     const tracked: Tracked = {
       socket,
       backendPort,
+      hasSlot,
       clientIp: null,
       connection: null,
       age: null,
@@ -149,19 +156,34 @@ export class StreamListener implements ListenerHandle {
     this.#connections.add(tracked);
     this.stats.open++;
     socket.on('close', () => this.#onClosed(tracked));
-    if (!isProxy) {
-      this.#onClientIdentified(tracked, new SocketEndpoints(socket, peerIp));
-      return;
-    }
-    readProxyHeader(
-      socket,
-      { timers: this.#environment.context.timers, timeoutMs: spec.timeouts.headerMs },
-      (result) => {
-        if (result.type === 'error') this.#reject(socket, result.reason);
-        else if (this.#admitOrReset(socket, result.endpoints?.clientIp ?? peerIp))
-          this.#onClientIdentified(tracked, result.endpoints ?? new SocketEndpoints(socket, peerIp));
-      },
-    );
+    const endpoints = new SocketEndpoints(socket, peerIp);
+    // Waiting connections count toward the client's limit, so that one client cannot fill the queue.
+    if (!isProxy && !this.#enterClient(tracked, endpoints)) return;
+    if (!hasSlot) this.#queue.add(socket, queueMs, () => this.#onAdmitted(tracked, endpoints));
+    else this.#onAdmitted(tracked, endpoints);
+  }
+
+  #enter(): boolean {
+    return this.#environment.admission.enterListener(this.name, this.#table.spec.maxConnections);
+  }
+
+  #refuse(socket: Wire): void {
+    this.stats.error('max-connections');
+    socket.resetAndDestroy();
+  }
+
+  #onAdmitted(tracked: Tracked, peer: Endpoints): void {
+    tracked.hasSlot = true;
+    if (tracked.clientIp !== null) return this.#onClientIdentified(tracked, peer);
+    const { socket } = tracked;
+    const limits = { timers: this.#environment.context.timers, timeoutMs: this.#table.spec.timeouts.headerMs };
+    readProxyHeader(socket, limits, (result) => {
+      if (result.type === 'error') return this.#reject(socket, result.reason);
+      const endpoints = result.endpoints ?? peer;
+      if (this.#admitOrReset(socket, endpoints.clientIp) && this.#enterClient(tracked, endpoints))
+        this.#onClientIdentified(tracked, endpoints);
+    });
+    if (socket.isPaused()) socket.resume();
   }
 
   #admitOrReset(socket: Wire, clientIp: string): boolean {
@@ -176,12 +198,13 @@ export class StreamListener implements ListenerHandle {
     this.#connections.remove(tracked);
     this.stats.open--;
     tracked.age?.cancel();
-    admission.leaveListener(this.name);
+    if (tracked.hasSlot) admission.leaveListener(this.name);
     if (tracked.client !== null) admission.leaveClient(this.name, tracked.client);
+    this.#queue.serve();
   }
 
-  /** Enforces the per-client limit, then starts the TLS handshake or the protocol handler. */
-  #onClientIdentified(tracked: Tracked, endpoints: Endpoints): void {
+  /** Enforces the per-client limit. Returns false if it has closed the connection. */
+  #enterClient(tracked: Tracked, endpoints: Endpoints): boolean {
     const { admission } = this.#environment;
     const { spec } = this.#table;
     const { socket } = tracked;
@@ -189,10 +212,16 @@ export class StreamListener implements ListenerHandle {
     if (!admission.enterClient(this.name, client, spec.maxConnectionsPerClient)) {
       this.#environment.context.limitCounters.connectionRefused(this.name, client);
       this.#reject(socket, 'max-connections-per-client');
-      return;
+      return false;
     }
     tracked.client = client;
     tracked.clientIp = endpoints.clientIp;
+    return true;
+  }
+
+  /** Starts the TLS handshake or the protocol handler. */
+  #onClientIdentified(tracked: Tracked, endpoints: Endpoints): void {
+    const { socket } = tracked;
     if (!this.#terminatesTls) this.#start(tracked, { socket, endpoints, tls: null });
     else if (this.#table.passesThrough) this.#passOrTerminate(tracked, endpoints);
     else this.#terminate(tracked, endpoints);
@@ -225,7 +254,7 @@ export class StreamListener implements ListenerHandle {
     const { context, protocols } = this.#environment;
     const { spec } = this.#table;
     if (spec.protocol === 'udp') return;
-    // Reading the PROXY header paused the socket. Resume it first, because the protocol handler may pause it again.
+    // The queue or the PROXY header paused the socket. Resume it first, because the protocol handler may pause it again.
     if (client.socket.isPaused()) client.socket.resume();
     const isPassedThrough = spec.protocol === 'https' && client.tls === null;
     const connection = protocols[isPassedThrough ? 'tls' : spec.protocol]({

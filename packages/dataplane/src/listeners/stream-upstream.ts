@@ -1,16 +1,21 @@
 /**
- * Connects a raw stream to a backend, and retries other backends on failure. No client data is sent before the
- * connection is established, so a retry is always safe.
+ * Connects a raw stream to a backend. It waits for one that is full or restarting, and retries others on failure. No
+ * client data is sent before the connection is established, so a retry is always safe.
  */
 import { isIP } from 'node:net';
-import type { Socket } from 'node:net';
+import type { LookupFunction, Socket } from 'node:net';
 import type { PoolSpec } from '@flotilla/shared';
 import { proxiedAddresses } from '../base/connection.ts';
 import type { Accepted } from '../base/connection.ts';
+import type { Timer } from '../base/timers.ts';
+import type { HttpError } from '../http1/errors.ts';
 import { SUSPECT_MS } from '../limits.ts';
-import type { Backend, Pool } from '../routing/table.ts';
+import type { Backend, BackendRuntime, PickContext, Pool } from '../routing/table.ts';
 import { secureContext } from '../upstream/dial.ts';
+import { poolQueueOf } from '../upstream/pool-factory.ts';
+import { PoolQueue, type QueuedRequest } from '../upstream/pool-queue.ts';
 import { proxyHeader } from '../upstream/proxy-header-out.ts';
+import { type DialTarget, rotatingLookup } from '../wire/dial-lookup.ts';
 import { dialPlain } from '../wire/dial-plain.ts';
 import { dialTls } from '../wire/dial-tls.ts';
 import type { DialedWire, Receiver } from '../wire/wire.ts';
@@ -25,66 +30,176 @@ export interface Upstream {
   receiver: Receiver | null;
 }
 
+/** `reason` is set if a queue has refused the stream. */
+type Done = (upstream: Upstream | null, reason?: string) => void;
+
+const RECONNECT_PAUSE_MS = 200;
+
+/** The streams that wait for one backend, because of their session or hash. They must not block the pool's queue. */
+const backendQueues = new WeakMap<BackendRuntime, PoolQueue>();
+const lookups = new WeakMap<BackendRuntime, LookupFunction>();
+
 /**
  * Calls `done` once, with a connected upstream that counts as in flight on its backend, or with null. Returns a
  * function that cancels the attempt.
  */
-export function connectUpstream(accepted: Accepted, pool: Pool, done: (upstream: Upstream | null) => void): () => void {
-  const { context, endpoints, backendPort = FIXED_PORT } = accepted;
-  const pick = pickByAddress(endpoints.clientIp);
-  let current: DialedWire | null = null;
-  let isCanceled = false;
+export function connectUpstream(accepted: Accepted, pool: Pool, done: Done): () => void {
+  const connector = new Connector(accepted, pool, done);
+  connector.attempt();
+  return () => connector.cancel();
+}
 
-  function attempt(): void {
-    const backend = pick.tried.length > pool.spec.retry.attempts ? null : chooseByAddress(context, pool, pick);
-    if (backend === null) {
-      done(null);
-      return;
-    }
-    pick.tried.push(backend);
+class Connector implements QueuedRequest {
+  readonly exchange = {};
+  readonly #accepted: Accepted;
+  readonly #pick: PickContext;
+  readonly #done: Done;
+  #pool: Pool;
+  #backend: Backend | null = null;
+  #queue: PoolQueue | null = null;
+  #socket: DialedWire | null = null;
+  #pause: Timer | null = null;
+  /** Null until the first round of attempts has failed. */
+  #reconnectUntilMs: number | null = null;
+  #isCanceled = false;
+
+  constructor(accepted: Accepted, pool: Pool, done: Done) {
+    this.#accepted = accepted;
+    this.#pick = pickByAddress(accepted.endpoints.clientIp);
+    this.#pool = pool;
+    this.#done = done;
+  }
+
+  attempt(): void {
+    const { context } = this.#accepted;
+    // A slot that another thread has freed goes to the streams that are already waiting.
+    this.#pool.waiting.queue?.serve();
+    const backend = this.#choose();
+    if (backend !== null) backendQueues.get(backend.runtime)?.serve();
+    if (backend === null || this.#reserve(backend)) return this.leaveQueue();
+    const pool = this.#pool;
+    const takesAny = this.#pick.waitsForPool === true;
+    this.#queue = takesAny
+      ? poolQueueOf(pool, context)
+      : backendQueues.getOrInsertComputed(backend.runtime, () => new PoolQueue(context.timers));
+    this.#queue.add(this, pool.spec.upstream, takesAny ? pool.backends.length : 1);
+  }
+
+  cancel(): void {
+    this.#isCanceled = true;
+    this.#queue?.cancelWaiting(this);
+    this.#pause?.cancel();
+    this.#socket?.destroy();
+  }
+
+  findBackend(): boolean {
+    this.#refreshPool();
+    const backend = this.#choose();
+    return backend === null || this.#reserve(backend);
+  }
+
+  leaveQueue(): void {
+    this.#queue = null;
+    if (this.#backend === null) this.#reconnectOrGiveUp();
+    else this.#connect(this.#backend);
+  }
+
+  /** A stream that could not get its own backend may use another one that has room now. Backups take no overflow. */
+  fail(error: HttpError): void {
+    const full = this.#backend;
+    if (full !== null) this.#pick.tried.push(full);
+    const other = this.#choose();
+    if (other !== null && other.spec.priority === full?.spec.priority && this.#reserve(other)) this.leaveQueue();
+    else this.#done(null, error.reason);
+  }
+
+  /** Backends and limits can change while a stream waits. */
+  #refreshPool(): void {
+    this.#pool = this.#accepted.context.table().pools.get(this.#pool.spec.name) ?? this.#pool;
+  }
+
+  get #hasAttemptsLeft(): boolean {
+    return this.#pick.tried.length <= this.#pool.spec.retry.attempts;
+  }
+
+  #choose(): Backend | null {
+    this.#pick.waitsForPool = false;
+    this.#backend = this.#hasAttemptsLeft ? chooseByAddress(this.#accepted.context, this.#pool, this.#pick) : null;
+    return this.#backend;
+  }
+
+  #reserve({ runtime }: Backend): boolean {
+    const { upstream } = this.#pool.spec;
+    if (!runtime.hasRoom(upstream)) return false;
+    runtime.begin();
+    if (upstream.maxConnections === 0 || runtime.inFlight() <= upstream.maxConnections) return true;
+    // Another thread took the last slot at the same moment.
+    runtime.end();
+    return false;
+  }
+
+  #connect(backend: Backend): void {
+    const { context, backendPort = FIXED_PORT } = this.#accepted;
+    const { spec } = this.#pool;
+    this.#pick.tried.push(backend);
     const port = backendPort(backend.port);
     if (port === null) {
-      attempt();
-      return;
+      backend.runtime.end();
+      return this.attempt();
     }
-    backend.runtime.begin();
-    const upstream = dial(accepted, backend, port, pool.spec);
+    const upstream = dial(this.#accepted, backend, port, spec);
     const { socket } = upstream;
-    current = socket;
-    const timer = context.timers.after(pool.spec.upstream.connectTimeoutMs, () => socket.destroy());
+    this.#socket = socket;
+    const timer = context.timers.after(spec.upstream.connectTimeoutMs, () => socket.destroy());
     const failed = (): void => {
       timer.cancel();
       backend.runtime.end();
-      if (isCanceled) return;
-      // Any client can connect to a port of a range that the backend does not use at the moment. That must not eject the
-      // backend, or move the client's session to one where the port belongs to another client.
-      if (port === backend.port) {
-        backend.runtime.suspectUntilMs = context.nowMs() + SUSPECT_MS;
-        backend.runtime.consecutiveErrors++;
-        context.reportOutlier(backend);
-      } else if (pool.spec.affinity !== null) {
-        done(null);
-        return;
-      }
-      if (pick.tried.length <= pool.spec.retry.attempts) context.stats.retry(pool.spec.name, 'connect-failure');
-      attempt();
+      if (!this.#isCanceled) this.#onConnectFailed(backend, port);
     };
     socket.on('error', () => socket.destroy());
     socket.once('close', failed);
-    socket.once(pool.spec.upstream.tls === null ? 'connect' : 'secureConnect', () => {
+    socket.once(spec.upstream.tls === null ? 'connect' : 'secureConnect', () => {
       timer.cancel();
       socket.off('close', failed);
       backend.runtime.consecutiveErrors = 0;
-      socket.once('close', () => backend.runtime.end());
-      done(upstream);
+      socket.once('close', () => release(backend.runtime));
+      this.#done(upstream);
     });
   }
 
-  attempt();
-  return () => {
-    isCanceled = true;
-    current?.destroy();
-  };
+  #onConnectFailed(backend: Backend, port: number): void {
+    const { context } = this.#accepted;
+    const { spec } = this.#pool;
+    // Any client can connect to a port of a range that the backend does not use at the moment. That must not eject the
+    // backend, or move the client's session to one where the port belongs to another client.
+    if (port === backend.port) {
+      backend.runtime.suspectUntilMs = context.nowMs() + SUSPECT_MS;
+      // The repeated attempts of one stream must not eject the backend that it is waiting for.
+      if (this.#reconnectUntilMs === null) backend.runtime.consecutiveErrors++;
+      context.reportOutlier(backend);
+    } else if (spec.affinity !== null) return this.#done(null);
+    if (this.#hasAttemptsLeft) context.stats.retry(spec.name, 'connect-failure');
+    this.attempt();
+  }
+
+  #reconnectOrGiveUp(): void {
+    const { timers } = this.#accepted.context;
+    const { upstream, retry } = this.#pool.spec;
+    this.#reconnectUntilMs ??= timers.nowMs + Math.min(upstream.reconnectMs, upstream.queueTimeoutMs);
+    const leftMs = this.#reconnectUntilMs - timers.nowMs;
+    if (leftMs <= 0 || retry.attempts === 0 || this.#pick.tried.length === 0) return this.#done(null);
+    this.#pause = timers.after(Math.min(leftMs, RECONNECT_PAUSE_MS), () => {
+      this.#pick.tried = [];
+      this.#refreshPool();
+      this.attempt();
+    });
+  }
+}
+
+function release(runtime: BackendRuntime): void {
+  runtime.end();
+  backendQueues.get(runtime)?.serve();
+  runtime.waiting.queue?.serve();
 }
 
 /** Returns the PROXY header that precedes the client's data. */
@@ -94,7 +209,6 @@ export function streamProxyHeader({ endpoints, tls }: Accepted, version: 'v1' | 
   return proxyHeader(version, { ...addresses, extensions: withTlsExtensions(addresses.extensions, tls) });
 }
 
-type Address = Pick<Backend, 'host' | 'port'>;
 type UpstreamTls = NonNullable<PoolSpec['upstream']['tls']>;
 
 function dial(accepted: Accepted, backend: Backend, port: number, spec: PoolSpec): Upstream {
@@ -104,7 +218,10 @@ function dial(accepted: Accepted, backend: Backend, port: number, spec: PoolSpec
     spliced: (length) => upstream.receiver?.spliced?.(length),
   };
   const { tls } = spec.upstream;
-  const address = { host: backend.host, port };
+  const lookup = spec.upstream.rotateAddresses
+    ? lookups.getOrInsertComputed(backend.runtime, rotatingLookup)
+    : undefined;
+  const address = { host: backend.host, port, lookup };
   const socket: DialedWire = tls === null ? dialPlain(address, receiver) : dialSecure(accepted, address, spec, tls);
   if (tls !== null) socket.on('data', (chunk) => receiver.received(chunk, chunk.length));
   const upstream: Upstream = { backend, socket, receiver: null };
@@ -112,7 +229,7 @@ function dial(accepted: Accepted, backend: Backend, port: number, spec: PoolSpec
 }
 
 /** Opens a TLS connection that allows half-open streams. It offers only the ALPN protocol agreed with the client. */
-function dialSecure(accepted: Accepted, address: Address, spec: PoolSpec, tls: UpstreamTls): Socket {
+function dialSecure(accepted: Accepted, address: DialTarget, spec: PoolSpec, tls: UpstreamTls): Socket {
   const secure = secureContext(tls, accepted.context.table().certificates);
   const servername = tls.serverName ?? (isIP(address.host) === 0 ? address.host : '');
   const options = { allowHalfOpen: true, secureContext: secure, servername, rejectUnauthorized: tls.verify };

@@ -1,6 +1,6 @@
 /** Opens plain or TLS sockets to a backend, with a PROXY header if the pool is configured for one. */
 import { isIP } from 'node:net';
-import type { Socket } from 'node:net';
+import type { LookupFunction, Socket } from 'node:net';
 import type { SecureContext } from 'node:tls';
 import type { BackendTls, UpstreamSpec } from '@flotilla/shared';
 import { backendTlsContext } from '@flotilla/shared/runtime';
@@ -8,6 +8,7 @@ import type { ProxiedAddresses } from '../base/connection.ts';
 import { ERROR } from '../http1/errors.ts';
 import type { HttpError } from '../http1/errors.ts';
 import type { Certificates } from '../routing/certificate-store.ts';
+import { rotatingLookup } from '../wire/dial-lookup.ts';
 import { dialPlain } from '../wire/dial-plain.ts';
 import { dialTls } from '../wire/dial-tls.ts';
 import type { Receiver, Wire } from '../wire/wire.ts';
@@ -27,18 +28,20 @@ export interface DialEvents extends Receiver {
 export class Dialer {
   readonly spec: UpstreamSpec;
   readonly context: SecureContext | null;
+  readonly #lookup: LookupFunction | undefined;
   /** The backend's most recent TLS session, used for resumption. */
   #session: Buffer | undefined;
 
   constructor(spec: UpstreamSpec, context: SecureContext | null) {
     this.spec = spec;
     this.context = context;
+    this.#lookup = spec.rotateAddresses ? rotatingLookup() : undefined;
   }
 
   dial(host: string, port: number, events: DialEvents): Wire {
     const { tls } = this.spec;
     if (tls === null || this.context === null) {
-      const socket = dialPlain({ host, port }, events);
+      const socket = dialPlain({ host, port, lookup: this.#lookup }, events);
       socket.once('connect', () => events.connected());
       return socket;
     }
@@ -64,7 +67,7 @@ export class Dialer {
       const addresses = events.addresses();
       return proxyProtocol === 'none' || addresses === null ? '' : proxyHeader(proxyProtocol, addresses);
     };
-    const socket = dialTls({ host, port }, options, proxyProtocol === 'none' ? null : header);
+    const socket = dialTls({ host, port, lookup: this.#lookup }, options, proxyProtocol === 'none' ? null : header);
     socket.setNoDelay(true);
     socket.on('session', (session: Buffer) => (this.#session = session));
     socket.on('data', (chunk: Buffer) => events.received(chunk, chunk.length));

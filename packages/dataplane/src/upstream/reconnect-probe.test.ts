@@ -21,6 +21,19 @@ test('holds requests while the backend is down and serves them when it returns',
   expect(runtime.inFlight()).toBe(0);
 });
 
+test('sends requests to the other backend for as long as it waits for one', async () => {
+  const [stopped, running] = [await startBackend(), await startBackend()];
+  const upstream = { reconnectMs: 600_000, queueTimeoutMs: 600_000 };
+  const proxy = await startProxy([stopped.port, running.port], { upstream });
+  await stopped.close();
+  const post = async () => expect(await rawRequest(proxy.port, POST)).toMatch(/^HTTP\/1\.1 200 /);
+  await Promise.all([post(), post()]);
+  const { runtime } = proxy.backend('app', 'b1');
+  runtime.suspectUntilMs = 0;
+  await waitFor('renewed suspicion', () => runtime.suspectUntilMs > 0);
+  await Promise.all([post(), post()]);
+});
+
 test.each(['http1', 'h2c'] as const)(
   '%s: fails a request after reconnectMs if the backend stays down',
   async (protocol) => {
@@ -40,7 +53,11 @@ test.each(['http1', 'h2c'] as const)(
 test('waits only once per backend outage', () => {
   let nowMs = 1;
   const timers = new Timers(() => nowMs);
-  const probe = new ReconnectProbe({ host: '127.0.0.1', port: 9 }, timers, () => undefined);
+  const probe = new ReconnectProbe(
+    { host: '127.0.0.1', port: 9, runtime: { suspectUntilMs: 0 } },
+    timers,
+    () => undefined,
+  );
   probe.refused(200);
   expect(probe.isWaiting).toBe(true);
   nowMs += 1_000;

@@ -5,17 +5,24 @@
  */
 import { connect } from 'node:net';
 import type { Timers } from '../base/timers.ts';
-import { RECONNECT_PROBE_MS } from '../limits.ts';
+import { RECONNECT_PROBE_MS, SUSPECT_MS } from '../limits.ts';
+import type { BackendRuntime } from '../routing/table.ts';
+
+interface Target {
+  readonly host: string;
+  readonly port: number;
+  readonly runtime: Pick<BackendRuntime, 'suspectUntilMs'>;
+}
 
 export class ReconnectProbe {
-  readonly #target: { readonly host: string; readonly port: number };
+  readonly #target: Target;
   readonly #timers: Timers;
   readonly #onDone: () => void;
   /** The end of the wait, or 0 if the backend was reachable at last contact. */
   #untilMs = 0;
 
   /** `onDone` is called when the backend is reachable again or the wait has expired. */
-  constructor(target: { readonly host: string; readonly port: number }, timers: Timers, onDone: () => void) {
+  constructor(target: Target, timers: Timers, onDone: () => void) {
     this.#target = target;
     this.#timers = timers;
     this.#onDone = onDone;
@@ -43,7 +50,9 @@ export class ReconnectProbe {
   }
 
   #probe(): void {
-    const { host, port } = this.#target;
+    const { host, port, runtime } = this.#target;
+    // Requests that can use another backend must not choose this one and wait.
+    runtime.suspectUntilMs = this.#timers.nowMs + SUSPECT_MS;
     const socket = connect({ host, port });
     const timeout = this.#timers.after(this.#untilMs - this.#timers.nowMs, () => socket.destroy());
     // Errors are handled by the `close` event that follows.

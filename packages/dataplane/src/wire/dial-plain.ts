@@ -1,6 +1,7 @@
 /** Opens a plain TCP connection to a backend, for HTTP or raw streams, that reads without allocating. */
 import { connect, isIP, type Socket } from 'node:net';
 import { ipSocketAddress, POLL, systemError, TcpSocket } from '@flotilla/shared/runtime';
+import type { DialTarget } from './dial-lookup.ts';
 import { currentLoop } from './io-loop.ts';
 import { NativeWire } from './native-wire.ts';
 import { descriptorOf } from './node-handle.ts';
@@ -9,29 +10,25 @@ import type { DialedWire, Receiver } from './wire.ts';
 /** The read buffer shared by all Node.js sockets. */
 const READ_BUFFER = Buffer.allocUnsafeSlow(65_536);
 
-interface Target {
-  readonly host: string;
-  readonly port: number;
-}
-
 /** The wire allows half-open, and emits no `data`. */
-export function dialPlain({ host, port }: Target, receiver: Receiver): DialedWire {
+export function dialPlain(target: DialTarget, receiver: Receiver): DialedWire {
+  const { host } = target;
   const loop = currentLoop();
   if (loop === null) {
     const callback = (length: number): boolean => {
       receiver.received(READ_BUFFER, length);
       return true;
     };
-    return connect({ host, port, noDelay: true, allowHalfOpen: true, onread: { buffer: READ_BUFFER, callback } });
+    return connect({ ...target, noDelay: true, allowHalfOpen: true, onread: { buffer: READ_BUFFER, callback } });
   }
   const wire = new NativeWire(loop);
   wire.receiver = receiver;
-  if (isIP(host) === 0 || host.includes('%')) connectByName(wire, { host, port });
-  else connectToAddress(wire, { host, port });
+  if (isIP(host) === 0 || host.includes('%')) connectByName(wire, target);
+  else connectToAddress(wire, target);
   return wire;
 }
 
-function connectToAddress(wire: NativeWire, { host, port }: Target): void {
+function connectToAddress(wire: NativeWire, { host, port }: DialTarget): void {
   let socket: TcpSocket;
   try {
     socket = TcpSocket.connect(ipSocketAddress(host, port), wire.loop.resources);
@@ -49,7 +46,7 @@ function connectToAddress(wire: NativeWire, { host, port }: Target): void {
 }
 
 /** Node.js resolves the name and races its addresses (RFC 8305). The wire then takes over the connection. */
-function connectByName(wire: NativeWire, target: Target): void {
+function connectByName(wire: NativeWire, target: DialTarget): void {
   // A paused socket reads nothing, so that a backend's greeting stays in the kernel.
   const socket: Socket = connect({ ...target, noDelay: true }).pause();
   const cancel = (): void => void socket.destroy();

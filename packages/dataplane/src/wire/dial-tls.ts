@@ -4,23 +4,18 @@ import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import type { ConnectionOptions, TLSSocket } from 'node:tls';
+import type { DialTarget } from './dial-lookup.ts';
 import { keepReadingOnWriteError } from './keep-reading.ts';
 
-interface Target {
-  readonly host: string;
-  readonly port: number;
-}
-
 /** If `preface` is set, it is called once TCP is connected, and its result is sent first as Latin-1. */
-export function dialTls(target: Target, options: ConnectionOptions, preface: (() => string) | null): TLSSocket {
-  const { host, port } = target;
-  if (preface === null) return connectTls({ ...options, host, port });
-  const tcp = connect({ host, port, noDelay: true, allowHalfOpen: true });
+export function dialTls(target: DialTarget, options: ConnectionOptions, preface: (() => string) | null): TLSSocket {
+  if (preface === null) return connectTls({ ...options, ...target });
+  const tcp = connect({ ...target, noDelay: true, allowHalfOpen: true });
   // Register this before the TLS socket does, so that the preface precedes the ClientHello.
   tcp.once('connect', () => tcp.write(preface(), 'latin1'));
   // For a host name with several addresses, Node.js tries each with a new handle. The TLS socket would keep using the
   // first handle, which crashes the process, so hide the handle behind a stream.
-  const isName = isIP(host) === 0;
+  const isName = isIP(target.host) === 0;
   if (isName) keepReadingOnWriteError(tcp);
   const secured = connectTls({ ...options, socket: isName ? new SocketStream(tcp) : tcp });
   tcp.on('error', (error) => secured.destroy(error));

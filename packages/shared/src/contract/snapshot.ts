@@ -92,6 +92,7 @@ export interface ListenerSpec {
     readonly requestMs: number;
     readonly tunnelMs: number;
     readonly udpIdleMs: number;
+    readonly queueMs?: number;
   };
   readonly accessLog: { readonly sampleRatio: number };
   /** `startRatio` is the fraction of requests without a trace context for which a new trace is started. */
@@ -192,6 +193,7 @@ export interface UpstreamSpec {
   readonly queueTimeoutMs: number;
   /** How long requests wait for a backend that refuses connections, if no other is available. 0 disables waiting. */
   readonly reconnectMs: number;
+  readonly rotateAddresses?: boolean;
   readonly keepAliveMs: number;
   /** Maximum age of a keep-alive connection. 0 means no limit. */
   readonly maxConnectionAgeMs: number;

@@ -221,6 +221,13 @@ export const ListenerSchema = closed(
     timeouts: withDefault(
       closed(
         {
+          queueMs: sparse(
+            6,
+            durationMs(
+              0,
+              'The maximum time that a new TCP connection waits while the listener is at `maxConnections`. By default, it is reset at once.',
+            ),
+          ),
           headerMs: withDefault(
             durationMs(10, 'The time that a client has to send the complete request headers.'),
             10_000,

@@ -56,20 +56,31 @@ export const UpstreamSchema = closed(
       Type.Integer({
         minimum: 0,
         maximum: 1_000_000,
-        description: 'The maximum number of queued requests per backend and proxy thread. 0 means 1,024.',
+        description:
+          'The maximum number of queued requests or TCP connections per backend and proxy thread. 0 means 1,024.',
       }),
       0,
     ),
-    queueTimeoutMs: withDefault(durationMs(0, 'The maximum time that a request waits in the queue.'), 1_000),
+    queueTimeoutMs: withDefault(
+      durationMs(0, 'The maximum time that a request or TCP connection waits in the queue.'),
+      1_000,
+    ),
     reconnectMs: since(
       4,
       withDefault(
         durationMs(
           0,
-          'How long requests wait for a backend that refuses connections, if no other is available. `queueTimeoutMs` also limits this time.',
+          'How long requests and TCP connections wait for a backend that refuses connections, if no other is available. `queueTimeoutMs` also limits this time.',
         ),
         0,
       ),
+    ),
+    rotateAddresses: sparse(
+      6,
+      Type.Boolean({
+        description:
+          "If true, new TCP connections use the addresses of a backend's host name in turn. By default, they use the first one that accepts.",
+      }),
     ),
     keepAliveMs: withDefault(durationMs(0, 'How long idle backend connections stay open.'), 60_000),
     maxConnectionAgeMs: since(

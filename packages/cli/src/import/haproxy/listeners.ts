@@ -1,10 +1,11 @@
 /** Translates a frontend into listeners: one per port and set of `bind` options. */
 import type { Listener } from '../draft.ts';
+import { allowHeaders } from '../header-limit.ts';
 import { auditBindOption, type BindGroup, readBinds } from './binds.ts';
 import { auditStatements } from './keywords.ts';
 import type { Proxies, Proxy } from './model.ts';
 import { lastOf } from './parse.ts';
-import type { Backend, Pools } from './pools.ts';
+import { type Backend, DEFAULT_RETRIES_COUNT, type Pools } from './pools.ts';
 import { translateRules } from './rules/index.ts';
 import { Scope, type Shared } from './scope.ts';
 import { listenerTls } from './tls.ts';
@@ -29,6 +30,11 @@ function backendsOf({ routes = [] }: Listener, pools: Pools): Backend[] {
   return [...new Set(routes.flatMap(({ pool }) => (pool ? (pools.backendOf(pool) ?? []) : [])))];
 }
 
+/** `timeout server` applies to each attempt, and `requestMs` to all of them together. */
+function timedAttempts({ fields: { upstream, retry } }: Backend): number {
+  return upstream?.responseTimeoutMs ? (retry?.attempts ?? DEFAULT_RETRIES_COUNT) + 1 : 1;
+}
+
 /** In HAProxy, a missing timeout never expires. Flotilla's longest one is a day. */
 function applyTimeouts(scope: Scope, listener: Listener, pools: Pools): void {
   const client = scope.timeout('client');
@@ -46,13 +52,15 @@ function applyTimeouts(scope: Scope, listener: Listener, pools: Pools): void {
   }
   const timesOf = (backend: Backend) => ({
     idleMs: Math.max(client?.ms ?? 0, backend.scope.timeout('server')?.ms ?? 0) || DEFAULT_IDLE_MS,
-    requestMs: serverMs(backend),
+    requestMs: Math.min(serverMs(backend) * timedAttempts(backend), DAY_MS),
     tunnelMs: tunnelMs(backend),
   });
   const [header, keepAlive] = [scope.timeout('http-request') ?? client, scope.timeout('http-keep-alive')];
   const usual = backends.at(-1);
   const times = usual === undefined ? null : timesOf(usual);
   listener.timeouts = { ...(header && { headerMs: header.ms }), ...(times ?? (client && { idleMs: client.ms })) };
+  if (client !== null && backends.some((backend) => timesOf(backend).idleMs > client.ms))
+    listener.timeouts.uploadMs = client.ms;
   if (keepAlive !== null && keepAlive.ms !== listener.timeouts.idleMs) {
     scope.report.different(
       keepAlive.statement,
@@ -70,7 +78,11 @@ function applyLimits(scope: Scope, listener: Listener, { options }: BindGroup): 
   const own = options.get('maxconn');
   const statement = own?.statement ?? scope.use('maxconn') ?? scope.useGlobal('maxconn');
   const limit = statement === null ? undefined : scope.connections(statement, own?.value ?? statement.words[1]);
-  if (limit !== undefined) listener.maxConnections = limit;
+  if (limit !== undefined) {
+    listener.maxConnections = limit;
+    // HAProxy leaves further clients in the kernel's backlog, where no timeout applies.
+    listener.timeouts = { ...listener.timeouts, queueMs: DAY_MS };
+  }
   const { section, mode } = scope.proxy;
   if (mode === 'http' && scope.use('option', 'abortonclose') !== null) listener.abortOnClose = true;
   const formats = [['option', 'httplog'], ['option', 'httpslog'], ['option', 'tcplog'], ['log-format']];
@@ -81,6 +93,21 @@ function applyLimits(scope: Scope, listener: Listener, { options }: BindGroup): 
   if (format !== undefined && hasTarget && lastOf(section, 'option', 'dontlog-normal') === null) {
     listener.accessLog = { sampleRatio: 1 };
     scope.report.different(format, 'The access log has a fixed JSON format, and goes to the log of each node.');
+  }
+}
+
+function applyBuffers(scope: Scope, listener: Listener, pools: Pools): void {
+  const size = lastOf(scope.shared.global, 'tune.bufsize');
+  const [, count, unit = ''] = /^(\d+)([km]?)$/i.exec(size?.words[1] ?? '') ?? [];
+  const bytes = Number(count) * 1024 ** ['', 'k', 'm'].indexOf(unit.toLowerCase());
+  if (size !== null) allowHeaders(listener, { totalBytes: bytes, urlBytes: bytes }, size, scope.report);
+  for (const route of listener.routes ?? []) {
+    const backend = route.pool ? pools.backendOf(route.pool) : undefined;
+    if (backend === undefined) continue;
+    const option = backend.scope.use('option', 'http-buffer-request') ?? scope.use('option', 'http-buffer-request');
+    if (option === null) continue;
+    route.buffering = { request: true };
+    scope.report.different(option, 'Flotilla waits for the whole body, not only for the first buffer of it.');
   }
 }
 
@@ -125,8 +152,9 @@ function listenerOf(frontends: Frontends, frontend: Scope, group: BindGroup, por
     listener.proxyProtocol = { accept: true, trusted: [...EVERYONE] };
     report.different(statements[0], 'As before, any peer may send a PROXY header. Narrow `proxyProtocol.trusted`.');
   }
-  applyLimits(scope, listener, group);
   applyTimeouts(scope, listener, pools);
+  applyLimits(scope, listener, group);
+  if (proxy.mode === 'http') applyBuffers(scope, listener, pools);
   if (group.lastPort > group.port && listener.protocol === 'tcp') applyRange(scope, listener, group, pools);
   for (const { scope: backend } of backendsOf(listener, pools)) {
     if (proxy.mode === 'http' || backend.proxy.mode === 'tcp') continue;

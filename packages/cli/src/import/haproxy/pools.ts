@@ -17,6 +17,8 @@ const WEIGHT_MAX = 1000;
 const DISCOVERED_MAX_COUNT = 1000;
 const NAME_SERVERS_MAX_COUNT = 8;
 const DEFAULT_ERROR_LIMIT = 10;
+export const DEFAULT_RETRIES_COUNT = 3;
+const RETRY_PAUSE_MS = 1000;
 
 export interface Backend {
   readonly scope: Scope;
@@ -99,12 +101,19 @@ function upstreamOf(scope: Scope, servers: readonly Server[]): Upstream {
     const [queue, maxqueue] = [scope.timeout('queue') ?? connect, commonOption(scope, servers, 'maxqueue')];
     if (queue !== null) upstream.queueTimeoutMs = queue.ms;
     if (maxqueue !== undefined) upstream.maxPending = scope.connections(maxqueue.statement, maxqueue.value) ?? 0;
-    if (scope.proxy.mode === 'tcp') {
-      scope.report.different(maxconn.statement, 'If all backends are full, TCP connections exceed the limit.');
-    }
   }
   if (scope.use('http-reuse')?.words[1] === 'never') upstream.keepAliveMs = 0;
   return upstream;
+}
+
+/** Before HAProxy connects to the same server again, it pauses for a second, or for `timeout connect` if that is less. */
+function withReconnect(
+  upstream: Upstream,
+  { attempts = DEFAULT_RETRIES_COUNT, on }: NonNullable<Pool['retry']>,
+): Upstream {
+  if (attempts === 0 || on?.includes('connect-failure') === false) return upstream;
+  const reconnectMs = attempts * Math.min(upstream.connectTimeoutMs ?? RETRY_PAUSE_MS, RETRY_PAUSE_MS);
+  return { ...upstream, reconnectMs, queueTimeoutMs: upstream.queueTimeoutMs ?? reconnectMs };
 }
 
 function recoveryOf(scope: Scope, servers: readonly Server[]): Partial<Pool> {
@@ -138,7 +147,9 @@ function translateBackend(shared: Shared, proxy: Proxy): Backend {
   }
   const { fields, ordered } = selectionOf(scope, all);
   const settings = { ...fields, health: healthOf(scope, all), retry: retryOf(scope), ...recoveryOf(scope, all) };
-  const upstream = upstreamOf(scope, all);
+  const upstream = withReconnect(upstreamOf(scope, all), settings.retry);
+  if (proxy.mode === 'http' && settings.retry.on?.includes('timeout'))
+    upstream.responseTimeoutMs = scope.timeout('server')?.ms ?? 0;
   // Discovery comes last, because a closed pool must not have any.
   const discovery = discoveryOf(scope, all.filter(isDiscovered));
   return { scope, servers, ordered, fields: { ...settings, upstream, ...discovery }, pools: new Map() };

@@ -16,7 +16,7 @@ const TRANSLATABLE = names(`
   gzip_types gzip_min_length gzip_comp_level *_connect_timeout *_read_timeout *_next_upstream *_next_upstream_tries
   keepalive_timeout client_header_timeout set_real_ip_from real_ip_* ssl ssl_certificate ssl_certificate_key
   ssl_protocols ssl_verify_client ssl_client_certificate ssl_verify_depth ssl_crl ssl_ocsp* ssl_reject_handshake ssl_preread
-  proxy_timeout proxy_protocol proxy_pass_request_body proxy_method`);
+  proxy_timeout proxy_protocol proxy_pass_request_body proxy_method proxy_responses client_body_timeout`);
 
 const CATALOG: readonly Entry[] = [
   [
@@ -64,11 +64,11 @@ const CATALOG: readonly Entry[] = [
     'Flotilla has a fixed set of modern ciphers and curves, without early data or OCSP stapling.',
   ],
   [
-    names('send_timeout client_body_timeout *_send_timeout *_next_upstream_timeout'),
+    names('send_timeout *_send_timeout *_next_upstream_timeout'),
     'different',
     'timeouts.idleMs limits pauses in both directions, and timeouts.requestMs the wait for a response.',
   ],
-  [names('proxy_responses proxy_requests'), 'different', 'A UDP session ends only after timeouts.udpIdleMs.'],
+  [names('proxy_requests'), 'different', 'A UDP session takes any number of datagrams from its client.'],
   [names('charset'), 'different', 'The Content-Type of a backend is forwarded unchanged.'],
   [names('http3'), 'different', 'Flotilla has no HTTP/3. Clients use HTTP/2.'],
   [names('brotli zstd'), 'unsupported', 'Add this encoding to a compress filter.'],

@@ -2,13 +2,15 @@
 import { isDeepStrictEqual } from 'node:util';
 import { canonicalIp, isHostName } from '@flotilla/shared';
 import type { Listener, Match, Route } from '../draft.ts';
+import { allowHeaders } from '../header-limit.ts';
 import { convertRegex } from '../regex.ts';
 import { proxySettings } from './client-ip.ts';
 import { wildcardPattern } from './conditions.ts';
 import { withGuards } from './guards.ts';
 import { addListener, checkVerification, type Socket, socketsOf } from './listen.ts';
 import type { Statement } from './parse.ts';
-import { durationMs, present, parameter, type Scope } from './scope.ts';
+import { BODY_PAUSE_MS } from './proxy.ts';
+import { durationMs, present, parameter, type Scope, sizeBytes } from './scope.ts';
 import { serverRoutes } from './script.ts';
 import { orClosed, type Section, type Site, Untranslatable } from './site.ts';
 
@@ -20,10 +22,14 @@ interface ServerName {
   readonly problem?: Untranslatable;
 }
 
-/** `timeouts.idleMs` also limits pauses in a body, which nginx allows for this long. */
-const BODY_PAUSE_MS = 60_000;
 /** A lower limit would refuse browsers, because Flotilla also counts their idle connections. */
 const BROWSER_CONNECTIONS_COUNT = 6;
+const HEADER_BUFFERS = [
+  'large_client_header_buffers',
+  'client_header_buffer_size',
+  'proxy_buffer_size',
+  'grpc_buffer_size',
+];
 
 export function translateHttp(section: Section): void {
   for (const socket of socketsOf(section)) {
@@ -48,6 +54,7 @@ export function translateHttp(section: Section): void {
       routesOf(name, socket, { ...shared, server: name.server, guards: new Map() }),
     );
     limitConnections(listener, socket, section);
+    limitHeaders(listener, socket, section);
     hoist(listener);
   }
 }
@@ -70,6 +77,20 @@ function limitConnections(listener: Listener, { servers, defaultServer, options 
   const difference = 'Connections are counted instead of requests, including idle ones, for each proxy thread.';
   for (const server of servers)
     section.report.different(server.one('limit_conn') ?? limit, `${difference} Excess ones are closed.`);
+}
+
+/** A listener has one limit, so the largest buffer of all its servers and locations applies. */
+function limitHeaders(listener: Listener, { servers }: Socket, { report }: Section): void {
+  const visit = (statement: Statement): void => {
+    const { name, args, children } = statement;
+    for (const child of children ?? []) visit(child);
+    if (!HEADER_BUFFERS.includes(name)) return;
+    const bytes = sizeBytes(args.at(-1) ?? '') ?? 0;
+    const totalBytes = bytes * (args.length > 1 ? Number(args[0]) || 1 : 1);
+    allowHeaders(listener, { totalBytes, urlBytes: name.includes('client') ? bytes : 0 }, statement, report);
+  };
+  for (const server of servers)
+    for (const statement of [server.statement, ...HEADER_BUFFERS.flatMap((name) => server.all(name))]) visit(statement);
 }
 
 function idleMs(server: Scope, { report }: Section): number | undefined {

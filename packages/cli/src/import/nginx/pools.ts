@@ -1,4 +1,5 @@
 /** Builds a pool from an `upstream` block or an address, and from the settings of the block that uses it. */
+import { canonicalIp } from '@flotilla/shared';
 import { parseAddress } from '@flotilla/shared/schema';
 import { addAuthority, addCertificate } from '../certificates.ts';
 import { Names, type Pool } from '../draft.ts';
@@ -23,6 +24,7 @@ type Retry = NonNullable<Pool['retry']>;
 
 const WEIGHT_MAX = 1000;
 const RETRIES_MAX_COUNT = 10;
+const READ_DEFAULT_MS = 60_000;
 const EJECTION_MIN_MS = 100;
 const RETRY_CAUSES: Readonly<Record<string, NonNullable<Retry['on']>>> = {
   error: ['connect-failure', 'reset'],
@@ -45,7 +47,14 @@ export function poolFor(target: Target, scope: Scope, section: Section): string 
   if (module === 'grpc') connection.protocol = target.isTls ? 'h2' : 'h2c';
   const sent = scope.value('proxy_protocol');
   if (sent !== undefined && sent !== 'off') connection.proxyProtocol = sent === 'v2' ? 'v2' : 'v1';
-  const retry = retryOf(module, scope, report);
+  const retry = { ...defaultRetry(upstream), ...retryOf(module, scope, report) };
+  if (
+    module === 'proxy' &&
+    section.scope.statement.name !== 'stream' &&
+    retry.attempts !== 0 &&
+    retry.on?.includes('timeout')
+  )
+    Object.assign(connection, attemptTimeout(upstream, scope, report));
   const key = JSON.stringify([authority, connection, retry]);
   const known = added.get(key);
   if (known !== undefined) return known;
@@ -58,9 +67,23 @@ export function poolFor(target: Target, scope: Scope, section: Section): string 
   const health: Pool['health'] = upstream === undefined ? { protocol: 'none' } : healthOf(authority, section);
   const pool: Pool = { name, health, retry, ...own };
   pool.upstream = { ...pool.upstream, ...connection };
+  if (pool.backends?.some(mayHaveSeveralAddresses)) {
+    // Rotation would send the requests of one session to different servers.
+    if (pool.hash === undefined && pool.affinity === undefined) pool.upstream.rotateAddresses = true;
+    else
+      report.different(
+        upstream ?? statement,
+        "Each name is one backend. If one has several addresses, use the pool's discover.",
+      );
+  }
   draft.pools.push(draft.comment(pool, placeOf(upstream ?? statement)));
   added.set(key, name);
   return name;
+}
+
+function mayHaveSeveralAddresses({ address }: Backend): boolean {
+  const host = parseAddress(address)?.host ?? '';
+  return host !== 'localhost' && canonicalIp(host) === null;
 }
 
 const withPort = (host: string, port: number): string => (/:\d+$/.test(host) ? host : `${host}:${port}`);
@@ -155,6 +178,30 @@ function algorithmOf(scope: Scope, report: Report): Pick<Pool, 'algorithm' | 'ha
     report.unsupported(statement, "This key cannot be hashed, so the client's address is. Check the pool's hash.on.");
   else report.different(statement, 'The hash function differs, so keys move to other backends once.');
   return { algorithm: 'rendezvous', hash: { on } };
+}
+
+const serversOf = (upstream: Statement | undefined): Statement[] =>
+  upstream?.children?.filter(({ name }) => name === 'server') ?? [];
+
+/** By default, nginx tries every server, also after a timeout. */
+function defaultRetry(upstream: Statement | undefined): Retry {
+  const attempts = Math.min(serversOf(upstream).length - 1, RETRIES_MAX_COUNT);
+  return attempts > 0 ? { attempts, on: ['connect-failure', 'reset', 'timeout'] } : {};
+}
+
+/** Only a pool's own timeout causes a retry, so locations with different timeouts need separate pools. */
+function attemptTimeout(upstream: Statement | undefined, scope: Scope, report: Report): Upstream {
+  if (upstream === undefined || serversOf(upstream).length < 2) return {};
+  // Separate pools would not share their sessions and connection limits.
+  const needsOnePool = upstream.children?.some(
+    (child) => child.name === 'sticky' || Number(parameter(child, 'max_conns')) > 0,
+  );
+  if (!needsOnePool) return { responseTimeoutMs: scope.timeoutMs('proxy_read_timeout') ?? READ_DEFAULT_MS };
+  report.different(
+    upstream,
+    'To retry requests that time out, set upstream.responseTimeoutMs below timeouts.requestMs.',
+  );
+  return {};
 }
 
 function retryOf(module: string, scope: Scope, report: Report): Retry {

@@ -6,7 +6,7 @@ import { both } from './matches.ts';
 import type { Statement } from './parse.ts';
 import { poolFor, type Target } from './pools.ts';
 import { responseRewrites } from './responses.ts';
-import { type Scope, sizeBytes } from './scope.ts';
+import { DAY_MS, type Scope, sizeBytes } from './scope.ts';
 import { type Branch, type Site, Untranslatable } from './site.ts';
 import { isConstant, template } from './variables.ts';
 
@@ -17,6 +17,8 @@ export interface Destination extends Target {
   readonly host: string;
 }
 
+/** How long nginx allows a body to pause by default. */
+export const BODY_PAUSE_MS = 60_000;
 const BODY_DEFAULT_BYTES = 1_048_576;
 /** The values that Flotilla sends by itself, by header. The exceptions are behind trusted proxies. */
 const AUTOMATIC: Readonly<Record<string, readonly string[]>> = {
@@ -71,6 +73,14 @@ export function proxyRoute(statement: Statement, prefix: string | null, branch: 
   if (hidden.length > 0) route.headers = { response: { remove: hidden.map(({ args }) => args[0] ?? '') } };
   const readMs = scope.timeoutMs(`${module}_read_timeout`);
   if (readMs !== undefined) route.timeouts = { requestMs: readMs, idleMs: readMs, tunnelMs: readMs };
+  const { upstream, retry } = site.draft.pools.findLast(({ name }) => name === route.pool) ?? {};
+  // nginx's timeout applies to each attempt, and `requestMs` to all of them together.
+  const totalMs = (upstream?.responseTimeoutMs ?? 0) * ((retry?.attempts ?? 0) + 1);
+  if (totalMs > 0) route.timeouts = { ...route.timeouts, requestMs: Math.min(totalMs, DAY_MS) };
+  const uploadMs = scope.timeoutMs('client_body_timeout') ?? (readMs === undefined ? undefined : BODY_PAUSE_MS);
+  if (uploadMs !== undefined) route.timeouts = { ...route.timeouts, uploadMs };
+  if (scope.value(`${module}_request_buffering`) === 'on') route.buffering = { request: true };
+  if (scope.value(`${module}_buffering`) === 'on') route.buffering = { ...route.buffering, response: true };
   route.maxRequestBodyBytes = scope.number('client_max_body_size', sizeBytes) ?? BODY_DEFAULT_BYTES;
   const body = scope.use('proxy_pass_request_body');
   if (body?.args[0] !== 'off') return route;

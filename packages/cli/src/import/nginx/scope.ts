@@ -4,7 +4,7 @@ import type { Report } from '../report.ts';
 import { mayRestrict } from './catalog.ts';
 import type { Statement } from './parse.ts';
 
-const DAY_MS = 86_400_000;
+export const DAY_MS = 86_400_000;
 const DURATION_MIN_MS = 10;
 const UNITS_MS: Readonly<Record<string, number>> = {
   ms: 1,

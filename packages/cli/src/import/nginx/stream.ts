@@ -10,6 +10,11 @@ import { poolFor } from './pools.ts';
 import { present, type Scope } from './scope.ts';
 import { type Section, Untranslatable } from './site.ts';
 
+const RESPONSES_MAX_COUNT = 1000;
+
+const responseCount = (text: string): number | null =>
+  /^\d+$/.test(text) && Number(text) <= RESPONSES_MAX_COUNT ? Number(text) : null;
+
 export function translateStream(section: Section): void {
   for (const socket of socketsOf(section)) {
     const { options, defaultServer: server } = socket;
@@ -21,6 +26,8 @@ export function translateStream(section: Section): void {
     if (listener === null) continue;
     Object.assign(listener, proxySettings([server], options.has('proxy_protocol'), section.report));
     listener.timeouts = present({ [protocol === 'udp' ? 'udpIdleMs' : 'tunnelMs']: server.timeoutMs('proxy_timeout') });
+    const responses = protocol === 'udp' ? server.number('proxy_responses', responseCount) : undefined;
+    if (responses !== undefined) listener.udp = { responses };
     try {
       listener.routes = routesOf(socket, map, section);
       Object.assign(listener, accessOf(socket, section));

@@ -249,19 +249,22 @@ function http1Reader({ health }: ProbeTarget, attempt: Attempt): (latin1: string
   };
 }
 
-/** Returns the status of the first non-interim response, or null if more bytes are needed. */
+/**
+ * Returns the status of the first non-interim response, or null if more bytes are needed. Lines may end with a bare line
+ * feed (RFC 9112 §2.2), as those of shell scripts often do.
+ */
 function finalStatus(head: string): number | 'garbage' | null {
   let rest = head;
   for (;;) {
-    const end = rest.indexOf('\r\n');
+    const end = rest.search(/\r?\n/);
     if (end < 0) return rest.length >= 5 && !rest.startsWith('HTTP/') ? 'garbage' : null;
     const match = /^HTTP\/1\.[01] (\d{3})(?: |$)/.exec(rest.slice(0, end));
     if (match === null) return 'garbage';
     const status = Number(match[1]);
     if (status >= 200 || status === 101) return status;
-    const next = rest.indexOf('\r\n\r\n');
-    if (next < 0) return null;
-    rest = rest.slice(next + 4);
+    const next = /\n\r?\n/.exec(rest);
+    if (next === null) return null;
+    rest = rest.slice(next.index + next[0].length);
   }
 }
 

@@ -72,6 +72,13 @@ describe('probe', () => {
     expect(await probeOnce(target(port))).toMatchObject({ ok: true, detail: 'status 200' });
   });
 
+  it.each(['HTTP/1.1 200 OK\nA: b\n\nready\n', 'HTTP/1.0 200\n\r\n', 'HTTP/1.1 100 Continue\n\nHTTP/1.1 200 OK\n\n'])(
+    'accepts the bare line feeds of %j',
+    async (bytes) => {
+      expect(await probeOnce(target(await rawServer(bytes)))).toMatchObject({ ok: true, detail: 'status 200' });
+    },
+  );
+
   it.each([
     ['an unexpected status', 'HTTP/1.1 503 No\r\n\r\n', 'status 503'],
     ['a response that is not HTTP', 'SSH-2.0-OpenSSH\r\n', 'not an HTTP response'],
