@@ -65,3 +65,16 @@ test.each(['http1', 'h2c'] as const)('%s: replaces a connection after maxConnect
   proxy.aheadMs += 600_000;
   await waitFor('a second connection', async () => (await send()) === '127.0.0.1 2');
 });
+
+test('uses the addresses of a name in turn with rotateAddresses, and skips one that refuses', async () => {
+  const port = await start('http1', '127.0.0.11');
+  await start('http1', '127.0.0.12', port);
+  resolveName('app.test', ['127.0.0.11', '127.0.0.12', '127.0.0.13']);
+  const pool = { backends: [backendSpec('b1', { host: 'app.test', port })] };
+  const proxy = await startProxy([], { pool, upstream: { rotateAddresses: true } });
+  // A client's first POST does not take a connection that was never reused, so each of these opens one.
+  const post = GET.replace('GET', 'POST');
+  const responses = await Promise.all([1, 2, 3].map(() => rawRequest(proxy.port, post)));
+  const hosts = responses.map((response) => /127\.0\.0\.\d+/.exec(response)?.[0] ?? response);
+  expect(hosts.toSorted()).toEqual(['127.0.0.11', '127.0.0.11', '127.0.0.12']);
+});
