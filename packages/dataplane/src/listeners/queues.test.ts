@@ -77,7 +77,7 @@ test.each<[string, Partial<ListenerInput>, Partial<PoolSpec>?]>([
     await peer.contains(`GET /${at} `);
     peer.socket.end('HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 4\r\n\r\ndone');
     await client.contains('done');
-    if (listener.tls === undefined) expect(backend.peers).toHaveLength(at + 1);
+    expect(backend.peers).toHaveLength(at + 1);
     client.socket.end();
   }
   expect(await proxy.errors()).toEqual({});
