@@ -51,12 +51,14 @@ export function trafficFamilies(stats: readonly ProxyStats[]): Family[] {
   const connections = new Sums();
   const retries = new Sums();
   const errors = new Sums();
+  const drops = new Sums();
   const bytes = new Sums();
   const filters = new Sums();
   for (const thread of stats) {
     for (const [listener, pool, backend, codeClass, count] of thread.requests)
       requests.add({ listener, pool, backend, code_class: codeClass }, count);
     for (const [listener, open] of thread.connections) connections.add({ listener }, open);
+    for (const [listener, reason, count] of thread.drops ?? []) drops.add({ listener, reason }, count);
     for (const [pool, reason, count] of thread.retries) retries.add({ pool, reason }, count);
     for (const [listener, reason, count] of thread.errors) errors.add({ listener, reason }, count);
     for (const [listener, direction, count] of thread.bytes) bytes.add({ listener, direction }, count);
@@ -73,6 +75,7 @@ export function trafficFamilies(stats: readonly ProxyStats[]): Family[] {
       'counter',
       'Requests and connections that Flotilla rejected or that failed, by reason.',
     ),
+    drops.family('flotilla_udp_dropped_total', 'counter', 'Datagrams that UDP listeners dropped, by reason.'),
     bytes.family('flotilla_traffic_bytes_total', 'counter', 'Bytes from (in) and to (out) clients.'),
     filters.family('flotilla_filter_events_total', 'counter', 'Requests that filters handled, and their outcomes.'),
     ...gauges(stats),

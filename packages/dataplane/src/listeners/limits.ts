@@ -19,10 +19,22 @@ export const PROXY_V2_MAX_BYTES = 4_096;
 export const CLIENT_HELLO_MAX_BYTES = 16_384;
 /** How often a stream checks that its backend is still up, if the pool sets `closeWhenDown`. */
 export const BACKEND_POLL_MS = 500;
-/** Maximum number of UDP sessions per listener and thread. */
-export const UDP_SESSIONS_MAX_COUNT = 16_384;
-/** Maximum number of datagrams that a session queues while its upstream socket connects. */
-export const UDP_WAITING_MAX_COUNT = 16;
+/** A UDP session is established if it has had a reply and carries a datagram at this age. It is then never evicted. */
+export const UDP_ESTABLISHED_MS = 2_000;
+/** Maximum number of a node's UDP sessions that are not established. Linux has 28,232 ephemeral ports by default. */
+export const UDP_EVICTABLE_MAX_COUNT = 16_384;
+/** The fractions of the limit of open files for those sessions, and for all UDP sockets to backends. */
+export const UDP_EVICTABLE_FILES_RATIO = 0.5;
+export const UDP_SOCKETS_FILES_RATIO = 0.85;
+/** Maximum memory per thread for datagrams whose socket is still connecting, and the estimated overhead of each. */
+export const UDP_WAITING_MAX_BYTES = 8_388_608;
+export const UDP_WAITING_ENTRY_BYTES = 256;
+/** How long a replaced UDP socket stays open for queued datagrams and outstanding replies. */
+export const UDP_LINGER_MS = 5_000;
+/** How long one-way datagrams share a socket. Its successor resolves the backend's name again. */
+export const UDP_SHARED_SOCKET_MS = 30_000;
+/** How long new UDP sockets share the result of a name lookup. */
+export const UDP_LOOKUP_CACHE_MS = 1_000;
 /** Access log lines and spans are sent to the control thread in batches of this size. */
 export const TEXT_BATCH_CHARS = 65_536;
 export const TEXT_BATCH_FLUSH_MS = 100;

@@ -211,7 +211,7 @@ export class ListenerSet {
       ? new PortGroup<UdpListener>({
           ...common,
           listener: finder(UdpListener),
-          createEndpoint: (address, target) => new UdpEndpoint(address, target, log),
+          createEndpoint: (address, target) => new UdpEndpoint(address, target, this.#environment.context),
         })
       : new PortGroup<StreamListener>({
           ...common,

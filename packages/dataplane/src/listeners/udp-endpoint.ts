@@ -3,7 +3,9 @@
  * address. A session therefore stays with its listener when listener addresses change.
  */
 import { errorText } from '@flotilla/shared';
-import { cannotListenText, type Logger } from '@flotilla/shared/runtime';
+import { cannotListenText } from '@flotilla/shared/runtime';
+import type { DataplaneContext } from '../base/context.ts';
+import type { DropReason } from '../metrics/stats-recorder.ts';
 import { canonicalAddress } from '../routing/address.ts';
 import {
   type DatagramPeer,
@@ -18,15 +20,17 @@ import type { UdpListener, UdpSession } from './udp-listener.ts';
 export class UdpEndpoint implements Endpoint<UdpListener>, DatagramReceiver {
   target: Target<UdpListener>;
   readonly #address: EndpointAddress;
-  readonly #log: Logger;
+  readonly #context: DataplaneContext;
   readonly #sessions = new Map<string, UdpSession>();
   #socket: DatagramSocket | null = null;
   #isClosing = false;
+  /** The listener that last got a datagram. Drops are known only per socket, which listeners can share. */
+  #listenerName = '';
 
-  constructor(address: EndpointAddress, target: Target<UdpListener>, log: Logger) {
+  constructor(address: EndpointAddress, target: Target<UdpListener>, context: DataplaneContext) {
     this.#address = address;
     this.target = target;
-    this.#log = log;
+    this.#context = context;
   }
 
   async open(): Promise<string> {
@@ -59,27 +63,32 @@ export class UdpEndpoint implements Endpoint<UdpListener>, DatagramReceiver {
   }
 
   received(datagram: Buffer, key: string, peer: () => DatagramPeer): void {
-    const session = this.#sessions.get(key) ?? this.#openSession(key, peer());
-    session?.listener.forward(session, datagram);
+    const session = this.#sessions.get(key);
+    if (session === undefined) return this.#accept(datagram, key, peer());
+    this.#listenerName = session.listener.name;
+    session.listener.forward(session, datagram);
+  }
+
+  dropped(reason: DropReason, count: number): void {
+    this.#context.stats.dropped(this.#listenerName, reason, count);
   }
 
   failed(error: Error): void {
     const { host, port } = this.#address;
-    this.#log.error({ err: error, host, port }, 'udp socket');
+    this.#context.log.error({ err: error, host, port }, 'udp socket');
   }
 
-  #openSession(key: string, peer: DatagramPeer): UdpSession | null {
-    // RFC 768 allows source port 0, but no reply can be sent to it.
-    if (peer.port === 0) return null;
+  #accept(datagram: Buffer, key: string, peer: DatagramPeer): void {
     const { target } = this;
     const listener = typeof target === 'function' ? target(canonicalAddress(peer.localIp)) : target;
+    if (listener === null) return this.#context.stats.dropped('', 'no-listener', 1);
+    this.#listenerName = listener.name;
     const onEnd = (): void => {
       this.#sessions.delete(key);
       this.#closeIfUnused();
     };
-    const session = listener?.open(peer, this.#address.configuredPort, onEnd) ?? null;
+    const session = listener.accept(datagram, peer, this.#address.configuredPort, onEnd);
     if (session !== null) this.#sessions.set(key, session);
-    return session;
   }
 
   #closeIfUnused(): void {

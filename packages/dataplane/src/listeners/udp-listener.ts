@@ -2,46 +2,48 @@
  * A UDP listener on one proxy thread, fed by the sockets in `udp-endpoint.ts`. Each combination of client address,
  * client port and local address gets a session with its own socket to one backend.
  *
- * SO_REUSEPORT hashes addresses and ports, so a client stays on one thread. Sessions end after an idle timeout. If the
- * session table is full, new clients are rejected and counted, because evicting a session would silently break it.
+ * SO_REUSEPORT hashes addresses and ports, so a client stays on one thread. A session ends when it is idle, has all its
+ * expected replies, or is evicted (`udp-budget.ts`). With `udp.responses: 0` there are no sessions, and all clients
+ * share one socket per backend.
  */
-import { createSocket } from 'node:dgram';
-import type { Socket } from 'node:dgram';
-import { isIPv6 } from 'node:net';
-import { sendDatagram } from '@flotilla/shared/runtime';
 import { AccessList, CLIENT_DENIED } from '../base/access-list.ts';
 import type { DataplaneContext } from '../base/context.ts';
 import type { Timer } from '../base/timers.ts';
-import type { ListenerStats } from '../metrics/stats-recorder.ts';
+import type { DropReason, ListenerStats } from '../metrics/stats-recorder.ts';
 import { canonicalAddress, clientNetwork } from '../routing/address.ts';
-import type { Backend, ListenerTable, RouteTable } from '../routing/table.ts';
+import type { ListenerTable, RouteTable } from '../routing/table.ts';
 import type { DatagramPeer } from '../wire/datagram-socket.ts';
 import type { Admission } from './admission.ts';
-import { portMapping } from './backend-port.ts';
-import { chooseByAddress, pickByAddress } from './choose-by-address.ts';
-import { UDP_SESSIONS_MAX_COUNT, UDP_WAITING_MAX_COUNT } from './limits.ts';
+import { UDP_ESTABLISHED_MS, UDP_LINGER_MS, UDP_SHARED_SOCKET_MS } from './limits.ts';
 import type { ListenerEnvironment } from './stream-listener.ts';
 import { logStream } from './stream-log.ts';
+import { budgetOf, type UdpBudget } from './udp-budget.ts';
+import { chooseTarget, reviewTarget, type UdpClient, type UdpTarget } from './udp-target.ts';
+import { UdpUpstream, type UpstreamFailure } from './udp-upstream.ts';
 
-export interface UdpSession {
+/** The traffic between a client and one backend. It is counted as one request, with one access log entry. */
+interface Traffic {
+  readonly target: UdpTarget;
+  readonly startedMs: number;
+  bytesIn: number;
+  bytesOut: number;
+}
+
+interface Flow extends Traffic {
+  readonly upstream: UdpUpstream;
+  sentCount: number;
+  repliesCount: number;
+}
+
+export interface UdpSession extends UdpClient {
   readonly listener: UdpListener;
   readonly peer: DatagramPeer;
   readonly onEnd: () => void;
-  readonly route: RouteTable;
-  readonly backend: Backend;
-  readonly backendPort: number;
-  socket: Socket;
-  /** The IP family of `socket`. */
-  family: 4 | 6;
   readonly idle: Timer;
-  readonly startedMs: number;
-  readonly client: string;
   /** The address or network that counts toward the per-client limit. */
   readonly network: string;
-  bytesIn: number;
-  bytesOut: number;
-  /** Datagrams queued until the socket is connected. Null once it is. */
-  waiting: Buffer[] | null;
+  /** Replaced when the session moves to another backend. */
+  flow: Flow;
 }
 
 export class UdpListener {
@@ -50,6 +52,10 @@ export class UdpListener {
   readonly #context: DataplaneContext;
   readonly #admission: Admission;
   readonly #sessions = new Set<UdpSession>();
+  readonly #budget: UdpBudget;
+  /** The sockets for one-way datagrams, by backend and port. */
+  readonly #shared = new Map<string, UdpUpstream>();
+  readonly #lingering = new Set<UdpUpstream>();
   readonly #access = new AccessList();
   #table: ListenerTable;
   #removed = false;
@@ -59,6 +65,7 @@ export class UdpListener {
     this.#context = environment.context;
     this.stats = this.#context.stats.listener(this.name);
     this.#admission = environment.admission;
+    this.#budget = budgetOf(environment);
     this.#table = table;
   }
 
@@ -67,7 +74,7 @@ export class UdpListener {
     if (this.#access.update(table.spec))
       for (const session of this.#sessions) {
         if (this.#access.admits(session.client)) continue;
-        this.#countError(CLIENT_DENIED, session.route);
+        this.#countError(CLIENT_DENIED, session.flow.target.route);
         this.#end(session, CLIENT_DENIED);
       }
     return '';
@@ -86,77 +93,192 @@ export class UdpListener {
     this.#removed = true;
   }
 
-  /** Does nothing: sessions end only by idle timeout or at the drain deadline. */
+  /** Does nothing: UDP cannot ask a client to reconnect, so sessions continue until the drain deadline. */
   closeConnections(): void {}
 
   destroyConnections(): number {
     const count = this.#sessions.size;
     for (const session of this.#sessions) {
-      this.#countError('drain-deadline', session.route);
+      this.#countError('drain-deadline', session.flow.target.route);
       this.#end(session);
     }
+    for (const upstream of [...this.#shared.values(), ...this.#lingering]) upstream.close();
+    this.#shared.clear();
     return count;
   }
 
-  forward(session: UdpSession, datagram: Buffer): void {
-    this.#context.timers.restart(session.idle, this.#table.spec.timeouts.udpIdleMs);
-    this.stats.bytesIn += datagram.length;
-    session.bytesIn += datagram.length;
-    if (session.waiting === null) sendDatagram(session.socket, datagram);
-    else if (session.waiting.length < UDP_WAITING_MAX_COUNT) session.waiting.push(datagram);
-  }
-
-  /** Returns null if the client is refused. `port` is the configured port that received the datagram. */
-  open(peer: DatagramPeer, port: number, onEnd: () => void): UdpSession | null {
-    if (this.#removed) return null;
+  /** Forwards a datagram that has no session. Returns its new session, unless it needs none or was dropped. */
+  accept(datagram: Buffer, peer: DatagramPeer, port: number, onEnd: () => void): UdpSession | null {
+    if (this.#removed) return this.#drop('no-listener');
     const client = canonicalAddress(peer.ip);
-    if (!this.#access.admits(client)) {
-      this.stats.error(CLIENT_DENIED);
-      return null;
-    }
-    const { maxConnections, maxConnectionsPerClient } = this.#table.spec;
-    if (this.#sessions.size >= Math.min(this.#admission.share(maxConnections), UDP_SESSIONS_MAX_COUNT)) {
-      this.stats.error('max-connections');
-      return null;
-    }
+    if (!this.#access.admits(client)) return this.#refuse(CLIENT_DENIED, null);
+    const { maxConnections, maxConnectionsPerClient, timeouts, udp } = this.#table.spec;
+    if (udp?.responses === 0) return this.#forwardOneWay(datagram, { client, port });
+    // RFC 768 allows source port 0, but no reply can be sent to it.
+    if (peer.port === 0) return this.#drop('source-port-zero');
+    if (this.#sessions.size >= this.#admission.share(maxConnections)) return this.#refuse('max-connections', null);
+    const target = this.#choose({ client, port });
+    if (target === null) return null;
     const network = clientNetwork(client);
-    const route = this.#table.matchSni('');
-    const pool = route?.pool(() => this.#context.random()) ?? null;
-    const backend = pool === null ? null : chooseByAddress(this.#context, pool, pickByAddress(client));
-    const backendPort = backend === null ? null : portMapping(this.#table.spec, port)(backend.port);
-    if (route === null || backend === null || backendPort === null) {
-      this.#countError(pool === null ? 'no-route' : 'no-backend', route);
-      return null;
-    }
     if (!this.#admission.enterClient(this.name, network, maxConnectionsPerClient)) {
       this.#context.limitCounters.connectionRefused(this.name, network);
-      this.#countError('max-connections-per-client', route);
-      return null;
+      return this.#refuse('max-connections-per-client', target.route);
     }
-    const family = isIPv6(backend.host) ? 6 : 4;
-    const idle = this.#context.timers.after(this.#table.spec.timeouts.udpIdleMs, () => this.#end(session));
-    const session: UdpSession = {
-      listener: this,
-      peer,
-      onEnd,
-      route,
-      backend,
-      backendPort,
-      socket: createSocket({ type: `udp${family}` }),
-      family,
-      idle,
-      startedMs: this.#context.nowMs(),
-      client,
-      network,
-      bytesIn: 0,
-      bytesOut: 0,
-      waiting: [],
-    };
-    backend.runtime.begin();
+    if (!this.#budget.makeRoom()) {
+      this.#admission.leaveClient(this.name, network);
+      return this.#refuse('no-socket', target.route);
+    }
+    const idle = this.#context.timers.after(timeouts.udpIdleMs, () => this.#end(session));
+    const flow = this.#openFlow(target, () => session);
+    const session: UdpSession = { listener: this, peer, onEnd, idle, client, port, network, flow };
     this.stats.open++;
     this.#sessions.add(session);
-    this.#connect(session);
+    this.#send(session, datagram);
     return session;
+  }
+
+  forward(session: UdpSession, datagram: Buffer): void {
+    const { udp } = this.#table.spec;
+    if (udp?.responses === 0) {
+      this.#end(session);
+      this.#forwardOneWay(datagram, session);
+      return;
+    }
+    const { target, repliesCount } = session.flow;
+    const review = reviewTarget(this.#context, this.#table, target, udp === undefined && repliesCount > 0);
+    if (review !== 'stay') {
+      const next = chooseTarget(this.#context, this.#table, session);
+      if (typeof next !== 'string') {
+        // Otherwise each datagram would move the session between equally unusable backends.
+        if (
+          reviewTarget(this.#context, this.#table, next, false) !== review &&
+          next.backend.runtime !== target.backend.runtime
+        )
+          this.#move(session, next);
+      } else if (review === 'leave') {
+        this.#refuse(next, target.route);
+        return this.#end(session, 'backend-down');
+      }
+    }
+    this.#send(session, datagram);
+  }
+
+  #choose(client: UdpClient): UdpTarget | null {
+    const target = chooseTarget(this.#context, this.#table, client);
+    return typeof target === 'string' ? this.#refuse(target, this.#table.matchSni('')) : target;
+  }
+
+  #forwardOneWay(datagram: Buffer, from: UdpClient): null {
+    const target = this.#choose(from);
+    if (target === null) return null;
+    const key = `${target.backend.runtime.key}|${target.port}`;
+    const upstream = this.#shared.get(key) ?? this.#openShared(key, target);
+    if (upstream === null) return this.#refuse('no-socket', target.route);
+    upstream.send(datagram);
+    this.stats.bytesIn += datagram.length;
+    this.#record(from.client, { target, startedMs: this.#context.nowMs(), bytesIn: datagram.length, bytesOut: 0 }, '');
+    return null;
+  }
+
+  #openShared(key: string, target: UdpTarget): UdpUpstream | null {
+    if (!this.#budget.makeRoom()) return null;
+    const expiry = this.#context.timers.after(UDP_SHARED_SOCKET_MS, () => {
+      if (this.#shared.get(key) !== upstream) return;
+      this.#shared.delete(key);
+      this.#linger(upstream);
+    });
+    const upstream = new UdpUpstream(this.#budget, target.backend.host, target.port, {
+      replied: () => this.#drop('unexpected-reply'),
+      dropped: this.#drop,
+      failed: (reason) => {
+        expiry.cancel();
+        if (this.#shared.get(key) === upstream) this.#shared.delete(key);
+        this.#suspect(target, reason);
+      },
+    });
+    this.#shared.set(key, upstream);
+    return upstream;
+  }
+
+  #openFlow(target: UdpTarget, session: () => UdpSession): Flow {
+    const upstream = new UdpUpstream(this.#budget, target.backend.host, target.port, {
+      replied: (reply) => this.#reply(session(), flow, reply),
+      dropped: this.#drop,
+      failed: (reason) => {
+        this.#suspect(target, reason);
+        if (session().flow !== flow) return;
+        this.stats.error(reason);
+        // The client's next datagram starts a new session, which can go to another backend.
+        this.#end(session(), reason);
+      },
+    });
+    const startedMs = this.#context.nowMs();
+    const flow: Flow = { target, upstream, startedMs, bytesIn: 0, bytesOut: 0, sentCount: 0, repliesCount: 0 };
+    target.backend.runtime.begin();
+    return flow;
+  }
+
+  #send(session: UdpSession, datagram: Buffer): void {
+    const { flow } = session;
+    this.stats.bytesIn += datagram.length;
+    flow.bytesIn += datagram.length;
+    flow.sentCount++;
+    flow.upstream.send(datagram);
+    this.#markUsed(session);
+  }
+
+  #reply(session: UdpSession, flow: Flow, reply: Buffer): void {
+    this.stats.bytesOut += reply.length;
+    session.peer.send(reply);
+    if (flow !== session.flow) return;
+    flow.bytesOut += reply.length;
+    flow.repliesCount++;
+    const { udp } = this.#table.spec;
+    if (udp !== undefined && flow.repliesCount >= flow.sentCount * udp.responses) this.#end(session);
+    else this.#markUsed(session);
+  }
+
+  #markUsed({ idle, flow }: UdpSession): void {
+    const { timers } = this.#context;
+    timers.restart(idle, this.#table.spec.timeouts.udpIdleMs);
+    this.#budget.markUsed(
+      flow.upstream,
+      flow.repliesCount === 0 || this.#context.nowMs() - flow.startedMs < UDP_ESTABLISHED_MS,
+    );
+  }
+
+  #move(session: UdpSession, target: UdpTarget): void {
+    const previous = session.flow;
+    session.flow = this.#openFlow(target, () => session);
+    previous.target.backend.runtime.end();
+    this.#record(session.client, previous, 'session-moved');
+    if (this.#budget.isFull) previous.upstream.close();
+    else this.#linger(previous.upstream);
+  }
+
+  #linger(upstream: UdpUpstream): void {
+    this.#budget.markUsed(upstream, true);
+    this.#lingering.add(upstream);
+    this.#context.timers.after(UDP_LINGER_MS, () => {
+      this.#lingering.delete(upstream);
+      upstream.close();
+    });
+  }
+
+  #suspect({ backend, port }: UdpTarget, reason: UpstreamFailure): void {
+    // Any client can send to a port of a range that the backend does not use at the moment.
+    if (reason === 'backend-unreachable' && port === backend.port)
+      backend.runtime.suspectUntilMs = this.#context.nowMs() + this.#table.spec.timeouts.udpIdleMs;
+  }
+
+  readonly #drop = (reason: DropReason, count = 1): null => {
+    this.#context.stats.dropped(this.name, reason, count);
+    return null;
+  };
+
+  #refuse(reason: DropReason, route: RouteTable | null): null {
+    this.#countError(reason, route);
+    return this.#drop(reason);
   }
 
   #countError(reason: string, route: RouteTable | null): void {
@@ -164,55 +286,23 @@ export class UdpListener {
     if (route !== null) this.stats.route(route).streamError();
   }
 
-  #connect(session: UdpSession): void {
-    const { backend, backendPort, socket } = session;
-    // End the session, so that the client's next datagram can go to another backend.
-    const failed = (): void => {
-      // Any client can send to a port of a range that the backend does not use at the moment.
-      if (backendPort === backend.port)
-        backend.runtime.suspectUntilMs = this.#context.nowMs() + this.#table.spec.timeouts.udpIdleMs;
-      this.#end(session);
-    };
-    // Reports ECONNREFUSED caused by an earlier datagram.
-    socket.on('error', failed);
-    socket.on('message', (reply) => {
-      this.stats.bytesOut += reply.length;
-      session.bytesOut += reply.length;
-      this.#context.timers.restart(session.idle, this.#table.spec.timeouts.udpIdleMs);
-      session.peer.send(reply);
-    });
-    // Connect the socket, so that the kernel drops datagrams from other sources.
-    socket.connect(backendPort, backend.host, (error?: NodeJS.ErrnoException | null) => {
-      if (!this.#sessions.has(session)) return;
-      // DNS and routing errors are passed only to this callback, not emitted as events.
-      if (error instanceof Error) {
-        if (session.family === 6 || error.syscall !== 'getaddrinfo') failed();
-        else this.#connectByIpv6(session);
-        return;
-      }
-      for (const datagram of session.waiting ?? []) socket.send(datagram);
-      session.waiting = null;
-    });
-  }
-
-  /** Retries with IPv6 after the host name failed to resolve to an IPv4 address. */
-  #connectByIpv6(session: UdpSession): void {
-    session.socket.close();
-    session.socket = createSocket({ type: 'udp6' });
-    session.family = 6;
-    this.#connect(session);
+  #record(client: string, { target, startedMs, bytesIn, bytesOut }: Traffic, reason: string): void {
+    const { backend, route } = target;
+    this.stats.request(backend.pool, backend.id, 0, this.#context.nowMs() - startedMs);
+    this.stats.route(route).request(0, 0);
+    const ended = { client, serverName: '', reason, backend, startedMs, bytesIn, bytesOut };
+    logStream(this.#context, this.#table.spec, ended);
   }
 
   #end(session: UdpSession, reason = ''): void {
     if (!this.#sessions.delete(session)) return;
+    const { flow } = session;
     session.idle.cancel();
-    session.socket.close();
-    session.backend.runtime.end();
+    flow.upstream.close();
+    flow.target.backend.runtime.end();
     this.#admission.leaveClient(this.name, session.network);
     this.stats.open--;
-    this.stats.request(session.backend.pool, session.backend.id, 0, this.#context.nowMs() - session.startedMs);
-    this.stats.route(session.route).request(0, 0);
-    logStream(this.#context, this.#table.spec, { ...session, serverName: '', reason });
+    this.#record(session.client, flow, reason);
     session.onEnd();
   }
 }

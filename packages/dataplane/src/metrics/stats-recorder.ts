@@ -17,6 +17,25 @@ const FIRST_BUCKET = CODE_CLASSES.length;
 
 const newCounts = (): number[] => Array.from({ length: FIRST_BUCKET + DURATION_BUCKETS_SECONDS.length + 1 }, () => 0);
 
+/** Why a datagram was dropped. docs/udp.md explains each reason. */
+export type DropReason =
+  | 'backend-unreachable'
+  | 'client-denied'
+  | 'connect-queue-full'
+  | 'max-connections'
+  | 'max-connections-per-client'
+  | 'no-backend'
+  | 'no-listener'
+  | 'no-route'
+  | 'no-socket'
+  | 'receive-buffer-full'
+  | 'reply-buffer-full'
+  | 'send-failed'
+  | 'send-queue-full'
+  | 'session-ended'
+  | 'source-port-zero'
+  | 'unexpected-reply';
+
 class PoolStats {
   readonly backends = new Map<string, number[]>();
   /** Duration buckets for upgrades and streams. They count toward the pool, but not toward backend latency. */
@@ -77,6 +96,7 @@ export class ListenerStats {
 export class StatsRecorder {
   readonly #listeners = new Map<string, ListenerStats>();
   readonly #retries = new Map<string, Map<string, number>>();
+  readonly #drops = new Map<string, Map<DropReason, number>>();
   readonly #gauges = new Set<() => ProxyStats['gauges']>();
 
   listener(name: string): ListenerStats {
@@ -95,6 +115,12 @@ export class StatsRecorder {
       this.#retries.set(pool, reasons);
     }
     reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
+  }
+
+  /** Counts dropped datagrams. `listener` is '' if none has their address. */
+  dropped(listener: string, reason: DropReason, count: number): void {
+    const reasons = this.#drops.get(listener) ?? new Map<DropReason, number>();
+    this.#drops.set(listener, reasons.set(reason, (reasons.get(reason) ?? 0) + count));
   }
 
   /** Registers a callback that provides gauges, such as the size of a table, for each snapshot. */
@@ -140,6 +166,8 @@ export class StatsRecorder {
     }
     for (const [pool, reasons] of this.#retries)
       for (const [reason, count] of reasons) part.retries.push([pool, reason, count]);
+    for (const [listener, reasons] of this.#drops)
+      for (const [reason, count] of reasons) part.drops.push([listener, reason, count]);
     for (const read of this.#gauges) part.gauges.push(...read());
     yield { stats: part, hasMore: false };
   }
@@ -158,6 +186,7 @@ class StatsPart implements ProxyStats {
   readonly latencies: Rows<'latencies'> = [];
   readonly retries: Rows<'retries'> = [];
   readonly errors: Rows<'errors'> = [];
+  readonly drops: Rows<'drops'> = [];
   readonly bytes: Rows<'bytes'> = [];
   readonly filters: Rows<'filters'> = [];
   readonly gauges: Rows<'gauges'> = [];

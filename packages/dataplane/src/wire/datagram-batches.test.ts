@@ -12,9 +12,13 @@ import { openPktinfoSocket } from './pktinfo-socket.ts';
 
 type Open = typeof openDgramSocket | typeof openPktinfoSocket;
 
-async function listen(open: Open, received: DatagramReceiver['received']): Promise<DatagramSocket> {
+async function listen(
+  open: Open,
+  received: DatagramReceiver['received'],
+  dropped: DatagramReceiver['dropped'] = () => {},
+): Promise<DatagramSocket> {
   const failed = (error: Error) => expect.unreachable(error.message);
-  const socket = await open({ host: '::', port: 0, isBindAddress: true }, { received, failed });
+  const socket = await open({ host: '::', port: 0, isBindAddress: true }, { received, dropped, failed });
   let isOpen = true;
   const close = (): void => {
     if (isOpen) socket.close();
@@ -97,6 +101,21 @@ describe.each([
     const clients = await clientsOf(socket);
     for (let round = 0; round < 5; round++) for (const [at, client] of clients.entries()) client.send(`${at}/${round}`);
     await expectEchoes(clients);
+  });
+
+  test('counts the datagrams that overflow the receive buffer, and the replies that cannot be sent', async () => {
+    const counts = { received: 0, 'receive-buffer-full': 0, 'send-failed': 0, 'send-queue-full': 0 };
+    const replyTooLong: DatagramReceiver['received'] = (_datagram, _key, peer) => {
+      counts.received++;
+      peer().send(Buffer.alloc(65_530));
+    };
+    const { port } = await listen(open, replyTooLong, (reason, count) => void (counts[reason] += count));
+    const client = await connect('127.0.0.1', port);
+    const text = 'x'.repeat(60_000);
+    for (let count = 0; count < 900; count++) client.send(text);
+    await waitFor('all datagrams to be counted', () => counts.received + counts['receive-buffer-full'] === 900);
+    expect(counts['receive-buffer-full']).toBeGreaterThan(0);
+    expect(counts['send-failed']).toBe(counts.received);
   });
 
   test('stops in the middle of a burst when it is closed, and sends nothing through a reused descriptor', async () => {

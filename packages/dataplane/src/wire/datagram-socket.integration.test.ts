@@ -18,6 +18,7 @@ async function inNamespace(count: number, script: string): Promise<string> {
     import { openPktinfoSocket } from '${import.meta.resolve('./pktinfo-socket.ts')}';
     execSync('ip link set lo up');
     openPktinfoSocket({ host: '::', port: 53, isBindAddress: true }, {
+      dropped() {},
       received(datagram, key, peer) { for (let at = 0; at < ${count}; at++) peer().send(Buffer.alloc(1000, at)); },
     });
     ${script}
@@ -65,7 +66,7 @@ test('keeps the replies of two clients apart and in order, and limits their queu
     `
     execSync('tc qdisc add dev lo root tbf rate 200mbit burst 70k limit 10m');
     const peers = [];
-    openPktinfoSocket({ host: '::', port: 54, isBindAddress: true }, { received: (_, key, peer) => peers.push(peer()) });
+    openPktinfoSocket({ host: '::', port: 54, isBindAddress: true }, { dropped() {}, received: (_, key, peer) => peers.push(peer()) });
     const tags = [[], []];
     let hasEnded = false;
     const pause = () => new Promise((resolve) => setTimeout(resolve, 5));

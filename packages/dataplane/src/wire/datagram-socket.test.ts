@@ -8,6 +8,7 @@ import { openPktinfoSocket } from './pktinfo-socket.ts';
 
 const echo: DatagramReceiver = {
   received: (datagram, _key, peer) => peer().send(datagram),
+  dropped: (reason) => expect.unreachable(reason),
   failed: (error) => expect.unreachable(error.message),
 };
 

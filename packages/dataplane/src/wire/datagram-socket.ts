@@ -13,19 +13,21 @@ import {
   reusePort,
   sendDatagram,
 } from '@flotilla/shared/runtime';
+import { DatagramBuffer, descriptorOf } from './datagram-buffer.ts';
 
 export interface DatagramPeer {
   readonly ip: string;
   readonly port: number;
   /** The address that the client used, and that replies come from. */
   readonly localIp: string;
-  /** Sends a reply. It is silently dropped if it cannot be sent. */
+  /** Sends a reply. If that fails, the receiver's `dropped` is called. */
   send(datagram: Buffer): void;
 }
 
 export interface DatagramReceiver {
   /** `key` is the same for all datagrams of one peer. `peer` can be called only during this call. */
   received(datagram: Buffer, key: string, peer: () => DatagramPeer): void;
+  dropped(reason: 'receive-buffer-full' | 'send-failed' | 'send-queue-full', count: number): void;
   failed(error: Error): void;
 }
 
@@ -43,15 +45,18 @@ export async function openDgramSocket(address: ListeningAddress, receiver: Datag
     ipv6Only: isIPv6(host) && !isBindAddress,
   });
   let isOpen = true;
+  const onSent = (error: Error | null): void => {
+    if (error !== null) receiver.dropped('send-failed', 1);
+  };
   const peerOf = (from: RemoteInfo): DatagramPeer => ({
     ip: from.address,
     port: from.port,
     localIp: host,
-    send: (datagram) => (isOpen ? sendDatagram(socket, datagram, from) : undefined),
+    send(datagram) {
+      if (!isOpen) receiver.dropped('send-failed', 1);
+      else if (!sendDatagram(socket, datagram, from, onSent)) receiver.dropped('send-queue-full', 1);
+    },
   });
-  socket.on('message', (datagram, from) =>
-    receiver.received(datagram, `${from.address}|${from.port}`, () => peerOf(from)),
-  );
   try {
     if (!isBindAddress && canBindNatively(host)) socket.bind({ fd: bindListeningSocket('udp', address).detach() });
     else await once(socket.bind({ address: host, port }), 'listening');
@@ -59,12 +64,19 @@ export async function openDgramSocket(address: ListeningAddress, receiver: Datag
     socket.close();
     throw error;
   }
+  const buffer = new DatagramBuffer(descriptorOf(socket), (count) => receiver.dropped('receive-buffer-full', count));
+  socket.on('message', (datagram, from) => {
+    buffer.received();
+    receiver.received(datagram, `${from.address}|${from.port}`, () => peerOf(from));
+  });
   socket.on('error', (error) => receiver.failed(error));
   return {
     port: socket.address().port,
     close() {
       isOpen = false;
-      socket.close();
+      buffer.flush();
+      // `send` defers its system call by a tick, and the last reply of a session can be what closes the socket.
+      process.nextTick(() => socket.close());
     },
   };
 }

@@ -11,6 +11,7 @@ import {
   type ListeningAddress,
   unpooledCopy,
 } from '@flotilla/shared/runtime';
+import { DatagramBuffer } from './datagram-buffer.ts';
 import type { DatagramPeer, DatagramReceiver, DatagramSocket } from './datagram-socket.ts';
 
 const [IPPROTO_IP, IP_PKTINFO, IPPROTO_IPV6, IPV6_PKTINFO] = [0, 8, 41, 50];
@@ -22,13 +23,23 @@ export function hasPktinfo(host: string): boolean {
 }
 
 export function openPktinfoSocket(address: ListeningAddress, receiver: DatagramReceiver): DatagramSocket {
-  const socket: BatchSocket = new BatchSocket(bindListeningSocket('udp', address).detach(), (datagram) => {
+  const received = (datagram: Datagram): void => {
+    buffer.received();
     const { name, control } = datagram;
     const offset = pktinfoOffset(control);
     const local = control.toString('latin1', localStart(control, offset), localEnd(control, offset));
     receiver.received(Buffer.from(datagram.payload), name.toString('latin1') + local, () => peerOf(socket, datagram));
-  });
-  return socket;
+  };
+  const fd = bindListeningSocket('udp', address).detach();
+  const socket = new BatchSocket(fd, received, (reason, count) => receiver.dropped(reason, count));
+  const buffer = new DatagramBuffer(socket.fd, (count) => receiver.dropped('receive-buffer-full', count));
+  return {
+    port: socket.port,
+    close() {
+      buffer.flush();
+      socket.close();
+    },
+  };
 }
 
 function peerOf(socket: BatchSocket, { name, ip, control }: Datagram): DatagramPeer {

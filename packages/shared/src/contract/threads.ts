@@ -202,6 +202,8 @@ export interface ProxyStats {
   readonly latencies: readonly (readonly [pool: string, backend: string, buckets: readonly number[]])[];
   readonly retries: readonly (readonly [pool: string, reason: string, count: number])[];
   readonly errors: readonly (readonly [listener: string, reason: string, count: number])[];
+  /** Dropped UDP datagrams. */
+  readonly drops?: readonly (readonly [listener: string, reason: string, count: number])[];
   readonly bytes: readonly (readonly [listener: string, direction: 'in' | 'out', count: number])[];
   readonly filters?: readonly (readonly [listener: string, filter: string, event: string, count: number])[];
   /** The requests that are waiting now. `route` is a route ID, and `backend` is '' if any backend of the pool will do. */
@@ -224,6 +226,7 @@ export function joinStats(parts: readonly ProxyStats[]): ProxyStats {
     latencies: parts.flatMap((part) => part.latencies),
     retries: parts.flatMap((part) => part.retries),
     errors: parts.flatMap((part) => part.errors),
+    drops: parts.flatMap((part) => part.drops ?? []),
     bytes: parts.flatMap((part) => part.bytes),
     filters: parts.flatMap((part) => part.filters ?? []),
     queued: parts.flatMap((part) => part.queued ?? []),

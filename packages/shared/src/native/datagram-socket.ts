@@ -29,6 +29,8 @@ let sender: BatchSocket | null = null;
 /** Whether the outgoing batch will be sent in this iteration of the event loop. */
 let isFlushDue = false;
 
+type DropListener = (reason: 'send-failed' | 'send-queue-full', count: number) => void;
+
 interface Queued extends DatagramPath {
   readonly payload: Buffer;
 }
@@ -43,15 +45,22 @@ export function unpooledCopy(bytes: Buffer): Buffer {
 export class BatchSocket {
   readonly #shared = (shared ??= load());
   readonly #listener: (datagram: Datagram) => void;
+  readonly #onDrop: DropListener | undefined;
   #watch: ReadableWatch | null;
   #queue: Queued[] = [];
   #queuedBytes = 0;
   #retryTimer: NodeJS.Timeout | undefined;
 
   /** Takes over the bound socket `fd`. A datagram and its views are valid only during the call of `listener`. */
-  constructor(fd: number, listener: (datagram: Datagram) => void) {
+  constructor(fd: number, listener: (datagram: Datagram) => void, onDrop?: DropListener) {
     this.#listener = listener;
+    this.#onDrop = onDrop;
     this.#watch = watchReadable(fd, () => this.#read());
+  }
+
+  /** Is -1 after `close`. */
+  get fd(): number {
+    return this.#watch?.fd ?? -1;
   }
 
   /** Is 0 after `close`. */
@@ -61,9 +70,9 @@ export class BatchSocket {
     return name.readUInt16BE(2);
   }
 
-  /** Copies a datagram, and sends it before the event loop waits again. It is silently dropped if it cannot be sent. */
+  /** Copies a datagram, and sends it before the event loop waits again. It is dropped if it cannot be sent. */
   send(payload: Buffer, path: DatagramPath): void {
-    if (this.#watch === null || payload.length > DATAGRAM_MAX_BYTES) return;
+    if (this.#watch === null || payload.length > DATAGRAM_MAX_BYTES) return this.#onDrop?.('send-failed', 1);
     if (this.#queue.length > 0) return this.#enqueue(payload, path);
     if (sender !== this) BatchSocket.#flush();
     const { outgoing } = this.#shared;
@@ -82,6 +91,7 @@ export class BatchSocket {
     if (sender === this) BatchSocket.#flush();
     const watch = this.#watch;
     this.#watch = null;
+    if (this.#queue.length > 0) this.#onDrop?.('send-failed', this.#queue.length);
     this.#queue = [];
     clearTimeout(this.#retryTimer);
     watch?.close();
@@ -127,13 +137,14 @@ export class BatchSocket {
       const result = outgoing.send(this.#watch.fd, at);
       if (result === -EAGAIN) break;
       // Any other error, such as no route or port 0, concerns one datagram, and must not hold up the others.
+      if (result < 0) this.#onDrop?.('send-failed', 1);
       at += Math.max(result, 1);
     }
     return at;
   }
 
   #enqueue(payload: Buffer, { name, control }: DatagramPath): void {
-    if (this.#queuedBytes >= QUEUE_MAX_BYTES) return;
+    if (this.#queuedBytes >= QUEUE_MAX_BYTES) return this.#onDrop?.('send-queue-full', 1);
     this.#queuedBytes += payload.length + QUEUE_ENTRY_BYTES;
     const copy = { payload: unpooledCopy(payload), name: unpooledCopy(name), control: unpooledCopy(control) };
     if (this.#queue.push(copy) === 1) this.#retryLater();

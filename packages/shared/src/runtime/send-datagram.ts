@@ -3,9 +3,18 @@ import type { Socket } from 'node:dgram';
 
 const UNSENT_MAX_COUNT = 256;
 
-/** Drops the datagram if the socket's queue is full, as a router would. A connected socket needs no `destination`. */
-export function sendDatagram(socket: Socket, datagram: Buffer, destination?: { address: string; port: number }): void {
-  if (socket.getSendQueueCount() >= UNSENT_MAX_COUNT) return;
-  if (destination === undefined) socket.send(datagram);
-  else socket.send(datagram, destination.port, destination.address);
+/**
+ * Drops the datagram and returns false if the socket's queue is full. A connected socket needs no `destination`. Errors
+ * of the system call are reported only to `onSent`.
+ */
+export function sendDatagram(
+  socket: Socket,
+  datagram: Buffer,
+  destination: { address: string; port: number } | null,
+  onSent?: (error: NodeJS.ErrnoException | null) => void,
+): boolean {
+  if (socket.getSendQueueCount() >= UNSENT_MAX_COUNT) return false;
+  if (destination === null) socket.send(datagram, onSent);
+  else socket.send(datagram, destination.port, destination.address, onSent);
+  return true;
 }

@@ -4,7 +4,12 @@ import { closed } from './build.ts';
 
 export const ListenerUdpSchema = closed(
   {
-    responses: Type.Integer({ minimum: 0, maximum: 1_000, description: 'The responses to expect for each datagram.' }),
+    responses: Type.Integer({
+      minimum: 0,
+      maximum: 1_000,
+      description:
+        'The number of replies to expect for each datagram. A session ends when all have arrived. Use 1 for DNS. With 0, as for syslog, each datagram is balanced separately and replies are dropped.',
+    }),
   },
-  'The sessions of a `udp` listener.',
+  'Ends the sessions of a `udp` listener before `timeouts.udpIdleMs`.',
 );

@@ -29,6 +29,7 @@ it('accepts plain TCP and UDP listeners for the kernel engine', () => {
 
 it.each([
   [{ listener: { proxyProtocol: { accept: true, trusted: ['10.0.0.0/8'] } } }, 'PROXY headers (proxyProtocol.accept)'],
+  [{ listener: { protocol: 'udp', udp: { responses: 1 } } }, 'count replies (udp.responses)'],
   [{ pool: { upstream: { tls: {} } } }, 'TLS with backends (upstream.tls of pool "db")'],
   [{ pool: { upstream: { proxyProtocol: 'v2' } } }, 'PROXY headers (upstream.proxyProtocol of pool "db")'],
   [{ pool: { backends: [{ id: 'b1', address: 'app.internal:5432' }] } }, 'must be an IP address with port 5432'],

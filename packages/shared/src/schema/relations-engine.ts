@@ -19,7 +19,7 @@ const KERNEL_LISTENERS_MAX_COUNT = 64;
 
 type Served = Pick<
   StoredListener,
-  'proxyProtocol' | 'routes' | 'maxConnectionsPerClient' | 'tls' | 'allow' | 'deny' | 'lastPort' | 'backendPort'
+  'proxyProtocol' | 'routes' | 'maxConnectionsPerClient' | 'tls' | 'allow' | 'deny' | 'lastPort' | 'backendPort' | 'udp'
 >;
 
 interface Addressing {
@@ -47,6 +47,7 @@ export function kernelObstacle(
   if (listener.deny !== undefined) return 'it cannot refuse clients by address (deny)';
   if (listener.lastPort !== undefined) return 'it cannot serve a port range (lastPort)';
   if ((listener.backendPort ?? 'fixed') !== 'fixed') return 'it cannot derive the port of the backend (backendPort)';
+  if (listener.udp !== undefined) return 'it cannot count replies (udp.responses)';
   if (listener.proxyProtocol.accept) return 'it cannot read PROXY headers (proxyProtocol.accept)';
   if (listener.maxConnectionsPerClient > 0)
     return 'it cannot count the connections of each client (maxConnectionsPerClient)';

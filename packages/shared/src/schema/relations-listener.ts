@@ -22,6 +22,8 @@ export function checkListener(listener: ListenerConfig, path: string, context: R
   } else if (listener.proxyProtocol.accept && listener.proxyProtocol.trusted.length === 0) {
     warnings.add(`${path}.proxyProtocol.trusted`, 'is empty: nobody is trusted to send the PROXY protocol');
   }
+  if (known && listener.udp !== undefined && listener.protocol !== 'udp')
+    errors.add(`${path}.udp`, `is for udp listeners; this one is ${listener.protocol}`);
   if (listener.routes.length === 0) warnings.add(`${path}.routes`, 'is empty: this listener serves nothing');
   if (known && listener.filters !== undefined) {
     const { protocol, filters } = listener;

@@ -1,0 +1,56 @@
+/** Chooses the backend of a UDP client, and decides when its session has to move to another one. */
+import type { DataplaneContext } from '../base/context.ts';
+import type { Backend, ListenerTable, RouteTable } from '../routing/table.ts';
+import { portMapping } from './backend-port.ts';
+import { chooseByAddress, pickByAddress } from './choose-by-address.ts';
+
+export interface UdpClient {
+  readonly client: string;
+  /** The configured port that the client sends to. */
+  readonly port: number;
+}
+
+export interface UdpTarget {
+  readonly route: RouteTable;
+  readonly backend: Backend;
+  readonly port: number;
+}
+
+export function chooseTarget(
+  context: DataplaneContext,
+  table: ListenerTable,
+  from: UdpClient,
+): UdpTarget | 'no-route' | 'no-backend' {
+  const route = table.matchSni('');
+  const pool = route?.pool(() => context.random()) ?? null;
+  if (route === null || pool === null) return 'no-route';
+  const backend = chooseByAddress(context, pool, pickByAddress(from.client));
+  const port = backend === null ? null : portMapping(table.spec, from.port)(backend.port);
+  return backend === null || port === null ? 'no-backend' : { route, backend, port };
+}
+
+/**
+ * Checks a session's backend against the current table. `move` applies only if another backend is available, and
+ * `leave` in any case. A stateful session, such as a call or a tunnel, stays during a drain, as a TCP connection does.
+ */
+export function reviewTarget(
+  context: DataplaneContext,
+  table: ListenerTable,
+  { backend }: UdpTarget,
+  isStateful: boolean,
+): 'stay' | 'move' | 'leave' {
+  const pool = context.table().pools.get(backend.pool);
+  const current = pool?.backend(backend.id);
+  if (pool === undefined || current?.runtime !== backend.runtime || current.spec.state === 'maintenance')
+    return 'leave';
+  if (!pool.servesPinned(current)) return pool.spec.closeWhenDown ? 'leave' : 'move';
+  if (current.runtime.locallyDown) return 'move';
+  if (isStateful) return 'stay';
+  const { state, weight } = current.spec;
+  return state === 'enabled' && weight > 0 && leadsTo(table.matchSni(''), backend.pool) ? 'stay' : 'move';
+}
+
+function leadsTo(route: RouteTable | null, name: string): boolean {
+  const action = route?.spec.action;
+  return action?.type === 'pool' && action.split.some(({ pool, weight }) => pool === name && weight > 0);
+}
