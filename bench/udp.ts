@@ -3,9 +3,9 @@
  *
  *   ./scripts/with-node node bench/udp.ts [--nginx-listen rcvbuf=4m]
  *
- * The proxy runs on core 0, clients and dnsmasq on core 1. Needs nginx with its stream module, logger, dnsperf, dnsmasq,
- * and ports 5310 to 5313, 17420 and 17520 of 127.0.0.1. Set `net.core.rmem_max` to 4 MiB, or the syslog receiver
- * itself loses datagrams.
+ * The proxy runs on core 0, clients and Unbound on core 1. Needs nginx with its stream module, logger, dnsperf, Unbound,
+ * and ports 5310 to 5313, 17420 and 17520 of 127.0.0.1. Set `net.core.rmem_max` to 4 MiB, or the backends
+ * themselves lose datagrams. A DNS reply that takes more than a second counts as lost.
  */
 import { execFile } from 'node:child_process';
 import { createSocket } from 'node:dgram';
@@ -82,8 +82,11 @@ const LOADS = {
 };
 
 try {
-  const command = `dnsmasq -k -C /dev/null --pid-file= -R -h -z -a 127.0.0.1 -p ${DNS.backendPort} -A /test/127.0.0.1`;
-  await testbed.start({ name: 'dnsmasq', port: DNS.backendPort, command }, '1');
+  const config = `server:
+    interface: 127.0.0.1@${DNS.backendPort} so-rcvbuf: 4m username: "" chroot: "" pidfile: "" verbosity: 0
+    module-config: iterator local-zone: . static local-data: "app.test A 127.0.0.1"`;
+  const command = `unbound -d -c ${testbed.file('unbound.conf', config)}`;
+  await testbed.start({ name: 'Unbound', port: DNS.backendPort, command }, '1');
   for (const contestant of [nginx(), flotilla()])
     await testbed.during(contestant, '0', async (pid) => {
       for (const [name, load] of Object.entries(LOADS)) {

@@ -1,7 +1,7 @@
 /** Runs a proxy thread with fewer file descriptors or ephemeral ports than it has UDP clients. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { skipWithout } from '@flotilla/shared/testing';
+import { skipUnlessRuns } from '@flotilla/shared/testing';
 import { expect, test } from 'vitest';
 import { UDP_ESTABLISHED_MS } from './limits.ts';
 
@@ -26,19 +26,19 @@ const PROGRAM = `(async () => {
   const established = await sessionPort(2000);
   for (const end = performance.now() + ${UDP_ESTABLISHED_MS}; performance.now() < end; ) await threads.threads[0].stats();
   await sessionPort(2000);
-  for (let port = 3000; port < 3600; port++) await sessionPort(port);
+  for (let port = 3000; port < 3250; port++) await sessionPort(port);
   const { errors, drops } = await threads.threads[0].stats();
   console.log(JSON.stringify({ errors, drops, isKept: established === (await sessionPort(2000)) }));
   process.exit();
 })()`;
 
-test.for([
-  ['file descriptors', 'ulimit -n 400', 400],
-  ['ephemeral ports', 'echo 40000 40099 > /proc/sys/net/ipv4/ip_local_port_range', 501],
+test.concurrent.for([
+  ['file descriptors', 'ulimit -n 200', 150],
+  ['ephemeral ports', 'echo 40000 40099 > /proc/sys/net/ipv4/ip_local_port_range', 151],
 ] as const)(
   'serves more UDP clients than there are %s, and keeps established sessions',
   async ([, limit, evicted], context) => {
-    skipWithout(context, 'node:ffi on Linux', 'IPv6');
+    skipUnlessRuns(context, 'root and iproute2', ['unshare', '-n', 'ip', 'link', 'set', 'lo', 'up']);
     const command = ['-n', 'sh', '-ec', `ip link set lo up; ${limit}; exec "$0" -e "$1"`, process.execPath, PROGRAM];
     const { stdout } = await promisify(execFile)('unshare', command, { timeout: 50_000 });
     expect(JSON.parse(stdout)).toEqual({ errors: [['udp', 'session-evicted', evicted]], drops: [], isKept: true });

@@ -1,9 +1,7 @@
 /** A UDP socket to one backend. It is connected, so that the kernel drops datagrams from other sources. */
-import { createSocket, type Socket, type SocketOptions } from 'node:dgram';
 import { isIP } from 'node:net';
-import { sendDatagram } from '@flotilla/shared/runtime';
 import type { DropReason } from '../metrics/stats-recorder.ts';
-import { DatagramBuffer, descriptorOf } from '../wire/datagram-buffer.ts';
+import { type DatagramLink, type LinkEvents, openDatagramLink } from '../wire/datagram-link.ts';
 import { UDP_WAITING_ENTRY_BYTES, UDP_WAITING_MAX_BYTES } from './limits.ts';
 import type { Evictable, UdpBudget } from './udp-budget.ts';
 
@@ -18,31 +16,33 @@ export interface UpstreamUser {
 
 /** Errors that concern one datagram and say nothing about the backend. */
 const DATAGRAM_ERRORS = new Set(['EMSGSIZE', 'ENOBUFS', 'ENOMEM', 'EPERM', 'ECANCELED']);
+/** The machine has run out of ephemeral ports, descriptors or memory. */
+const RESOURCE_ERRORS = new Set(['EADDRINUSE', 'EAGAIN', 'EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM']);
 
-/** Addresses are already resolved. The default lookup would defer both `bind` and `connect`. */
-const lookup: SocketOptions['lookup'] = (address, _options, done) => done(null, address, 0);
-
-export class UdpUpstream implements Evictable {
+export class UdpUpstream implements Evictable, LinkEvents {
   readonly #budget: UdpBudget;
   readonly #user: UpstreamUser;
-  #socket: Socket | null = null;
-  #buffer: DatagramBuffer | null = null;
-  /** Datagrams queued until the socket is connected. Null once it is. */
-  #waiting: Buffer[] | null = [];
+  readonly #port: number;
+  /** Datagrams queued until the socket is connected. */
+  readonly #waiting: Buffer[] = [];
+  #link: DatagramLink | null = null;
+  /** The address for the second and last attempt to open the socket. */
+  #retryIp: string | null = null;
   #isClosed = false;
 
   /** `user` is never called before the constructor returns. */
   constructor(budget: UdpBudget, host: string, port: number, user: UpstreamUser) {
     this.#budget = budget;
     this.#user = user;
+    this.#port = port;
     budget.acquire();
-    if (isIP(host) === 0) void budget.resolve(host).then((address) => this.#connect(address, port));
-    else process.nextTick(() => this.#connect(host, port));
+    if (isIP(host) === 0) void budget.resolve(host).then((address) => this.#connect(address));
+    else process.nextTick(() => this.#connect(host));
   }
 
   send(datagram: Buffer): void {
-    if (this.#waiting === null) {
-      if (!sendDatagram(this.#socket as Socket, datagram, null, this.#onSent)) this.#user.dropped('send-queue-full', 1);
+    if (this.#link !== null) {
+      if (!this.#link.send(datagram)) this.#user.dropped('send-queue-full', 1);
     } else if (this.#budget.waitingBytes < UDP_WAITING_MAX_BYTES) {
       this.#budget.waitingBytes += datagram.length + UDP_WAITING_ENTRY_BYTES;
       this.#waiting.push(datagram);
@@ -59,51 +59,48 @@ export class UdpUpstream implements Evictable {
     this.#isClosed = true;
     const unsentCount = this.#takeWaiting().length;
     if (unsentCount > 0) this.#user.dropped(reason, unsentCount);
-    this.#buffer?.flush();
-    this.#socket?.close();
+    this.#link?.close();
     this.#budget.release(this);
   }
 
-  #connect(address: string | null, port: number, mayEvict = true): void {
-    if (this.#isClosed) return;
-    if (address === null) return this.#fail('backend-unreachable');
-    const socket = createSocket({ type: address.includes(':') ? 'udp6' : 'udp4', lookup }).unref();
-    this.#socket = socket;
-    socket.on('error', (error: NodeJS.ErrnoException) => {
-      if (error.syscall !== 'bind') return this.#onSent(error);
-      if (error.code === 'EAFNOSUPPORT') return this.#fail('backend-unreachable');
-      // The machine has run out of ephemeral ports or descriptors before the budget has.
-      this.#socket = null;
-      socket.close();
-      if (mayEvict && this.#budget.evictOldest(this)) this.#connect(address, port, false);
-      else this.#fail('no-socket');
-    });
-    socket.on('message', (reply) => {
-      this.#buffer?.received();
-      this.#user.replied(reply);
-    });
-    socket.on('listening', () => socket.connect(port, address, (error?: Error) => this.#onConnect(socket, error)));
-    socket.bind();
-  }
-
-  #onConnect(socket: Socket, error: Error | undefined): void {
-    if (this.#isClosed) return;
-    if (error !== undefined) return this.#fail('backend-unreachable');
-    this.#buffer = new DatagramBuffer(descriptorOf(socket), (count) => this.#user.dropped('reply-buffer-full', count));
+  opened(link: DatagramLink): void {
+    if (this.#isClosed) return link.close();
+    this.#link = link;
     for (const datagram of this.#takeWaiting()) this.send(datagram);
   }
 
-  readonly #onSent = (error: NodeJS.ErrnoException | null): void => {
-    if (error === null) return;
-    if (DATAGRAM_ERRORS.has(error.code ?? '')) return this.#user.dropped('send-failed', 1);
+  notOpened({ code = '' }: NodeJS.ErrnoException): void {
+    if (!RESOURCE_ERRORS.has(code)) return this.#fail('backend-unreachable');
+    const ip = this.#retryIp;
+    this.#retryIp = null;
+    if (ip !== null && this.#budget.evictOldest(this)) openDatagramLink(ip, this.#port, this);
+    else this.#fail('no-socket');
+  }
+
+  received(datagram: Buffer): void {
+    this.#user.replied(datagram);
+  }
+
+  lost({ code = '', syscall = '' }: NodeJS.ErrnoException): void {
+    if (DATAGRAM_ERRORS.has(code)) return this.#user.dropped('send-failed', 1);
     // A send that reports the ICMP error of an earlier datagram does not send its own either.
-    this.#user.dropped('backend-unreachable', error.syscall === 'send' && error.code === 'ECONNREFUSED' ? 2 : 1);
+    this.#user.dropped('backend-unreachable', syscall.startsWith('send') && code === 'ECONNREFUSED' ? 2 : 1);
     this.#fail('backend-unreachable');
-  };
+  }
+
+  overflowed(count: number): void {
+    this.#user.dropped('reply-buffer-full', count);
+  }
+
+  #connect(ip: string | null): void {
+    if (this.#isClosed) return;
+    if (ip === null) return this.#fail('backend-unreachable');
+    this.#retryIp = ip;
+    openDatagramLink(ip, this.#port, this);
+  }
 
   #takeWaiting(): Buffer[] {
-    const waiting = this.#waiting ?? [];
-    this.#waiting = null;
+    const waiting = this.#waiting.splice(0);
     for (const { length } of waiting) this.#budget.waitingBytes -= length + UDP_WAITING_ENTRY_BYTES;
     return waiting;
   }

@@ -4,6 +4,7 @@ import { hasKnownSocketHandles, libcFunctions, setSocketOption } from '@flotilla
 
 /** The usual default holds 256 short datagrams, too few for a garbage collection. `net.core.rmem_max` caps this. */
 const RECEIVE_BUFFER_BYTES = 4_194_304;
+const RECEIVE_BUFFER_OPTION = Buffer.from(Int32Array.of(RECEIVE_BUFFER_BYTES).buffer);
 const REPORT_DELAY_MS = 250;
 const [SOL_SOCKET, SO_RCVBUF, SO_MEMINFO] = [1, 8, 55];
 /** Indexes into the result of SO_MEMINFO, see sock_diag(7). */
@@ -42,7 +43,7 @@ export class DatagramBuffer {
     this.#onDrops = onDrops;
     // Linux doubles the requested size. A larger `net.core.rmem_default` stays in effect.
     if ((memoryInfo(fd, SK_MEMINFO_RCVBUF) ?? Infinity) < 2 * RECEIVE_BUFFER_BYTES)
-      setSocketOption(fd, SOL_SOCKET, SO_RCVBUF, RECEIVE_BUFFER_BYTES);
+      setSocketOption(fd, SOL_SOCKET, SO_RCVBUF, RECEIVE_BUFFER_OPTION);
   }
 
   /** Schedules a report. A full buffer is always followed by a read, so idle sockets need no polling. */

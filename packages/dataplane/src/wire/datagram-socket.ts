@@ -24,10 +24,12 @@ export interface DatagramPeer {
   send(datagram: Buffer): void;
 }
 
+type SocketDrop = 'receive-buffer-full' | 'send-failed' | 'send-queue-full';
+
 export interface DatagramReceiver {
   /** `key` is the same for all datagrams of one peer. `peer` can be called only during this call. */
   received(datagram: Buffer, key: string, peer: () => DatagramPeer): void;
-  dropped(reason: 'receive-buffer-full' | 'send-failed' | 'send-queue-full', count: number): void;
+  dropped(reason: SocketDrop, count: number): void;
   failed(error: Error): void;
 }
 

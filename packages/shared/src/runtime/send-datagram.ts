@@ -1,7 +1,7 @@
 /** Sends with `node:dgram`, which would otherwise queue without limit while the kernel's send buffer is full. */
 import type { Socket } from 'node:dgram';
 
-const UNSENT_MAX_COUNT = 256;
+export const UNSENT_DATAGRAMS_MAX_COUNT = 256;
 
 /**
  * Drops the datagram and returns false if the socket's queue is full. A connected socket needs no `destination`. Errors
@@ -13,7 +13,7 @@ export function sendDatagram(
   destination: { address: string; port: number } | null,
   onSent?: (error: NodeJS.ErrnoException | null) => void,
 ): boolean {
-  if (socket.getSendQueueCount() >= UNSENT_MAX_COUNT) return false;
+  if (socket.getSendQueueCount() >= UNSENT_DATAGRAMS_MAX_COUNT) return false;
   if (destination === null) socket.send(datagram, onSent);
   else socket.send(datagram, destination.port, destination.address, onSent);
   return true;

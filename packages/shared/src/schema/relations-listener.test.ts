@@ -44,6 +44,7 @@ it.each([
   [{ allow: null }, 'allow must be a list'],
   [{ deny: ['10.0.0.0/33'] }, 'deny[0] must be an address or a network'],
   [{ deny: ['::FFFF:10.0.0.0/8'] }, 'deny[0] is IPv4-mapped'],
+  [{ udp: { responses: 0 } }, 'udp is for udp listeners'],
   [{ lastPort: 79 }, 'lastPort must not be below port (80)'],
   [{ lastPort: 1e15 }, 'lastPort must be from 1 to 65535'],
   [{ lastPort: 81, protocol: 'http' }, 'lastPort is for tcp and udp'],
