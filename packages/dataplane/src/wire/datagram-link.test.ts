@@ -9,6 +9,7 @@ import { selectIo } from './io-loop.ts';
 test.for(['epoll', 'node'] as const)('delivers or reports every datagram of a link with %s', async (io, context) => {
   skipWithout(context, 'node:ffi on Linux');
   selectIo(io);
+  onTestFinished(() => void selectIo('node'));
   const peer = createSocket('udp4').bind(0, '127.0.0.1');
   onTestFinished(() => void peer.close());
   await once(peer, 'listening');
