@@ -5,7 +5,7 @@
  *
  * The proxy runs on core 0, clients and Unbound on core 1. Needs nginx with its stream module, logger, dnsperf, Unbound,
  * and ports 5310 to 5313, 17420 and 17520 of 127.0.0.1. Set `net.core.rmem_max` to 4 MiB, or the backends
- * themselves lose datagrams. A DNS reply that takes more than a second counts as lost.
+ * themselves lose datagrams. A DNS reply that takes more than 5 s, the timeout of resolvers, counts as lost.
  */
 import { execFile } from 'node:child_process';
 import { createSocket } from 'node:dgram';
@@ -66,7 +66,7 @@ async function logger(runs: number, lines: number, pauseSeconds: number) {
 
 async function dnsperf(options: string) {
   const file = testbed.file('queries', 'app.test A\n');
-  const text = await run(`dnsperf -s 127.0.0.1 -p ${DNS.port} -d ${file} -c 200 -q 5000 -t 1 -b 4096 ${options}`);
+  const text = await run(`dnsperf -s 127.0.0.1 -p ${DNS.port} -d ${file} -c 200 -q 65000 -t 5 -b 4096 ${options}`);
   const count = (name: string): number => Number(new RegExp(`Queries ${name}:\\s+(\\d+)`).exec(text)?.[1]);
   return { sent: count('sent'), lost: count('lost') };
 }
