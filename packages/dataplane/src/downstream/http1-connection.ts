@@ -9,8 +9,7 @@ import type { Accepted, ClientConnection } from '../base/connection.ts';
 import type { DataplaneContext } from '../base/context.ts';
 import type { Timer } from '../base/timers.ts';
 import { ChunkedDecoder } from '../http1/chunked-decoder.ts';
-import { ERROR } from '../http1/errors.ts';
-import type { HttpError } from '../http1/errors.ts';
+import { ERROR, type HttpError } from '../http1/errors.ts';
 import { FIRST_READ_BYTES, releaseRequestHead, takeRequestHead } from '../http1/head.ts';
 import type { RequestHead } from '../http1/head.ts';
 import { DONE, MORE } from '../http1/parse-fields.ts';
@@ -21,6 +20,8 @@ import type { ClientSide } from '../request/client.ts';
 import { engineOf } from '../request/engine.ts';
 import { RequestPipeline } from '../request/pipeline.ts';
 import { refuse } from '../request/refuse.ts';
+import { resetNow } from '../wire/delivery.ts';
+import { keepReadingOnWriteError } from '../wire/keep-reading.ts';
 import { receive } from '../wire/receive.ts';
 import type { Wire } from '../wire/wire.ts';
 import { exchangeTimeout, WATCH_MAX_MS, watchMs } from './exchange-timeout.ts';
@@ -69,7 +70,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     socket.on('drain', () => this.#onDrain());
     // Always followed by `close`.
     socket.on('error', () => {});
-    socket.on('close', () => this.release());
+    socket.on('close', (hadError) => this.release(hadError));
   }
 
   get isEnding(): boolean {
@@ -94,6 +95,12 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
   /** Makes the next response the last. If no request arrives, the connection closes as it would in a drain. */
   expire(): void {
     this.#draining = true;
+  }
+
+  override destroy(): void {
+    const isResponding = this.#state < STATE.tunnel && this.#pipeline.isActive && this.#pipeline.exchange.responseSent;
+    if (isResponding || !this.out.isDelivered) resetNow(this.#socket);
+    else this.#socket.destroy();
   }
 
   // ---- calls from the pipeline ----
@@ -130,14 +137,14 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
   }
 
   abort(): void {
-    this.#releaseHead();
-    // Use a reset, because after a FIN a close-delimited body would look complete.
-    this.out.writeFlushed();
-    if (this.scheme === 'http') this.#socket.resetAndDestroy();
-    else this.#socket.destroy();
+    this.release();
+    this.out.abort();
   }
 
   startTunnel(): void {
+    keepReadingOnWriteError(this.#socket);
+    // The client switches protocols only after its body (RFC 9110 §7.8).
+    if (this.#state === STATE.body) return;
     this.#releaseHead();
     this.#state = STATE.tunnel;
     this.#sinceMs = this.#context.timers.nowMs;
@@ -251,7 +258,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     else if (this.#pipeline.exchange.isRequestTooLong(decoder.contentBytes)) this.#failBody(ERROR.bodyTooLarge);
     else if (decoder.done) this.#requestEnd(decoder.trailers);
     else return at;
-    return this.#state === STATE.response || this.#state === STATE.head ? at : length;
+    return this.#state < STATE.closing ? at : length;
   }
 
   /** Receives a span of the chunked body from the decoder. */
@@ -261,7 +268,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
 
   #requestEnd(trailers: string): void {
     if (!this.#pipeline.requestEnd(trailers)) this.#failBody(ERROR.badTrailer);
-    else if (this.#state === STATE.body) this.#state = STATE.response;
+    else if (this.#state === STATE.body) this.#state = this.#pipeline.tunnel === null ? STATE.response : STATE.tunnel;
   }
 
   #failBody(error: HttpError): void {
@@ -288,12 +295,12 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
   }
 
   /** Releases all state after the socket has closed or has been handed to the HTTP/2 handler. */
-  release(): void {
+  release(hadError = false): void {
     if (this.#state === STATE.closed) return;
     this.#state = STATE.closed;
     this.#watch.cancel();
     this.#rest = null;
-    this.#pipeline.cancel();
+    this.#pipeline.cancel(!hadError);
     this.#pipeline.exchange.closeDedicatedConnection();
     this.#releaseHead();
   }
@@ -386,5 +393,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
       if (this.#clientEnded && exchange.requestDone) probeClient(exchange, this.out, !this.#pipeline.isInsideChunk);
     } else if (this.#state === STATE.body) this.#failBody(error);
     else this.#pipeline.fail(error);
+    // A client that has timed out because it does not read gets no more time to do so.
+    if (this.#state === STATE.closed && this.out.isCongested) this.destroy();
   }
 }

@@ -11,6 +11,7 @@ import {
   NATIVE_BACKPRESSURE_BYTES,
   SPAN_AS_TEXT_MAX_BYTES,
 } from '../limits.ts';
+import { resetAfterDelivery } from '../wire/delivery.ts';
 import type { NativeOutput } from '../wire/native-output.ts';
 import { NativeWire } from '../wire/native-wire.ts';
 import { borrow, type Borrower } from '../wire/read-loan.ts';
@@ -166,6 +167,12 @@ export class SocketWriter implements MessageWriter, TurnWriter, Borrower {
     if (this.#flushedLength > 0) this.#output?.expectEnd();
     this.writeFlushed();
     this.#wire.end();
+  }
+
+  /** Delivers what has been flushed, and then resets the connection. After a FIN, the data could look complete. */
+  abort(): void {
+    this.writeFlushed();
+    resetAfterDelivery(this.#wire);
   }
 
   /** Sends the beginning of the next text now. The writer must be empty. */

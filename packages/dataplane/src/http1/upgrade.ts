@@ -10,6 +10,8 @@ import type { RequestHead } from './head.ts';
 export function mayUpgrade(head: RequestHead): boolean {
   if (!head.connectionUpgrade || head.minorVersion === 0) return false;
   const offered = protocols(head.field('upgrade') ?? '');
+  // A WebSocket handshake has no body. In an extended CONNECT to an HTTP/2 backend, one would become tunnel data.
+  if ((head.chunked || head.contentLength > 0) && offered.includes('websocket')) return false;
   return offered.length > 0 && !offered.some((protocol) => protocol.includes('h2c'));
 }
 

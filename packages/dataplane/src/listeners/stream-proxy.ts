@@ -8,6 +8,7 @@ import type { Accepted, ClientConnection } from '../base/connection.ts';
 import type { Timer } from '../base/timers.ts';
 import { SocketWriter } from '../http1/socket-writer.ts';
 import type { Pool, RouteTable } from '../routing/table.ts';
+import { keepReadingOnWriteError } from '../wire/keep-reading.ts';
 import { receive } from '../wire/receive.ts';
 import type { DialedWire, Receiver, Wire } from '../wire/wire.ts';
 import { parseClientHello } from './client-hello.ts';
@@ -20,6 +21,7 @@ export class StreamProxy implements ClientConnection {
   readonly #accepted: Accepted;
   readonly #startedMs: number;
   #upstream: Upstream | null = null;
+  #toUpstream: SocketWriter | null = null;
   #cancelConnect: () => void = () => {};
   #idle: Timer | null = null;
   #idleMs = 0;
@@ -106,7 +108,9 @@ export class StreamProxy implements ClientConnection {
     const { socket: client, context, listener } = this.#accepted;
     this.#cancelConnect = () => {};
     this.#upstream = upstream;
-    const toUpstream = new SocketWriter(upstream.socket);
+    keepReadingOnWriteError(client);
+    keepReadingOnWriteError(upstream.socket);
+    const toUpstream = (this.#toUpstream = new SocketWriter(upstream.socket));
     const toClient = new SocketWriter(client);
     const { proxyProtocol, tls } = pool.spec.upstream;
     if (proxyProtocol !== 'none' && tls === null) toUpstream.text(streamProxyHeader(this.#accepted, proxyProtocol));
@@ -135,7 +139,7 @@ export class StreamProxy implements ClientConnection {
     upstream.socket.on('drain', () => client.resume());
     client.on('drain', () => upstream.socket.resume());
     upstream.socket.once('close', (hadError) => {
-      if (hadError) client.resetAndDestroy();
+      if (hadError) toClient.abort();
       else toClient.end();
     });
   }
@@ -186,8 +190,6 @@ export class StreamProxy implements ClientConnection {
   #flushAndClose(upstream: DialedWire): void {
     const deadline = this.#accepted.context.timers.after(this.#idleMs, () => upstream.destroy());
     upstream.once('close', () => deadline.cancel());
-    // Do not keep the thread alive for this socket.
-    upstream.unref();
     upstream.destroySoon();
   }
 
@@ -198,7 +200,10 @@ export class StreamProxy implements ClientConnection {
     this.#cancelConnect();
     const { context, listener, endpoints } = this.#accepted;
     const { backend, socket } = this.#upstream ?? { backend: null, socket: null };
-    if (hadError || !this.#clientEnded || this.#reason !== '') socket?.destroy();
+    // Delivering the client's last data must not keep the thread alive.
+    socket?.unref();
+    if (hadError) this.#toUpstream?.abort();
+    else if (!this.#clientEnded || this.#reason !== '') socket?.destroy();
     else if (socket !== null) this.#flushAndClose(socket);
     if (backend !== null) listener.stats.request(backend.pool, backend.id, 0, context.nowMs() - this.#startedMs);
     const route = this.#matchedRoute;

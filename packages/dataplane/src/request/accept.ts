@@ -25,8 +25,7 @@ export function accept(exchange: Exchange): Reply | null {
   if (head.maxForwards === 0) return maxForwardsReply(head);
   if (isLoop(exchange)) return errorReply(ERROR.loop);
   exchange.traceLine = traceLine(exchange);
-  // A request with a body is not upgraded, because the tunnel would have to start in the middle of it.
-  exchange.upgradeRequested = exchange.requestDone && mayUpgrade(head);
+  exchange.upgradeRequested = mayUpgrade(head);
   return null;
 }
 

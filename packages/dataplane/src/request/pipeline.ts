@@ -149,10 +149,10 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
     this.#sender.reply(errorReply(cause), requestDone);
   }
 
-  /** Cancels the request because the client has disconnected. */
-  cancel(): void {
+  /** Cancels the request because the client has disconnected. `isOrderly` decides how a tunnel's backend is closed. */
+  cancel(isOrderly = this.tunnel?.hasClientEnded === true): void {
     if (!this.#active) return;
-    if (this.tunnel !== null) this.#attempt.connection?.finish();
+    if (this.tunnel !== null && isOrderly) this.#attempt.connection?.finish();
     this.#attempt.drop();
     if (this.tunnel === null) this.exchange.reason = 'client-abort';
     this.#finish();
@@ -232,7 +232,8 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
     const { exchange } = this;
     if (this.tunnel !== null) {
       this.#finish();
-      this.#client.tunnelDone();
+      if (this.tunnel.hasBackendEnded) this.#client.tunnelDone();
+      else this.#client.abort();
       return;
     }
     if (exchange.responseSent) {

@@ -6,6 +6,9 @@ import type { Exchange } from './exchange.ts';
 import type { ResponseSender } from './response-sender.ts';
 
 export class Tunnel implements TunnelUser {
+  /** Whether each side has ended its data in order. A side that disappears without doing so has aborted. */
+  hasClientEnded = false;
+  hasBackendEnded = false;
   readonly #exchange: Exchange;
   readonly #attempt: Attempt;
   readonly #sender: ResponseSender;
@@ -36,6 +39,7 @@ export class Tunnel implements TunnelUser {
   }
 
   clientEnd(): void {
+    this.hasClientEnded = true;
     this.#attempt.connection?.out.end();
   }
 
@@ -58,6 +62,7 @@ export class Tunnel implements TunnelUser {
   }
 
   backendEnd(): void {
+    this.hasBackendEnded = true;
     this.#exchange.client.out.end();
   }
 }

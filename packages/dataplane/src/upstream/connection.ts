@@ -65,7 +65,6 @@ export class UpstreamConnection implements UpstreamHandle {
   #closedBeforeDelivery = false;
   #isPollingDelivery = false;
   #paused = false;
-  #isUnwritable = false;
 
   constructor(pool: ConnectionOwner, socket: Wire, user: UpstreamUser) {
     this.pool = pool;
@@ -169,7 +168,7 @@ export class UpstreamConnection implements UpstreamHandle {
     this.release();
   }
 
-  /** Closes the connection without notifying its user. */
+  /** Closes the connection without notifying its user. A tunnel has no framing to show a failure, so it is reset. */
   destroy(): void {
     this.#user = null;
     if (this.#state === STATE.closed) return;
@@ -190,7 +189,6 @@ export class UpstreamConnection implements UpstreamHandle {
    * reading, and let the end of the stream, which always follows, determine the outcome.
    */
   #writeFailed(): void {
-    this.#isUnwritable = true;
     if (this.#state === STATE.idle) this.#lost();
   }
 
@@ -205,11 +203,13 @@ export class UpstreamConnection implements UpstreamHandle {
 
   #close(): void {
     const wasIdle = this.#state === STATE.idle;
+    const wasTunnel = this.#isTunnel;
     this.#state = STATE.closed;
     if (this.#head !== null) releaseResponseHead(this.#head);
     this.#head = null;
     this.out.discard();
-    this.socket.destroy();
+    if (wasTunnel) this.out.abort();
+    else this.socket.destroy();
     this.pool.closed(this, wasIdle);
   }
 
@@ -282,6 +282,7 @@ export class UpstreamConnection implements UpstreamHandle {
         return;
       }
       this.#state = STATE.tunnel;
+      if (this.socket instanceof TLSSocket) this.socket.allowHalfOpen = true;
       user.switchedProtocols(head);
       return;
     }
@@ -333,7 +334,7 @@ export class UpstreamConnection implements UpstreamHandle {
   }
 
   #onEnd(): void {
-    if (this.#state === STATE.tunnel && !this.#isUnwritable) {
+    if (this.#state === STATE.tunnel) {
       this.#user?.tunnel?.backendEnd();
     } else if (this.#state === STATE.body && this.#framing === 'close') {
       const user = this.#user;

@@ -1,42 +1,45 @@
-/**
- * Reads how many bytes the peer has acknowledged on a connection, using Linux's `TCP_INFO`. A FIN also carries an
- * acknowledgment, so a peer that closed without acknowledging any of a request cannot have read it.
- *
- * A reset gives no such guarantee, and other systems do not provide the count. All bytes then count as delivered.
- */
+/** Decisions that depend on which bytes the peer of a connection has acknowledged. */
 import type { Socket } from 'node:net';
-import { libcFunctions } from '@flotilla/shared/runtime';
+import { TLSSocket } from 'node:tls';
+import { DELIVERY_POLL_MAX_MS, LINGER_TOTAL_MAX_MS } from '../limits.ts';
 import { NativeWire } from './native-wire.ts';
 import { descriptorOf } from './node-handle.ts';
+import { acknowledgedBytes, isSending, resetOnClose } from './tcp-state.ts';
 import type { Wire } from './wire.ts';
 
-const IPPROTO_TCP = 6;
-const TCP_INFO = 11;
-/** Offset of `tcpi_bytes_acked` in the kernel's `struct tcp_info`, which is the same on all 64-bit architectures. */
-const BYTES_ACKED_OFFSET = 120;
-const INFO_BYTES = 256;
+const fdOf = (wire: Wire): number =>
+  wire instanceof NativeWire ? (wire.socket?.fd ?? -1) : descriptorOf(wire as Socket);
 
-const load = () =>
-  libcFunctions({ getsockopt: { arguments: ['int32', 'int32', 'int32', 'buffer', 'buffer'], return: 'int32' } });
-
-/** Undefined until first use, and null if libc cannot be called. */
-let functions: ReturnType<typeof load> | undefined;
-const info = Buffer.alloc(INFO_BYTES);
-const infoLength = Buffer.alloc(4);
-
-/** Returns the number of acknowledged bytes, including TLS overhead, or -1 if it is unknown. */
-function acknowledged(fd: number): number {
-  functions ??= load();
-  if (functions === null || fd < 0) return -1;
-  infoLength.writeUInt32LE(INFO_BYTES);
-  const isKnown = functions.getsockopt(fd, IPPROTO_TCP, TCP_INFO, info, infoLength) === 0;
-  if (!isKnown || infoLength.readUInt32LE() < BYTES_ACKED_OFFSET + 8) return -1;
-  // The kernel counts the SYN as one byte.
-  return Number(info.readBigUInt64LE(BYTES_ACKED_OFFSET)) - 1;
+/**
+ * Whether the peer has acknowledged exactly the first `before` bytes of the TCP connection. A FIN also carries an
+ * acknowledgment, so a peer that closed without acknowledging any of a request cannot have read it. A reset gives no
+ * such guarantee. If the system does not provide the count, all bytes count as delivered.
+ */
+export function ackedNothingSince(wire: Wire, before: number): boolean {
+  return before >= 0 && acknowledgedBytes(fdOf(wire)) === before;
 }
 
-/** Whether the peer has acknowledged exactly the first `before` bytes of the TCP connection. */
-export function ackedNothingSince(wire: Wire, before: number): boolean {
-  const fd = wire instanceof NativeWire ? (wire.socket?.fd ?? -1) : descriptorOf(wire as Socket);
-  return before >= 0 && acknowledged(fd) === before;
+/** Resets a connection, also one with TLS, because many peers take a FIN without close_notify for a normal end. */
+export function resetNow(wire: Wire): void {
+  if (wire.destroyed) return;
+  // Node.js itself can reset neither a TLS socket nor one that is shutting down.
+  if (resetOnClose(fdOf(wire)) || wire instanceof TLSSocket || wire.writableEnded) wire.destroy();
+  else wire.resetAndDestroy();
+}
+
+/**
+ * Resets a connection once the peer has acknowledged all that was written, because a reset discards the rest. The wait
+ * is limited. The wire keeps reading, since the peer may not read until it has finished sending.
+ */
+export function resetAfterDelivery(wire: Wire): void {
+  // If the wire is destroyed during the wait, as at the end of a drain, that must not send a FIN.
+  if (!wire.writableEnded) resetOnClose(fdOf(wire));
+  const poll = (waitedMs: number): void => {
+    const isPending = !wire.destroyed && (wire.writableLength > 0 || isSending(fdOf(wire)));
+    if (!isPending || waitedMs >= LINGER_TOTAL_MAX_MS) return resetNow(wire);
+    wire.resume();
+    const delayMs = Math.min(waitedMs + 1, DELIVERY_POLL_MAX_MS);
+    setTimeout(poll, delayMs, waitedMs + delayMs).unref();
+  };
+  poll(0);
 }

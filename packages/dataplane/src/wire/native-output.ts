@@ -7,8 +7,9 @@ import { POLL, type TcpSocket, type TlsSession } from '@flotilla/shared/runtime'
 import type { IoLoop } from './io-loop.ts';
 import type { BatchedWriter } from './send-batch.ts';
 import { SendQueue } from './send-queue.ts';
+import { isDisconnected } from './tcp-state.ts';
 
-const { EAGAIN } = constants.errno;
+const { EAGAIN, EPIPE } = constants.errno;
 
 interface Owner {
   readonly loop: IoLoop;
@@ -29,10 +30,11 @@ export class NativeOutput implements BatchedWriter {
   onError: (() => void) | null = null;
   isEnded = false;
   isShutDown = false;
+  /** Set once a write has failed: `closed` if the peer is known to have sent a FIN first, otherwise `aborted`. */
+  failure: 'closed' | 'aborted' | null = null;
   readonly #wire: Owner;
   #queue: SendQueue | null = null;
   #isBatched = false;
-  #hasFailed = false;
 
   constructor(wire: Owner) {
     this.#wire = wire;
@@ -88,20 +90,35 @@ export class NativeOutput implements BatchedWriter {
     else this.#send(used);
   }
 
+  /** Writes what a splice has left over. If that fails, the splice may have consumed the original error. */
+  afterSplice(rest: Uint8Array): void {
+    this.parts([rest]);
+    if (this.failure !== null) this.failure = 'aborted';
+  }
+
   batchSent(result: number, buffer: Buffer, start: number, end: number): boolean {
     this.#isBatched = false;
-    if (result < 0 && result !== -EAGAIN) return false;
-    if (result < end - start) this.#enqueue(buffer, start + Math.max(0, result), end);
-    return true;
+    if (result < 0 && result !== -EAGAIN) this.failure = failureOf(result);
+    else if (result < end - start) this.#enqueue(buffer, start + Math.max(0, result), end);
+    return this.failure === null;
   }
 
   writeFailed(): void {
-    this.#hasFailed = true;
+    const wire = this.#wire;
+    const hadQueue = this.#queue !== null;
     this.discard();
-    if (this.#wire.destroyed) return;
-    if (this.onError === null) return this.#wire.destroy(WRITE_ERROR);
+    if (wire.socket === null) return;
+    if (this.onError === null || !isDisconnected(wire.socket.fd)) return wire.destroy(WRITE_ERROR);
     this.onError();
-    if (this.isEnded) this.#shutDown();
+    this.isShutDown = true;
+    wire.closeIfDone();
+    // The source of the discarded data may not read the remaining input until it has finished sending.
+    if (hadQueue && !wire.destroyed) wire.emit('drain');
+  }
+
+  #fail(result: number): void {
+    this.failure = failureOf(result);
+    this.writeFailed();
   }
 
   /** Continues after one of the awaited events. */
@@ -109,7 +126,7 @@ export class NativeOutput implements BatchedWriter {
     const queue = this.#queue;
     if (queue !== null) {
       const result = this.#transmit(queue.peek(this.#wire.loop.output));
-      if (result < 0) return this.writeFailed();
+      if (result < 0) return this.#fail(result);
       queue.drop(result);
       if (queue.length > 0) return;
       this.#queue = null;
@@ -140,7 +157,7 @@ export class NativeOutput implements BatchedWriter {
 
   #mayWrite(): boolean {
     this.#submitBatch();
-    return !this.isEnded && !this.#hasFailed && this.#wire.socket !== null;
+    return !this.isEnded && this.failure === null && this.#wire.socket !== null;
   }
 
   #submitBatch(): void {
@@ -150,7 +167,7 @@ export class NativeOutput implements BatchedWriter {
   /** Sends or queues the start of the loop's output buffer. */
   #send(length: number): void {
     const result = this.#queue === null ? this.#transmit(length) : 0;
-    if (result < 0) this.writeFailed();
+    if (result < 0) this.#fail(result);
     else if (result < length) this.#enqueue(this.#wire.loop.output, result, length);
   }
 
@@ -158,7 +175,7 @@ export class NativeOutput implements BatchedWriter {
   #sendWithInput(length: number, start: number, count: number): void {
     const { loop, socket } = this.#wire;
     const result = this.#queue === null ? (socket as TcpSocket).writeWithInput(length, start, count) : 0;
-    if (result < 0 && result !== -EAGAIN) return this.writeFailed();
+    if (result < 0 && result !== -EAGAIN) return this.#fail(result);
     const sent = Math.max(0, result);
     if (sent < length) this.#enqueue(loop.output, sent, length);
     if (sent < length + count) this.#enqueue(loop.input, start + Math.max(0, sent - length), start + count);
@@ -186,5 +203,7 @@ export class NativeOutput implements BatchedWriter {
     this.#wire.closeIfDone();
   }
 }
+
+const failureOf = (result: number) => (result === -EPIPE ? 'closed' : 'aborted');
 
 const WRITE_ERROR = new Error('write failed');

@@ -169,7 +169,7 @@ export class NativeWire extends WireEmitter implements IoHandler {
     if (result < 0) this.#close(true);
     else {
       this.#isBulk = result >= BATCH_READ_BYTES;
-      if (pipe.leftBytes > 0) target.output.parts([input.subarray(0, pipe.leftBytes)]);
+      if (pipe.leftBytes > 0) target.output.afterSplice(input.subarray(0, pipe.leftBytes));
       receiver?.spliced?.(result);
     }
     return true;
@@ -179,7 +179,7 @@ export class NativeWire extends WireEmitter implements IoHandler {
     if (result > 0) {
       this.#isBulk = result >= BATCH_READ_BYTES;
       this.#deliver(buffer, result);
-    } else if (result === 0) {
+    } else if (result === 0 && this.output.failure !== 'aborted') {
       this.#peerEnded = true;
       this.emit('end');
       this.closeIfDone();
@@ -257,7 +257,7 @@ export class NativeWire extends WireEmitter implements IoHandler {
   }
 
   closeIfDone(): void {
-    if (this.output.isShutDown && (this.#peerEnded || this.#destroysSoon)) this.#close(false);
+    if (this.output.isShutDown && (this.#peerEnded || this.#destroysSoon)) this.#close(this.output.failure !== null);
   }
 
   destroySoon(): void {

@@ -1,0 +1,52 @@
+/** Socket options that Node.js does not expose. They need Linux and a descriptor, so each function has a fallback result. */
+import { constants } from 'node:os';
+import { libcFunctions } from '@flotilla/shared/runtime';
+
+const [SOL_SOCKET, SO_ERROR, SO_LINGER, IPPROTO_TCP, TCP_INFO, TCP_CLOSE] = [1, 4, 13, 6, 11, 7];
+/** Offsets in the kernel's `struct tcp_info`, which are the same on all 64-bit architectures. */
+const INFO = { state: 0, unacked: 24, bytesAcked: 120, notSentBytes: 144, end: 148 } as const;
+
+const load = () =>
+  libcFunctions({
+    getsockopt: { arguments: ['int32', 'int32', 'int32', 'buffer', 'buffer'], return: 'int32' },
+    setsockopt: { arguments: ['int32', 'int32', 'int32', 'buffer', 'uint32'], return: 'int32' },
+  });
+
+/** Undefined until first use, and null if libc cannot be called. */
+let functions: ReturnType<typeof load> | undefined;
+const value = Buffer.alloc(INFO.end);
+const valueLength = Buffer.alloc(4);
+const LINGER_ZERO = Buffer.from(Int32Array.of(1, 0).buffer);
+
+function readOption(fd: number, level: number, option: number, length: number): boolean {
+  functions ??= load();
+  valueLength.writeUInt32LE(length);
+  return functions?.getsockopt(fd, level, option, value, valueLength) === 0 && valueLength.readUInt32LE() === length;
+}
+
+const readInfo = (fd: number): boolean => readOption(fd, IPPROTO_TCP, TCP_INFO, INFO.end);
+
+/** Returns -1 if the number is unknown. It includes TLS overhead, but not the SYN, which the kernel counts as a byte. */
+export const acknowledgedBytes = (fd: number): number =>
+  readInfo(fd) ? Number(value.readBigUInt64LE(INFO.bytesAcked)) - 1 : -1;
+
+/** Whether the connection is known to be over, so that reads will reach its end without waiting. */
+export const isDisconnected = (fd: number): boolean => readInfo(fd) && value[INFO.state] === TCP_CLOSE;
+
+/** Whether the kernel is known to hold data that the peer can still receive and has not acknowledged. */
+export function isSending(fd: number): boolean {
+  if (!readInfo(fd) || value[INFO.state] === TCP_CLOSE) return false;
+  return value.readUInt32LE(INFO.unacked) > 0 || value.readUInt32LE(INFO.notSentBytes) > 0;
+}
+
+/** Clears the pending error, and returns whether there was one. EPIPE does not count: it means that a FIN came first. */
+export function takeAbort(fd: number): boolean {
+  const errno = readOption(fd, SOL_SOCKET, SO_ERROR, 4) ? value.readInt32LE() : 0;
+  return errno !== 0 && errno !== constants.errno.EPIPE;
+}
+
+/** Makes closing the socket send a reset. Returns false if that is not possible. */
+export function resetOnClose(fd: number): boolean {
+  functions ??= load();
+  return functions?.setsockopt(fd, SOL_SOCKET, SO_LINGER, LINGER_ZERO, LINGER_ZERO.length) === 0;
+}
