@@ -7,6 +7,7 @@ import type { ResponseHead } from '../http1/head.ts';
 import type { MessageWriter } from '../http1/message-writer.ts';
 import { DONE } from '../http1/parse-fields.ts';
 import { parseResponse } from '../http1/parse-response.ts';
+import { hasGrpcTrailers, UNAVAILABLE_TRAILERS } from '../http2/grpc.ts';
 import { responseFields, trailerFields } from '../http2/message-fields.ts';
 import { CODE } from '../http2/protocol.ts';
 import type { Http2Stream } from '../http2/stream.ts';
@@ -39,6 +40,8 @@ export class ResponseWriter implements MessageWriter {
   #trailers: string | null = null;
   /** Remaining body bytes, or UNKNOWN if the body runs until the trailers. */
   #remainingBytes = UNKNOWN;
+  /** The fields of the final response, if its length is unknown. */
+  #streamedFields: readonly string[] | null = null;
   #bytes = 0;
 
   constructor(stream: Http2Stream, request: RequestTraits) {
@@ -48,6 +51,10 @@ export class ResponseWriter implements MessageWriter {
 
   get isEmpty(): boolean {
     return this.#items.length === 0 && this.#trailers === null;
+  }
+
+  get isEnded(): boolean {
+    return this.#state === STATE.ended;
   }
 
   get isCongested(): boolean {
@@ -96,6 +103,17 @@ export class ResponseWriter implements MessageWriter {
     this.#stream.pump();
   }
 
+  /** Ends the message as a failure, after the data that has been flushed. */
+  abort(isBackendLost: boolean): void {
+    const fields = this.#streamedFields;
+    this.discard();
+    this.#state = STATE.ended;
+    if (isBackendLost && fields !== null && hasGrpcTrailers(fields)) {
+      this.#stream.end(UNAVAILABLE_TRAILERS);
+      this.#stream.pump();
+    } else this.#stream.resetAfterData(CODE.internalError);
+  }
+
   discard(): void {
     this.#items = [];
     this.#trailers = null;
@@ -140,7 +158,9 @@ export class ResponseWriter implements MessageWriter {
       return;
     }
     const isBodiless = this.#request.isHead || status === 204 || status === 304 || head.contentLength === 0;
-    this.#stream.headers(responseFields(head, status), isBodiless);
+    const fields = responseFields(head, status);
+    if (head.contentLength < 0) this.#streamedFields = fields;
+    this.#stream.headers(fields, isBodiless);
     this.#state = isBodiless ? STATE.ended : STATE.body;
     this.#remainingBytes = head.contentLength >= 0 ? head.contentLength : UNKNOWN;
   }

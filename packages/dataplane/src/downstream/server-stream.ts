@@ -223,18 +223,21 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
   }
 
   abort(): void {
-    this.#releaseHead();
-    if (!this.#isMalformed) this.#stream.reset(CODE.internalError);
+    if (!this.#isMalformed) this.out.abort(this.#pipeline.exchange.reason === ERROR.upstreamReset.reason);
+    this.exchangeDone();
   }
 
   startTunnel(): void {
     this.#releaseHead();
     this.#isTunnel = true;
+    this.#stream.deliversAfterReset = true;
     this.resumeReading();
   }
 
   tunnelDone(): void {
-    this.out.end();
+    // A backend that closes in an orderly way has ended the output already.
+    if (this.out.isEnded) this.exchangeDone();
+    else this.abort();
   }
 
   #releaseHead(): void {

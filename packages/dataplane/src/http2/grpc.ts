@@ -1,4 +1,4 @@
-/** Detects gRPC requests and parses their deadlines. */
+/** Detects gRPC messages, parses deadlines and reports the loss of a backend. */
 import type { RequestHead } from '../http1/head.ts';
 
 const UNIT_MS: Readonly<Record<string, number>> = {
@@ -9,6 +9,15 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   u: 0.001,
   n: 0.000_001,
 };
+
+/** Clients reconnect on the status UNAVAILABLE. They report a reset as INTERNAL, which they do not retry. */
+export const UNAVAILABLE_TRAILERS = ['grpc-status', '14', 'grpc-message', 'upstream-reset'];
+
+/** Returns true if a response with these fields has its status in trailers. gRPC-Web has it in the body instead. */
+export function hasGrpcTrailers(fields: readonly string[]): boolean {
+  const at = fields.findIndex((name, index) => index % 2 === 0 && name === 'content-type');
+  return at >= 0 && /^application\/grpc($|[+;])/.test(fields[at + 1] as string);
+}
 
 export function isGrpc(head: RequestHead): boolean {
   return head.field('content-type')?.startsWith('application/grpc') === true;

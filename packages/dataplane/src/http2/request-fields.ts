@@ -102,7 +102,10 @@ function regularLines(fields: readonly string[], from: number, pseudo: Pseudo): 
     } else if (name === 'cookie') {
       // RFC 9113 §8.2.3: cookies that were split for compression must be joined for HTTP/1.1.
       cookies += cookies === '' ? value : `; ${value}`;
-    } else lines += `${name}: ${value}\r\n`;
+    } else if (pseudo.protocol === '' || name !== 'sec-websocket-key') {
+      // An extended CONNECT has no use for a key (RFC 8441 §5), but Node.js sends one. The backend gets only ours.
+      lines += `${name}: ${value}\r\n`;
+    }
   }
   if (host === null) return ERROR.badHost;
   if (cookies !== '') lines += `cookie: ${cookies}\r\n`;
@@ -111,8 +114,7 @@ function regularLines(fields: readonly string[], from: number, pseudo: Pseudo): 
 
 /** Converts an extended CONNECT to an HTTP/1.1 WebSocket upgrade. */
 function connectText({ path }: Pseudo, lines: string, key: string): string | HttpError {
-  if (key === '' || lines.includes('\r\ncontent-length: ') || lines.includes('\r\nsec-websocket-key: '))
-    return H2_ERROR.pseudoField;
+  if (key === '' || lines.includes('\r\ncontent-length: ')) return H2_ERROR.pseudoField;
   const upgrade = `connection: upgrade\r\nupgrade: websocket\r\nsec-websocket-key: ${key}\r\n`;
   return `GET ${path} HTTP/1.1${lines}${upgrade}\r\n`;
 }

@@ -70,13 +70,15 @@ export class Http2Stream {
   #pendingBytes = 0;
   #endRequested = false;
   #trailers: readonly string[] | null = null;
+  /** The error code of a reset that waits for the queued data. */
+  #resetCode: number | null = null;
   #wasCongested = false;
   #paused = false;
   #held: Buffer[] = [];
   #heldEnd: (() => void) | null = null;
   /**
-   * If true, a fully received message is delivered even after a reset. A backend may reset a stream once it has
-   * responded (RFC 9113 §8.1).
+   * If true, everything received is delivered before a reset is reported, even to a paused handler. That can be a whole
+   * message, because a backend may reset a stream once it has responded (RFC 9113 §8.1).
    */
   deliversAfterReset = false;
   #isAbandoned = false;
@@ -148,6 +150,7 @@ export class Http2Stream {
   }
 
   #sendEnd(): void {
+    if (this.#resetCode !== null) this.reset(this.#resetCode);
     if (!this.#endRequested || this.localEnded || this.isClosed) return;
     if (this.#trailers === null) this.#host.sendData(this.id, { buffer: EMPTY, start: 0, end: 0 }, true);
     else this.#host.sendHeaders(this.id, this.#trailers, true);
@@ -189,6 +192,12 @@ export class Http2Stream {
     if (this.isClosed) return;
     this.#host.sendReset(this.id, code);
     this.#close();
+  }
+
+  /** Like {@link reset}, but sends the queued data first. The caller must limit how long the peer takes to read it. */
+  resetAfterData(code: number): void {
+    this.#resetCode = code;
+    this.pump();
   }
 
   // ---- receiving ----
@@ -269,7 +278,11 @@ export class Http2Stream {
       const buffer = this.#held.shift() as Buffer;
       this.#deliver(buffer, 0, buffer.length);
     }
-    if (this.#held.length > 0) return;
+    if (this.#held.length === 0) this.#deliverRest();
+  }
+
+  #deliverRest(): void {
+    for (const buffer of this.#held.splice(0)) this.#deliver(buffer, 0, buffer.length);
     const notify = this.#heldEnd;
     this.#heldEnd = null;
     notify?.();
@@ -280,8 +293,7 @@ export class Http2Stream {
   lost(code: number, unprocessed: boolean): void {
     if (this.isClosed) return;
     this.#close();
-    // The whole message is buffered and will be delivered normally when the handler resumes.
-    if (this.deliversAfterReset && this.#heldEnd !== null) return;
+    if (this.deliversAfterReset) this.#deliverRest();
     this.user.reset(code, unprocessed);
   }
 

@@ -20,6 +20,9 @@ import { RequestWriter } from './request-writer.ts';
 import type { StreamOpener } from './request-writer.ts';
 import type { BodyFraming, UpstreamHandle, UpstreamUser } from './user.ts';
 
+/** How long a backend has to read the remaining data of an aborted tunnel. */
+const TUNNEL_FLUSH_MS = 10_000;
+
 /** The established connection that carries a stream. */
 export interface StreamCarrier {
   readonly scheme: 'http' | 'https';
@@ -121,7 +124,11 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
 
   destroy(): void {
     this.#detachUser();
-    this.#stream?.reset(CODE.cancel);
+    const stream = this.#stream;
+    if (stream === null) return;
+    if (!this.#isTunnel || !this.#headSeen) return stream.reset(CODE.cancel);
+    stream.resetAfterData(CODE.cancel);
+    if (!stream.isClosed) setTimeout(() => stream.reset(CODE.cancel), TUNNEL_FLUSH_MS).unref();
   }
 
   finish(): void {
