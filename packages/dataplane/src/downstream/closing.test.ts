@@ -85,3 +85,13 @@ test('delivers the whole response to a client that reads it after the linger tim
   });
   expect(await Promise.all(receivedLengths)).toEqual(lengths);
 }, 60_000);
+
+test('resets a connection that is destroyed during a close-delimited response, as at the end of a drain', async () => {
+  const { proxy, port } = await startFixture(() => 'HTTP/1.1 200 OK\r\n\r\nhalf');
+  const client = await rawClient(port);
+  client.send('GET / HTTP/1.0\r\n\r\n');
+  await client.contains('half');
+  for (const connection of proxy.connections) connection.destroy();
+  await client.toEnd();
+  expect(client.error).toMatchObject({ code: 'ECONNRESET' });
+});

@@ -48,7 +48,7 @@ class UndecidedConnection implements ClientConnection {
   }
 
   destroy(): void {
-    this.#accepted.socket.destroy();
+    (this.#http2 ?? this.#http1).destroy();
   }
 
   received(buffer: Buffer, length: number): void {
