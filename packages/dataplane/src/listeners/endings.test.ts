@@ -143,14 +143,11 @@ describe.each(PATHS)('$client client, $backend backend, TLS $tls', (path) => {
     expect([ender.contentBytes, ender.outcome]).toEqual([bytes, 'complete']);
   });
 
-  if (path.client !== 'TCP')
-    test.each(['aborts', 'disconnects'] as const)(
-      'responds with 502 if the backend %s before its head',
-      async (way) => {
-        const { client, backend } = await open(path);
-        WAYS[way](backend);
-        await until('the response', () => client.status);
-        expect(client.status).toBe(502);
-      },
-    );
+  const waysBeforeHead: Way[] = path.client === 'TCP' ? [] : ['aborts', 'disconnects'];
+  test.each(waysBeforeHead)('responds with 502 if the backend %s before its head', async (way) => {
+    const { client, backend } = await open(path);
+    WAYS[way](backend);
+    await until('the response', () => client.status);
+    expect(client.status).toBe(502);
+  });
 });
