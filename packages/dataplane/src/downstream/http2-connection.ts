@@ -12,6 +12,7 @@ import type { Http2Stream, StreamUser } from '../http2/stream.ts';
 import { engineOf } from '../request/engine.ts';
 import type { HttpEngine } from '../request/engine.ts';
 import { receive } from '../wire/receive.ts';
+import { DeferredStream } from './deferred-stream.ts';
 import { HttpConnection } from './http-connection.ts';
 import { ServerStream } from './server-stream.ts';
 import type { StreamClient } from './server-stream.ts';
@@ -25,6 +26,8 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
   /** The stream whose header block is partly received (0 if none), and when that block started. */
   #partialHeadStreamId = 0;
   #headSinceMs = 0;
+  /** Set while new requests are deferred. */
+  #deferral: Timer | null = null;
 
   constructor(accepted: Accepted) {
     super(accepted);
@@ -40,6 +43,7 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
     socket.on('error', () => {});
     socket.on('close', () => {
       this.#watch.cancel();
+      this.#deferral?.cancel();
       this.#session.lost();
     });
     this.#session.start();
@@ -75,13 +79,35 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
       this.stats.error('too-many-streams');
       return null;
     }
-    return new ServerStream(stream, this);
+    return this.#defers() ? new DeferredStream(stream) : new ServerStream(stream, this);
+  }
+
+  /** Returns true if new requests must wait, and schedules their start. */
+  #defers(): boolean {
+    if (this.#deferral !== null) return true;
+    const delayMs = this.#session.guard.startDelayMs();
+    if (delayMs === 0) return false;
+    this.#deferral = this.accepted.context.timers.after(delayMs, () => this.#startDeferred());
+    return true;
+  }
+
+  #startDeferred(): void {
+    this.#deferral = null;
+    if (this.#defers()) return;
+    for (const stream of this.#session.streams.all())
+      if (!stream.isClosed && stream.user instanceof DeferredStream) stream.user.start(new ServerStream(stream, this));
   }
 
   settingsReceived(): void {}
 
-  released(): void {
-    if (this.#session.streams.size === 0) this.#idleSinceMs = this.accepted.context.timers.nowMs;
+  released({ isResetByPeer, user }: Http2Stream): void {
+    const session = this.#session;
+    if (session.streams.size === 0) this.#idleSinceMs = this.accepted.context.timers.nowMs;
+    if (!isResetByPeer) return;
+    if (user instanceof ServerStream) {
+      // A client that waits for each response is paced by the backend, like one that cancels nothing.
+      if (!user.out.hasBegun) session.guard.cancelled();
+    } else if (!session.guard.unstarted()) session.fail(CODE.enhanceYourCalm);
   }
 
   goingAway(): void {}

@@ -53,6 +53,11 @@ export class ResponseWriter implements MessageWriter {
     return this.#items.length === 0 && this.#trailers === null;
   }
 
+  /** True once the head of the final response has been sent. */
+  get hasBegun(): boolean {
+    return this.#state !== STATE.head;
+  }
+
   get isEnded(): boolean {
     return this.#state === STATE.ended;
   }

@@ -104,8 +104,8 @@ describe('floods', () => {
   it('closes the connection on a Rapid Reset attack', async () => {
     const { client, proxy } = await rawFixture();
     await flood(client, (round) =>
-      many(10, (at) => {
-        const id = (round * 10 + at) * 2 + 1;
+      many(1_000, (at) => {
+        const id = (round * 1_000 + at) * 2 + 1;
         return Buffer.concat([headers(id, getFields()), frame(FRAME.rstStream, 0, id, word(CODE.cancel))]);
       }),
     );

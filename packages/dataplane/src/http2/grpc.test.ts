@@ -214,6 +214,32 @@ describe('gRPC through the proxy', () => {
     expect((await end).code).toBe(status.OK);
   });
 
+  it('keeps a stream open while 1,500 other calls of its connection are cancelled', async () => {
+    const { client } = await echoFixture({
+      chat: (call: Call) => call.on('data', (part: Buffer) => call.write(part)).on('end', () => call.end()),
+    });
+    const open = () =>
+      new Promise<Call>((resolve, reject) => {
+        const call = client['chat']?.() as unknown as Call;
+        call.on('error', reject).on('data', () => resolve(call));
+        call.write(Buffer.from('x'));
+      });
+    const long = await open();
+    const end = new Promise<{ code: number }>((resolve) => long.on('status', resolve));
+    for (let round = 0; round < 30; round++)
+      for (const call of await Promise.all(Array.from({ length: 50 }, open))) call.cancel();
+    long.end();
+    expect((await end).code).toBe(status.OK);
+  });
+
+  it('ends a stream with UNAVAILABLE if its backend dies', async () => {
+    const { client, server } = await echoFixture({ download: (call: Call) => call.write(Buffer.from('x')) });
+    const call = client['download']?.(Buffer.from('')) as unknown as Call;
+    call.on('data', () => server.forceShutdown());
+    const error = await new Promise<ServiceError>((resolve) => call.on('error', resolve));
+    expect(error.code).toBe(status.UNAVAILABLE);
+  });
+
   it('returns UNAVAILABLE if the backend is down', async () => {
     const { client, server } = await echoFixture(
       {},

@@ -194,9 +194,8 @@ export class Inbound implements FrameSink {
     }
     session.guard.message();
     session.touch(stream);
-    const { user } = stream;
-    if (endStream) stream.receivedEnd(() => user.fields(fields, true, tooLarge));
-    else user.fields(fields, false, tooLarge);
+    if (endStream) stream.receivedEnd(() => stream.user.fields(fields, true, tooLarge));
+    else stream.user.fields(fields, false, tooLarge);
     return OK;
   }
 
@@ -208,7 +207,7 @@ export class Inbound implements FrameSink {
     if (session.role === 'client' || (streamId & 1) === 0) return CODE.protocolError;
     const stream = session.accept(streamId);
     if (stream !== null) return stream;
-    return session.guard.reset() ? OK : CODE.enhanceYourCalm;
+    return session.guard.unstarted() ? OK : CODE.enhanceYourCalm;
   }
 
   /** Handles DATA or HEADERS on a closed stream. */
@@ -264,6 +263,7 @@ export class Inbound implements FrameSink {
       return this.#control();
     }
     stream.sendWindow += bytes;
+    stream.hasWindowUpdate = true;
     if (stream.sendWindow > WINDOW_MAX_BYTES) session.streamError(stream, CODE.flowControlError);
     else stream.pump();
     return OK;
@@ -275,8 +275,7 @@ export class Inbound implements FrameSink {
     if (stream === undefined) return session.isIdle(streamId) ? CODE.protocolError : this.#control();
     stream.isResetByPeer = true;
     stream.lost(code, code === CODE.refusedStream);
-    // Resets from a backend are not limited, because we opened those streams.
-    return session.role === 'client' || session.guard.reset() ? OK : CODE.enhanceYourCalm;
+    return OK;
   }
 
   #ping(flags: number, buffer: Buffer, start: number): number {

@@ -30,7 +30,21 @@ export const CONTROL_BURST_COUNT = 1_000;
 /** The refill rates of the control frame budget, per second and per message. */
 export const CONTROL_PER_SECOND_COUNT = 100;
 export const CONTROL_PER_MESSAGE_COUNT = 10;
-/** Limits for streams that a client resets (CVE-2023-44487) or provokes us to reset (CVE-2025-8671). */
+/**
+ * Limits for requests that a client cancels after they were started and before their response (CVE-2023-44487). Beyond
+ * them, the connection's new requests wait.
+ */
+export const CANCEL_BURST_COUNT = 200;
+export const CANCEL_PER_SECOND_COUNT = 1_000;
+/** Limits for streams that are refused, or cancelled while they wait. Only their headers were decoded. */
+export const UNSTARTED_BURST_COUNT = 10_000;
+export const UNSTARTED_PER_SECOND_COUNT = 5_000;
+/**
+ * A backend connection gets no new requests after this many were cancelled on it. Servers limit the resets of a
+ * connection too, and closing it would fail the requests of other clients.
+ */
+export const UPSTREAM_CANCELS_MAX_COUNT = 100;
+/** Limits for streams that a client provokes us to reset by violating the protocol (CVE-2025-8671). */
 export const RESET_BURST_COUNT = 200;
 export const RESET_PER_SECOND_COUNT = 50;
 

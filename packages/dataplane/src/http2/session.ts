@@ -90,7 +90,7 @@ export class Http2Session implements FrameHost, StreamHost {
 
   /** True if we may open new streams. */
   get canOpenStreams(): boolean {
-    return !this.#receivedGoaway && !this.#sentGoaway && !this.#isEnded && this.#nextId < STREAM_ID_MAX;
+    return !this.#receivedGoaway && !this.#isClosing && !this.#isEnded && this.#nextId < STREAM_ID_MAX;
   }
 
   /** Opens an outgoing stream. */
@@ -140,7 +140,8 @@ export class Http2Session implements FrameHost, StreamHost {
     if (this.#isClosing || this.#isEnded) return;
     this.#isClosing = true;
     if (this.role === 'client') {
-      this.#sendFinalGoaway();
+      // A server needs no notice, and might take a GOAWAY as a reason to end the open streams.
+      if (this.streams.size === 0) this.#sendFinalGoaway();
       return;
     }
     this.out.goaway(STREAM_ID_MAX, CODE.noError);
@@ -275,6 +276,8 @@ export class Http2Session implements FrameHost, StreamHost {
   }
 
   sendReset(streamId: number, code: number): void {
+    // A backend's response or its own reset may be in transit, and will count as control frames.
+    if (this.role === 'client') this.guard.message();
     this.out.reset(streamId, code);
   }
 
@@ -305,6 +308,8 @@ export class Http2Session implements FrameHost, StreamHost {
     const byPeer = stream.isResetByPeer ? ENDING.byPeer : ENDING.byUs;
     this.closedStreams.add(stream.id, stream.remoteEnded ? ENDING.complete : byPeer);
     this.#owner.released(stream);
-    if (this.#sentGoaway && this.streams.size === 0) this.#finish(CODE.noError);
+    if (!this.#isClosing || this.streams.size > 0) return;
+    if (this.#sentGoaway) this.#finish(CODE.noError);
+    else if (this.role === 'client') this.#sendFinalGoaway();
   }
 }

@@ -57,6 +57,7 @@ export class Http2Stream {
   user: StreamUser = NO_USER;
   /** The stream-level send window. */
   sendWindow: number;
+  hasWindowUpdate = false;
   isTouched = false;
   isWaiting = false;
   isClosed = false;
@@ -81,6 +82,8 @@ export class Http2Stream {
    * message, because a backend may reset a stream once it has responded (RFC 9113 §8.1).
    */
   deliversAfterReset = false;
+  /** Called when the stream closes for any reason. */
+  onClose: (() => void) | null = null;
   #isAbandoned = false;
   #onDiscard: ((bytes: number) => boolean) | null = null;
 
@@ -304,5 +307,6 @@ export class Http2Stream {
     this.#pending = [];
     this.#pendingBytes = 0;
     this.#host.closed(this);
+    this.onClose?.();
   }
 }

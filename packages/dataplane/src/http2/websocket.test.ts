@@ -19,7 +19,10 @@ afterEach(async () => {
 describe('WebSocket over HTTP/2 (RFC 8441)', () => {
   const connect = { ':method': 'CONNECT', ':protocol': 'websocket', ':path': '/chat', ':scheme': 'http' };
 
-  it('translates an extended CONNECT to an HTTP/1.1 upgrade and relays data in both directions', async () => {
+  it.each([
+    ['without a key', {}],
+    ['with a key, as Node.js sends it,', { 'sec-websocket-key': 'dGhlIHNhbXBsZSBub25jZQ==' }],
+  ])('translates an extended CONNECT %s to an HTTP/1.1 upgrade and relays data', async (_name, extra) => {
     const { port, backend } = await startFixture((_request, peer) => {
       const key = /sec-websocket-key: (.*)\r\n/i.exec(peer.received)?.[1] ?? '';
       const proof = createHash('sha1').update(`${key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11`).digest('base64');
@@ -28,7 +31,7 @@ describe('WebSocket over HTTP/2 (RFC 8441)', () => {
     const session = await http2Client(port);
     closers.push(() => session.destroy());
     expect(session.remoteSettings.enableConnectProtocol).toBe(true);
-    const stream = session.request({ ...connect, 'sec-websocket-version': '13' }, { endStream: false });
+    const stream = session.request({ ...connect, 'sec-websocket-version': '13', ...extra }, { endStream: false });
     let received = '';
     let fields: Record<string, unknown> = {};
     stream.on('response', (response) => (fields = response));

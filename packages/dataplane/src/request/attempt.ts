@@ -65,7 +65,7 @@ export class Attempt {
   send(connection: UpstreamHandle): void {
     const exchange = this.#exchange;
     connection.out.text(requestHeadText(exchange));
-    this.#replay.writeTo(connection.out);
+    this.#replay.writeTo(connection);
     this.startTimer();
     if (!exchange.requestDone) exchange.client.resumeReading();
   }

@@ -91,6 +91,8 @@ export class Exchange implements PickContext, RouteQuery {
   reason = '';
   attempts = 0;
   staleRetried = false;
+  /** How often the request was sent again because an HTTP/2 connection was closing. */
+  goawayCount = 0;
   /** The number of half-close probes sent. See `downstream/half-close.ts`. */
   clientProbesCount = 0;
   /** The number of requests on this client connection, including the current one. */
@@ -194,6 +196,7 @@ export class Exchange implements PickContext, RouteQuery {
     this.reason = '';
     this.attempts = 0;
     this.staleRetried = false;
+    this.goawayCount = 0;
     this.clientProbesCount = 0;
     this.requestCount++;
     this.bytesIn = head.end;

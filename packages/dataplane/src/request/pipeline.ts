@@ -254,6 +254,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
   responseHead(head: ResponseHead, framing: BodyFraming): boolean {
     const { exchange } = this;
     this.#attempt.cancelTimer();
+    this.#replay.accepted();
     if (missedBody(exchange.head, head)) return this.refuseResponse(ERROR.lengthRequired);
     const failed = head.status >= 500;
     recordOutcome(exchange, failed);

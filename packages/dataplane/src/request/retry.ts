@@ -22,6 +22,8 @@ import type { Exchange } from './exchange.ts';
 import type { ReplayBuffer } from './replay-buffer.ts';
 
 const IDEMPOTENT = new Set(['GET', 'HEAD', 'OPTIONS', 'TRACE', 'PUT', 'DELETE']);
+/** On a busy backend that limits the requests per connection, one request can meet several GOAWAYs in a row. */
+const GOAWAY_RETRIES_MAX_COUNT = 5;
 
 type RetryOn = RetrySpec['on'][number];
 
@@ -67,7 +69,7 @@ export function afterStale(exchange: Exchange, connection: UpstreamHandle, repla
 
 /**
  * Decides how to retry a request that the backend did not process, which is safe for any method (RFC 9113 §8.7). If
- * only the connection is going away, the same backend is tried once more.
+ * only the connection is going away, the same backend is tried again.
  */
 export function afterRefusal(
   exchange: Exchange,
@@ -76,8 +78,7 @@ export function afterRefusal(
 ): 'same' | 'another' | 'none' {
   const { backend, pool, engine } = exchange;
   if (backend === null || pool === null || exchange.responseSent || !replay.isComplete) return 'none';
-  if (goingAway && !exchange.staleRetried) {
-    exchange.staleRetried = true;
+  if (goingAway && ++exchange.goawayCount <= GOAWAY_RETRIES_MAX_COUNT) {
     engine.context.stats.retry(pool.spec.name, 'stale-connection');
     return 'same';
   }

@@ -8,7 +8,7 @@ import { Roster } from '../base/roster.ts';
 import type { Timer, Timers } from '../base/timers.ts';
 import { ERROR } from '../http1/errors.ts';
 import type { HttpError } from '../http1/errors.ts';
-import { PROBE_TIMEOUT_MS, UPSTREAM_STREAMS_DEFAULT_COUNT } from '../http2/limits.ts';
+import { PROBE_TIMEOUT_MS, UPSTREAM_CANCELS_MAX_COUNT, UPSTREAM_STREAMS_DEFAULT_COUNT } from '../http2/limits.ts';
 import { Http2Session } from '../http2/session.ts';
 import type { SessionOwner } from '../http2/session.ts';
 import type { Http2Stream, StreamUser } from '../http2/stream.ts';
@@ -51,6 +51,7 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
   #isReady = false;
   #isUsed = false;
   #isClosed = false;
+  #cancelCount = 0;
   #lastReceivedMs: number;
   #probe: Timer | null = null;
   /**
@@ -127,6 +128,12 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
 
   open(user: StreamUser): Http2Stream {
     return (this.#session as Http2Session).open(user);
+  }
+
+  cancelled(): void {
+    if (++this.#cancelCount !== UPSTREAM_CANCELS_MAX_COUNT) return;
+    this.#pool.sessionClosed(this);
+    this.retire();
   }
 
   /** Stops accepting streams, and closes the connection after the last one ends. */

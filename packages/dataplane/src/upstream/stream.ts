@@ -31,6 +31,8 @@ export interface StreamCarrier {
   /** True if the backend supports extended CONNECT (RFC 8441). */
   readonly allowsTunnels: boolean;
   open(user: StreamUser): Http2Stream;
+  /** Called when an open stream is cancelled. */
+  cancelled(): void;
 }
 
 /** The connection that a stream is assigned to, which may still be connecting. */
@@ -79,6 +81,11 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
     return this.#carrier === null;
   }
 
+  /** A backend that responds, or extends the stream's window, has accepted the stream. */
+  get mayBeRefused(): boolean {
+    return !this.hasResponse && this.#stream?.hasWindowUpdate !== true;
+  }
+
   addresses(): ProxiedAddresses | null {
     return this.#user?.proxiedAddresses() ?? null;
   }
@@ -99,7 +106,9 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   connectFailed(error: HttpError): void {
     if (this.#stream !== null) return;
     const user = this.#detachUser();
-    user?.connectFailed(error);
+    // If an established connection closed just before the request was sent, the backend may well accept another.
+    if (this.#carrier === null) user?.connectFailed(error);
+    else user?.requestRefused(error, true);
   }
 
   // ---- calls from the pipeline ----
@@ -125,7 +134,8 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   destroy(): void {
     this.#detachUser();
     const stream = this.#stream;
-    if (stream === null) return;
+    if (stream === null || stream.isClosed) return;
+    this.#carrier?.cancelled();
     if (!this.#isTunnel || !this.#headSeen) return stream.reset(CODE.cancel);
     stream.resetAfterData(CODE.cancel);
     if (!stream.isClosed) setTimeout(() => stream.reset(CODE.cancel), TUNNEL_FLUSH_MS).unref();
@@ -236,7 +246,16 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
     this.#headSeen = true;
     this.#user?.switchedProtocols(head);
     releaseResponseHead(head);
-    if (endStream) this.#user?.tunnel?.backendEnd();
+    if (endStream) this.#tunnelEnded();
+  }
+
+  /** Reports the end of the backend's data and, once ours has been sent too, that the tunnel is closed. */
+  #tunnelEnded(): void {
+    const stream = this.#stream as Http2Stream;
+    // The stream can close in the middle of a call from the user.
+    stream.onClose = () => queueMicrotask(() => this.reset(CODE.noError, false));
+    if (stream.isClosed) stream.onClose();
+    this.#user?.tunnel?.backendEnd();
   }
 
   #trailers(fields: string[], endStream: boolean): void {
@@ -263,7 +282,7 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   }
 
   ended(): void {
-    if (this.#isTunnel && this.#headSeen) this.#user?.tunnel?.backendEnd();
+    if (this.#isTunnel && this.#headSeen) this.#tunnelEnded();
     else this.#ended('');
   }
 

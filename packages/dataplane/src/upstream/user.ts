@@ -27,6 +27,8 @@ export interface UpstreamHandle {
    * True if the connection ended before any of the request was sent or delivered, so the backend cannot have read it.
    */
   readonly isUnread: boolean;
+  /** True while an HTTP/2 backend may still report that it did not process the request (RFC 9113 §8.7). */
+  readonly mayBeRefused?: boolean;
   /**
    * Returns true if this is a reused connection and the backend has not yet acknowledged any of the request, so it may
    * have closed the connection. `upstreamDrain` is then called once the outcome is known.
