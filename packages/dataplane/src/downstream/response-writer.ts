@@ -11,7 +11,7 @@ import { hasGrpcTrailers, UNAVAILABLE_TRAILERS } from '../http2/grpc.ts';
 import { responseFields, trailerFields } from '../http2/message-fields.ts';
 import { CODE } from '../http2/protocol.ts';
 import type { Http2Stream } from '../http2/stream.ts';
-import { acceptsKey } from '../http2/websocket-key.ts';
+import { acceptsKey, acceptValue } from '../http2/websocket-key.ts';
 
 const STATE = { head: 0, body: 1, tunnel: 2, ended: 3 } as const;
 const UNKNOWN = -1;
@@ -28,6 +28,8 @@ export interface RequestTraits {
   readonly isHead: boolean;
   /** The Sec-WebSocket-Key generated for this request, or '' if it is not a WebSocket request. */
   readonly tunnelKey: string;
+  /** The Sec-WebSocket-Key that the client sent, or ''. */
+  readonly clientKey: string;
 }
 
 export class ResponseWriter implements MessageWriter {
@@ -179,6 +181,8 @@ export class ResponseWriter implements MessageWriter {
     const fields = responseFields(head, 200);
     const at = fields.indexOf('sec-websocket-accept');
     if (at > 0) fields.splice(at, 2);
+    // RFC 8441 has no keys, but the client of Node.js sends one and fails without the matching value.
+    if (this.#request.clientKey !== '') fields.push('sec-websocket-accept', acceptValue(this.#request.clientKey));
     this.#stream.headers(fields, false);
     this.#state = STATE.tunnel;
   }

@@ -10,6 +10,7 @@ import type { RequestHead } from '../http1/head.ts';
 import { DONE } from '../http1/parse-fields.ts';
 import { parseRequest } from '../http1/parse-request.ts';
 import { grpcDeadlineMs, isGrpc } from '../http2/grpc.ts';
+import { fieldValue } from '../http2/message-fields.ts';
 import { CODE } from '../http2/protocol.ts';
 import { requestText, trailerText } from '../http2/request-fields.ts';
 import type { Http2Stream, StreamUser } from '../http2/stream.ts';
@@ -49,6 +50,7 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
   readonly isEnding = false;
   isHead = false;
   tunnelKey = '';
+  clientKey = '';
   readonly #client: StreamClient;
   readonly #stream: Http2Stream;
   readonly #pipeline: RequestPipeline;
@@ -111,6 +113,7 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
       this.#reject(error);
       return;
     }
+    if (this.tunnelKey !== '') this.clientKey = fieldValue(fields, 'sec-websocket-key');
     this.#head = head;
     this.#bodyLeft = head.contentLength;
     this.isHead = head.method === 'HEAD';

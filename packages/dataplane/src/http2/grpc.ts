@@ -1,5 +1,6 @@
 /** Detects gRPC messages, parses deadlines and reports the loss of a backend. */
 import type { RequestHead } from '../http1/head.ts';
+import { fieldValue } from './message-fields.ts';
 
 const UNIT_MS: Readonly<Record<string, number>> = {
   H: 3_600_000,
@@ -15,8 +16,7 @@ export const UNAVAILABLE_TRAILERS = ['grpc-status', '14', 'grpc-message', 'upstr
 
 /** Returns true if a response with these fields has its status in trailers. gRPC-Web has it in the body instead. */
 export function hasGrpcTrailers(fields: readonly string[]): boolean {
-  const at = fields.findIndex((name, index) => index % 2 === 0 && name === 'content-type');
-  return at >= 0 && /^application\/grpc($|[+;])/.test(fields[at + 1] as string);
+  return /^application\/grpc($|[+;])/.test(fieldValue(fields, 'content-type'));
 }
 
 export function isGrpc(head: RequestHead): boolean {

@@ -56,3 +56,9 @@ function lowerName(name: string): string {
   }
   return lower;
 }
+
+/** Returns the first value of a field in a list of alternating names and values, or '' if it is absent. */
+export function fieldValue(fields: readonly string[], name: string): string {
+  for (let at = 0; at < fields.length; at += 2) if (fields[at] === name) return fields[at + 1] as string;
+  return '';
+}

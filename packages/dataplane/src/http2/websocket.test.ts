@@ -3,12 +3,14 @@ import { createHash } from 'node:crypto';
 import { createSecureServer } from 'node:http2';
 import type { AddressInfo, Socket } from 'node:net';
 import { once } from 'node:events';
+import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { afterEach, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { TestAuthority } from '../testing/certificates.ts';
 import { startFixture, get, startProxy } from '../testing/http-fixture.ts';
 import { readHttp2Response, Http2Backend, http2Client } from '../testing/http2-peers.ts';
 import { rawClient, rawRequest } from '../testing/raw-tcp.ts';
+import { acceptValue } from './websocket-key.ts';
 
 const closers: (() => unknown)[] = [];
 
@@ -19,10 +21,7 @@ afterEach(async () => {
 describe('WebSocket over HTTP/2 (RFC 8441)', () => {
   const connect = { ':method': 'CONNECT', ':protocol': 'websocket', ':path': '/chat', ':scheme': 'http' };
 
-  it.each([
-    ['without a key', {}],
-    ['with a key, as Node.js sends it,', { 'sec-websocket-key': 'dGhlIHNhbXBsZSBub25jZQ==' }],
-  ])('translates an extended CONNECT %s to an HTTP/1.1 upgrade and relays data', async (_name, extra) => {
+  it('translates an extended CONNECT to an HTTP/1.1 upgrade and relays data in both directions', async () => {
     const { port, backend } = await startFixture((_request, peer) => {
       const key = /sec-websocket-key: (.*)\r\n/i.exec(peer.received)?.[1] ?? '';
       const proof = createHash('sha1').update(`${key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11`).digest('base64');
@@ -31,7 +30,7 @@ describe('WebSocket over HTTP/2 (RFC 8441)', () => {
     const session = await http2Client(port);
     closers.push(() => session.destroy());
     expect(session.remoteSettings.enableConnectProtocol).toBe(true);
-    const stream = session.request({ ...connect, 'sec-websocket-version': '13', ...extra }, { endStream: false });
+    const stream = session.request({ ...connect, 'sec-websocket-version': '13' }, { endStream: false });
     let received = '';
     let fields: Record<string, unknown> = {};
     stream.on('response', (response) => (fields = response));
@@ -46,6 +45,24 @@ describe('WebSocket over HTTP/2 (RFC 8441)', () => {
     stream.end();
     const peer = await backend.peer();
     await waitFor('FIN at the backend', () => peer.ended);
+  });
+
+  it('connects the WebSocket client of Node.js, which uses a key even over HTTP/2', async () => {
+    const authority = await TestAuthority.create();
+    const { certPem, keyPem } = await authority.issue('localhost');
+    const trusted = getCACertificates();
+    setDefaultCACertificates([authority.certPem]);
+    closers.push(() => setDefaultCACertificates(trusted));
+    const { port } = await startFixture(
+      (_request, peer) => {
+        const proof = acceptValue(/sec-websocket-key: (.*)\r\n/i.exec(peer.received)?.[1] ?? '');
+        return `HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: ${proof}\r\n\r\n\x81\x02hi`;
+      },
+      { tls: { cert: certPem, key: keyPem } },
+    );
+    const socket = new WebSocket(`wss://localhost:${port}/`);
+    closers.push(() => socket.close());
+    expect(await Promise.race([once(socket, 'message'), once(socket, 'error')])).toMatchObject([{ data: 'hi' }]);
   });
 
   it('responds with 502 if Sec-WebSocket-Accept is wrong', async () => {
