@@ -7,10 +7,11 @@ import type { ResponseHead } from '../http1/head.ts';
 import type { MessageWriter } from '../http1/message-writer.ts';
 import { DONE } from '../http1/parse-fields.ts';
 import { parseResponse } from '../http1/parse-response.ts';
+import { hasGrpcTrailers, UNAVAILABLE_TRAILERS } from '../http2/grpc.ts';
 import { responseFields, trailerFields } from '../http2/message-fields.ts';
 import { CODE } from '../http2/protocol.ts';
 import type { Http2Stream } from '../http2/stream.ts';
-import { acceptsKey } from '../http2/websocket-key.ts';
+import { acceptsKey, acceptValue } from '../http2/websocket-key.ts';
 import { HEAD_CEILING_BYTES } from '../limits.ts';
 
 const STATE = { head: 0, body: 1, tunnel: 2, ended: 3 } as const;
@@ -28,6 +29,8 @@ export interface RequestTraits {
   readonly isHead: boolean;
   /** The Sec-WebSocket-Key generated for this request, or '' if it is not a WebSocket request. */
   readonly tunnelKey: string;
+  /** The Sec-WebSocket-Key that the client sent, or ''. */
+  readonly clientKey: string;
 }
 
 export class ResponseWriter implements MessageWriter {
@@ -40,6 +43,8 @@ export class ResponseWriter implements MessageWriter {
   #trailers: string | null = null;
   /** Remaining body bytes, or UNKNOWN if the body runs until the trailers. */
   #remainingBytes = UNKNOWN;
+  /** The fields of the final response, if its length is unknown. */
+  #streamedFields: readonly string[] | null = null;
   #bytes = 0;
 
   constructor(stream: Http2Stream, request: RequestTraits) {
@@ -49,6 +54,15 @@ export class ResponseWriter implements MessageWriter {
 
   get isEmpty(): boolean {
     return this.#items.length === 0 && this.#trailers === null;
+  }
+
+  /** True once the head of the final response has been sent. */
+  get hasBegun(): boolean {
+    return this.#state !== STATE.head;
+  }
+
+  get isEnded(): boolean {
+    return this.#state === STATE.ended;
   }
 
   get isCongested(): boolean {
@@ -97,6 +111,17 @@ export class ResponseWriter implements MessageWriter {
     this.#stream.pump();
   }
 
+  /** Ends the message as a failure, after the data that has been flushed. */
+  abort(isBackendLost: boolean): void {
+    const fields = this.#streamedFields;
+    this.discard();
+    this.#state = STATE.ended;
+    if (isBackendLost && fields !== null && hasGrpcTrailers(fields)) {
+      this.#stream.end(UNAVAILABLE_TRAILERS);
+      this.#stream.pump();
+    } else this.#stream.resetAfterData(CODE.internalError);
+  }
+
   discard(): void {
     this.#items = [];
     this.#trailers = null;
@@ -141,7 +166,9 @@ export class ResponseWriter implements MessageWriter {
       return;
     }
     const isBodiless = this.#request.isHead || status === 204 || status === 304 || head.contentLength === 0;
-    this.#stream.headers(responseFields(head, status), isBodiless);
+    const fields = responseFields(head, status);
+    if (head.contentLength < 0) this.#streamedFields = fields;
+    this.#stream.headers(fields, isBodiless);
     this.#state = isBodiless ? STATE.ended : STATE.body;
     this.#remainingBytes = head.contentLength >= 0 ? head.contentLength : UNKNOWN;
   }
@@ -155,6 +182,8 @@ export class ResponseWriter implements MessageWriter {
     const fields = responseFields(head, 200);
     const at = fields.indexOf('sec-websocket-accept');
     if (at > 0) fields.splice(at, 2);
+    // RFC 8441 has no keys, but the client of Node.js sends one and fails without the matching value.
+    if (this.#request.clientKey !== '') fields.push('sec-websocket-accept', acceptValue(this.#request.clientKey));
     this.#stream.headers(fields, false);
     this.#state = STATE.tunnel;
   }

@@ -93,7 +93,7 @@ export class Attempt {
     const exchange = this.#exchange;
     connection.out.text(requestHeadText(exchange));
     if (this.buffered !== null) return this.buffered.sendTo(connection);
-    this.#replay.writeTo(connection.out);
+    this.#replay.writeTo(connection);
     this.startTimer();
     if (!exchange.requestDone) exchange.client.resumeReading();
   }

@@ -154,10 +154,10 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
     this.#sender.reply(errorReply(cause), requestDone);
   }
 
-  /** Cancels the request because the client has disconnected. */
-  cancel(): void {
+  /** Cancels the request because the client has disconnected. `isOrderly` decides how a tunnel's backend is closed. */
+  cancel(isOrderly = this.tunnel?.hasClientEnded === true): void {
     if (!this.#active) return;
-    if (this.tunnel !== null) this.#attempt.connection?.finish();
+    if (this.tunnel !== null && isOrderly) this.#attempt.connection?.finish();
     this.#attempt.drop();
     if (this.tunnel === null) this.exchange.reason = 'client-abort';
     this.#finish();
@@ -237,7 +237,8 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
     const { exchange } = this;
     if (this.tunnel !== null) {
       this.#finish();
-      this.#client.tunnelDone();
+      if (this.tunnel.hasBackendEnded) this.#client.tunnelDone();
+      else this.#client.abort();
       return;
     }
     if (exchange.responseSent) {
@@ -260,6 +261,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
   responseHead(head: ResponseHead, framing: BodyFraming): boolean {
     const { exchange } = this;
     this.#attempt.cancelTimer();
+    this.#replay.accepted();
     if (missedBody(exchange.head, head)) return this.refuseResponse(ERROR.lengthRequired);
     const failed = head.status >= 500;
     recordOutcome(exchange, failed);

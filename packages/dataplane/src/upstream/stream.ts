@@ -20,6 +20,9 @@ import { RequestWriter } from './request-writer.ts';
 import type { StreamOpener } from './request-writer.ts';
 import type { BodyFraming, UpstreamHandle, UpstreamUser } from './user.ts';
 
+/** How long a backend has to read the remaining data of an aborted tunnel. */
+const TUNNEL_FLUSH_MS = 10_000;
+
 /** The established connection that carries a stream. */
 export interface StreamCarrier {
   readonly scheme: 'http' | 'https';
@@ -28,6 +31,8 @@ export interface StreamCarrier {
   /** True if the backend supports extended CONNECT (RFC 8441). */
   readonly allowsTunnels: boolean;
   open(user: StreamUser): Http2Stream;
+  /** Called when an open stream is cancelled. */
+  cancelled(): void;
 }
 
 /** The connection that a stream is assigned to, which may still be connecting. */
@@ -76,6 +81,11 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
     return this.#carrier === null;
   }
 
+  /** A backend that responds, or extends the stream's window, has accepted the stream. */
+  get mayBeRefused(): boolean {
+    return !this.hasResponse && this.#stream?.hasWindowUpdate !== true;
+  }
+
   addresses(): ProxiedAddresses | null {
     return this.#user?.proxiedAddresses() ?? null;
   }
@@ -96,7 +106,9 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   connectFailed(error: HttpError): void {
     if (this.#stream !== null) return;
     const user = this.#detachUser();
-    user?.connectFailed(error);
+    // If an established connection closed just before the request was sent, the backend may well accept another.
+    if (this.#carrier === null) user?.connectFailed(error);
+    else user?.requestRefused(error, true);
   }
 
   // ---- calls from the pipeline ----
@@ -121,7 +133,12 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
 
   destroy(): void {
     this.#detachUser();
-    this.#stream?.reset(CODE.cancel);
+    const stream = this.#stream;
+    if (stream === null || stream.isClosed) return;
+    this.#carrier?.cancelled();
+    if (!this.#isTunnel || !this.#headSeen) return stream.reset(CODE.cancel);
+    stream.resetAfterData(CODE.cancel);
+    if (!stream.isClosed) setTimeout(() => stream.reset(CODE.cancel), TUNNEL_FLUSH_MS).unref();
   }
 
   finish(): void {
@@ -229,7 +246,16 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
     this.#headSeen = true;
     this.#user?.switchedProtocols(head);
     releaseResponseHead(head);
-    if (endStream) this.#user?.tunnel?.backendEnd();
+    if (endStream) this.#tunnelEnded();
+  }
+
+  /** Reports the end of the backend's data and, once ours has been sent too, that the tunnel is closed. */
+  #tunnelEnded(): void {
+    const stream = this.#stream as Http2Stream;
+    // The stream can close in the middle of a call from the user.
+    stream.onClose = () => queueMicrotask(() => this.reset(CODE.noError, false));
+    if (stream.isClosed) stream.onClose();
+    this.#user?.tunnel?.backendEnd();
   }
 
   #trailers(fields: string[], endStream: boolean): void {
@@ -256,7 +282,7 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   }
 
   ended(): void {
-    if (this.#isTunnel && this.#headSeen) this.#user?.tunnel?.backendEnd();
+    if (this.#isTunnel && this.#headSeen) this.#tunnelEnded();
     else this.#ended('');
   }
 
