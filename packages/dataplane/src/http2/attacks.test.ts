@@ -5,6 +5,7 @@ import { startFixture } from '../testing/http-fixture.ts';
 import { http2Client, http2Get } from '../testing/http2-peers.ts';
 import { block, END, frame, getFields, headers, RawHttp2, word } from '../testing/raw-http2.ts';
 import { rawRequest } from '../testing/raw-tcp.ts';
+import { CANCEL_BURST_COUNT } from './limits.ts';
 import { CODE, FLAG, FRAME, SETTING } from './protocol.ts';
 
 const closers: (() => unknown)[] = [];
@@ -102,16 +103,20 @@ describe('floods', () => {
   });
 
   it('closes the connection on a Rapid Reset attack', async () => {
-    const { client, proxy } = await rawFixture();
+    // With a stopped clock the limits do not refill, however slow the machine is.
+    const { port, proxy } = await startFixture(() => null, { overrides: { nowMs: () => 0 } });
+    const client = await RawHttp2.connect(port);
+    closers.push(() => client.close());
     await flood(client, (round) =>
-      many(1_000, (at) => {
-        const id = (round * 1_000 + at) * 2 + 1;
+      many(50, (at) => {
+        const id = (round * 50 + at) * 2 + 1;
         return Buffer.concat([headers(id, getFields()), frame(FRAME.rstStream, 0, id, word(CODE.cancel))]);
       }),
     );
     await waitFor('nothing in flight', () => proxy.backend('app', 'b1').runtime.inFlight() === 0);
     const stats = proxy.stats.listener('web');
     expect(stats.errors.get('http2-flood')).toBe(1);
+    expect(stats.errors.get('client-abort')).toBe(CANCEL_BURST_COUNT + 1);
   });
 
   describe('MadeYouReset attack', () => {

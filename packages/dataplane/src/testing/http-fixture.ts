@@ -14,6 +14,7 @@ export interface HttpFixtureOptions {
   readonly tls?: { readonly cert: string; readonly key: string };
   /** Collects trace spans for sampled requests. */
   readonly spans?: boolean;
+  readonly overrides?: InProcessProxy['overrides'];
 }
 
 export async function startBackend(
@@ -40,6 +41,7 @@ export function fixtureSnapshot(ports: readonly number[], options: HttpFixtureOp
 export async function startProxy(ports: readonly number[], options: HttpFixtureOptions = {}): Promise<InProcessProxy> {
   const proxy = new InProcessProxy(fixtureSnapshot(ports, options));
   if (options.spans === true) proxy.spans = [];
+  if (options.overrides !== undefined) proxy.overrides = options.overrides;
   await proxy.listen(options.tls === undefined ? {} : { tls: options.tls });
   onTestFinished(() => proxy.close());
   return proxy;
