@@ -296,7 +296,7 @@ export class Http2Stream {
   lost(code: number, unprocessed: boolean): void {
     if (this.isClosed) return;
     this.#close();
-    if (this.deliversAfterReset) this.#deliverRest();
+    if (this.deliversAfterReset && !unprocessed) this.#deliverRest();
     this.user.reset(code, unprocessed);
   }
 

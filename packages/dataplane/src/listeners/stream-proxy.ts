@@ -98,8 +98,8 @@ export class StreamProxy implements ClientConnection {
       this.#fail('no-route');
       return;
     }
-    this.#cancelConnect = connectUpstream(this.#accepted, pool, (upstream) => {
-      if (upstream === null) this.#fail('no-backend');
+    this.#cancelConnect = connectUpstream(this.#accepted, pool, (upstream, reason = 'no-backend') => {
+      if (upstream === null) this.#fail(reason);
       else this.#established(upstream, pool);
     });
   }
