@@ -32,6 +32,9 @@ export function descriptorOf(socket: Socket): number {
   return stateKey === undefined ? -1 : (fields[stateKey]?.handle?.fd ?? -1);
 }
 
+/** The receive buffer of a new socket. */
+let defaultBytes: number | null = null;
+
 export class DatagramBuffer {
   readonly #fd: number;
   readonly #onDrops: (count: number) => void;
@@ -42,7 +45,8 @@ export class DatagramBuffer {
     this.#fd = fd;
     this.#onDrops = onDrops;
     // Linux doubles the requested size. A larger `net.core.rmem_default` stays in effect.
-    if ((memoryInfo(fd, SK_MEMINFO_RCVBUF) ?? Infinity) < 2 * RECEIVE_BUFFER_BYTES)
+    defaultBytes ??= memoryInfo(fd, SK_MEMINFO_RCVBUF);
+    if (fd >= 0 && (defaultBytes ?? Infinity) < 2 * RECEIVE_BUFFER_BYTES)
       setSocketOption(fd, SOL_SOCKET, SO_RCVBUF, RECEIVE_BUFFER_OPTION);
   }
 

@@ -12,6 +12,7 @@ import {
   sendWithoutBlocking,
   systemError,
   TcpSocket,
+  unpooledCopy,
   UNSENT_DATAGRAMS_MAX_COUNT,
 } from '@flotilla/shared/runtime';
 import { DatagramBuffer, descriptorOf } from './datagram-buffer.ts';
@@ -36,6 +37,15 @@ export interface LinkEvents {
 const READS_PER_TURN_COUNT = 32;
 const { EAGAIN, ECANCELED, ENOMEM } = constants.errno;
 
+const ADDRESSES_MAX_COUNT = 1_024;
+const addresses = new Map<string, Buffer>();
+
+/** Building an address allocates six buffers, which is significant once per query. */
+function cachedAddress(ip: string, port: number): Buffer {
+  if (addresses.size > ADDRESSES_MAX_COUNT) addresses.clear();
+  return addresses.getOrInsertComputed(`${ip}|${port}`, () => unpooledCopy(ipSocketAddress(ip, port)));
+}
+
 /** Calls `opened` or `notOpened`, possibly before it returns. */
 export function openDatagramLink(ip: string, port: number, events: LinkEvents): void {
   const loop = currentLoop();
@@ -45,7 +55,7 @@ export function openDatagramLink(ip: string, port: number, events: LinkEvents): 
   let link: NativeLink;
   try {
     socket = NativeSocket.open(ip.includes(':') ? 'ipv6' : 'ipv4', 'datagram');
-    socket.connect(ipSocketAddress(ip, port));
+    socket.connect(cachedAddress(ip, port));
     link = new NativeLink(loop, socket.detach(), events);
   } catch (error) {
     socket?.close();

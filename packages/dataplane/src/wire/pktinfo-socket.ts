@@ -9,7 +9,6 @@ import {
   type Datagram,
   hasKnownSocketHandles,
   type ListeningAddress,
-  unpooledCopy,
 } from '@flotilla/shared/runtime';
 import { DatagramBuffer } from './datagram-buffer.ts';
 import type { DatagramPeer, DatagramReceiver, DatagramSocket } from './datagram-socket.ts';
@@ -28,7 +27,9 @@ export function openPktinfoSocket(address: ListeningAddress, receiver: DatagramR
     const { name, control } = datagram;
     const offset = pktinfoOffset(control);
     const local = control.toString('latin1', localStart(control, offset), localEnd(control, offset));
-    receiver.received(Buffer.from(datagram.payload), name.toString('latin1') + local, () => peerOf(socket, datagram));
+    receiver.received(Buffer.from(datagram.payload), name.toString('latin1') + local, () =>
+      peerOf(socket, datagram, local),
+    );
   };
   const fd = bindListeningSocket('udp', address).detach();
   const socket = new BatchSocket(fd, received, (reason, count) => receiver.dropped(reason, count));
@@ -42,14 +43,24 @@ export function openPktinfoSocket(address: ListeningAddress, receiver: DatagramR
   };
 }
 
-function peerOf(socket: BatchSocket, { name, ip, control }: Datagram): DatagramPeer {
-  const offset = pktinfoOffset(control);
-  const path = { name: unpooledCopy(name), control: replyControl(control, offset) };
+/** The local address of the latest new peer. Most sockets have only one. */
+let latest = { local: '', localIp: '', control: Buffer.alloc(0) as Buffer };
+
+function peerOf(socket: BatchSocket, { name, ip, control: received }: Datagram, local: string): DatagramPeer {
+  if (latest.local !== local)
+    latest = {
+      local,
+      localIp: ipText(Buffer.from(local, 'latin1')),
+      control: replyControl(received, pktinfoOffset(received)),
+    };
+  const { localIp, control } = latest;
+  // A string is cheaper to collect than a buffer with its own memory.
+  const nameText = name.toString('latin1');
   return {
     ip: ipText(ip),
     port: name.readUInt16BE(2),
-    localIp: ipText(control.subarray(localStart(control, offset), localEnd(control, offset))),
-    send: (reply) => socket.send(reply, path),
+    localIp,
+    send: (reply) => socket.send(reply, { name: Buffer.from(nameText, 'latin1'), control }),
   };
 }
 
