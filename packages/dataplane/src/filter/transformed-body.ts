@@ -1,6 +1,9 @@
 /** Passes a response body through the streams of its filters, with backpressure in both directions. */
 import type { Duplex } from 'node:stream';
 
+/** A transform without an `isWorking` property counts as done after this long without output. */
+const QUIET_MS = 100;
+
 export interface BodyOutput {
   data(chunk: Buffer): void;
   end(): void;
@@ -63,6 +66,22 @@ export class TransformedBody {
   end(): void {
     this.flush();
     this.#first.end();
+  }
+
+  /** Calls `done` when what was written has come out. Unlike `end`, this does not make a partial body look complete. */
+  whenQuiet(done: () => void): void {
+    this.flush();
+    const timer = setTimeout(() => {
+      if (this.#isClosed) return;
+      if (
+        this.#transforms.some(
+          (each) => each.writableLength + each.readableLength > 0 || ('isWorking' in each && each.isWorking),
+        )
+      )
+        timer.refresh();
+      else done();
+    }, QUIET_MS).unref();
+    this.#last.on('data', () => timer.refresh());
   }
 
   pause(): void {

@@ -39,7 +39,7 @@ export interface FrameHost {
   settingsReceived(): void;
   pong(): void;
   /** Called on GOAWAY. The peer accepts no new streams and has not processed those after `lastStreamId`. */
-  goingAway(lastStreamId: number): void;
+  goingAway(lastStreamId: number, code: number): void;
 }
 
 export class Inbound implements FrameSink {
@@ -98,7 +98,9 @@ export class Inbound implements FrameSink {
       case FRAME.ping:
         return length === 8 ? this.#ping(header.flags, buffer, start) : CODE.frameSizeError;
       case FRAME.goaway:
-        return length >= 8 ? this.#goaway(buffer.readUInt32BE(start) & STREAM_ID_MAX) : CODE.frameSizeError;
+        return length >= 8
+          ? this.#goaway(buffer.readUInt32BE(start) & STREAM_ID_MAX, buffer.readUInt32BE(start + 4))
+          : CODE.frameSizeError;
       case FRAME.pushPromise:
         return CODE.protocolError;
       case FRAME.priority:
@@ -288,8 +290,8 @@ export class Inbound implements FrameSink {
     return OK;
   }
 
-  #goaway(lastStreamId: number): number {
-    this.#session.goingAway(lastStreamId);
+  #goaway(lastStreamId: number, code: number): number {
+    this.#session.goingAway(lastStreamId, code);
     return OK;
   }
 }

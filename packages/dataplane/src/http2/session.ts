@@ -246,11 +246,13 @@ export class Http2Session implements FrameHost, StreamHost {
     else this.#owner.pong();
   }
 
-  goingAway(lastStreamId: number): void {
+  goingAway(lastStreamId: number, code: number): void {
     this.#receivedGoaway = true;
     this.#owner.goingAway();
     if (this.role === 'server') return;
     for (const stream of this.streams.all()) if (stream.id > lastStreamId) stream.lost(CODE.refusedStream, true);
+    // After an error, the peer must close the connection (RFC 9113 §5.4.1). Node.js servers may leave it open instead.
+    if (code !== CODE.noError) setTimeout(() => this.fail(CODE.cancel), LINGER_MS).unref();
   }
 
   streamError(stream: Http2Stream, code: number): void {

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import { gunzipSync } from 'node:zlib';
+import { constants, gunzipSync } from 'node:zlib';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { SpoolDisk } from '../base/spool-disk.ts';
@@ -152,6 +152,22 @@ describe.each(PROTOCOLS)('over %s', (protocol) => {
       expect((await buffer(response)).equals(LARGE)).toBe(true);
     },
   );
+
+  it('delivers what a filter still holds before an abort, without completing its encoding', async () => {
+    const text = 'x'.repeat(2_000);
+    const app = await startApp(
+      ({ socket }, response) =>
+        void response.writeHead(200, { 'content-type': 'text/plain' }).write(text, () => socket.end()),
+    );
+    const response = await open((await startProxy(app.port, { route: { filters: [{ type: 'compress' }] } })).port);
+    const chunks: Buffer[] = [];
+    await once(
+      response.on('data', (chunk: Buffer) => chunks.push(chunk)),
+      'error',
+    );
+    expect(String(gunzipSync(Buffer.concat(chunks), { finishFlush: constants.Z_SYNC_FLUSH }))).toBe(text);
+    expect(() => gunzipSync(Buffer.concat(chunks))).toThrow('unexpected end of file');
+  });
 
   it('delivers the buffered part of a response that the backend cuts short, and then aborts', async () => {
     const app = await startApp(({ socket }, response) => void response.write(LARGE, () => socket.end()));

@@ -102,9 +102,15 @@ export class ResponseSender {
     return this.#backlog !== null;
   }
 
-  /** Ends the response with `end`, once the client has everything that was buffered. */
+  /** Ends the response with `end`, once the client has everything that was buffered or is being transformed. */
   afterBacklog(end: () => void): void {
-    if (this.#backlog === null) end();
+    if (this.#body !== null)
+      this.#body.whenQuiet(() => {
+        this.#body?.destroy();
+        this.#body = null;
+        this.afterBacklog(end);
+      });
+    else if (this.#backlog === null) end();
     else this.#afterBacklog = end;
   }
 

@@ -107,3 +107,15 @@ test('returns 502 without retrying if GOAWAY disowns an HTTP/2 stream whose resp
   expect(await client.toEnd()).toMatch(/^HTTP\/1\.1 502 /);
   expect(backend.peers).toHaveLength(1);
 });
+
+test('returns 502 if an HTTP/2 backend reports a connection error but keeps its socket open', async () => {
+  const { backend, port } = await startFixture(() => null, { upstream: { protocol: 'h2c' } });
+  const client = await rawClient(port);
+  client.send('GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n');
+  const peer = await backend.peer();
+  peer.send(frame(FRAME.settings, 0, 0).toString('latin1'));
+  await peer.contains('x-forwarded-for');
+  const compressionError = 9;
+  peer.send(frame(FRAME.goaway, 0, 0, Buffer.concat([word(1), word(compressionError)])).toString('latin1'));
+  expect(await client.toEnd()).toMatch(/^HTTP\/1\.1 502 /);
+});

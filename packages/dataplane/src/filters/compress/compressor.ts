@@ -33,6 +33,11 @@ export class Compressor extends Duplex {
     capacity.compressorCount++;
   }
 
+  /** True while input has not come out yet. */
+  get isWorking(): boolean {
+    return this.#heldBytes > 0 || this.#job !== null;
+  }
+
   override _writev(chunks: { chunk: Buffer }[], callback: Callback): void {
     for (const { chunk } of chunks) {
       this.#held.push(chunk);
