@@ -15,6 +15,16 @@ const HEAL_TIMEOUT_MS = 60_000;
 /** Keeps a node in the fenced state long enough to inspect it, even if the machine stalls. */
 const FENCED_MS = 6_000;
 
+/** The log messages for each step of healing. The leader logs the first, and the diverged node the others. */
+const STEPS = [
+  'its state differs from the other nodes',
+  'differences between the state of this node and the leader',
+  'healing: this node rejoins',
+  'the cluster accepted the new replica',
+  'moved the differing data aside',
+  'healed: using',
+];
+
 let cluster: Cluster;
 beforeAll(async () => {
   cluster = await Cluster.start({
@@ -105,6 +115,8 @@ async function fenceAndHealFollower(): Promise<void> {
   expect(summaries).toContain('its state differs in: backends (api/b1)');
   expect(summaries).toContain('heals itself');
   for (const node of [leader, diverged]) expect(node.process.output).toContain('"where":"backends (api/b1)"');
+  expect(leader.process.output).toContain(STEPS[0]);
+  for (const step of STEPS.slice(1)) await waitFor(step, () => diverged.process.output.includes(step));
   expect(readdirSync(join(cluster.directory, diverged.id)).join()).toContain('raft.fenced-');
   expect((await leader.call('PATCH', '/v1/pools/api/backends/b1?wait=all', { body: { weight: 50 } })).status).toBe(200);
   expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, errors: [] });
@@ -131,16 +143,6 @@ async function divergeAgain(): Promise<void> {
   await cluster.converge();
 }
 
-/** The log messages for each step of healing. The last one comes after the node's restart. */
-const STEPS = [
-  'its state differs from the other nodes',
-  'differences between the state of this node and the leader',
-  'healing: this node rejoins',
-  'the cluster accepted the new replica',
-  'moved the differing data aside',
-  'healed: using',
-];
-
 /** The diverged leader heals even if it is killed at every step. */
 async function deposeAndHealLeader(): Promise<void> {
   await cluster.waitAllListedReady();
@@ -152,8 +154,10 @@ async function deposeAndHealLeader(): Promise<void> {
     const { body } = await other.call('GET', '/v1/leader');
     return body.id !== undefined && body.id !== leader.id;
   });
-  for (const step of STEPS) {
-    await waitFor(step, () => leader.process.output.includes(step), { timeoutMs: HEAL_TIMEOUT_MS, everyMs: 1 });
+  for (const [position, step] of STEPS.entries()) {
+    // A step is logged after it is durable. If the previous kill came in between, its message never appears.
+    const reached = (): boolean => STEPS.slice(position).some((message) => leader.process.output.includes(message));
+    await waitFor(step, reached, { timeoutMs: HEAL_TIMEOUT_MS, everyMs: 1 });
     await leader.process.end('SIGKILL');
     leader.process.start();
   }
