@@ -38,6 +38,8 @@ const FORBIDDEN_NAMES_IN_RESPONSE = FORBIDDEN_NAMES.slice(1);
 export function forwardableTrailers(text: string, dropped: readonly string[], isResponse = false): string | null {
   if (text === '') return '\r\n';
   const lines = new MessageHead();
+  // The connection that received the trailers has limited their size.
+  lines.maxBytes = text.length;
   lines.feedText(text);
   if (parseFields(lines, false) !== DONE) return null;
   // Reject framing fields, because some parsers have applied them to the next message.

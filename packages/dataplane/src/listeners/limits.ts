@@ -35,6 +35,8 @@ export const UDP_LINGER_MS = 5_000;
 export const UDP_SHARED_SOCKET_MS = 30_000;
 /** How long new UDP sockets share the result of a name lookup. */
 export const UDP_LOOKUP_CACHE_MS = 1_000;
+/** How long new UDP sockets avoid an address of a backend's name after an ICMP error. */
+export const UDP_UNREACHABLE_MS = 60_000;
 /** Access log lines and spans are sent to the control thread in batches of this size. */
 export const TEXT_BATCH_CHARS = 65_536;
 export const TEXT_BATCH_FLUSH_MS = 100;

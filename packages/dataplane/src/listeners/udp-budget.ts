@@ -2,16 +2,14 @@
  * The resources that all UDP listeners of a proxy thread share for their sockets to backends. Each socket takes a file
  * descriptor and an ephemeral port, so clients that use a new source port for each datagram would exhaust both.
  */
-import dns from 'node:dns';
 import { openFilesLimit } from '@flotilla/shared/runtime';
-import type { Timers } from '../base/timers.ts';
 import {
   UDP_EVICTABLE_FILES_RATIO,
   UDP_EVICTABLE_MAX_COUNT,
-  UDP_LOOKUP_CACHE_MS,
   UDP_SOCKETS_FILES_RATIO,
 } from './limits.ts';
 import type { ListenerEnvironment } from './stream-listener.ts';
+import { UdpResolver } from './udp-resolver.ts';
 
 export interface Evictable {
   /** Closes the socket and releases it from the budget. */
@@ -26,25 +24,19 @@ export function budgetOf(environment: ListenerEnvironment): UdpBudget {
   return budget;
 }
 
-const lookUp = (host: string, family: 4 | 6): Promise<string | null> =>
-  new Promise((resolve) => {
-    dns.lookup(host, family, (error, address) => resolve(error === null ? address : null));
-  });
-
 export class UdpBudget {
   /** The memory of the datagrams that wait for their sockets to connect. */
   waitingBytes = 0;
-  readonly #timers: Timers;
+  readonly resolver: UdpResolver;
   readonly #maxCount: number;
   readonly #evictableMaxCount: number;
   /** The least recently used comes first. */
   readonly #evictable = new Set<Evictable>();
-  readonly #lookups = new Map<string, Promise<string | null>>();
   #count = 0;
 
   constructor({ admission, context }: ListenerEnvironment) {
     const files = openFilesLimit();
-    this.#timers = context.timers;
+    this.resolver = new UdpResolver(context.timers);
     this.#maxCount = admission.share(files * UDP_SOCKETS_FILES_RATIO);
     this.#evictableMaxCount = admission.share(Math.min(files * UDP_EVICTABLE_FILES_RATIO, UDP_EVICTABLE_MAX_COUNT));
   }
@@ -79,18 +71,5 @@ export class UdpBudget {
   release(socket: Evictable): void {
     this.#evictable.delete(socket);
     this.#count--;
-  }
-
-  /** Resolves with an address of the host, preferably IPv4, or with null. */
-  resolve(host: string): Promise<string | null> {
-    const lookup = this.#lookups.get(host) ?? this.#lookUp(host);
-    this.#lookups.set(host, lookup);
-    return lookup;
-  }
-
-  async #lookUp(host: string): Promise<string | null> {
-    const address = (await lookUp(host, 4)) ?? (await lookUp(host, 6));
-    this.#timers.after(UDP_LOOKUP_CACHE_MS, () => this.#lookups.delete(host));
-    return address;
   }
 }

@@ -27,7 +27,8 @@ async function echo(): Promise<number> {
 }
 
 async function start(backends: readonly BackendSpec[], bindAddress: string, listener: Partial<ListenerSpec> = {}) {
-  const threads = startProxyThreads({ bindAddress, names: { 'app.test': ['::1'] } });
+  const names = { 'app.test': ['::1'], 'pair.test': ['127.0.0.2', '127.0.0.1'] };
+  const threads = startProxyThreads({ bindAddress, names });
   cleanups.push(() => threads.close());
   const [thread] = threads.threads;
   if (thread === undefined) throw new Error('no thread');
@@ -116,6 +117,20 @@ test('reaches a backend whose host name has only an IPv6 address', async (contex
   const socket = client();
   socket.send('ping', port, '127.0.0.1');
   expect(String((await once(socket, 'message'))[0])).toBe('ping');
+});
+
+test("uses the next address of a backend's name if the first is unreachable", async () => {
+  const { port } = await start([backendSpec('b1', { host: 'pair.test', port: await echo() })], '127.0.0.1');
+  const socket = client();
+  const replies: string[] = [];
+  socket.on('message', (reply) => replies.push(String(reply)));
+  await waitFor('a reply', () => {
+    socket.send('ping', port, '127.0.0.1');
+    return replies.length > 0;
+  });
+  const another = client();
+  another.send('only once', port, '127.0.0.1');
+  expect(String((await once(another, 'message'))[0])).toBe('only once');
 });
 
 test('sends the next datagram to another backend if a host name does not resolve', async () => {

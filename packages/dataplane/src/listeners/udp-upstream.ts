@@ -28,6 +28,8 @@ export class UdpUpstream implements Evictable, LinkEvents {
   #link: DatagramLink | null = null;
   /** The address for the second and last attempt to open the socket. */
   #retryIp: string | null = null;
+  /** Set only if the backend has a host name. */
+  #resolvedIp: string | null = null;
   #isClosed = false;
 
   /** `user` is never called before the constructor returns. */
@@ -36,7 +38,7 @@ export class UdpUpstream implements Evictable, LinkEvents {
     this.#user = user;
     this.#port = port;
     budget.acquire();
-    if (isIP(host) === 0) void budget.resolve(host).then((address) => this.#connect(address));
+    if (isIP(host) === 0) void budget.resolver.resolve(host, port).then((ip) => this.#connect((this.#resolvedIp = ip)));
     else process.nextTick(() => this.#connect(host));
   }
 
@@ -107,6 +109,8 @@ export class UdpUpstream implements Evictable, LinkEvents {
 
   #fail(reason: UpstreamFailure): void {
     if (this.#isClosed) return;
+    if (reason === 'backend-unreachable' && this.#resolvedIp !== null)
+      this.#budget.resolver.markUnreachable(this.#resolvedIp, this.#port);
     this.close(reason === 'session-evicted' ? 'session-ended' : reason);
     this.#user.failed(reason);
   }

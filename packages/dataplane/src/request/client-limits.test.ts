@@ -1,9 +1,10 @@
 /** Tests `maxHeaderBytes` and `timeouts.uploadMs`. */
 import { once } from 'node:events';
 import { request } from 'node:http';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { startApp, startConfiguredProxy } from '../testing/configured-proxy.ts';
 import { get, response, startFixture, startProxy } from '../testing/http-fixture.ts';
+import { Http2Backend } from '../testing/http2-peers.ts';
 import { rawRequest } from '../testing/raw-tcp.ts';
 
 it.each(['http1', 'h2c'] as const)(
@@ -26,6 +27,20 @@ it.each(['http1', 'h2c'] as const)(
     expect(await rawRequest(byDefault.port, get())).toMatch(/^HTTP\/1.1 502/);
   },
 );
+
+it('forwards the trailers of an HTTP/2 backend up to maxHeaderBytes', async () => {
+  const details = 'a'.repeat(40_000);
+  const backend = await Http2Backend.start((stream) => {
+    stream.respond({ ':status': 200 }, { waitForTrailers: true });
+    stream.on('wantTrailers', () => stream.sendTrailers({ details })).end('body');
+  });
+  onTestFinished(() => backend.close());
+  const hasTrailers = async (listener: { maxHeaderBytes?: number }): Promise<boolean> => {
+    const { port } = await startProxy([backend.port], { listener, upstream: { protocol: 'h2c' } });
+    return (await rawRequest(port, get('te: trailers\r\n')).catch(() => '')).includes(details);
+  };
+  expect([await hasTrailers({ maxHeaderBytes: 50_000 }), await hasTrailers({})]).toEqual([true, false]);
+});
 
 it('limits the pauses of an upload by uploadMs instead of idleMs', async () => {
   const routes = [

@@ -15,7 +15,7 @@ import { CODE } from '../http2/protocol.ts';
 import { trailerText } from '../http2/request-fields.ts';
 import { responseText, statusOf, switchingText } from '../http2/response-text.ts';
 import type { Http2Stream, StreamUser } from '../http2/stream.ts';
-import { INTERIM_MAX_COUNT } from '../limits.ts';
+import { HEAD_MAX_BYTES, INTERIM_MAX_COUNT } from '../limits.ts';
 import { RequestWriter } from './request-writer.ts';
 import type { StreamOpener } from './request-writer.ts';
 import type { BodyFraming, UpstreamHandle, UpstreamUser } from './user.ts';
@@ -260,7 +260,8 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
 
   #trailers(fields: string[], endStream: boolean): void {
     const text = endStream && !this.#isTunnel ? trailerText(fields) : null;
-    if (text === null) this.#fail(ERROR.upstreamInvalid);
+    const maxBytes = this.#user?.exchange.listener?.spec.maxHeaderBytes ?? HEAD_MAX_BYTES;
+    if (text === null || text.length > maxBytes) this.#fail(ERROR.upstreamInvalid);
     else this.#ended(text);
   }
 

@@ -248,7 +248,7 @@ export const ListenerSchema = closed(
             60_000,
           ),
           tunnelMs: withDefault(
-            durationMs(10, 'The maximum idle time of WebSockets and of `tcp` and `tls` connections.'),
+            durationMs(10, 'The maximum idle time of WebSockets, gRPC streams, and `tcp` and `tls` connections.'),
             3_600_000,
           ),
           udpIdleMs: withDefault(durationMs(10, 'The idle time after which a UDP session ends.'), 30_000),

@@ -27,7 +27,7 @@ const TimeoutsSchema = closed(
     idleMs: sparse(5, durationMs(10, 'The maximum idle time within a request or response body.')),
     uploadMs: sparse(6, durationMs(10, 'The maximum time for which a client may pause within a request body.')),
     requestMs: sparse(5, durationMs(10, 'The maximum time from the end of a request to the start of its response.')),
-    tunnelMs: sparse(5, durationMs(10, 'The maximum idle time of WebSockets.')),
+    tunnelMs: sparse(5, durationMs(10, 'The maximum idle time of WebSockets and gRPC streams.')),
   },
   "Overrides the listener's timeouts for this route.",
 );
