@@ -59,6 +59,20 @@ async function failReloads({ nodes: [first, second] }: ManagedCluster): Promise<
   }
 }
 
+async function breakSettings({ nodes: [first, second] }: ManagedCluster): Promise<void> {
+  const settings = second.read('flotilla.yaml');
+  const takenPort = /^apiListen: .*$/m.exec(first.read('flotilla.yaml'))![0];
+  for (const [name, content, finding] of [
+    ['flotilla.yaml', settings.replace(/^apiListen: .*$/m, takenPort), 'cannot listen on the new apiListen'],
+    ['data/raft/db/CURRENT', 'junk\n', 'CURRENT is damaged'],
+  ] as const) {
+    const original = second.read(name);
+    second.write(name, content);
+    expect(await restartFindings(first)).toContain(finding);
+    second.write(name, original);
+  }
+}
+
 /** The machine is lost in the middle of a rotation, when it already has the next credentials. */
 async function replaceAllAfterTheft(cluster: ManagedCluster): Promise<void> {
   const [first, second, stolen] = cluster.nodes;
@@ -115,6 +129,7 @@ it(
     await using cluster = await ManagedCluster.start();
     await editKeyOnOneNode(cluster);
     await failReloads(cluster);
+    await breakSettings(cluster);
     await replaceAllAfterTheft(cluster);
     const report = await cluster.traffic.stop();
     expect(report, report.errors.join('\n')).toMatchObject({ failed: 0, wrong: 0 });

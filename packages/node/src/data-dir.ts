@@ -11,6 +11,7 @@ import {
   mkdirSync,
   openSync,
   readdirSync,
+  readFileSync,
   type Stats,
   statSync,
 } from 'node:fs';
@@ -43,7 +44,10 @@ export function dataDirError(path: string): string | null {
 export function storeError(dataDir: string): string | null {
   const store = join(dataDir, 'raft');
   try {
-    accessSync(join(store, 'db', 'CURRENT'));
+    // LevelDB starts from the manifest that this file names.
+    const manifest = readFileSync(join(store, 'db', 'CURRENT'), 'latin1');
+    if (!/^MANIFEST-\d+\n$/.test(manifest)) return `${join(store, 'db', 'CURRENT')} is damaged`;
+    accessSync(join(store, 'db', manifest.trim()));
     for (const name of ['..', '.', ...readdirSync(store, { recursive: true, encoding: 'utf8' })]) {
       try {
         accessSync(join(store, name), constants.R_OK | constants.W_OK);

@@ -1,13 +1,11 @@
 /** Switches a running node to the credentials in its files, and compares all its settings with those on disk. */
-import { isIP, SocketAddress } from 'node:net';
-import { networkInterfaces } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
 import { type ErrorDetail, errorText, parseClusterSecrets } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import { storeError } from './data-dir.ts';
+import { listenErrors } from './listen-check.ts';
 import { type IssueCertificate, withOwnCertificate } from './own-certificate.ts';
 import type { ServiceManager } from './service-manager/service-manager.ts';
-import { isLoopback, isWildcard } from './settings/addresses.ts';
 import { renewalError } from './settings/certificates.ts';
 import type { ResolvedSettings } from './settings/resolve.ts';
 import type { NodeSettings } from './settings/types.ts';
@@ -82,7 +80,7 @@ export class Reloader {
     });
   }
 
-  inspect(): Inspection {
+  async inspect(): Promise<Inspection> {
     const running = this.#options.supervisor.settings;
     let resolved: ResolvedSettings;
     try {
@@ -99,9 +97,7 @@ export class Reloader {
     const errors = [
       ...IDENTITY.map((key) => (changed.includes(key) ? `${key} is now ${settings[key]}, not ${running[key]}` : null)),
       storeError(running.dataDir),
-      ...(['apiListen', 'raftListen'] as const).map((key) =>
-        changed.includes(key) && isForeign(settings[key].host) ? `this machine lacks the address in ${key}` : null,
-      ),
+      ...(await listenErrors(running, settings)),
       renewalError(settings),
     ];
     return { settings, errors: errors.filter((error) => error !== null), changed };
@@ -124,12 +120,6 @@ export class Reloader {
     if (error !== null) throw new Error(error);
     return withCredentials(supervisor.settings, after);
   }
-}
-
-function isForeign(host: string): boolean {
-  if (isIP(host) === 0 || isLoopback(host) || isWildcard(host)) return false;
-  const { address } = new SocketAddress({ address: host, family: isIP(host) === 4 ? 'ipv4' : 'ipv6' });
-  return !Object.values(networkInterfaces()).some((list) => list?.some((each) => each.address === address));
 }
 
 /** Viewers can read the result, so it omits the excerpt of a YAML error and the password of a URL. */

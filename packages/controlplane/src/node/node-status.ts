@@ -16,8 +16,6 @@ import type { FeatureHooks } from './feature-hooks.ts';
 import type { StartupGate } from './startup-gate.ts';
 
 const LISTENER_WARNINGS_MAX_COUNT = 10;
-const OLD_DISK =
-  'its disk lacks changes that it had confirmed, as after a reset to a snapshot; remove the member, and let it join with an empty data directory';
 
 export interface NodeStatusOptions {
   readonly settings: ControlSettings;
@@ -59,15 +57,14 @@ export class NodeStatusReader implements NodeViews {
       return { ready: false, reasons, diskFull: this.#gate.fullDisk !== '', ...unknown, ...view };
     }
     const { state, nodeId } = member.host;
-    const { quorum, disk, store, self, hasLostEntries } = member.host.status();
+    const { quorum, disk, store, self } = member.host.status();
     const storeError = storeErrorText(store);
     const { fullDisk } = this.#gate;
     const conditions = member.conditions();
     const reasons = this.#readiness.reasons({
       caughtUp: member.tasks.caughtUp,
       isListed: state.members.get(nodeId)?.replica === self,
-      notFound: () =>
-        hasLostEntries === true ? [OLD_DISK] : storeError === null ? conditions.notFound() : [storeError],
+      notFound: () => (storeError === null ? conditions.notFound() : [storeError]),
       listenerErrors: [
         ...member.feed.errors,
         // A provided listener that cannot open its port must not take every node out of service. It causes a warning.

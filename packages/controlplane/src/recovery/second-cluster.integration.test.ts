@@ -61,15 +61,14 @@ it('stops a node whose disk is from before the others joined', async () => {
   expect(await refusalOf(await cluster.restart(n1, { dataDir: copy }))).toContain('from before n2 joined');
 });
 
-it('names an old disk as the reason why a follower does not catch up', async () => {
+it('lets a follower with an old disk catch up under the same leader', async () => {
   const n2 = await addNode();
   await (await cluster.join('n3', n1)).whenReady();
   await waitFor(
     'three voters',
     async () => (await n1.request('/v1/members')).text.match(/"voter":true/g)?.length === 3,
   );
-  const termOf = async (): Promise<number> => (await n1.request('/v1/status')).body.term;
-  const [copy, term] = [join(cluster.directory, 'copy'), await termOf()];
+  const copy = join(cluster.directory, 'copy');
   await n2.stop();
   cpSync(n2.settings.dataDir, copy, { recursive: true });
   const restarted = await cluster.restart(n2);
@@ -79,12 +78,8 @@ it('names an old disk as the reason why a follower does not catch up', async () 
     async () => (await restarted.request('/v1/pools/later', { method: 'PUT', body: {} })).status === 200,
   );
   const reset = await cluster.restart(restarted, { dataDir: copy });
-  // A new leader does not know what the node had confirmed, and sends it everything.
-  await expect
-    .poll(async () => (await reset.request('/ready')).text.includes('reset to a snapshot') || (await termOf()) > term, {
-      timeout: 30_000,
-    })
-    .toBe(true);
+  await reset.whenReady();
+  expect((await reset.request('/v1/pools/later?consistency=local')).status).toBe(200);
 });
 
 it('keeps a new cluster running if the caller has another secret', async () => {

@@ -101,7 +101,6 @@ function reject(s: RaftState, to: ReplicaId, message: AppendRequest): void {
 }
 
 export function handleHeartbeat(s: RaftState, from: ReplicaId, message: Heartbeat): void {
-  s.acknowledged = message.commit;
   s.commit = Math.max(s.commit, Math.min(message.commit, s.matched));
   send(s, from, { type: 'heartbeat-response', term: s.term, readSeq: message.readSeq });
 }

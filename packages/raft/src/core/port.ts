@@ -74,8 +74,6 @@ export interface CoreStatus {
   /** A membership change is appended but not yet in effect, or the configuration is still joint. */
   readonly confPending: boolean;
   readonly mayVote: boolean;
-  /** True if the log lacks entries that this replica has acknowledged. The leader does not send them again. */
-  readonly hasLostEntries?: boolean;
   readonly transferringTo: ReplicaId | null;
   readonly uncommittedBytes: number;
   readonly pendingReads: number;

@@ -53,7 +53,10 @@ class Inflights {
 }
 
 export class Progress {
-  /** Highest index known to be durable on the follower and to match the leader's log. Never decreases within a term. */
+  /**
+   * Highest index known to be durable on the follower and to match the leader's log. Within a term, it decreases only if
+   * the follower turns out to have lost entries.
+   */
   match: Index = 0;
   /** Next index to send. Invariant: match < next. */
   next: Index;
@@ -139,6 +142,9 @@ export class Progress {
       return true;
     }
     if (this.state !== 'probe' || this.next - 1 !== rejected) return false;
+    // The follower lacks an entry that it acknowledged, as after a reset to an old disk. Forgetting the acknowledgements
+    // is safe, because a new leader knows none either. Otherwise it would never catch up, yet count toward the quorum.
+    if (rejected === this.match) this.match = 0;
     this.next = Math.max(Math.min(rejected, hint + 1), this.match + 1);
     this.paused = false;
     return true;

@@ -193,8 +193,6 @@ export interface RaftState {
   leaderGraceUntilMs: number;
   /** No campaign starts before this time, because the leader has announced that it is busy. */
   leaderBusyUntilMs: number;
-  /** A committed index that this replica has acknowledged, according to the latest heartbeat. Only for the status. */
-  acknowledged: Index;
   /** Time of the last contact with the leader, or -Infinity if there was none. Written by raft.ts. */
   leaderContactMs: number;
   /** Leader-only state. Non-null exactly when the role is leader. Written by roles.ts. */
@@ -280,7 +278,6 @@ export function createState(options: CoreOptions): RaftState {
     electionDeadlineMs: Infinity,
     leaderGraceUntilMs: 0,
     leaderBusyUntilMs: 0,
-    acknowledged: 0,
     leaderContactMs: -Infinity,
     leading: null,
     readSeq: 0,

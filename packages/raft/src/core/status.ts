@@ -49,6 +49,5 @@ export function describeStatus(s: RaftState, nowMs: number, halted: boolean): Co
     pendingReads: (leading?.reads.length ?? 0) + s.forwardedReads.size,
     peers: peersOf(s, nowMs),
     halted,
-    hasLostEntries: s.acknowledged > s.log.lastIndex,
   };
 }

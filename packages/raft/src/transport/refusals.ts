@@ -13,7 +13,8 @@ const HINTS: Record<RefusalCode, string> = {
   BAD_CERTIFICATE:
     'its certificate has expired, is from another CA or is for another node; check with `flotilla certs show`',
   VERSION: 'no common protocol version; upgrade all nodes without skipping releases',
-  NOT_MEMBER: 'it is not, or no longer, a member of this cluster; let it join with an empty data directory',
+  NOT_MEMBER:
+    'one node does not list the other as a member, which is normal during a start; if it lasts, compare with `flotilla members`, and let the missing node join with an empty data directory',
   IDENTITY_IN_USE: 'another running process has the same identity: was a data directory copied?',
   WRONG_PEER: 'another replica uses this address: was a data directory lost or an address reused?',
   BUSY: 'it is still starting',
