@@ -38,22 +38,28 @@ RUN node -e "import('./packages/node/src/commit.ts').then(({ commitOf }) => fs.w
 RUN find . -name node_modules -prune -o -exec chmod go+rX {} +
 
 FROM node:26-bookworm-slim
+# Without nft, open connections break when a virtual address moves.
+RUN apt-get update \
+ && apt-get install -y --no-install-recommends nftables \
+ && rm -rf /var/lib/apt/lists/*
 # libuv reads this only at startup. A larger pool keeps LevelDB's fsyncs from queuing behind DNS and file reads.
 ENV NODE_ENV=production \
     UV_THREADPOOL_SIZE=16 \
     NODE_COMPILE_CACHE=/var/cache/flotilla \
     FLOTILLA_DATA_DIR=/var/lib/flotilla
 COPY --from=workspace /opt/flotilla /opt/flotilla
-RUN install -d -o node -g node /var/lib/flotilla /var/cache/flotilla
-USER node
 # Fill the compile cache. Otherwise every start, and every health check, would strip the types of the sources again. The
 # cache is specific to the user and to V8's flags. The worker threads load their code with one more flag, which
-# packages/node/src/supervisor/startup-memory.ts sets.
-RUN cd /opt/flotilla/packages \
+# packages/node/src/supervisor/startup-memory.ts sets. The Helm chart runs the image as root, so both users get a cache.
+RUN install -d -o node -g node /var/lib/flotilla \
+ && install -d -m 1777 /var/cache/flotilla \
+ && cd /opt/flotilla/packages \
  && flags='--single-threaded-gc --no-allocation-site-pretenuring --compaction-max-evacuated-bytes-mb=1' \
  && node $flags cli/src/main.ts --help >/dev/null \
  && load="for (const name of ['node', 'controlplane', 'dataplane']) import('./' + name + '/src/index.ts')" \
- && node $flags -e "v8.setFlagsFromString('--semi-space-growth-factor=1'); new worker_threads.Worker(process.argv[1], { eval: true })" "$load"
+ && node $flags -e "v8.setFlagsFromString('--semi-space-growth-factor=1'); new worker_threads.Worker(process.argv[1], { eval: true })" "$load" \
+ && for cache in /var/cache/flotilla/*-0; do cp -r "$cache" "${cache%0}$(id -u node)" && chown -R node: "${cache%0}$(id -u node)"; done
+USER node
 WORKDIR /var/lib/flotilla
 EXPOSE 7400 7500 8080
 STOPSIGNAL SIGTERM

@@ -90,14 +90,14 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /var/lib/flotilla }
             - { name: settings, mountPath: /etc/flotilla, readOnly: true }
-            - { name: cache, mountPath: /var/cache/flotilla }
             - { name: tmp, mountPath: /tmp }
       volumes:
         - name: data
           hostPath: { path: {{ printf "%s/%s" .Values.hostDirectory .Release.Name | quote }}, type: DirectoryOrCreate }
         - { name: settings, configMap: { name: {{ .Release.Name }} } }
-        - { name: cache, emptyDir: {} }
-        - { name: tmp, emptyDir: {} }
+        # For buffered bodies. With an emptyDir, `kubectl drain` would refuse to evict the pod.
+        - name: tmp
+          hostPath: { path: {{ printf "%s/%s_tmp" .Values.hostDirectory .Release.Name | quote }}, type: DirectoryOrCreate }
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
