@@ -18,5 +18,4 @@ it('installs the chart and serves a Service', async (context) => {
   const [address] = await waitForAddresses(cluster, 'service/web');
   await waitFor('a response', () => curl(cluster, `http://${address}/`), SLOWLY);
   expect((await readApi(cluster, '/v1/members')).items).toHaveLength(3);
-  await cluster.powerOn('worker-2');
 });
