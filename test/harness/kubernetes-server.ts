@@ -18,7 +18,15 @@ const PROGRAMS = join(process.env['FLOTILLA_TEST_KUBERNETES'] ?? join(REPOSITORY
 const GATEWAY_API = process.env['FLOTILLA_TEST_GATEWAY_API'] ?? '';
 export const hasGatewayApi = GATEWAY_API !== '';
 const GATEWAY_GROUP = 'gateway.networking.k8s.io';
-const GATEWAY_KINDS = ['GatewayClass', 'Gateway', 'HTTPRoute', 'GRPCRoute', 'TLSRoute', 'ReferenceGrant'];
+const GATEWAY_KINDS = [
+  'GatewayClass',
+  'Gateway',
+  'HTTPRoute',
+  'GRPCRoute',
+  'TLSRoute',
+  'ReferenceGrant',
+  'BackendTLSPolicy',
+];
 const ADMIN_TOKEN = 'admin-token';
 const READY_WITHIN_MS = 120_000;
 const OUTPUT_MAX_CHARS = 4_000;
@@ -48,7 +56,7 @@ export interface Manifest extends Reference {
 // oxlint-disable-next-line typescript/no-explicit-any -- tests read arbitrary fields of objects
 type Json = any;
 
-const pluralOf = (kind: string): string => kind.toLowerCase() + (kind.endsWith('s') ? 'es' : 's');
+const pluralOf = (kind: string): string => `${kind.toLowerCase().replace(/cy$/, 'cie').replace(/s$/, 'se')}s`;
 
 function apiVersionOf(kind: string): string {
   const group = Object.keys(GROUPS).find((name) => GROUPS[name]?.includes(kind));

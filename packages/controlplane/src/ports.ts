@@ -97,6 +97,8 @@ export interface KubernetesSettings {
   readonly controllerName: string;
   readonly isDefault: boolean;
   readonly targets: 'pods' | 'node-ports';
+  readonly allowsExternalNames: boolean;
+  readonly annotationPrefix: string;
 }
 
 /** The local settings of this node, which are not replicated. The caller has already validated them. */

@@ -1,6 +1,7 @@
 /** Tests Gateway API from the API server to the traffic, and that the official CRDs accept the statuses. */
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
+import { createSecureServer } from 'node:http2';
 import { createServer, get } from 'node:https';
 import { text } from 'node:stream/consumers';
 import type { TLSSocket } from 'node:tls';
@@ -13,18 +14,12 @@ import { waitFor } from '@flotilla/shared/testing';
 import { hasGatewayApi, type Manifest } from '../../harness/kubernetes-server.ts';
 import { sharedKubernetes } from '../../harness/kubernetes.ts';
 import { POD_PORT, PodServer, sliceOf, targetsAt } from './balanced.ts';
+import { create, permitSecond, SECOND_CONTROLLER, SECOND_PORT_OFFSET, startSecond } from './second-installation.ts';
 
 const { gateway, route, backend, to, secret } = gatewayApi;
 
 interface HasConditions {
   readonly conditions: readonly { readonly type: string; readonly status: string; readonly reason: string }[];
-}
-
-/** Applies objects, and deletes them when the test ends. */
-async function create(...manifests: readonly Manifest[]): Promise<void> {
-  const { server } = sharedKubernetes();
-  onTestFinished(() => server.delete(...manifests));
-  await server.apply(...manifests);
 }
 
 function service(name: string, ip: string): Manifest[] {
@@ -50,10 +45,15 @@ async function waitForReasons(manifest: Manifest, ...expected: string[]): Promis
 }
 
 /** Waits until a request to each node reaches the pod with this address, or gets this status. */
-async function waitForResult(ip: string, path: string, expected: string | number): Promise<void> {
-  for (const { id, port } of targetsAt(ip))
+async function waitForResult(
+  ip: string,
+  path: string,
+  expected: string | number,
+  targets = targetsAt(ip),
+): Promise<void> {
+  for (const { id, port } of targets)
     await waitFor(`${id} to respond to ${path} with ${expected}`, async () => {
-      const request = { method: 'GET', headers: { host: 'shop.test' }, agent: false } as const;
+      const request = { method: 'GET', headers: { host: 'shop.test', 'x-forwarded-port': '1' }, agent: false } as const;
       const response = await sendRequest(`http://${ip}:${port}${path}`, request);
       expect(response.status === 200 ? JSON.parse(response.text).backend : response.status).toBe(expected);
       return true;
@@ -64,6 +64,11 @@ const attachedTo = (name: string, ...hostnames: string[]) => ({
   parentRefs: [{ namespace: 'default', name }],
   ...(hostnames.length > 0 && { hostnames }),
 });
+function tlsPolicy(name: string, hostname: string): Manifest {
+  const validation = { hostname, caCertificateRefs: [{ group: '', kind: 'ConfigMap', name: 'gw-ca' }] };
+  const targetRefs = [{ group: '', kind: 'Service', name }];
+  return { kind: 'BackendTLSPolicy', metadata: { name }, spec: { targetRefs, validation } };
+}
 const prefix = (value: string) => ({ path: { value } });
 
 if (!hasGatewayApi)
@@ -151,6 +156,85 @@ describe.skipIf(!hasGatewayApi)('Gateway API', () => {
       'two',
       'pod',
     ]);
+  });
+
+  it('verifies backends as their BackendTLSPolicy requires, and never falls back to plain text', async () => {
+    const { server } = sharedKubernetes();
+    const authority = await TestAuthority.create();
+    const { certPem: cert, keyPem: key } = await authority.issue('pod', ['pod.test']);
+    const secure = createSecureServer({ cert, key, allowHTTP1: true }, ({ socket, httpVersion, headers }, response) => {
+      const seen = [(socket as TLSSocket).servername, httpVersion, headers['x-forwarded-port']];
+      response.end(JSON.stringify({ backend: seen.join(' ') }));
+    });
+    onTestFinished(() => void secure.close());
+    await once(secure.listen(POD_PORT, '10.244.30.6'), 'listening');
+    await using plain = await PodServer.start('10.244.30.7');
+    const front = gateway([{}], {}, 'default/front');
+    const policy = tlsPolicy('gw-tls', 'pod.test');
+    const ca = (pem: string) => ({ kind: 'ConfigMap', metadata: { name: 'gw-ca' }, data: { 'ca.crt': pem } });
+    await create(
+      ...service('gw-tls', '10.244.30.6'),
+      ...service('gw-plain', plain.ip),
+      front,
+      policy,
+      route('default/tls', [to('gw-tls'), to('gw-plain', prefix('/plain'))], attachedTo('front')),
+      route('default/tls', [to('gw-tls', { method: { service: 'x.Y' } })], attachedTo('front'), 'GRPCRoute'),
+    );
+    const waitForPolicy = (...reasons: string[]) =>
+      waitFor('the status of the policy', async () => {
+        const conditions = reasons.map((reason) => ({ reason }));
+        expect((await server.get(policy)).status.ancestors).toMatchObject([
+          { ancestorRef: { name: 'front' }, conditions },
+        ]);
+        return true;
+      });
+    const ip = await waitForGateway(front);
+    await waitForPolicy('NoValidCACertificate', 'InvalidCACertificateRef');
+    await waitForResult(ip, '/', 500);
+    await create(ca(authority.certPem));
+    await waitForPolicy('Accepted', 'ResolvedRefs');
+    await waitForResult(ip, '/', 'pod.test 1.1 80');
+    await waitForResult(ip, '/x.Y/Call', 'pod.test 2.0 80');
+
+    await waitForResult(ip, '/plain', plain.ip);
+    await create(tlsPolicy('gw-plain', 'pod.test'));
+    await waitForResult(ip, '/plain', 502);
+    await server.apply(tlsPolicy('gw-tls', 'other.test'));
+    await waitForResult(ip, '/', 502);
+    await server.apply(policy);
+    await waitForResult(ip, '/', 'pod.test 1.1 80');
+    await server.apply(ca((await TestAuthority.create()).certPem));
+    await waitForResult(ip, '/', 502);
+  });
+
+  it('keeps its backends, including an ExternalName, with the permissions of 0.3.0, and refuses new ones', async () => {
+    const { server } = sharedKubernetes();
+    await using pod = await PodServer.start('10.244.30.8');
+    const { node } = await startSecond({ kubernetesExternalNames: true });
+    const second = gateway([{}], { gatewayClassName: 'second' }, 'default/second');
+    const external = [{ backendRefs: [backend('gw-external', { port: POD_PORT })] }];
+    await create(
+      { kind: 'GatewayClass', metadata: { name: 'second' }, spec: { controllerName: SECOND_CONTROLLER } },
+      { kind: 'Service', metadata: { name: 'gw-external' }, spec: { type: 'ExternalName', externalName: pod.ip } },
+      ...service('gw-new', pod.ip),
+      second,
+      route('default/external', external, attachedTo('second')),
+    );
+    const ip = await waitForGateway(second);
+    const targets = [{ id: 'second', host: ip, port: 80 + SECOND_PORT_OFFSET }];
+    await waitForResult(ip, '/', pod.ip, targets);
+
+    await node.process.end('SIGKILL');
+    await permitSecond(/^(configmaps|backendtlspolicies)/);
+    await create(route('default/new', [to('gw-new', prefix('/new'))], attachedTo('second')));
+    node.process.start();
+    await waitForResult(ip, '/new', 500, targets);
+    await waitForResult(ip, '/', pod.ip, targets);
+    await waitFor('the warning', async () =>
+      (await server.list('Event')).some(({ message }) => message.includes('may not list backendtlspolicies')),
+    );
+    await permitSecond();
+    await waitForResult(ip, '/new', pod.ip, targets);
   });
 
   it('keeps WebSockets open while routes and listeners change', async () => {

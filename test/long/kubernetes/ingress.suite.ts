@@ -1,16 +1,20 @@
 /** Tests Ingresses from the API server to real requests. The translator's own tests cover the details. */
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { createServer, get as getHttp, type OutgoingHttpHeaders } from 'node:http';
 import { createServer as createSecureServer, get as getHttps } from 'node:https';
 import { text } from 'node:stream/consumers';
+import type { TLSSocket } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ingressManifest, secretManifest } from '@flotilla/controlplane/testing';
 import { TestAuthority } from '@flotilla/dataplane/testing';
 import { waitFor } from '@flotilla/shared/testing';
 import type { Manifest } from '../../harness/kubernetes-server.ts';
 import { sharedKubernetes } from '../../harness/kubernetes.ts';
+import { flotilla } from '../../harness/process.ts';
 import { addressesOf, POD_PORT, sliceOf, targetsAt, waitForAddress } from './balanced.ts';
+import { create, SECOND_CONTROLLER, SECOND_PORT_OFFSET, startSecond } from './second-installation.ts';
 
 const [WEB_IP, SECURE_IP] = ['10.244.30.1', '10.244.30.2'];
 const TLS = { tls: [{ hosts: ['shop.test'], secretName: 'ingress-shop' }] };
@@ -19,7 +23,11 @@ const ingress = (name: string, rule: string, annotations: Record<string, string>
   ingressManifest(name, [rule], { namespace: 'default', annotations, spec });
 
 function serviceAt(name: string, ip: string): Manifest[] {
-  const service = { kind: 'Service', metadata: { name }, spec: { ports: [{ name: 'http', port: 80 }] } };
+  const service = {
+    kind: 'Service',
+    metadata: { name },
+    spec: { ports: [{ name: 'http', port: 80, targetPort: POD_PORT }] },
+  };
   return [service, sliceOf(service, [ip])];
 }
 
@@ -29,6 +37,22 @@ const usersSecret = (password: string): Manifest =>
     { auth: `alice:{SHA}${createHash('sha1').update(password).digest('base64')}` },
     'default',
   );
+
+const FORWARDED = ['x-forwarded-port', 'x-forwarded-scheme', 'x-scheme'];
+
+function waitForEvent(name: string, reason: string): Promise<{ readonly message: string }> {
+  return waitFor(`the Event ${reason} of ${name}`, async () =>
+    (await sharedKubernetes().server.list('Event')).find(
+      (it) => it.involvedObject.name === name && it.reason === reason,
+    ),
+  );
+}
+
+const externalService = (name: string): Manifest => ({
+  kind: 'Service',
+  metadata: { name },
+  spec: { type: 'ExternalName', externalName: WEB_IP, ports: [{ port: 80, targetPort: POD_PORT }] },
+});
 
 describe('Ingress', () => {
   const resources = new AsyncDisposableStack();
@@ -42,7 +66,11 @@ describe('Ingress', () => {
     const { server } = sharedKubernetes();
     authority = await TestAuthority.create();
     const [shop, vault] = [await authority.issue('shop.test'), await authority.issue('vault.test')];
-    const web = resources.use(createServer(({ url }, response) => response.end(`web ${url}`)));
+    const web = resources.use(
+      createServer(({ url, headers }, response) =>
+        response.end(url === '/forwarded' ? FORWARDED.map((name) => headers[name]).join(' ') : `web ${url}`),
+      ),
+    );
     const secure = resources.use(
       createSecureServer({ cert: vault.certPem, key: vault.keyPem }, (_, response) => response.end('vault')),
     );
@@ -104,10 +132,68 @@ describe('Ingress', () => {
 
   it('closes the paths of an Ingress with a snippet, and reports why', async () => {
     await waitForResponse('https://shop.test/internal/x', '503');
-    const event = await waitFor('the warning', async () =>
-      (await sharedKubernetes().server.list('Event')).find(({ involvedObject }) => involvedObject.name === 'snippet'),
-    );
-    expect(event).toMatchObject({ reason: 'NotServed', message: expect.stringContaining('configuration-snippet') });
+    expect((await waitForEvent('snippet', 'NotServed')).message).toContain('configuration-snippet');
     expect(await addressesOf(refused)).toEqual([]);
+  });
+
+  it('sends the port and the scheme to backends, whatever the client claims', async () => {
+    await create(ingress('plain', 'plain.test / Prefix ingress-web'));
+    const forged = Object.fromEntries(FORWARDED.map((name) => [name, 'forged']));
+    for (const headers of [{}, forged, { ...forged, connection: FORWARDED.join(', ') }]) {
+      await waitForResponse('https://shop.test/forwarded', '443 https https', headers);
+      await waitForResponse('http://plain.test/forwarded', '80 http http', headers);
+    }
+  });
+
+  it('serves aliases, redirects from www and to app-root, and accepts a target port', async () => {
+    const annotations = { 'server-alias': 'alias.test', 'from-to-www-redirect': 'true', 'app-root': '/ui' };
+    const defaultBackend = { service: { name: 'ingress-web', port: { number: POD_PORT } } };
+    await create(ingress('names', 'names.test /a Prefix ingress-web', annotations, { defaultBackend }));
+    await waitForResponse('http://alias.test/a', 'web /a');
+    await waitForResponse('http://alias.test/target-port', 'web /target-port');
+    await waitForResponse('http://www.names.test/a?b', '308 http://names.test/a?b');
+    await waitForResponse('http://names.test/?b', '302 http://names.test/ui');
+  });
+
+  it('refuses an ExternalName by default, and names the setting', async () => {
+    await create(externalService('ingress-refused'), ingress('external', 'external.test / Prefix ingress-refused'));
+    await waitForResponse('http://external.test/', '503');
+    expect((await waitForEvent('external', 'NotServed')).message).toContain('kubernetesExternalNames');
+  });
+
+  it('serves an ExternalName under its own names, self-signed until the Secret exists, and after a key rotation', async () => {
+    const { node, keyFile } = await startSecond({
+      kubernetesExternalNames: true,
+      kubernetesAnnotationPrefix: 'lb.test',
+    });
+    const annotations = { 'lb.test/addresses': '10.245.0.7', 'flotilla.dev/address-range': 'missing' };
+    const spec = { ingressClassName: 'second', tls: [{ hosts: ['second.test'], secretName: 'ingress-second' }] };
+    await create(
+      { kind: 'IngressClass', metadata: { name: 'second', annotations }, spec: { controller: SECOND_CONTROLLER } },
+      externalService('ingress-external'),
+      ingress('second', 'second.test / Prefix ingress-external', {}, spec),
+    );
+    const waitForCertificate = (name: string) =>
+      waitFor(`a response with the certificate ${name}`, async () => {
+        const target = { host: '10.245.0.7', port: 443 + SECOND_PORT_OFFSET, headers: { host: 'second.test' } };
+        const [response] = await once(getHttps({ ...target, agent: false, rejectUnauthorized: false }), 'response');
+        const { subject } = (response.socket as TLSSocket).getPeerCertificate();
+        expect([subject.CN, await text(response)]).toEqual([name, 'web /']);
+        return true;
+      });
+    await waitForCertificate('Flotilla default certificate');
+    expect((await waitForEvent('second', 'SelfSignedCertificate')).message).toContain('lb.test/default-certificate');
+    const { certPem, keyPem } = await authority.issue('second.test');
+    await create(secretManifest('ingress-second', { 'tls.crt': certPem, 'tls.key': keyPem }, 'default'));
+    await waitForCertificate('second.test');
+
+    const oldKey = readFileSync(keyFile, 'utf8').trim();
+    expect(await flotilla(['rotate', 'key', '--server', node.api])).toMatchObject({ code: 0 });
+    expect(readFileSync(keyFile, 'utf8')).not.toContain(oldKey);
+    // Without access to the API server, the node cannot replace the stored key by reading the Secret again.
+    await node.process.end('SIGKILL');
+    await sharedKubernetes().server.delete({ kind: 'ClusterRoleBinding', metadata: { name: 'second' } });
+    node.process.start();
+    await waitForCertificate('second.test');
   });
 });

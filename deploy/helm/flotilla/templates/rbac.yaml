@@ -12,7 +12,7 @@ metadata:
   labels: {{- include "flotilla.labels" . | nindent 4 }}
 rules:
   - apiGroups: ['']
-    resources: [services, nodes, namespaces, secrets]
+    resources: [services, nodes, namespaces, secrets, configmaps]
     verbs: [list, watch]
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
@@ -21,7 +21,7 @@ rules:
     resources: [ingresses, ingressclasses]
     verbs: [list, watch]
   - apiGroups: [gateway.networking.k8s.io]
-    resources: [gatewayclasses, gateways, httproutes, grpcroutes, tlsroutes, referencegrants]
+    resources: [gatewayclasses, gateways, httproutes, grpcroutes, tlsroutes, referencegrants, backendtlspolicies]
     verbs: [list, watch]
   - apiGroups: ['']
     resources: [services/status]
@@ -30,7 +30,8 @@ rules:
     resources: [ingresses/status]
     verbs: [patch]
   - apiGroups: [gateway.networking.k8s.io]
-    resources: [gatewayclasses/status, gateways/status, httproutes/status, grpcroutes/status, tlsroutes/status]
+    resources:
+      [gatewayclasses/status, gateways/status, httproutes/status, grpcroutes/status, tlsroutes/status, backendtlspolicies/status]
     verbs: [patch]
   - apiGroups: ['']
     resources: [events]

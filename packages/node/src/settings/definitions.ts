@@ -98,6 +98,13 @@ export const SETTINGS = {
     value: 'NAME',
     help: 'Where traffic for Kubernetes goes: pods, or node-ports if this machine cannot reach pod addresses. The default is pods.',
   },
+  kubernetesExternalNames: {
+    help: 'Allows Services of type ExternalName as backends. Anyone who may create one can then publish any server that the nodes reach.',
+  },
+  kubernetesAnnotationPrefix: {
+    value: 'NAME',
+    help: "The domain before the slash in Flotilla's own annotations. The default is flotilla.dev.",
+  },
   dockerSocket: {
     value: 'PATH',
     help: 'The socket of the Docker engine whose labelled containers this node reports, such as /var/run/docker.sock. By default, there is none.',

@@ -43,6 +43,7 @@ import { readTokens } from './tokens.ts';
 import type { NodeSettings, PeerSetting } from './types.ts';
 
 const ID = /^[a-z0-9]([a-z0-9-]{0,62})$/;
+const ANNOTATION_PREFIX = /^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$/;
 const CONTROLLER_NAME = /^[a-z0-9][a-z0-9.-]*\/[A-Za-z0-9][\w.-]{0,62}$/;
 const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'];
 /** This directory exists in the data directory of a node that has started before. */
@@ -152,11 +153,16 @@ function readKubernetes(reader: Reader): NodeSettings['kubernetes'] {
   const targets = reader.choice('kubernetesTargets', 'pods', ['pods', 'node-ports']);
   if (!CONTROLLER_NAME.test(controllerName))
     reader.report('kubernetesController', `"${controllerName}" is not DOMAIN/NAME, such as example.com/internal`);
-  if (kubeconfig === null) return isInCluster ? { kubeconfig, controllerName, isDefault, targets } : null;
+  const annotationPrefix = reader.text('kubernetesAnnotationPrefix') ?? 'flotilla.dev';
+  if (!ANNOTATION_PREFIX.test(annotationPrefix))
+    reader.report('kubernetesAnnotationPrefix', `"${annotationPrefix}" is not a domain, such as lb.example.com`);
+  const allowsExternalNames = reader.flag('kubernetesExternalNames');
+  const options = { controllerName, isDefault, targets, allowsExternalNames, annotationPrefix };
+  if (kubeconfig === null) return isInCluster ? { kubeconfig, ...options } : null;
   if (isInCluster) reader.report('kubernetesInCluster', 'cannot be combined with kubeconfig; set only one of them');
   // The file is read again for each connection. This only reports a wrong path early.
   reader.file('kubeconfig');
-  return { kubeconfig: resolve(kubeconfig), controllerName, isDefault, targets };
+  return { kubeconfig: resolve(kubeconfig), ...options };
 }
 
 function snapshotEvery(reader: Reader): number | null {

@@ -6,7 +6,7 @@ import type { IndexedObjects } from './services/endpoints.ts';
 import type { Kind, KubernetesObject } from './translator.ts';
 
 /** Nothing is written to these kinds, so a change of only their `resourceVersion` can be ignored. */
-const READ_ONLY = new Set<Kind>(['EndpointSlice', 'Node', 'Namespace', 'Secret']);
+const READ_ONLY = new Set<Kind>(['EndpointSlice', 'Node', 'Namespace', 'Secret', 'ConfigMap']);
 const SERVICE_LABEL = 'kubernetes.io/service-name';
 
 export const keyOf = (namespace: string | undefined, name: string): string => `${namespace ?? ''}/${name}`;
@@ -18,6 +18,7 @@ const unversioned = (object: KubernetesObject): object => ({
 
 export type Change =
   | { readonly type: 'objects' | 'nodes' | 'error' }
+  | { readonly type: 'denied'; readonly kind: Kind }
   /** `service` is the key of the Service that the slice belongs to. */
   | { readonly type: 'slice'; readonly service: string };
 
@@ -26,6 +27,7 @@ interface Table {
   list: readonly KubernetesObject[] | null;
   /** Undefined until the kind has been listed. */
   api?: string | null;
+  isDenied?: boolean;
   error: string | null;
 }
 
@@ -44,8 +46,12 @@ export class Cache implements IndexedObjects {
 
   /** Why some objects may be stale, or null. */
   get error(): string | null {
-    const kind = KINDS.find((candidate) => this.#table(candidate).error !== null);
+    const kind = this.#tables.keys().find((candidate) => this.#table(candidate).error !== null);
     return kind === undefined ? null : `cannot watch ${kind} objects: ${this.#table(kind).error}`;
+  }
+
+  isDenied(kind: Kind): boolean {
+    return this.#table(kind).isDenied === true;
   }
 
   /** The path of the API version from which the kind was listed. */
@@ -77,8 +83,16 @@ export class Cache implements IndexedObjects {
         const listed = new Map(objects.map((object) => [keyOfObject(object), object]));
         for (const key of table.objects.keys()) if (!listed.has(key)) this.#set(kind, key, undefined);
         for (const [key, object] of listed) this.#set(kind, key, object);
-        if (table.api === api) return;
+        if (table.api === api && !table.isDenied) return;
         table.api = api;
+        table.isDenied = false;
+        this.#onChange({ type: 'objects' });
+      },
+      deny: () => {
+        if (table.isDenied) return;
+        table.api ??= null;
+        table.isDenied = true;
+        this.#onChange({ type: 'denied', kind });
         this.#onChange({ type: 'objects' });
       },
       setError: (message) => {

@@ -4,7 +4,7 @@ import { waitFor } from '@flotilla/shared/testing';
 import type { Update } from '../providers/provider.ts';
 import { type Received, ScriptedServer } from './client/testing/scripted-server.ts';
 import { Controller } from './controller.ts';
-import { COLLECTIONS } from './kinds.ts';
+import { COLLECTIONS, KINDS } from './kinds.ts';
 import { endpointsOf } from './services/endpoints.ts';
 import type { Translator } from './translator.ts';
 
@@ -56,8 +56,7 @@ async function start(services: readonly ReturnType<typeof service>[], intercept?
     warnings,
     counts,
     next: () => waitFor('an update', () => updates[read]).finally(() => read++),
-    watching: () =>
-      waitFor('all watches', () => Object.values(COLLECTIONS).every(({ plural }) => server.isWatched(plural))),
+    watching: () => waitFor('all watches', () => KINDS.every((kind) => server.isWatched(COLLECTIONS[kind].plural))),
     commit: (sequence = updates.length) => controller.applied({ outcome: { rejected: [], addresses: {} }, sequence }),
     writes: (): Received[] => server.requests.filter(({ method }) => method !== 'GET'),
   };

@@ -1,10 +1,13 @@
 /** Connects the watches, the translators and the status writer, and decides when each of them runs. */
 import { setMaxListeners } from 'node:events';
 import type { Outcome, Update } from '../providers/provider.ts';
+import { readWithPrefix, reportWithPrefix } from './annotation-prefix.ts';
 import { Cache, type Change } from './cache.ts';
 import type { ApiClient } from './client/api-client.ts';
 import { Reflector } from './client/reflector.ts';
+import { ConfigMapWatch } from './config-maps.ts';
 import { DesiredState, type Translators } from './desired-state.ts';
+import { deniedMessage } from './gateway/backend-tls.ts';
 import { COLLECTIONS, KINDS } from './kinds.ts';
 import type { ServedHosts } from './served-hosts.ts';
 import { StatusWriter } from './status-writer.ts';
@@ -38,6 +41,9 @@ export class Controller {
   readonly #client: ApiClient;
   readonly #report: (report: Report) => void;
   readonly #cache = new Cache((change) => this.#onChange(change));
+  readonly #configMaps: ConfigMapWatch;
+  readonly #options: TranslatorOptions;
+  readonly #plainPools: Set<string>;
   readonly #desired: DesiredState;
   readonly #writer: StatusWriter;
   readonly #abort = new AbortController();
@@ -56,12 +62,16 @@ export class Controller {
   constructor({ client, code, options, served, report }: ControllerOptions) {
     this.#client = client;
     this.#report = report;
-    this.#desired = new DesiredState(code, this.#cache, options, served);
+    this.#plainPools = new Set(options.plainPools);
+    this.#options = { ...options, plainPools: this.#plainPools };
+    this.#configMaps = new ConfigMapWatch(client, this.#cache, () => this.#onChange({ type: 'objects' }));
+    this.#desired = new DesiredState(code, this.#cache, this.#options, served);
     const warn = (message: string): void => report({ type: 'warning', message });
     this.#writer = new StatusWriter({ client, apiOf: (kind) => this.#cache.apiOf(kind), warn });
     const { signal } = this.#abort;
     setMaxListeners(KINDS.length, signal);
-    for (const kind of KINDS) void new Reflector(client, COLLECTIONS[kind], this.#cache.sink(kind)).run(signal);
+    for (const kind of KINDS)
+      void new Reflector(client, readWithPrefix(COLLECTIONS[kind], options), this.#cache.sink(kind)).run(signal);
   }
 
   applied(applied: Applied): void {
@@ -74,6 +84,7 @@ export class Controller {
 
   close(): void {
     this.#abort.abort();
+    this.#configMaps.close();
     clearTimeout(this.#translateTimer);
     clearTimeout(this.#refreshTimer);
     this.#writer.close();
@@ -82,6 +93,11 @@ export class Controller {
 
   #onChange(change: Change): void {
     if (this.#abort.signal.aborted) return;
+    if (change.type === 'denied') {
+      const consequence = 'Until then, Gateways refuse backends that may need TLS, unless they are already in use.';
+      this.#report({ type: 'warning', message: `${deniedMessage(COLLECTIONS[change.kind].plural)} ${consequence}` });
+      return;
+    }
     if (change.type === 'objects') {
       const delayMs = Math.max(TRANSLATE_DELAY_MS, this.#pausedUntilMs - performance.now());
       this.#translateTimer ??= setTimeout(() => this.#translate(), delayMs);
@@ -94,10 +110,11 @@ export class Controller {
 
   #translate(): void {
     this.#translateTimer = undefined;
-    if (!this.#cache.isComplete) return;
+    if (!this.#cache.isComplete || !this.#configMaps.reconcile()) return;
     const startedMs = performance.now();
     const update = this.#desired.translate();
     this.#send(update);
+    this.#recordPlainPools(update);
     if (update !== null) this.#translatedSequence = this.#sequence;
     // A complete update clears the error in the reconciler.
     if (update?.type === 'complete') this.#error = null;
@@ -105,6 +122,14 @@ export class Controller {
     this.#writeStatuses();
     this.#sendError();
     this.#pausedUntilMs = performance.now() + PAUSE_FACTOR * (performance.now() - startedMs);
+  }
+
+  #recordPlainPools(update: Update | null): void {
+    if (update === null || update.type === 'error') return;
+    if (update.type === 'complete') this.#plainPools.clear();
+    else for (const { kind, name } of update.removed) if (kind === 'pool') this.#plainPools.delete(name);
+    for (const { kind, name, value } of update.resources)
+      if (kind === 'pool' && !value.upstream?.tls) this.#plainPools.add(name);
   }
 
   #refresh(): void {
@@ -120,7 +145,7 @@ export class Controller {
     this.#areStatusesDue = false;
     // The API server stores whole seconds.
     const now = new Date().toISOString().replace(/\.\d+/, '');
-    this.#writer.set(this.#desired.updates(this.#applied.outcome, now), now);
+    this.#writer.set(reportWithPrefix(this.#desired.updates(this.#applied.outcome, now), this.#options), now);
   }
 
   #sendError(): void {

@@ -45,6 +45,15 @@ function trimSecret(secret: Received): Received {
   return { ...trim(secret), data: Object.fromEntries(data) };
 }
 
+/** Annotations are dropped too, because some tools keep large records in them. */
+function trimConfigMap({ metadata, data }: Received): Received {
+  const { name, namespace = '', uid, resourceVersion, creationTimestamp } = metadata;
+  return {
+    metadata: { name, namespace, uid, resourceVersion, creationTimestamp },
+    data: { 'ca.crt': data?.['ca.crt'] ?? '' },
+  };
+}
+
 /** Without its images and heartbeat times, a Node rarely changes. */
 function trimNode(node: Received): Received {
   const conditions = (node.status?.conditions ?? []).map(({ type, status }) => ({ type, status }));
@@ -67,6 +76,7 @@ export const COLLECTIONS: Readonly<Record<Kind, Collection>> = {
     fieldSelector: IGNORED_SECRET_TYPES.map((type) => `type!=${type}`).join(','),
     trim: trimSecret,
   },
+  ConfigMap: { apis: CORE, plural: 'configmaps', mayBeDenied: true, trim: trimConfigMap },
   Ingress: { apis: NETWORKING, plural: 'ingresses', trim },
   IngressClass: { apis: NETWORKING, plural: 'ingressclasses', trim },
   GatewayClass: gatewayApi('gatewayclasses'),
@@ -75,6 +85,8 @@ export const COLLECTIONS: Readonly<Record<Kind, Collection>> = {
   GRPCRoute: gatewayApi('grpcroutes'),
   TLSRoute: gatewayApi('tlsroutes', 'v1alpha3', 'v1alpha2'),
   ReferenceGrant: gatewayApi('referencegrants', 'v1beta1'),
+  BackendTLSPolicy: { ...gatewayApi('backendtlspolicies', 'v1alpha3'), mayBeDenied: true },
 };
 
-export const KINDS = Object.keys(COLLECTIONS) as Kind[];
+/** The kinds that are always watched. `config-maps.ts` watches ConfigMaps on demand. */
+export const KINDS = (Object.keys(COLLECTIONS) as Kind[]).filter((kind) => kind !== 'ConfigMap');

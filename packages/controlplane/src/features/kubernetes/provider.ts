@@ -26,7 +26,9 @@ export class KubernetesProvider implements Provider {
     const served = new Set(
       Array.from(this.#state().providedRoutes.entries(), ([, row]) => servedKeyOf(row, row.owner.object)),
     );
-    const worker = new Worker(THREAD, { name: 'kubernetes', workerData: { ...this.#settings, served } });
+    const plainPools = new Set<string>();
+    for (const [name, { upstream }] of this.#state().pools.entries()) if (upstream.tls === null) plainPools.add(name);
+    const worker = new Worker(THREAD, { name: 'kubernetes', workerData: { ...this.#settings, served, plainPools } });
     // An error while the thread is being terminated must not crash the control thread.
     worker.on('error', () => undefined);
     const current = { worker, sequence: 0 };

@@ -10,7 +10,10 @@ import { TRANSLATORS } from './translators.ts';
 
 if (parentPort === null) throw new Error('thread.ts is started by the Kubernetes provider, as a worker thread');
 const port = parentPort;
-const { kubeconfig, served, ...options } = workerData as KubernetesSettings & { readonly served: ServedHosts };
+const { kubeconfig, served, ...options } = workerData as KubernetesSettings & {
+  readonly served: ServedHosts;
+  readonly plainPools: ReadonlySet<string>;
+};
 // A thread inherits the raised priority of the control thread.
 setThreadNiceness(NICENESS.longWork);
 

@@ -9,6 +9,7 @@ export type Kind =
   | 'Node'
   | 'Namespace'
   | 'Secret'
+  | 'ConfigMap'
   | 'Ingress'
   | 'IngressClass'
   | 'GatewayClass'
@@ -16,7 +17,8 @@ export type Kind =
   | 'HTTPRoute'
   | 'GRPCRoute'
   | 'TLSRoute'
-  | 'ReferenceGrant';
+  | 'ReferenceGrant'
+  | 'BackendTLSPolicy';
 
 export interface KubernetesObject {
   readonly metadata: {
@@ -38,6 +40,8 @@ export interface Objects {
   list<T extends KubernetesObject>(kind: Kind): readonly T[];
   /** `namespace` is undefined for kinds that have none. */
   get<T extends KubernetesObject>(kind: Kind, namespace: string | undefined, name: string): T | undefined;
+  /** Whether the permission to list a kind is missing, so that there may be unknown objects. */
+  isDenied?(kind: Kind): boolean;
 }
 
 /** Gives a pool the endpoints of a Service port. They are updated without running the translators again. */
@@ -49,6 +53,8 @@ export interface EndpointSource {
   readonly portName: string;
   /** By default, the `targets` of the options. */
   readonly targets?: 'pods' | 'node-ports';
+  /** HOST:PORT of the only endpoint, for a Service of type ExternalName. */
+  readonly externalAddress?: string;
 }
 
 /** What an object should have. It is written only if it differs. */
@@ -76,6 +82,12 @@ export interface TranslatorOptions {
   /** Whether Services without a `loadBalancerClass` are served too. */
   readonly isDefault: boolean;
   readonly targets: 'pods' | 'node-ports';
+  /** Whether Services of type ExternalName can be backends. */
+  readonly allowsExternalNames?: boolean;
+  /** Replaces `flotilla.dev` in the names of annotations. Translators ignore it: see `annotation-prefix.ts`. */
+  readonly annotationPrefix?: string;
+  /** The names of the pools that are in use without TLS. They stay in use if BackendTLSPolicies may not be listed. */
+  readonly plainPools?: ReadonlySet<string>;
 }
 
 /** An invalid object must affect only its own resources and status. */

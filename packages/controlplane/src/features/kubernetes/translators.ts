@@ -7,5 +7,8 @@ import { translateServices } from './services/index.ts';
 
 export const TRANSLATORS: Translators = {
   translators: { Services: translateServices, Gateways: translateGateways, Ingresses: translateIngresses },
-  endpointsOf,
+  endpointsOf: (source, ...rest) =>
+    source.externalAddress === undefined
+      ? endpointsOf(source, ...rest)
+      : [{ address: source.externalAddress, state: 'ready' }],
 };

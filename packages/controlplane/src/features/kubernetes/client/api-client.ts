@@ -46,6 +46,7 @@ interface Request {
   /** That of a PATCH is a JSON Patch. */
   readonly body?: unknown;
   readonly timeoutMs?: number;
+  readonly signal?: AbortSignal;
 }
 
 interface Connection {
@@ -74,9 +75,9 @@ export class ApiClient {
   }
 
   /** Yields the complete lines of a response as they arrive. */
-  async *lines(path: string, timeoutMs: number): AsyncGenerator<string> {
+  async *lines(path: string, timeoutMs: number, signal: AbortSignal): AsyncGenerator<string> {
     let rest = '';
-    for await (const chunk of this.#receive({ method: 'GET', path, timeoutMs })) {
+    for await (const chunk of this.#receive({ method: 'GET', path, timeoutMs, signal })) {
       const lines = chunk.split('\n');
       lines[0] = rest + lines[0];
       rest = lines.pop() ?? '';
@@ -89,9 +90,10 @@ export class ApiClient {
     for (const session of this.#sessions) session.destroy();
   }
 
-  async *#receive({ method, path, body, timeoutMs = this.timing.requestMs }: Request): AsyncGenerator<string> {
+  async *#receive({ method, path, body, timeoutMs = this.timing.requestMs, signal }: Request): AsyncGenerator<string> {
     const { session, credentials } = await this.#connection();
     const token = await credentials.token();
+    signal?.throwIfAborted();
     const stream = session.request({
       ':method': method,
       ':path': credentials.server.pathname.replace(/\/$/, '') + path,
@@ -105,6 +107,8 @@ export class ApiClient {
       // A proxy in front of a dead server still responds to PINGs. A new connection may reach another server.
       session.close();
     }, timeoutMs);
+    const cancel = (): void => void stream.destroy(new Error('the request was canceled'));
+    signal?.addEventListener('abort', cancel);
     try {
       if (body !== undefined) stream.end(JSON.stringify(body));
       const headers = await new Promise<IncomingHttpHeaders>((resolve, reject) => {
@@ -125,6 +129,7 @@ export class ApiClient {
       throw new ApiError(status, message);
     } finally {
       clearTimeout(timer);
+      signal?.removeEventListener('abort', cancel);
       stream.destroy();
     }
   }

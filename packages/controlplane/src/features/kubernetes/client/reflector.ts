@@ -5,6 +5,7 @@ import type { KubernetesObject } from '../translator.ts';
 import { type ApiClient, ApiError, hasStatus } from './api-client.ts';
 
 const PAGE_SIZE = '500';
+const FORBIDDEN = 403;
 const NOT_FOUND = 404;
 const GONE = 410;
 
@@ -14,6 +15,8 @@ export interface Collection {
   readonly plural: string;
   /** Whether the kind comes from a CustomResourceDefinition, which may not be installed. */
   readonly isOptional?: boolean;
+  /** Whether roles that were written for an earlier release lack the kind. That must not stop the others. */
+  readonly mayBeDenied?: boolean;
   readonly fieldSelector?: string;
   /** Removes what need not stay in memory. */
   readonly trim: (object: KubernetesObject) => KubernetesObject;
@@ -22,6 +25,8 @@ export interface Collection {
 export interface Sink {
   /** Replaces all objects. `api` is the path that serves them, or null if the kind is not installed. */
   replace(objects: readonly KubernetesObject[], api: string | null): void;
+  /** Reports that a kind with `mayBeDenied` may not be listed. The objects stay until the next `replace`. */
+  deny(): void;
   put(object: KubernetesObject): void;
   remove(object: KubernetesObject): void;
   /** Reports why the objects may be stale, or null if they are current. */
@@ -57,18 +62,25 @@ export class Reflector {
   }
 
   /**
-   * Runs until `signal` is aborted and the client is closed. Every error leads to a new list: after etcd was restored
+   * Runs until `signal` is aborted. Every error leads to a new list: after etcd was restored
    * from a backup, a watch from the previous version would miss changes without failing.
    */
   async run(signal: AbortSignal): Promise<void> {
     const { retryMinMs, retryMaxMs } = this.#client.timing;
     while (!signal.aborted) {
+      let isListed = false;
       try {
         const position = await this.#synchronize();
+        isListed = true;
         if (position !== null) await this.#watch(position, signal);
       } catch (error) {
-        // An expired version is routine, unless it keeps happening.
-        if (!hasStatus(error, GONE) || this.#failures > 0) this.#sink.setError(errorText(error));
+        if (this.#collection.mayBeDenied && !isListed && hasStatus(error, FORBIDDEN)) {
+          this.#sink.deny();
+          this.#sink.setError(null);
+        } else if (!hasStatus(error, GONE) || this.#failures > 0) {
+          // An expired version is routine, unless it keeps happening.
+          this.#sink.setError(errorText(error));
+        }
         this.#failures++;
       }
       const waitMs = this.#isAbsent ? retryMaxMs : Math.min(retryMaxMs, retryMinMs * 2 ** (this.#failures - 1));
@@ -103,10 +115,24 @@ export class Reflector {
           next = metadata.continue;
         }
       } catch (error) {
-        if (!isOptional || !hasStatus(error, NOT_FOUND)) throw error;
+        if (!isOptional || !(await this.#meansAbsent(error, api))) throw error;
       }
     }
     return null;
+  }
+
+  /** The server checks permissions before it looks for the kind, but discovery needs no permission. */
+  async #meansAbsent(error: unknown, api: string): Promise<boolean> {
+    const { mayBeDenied, plural } = this.#collection;
+    if (!mayBeDenied || !hasStatus(error, FORBIDDEN)) return hasStatus(error, NOT_FOUND);
+    try {
+      const body = await this.#client.send({ method: 'GET', path: api });
+      const { resources } = JSON.parse(body) as { readonly resources?: readonly { readonly name: string }[] };
+      return resources?.every(({ name }) => name !== plural) ?? false;
+    } catch (discoveryError) {
+      if (hasStatus(discoveryError, NOT_FOUND)) return true;
+      throw discoveryError;
+    }
   }
 
   async #watch({ api, resourceVersion }: Omit<Listing, 'objects'>, signal: AbortSignal): Promise<void> {
@@ -116,7 +142,7 @@ export class Reflector {
       const query = { watch: 'true', allowWatchBookmarks: 'true', resourceVersion, timeoutSeconds: String(seconds) };
       // Limits the rate of requests if the server ends each watch at once.
       const minimum = delay(retryMinMs, null, { ref: false });
-      for await (const line of this.#client.lines(this.#path(api, query), seconds * 1_000 + requestMs)) {
+      for await (const line of this.#client.lines(this.#path(api, query), seconds * 1_000 + requestMs, signal)) {
         const event = JSON.parse(line) as WatchEvent;
         if (event.type === 'ERROR') throw new ApiError(event.object.code, event.object.message ?? 'the watch failed');
         this.#failures = 0;

@@ -2,16 +2,23 @@
 import type { Resource } from '../../providers/state/resources.ts';
 import type { Translator } from '../translator.ts';
 import { type Parent, parentsOf } from './attachment.ts';
+import { deniedMessage } from './backend-tls.ts';
 import { claimHosts } from './claims.ts';
 import { classUpdate, gatewayUpdate, type StatusContext } from './gateway-status.ts';
 import { type CheckedGateway, checkGateways } from './gateways.ts';
 import { ANY_HOST } from './hosts.ts';
 import { isHttp, type Listener, listenerResources } from './listeners.ts';
+import { policyUpdates } from './policy-status.ts';
 import { References } from './references.ts';
 import { type Attachment, routeUpdate } from './route-status.ts';
 import { closingResource, poolsOf, routeResources } from './routes.ts';
 import { type Rules, translateRules } from './rules.ts';
-import { type GatewayClass, keyOf, type Route, ROUTE_KINDS } from './types.ts';
+import { type GatewayClass, keyOf, namespaceOf, type Route, ROUTE_KINDS } from './types.ts';
+
+const POLICIES_DENIED = {
+  reason: 'PermissionMissing',
+  message: `${deniedMessage('backendtlspolicies')} Until then, new backends are refused, and new policies have no effect.`,
+};
 
 export const translateGateways: Translator = (objects, options) => {
   const { controllerName } = options;
@@ -23,7 +30,9 @@ export const translateGateways: Translator = (objects, options) => {
     routes.flatMap(({ kind, route }) => parentsOf(kind, route, gateways, objects)).sort(byAge),
     ({ gateway }) => gateway,
   );
-  const rulesOf = ({ kind, route }: Parent): Rules => translateRules(kind, route, references);
+  const rulesOf = ({ kind, route, gateway }: Parent, passesThrough: boolean): Rules =>
+    translateRules(route, { kind, namespace: namespaceOf(route), gateway: gateway.object, passesThrough }, references);
+  const warnings = objects.isDenied?.('BackendTLSPolicy') ? [POLICIES_DENIED] : [];
   const served = [...gateways.values()].map((gateway) =>
     serveGateway(gateway, parents.get(gateway) ?? [], rulesOf, controllerName),
   );
@@ -44,8 +53,12 @@ export const translateGateways: Translator = (objects, options) => {
       );
       return [
         ...classes.map((object) => classUpdate(object, now)),
-        ...served.map(({ gateway, attachments }) => gatewayUpdate(gateway, routeCounter(attachments), context)),
+        ...served.map(({ gateway, attachments }) => ({
+          ...gatewayUpdate(gateway, routeCounter(attachments), context),
+          warnings,
+        })),
         ...routes.flatMap((it) => routeUpdate(it, byRoute.get(it.route) ?? [], controllerName, context)),
+        ...policyUpdates(references.policies, { ...context, objects, controllerName, users: references.users }),
       ];
     },
   };
@@ -60,16 +73,26 @@ function byAge({ route: a }: Parent, { route: b }: Parent): number {
 function serveGateway(
   gateway: CheckedGateway,
   parents: readonly Parent[],
-  rulesOf: (parent: Parent) => Rules,
+  rulesOf: (parent: Parent, passesThrough: boolean) => Rules,
   controllerName: string,
 ): { gateway: CheckedGateway; attachments: Attachment[]; resources: Resource[] } {
   const { object, addresses, listeners } = gateway;
   const { refused, closed } = claimHosts(gateway, parents, controllerName);
   const attachments = parents.map((parent) => {
-    const rules = rulesOf(parent);
+    // A TLSRoute can be on listeners of both modes. Its status then describes the one that terminates TLS.
+    const terminates =
+      parent.kind !== 'TLSRoute' || parent.bindings.some(({ listener }) => listener.protocol !== 'tls');
+    const rules = rulesOf(parent, !terminates);
+    const rulesOn = ({ protocol }: Listener): Rules =>
+      terminates && protocol === 'tls' ? rulesOf(parent, true) : rules;
     const granted = parent.bindings.filter((binding) => !refused.has(binding));
     const usable = granted.filter(({ listener }) => listener.isUsable);
-    return { parent, rules, granted, resources: usable.flatMap((binding) => routeResources(parent, binding, rules)) };
+    return {
+      parent,
+      rules,
+      granted,
+      resources: usable.flatMap((binding) => routeResources(parent, binding, rulesOn(binding.listener))),
+    };
   });
   if (gateway.notAccepted !== null) return { gateway, attachments, resources: [...addresses] };
 

@@ -121,7 +121,14 @@ export function listenerResources(gateway: Gateway, listeners: readonly Listener
       certificates: [...new Set(certificates.map((certificate) => certificate.name))],
       ...(merged.length > 1 && { certificateByName: certificateByName(merged) }),
     };
-    const value = { port: spec.port, protocol, addresses, ...(certificates.length > 0 && { tls }) };
+    const filters = [{ type: 'headers' as const, request: { set: { 'X-Forwarded-Port': String(spec.port) } } }];
+    const value = {
+      port: spec.port,
+      protocol,
+      addresses,
+      ...(certificates.length > 0 && { tls }),
+      ...(isHttp(protocol) && { filters }),
+    };
     return [...certificates, { kind: 'listener', name, object: `Gateway ${keyOf(gateway)}`, value }];
   });
 }

@@ -1,12 +1,16 @@
 /** Resolves references to Services and Secrets, checks ReferenceGrants, and collects the pools that are used. */
 import { resourceName } from '../../providers/names.ts';
 import type { Resource } from '../../providers/state/resources.ts';
-import { servicePool, type ServicePool } from '../services/backend.ts';
+import { portOf, type PoolRequest, servicePool, type ServicePool } from '../services/backend.ts';
+import type { Service } from '../services/types.ts';
 import type { EndpointSource, Objects, TranslatorOptions } from '../translator.ts';
+import { BackendTlsPolicies, type CheckedPolicy, deniedMessage } from './backend-tls.ts';
 import { tlsSecret, type TlsSecret } from './tls-secret.ts';
 import {
   type BackendReference,
+  type Gateway,
   GROUP,
+  keyOf,
   namespaceOf,
   type Problem,
   type Reference,
@@ -19,40 +23,45 @@ export type Certificate = Extract<TlsSecret, { readonly ok: true }>;
 /** A pool without backends. Routes of TLS listeners use it to close connections. */
 export const EMPTY_POOL = resourceName('gateway', 'no-backends');
 
+/** A route on one Gateway. */
+export interface BackendUser {
+  readonly kind: RouteKind;
+  readonly namespace: string;
+  readonly gateway: Gateway;
+  /** Whether the client's own TLS connection is forwarded, to which no BackendTLSPolicy applies. */
+  readonly passesThrough: boolean;
+}
+
+type UsedPool = Extract<ServicePool, { readonly ok: true }> & { readonly policy: CheckedPolicy | undefined };
+
 export class References {
+  readonly policies: BackendTlsPolicies;
+  /** The Gateways for which each Service has been resolved, by its `namespace/name`. */
+  readonly users = new Map<string, Set<Gateway>>();
   readonly #objects: Objects;
   readonly #options: TranslatorOptions;
   readonly #grants: ReadonlyMap<string, readonly ReferenceGrant[]>;
-  readonly #byPort = new Map<string, ServicePool>();
-  readonly #byName = new Map<string, Extract<ServicePool, { readonly ok: true }>>();
+  readonly #byPort = new Map<string, string | Problem>();
+  readonly #byName = new Map<string, UsedPool>();
 
   constructor(objects: Objects, options: TranslatorOptions) {
     this.#objects = objects;
     this.#options = options;
+    this.policies = new BackendTlsPolicies(objects);
     this.#grants = Map.groupBy(objects.list<ReferenceGrant>('ReferenceGrant'), namespaceOf);
   }
 
   /** Returns the name of the pool. */
-  backend(kind: RouteKind, from: string, reference: BackendReference): string | Problem {
-    const { namespace = from, name, port = 0 } = reference;
+  backend(user: BackendUser, reference: BackendReference): string | Problem {
+    const { namespace = user.namespace, name, port = 0 } = reference;
     if (!isCoreKind(reference, 'Service'))
       return { reason: 'InvalidKind', message: `The backend ${name} must be a Service.` };
-    const refusal = this.#refusal({ kind, namespace: from }, { kind: 'Service', namespace, name });
+    const refusal = this.#refusal(user, { kind: 'Service', namespace, name });
     if (refusal !== null) return refusal;
-    const key = `${kind} ${namespace}/${name}:${port}`;
-    let result = this.#byPort.get(key);
-    if (result === undefined) {
-      result = servicePool(this.#objects, this.#options, {
-        namespace,
-        service: name,
-        port,
-        variant: kind,
-        settings: kind === 'GRPCRoute' ? { upstream: { protocol: 'h2c' } } : {},
-      });
-      this.#byPort.set(key, result);
-      if (result.ok) this.#byName.set(result.pool.name, result);
-    }
-    return result.ok ? result.pool.name : { reason: 'BackendNotFound', message: result.message };
+    this.users.getOrInsertComputed(`${namespace}/${name}`, () => new Set()).add(user.gateway);
+    return this.#byPort.getOrInsertComputed(`${user.kind} ${user.passesThrough} ${namespace}/${name}:${port}`, () =>
+      this.#pool(user, { namespace, service: name, port }),
+    );
   }
 
   certificate(from: string, reference: Reference): Certificate | Problem {
@@ -68,10 +77,43 @@ export class References {
   /** Returns the resources for names that `backend` has returned, and for `EMPTY_POOL`. */
   pools(names: ReadonlySet<string>): { resources: Resource[]; endpointSources: EndpointSource[] } {
     const used = [...names].flatMap((name) => this.#byName.get(name) ?? []);
-    const resources = used.map(({ pool }) => pool);
+    const resources = [...new Set(used.flatMap(({ policy, pool }) => [...(policy?.resources ?? []), pool]))];
     if (names.has(EMPTY_POOL))
       resources.push({ kind: 'pool', name: EMPTY_POOL, object: 'Gateways', value: { health: { protocol: 'none' } } });
     return { resources, endpointSources: used.map(({ endpointSource }) => endpointSource) };
+  }
+
+  /** A backend that a policy covers, or might cover, is never reached in plain text. */
+  #pool({ kind, passesThrough }: BackendUser, request: PoolRequest): string | Problem {
+    const key = `${request.namespace}/${request.service}`;
+    const service = this.#objects.get<Service>('Service', request.namespace, request.service);
+    const port = service && portOf(service, request);
+    const policy = passesThrough ? undefined : this.policies.ofPort(key, port?.name);
+    const usesHttp2 = kind === 'GRPCRoute' || (kind === 'HTTPRoute' && port?.appProtocol === 'kubernetes.io/h2c');
+    const plain: PoolRequest['settings'] = kind === 'GRPCRoute' ? { upstream: { protocol: 'h2c' } } : {};
+    const result = servicePool(this.#objects, this.#options, {
+      ...request,
+      variant: policy === undefined ? kind : `${kind}-tls`,
+      settings: policy === undefined ? plain : { upstream: { protocol: usesHttp2 ? 'h2' : 'http1', tls: policy.tls } },
+    });
+    if (!result.ok) return { reason: 'BackendNotFound', message: result.message };
+
+    const refuse = (why: string): Problem => ({ reason: 'UnsupportedProtocol', message: `Service ${key} ${why}` });
+    if (policy !== undefined) {
+      const problem = policy.notAccepted ?? policy.unresolved;
+      // The details are left out, because the route can be in another namespace.
+      if (problem !== null) return refuse(`has the invalid BackendTLSPolicy ${keyOf(policy.object)}. See its status.`);
+    } else if (!passesThrough) {
+      const misdirected = this.policies.misdirected(key, service?.spec?.ports?.map(({ name }) => name) ?? []);
+      if (misdirected !== undefined)
+        return refuse(
+          `lacks the port that BackendTLSPolicy ${keyOf(misdirected.object)} names. Correct its sectionName.`,
+        );
+      if (this.#objects.isDenied?.('BackendTLSPolicy') && !this.#options.plainPools?.has(result.pool.name))
+        return refuse(`may need TLS, but ${deniedMessage('backendtlspolicies')}`);
+    }
+    this.#byName.set(result.pool.name, { ...result, policy });
+    return result.pool.name;
   }
 
   /** Callers check this before they look the object up, so that a status does not reveal whether it exists. */

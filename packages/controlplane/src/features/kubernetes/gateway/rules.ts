@@ -4,12 +4,11 @@ import { validateConfig } from '@flotilla/shared/schema';
 import type { RouteInput } from '../../providers/state/resources.ts';
 import { filtersOf, rewriteOf, timeoutsOf, translateFilters, withRedirect } from './filters.ts';
 import { grpcMatch, httpMatch, type Match } from './matches.ts';
-import { EMPTY_POOL, type References } from './references.ts';
+import { type BackendUser, EMPTY_POOL, type References } from './references.ts';
 import {
   type BackendReference,
   type GrpcMatch,
   type HttpMatch,
-  namespaceOf,
   type Problem,
   type Redirect,
   type Route,
@@ -54,10 +53,11 @@ const DEFAULT_RULES: readonly Rule[] = [{}];
 /** Compiling expressions and validating is too slow to repeat for all routes after each change. */
 const checkedRules = new WeakMap<Rule, CheckedRule>();
 
-export function translateRules(kind: RouteKind, route: Route, references: References): Rules {
+export function translateRules(route: Route, user: BackendUser, references: References): Rules {
+  const { kind } = user;
   const problems: Problem[] = [];
   const poolOf = (backend: BackendReference): string | null => {
-    const result = references.backend(kind, namespaceOf(route), backend);
+    const result = references.backend(user, backend);
     if (typeof result === 'string') return result;
     problems.push(result);
     return null;

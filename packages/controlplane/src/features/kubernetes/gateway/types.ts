@@ -177,5 +177,32 @@ export interface ReferenceGrant extends KubernetesObject {
   };
 }
 
+export interface PolicyTarget extends Reference {
+  /** The name of a port. */
+  readonly sectionName?: string;
+}
+
+export interface AncestorStatus extends Omit<ParentStatus, 'parentRef'> {
+  readonly ancestorRef: ParentReference;
+}
+
+export interface BackendTlsPolicy extends KubernetesObject {
+  readonly spec: {
+    readonly targetRefs: readonly PolicyTarget[];
+    readonly validation: {
+      readonly hostname: string;
+      readonly caCertificateRefs?: readonly Reference[];
+      readonly wellKnownCACertificates?: string;
+      readonly subjectAltNames?: readonly {
+        readonly type: string;
+        readonly hostname?: string;
+        readonly uri?: string;
+      }[];
+    };
+    readonly options?: Readonly<Record<string, string>>;
+  };
+  readonly status?: { readonly ancestors?: readonly AncestorStatus[] };
+}
+
 export const namespaceOf = ({ metadata }: KubernetesObject): string => metadata.namespace ?? '';
 export const keyOf = (object: KubernetesObject): string => `${namespaceOf(object)}/${object.metadata.name}`;

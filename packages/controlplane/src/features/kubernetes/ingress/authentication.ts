@@ -1,7 +1,7 @@
 /** Translates the annotations for basic authentication and for authentication servers. */
-import { canonicalIp, isHostName, isUnicast } from '@flotilla/shared/schema';
 import { resourceName } from '../../providers/names.ts';
 import type { Resource } from '../../providers/state/resources.ts';
+import { isRemote } from '../remote-host.ts';
 import type { Objects } from '../translator.ts';
 import { type Annotations, Refusal } from './annotations.ts';
 import { urlTemplate } from './templates.ts';
@@ -79,13 +79,6 @@ export function authServerOf(annotations: Annotations): AuthServer | null {
     timeoutMs: SERVER_TIMEOUT_MS,
   } as const;
   return { host, port: Number(port ?? (usesTls ? 443 : 80)), usesTls, filter };
-}
-
-function isRemote(host: string): boolean {
-  const ip = canonicalIp(host.replaceAll(/[[\]]/g, ''));
-  if (ip !== null) return isUnicast(ip) && !/^(127\.|169\.254\.|0\.|::1?$)/.test(ip);
-  // Resolvers read a name that ends with a number as an address.
-  return isHostName(host) && !/(^|\.)(localhost|\d+|0x[\da-f]*)$/.test(host);
 }
 
 function signInUrl(annotations: Annotations): string | null {

@@ -8,6 +8,14 @@ const OWNERS_ANNOTATION = 'flotilla.dev/host-owners';
 /** The name of the rules without a host, which apply to all names that no other rule has. */
 export const ANY_HOST = '*';
 
+/** A name from `server-alias`, which has the rules of `target`, or from `from-to-www-redirect`, which redirects to it. */
+export interface Alias {
+  readonly ingress: Ingress;
+  readonly name: string;
+  readonly target: string;
+  readonly redirects: boolean;
+}
+
 export const nameOf = ({ host = '' }: { readonly host?: string }): string => (host === '' ? ANY_HOST : host);
 
 /** Returns the wildcard that covers a name. A wildcard stands for exactly one label. */
@@ -17,7 +25,7 @@ const isValid = (host: string): boolean => host === ANY_HOST || isHostName(host.
 
 /**
  * `ingresses` are sorted by age. Returns those that may use each host, in the same order. A namespace keeps a host for
- * which it already has routes (`isServed`). A free host goes to the oldest Ingress.
+ * which it already has routes (`isServed`). A free host goes to the oldest Ingress, and to a rule before an alias.
  */
 export function claimHosts(
   ingressClass: IngressClass,
@@ -30,37 +38,65 @@ export function claimHosts(
   const hosts = new Map<string, Ingress[]>();
   // A canary only modifies another Ingress, so it must not take a host or a path from it.
   const ordered = ingresses.toSorted((a, b) => Number(settingsOf(a).isCanary) - Number(settingsOf(b).isCanary));
-  for (const ingress of ordered)
-    for (const host of hostsOf(ingress))
-      if (isServed(ingress, host)) claimed.getOrInsert(host, [ingress.metadata.namespace ?? '']);
-  for (const ingress of ordered) {
+  const wanted = ordered.flatMap(aliasesOf);
+  const keep = (ingress: Ingress, host: string): void => {
+    if (isServed(ingress, host)) claimed.getOrInsert(host, [ingress.metadata.namespace ?? '']);
+  };
+  for (const ingress of ordered) for (const host of hostsOf(ingress)) keep(ingress, host);
+  for (const { ingress, name } of wanted) keep(ingress, name);
+  const claim = (ingress: Ingress, host: string): boolean => {
     const { namespace = '' } = ingress.metadata;
-    for (const host of hostsOf(ingress)) {
-      if (!isValid(host)) {
-        output.warn(ingress, 'InvalidHost', `${host} is not served, because it is not a valid host name.`);
-        continue;
-      }
-      const wildcard = wildcardOf(host);
-      const owners = assigned.get(host) ?? assigned.get(wildcard) ?? claimed.get(host) ?? claimed.get(wildcard);
-      if (owners?.includes(namespace) === false) {
-        const subject = host === ANY_HOST ? 'Rules without a host are' : `${host} is`;
-        const advice = `Use another host, or have it assigned in ${OWNERS_ANNOTATION} of the IngressClass.`;
-        output.warn(ingress, 'HostConflict', `${subject} not served, because another namespace owns it. ${advice}`);
-        continue;
-      }
-      claimed.set(host, [namespace]);
-      const users = hosts.get(host);
-      if (users === undefined) hosts.set(host, [ingress]);
-      else users.push(ingress);
+    if (!isValid(host)) {
+      output.warn(ingress, 'InvalidHost', `${host} is not served, because it is not a valid host name.`);
+      return false;
     }
+    const wildcard = wildcardOf(host);
+    const owners = assigned.get(host) ?? assigned.get(wildcard) ?? claimed.get(host) ?? claimed.get(wildcard);
+    if (owners?.includes(namespace) === false) {
+      const subject = host === ANY_HOST ? 'Rules without a host are' : `${host} is`;
+      const advice = `Use another host, or have it assigned in ${OWNERS_ANNOTATION} of the IngressClass.`;
+      output.warn(ingress, 'HostConflict', `${subject} not served, because another namespace owns it. ${advice}`);
+      return false;
+    }
+    claimed.set(host, [namespace]);
+    return true;
+  };
+  for (const ingress of ordered)
+    for (const host of hostsOf(ingress)) if (claim(ingress, host)) hosts.getOrInsert(host, []).push(ingress);
+  const aliases = new Map<string, Alias>();
+  for (const alias of wanted) {
+    const { ingress, name, target } = alias;
+    if (!hosts.get(target)?.includes(ingress) || !claim(ingress, name)) continue;
+    if (!hosts.has(name) && aliases.getOrInsert(name, alias).target === target) continue;
+    if (!hostsOf(ingress).has(name))
+      output.warn(ingress, 'HostConflict', `${name} does not lead to ${target}, because a rule or an alias has it.`);
   }
   // Until its owner uses an assigned host, the host must not reach a more general rule of another namespace.
   for (const [host, owners] of assigned) {
-    const general = hosts.get(wildcardOf(host)) ?? hosts.get(ANY_HOST) ?? [];
-    if (!hosts.has(host) && general.some(({ metadata }) => !owners.includes(metadata.namespace ?? '')))
+    const general = hosts.get(aliases.get(wildcardOf(host))?.target ?? wildcardOf(host)) ?? hosts.get(ANY_HOST) ?? [];
+    if (
+      !hosts.has(host) &&
+      !aliases.has(host) &&
+      general.some(({ metadata }) => !owners.includes(metadata.namespace ?? ''))
+    )
       hosts.set(host, []);
   }
-  return hosts;
+  return { hosts, aliases };
+}
+
+function aliasesOf(ingress: Ingress): Alias[] {
+  const { aliases, redirectsWww, isCanary } = settingsOf(ingress);
+  if (isCanary || (aliases.length === 0 && !redirectsWww)) return [];
+  const hosts = [...hostsOf(ingress)].filter((host) => host !== ANY_HOST);
+  const names = aliases.filter((name) => name !== ANY_HOST);
+  const redirected = redirectsWww ? hosts.filter((host) => !host.startsWith('*')) : [];
+  return [
+    ...hosts.slice(0, 1).flatMap((target) => names.map((name) => ({ ingress, name, target, redirects: false }))),
+    ...redirected.map((target) => {
+      const name = target.startsWith('www.') ? target.slice('www.'.length) : `www.${target}`;
+      return { ingress, name, target, redirects: true };
+    }),
+  ];
 }
 
 /** The hosts under `tls` claim nothing, because certificates are used only for the hosts of rules. */

@@ -44,18 +44,18 @@ export function translateClass(
     http: resourceName('ingress', className, 'http'),
     https: resourceName('ingress', className, 'https'),
   };
-  const hosts = claimHosts(ingressClass, ingresses, output, (ingress, host) =>
+  const { hosts, aliases } = claimHosts(ingressClass, ingresses, output, (ingress, host) =>
     served.has(servedKey(listeners.http, host, labelOf(ingress))),
   );
   if (!hosts.has(ANY_HOST)) hosts.set(ANY_HOST, []);
-  const { tls, secureHosts } = certificatesOf(ingressClass, hosts, output);
+  const { tls, secureHosts } = certificatesOf(ingressClass, hosts, aliases, output);
   const servedIngresses = new Set<Ingress>();
   let passesThrough = false;
-  for (const [name, users] of hosts) {
-    for (const { key, order, ingress, http, https } of routesOf(
-      { name, ingresses: users, hasTls: secureHosts.has(name) },
-      output,
-    )) {
+  for (const name of [...hosts.keys(), ...aliases.keys()]) {
+    const alias = aliases.get(name);
+    const users = hosts.get(alias?.target ?? name) ?? [];
+    const host = { name, ingresses: users, hasTls: secureHosts.has(name), ...(alias && { alias }) };
+    for (const { key, order, ingress, http, https } of routesOf(host, output)) {
       const add = (scheme: 'http' | 'https', route: RouteInput): void => {
         const value = { listener: listeners[scheme], order, route };
         const owner = ingress === undefined ? object : labelOf(ingress);
@@ -72,12 +72,17 @@ export function translateClass(
 
   const addListener = (scheme: 'http' | 'https', value: Omit<ResourceValues['listener'], 'addresses'>): string =>
     output.add({ kind: 'listener', name: listeners[scheme], object, value: { ...value, addresses: [address] } });
-  addListener('http', { port: 80, protocol: 'http', maxRequestBodyBytes: BODY_DEFAULT_BYTES });
-  if (tls !== null)
-    addListener('https', { port: 443, protocol: 'https', tls, maxRequestBodyBytes: BODY_DEFAULT_BYTES });
+  addListener('http', httpListener('http', 80));
+  if (tls !== null) addListener('https', { ...httpListener('https', 443), tls });
   // An https listener needs a certificate.
   else if (passesThrough) addListener('https', { port: 443, protocol: 'tls' });
   return { address, servedIngresses };
+}
+
+/** The headers of ingress-nginx are set once for the listener, so that they add nothing to the size of each route. */
+function httpListener(protocol: 'http' | 'https', port: number): ResourceValues['listener'] {
+  const set = { 'X-Forwarded-Port': String(port), 'X-Forwarded-Scheme': protocol, 'X-Scheme': protocol };
+  return { port, protocol, maxRequestBodyBytes: BODY_DEFAULT_BYTES, filters: [{ type: 'headers', request: { set } }] };
 }
 
 const routeName = (text: string): string => (text.length <= READABLE_NAME_MAX_CHARS ? text : resourceName(text));

@@ -26,7 +26,10 @@ export class Output {
   }
 
   /** Returns the name of the pool. All requests for one port with equal settings share it. */
-  addPool(request: Pick<PoolRequest, 'namespace' | 'service' | 'port'>, settings: ResourceValues['pool']): string {
+  addPool(
+    request: Pick<PoolRequest, 'namespace' | 'service' | 'port' | 'acceptsTargetPort'>,
+    settings: ResourceValues['pool'],
+  ): string {
     const key = JSON.stringify(settings);
     const variant = this.#variants.get(key) ?? `ingress-${resourceName(key).split('-').at(-1)}`;
     this.#variants.set(key, variant);

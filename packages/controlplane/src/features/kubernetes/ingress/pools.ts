@@ -15,7 +15,7 @@ export function backendPool(ingress: Ingress, path: IngressPath, settings: Pool,
   const service = path.backend?.service;
   if (service === undefined) throw new Refusal('its backend is not a Service');
   const port = service.port?.number ?? service.port?.name ?? 0;
-  const request = { namespace: ingress.metadata.namespace ?? '', service: service.name, port };
+  const request = { namespace: ingress.metadata.namespace ?? '', service: service.name, port, acceptsTargetPort: true };
   return output.addPool(request, withCookiePath(settings, path));
 }
 

@@ -2,7 +2,7 @@
 import type { RouteInput } from '../../providers/state/resources.ts';
 import { Refusal } from './annotations.ts';
 import { type AuthServer, usersOf } from './authentication.ts';
-import { ANY_HOST, nameOf } from './hosts.ts';
+import { type Alias, ANY_HOST, nameOf } from './hosts.ts';
 import { labelOf, type Output } from './output.ts';
 import { conditionOf, literalPrefix, type PathCondition, textOf } from './paths.ts';
 import { authPool, backendPool } from './pools.ts';
@@ -22,6 +22,8 @@ export interface Host {
   /** Sorted by precedence. */
   readonly ingresses: readonly Ingress[];
   readonly hasTls: boolean;
+  /** Set if no rule has this name. `ingresses` are then those of its target. */
+  readonly alias?: Alias;
 }
 
 export interface HostRoute {
@@ -45,7 +47,10 @@ export function routesOf(host: Host, output: Output): HostRoute[] {
   const closer = host.ingresses.find((ingress) => settingsOf(ingress).closesHosts);
   const entries = entriesOf(host, output);
   let routes: HostRoute[];
-  if (closer !== undefined) {
+  if (host.alias?.redirects) {
+    const route: RouteInput = { redirect: { location: `%{scheme}://${host.alias.target}%{target}`, status: 308 } };
+    routes = [{ key: 'default', order: '3', ingress: host.alias.ingress, http: route, https: route }];
+  } else if (closer !== undefined) {
     const message = `${host.name} is not served, because ${labelOf(closer)} has an unsupported restriction for it.`;
     for (const ingress of host.ingresses) if (ingress !== closer) output.warn(ingress, 'NotServed', message);
     routes = [{ key: 'default', order: '3', http: CLOSED, https: CLOSED }];
@@ -53,6 +58,7 @@ export function routesOf(host: Host, output: Output): HostRoute[] {
     routes = passthroughRoutes(host, entries[0], entries, output);
   } else {
     routes = entries.map((entry) => entryRoute(host, entry, entries, output));
+    routes.push(...appRootRoute(host));
     if (!entries.some(({ condition }) => ['default', '/', '~(?i)^/'].includes(condition.key)))
       routes.push({ key: 'default', order: '3', http: host.hasTls ? TO_HTTPS : NOT_FOUND, https: NOT_FOUND });
   }
@@ -67,6 +73,17 @@ export function routesOf(host: Host, output: Output): HostRoute[] {
   }));
 }
 
+/** As in ingress-nginx, the redirect belongs to the whole host, and comes before all paths and their restrictions. */
+function appRootRoute({ ingresses }: Host): HostRoute[] {
+  for (const ingress of ingresses) {
+    const { handling } = settingsOf(ingress);
+    if (handling instanceof Refusal || handling.appRoot === null) continue;
+    const route: RouteInput = { match: { path: '/' }, redirect: { location: handling.appRoot, status: 302 } };
+    return [{ key: 'app-root', order: '0', ingress, http: route, https: route }];
+  }
+  return [];
+}
+
 function hostCondition(host: string): [rank: string, match: Match] {
   if (host === ANY_HOST) return ['2', {}];
   if (!host.startsWith('*.')) return ['0', { host }];
@@ -75,7 +92,7 @@ function hostCondition(host: string): [rank: string, match: Match] {
 }
 
 /** If several paths have the same condition, the first one wins. */
-function entriesOf({ name, ingresses }: Host, output: Output): Entry[] {
+function entriesOf({ name, ingresses, alias }: Host, output: Output): Entry[] {
   const usesRegex = ingresses.map(settingsOf).some((settings) => settings.usesRegex && !settings.isCanary);
   const entries = new Map<string, Entry>();
   const texts = new Set<string>();
@@ -87,7 +104,7 @@ function entriesOf({ name, ingresses }: Host, output: Output): Entry[] {
       else if (first !== ingress && !settings.isCanary)
         output.warn(ingress, 'PathConflict', `${name}${textOf(path)} is ignored, because ${labelOf(first)} has it.`);
     };
-    for (const path of pathsOf(ingress, name)) {
+    for (const path of pathsOf(ingress, alias?.target ?? name)) {
       if (settings.isCanary && texts.has(textOf(path))) continue;
       if (!settings.isCanary) texts.add(textOf(path));
       add(path, conditionOf(path, { usesRegex }, settings.usesRegex));

@@ -31,6 +31,8 @@ export interface Handling {
   /** `rewrite-target` as written, and what it adds to a route. */
   readonly rewrite: { readonly target: string; readonly route: RouteInput } | null;
   readonly pool: Pool;
+  /** Where requests for `/` are redirected to, as a template. */
+  readonly appRoot: string | null;
   readonly redirectsToHttps: 'never' | 'with-tls' | 'always';
 }
 
@@ -41,6 +43,9 @@ export interface Settings {
   readonly usesRegex: boolean;
   /** Whether an unsupported restriction would, in ingress-nginx, also protect other Ingresses of its hosts. */
   readonly closesHosts: boolean;
+  /** Further names of the first host. */
+  readonly aliases: readonly string[];
+  readonly redirectsWww: boolean;
   readonly handling: Handling | Refusal;
   readonly warnings: readonly string[];
 }
@@ -62,7 +67,14 @@ function readSettings(ingress: Ingress): Settings {
   const isCanary = annotations.flag('canary') === true;
   const isPassthrough = annotations.flag('ssl-passthrough') === true;
   const hostRestriction = ['auth-tls-secret', 'server-snippet'].find((name) => (annotations.text(name) ?? '') !== '');
-  const settings = { isCanary, isPassthrough, usesRegex, closesHosts: hostRestriction !== undefined && !isCanary };
+  const aliases =
+    annotations
+      .text('server-alias')
+      ?.toLowerCase()
+      .match(/[^\s,]+/g) ?? [];
+  const redirectsWww = annotations.flag('from-to-www-redirect') === true;
+  const closesHosts = hostRestriction !== undefined && !isCanary;
+  const settings = { isCanary, isPassthrough, usesRegex, closesHosts, aliases, redirectsWww };
   try {
     if (isCanary) throw new Refusal('canaries are not supported; split the traffic with an HTTPRoute');
     if (hostRestriction !== undefined)
@@ -95,8 +107,18 @@ function handlingOf(annotations: Annotations, ingress: Ingress): Handling {
     route,
     rewrite: target === '' ? null : { target, route: rewritten(route, rewriteTemplate(target)) },
     pool: poolOf(annotations),
+    appRoot: appRootOf(annotations),
     redirectsToHttps: annotations.flag('force-ssl-redirect') === true ? 'always' : withTls,
   };
+}
+
+function appRootOf(annotations: Annotations): string | null {
+  const path = annotations.parsed(
+    'app-root',
+    'a path other than /, without variables',
+    (text) => /^\/(?!\?)[!-#%-~]{1,500}$/.exec(text)?.[0],
+  );
+  return path === undefined ? null : `%{scheme}://%{authority}${urlTemplate('app-root', path)}`;
 }
 
 function rewritten(route: RouteInput, template: string): RouteInput {

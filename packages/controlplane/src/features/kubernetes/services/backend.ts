@@ -1,6 +1,7 @@
 /** Turns a port of a Service into a pool. Services, Gateways and Ingresses all use it. */
 import { resourceName } from '../../providers/names.ts';
 import type { Resource, ResourceValues } from '../../providers/state/resources.ts';
+import { isRemote } from '../remote-host.ts';
 import type { EndpointSource, Objects, TranslatorOptions } from '../translator.ts';
 import type { Service, ServicePort } from './types.ts';
 
@@ -15,6 +16,8 @@ export interface PoolRequest {
   readonly service: string;
   /** The number or the name of a port of the Service. */
   readonly port: number | string;
+  /** Whether `port` may also be a `targetPort`, as in ingress-nginx. */
+  readonly acceptsTargetPort?: boolean;
   /** TCP by default. */
   readonly protocol?: 'TCP' | 'UDP';
   /** Part of the pool's name. Requests for one port with different `settings` need different variants. */
@@ -38,14 +41,8 @@ export function servicePool(objects: Objects, options: TranslatorOptions, reques
   const label = `Service ${namespace}/${serviceName}`;
   const service = objects.get<Service>('Service', namespace, serviceName);
   if (service === undefined) return { ok: false, reason: 'not-found', message: `${label} does not exist.` };
-  if (service.spec?.type === 'ExternalName') {
-    // Such a name could lead to any host that the nodes can reach, including another namespace's Service.
-    const message = `${label} has the type ExternalName, which is not supported. Use a Service with EndpointSlices.`;
-    return { ok: false, reason: 'external-name', message };
-  }
-  const port = service.spec?.ports?.find(
-    (item) => (item.protocol ?? 'TCP') === protocol && (item.port === request.port || item.name === request.port),
-  );
+  if (service.spec?.type === 'ExternalName') return externalPool(objects, options, request, service);
+  const port = portOf(service, request);
   if (port === undefined) {
     return { ok: false, reason: 'no-such-port', message: `${label} has no ${protocol} port ${request.port}.` };
   }
@@ -60,8 +57,7 @@ export function servicePool(objects: Objects, options: TranslatorOptions, reques
   }
 
   const name = resourceName(namespace, serviceName, port.port, protocol, ...(variant === undefined ? [] : [variant]));
-  const isH2c = port.appProtocol === 'kubernetes.io/h2c' && (settings.upstream?.tls ?? null) === null;
-  const upstream = { ...(isH2c ? { protocol: 'h2c' as const } : {}), ...settings.upstream };
+  const upstream = upstreamOf(port, settings);
   // The kubelet probes pods, and reports the result in the EndpointSlices.
   const health = targets === 'pods' ? NO_CHECK : nodeCheck(service, port, upstream.protocol !== 'h2c');
   const value: PoolSettings = { health, ...settings, upstream };
@@ -69,6 +65,64 @@ export function servicePool(objects: Objects, options: TranslatorOptions, reques
     ok: true,
     pool: { kind: 'pool', name, object: request.object ?? label, value },
     endpointSource: { pool: name, namespace, service: serviceName, portName: port.name ?? '', targets },
+  };
+}
+
+type Port = ServicePort & { readonly targetPort?: number | string };
+
+export function portOf(service: Service, request: Pick<PoolRequest, 'port' | 'protocol' | 'acceptsTargetPort'>) {
+  const { port, protocol = 'TCP', acceptsTargetPort } = request;
+  const ports: Port[] = service.spec?.ports?.filter((item) => (item.protocol ?? 'TCP') === protocol) ?? [];
+  return (
+    ports.find((item) => item.port === port || item.name === port) ??
+    ports.find((item) => acceptsTargetPort && item.targetPort === port)
+  );
+}
+
+function upstreamOf(port: ServicePort | undefined, settings: PoolSettings): NonNullable<PoolSettings['upstream']> {
+  const isH2c = port?.appProtocol === 'kubernetes.io/h2c' && (settings.upstream?.tls ?? null) === null;
+  return { ...(isH2c ? { protocol: 'h2c' as const } : {}), ...settings.upstream };
+}
+
+/** This is opt-in, because the name can lead to any host that the nodes reach, including another namespace's Service. */
+function externalPool(
+  objects: Objects,
+  options: TranslatorOptions,
+  request: PoolRequest,
+  service: Service,
+): ServicePool {
+  const { namespace, service: serviceName, variant = '', settings = {} } = request;
+  const label = `Service ${namespace}/${serviceName}`;
+  const refuse = (text: string): ServicePool => ({ ok: false, reason: 'external-name', message: `${label} ${text}` });
+  if (!options.allowsExternalNames)
+    return refuse('has the type ExternalName. To allow that, set kubernetesExternalNames on all Flotilla nodes.');
+  const { externalName = '' } = service.spec as { readonly externalName?: string };
+  const host = externalName.replace(/\.$/, '');
+  if (!isRemote(host)) return refuse('must name another machine, not a loopback or link-local address.');
+  // Such a Service need not list its ports.
+  const listed = portOf(service, request);
+  const port = typeof listed?.targetPort === 'number' ? listed.targetPort : (listed?.port ?? request.port);
+  if (typeof port !== 'number') return { ok: false, reason: 'no-such-port', message: `${label} has no port ${port}.` };
+
+  const name = resourceName(namespace, serviceName, listed?.port ?? port, 'external', variant);
+  const object = request.object ?? label;
+  // The nodes may have no access to the cluster's DNS.
+  const [first = '', second = '', suffix] = host.split('.');
+  const target = suffix === 'svc' ? objects.get<Service>('Service', second, first) : undefined;
+  if (target !== undefined && target.spec?.type !== 'ExternalName')
+    return servicePool(objects, options, {
+      ...request,
+      namespace: second,
+      service: first,
+      port,
+      variant: name,
+      object,
+    });
+  const value = { health: NO_CHECK, ...settings, upstream: upstreamOf(listed, settings) };
+  return {
+    ok: true,
+    pool: { kind: 'pool', name, object, value },
+    endpointSource: { pool: name, namespace, service: serviceName, portName: '', externalAddress: `${host}:${port}` },
   };
 }
 
