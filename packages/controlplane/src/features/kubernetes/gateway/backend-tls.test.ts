@@ -116,6 +116,15 @@ test('encrypts a TLSRoute again only on listeners that terminate TLS', () => {
   expect(pools).toMatchObject([{ upstream: { tls: null } }, { upstream: { tls: { serverName: 'p.test' } } }]);
 });
 
+test('refuses an ExternalName that would bypass the policy of the Service that it names', () => {
+  const spec = { type: 'ExternalName', externalName: 'app.infra.svc.cluster.local' };
+  const alias: Manifest = { kind: 'Service', metadata: { name: 'alias', namespace: 'infra' }, spec };
+  const manifests = [...BASE, alias, gateway(), route('r', [to('alias')])];
+  expect(upstreamsOf(...manifests)).toEqual(['http1 plain']);
+  expect(upstreamsOf(...manifests, policy('p'))).toEqual([]);
+  expect(upstreamsOf(...manifests, policy('p'), policy('own', {}, { name: 'alias' }))).toEqual(['http1 own.test']);
+});
+
 test('keeps the ancestors of other controllers, and removes its own stale ones', () => {
   const entry = (controllerName: string) => ({ ancestorRef: { namespace: 'infra', name: 'old' }, controllerName });
   const status = { ancestors: [entry('flotilla.dev/controller'), entry('example.com/other')] };

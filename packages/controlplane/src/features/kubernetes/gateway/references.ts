@@ -104,7 +104,10 @@ export class References {
       // The details are left out, because the route can be in another namespace.
       if (problem !== null) return refuse(`has the invalid BackendTLSPolicy ${keyOf(policy.object)}. See its status.`);
     } else if (!passesThrough) {
-      const misdirected = this.policies.misdirected(key, service?.spec?.ports?.map(({ name }) => name) ?? []);
+      const { namespace, service: name, portName } = result.endpointSource;
+      if (this.policies.ofPort(`${namespace}/${name}`, portName) !== undefined)
+        return refuse('names a Service that has a BackendTLSPolicy. Give it a policy too.');
+      const misdirected = this.policies.misdirected(key, service?.spec?.ports?.map((it) => it.name) ?? []);
       if (misdirected !== undefined)
         return refuse(
           `lacks the port that BackendTLSPolicy ${keyOf(misdirected.object)} names. Correct its sectionName.`,

@@ -9,7 +9,12 @@ import type { Translation } from '../translator.ts';
 import { translateGateways } from './index.ts';
 import { type BackendReference, type Gateway, GROUP, type ListenerSpec, type Route, type Rule } from './types.ts';
 
-const OPTIONS = { controllerName: 'flotilla.dev/controller', isDefault: false, targets: 'pods' } as const;
+const OPTIONS = {
+  controllerName: 'flotilla.dev/controller',
+  isDefault: false,
+  targets: 'pods',
+  allowsExternalNames: true,
+} as const;
 const apiVersion = `${GROUP}/v1`;
 
 /** An id is `namespace/name`, or a name in the namespace `infra`. */
