@@ -36,6 +36,8 @@ export const CONTROL_HEAP_MAX_MB = 2_048;
  * The control thread's young generation, sized so that history and audit rows are collected before they are promoted.
  */
 export const CONTROL_YOUNG_MAX_MB = 96;
+/** The resources from Kubernetes arrive in one burst and all survive, so a larger young generation would only stay empty. */
+export const KUBERNETES_YOUNG_MAX_MB = 24;
 /** A witness often runs on a small machine, on which memory matters more than write throughput. */
 export const WITNESS_YOUNG_MAX_MB = 6;
 /** A proxy thread's heap, which holds routing tables and connections. Bodies are in Buffers outside the heap. */

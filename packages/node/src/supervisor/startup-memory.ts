@@ -8,7 +8,7 @@
 import { flushCompileCache } from 'node:module';
 import { setFlagsFromString } from 'node:v8';
 import { getEnvironmentData, setEnvironmentData, type Worker } from 'node:worker_threads';
-import { libcFunctions } from '@flotilla/shared/runtime';
+import { releaseFreeMemory } from '@flotilla/shared/runtime';
 import { LOADING_MAX_MS } from '../limits.ts';
 
 /** A shared cell instead of a message, which an older supervisor would not know after an in-place upgrade. */
@@ -41,9 +41,4 @@ export function finishLoading(): void {
   flushCompileCache();
   const cell = getEnvironmentData(LOADED_CELL);
   if (cell instanceof Int32Array) Atomics.notify(cell, 0);
-}
-
-/** glibc keeps freed memory in the arena of the thread that used it. Other C libraries lack this function. */
-function releaseFreeMemory(): void {
-  libcFunctions({ malloc_trim: { arguments: ['uint64'], return: 'int32' } })?.malloc_trim(0n);
 }

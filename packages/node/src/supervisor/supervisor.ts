@@ -20,6 +20,7 @@ import {
   CONTROL_CLOSE_MS,
   CONTROL_HEAP_MAX_MB,
   CONTROL_YOUNG_MAX_MB,
+  KUBERNETES_YOUNG_MAX_MB,
   PROXY_HEAP_MAX_MB,
   PROXY_YOUNG_MAX_MB,
   WITHDRAW_MAX_MS,
@@ -226,7 +227,7 @@ export class Supervisor {
       transferList: proxyPorts.map(({ port }) => port),
       resourceLimits: {
         maxOldGenerationSizeMb: CONTROL_HEAP_MAX_MB,
-        maxYoungGenerationSizeMb: this.#settings.witness ? WITNESS_YOUNG_MAX_MB : CONTROL_YOUNG_MAX_MB,
+        maxYoungGenerationSizeMb: controlYoungMaxMb(this.#settings),
       },
     });
     worker.once('exit', () => releaseResources(resources));
@@ -279,4 +280,9 @@ function connect(proxy: Worker): MessagePort {
   const { port1, port2 } = new MessageChannel();
   proxy.postMessage({ type: 'control-port', port: port1 }, [port1]);
   return port2;
+}
+
+function controlYoungMaxMb({ witness, kubernetes }: NodeSettings): number {
+  if (witness) return WITNESS_YOUNG_MAX_MB;
+  return kubernetes ? KUBERNETES_YOUNG_MAX_MB : CONTROL_YOUNG_MAX_MB;
 }

@@ -14,7 +14,7 @@
  */
 export * from './datagram-filter.ts';
 export * from './datagram-socket.ts';
-export { isSystemError, libcFunctions, type SystemError, systemError } from './libc.ts';
+export { isSystemError, libcFunctions, releaseFreeMemory, type SystemError, systemError } from './libc.ts';
 export { hasOpenssl } from './openssl.ts';
 export * from './poller.ts';
 export { BATCH_READ_BYTES, type ReadBatch, SequentialReads } from './read-batch.ts';

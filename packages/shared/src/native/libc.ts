@@ -51,3 +51,8 @@ export function systemError(errno: number, syscall: string, detail = getSystemEr
 export function isSystemError(error: unknown): error is SystemError {
   return error instanceof Error && 'code' in error && 'syscall' in error;
 }
+
+/** glibc keeps freed memory in the arena of the thread that used it. Other C libraries lack this function. */
+export function releaseFreeMemory(): void {
+  libcFunctions({ malloc_trim: { arguments: ['uint64'], return: 'int32' } })?.malloc_trim(0n);
+}

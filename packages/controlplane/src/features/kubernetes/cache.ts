@@ -15,9 +15,11 @@ const unversioned = (object: KubernetesObject): object => ({
   ...object,
   metadata: { ...object.metadata, resourceVersion: '' },
 });
+const withoutStatus = (object: KubernetesObject): object => ({ ...unversioned(object), status: null });
 
 export type Change =
-  | { readonly type: 'objects' | 'nodes' | 'error' }
+  /** `status` means that nothing else of the object has changed. */
+  | { readonly type: 'objects' | 'status' | 'nodes' | 'error' }
   | { readonly type: 'denied'; readonly kind: Kind }
   /** `service` is the key of the Service that the slice belongs to. */
   | { readonly type: 'slice'; readonly service: string };
@@ -116,7 +118,13 @@ export class Cache implements IndexedObjects {
     if (object === undefined) table.objects.delete(key);
     else table.objects.set(key, object);
     table.list = null;
-    if (kind !== 'EndpointSlice') return this.#onChange({ type: kind === 'Node' ? 'nodes' : 'objects' });
+    if (kind === 'Node') return this.#onChange({ type: 'nodes' });
+    if (kind !== 'EndpointSlice') {
+      // The endpoints of a changed Service are not refreshed until the next translation, so that must not be delayed.
+      const isStatus =
+        kind !== 'Service' && previous && object && isDeepStrictEqual(withoutStatus(previous), withoutStatus(object));
+      return this.#onChange({ type: isStatus ? 'status' : 'objects' });
+    }
     if (previous !== undefined) this.#indexSlice(previous, false);
     if (object !== undefined) this.#indexSlice(object, true);
   }

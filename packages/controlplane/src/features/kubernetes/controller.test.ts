@@ -143,3 +143,20 @@ it('repeats a failed write, but not one that conflicts with a newer version', as
   expect(writes().map(({ url }) => url.pathname.split('/').at(-2))).toEqual(['a', 'b', 'b', 'b']);
   expect(warnings[0]).toBe('cannot write the status of Service shop/b, and will try again: scripted (status 503)');
 });
+
+it('translates a changed status only after its own writes have finished', async () => {
+  const services = Array.from({ length: 300 }, (_, at) => service(`s${at}`));
+  const { server, next, watching, commit, counts } = await start(services);
+  await Promise.all([next(), watching()]);
+  server.change('ingresses', 'ADDED', service('web'));
+  await waitFor('a translation for the new object', () => counts.translations === 2);
+  const seen: number[] = [];
+  server.intercept = ({ method }) => {
+    if (method === 'PATCH' && seen.push(counts.translations) === 1)
+      server.change('ingresses', 'ADDED', service('web', { status: { isServed: true } }));
+    return undefined;
+  };
+  commit();
+  await waitFor('a translation for the status', () => counts.translations === 3);
+  expect(seen).toEqual(services.map(() => 2));
+});

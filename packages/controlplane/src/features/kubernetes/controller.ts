@@ -17,6 +17,8 @@ import type { TranslatorOptions } from './translator.ts';
 const TRANSLATE_DELAY_MS = 20;
 /** The pause after a translation, as a multiple of its duration. It leaves time for endpoints and status writes. */
 const PAUSE_FACTOR = 3;
+/** How often a delayed translation checks whether the statuses have been written. */
+const STATUS_POLL_MS = 50;
 
 export type Report =
   /** Updates are numbered from 1. */
@@ -51,6 +53,7 @@ export class Controller {
   #haveNodesChanged = false;
   #translateTimer: NodeJS.Timeout | undefined;
   #refreshTimer: NodeJS.Timeout | undefined;
+  #statusTimer: NodeJS.Timeout | undefined;
   #pausedUntilMs = 0;
   #sequence = 0;
   /** The last update that a translation caused. Statuses describe it, so they wait until it is committed. */
@@ -87,6 +90,7 @@ export class Controller {
     this.#configMaps.close();
     clearTimeout(this.#translateTimer);
     clearTimeout(this.#refreshTimer);
+    clearTimeout(this.#statusTimer);
     this.#writer.close();
     this.#client.close();
   }
@@ -98,7 +102,12 @@ export class Controller {
       this.#report({ type: 'warning', message: `${deniedMessage(COLLECTIONS[change.kind].plural)} ${consequence}` });
       return;
     }
-    if (change.type === 'objects') {
+    // Each status that is written returns as a change. Translating after each of thousands would only create garbage.
+    if (change.type === 'status' && this.#writer.isBusy) {
+      this.#statusTimer ??= setTimeout(() => this.#onStatusTimer(), STATUS_POLL_MS);
+      return;
+    }
+    if (change.type === 'objects' || change.type === 'status') {
       const delayMs = Math.max(TRANSLATE_DELAY_MS, this.#pausedUntilMs - performance.now());
       this.#translateTimer ??= setTimeout(() => this.#translate(), delayMs);
       return;
@@ -106,6 +115,11 @@ export class Controller {
     if (change.type === 'slice') this.#changedServices.add(change.service);
     this.#haveNodesChanged ||= change.type === 'nodes';
     this.#refreshTimer ??= setTimeout(() => this.#refresh(), 0);
+  }
+
+  #onStatusTimer(): void {
+    this.#statusTimer = undefined;
+    this.#onChange({ type: 'status' });
   }
 
   #translate(): void {

@@ -9,6 +9,8 @@ import type { Applied, Report } from './controller.ts';
 import { servedKeyOf } from './served-hosts.ts';
 
 const THREAD = new URL('thread.ts', import.meta.url);
+/** Most of what a translation allocates survives, and V8 would respond by growing the young generation to 64 MiB. */
+const YOUNG_GENERATION_MB = 12;
 
 export class KubernetesProvider implements Provider {
   readonly #settings: KubernetesSettings;
@@ -28,7 +30,11 @@ export class KubernetesProvider implements Provider {
     );
     const plainPools = new Set<string>();
     for (const [name, { upstream }] of this.#state().pools.entries()) if (upstream.tls === null) plainPools.add(name);
-    const worker = new Worker(THREAD, { name: 'kubernetes', workerData: { ...this.#settings, served, plainPools } });
+    const worker = new Worker(THREAD, {
+      name: 'kubernetes',
+      workerData: { ...this.#settings, served, plainPools },
+      resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB },
+    });
     // An error while the thread is being terminated must not crash the control thread.
     worker.on('error', () => undefined);
     const current = { worker, sequence: 0 };

@@ -44,6 +44,10 @@ export class StatusWriter {
     this.#options = options;
   }
 
+  get isBusy(): boolean {
+    return this.#running > 0;
+  }
+
   /** Replaces all writes that have not started. */
   set(updates: readonly ObjectUpdate[], now: string): void {
     const writes = [

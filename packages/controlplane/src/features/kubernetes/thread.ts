@@ -1,5 +1,7 @@
 /** Entry point of the Kubernetes thread. Parsing and translating a large cluster would delay heartbeats elsewhere. */
+import { flushCompileCache } from 'node:module';
 import { parentPort, workerData } from 'node:worker_threads';
+import { releaseFreeMemory } from '@flotilla/shared/runtime';
 import { NICENESS, setThreadNiceness } from '@flotilla/shared/thread-priority';
 import type { KubernetesSettings } from '../../ports.ts';
 import { ApiClient } from './client/api-client.ts';
@@ -16,6 +18,8 @@ const { kubeconfig, served, ...options } = workerData as KubernetesSettings & {
 };
 // A thread inherits the raised priority of the control thread.
 setThreadNiceness(NICENESS.longWork);
+// Node.js would otherwise hold a copy of all compiled code until the thread exits.
+flushCompileCache();
 
 const controller = new Controller({
   client: new ApiClient(() => (kubeconfig === null ? serviceAccountCredentials() : kubeconfigCredentials(kubeconfig))),
@@ -25,3 +29,5 @@ const controller = new Controller({
   report: (report) => port.postMessage(report),
 });
 port.on('message', (applied: Applied) => controller.applied(applied));
+// The first outcome follows the listing and committing of all objects, which is the peak of the process's memory.
+port.once('message', releaseFreeMemory);
