@@ -1,5 +1,6 @@
 /** Services of type LoadBalancer and stand-ins for their pods, for the suites about Services and outages. */
 import { createHash } from 'node:crypto';
+import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import { buffer } from 'node:stream/consumers';
@@ -99,8 +100,8 @@ function backendAt(target: TrafficTarget): Promise<string | null> {
 }
 
 /** Waits until a series of connections to each node reaches exactly these pods. */
-export async function waitForBackends(host: string, expected: readonly (string | null)[]): Promise<void> {
-  for (const target of targetsAt(host)) {
+export async function waitForBackends(host: string, expected: readonly (string | null)[], port = 80): Promise<void> {
+  for (const target of targetsAt(host, port)) {
     await waitFor(`${target.id} to forward ${host} to ${JSON.stringify(expected)}`, async () => {
       const seen = new Set<string | null>();
       for (let count = 0; count < 3 * expected.length; count++) seen.add(await backendAt(target));
@@ -117,4 +118,10 @@ export async function remove(...objects: readonly Reference[]): Promise<void> {
   for (const object of objects) {
     await waitFor(`the deletion of ${object.metadata.name}`, async () => (await server.get(object)) === null);
   }
+}
+
+export async function exchangeDatagram({ host, port }: TrafficTarget, timeoutMs = 500): Promise<string> {
+  await using socket = createSocket('udp4');
+  socket.send('ping', port, host);
+  return String((await once(socket, 'message', { signal: AbortSignal.timeout(timeoutMs) }))[0]);
 }

@@ -1,4 +1,5 @@
-/** Tests that traffic does not depend on the API server. */
+/** Tests that traffic does not depend on the API server, or on any one machine. */
+import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { get } from 'node:http';
 import { describe, expect, it } from 'vitest';
@@ -9,6 +10,8 @@ import { THIN_PAUSE_MS, Traffic } from '../../harness/traffic.ts';
 import {
   addressesOf,
   balancer,
+  exchangeDatagram,
+  POD_PORT,
   PodServer,
   remove,
   sliceOf,
@@ -16,6 +19,7 @@ import {
   waitForAddress,
   waitForBackends,
 } from './balanced.ts';
+import { addNode, cutPower } from './machines.ts';
 
 /** An Ingress that redirects to a URL with the name of its namespace. */
 const redirecting = (namespace: string, ...hosts: string[]) =>
@@ -54,6 +58,50 @@ describe('outages', () => {
     leader.process.start();
     await attemptTakeover('second.test');
     await remove(older, owner);
+  });
+
+  it('avoids the pods of a dead machine that also ran the leader and the API server, until it returns', async () => {
+    const { server, cluster } = sharedKubernetes();
+    await using cleanup = new AsyncDisposableStack();
+    const ips = ['10.244.41.2', '10.244.42.2'];
+    for (const ip of ips) {
+      cleanup.use(await PodServer.start(ip));
+      const udp = cleanup.use(createSocket('udp4', (_data, from) => udp.send(ip, from.port, from.address)));
+      await once(udp.bind(POD_PORT, ip), 'listening');
+    }
+    const nodes = [await addNode(server, 'dying', '10.244.41.1'), await addNode(server, 'living', '10.244.42.1')];
+    const portsAt = (port: number) => [
+      { name: 'http', port },
+      { name: 'udp', port, protocol: 'UDP' },
+    ];
+    const service = balancer('spread', { ports: portsAt(80) });
+    const endpoints = nodes.map(({ metadata }, at) => ({ addresses: [ips[at]], nodeName: metadata.name }));
+    const slice = sliceOf(service, [], { endpoints, ports: portsAt(POD_PORT) });
+    await server.apply(service, slice);
+    const address = await waitForAddress(service);
+    const waitForReasons = async (pattern: RegExp): Promise<void> => {
+      for (const node of cluster.nodes.filter(({ isRunning }) => isRunning)) {
+        await waitFor(`${pattern} for TCP and UDP on ${node.id}`, async () => {
+          const { items } = (await node.call('GET', '/v1/health?consistency=local')).body;
+          return items.filter(({ reason }: { reason: string }) => pattern.test(reason)).length === 2;
+        });
+      }
+    };
+    await waitForReasons(/machine dying .* is up/);
+
+    const leader = await cluster.leader();
+    {
+      using _cut = cutPower('10.244.41.0/24', server.port);
+      await leader.process.end('SIGKILL');
+      await waitForReasons(/^2 of . observers see the machine dying at 10.244.41.1:9 down/);
+      await waitForBackends(address, [ips[1]!]);
+      for (const target of [...targetsAt(address), ...targetsAt(address)])
+        expect(await exchangeDatagram(target, 10_000)).toBe(ips[1]);
+    }
+    leader.process.start();
+    await waitForBackends(address, ips);
+    await leader.waitReady();
+    await remove(service, slice, ...nodes);
   });
 
   it('serves while the API server is stopped, the leader is killed and all nodes restart, then catches up', async () => {

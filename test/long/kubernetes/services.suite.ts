@@ -8,10 +8,11 @@ import { describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import type { Manifest } from '../../harness/kubernetes-server.ts';
 import { sharedKubernetes } from '../../harness/kubernetes.ts';
-import { Traffic, type TrafficTarget } from '../../harness/traffic.ts';
+import { Traffic } from '../../harness/traffic.ts';
 import {
   addressesOf,
   balancer,
+  exchangeDatagram,
   POD_PORT,
   PodServer,
   remove,
@@ -34,12 +35,6 @@ async function addRange(range: object): Promise<() => Promise<void>> {
   return async () => {
     expect(await leader.call('POST', '/v1/config/rollback', { body: { revision } })).toMatchObject({ status: 200 });
   };
-}
-
-async function exchangeDatagram({ host, port }: TrafficTarget): Promise<string> {
-  await using socket = createSocket('udp4');
-  socket.send('ping', port, host);
-  return String((await once(socket, 'message', { signal: AbortSignal.timeout(500) }))[0]);
 }
 
 function waitForWarning({ metadata }: Manifest, reason: string): Promise<unknown> {
@@ -81,7 +76,8 @@ describe('Services', () => {
     await server.apply(foreign, service, slice);
 
     const address = await waitForAddress(service);
-    expect((await server.get(service)).status.loadBalancer).toEqual({ ingress: [{ ip: address, ipMode: 'Proxy' }] });
+    const ports = [{ protocol: 'TCP' }, { protocol: 'UDP' }, { error: 'flotilla.dev/UnsupportedProtocol' }];
+    expect((await server.get(service)).status.loadBalancer.ingress).toMatchObject([{ ipMode: 'Proxy', ports }]);
     await waitForBackends(address, [pod.ip]);
     for (const target of targetsAt(address)) {
       expect(await waitFor('a UDP response', () => exchangeDatagram(target))).toBe('ping pong');
@@ -135,6 +131,61 @@ describe('Services', () => {
     await waitForBackends('10.245.0.200', [null]);
     await waitFor('the new address in the status', async () => (await addressesOf(second!))[0] === '10.245.0.201');
     await remove(first!, second!, sliceOf(second!, []));
+  });
+
+  it('shares an address, resolves a port conflict, and keeps the address if either Service is deleted', async () => {
+    const { server } = sharedKubernetes();
+    await using first = await PodServer.start('10.244.10.5');
+    await using second = await PodServer.start('10.244.10.6');
+    await using cleanup = new AsyncDisposableStack();
+    const sharing = (name: string, ports: object[]) =>
+      balancer(name, { ports }, { 'flotilla.dev/shared-address': 'a' });
+    const older = sharing('share-1', [{ name: 'http', port: 80 }]);
+    const newer = sharing('share-2', [
+      { name: 'contested', port: 80 },
+      { name: 'http', port: 81 },
+    ]);
+    const newest = sharing('share-3', [{ name: 'http', port: 82 }]);
+    const slices = [sliceOf(older, [first.ip]), sliceOf(newer, [second.ip])];
+    await server.apply(older, newer, newest, ...slices);
+    const address = await waitForAddress(older);
+    expect([await waitForAddress(newer), await waitForAddress(newest)]).toEqual([address, address]);
+    await waitForBackends(address, [first.ip]);
+    await waitForBackends(address, [second.ip], 81);
+    await waitForWarning(newer, 'PortConflict');
+
+    const traffic = new Traffic({ targets: targetsAt(address, 81) }).start();
+    cleanup.defer(async () => void (await traffic.stop()));
+    await remove(newest);
+    await remove(older);
+    await waitFor('the end of the conflict', async () => (await server.get(newer)).status.conditions === undefined);
+    await waitForBackends(address, [second.ip], 81);
+    expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, errors: [] });
+    expect(await addressesOf(newer)).toEqual([address]);
+    await remove(newer, ...slices);
+  });
+
+  it('reports a port that a node cannot open, until it can', async () => {
+    const { server } = sharedKubernetes();
+    const address = '10.245.0.202';
+    const { id, port } = targetsAt(address, 83)[1]!;
+    await using pod = await PodServer.start('10.244.10.7');
+    await using occupant = await PodServer.start(address, port);
+    const service = balancer('occupied', { loadBalancerIP: address, ports: [{ name: 'http', port: 83 }] });
+    await server.apply(service, sliceOf(service, [pod.ip]));
+    const message = expect.stringContaining(`cannot be opened on ${id}:`);
+    expect(await waitForWarning(service, 'PortUnavailable')).toMatchObject({ message });
+    await waitFor('the condition', async () => (await server.get(service)).status.conditions);
+    expect((await server.get(service)).status).toMatchObject({
+      conditions: [{ type: 'LoadBalancerPortsError', status: 'True', message }],
+      loadBalancer: { ingress: [{ ports: [{ port: 83, protocol: 'TCP', error: 'flotilla.dev/PortUnavailable' }] }] },
+    });
+
+    await occupant.stop();
+    await waitFor('the condition to go', async () => (await server.get(service)).status.conditions === undefined);
+    expect((await server.get(service)).status.loadBalancer).toEqual({ ingress: [{ ip: address, ipMode: 'Proxy' }] });
+    await waitForBackends(address, [pod.ip], 83);
+    await remove(service, sliceOf(service, []));
   });
 
   it('adds IPv6 once there is a range for it, and survives apply and rollback', async () => {

@@ -8,6 +8,7 @@ import { healthState } from './health/state/index.ts';
 import { locksState } from './locks/state/index.ts';
 import { membershipState } from './membership/state/index.ts';
 import { providersState } from './providers/state/index.ts';
+import { listenerFailuresState } from './providers/state/listener-failures.ts';
 import { providerReportsState } from './providers/state/reports.ts';
 import { sessionsState } from './sessions/state/index.ts';
 import { steeringState } from './steering/state/index.ts';
@@ -28,4 +29,5 @@ export const STATE_FEATURES = [
   providerReportsState,
   ticketsState,
   credentialsState,
+  listenerFailuresState,
 ] as const;

@@ -220,6 +220,14 @@ export class Publisher {
     return [...errors];
   }
 
+  /** Returns the error of each listener whose port a thread has failed to open. It may include removed listeners. */
+  bindErrors(): Map<string, string> {
+    const errors = new Map<string, string>();
+    for (const link of this.#links.values())
+      for (const { name, bound, error } of link.listeners.values()) if (!bound && error !== '') errors.set(name, error);
+    return errors;
+  }
+
   /** Like `listenerErrors`, but also includes listeners that are bound and could not apply the latest snapshot. */
   refusals(names: readonly string[]): string[] {
     const found = new Set(this.listenerErrors(names));

@@ -4,7 +4,7 @@ import { virtualAddressesOf } from '@flotilla/shared/schema';
 import type { Member } from '../../node/member.ts';
 import { sessionName } from '../../secrets/session-names.ts';
 import type { ControlLinks } from '../../ports.ts';
-import { readSession } from '../../state-machine/index.ts';
+import { backendKey, readSession } from '../../state-machine/index.ts';
 import { dnsNameOf } from '../steering/dns/name-status.ts';
 import { kernelServices } from '../steering/kernel-services.ts';
 import { steeringStatus } from '../steering/status.ts';
@@ -25,9 +25,14 @@ export function explainLocally(
   const { index: _index, pools, ...route } = result;
   // Only learned cookies are secret. Other hash keys come from the caller's own query.
   const isLearned = (pool: string): boolean => state.pools.get(pool)?.affinity?.type === 'cookie-learn';
-  const shown = pools.map((item) =>
-    isLearned(item.pool) ? { ...item, key: sessionName(state, item.pool, item.key) } : item,
-  );
+  const shown = pools.map((item) => ({
+    ...item,
+    key: isLearned(item.pool) ? sessionName(state, item.pool, item.key) : item.key,
+    candidates: item.candidates.map((candidate) => {
+      const outage = state.verdicts.get(backendKey(item.pool, candidate.backend))?.outage;
+      return outage === undefined || candidate.reason === '' ? candidate : { ...candidate, reason: outage };
+    }),
+  }));
   const services = kernelServices(state).filter(({ listener }) => listener === request.listener);
   const clientIp = canonicalIp(request.clientIp);
   const choices = clientIp === null ? [] : services.flatMap((item) => kernelChoice?.(item, clientIp) ?? []);

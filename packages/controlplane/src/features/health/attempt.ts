@@ -5,6 +5,8 @@ import type { ProbeTarget } from './target.ts';
 export interface Attempt {
   /** Ends the probe with a result; `ok` means healthy. Only the first call has an effect. */
   settle(ok: boolean, detail: string): void;
+  /** Ends the probe with a system error. */
+  fail(error: unknown): void;
   /** If set, it provides the failure reason for a timeout. */
   describeTimeout: ((timeoutMs: number) => string) | null;
 }

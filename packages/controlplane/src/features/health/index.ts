@@ -2,6 +2,8 @@
 import { nameOf } from '../../host/cluster-host.ts';
 import type { Feature } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
+import type { ReadonlyState } from '../../state-machine/index.ts';
+import { MachineWatch } from './machine-watch.ts';
 import { Observer } from './observer.ts';
 import { OutlierReporter } from './outliers.ts';
 import { Overlay } from './overlay.ts';
@@ -29,9 +31,11 @@ export const health: Feature = ({ api, settings, publisher, metrics, log }) => {
     publisher.overlay.some((down) => down.pool === pool && down.id === id);
   return {
     routes: (app) => healthRoutes(app, { ...api, avoids }),
+    clusterWarnings: machineWarnings,
     attach(member) {
       const { host } = member;
-      const overlay = new Overlay(prober, publisher);
+      const machines = new MachineWatch(host, log);
+      const overlay = new Overlay(prober, publisher, () => machines.lostHere());
       member.provide('healthOverlay', overlay);
       const outliers = new OutlierReporter(host, log);
       publisher.subscribe({ onOutlier: (pool, backend) => outliers.report(pool, backend) });
@@ -48,7 +52,9 @@ export const health: Feature = ({ api, settings, publisher, metrics, log }) => {
         onRouting({ pools, secrets: changed }, removed) {
           secrets = changed ?? secrets;
           const replaced = removed && [...removed.pools, ...pools.map(({ name }) => name)];
-          if (isProbing) prober.setTargets(probeTargets(pools, member.certificates, secret), replaced);
+          if (!isProbing) return;
+          prober.setTargets(probeTargets(pools, member.certificates, secret), replaced);
+          machines.setPools(pools, removed?.pools);
         },
         onChange(changes) {
           // The state has no observations from a node that was partitioned, or for a backend that was re-added.
@@ -56,13 +62,25 @@ export const health: Feature = ({ api, settings, publisher, metrics, log }) => {
           else if (changes.config) observer?.repeat(changes.backends);
         },
         onRestore: () => observer?.repeatAll(),
-        onNodeRound: () => overlay.update(canCommitVerdicts(member), performance.now()),
-        close: () => observer?.close(),
+        onNodeRound() {
+          overlay.update(canCommitVerdicts(member), performance.now());
+          machines.reconcile();
+        },
+        close() {
+          machines.close();
+          observer?.close();
+        },
       };
     },
     close: () => prober.close(),
   };
 };
+
+function machineWarnings({ machines }: ReadonlyState): string[] {
+  const [first, ...others] = [...machines.entries()].filter(([, { verdict }]) => verdict === 'down');
+  const more = others.length > 0 ? ` (and ${others.length} more; see flotilla health)` : '';
+  return first === undefined ? [] : [first[1].reason + more];
+}
 
 /** Verdicts need a quorum, and a leader with disk space for the observations. */
 function canCommitVerdicts({ host, peers }: Member): boolean {

@@ -9,6 +9,7 @@ import type { Prober } from './prober.ts';
 export class Overlay {
   readonly #prober: Prober;
   readonly #publisher: Publisher;
+  readonly #onDeadMachines: () => readonly BackendRef[];
   #noQuorumSinceMs: number | null = null;
   /**
    * The overlay last sent to the proxy threads. While this is null, they may still have one from a previous control
@@ -17,7 +18,8 @@ export class Overlay {
   #published: string | null = null;
   #isActive = false;
 
-  constructor(prober: Prober, publisher: Publisher) {
+  constructor(prober: Prober, publisher: Publisher, onDeadMachines: () => readonly BackendRef[] = () => []) {
+    this.#onDeadMachines = onDeadMachines;
     this.#prober = prober;
     this.#publisher = publisher;
   }
@@ -37,9 +39,10 @@ export class Overlay {
     const stale = this.#noQuorumSinceMs !== null && nowMs - this.#noQuorumSinceMs >= overlayAfterMs;
     this.#isActive = stale;
     const opinions = stale ? [...this.#prober.opinions()] : [];
+    const lost = stale ? this.#onDeadMachines() : [];
     // After a restart without a quorum, keep the threads' previous overlay until all backends have been probed.
-    if (this.#published === null && !quorum && (opinions.length === 0 || !this.#prober.settled)) return;
-    const down: BackendRef[] = opinions.flatMap(({ pool, backend, ok }) => (ok ? [] : [{ pool, id: backend }]));
+    if (this.#published === null && !quorum && (opinions.length + lost.length === 0 || !this.#prober.settled)) return;
+    const down = [...opinions.flatMap(({ pool, backend, ok }) => (ok ? [] : [{ pool, id: backend }])), ...lost];
     const serialized = JSON.stringify(down);
     if (serialized === this.#published) return;
     this.#published = serialized;

@@ -31,11 +31,14 @@ const canUseNativeIo = hasNativeIo();
 // After an event loop stall, a response may be waiting unread. `setImmediate` lets sockets be read before timing out.
 const timeouts = new Deadlines<Probe>((due) => void setImmediate(() => due.forEach((pending) => pending.expire())));
 
+/** `code` is that of the system error, if one ended the probe. A timeout has ETIMEDOUT. */
+type Done = (result: ProbeResult, code?: string) => void;
+
 /**
  * Runs one probe and calls `done` once, within the target's timeout. The returned function cancels the probe without
  * calling `done`.
  */
-export function probe(target: ProbeTarget, done: (result: ProbeResult) => void): () => void {
+export function probe(target: ProbeTarget, done: Done): () => void {
   const started = new Probe(target, done);
   return () => started.cancel();
 }
@@ -49,10 +52,10 @@ class Probe implements Attempt {
   readonly #startedMs = performance.now();
   readonly #timeoutMs: number;
   readonly #deadline: Deadline<Probe>;
-  #done: ((result: ProbeResult) => void) | null;
+  #done: Done | null;
   #close: (() => void) | null = null;
 
-  constructor(target: ProbeTarget, done: (result: ProbeResult) => void) {
+  constructor(target: ProbeTarget, done: Done) {
     this.#done = done;
     this.#timeoutMs = target.health.timeoutMs;
     this.#deadline = timeouts.add(this, this.#timeoutMs);
@@ -61,18 +64,27 @@ class Probe implements Attempt {
         ? exchangeOverTcp(target.host, target.port, new PlainProbe(target, this))
         : probeWithSocket(target, this);
     } catch (error) {
-      queueMicrotask(() => this.settle(false, networkErrorText(error)));
+      queueMicrotask(() => this.fail(error));
     }
   }
 
-  settle(ok: boolean, detail: string): void {
+  settle(ok: boolean, detail: string, code?: string): void {
     const done = this.#done;
     this.cancel();
-    done?.({ ok, latencyMs: round(performance.now() - this.#startedMs), detail: detail.slice(0, probeDetailMaxBytes) });
+    const latencyMs = round(performance.now() - this.#startedMs);
+    done?.({ ok, latencyMs, detail: detail.slice(0, probeDetailMaxBytes) }, code);
+  }
+
+  fail(error: unknown): void {
+    this.settle(false, networkErrorText(error), (error as NodeJS.ErrnoException | null)?.code);
   }
 
   expire(): void {
-    this.settle(false, this.describeTimeout?.(this.#timeoutMs) ?? `no response within ${this.#timeoutMs} ms`);
+    this.settle(
+      false,
+      this.describeTimeout?.(this.#timeoutMs) ?? `no response within ${this.#timeoutMs} ms`,
+      'ETIMEDOUT',
+    );
   }
 
   cancel(): void {
@@ -109,7 +121,8 @@ class PlainProbe implements TcpExchangeEvents {
   }
 
   ended(error: Error | null): void {
-    this.#attempt.settle(false, error === null ? CLOSED : networkErrorText(error));
+    if (error === null) this.#attempt.settle(false, CLOSED);
+    else this.#attempt.fail(error);
   }
 }
 
@@ -118,7 +131,7 @@ function probeWithSocket(target: ProbeTarget, attempt: Attempt): () => void {
   let conversation: Conversation | null = null;
   const watchSocket = (next: Socket): void => {
     socket = next;
-    next.on('error', (error) => attempt.settle(false, networkErrorText(error)));
+    next.on('error', (error) => attempt.fail(error));
     // A TCP socket that is wrapped in TLS closes first, without the cause. Wait for the TLS socket's error instead.
     next.on('close', () => {
       if (socket === next) attempt.settle(false, CLOSED);
@@ -129,7 +142,7 @@ function probeWithSocket(target: ProbeTarget, attempt: Attempt): () => void {
     try {
       step();
     } catch (error) {
-      attempt.settle(false, networkErrorText(error));
+      attempt.fail(error);
     }
   };
   const ready = (opened: Socket, startTls: StartTls | null = null): void =>

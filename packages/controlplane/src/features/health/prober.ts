@@ -30,6 +30,8 @@ export interface ProberOptions {
   readonly onProbe?: (pool: string, seconds: number) => void;
   /** Called when a pool has no backends left to probe. */
   readonly onPoolRemoved?: (pool: string) => void;
+  /** Replaces the function that runs one probe. */
+  readonly probe?: typeof probe;
   /** Uniform in [0, 1). */
   readonly random?: () => number;
 }
@@ -97,7 +99,7 @@ export class Prober {
     return this.#pools.get(pool)?.get(backend)?.opinion ?? null;
   }
 
-  *opinions(): IterableIterator<Opinion> {
+  *opinions(): Generator<Opinion> {
     for (const backends of this.#pools.values())
       for (const { opinion } of backends.values()) if (opinion !== null) yield opinion;
   }
@@ -140,7 +142,7 @@ export class Prober {
   }
 
   #start(entry: TargetState): void {
-    entry.cancel = probe(entry.target, (result) => {
+    entry.cancel = (this.#options.probe ?? probe)(entry.target, (result) => {
       entry.cancel = null;
       this.#queue.finished(entry.target.pool);
       this.#recordResult(entry, result);

@@ -2,6 +2,7 @@
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { Feature } from '../../node/feature.ts';
 import type { ProviderDefinition } from './definition.ts';
+import { reportListenerFailures } from './failure-report.ts';
 import { PROVIDERS } from './list.ts';
 import { ProviderRunner } from './provider-runner.ts';
 import { providerRoutes } from './routes.ts';
@@ -11,7 +12,7 @@ import { sourceKey } from './state/reports.ts';
 import type { Resource } from './state/resources.ts';
 import { providerFamilies, providerWarnings } from './views.ts';
 
-export const providers: Feature = ({ api, links, log, settings }) => ({
+export const providers: Feature = ({ api, links, log, publisher, settings }) => ({
   routes: (app) => providerRoutes(app, api),
   metrics: (member) => (member === null ? [] : providerFamilies(member.host.state)),
   clusterWarnings: providerWarnings,
@@ -34,9 +35,10 @@ export const providers: Feature = ({ api, links, log, settings }) => ({
     };
     return {
       leaderTasks: leader.map((definition) => ({ order: 10, run: taskOf(definition) })),
-      nodeTasks: node.map(taskOf),
+      nodeTasks: [...node.map(taskOf), () => reportListenerFailures(host, publisher)],
       onChange(changes) {
-        if (changes.provided) checkOutcomes();
+        // The listener failures of a member count only while it is alive.
+        if (changes.provided || changes.members.length > 0) checkOutcomes();
       },
       onRestore: checkOutcomes,
       close() {

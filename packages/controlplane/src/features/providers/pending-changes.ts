@@ -53,16 +53,31 @@ export class PendingChanges<R extends ResourceKey> {
     );
   }
 
-  /** Removals come only after all additions. The batch may be empty if the time for comparing has run out. */
+  /** Removals come after all additions, except in a handover. The batch may be empty if the time for comparing has run out. */
   takeBatch(mayRemove: boolean): Batch<R> {
-    const put = this.#takePuts();
-    const removed: ResourceKey[] = [];
+    const { put, removed } = this.#withHandovers(this.#takePuts());
     if (!mayRemove || !this.isEmpty(false)) return { put, removed };
     for (const key of drain(this.#unwanted, REMOVAL_ORDER)) {
       if (!this.#wanted[key.kind].has(key.name) && this.#store.has(key)) removed.push(key);
-      if (removed.length === batchMaxCount) break;
+      if (removed.length >= batchMaxCount) break;
     }
     return { put, removed };
+  }
+
+  /**
+   * If a resource takes the address of an unwanted one, one command must remove that and update its listeners. Otherwise
+   * the successor would get another address, or its ports would close for a moment.
+   */
+  #withHandovers(taken: readonly R[]): { put: R[]; removed: ResourceKey[] } {
+    const put = new Set(taken);
+    const removed: ResourceKey[] = [];
+    for (const { from, users } of taken.flatMap((resource) => this.#store.handover?.(resource) ?? [])) {
+      if (this.#wanted[from.kind].has(from.name) || !this.#store.has(from)) continue;
+      this.#unwanted[from.kind].delete(from.name);
+      removed.push(from);
+      for (const user of users.flatMap(({ kind, name }) => this.#wanted[kind].get(name) ?? [])) put.add(user);
+    }
+    return { put: [...put], removed };
   }
 
   #takePuts(): R[] {

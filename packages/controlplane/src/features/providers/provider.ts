@@ -12,8 +12,13 @@ export type Update<R = Resource> =
 
 /** What the cluster has made of a provider's resources. */
 export interface Outcome {
-  /** The resources that were not accepted. All others are in use. */
-  readonly rejected: readonly (ResourceKey & { readonly object: string; readonly reason: string })[];
+  /** The resources that were not accepted, and the listeners that a node cannot open. All others are in use. */
+  readonly rejected: readonly (ResourceKey & {
+    readonly object: string;
+    readonly reason: string;
+    /** The listener was accepted, and may work on other nodes. */
+    readonly isUnbound?: true;
+  })[];
   /** The IP address of each `address` resource that has one, by its name. */
   readonly addresses: Readonly<Record<string, string>>;
 }

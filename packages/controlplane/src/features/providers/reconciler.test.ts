@@ -71,3 +71,11 @@ it('retries failed additions and removals before it reports the outcome', async 
   await reconcile(store, services('new', 1));
   expect([...store.stored.keys()]).toEqual(['pool/new0', 'endpoints/new0', 'route/new0']);
 });
+
+it('hands an address over in one batch with its listeners, however much else is pending', async () => {
+  const [from, listener] = [{ kind: 'address', name: 'old' } as const, { kind: 'listener', name: 'web' } as const];
+  const handover = ({ kind }: ResourceKey) => (kind === 'address' ? { from, users: [listener] } : undefined);
+  const store = Object.assign(new MemoryStore([from, listener]), { handover });
+  await reconcile(store, [{ kind: 'address', name: 'new' }, listener, ...services('new', 500)]);
+  expect(store.batches[0]?.filter((step) => step !== '+pool')).toEqual(['+address', '+listener', '-address']);
+});

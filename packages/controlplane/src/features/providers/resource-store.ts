@@ -10,6 +10,12 @@ export interface Batch<R> {
   readonly removed: readonly ResourceKey[];
 }
 
+export interface Handover {
+  readonly from: ResourceKey;
+  /** The resources that refer to `from`. */
+  readonly users: readonly ResourceKey[];
+}
+
 export interface ResourceStore<R> {
   /** The feature level that its commands need. */
   readonly level: number;
@@ -18,6 +24,8 @@ export interface ResourceStore<R> {
   has(key: ResourceKey): boolean;
   /** The approximate size of the change that would store the resource, or 0 if it is stored already. */
   pendingBytes(resource: R): number;
+  /** Names the stored resource that has what this one asks for, such as its IP address. */
+  handover?(resource: R): Handover | undefined;
   /** Resolves once the batch is applied on this node. If it rejects, the outcome is unknown. */
   commit(batch: Batch<R>): Promise<void>;
   /** Stores the condition of the provider, unless it is stored already. */

@@ -5,9 +5,10 @@ import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { Sealing } from '../../secrets/seal-draft.ts';
 import { commandLevel } from '../../state-machine/index.ts';
 import type { Outcome } from './provider.ts';
-import type { Batch, ResourceStore } from './resource-store.ts';
+import type { Batch, Handover, ResourceStore } from './resource-store.ts';
 import { allocationsOf } from './state/addresses.ts';
 import type { Source, Submission } from './state/commands.ts';
+import { readListenerFailures } from './state/listener-failures.ts';
 import { isSameSource, readRejections, readSubmissions, resourceKey } from './state/reads.ts';
 import { type Report, sourceKey } from './state/reports.ts';
 import type { Resource, ResourceKey } from './state/resources.ts';
@@ -43,6 +44,15 @@ export class SourceStore implements ResourceStore<Resource> {
     return JSON.stringify(this.#check(resource)).length;
   }
 
+  handover({ kind, value }: Resource): Handover | undefined {
+    if (kind !== 'address') return undefined;
+    const { state } = this.#host;
+    const name = allocationsOf(state).allocated.find(({ ip }) => ip === (value.required ?? value.preferred))?.name;
+    if (name === undefined) return undefined;
+    const listeners = [...state.listeners.entries()].filter(([, { addresses }]) => addresses?.includes(name));
+    return { from: { kind, name }, users: listeners.map(([listener]) => ({ kind: 'listener', name: listener })) };
+  }
+
   async commit({ put, removed }: Batch<Resource>): Promise<void> {
     const submissions = put.map((resource) => this.#check(resource));
     await this.#host.proposeOwn(
@@ -64,8 +74,15 @@ export class SourceStore implements ResourceStore<Resource> {
       object,
       reason,
     }));
+    const unbound = [...readListenerFailures(state)].flatMap(([name, reason]) => {
+      const object = this.#claim({ kind: 'listener', name })?.object;
+      return object === undefined ? [] : ({ kind: 'listener', name, object, reason, isUnbound: true } as const);
+    });
     const own = allocationsOf(state).allocated.filter(({ name }) => this.has({ kind: 'address', name }));
-    return { rejected, addresses: Object.fromEntries(own.map(({ name, ip }) => [name, ip])) };
+    return {
+      rejected: [...rejected, ...unbound],
+      addresses: Object.fromEntries(own.map(({ name, ip }) => [name, ip])),
+    };
   }
 
   #claim(key: ResourceKey): Claim | undefined {

@@ -24,7 +24,7 @@ import { DEFAULT_SETTINGS, STEERING_ROW, steeringOf } from './reads.ts';
 import type { ListRows, UndoRow } from '../../../state/rows.ts';
 import { backendIds, backendKey, type ReadonlyState, type State } from '../../../state/state.ts';
 import { backendConfigRow, settingsRow, steeringRow } from './stored.ts';
-import { reviewBackend } from '../../health/state/voting.ts';
+import { reviewBackend } from '../../health/state/verdict-review.ts';
 
 /** The keyed parts of a plan, in the order used by the history and by summaries. */
 export const PARTS = LIST_NAMES.flatMap((list): readonly (ListName | 'backends')[] =>

@@ -19,7 +19,7 @@ import { removeBackend, writeBackend } from '../../configuration/state/backend-r
 import { changedNames } from '../../configuration/state/changed-names.ts';
 import { completePool } from '../../configuration/state/stored.ts';
 import type { BackendRow, DiscoveredRow } from '../../configuration/state/tables.ts';
-import { reviewBackend } from '../../health/state/voting.ts';
+import { reviewBackend } from '../../health/state/verdict-review.ts';
 import type { DiscoveredItem, DiscoveryPut } from './commands.ts';
 import type { DiscoveryRow } from './tables.ts';
 

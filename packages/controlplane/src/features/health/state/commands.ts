@@ -34,7 +34,20 @@ export interface OutlierPropose extends Envelope {
   readonly node: string;
 }
 
-export type HealthFeatureCommand = Observe | OutlierPropose;
+export interface MachineObservationInput {
+  readonly machine: string;
+  readonly ok: boolean;
+  readonly detail: string;
+}
+
+/** The results of a node's probes of machines. They count while the node has a vote on backends. */
+export interface ObserveMachines extends Envelope {
+  readonly type: 'observe.machines';
+  readonly node: string;
+  readonly observations: readonly MachineObservationInput[];
+}
+
+export type HealthFeatureCommand = Observe | OutlierPropose | ObserveMachines;
 
 declare module '../../../state/commands.ts' {
   interface CommandsByFeature {

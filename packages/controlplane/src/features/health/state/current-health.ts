@@ -4,6 +4,7 @@
  */
 import type { BackendHealth } from '@flotilla/shared';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
+import { machineOf } from './machines.ts';
 import { type HealthItem, noVoteReason, readHealth } from './reads.ts';
 import { reasonFor, tally } from './verdict-rule.ts';
 
@@ -26,10 +27,20 @@ function currentReason(
 ): string {
   const key = backendKey(pool, backend);
   const row = state.verdicts.get(key);
-  if (row === undefined || state.pools.get(pool)?.health.protocol === 'none') return reason;
+  if (row === undefined) return reason;
+  if (row.outage !== undefined) return row.outage;
+  if (state.pools.get(pool)?.health.protocol === 'none') return reason + machineNote(state, key);
   const votes = tally(state.observations.get(key) ?? [], voters);
   const isHeld = row.verdict === 'down' && row.probe === 'up';
   // If no current vote supports the verdict, for example after a loss of quorum, keep the stored reason.
   const isSupported = isHeld || (row.verdict === 'down' ? votes.down > 0 : row.verdict === 'up' && votes.up > 0);
   return isSupported ? reasonFor(row, votes, Math.min(state.meta.logTimeMs, row.holdUntilMs || Infinity)) : reason;
+}
+
+function machineNote(state: ReadonlyState, key: string): string {
+  const machine = machineOf(state, key);
+  const row = state.machines.get(machine ?? '');
+  if (row === undefined) return '';
+  if (row.verdict === 'down') return `; kept because the pool has no other backend, although ${row.reason}`;
+  return `; the machine ${machine} ${row.verdict === 'up' ? 'is up' : 'has never responded, so it cannot go down'}`;
 }

@@ -6,6 +6,7 @@ import type { StateFeature } from '../../../state/feature.ts';
 import { OBSERVATIONS_MAX_COUNT } from '../../../state/limits.ts';
 import { Table } from '../../../state/table.ts';
 import type { HealthFeatureCommand } from './commands.ts';
+import { applyObserveMachines } from './machines.ts';
 import { applyObserve, applyOutlier } from './observations.ts';
 import type { HealthTables } from './tables.ts';
 import { reviewHealth } from './tick.ts';
@@ -16,8 +17,9 @@ export const healthState: StateFeature<HealthFeatureCommand, HealthTables> = {
     observations: new Table('observations'),
     verdicts: new Table('verdicts'),
     observers: new Table('observers'),
+    machines: new Table('machines'),
   }),
-  secrecy: { observations: 'public', verdicts: 'public', observers: 'public' },
+  secrecy: { observations: 'public', verdicts: 'public', observers: 'public', machines: 'public' },
   commands: {
     observe: {
       schema: commandSchema({
@@ -40,6 +42,16 @@ export const healthState: StateFeature<HealthFeatureCommand, HealthTables> = {
     'outlier.propose': {
       schema: commandSchema({ pool: id('Pool.'), backend: id('Backend.'), node: nodeIdField }),
       apply: applyOutlier,
+    },
+    'observe.machines': {
+      level: 6,
+      schema: commandSchema({
+        node: nodeIdField,
+        observations: Type.Array(closed({ machine: textField, ok: Type.Boolean(), detail: textField }), {
+          maxItems: OBSERVATIONS_MAX_COUNT,
+        }),
+      }),
+      apply: applyObserveMachines,
     },
   },
   onTick: reviewHealth,

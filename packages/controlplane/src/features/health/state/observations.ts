@@ -5,9 +5,11 @@ import type { CommandResult } from '../../../state/result.ts';
 import { backendIds, backendKey, type State } from '../../../state/state.ts';
 import { byCodeUnit } from '../../../state/table.ts';
 import type { ObservationInput, Observe, OutlierPropose } from './commands.ts';
+import { dropMachineObservations } from './machines.ts';
 import { noVoteReason } from './reads.ts';
 import type { Observation, ObservationsRow, ObserverRow, VerdictRow } from './tables.ts';
-import { countRow, reviewBackend, reviewSuspects, reviewVoters } from './voting.ts';
+import { reviewBackend } from './verdict-review.ts';
+import { countRow, reviewSuspects, reviewVoters } from './voting.ts';
 
 export function applyObserve(context: Context, command: Observe): CommandResult {
   const { state } = context;
@@ -81,6 +83,7 @@ export function dropObservations(context: Context, node: string): void {
     const rest = row.filter((existing) => existing.node !== node);
     if (rest.length < row.length) replaceRow(state, key, row, rest);
   }
+  dropMachineObservations(context, node);
   changes.forgotten.add(node);
 }
 

@@ -40,6 +40,17 @@ export interface VerdictRow {
   readonly ejectionCount: number;
   readonly lastEjectedMs: number;
   readonly ejectedBy: string;
+  /** Present while the backend is down because its machine is. It gives the reason. */
+  readonly outage?: string;
+}
+
+export interface MachineRow {
+  /** `unknown` until a majority has seen the machine up. */
+  readonly verdict: 'up' | 'down' | 'unknown';
+  /** Empty unless the machine is down. */
+  readonly reason: string;
+  /** Sorted by node. */
+  readonly observations: readonly Pick<Observation, 'node' | 'ok' | 'detail'>[];
 }
 
 export interface ObserverRow {
@@ -61,6 +72,8 @@ export interface HealthTables {
   readonly verdicts: Table<VerdictRow>;
   /** By node id. */
   readonly observers: Table<ObserverRow>;
+  /** The machines of provided endpoints, by the value of their tag. */
+  readonly machines: Table<MachineRow>;
 }
 
 declare module '../../../state/state.ts' {

@@ -3,7 +3,8 @@ import type { Context } from '../../../state/context.ts';
 import { OBSERVER_FRESH_MS } from '../../../state/limits.ts';
 import { byCodeUnit } from '../../../state/table.ts';
 import { dropObservations } from './observations.ts';
-import { isolateSuspects, reviewBackend, reviewVoters } from './voting.ts';
+import { reviewBackend } from './verdict-review.ts';
+import { isolateSuspects, reviewVoters } from './voting.ts';
 
 export function reviewHealth(context: Context, isAfterGap: boolean): void {
   expireObservers(context, isAfterGap);

@@ -112,6 +112,7 @@ function effectiveVerdict(
   decision: 'up' | 'down' | null,
   timeMs: number,
 ): VerdictRow['verdict'] {
+  if (row.outage !== undefined) return 'down';
   if (probe !== 'up') return probe;
   if (row.holdUntilMs > timeMs) return 'down';
   if (row.ejectedUntilMs > timeMs) return 'ejected';
@@ -130,6 +131,7 @@ export function reasonFor(row: VerdictRow, votes: Tally, timeMs: number): string
     case 'ejected':
       return `ejected for ${row.ejectedUntilMs - row.lastEjectedMs} ms: ${row.ejectedBy} saw it fail traffic`;
     case 'down':
+      if (row.outage !== undefined) return row.outage;
       if (row.probe === 'up')
         return `held down for ${row.holdUntilMs - timeMs} ms more: ${row.flapCount} falls in a row`;
       return `${down} of ${voters} observers see it down${firstFailure === null ? '' : `; ${firstFailure.node}: ${firstFailure.detail}`}`;

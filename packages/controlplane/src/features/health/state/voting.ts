@@ -12,39 +12,13 @@ import {
   ISOLATION_SLACK_MS,
 } from '../../../state/limits.ts';
 import type { State } from '../../../state/state.ts';
+import { reviewMachines } from './machines.ts';
 import type { ObservationsRow } from './tables.ts';
-import { isTimed, nextVerdict, tally } from './verdict-rule.ts';
-
-/** Re-evaluates the verdict of one backend. */
-export function reviewBackend(context: Context, key: string): void {
-  const { state, index, timeMs, changes } = context;
-  const backend = state.backends.get(key);
-  const previous = state.verdicts.get(key);
-  const pool = backend === undefined ? undefined : state.pools.get(backend.pool);
-  if (backend === undefined || previous === undefined || pool === undefined) return;
-  const votes = tally(state.observations.get(key) ?? [], state.derived.voters);
-  const next = nextVerdict(previous, pool.health, votes, timeMs);
-  if (next === previous) return;
-  state.verdicts.set(key, next);
-  if (isTimed(next)) state.derived.timed.add(key);
-  else state.derived.timed.delete(key);
-  if (next.verdict !== previous.verdict) {
-    const { reason, verdict: to } = next;
-    const { pool: poolName, config } = backend;
-    changes.verdict(key, { pool: poolName, id: config.id, from: previous.verdict, to, reason });
-    // A new backend coming up is not worth an event.
-    if (previous.verdict !== 'unknown' || to !== 'up')
-      changes.happened.push({
-        index,
-        timeMs,
-        kind: 'backend',
-        target: `${poolName}/${config.id}`,
-        summary: `${to}: ${reason}`,
-      });
-  }
-}
+import { reviewBackend } from './verdict-review.ts';
+import { isTimed } from './verdict-rule.ts';
 
 export function reviewAll(context: Context): void {
+  reviewMachines(context);
   for (const key of context.state.verdicts.sortedKeys()) reviewBackend(context, key);
 }
 

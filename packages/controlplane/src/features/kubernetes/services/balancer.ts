@@ -1,64 +1,76 @@
 /** Translates one Service of type LoadBalancer into addresses, listeners, routes and pools. */
 import { resourceName } from '../../providers/names.ts';
 import type { Resource, ResourceValues } from '../../providers/state/resources.ts';
-import type { EndpointSource, Objects, ObjectUpdate, TranslatorOptions } from '../translator.ts';
-import { addressRequests } from './addresses.ts';
+import type { EndpointSource, Objects, TranslatorOptions } from '../translator.ts';
 import { servicePool } from './backend.ts';
-import type { Service } from './types.ts';
+import { type Address, type Addressing, labelOf, portOwner } from './sharing.ts';
+import type { Service, ServicePort, Warning } from './types.ts';
 
 const PROXY_PROTOCOL_ANNOTATION = 'flotilla.dev/proxy-protocol';
 /** The predecessor of `loadBalancerSourceRanges`, which Kubernetes still accepts. */
 const SOURCE_RANGES_ANNOTATION = 'service.beta.kubernetes.io/load-balancer-source-ranges';
 const DEFAULT_AFFINITY_SECONDS = 10_800;
 
-export type Warning = NonNullable<ObjectUpdate['warnings']>[number];
+/** One port of the Service on one of its addresses. */
+export interface BalancedPort {
+  readonly address: string;
+  readonly port: number;
+  readonly protocol: string;
+  /** The resources that serve it, as `kind/name`. Each depends only on those before it. */
+  readonly needs: readonly string[];
+  /** Why it has no resources. */
+  readonly problem?: Warning;
+}
 
 export interface Balancer {
+  readonly addresses: readonly Address[];
+  readonly ports: BalancedPort[];
   readonly resources: Resource[];
   readonly endpointSources: EndpointSource[];
   readonly warnings: Warning[];
 }
 
-export function translateBalancer(service: Service, objects: Objects, options: TranslatorOptions): Balancer {
-  const { namespace = '', name, annotations = {} } = service.metadata;
-  const object = `Service ${namespace}/${name}`;
-  const { requests, problem } = addressRequests(service);
-  const addresses = requests.map(
-    (value) => ({ kind: 'address', name: resourceName(namespace, name, value.family), object, value }) as const,
-  );
-  const balancer: Balancer = { resources: [...addresses], endpointSources: [], warnings: [] };
-  const { resources, endpointSources, warnings } = balancer;
-  if (problem !== undefined) warnings.push({ reason: 'InvalidAddress', message: problem });
+export function translateBalancer(
+  service: Service,
+  addressing: Addressing,
+  objects: Objects,
+  options: TranslatorOptions,
+): Balancer {
+  const { namespace = '', name } = service.metadata;
+  const object = labelOf(service);
+  const { addresses } = addressing;
+  const resources = addresses
+    .filter(({ services }) => services[0] === service)
+    .map((address): Resource => ({ kind: 'address', name: address.name, object, value: address.request }));
+  const balancer: Balancer = {
+    addresses,
+    ports: [],
+    resources,
+    endpointSources: [],
+    warnings: [...addressing.warnings],
+  };
 
-  const proxyProtocol = annotations[PROXY_PROTOCOL_ANNOTATION] ?? 'none';
-  if (proxyProtocol !== 'none' && proxyProtocol !== 'v1' && proxyProtocol !== 'v2') {
-    // Pods that trust a PROXY header would otherwise accept one that the client wrote.
-    const message = `The annotation ${PROXY_PROTOCOL_ANNOTATION} must be none, v1 or v2. No port is served until then.`;
-    warnings.push({ reason: 'InvalidAnnotation', message });
-    return balancer;
-  }
-
-  for (const { port, protocol = 'TCP' } of service.spec?.ports ?? []) {
-    if (protocol !== 'TCP' && protocol !== 'UDP') {
-      const message = `Port ${port} uses ${protocol} and is not served. Only TCP and UDP are supported.`;
-      warnings.push({ reason: 'UnsupportedProtocol', message });
-      continue;
-    }
-    const settings: ResourceValues['pool'] = {
-      ...affinityOf(service),
-      // The listener does not interpret the bytes, so `appProtocol` must have no effect.
-      upstream: { protocol: 'http1', proxyProtocol: protocol === 'TCP' ? proxyProtocol : 'none' },
-    };
-    const found = servicePool(objects, options, { namespace, service: name, port, protocol, variant: 'lb', settings });
+  for (const declared of service.spec?.ports ?? []) {
+    const { port, protocol = 'TCP' } = declared;
+    const refuse = (address: Address, problem: Warning): void =>
+      void balancer.ports.push({ address: address.name, port, protocol, needs: [], problem });
+    const found = poolOf(service, declared, objects, options);
     if (!found.ok) {
-      warnings.push({ reason: 'InvalidTargets', message: found.message });
+      balancer.warnings.push(found.problem);
+      for (const address of addresses) refuse(address, found.problem);
       continue;
     }
     resources.push(found.pool);
-    endpointSources.push(found.endpointSource);
+    balancer.endpointSources.push(found.endpointSource);
     // Each family has its own listener, so that a missing address of one does not block the other.
     for (const address of addresses) {
-      const listener = resourceName(namespace, name, port, protocol, address.value.family);
+      const owner = portOwner(address, service, port, protocol);
+      if (owner !== undefined) {
+        const message = `Port ${port}/${protocol} is not served, because the older ${labelOf(owner)} has it on the shared address.`;
+        refuse(address, { reason: 'PortConflict', message });
+        continue;
+      }
+      const listener = resourceName(namespace, name, port, protocol, address.request.family);
       const value: ResourceValues['listener'] = {
         port,
         protocol: protocol === 'TCP' ? 'tcp' : 'udp',
@@ -70,9 +82,39 @@ export function translateBalancer(service: Service, objects: Objects, options: T
         { kind: 'listener', name: listener, object, value },
         { kind: 'route', name: listener, object, value: route },
       );
+      const { name: pool } = found.pool;
+      const needs = [`pool/${pool}`, `listener/${listener}`, `route/${listener}`];
+      balancer.ports.push({ address: address.name, port, protocol, needs });
     }
   }
   return balancer;
+}
+
+function poolOf(
+  service: Service,
+  { port, protocol = 'TCP' }: ServicePort,
+  objects: Objects,
+  options: TranslatorOptions,
+) {
+  const { namespace = '', name, annotations = {} } = service.metadata;
+  const failure = (reason: string, message: string) => ({ ok: false, problem: { reason, message } }) as const;
+  const proxyProtocol = annotations[PROXY_PROTOCOL_ANNOTATION] ?? 'none';
+  if (proxyProtocol !== 'none' && proxyProtocol !== 'v1' && proxyProtocol !== 'v2') {
+    // Pods that trust a PROXY header would otherwise accept one that the client wrote.
+    const message = `The annotation ${PROXY_PROTOCOL_ANNOTATION} must be none, v1 or v2. No port is served until then.`;
+    return failure('InvalidAnnotation', message);
+  }
+  if (protocol !== 'TCP' && protocol !== 'UDP') {
+    const message = `Port ${port} uses ${protocol} and is not served. Only TCP and UDP are supported.`;
+    return failure('UnsupportedProtocol', message);
+  }
+  const settings: ResourceValues['pool'] = {
+    ...affinityOf(service),
+    // The listener does not interpret the bytes, so `appProtocol` must have no effect.
+    upstream: { protocol: 'http1', proxyProtocol: protocol === 'TCP' ? proxyProtocol : 'none' },
+  };
+  const found = servicePool(objects, options, { namespace, service: name, port, protocol, variant: 'lb', settings });
+  return found.ok ? found : failure('InvalidTargets', found.message);
 }
 
 function affinityOf({ spec }: Service): Pick<ResourceValues['pool'], 'affinity'> {

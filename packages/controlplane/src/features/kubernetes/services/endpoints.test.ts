@@ -102,6 +102,16 @@ describe('pods as targets', () => {
   });
 });
 
+it.each([
+  [{}, 'a at 10.1.0.1:9'],
+  [{ 'flotilla.dev/probe-port': '10256' }, 'a at 10.1.0.1:10256'],
+  [{ 'flotilla.dev/probe-port': 'none' }, undefined],
+])('tags a pod with the machine to probe, given the annotations %j of its Node', (annotations, machine) => {
+  const machineNode = { ...node('a', ['10.1.0.1']), metadata: { name: 'a', annotations } };
+  const [endpoint] = compute([machineNode, slice([pod('10.0.0.1', { nodeName: 'a' })])]);
+  expect(endpoint?.tags?.['flotilla.dev/machine']).toBe(machine);
+});
+
 describe('node ports as targets', () => {
   const nodes = [
     node('a', ['fd00::a', '10.1.0.1']),
@@ -124,7 +134,7 @@ describe('node ports as targets', () => {
       pod('10.0.0.2', { nodeName: 'a' }),
       pod('10.0.0.3', { nodeName: 'b', conditions: SERVING }),
     ]);
-    expect(compute([...nodes, pods], { externalTrafficPolicy: 'Local' }, 'node-ports')).toEqual([
+    expect(compute([...nodes, pods], { externalTrafficPolicy: 'Local' }, 'node-ports')).toMatchObject([
       { address: '10.1.0.1:30080', state: 'ready', weight: 20 },
       { address: '10.1.0.2:30080', state: 'terminating', weight: 10 },
     ]);

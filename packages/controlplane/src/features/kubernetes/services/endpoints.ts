@@ -1,5 +1,6 @@
 /** Computes the backends of a pool from the EndpointSlices of a Service, or from the Nodes. */
 import { canonicalIp, formatHostPort } from '@flotilla/shared';
+import { MACHINE_TAG, machineTag } from '../../health/state/machines.ts';
 import type { Endpoint } from '../../providers/state/resources.ts';
 import type { EndpointSource, Objects, TranslatorOptions } from '../translator.ts';
 import type { EndpointSlice, Node, Service, SliceEndpoint } from './types.ts';
@@ -7,6 +8,10 @@ import type { EndpointSlice, Node, Service, SliceEndpoint } from './types.ts';
 const EXCLUDED_LABEL = 'node.kubernetes.io/exclude-from-external-load-balancers';
 const ZONE_LABEL = 'topology.kubernetes.io/zone';
 const SCALE_DOWN_TAINT = 'ToBeDeletedByClusterAutoscaler';
+const PROBE_PORT_ANNOTATION = 'flotilla.dev/probe-port';
+/** The port of the discard service is closed on nearly every machine, so the kernel responds and no program logs it. */
+const PROBE_PORT = 9;
+const PORT_MAX = 65_535;
 /** The weight of a node for each of its pods, and the largest weight that a backend can have. */
 const POD_WEIGHT = 10;
 const WEIGHT_MAX = 1_000;
@@ -22,14 +27,21 @@ interface Pod {
   readonly endpoint: SliceEndpoint;
 }
 
-/** The result is sorted. It depends on the Service, its slices and, for node ports, on the Nodes. */
+/** The result is sorted. It depends on the Service, its slices and the Nodes. */
 export function endpointsOf(source: EndpointSource, objects: IndexedObjects, options: TranslatorOptions): Endpoint[] {
   const service = objects.get<Service>('Service', source.namespace, source.service);
   if (service === undefined) return [];
   const pods = podsOf(objects.slicesOf(source.namespace, source.service), source.portName, primaryFamily(service));
+  const machines = new Map<string, string | undefined>();
+  const machineAt = (name = ''): string | undefined =>
+    machines.getOrInsertComputed(name, () => machineOf(objects.get<Node>('Node', undefined, name), service));
   const endpoints =
     (source.targets ?? options.targets) === 'pods'
-      ? pods.map(({ address, state, endpoint }) => ({ address, state, ...zoneTag(endpoint.zone) }))
+      ? pods.map(({ address, state, endpoint }) => ({
+          address,
+          state,
+          ...tagsOf(endpoint.zone, machineAt(endpoint.nodeName)),
+        }))
       : nodePortsOf(service, source.portName, objects.list<Node>('Node'), pods);
   return endpoints.sort((a, b) => (a.address < b.address ? -1 : 1));
 }
@@ -38,8 +50,20 @@ function primaryFamily(service: Service): string {
   return service.spec?.ipFamilies?.[0] ?? 'IPv4';
 }
 
-function zoneTag(zone: string | undefined): Pick<Endpoint, 'tags'> {
-  return zone === undefined || zone === '' ? {} : { tags: { zone } };
+function tagsOf(zone: string | undefined, machine: string | undefined): Pick<Endpoint, 'tags'> {
+  const zoneTag = zone === undefined || zone === '' ? undefined : { zone };
+  if (machine !== undefined) return { tags: { ...zoneTag, [MACHINE_TAG]: machine } };
+  return zoneTag === undefined ? {} : { tags: zoneTag };
+}
+
+/** Returns undefined if the Node must not be probed: it has no address, or its annotation is not a port. */
+function machineOf(node: Node | undefined, service: Service): string | undefined {
+  if (node === undefined) return undefined;
+  const family = primaryFamily(service);
+  const host = nodeAddress(node, family) ?? nodeAddress(node, family === 'IPv6' ? 'IPv4' : 'IPv6');
+  const port = Number(node.metadata.annotations?.[PROBE_PORT_ANNOTATION] ?? PROBE_PORT);
+  if (host === undefined || !Number.isInteger(port) || port < 1 || port > PORT_MAX) return undefined;
+  return machineTag(node.metadata.name, formatHostPort({ host, port }));
 }
 
 /** The defaults of absent conditions are those of the EndpointSlice API. */
@@ -97,7 +121,7 @@ function nodePortsOf(service: Service, portName: string, nodes: readonly Node[],
       address,
       state: (isLocal ? readyCount === 0 : isLeaving) ? 'terminating' : 'ready',
       ...(isLocal ? { weight: Math.min(Math.max(readyCount, 1) * POD_WEIGHT, WEIGHT_MAX) } : {}),
-      ...zoneTag(labels[ZONE_LABEL]),
+      ...tagsOf(labels[ZONE_LABEL], machineOf(node, service)),
     });
   }
   return [...found.values()];

@@ -1,5 +1,8 @@
 /** The fields of Services, EndpointSlices and Nodes that Flotilla reads. */
-import type { KubernetesObject } from '../translator.ts';
+import type { Condition } from '../gateway/types.ts';
+import type { KubernetesObject, ObjectUpdate } from '../translator.ts';
+
+export type Warning = NonNullable<ObjectUpdate['warnings']>[number];
 
 export type IpFamily = 'IPv4' | 'IPv6';
 
@@ -34,7 +37,10 @@ export interface Service extends KubernetesObject {
     readonly sessionAffinity?: string;
     readonly sessionAffinityConfig?: { readonly clientIP?: { readonly timeoutSeconds?: number } };
   };
-  readonly status?: { readonly loadBalancer?: { readonly ingress?: readonly LoadBalancerIngress[] } };
+  readonly status?: {
+    readonly loadBalancer?: { readonly ingress?: readonly LoadBalancerIngress[] };
+    readonly conditions?: readonly Condition[];
+  };
 }
 
 export interface SliceEndpoint {

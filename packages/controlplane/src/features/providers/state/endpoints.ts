@@ -10,7 +10,8 @@ import { removeBackend, writeBackend } from '../../configuration/state/backend-r
 import { backendConfigRow } from '../../configuration/state/stored.ts';
 import type { BackendRow, DiscoveredRow } from '../../configuration/state/tables.ts';
 import { discoveredId, markPool, readDiscover } from '../../discovery/state/discovery.ts';
-import { reviewBackend } from '../../health/state/voting.ts';
+import { reviewOutages } from '../../health/state/machines.ts';
+import { reviewBackend } from '../../health/state/verdict-review.ts';
 import { type Attempt, isRecord, isSameJson, rejected, type Reviewer, roomFor } from './reviewer.ts';
 import type { Claim } from './tables.ts';
 
@@ -36,6 +37,7 @@ export const reviewEndpoints: Reviewer = (context, { name, claims }) => {
   if (ids.length === 0) state.endpoints.delete(name);
   else state.endpoints.set(name, ids);
   if (!isSameJson(before, ids)) markPool(context, name);
+  reviewOutages(context, name);
   const isFull = ids.length < wanted.size;
   return {
     reasons: isFull ? reasons.map((reason) => reason ?? FULL) : reasons,

@@ -16,7 +16,7 @@ import type { Table } from '../../../state/table.ts';
 import { beforeCertificateChanges } from '../../acme/state/entries.ts';
 import { certificateNames } from '../../configuration/state/item-relations.ts';
 import { KINDS } from '../../configuration/state/kinds.ts';
-import { reviewBackend } from '../../health/state/voting.ts';
+import { reviewBackend } from '../../health/state/verdict-review.ts';
 import { checkListener, socketsOf } from './listeners.ts';
 import { resourceKey, yieldsToConfiguration } from './reads.ts';
 import { needsOf, outlineOf, type References, relationError } from './relations.ts';

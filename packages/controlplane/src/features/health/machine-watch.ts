@@ -1,0 +1,158 @@
+/** Probes the machines of provided endpoints, and keeps this node's observations in the replicated state up to date. */
+import { errorText, type HealthSpec, type PoolSpec } from '@flotilla/shared';
+import type { Logger } from '@flotilla/shared/runtime';
+import { parseAddress } from '@flotilla/shared/schema';
+import type { ClusterHost } from '../../host/cluster-host.ts';
+import { observeBatchMax, observeBatchMs } from '../../limits.ts';
+import type { BackendRef } from '../../publish/publisher.ts';
+import { backendKey, clusterLevel, commandLevel } from '../../state-machine/index.ts';
+import { probe } from './probe.ts';
+import { Prober } from './prober.ts';
+import type { MachineObservationInput } from './state/commands.ts';
+import { lostBackends, MACHINE_TAG, machineAddress, machineOf } from './state/machines.ts';
+import type { ProbeTarget } from './target.ts';
+
+/** Notices a dead machine after 1.1 to 1.6 s: up to one interval, then three timeouts with short pauses between them. */
+const CHECK: HealthSpec = {
+  protocol: 'tcp',
+  intervalMs: 500,
+  timeoutMs: 300,
+  unhealthyAfter: 3,
+  healthyAfter: 3,
+  observers: 'majority',
+  path: '/',
+  method: 'GET',
+  host: null,
+  expectStatus: [],
+  port: null,
+  tls: false,
+  tlsOptions: null,
+  proxyProtocol: false,
+};
+/** With more machines, the interval grows, so that the rate of probes is bounded. */
+const MACHINES_PER_INTERVAL_COUNT = 500;
+/** The dead machine may have run the leader, so a proposal must follow the election closely. */
+const RETRY_MS = 100;
+const PROPOSAL_TIMEOUT_MS = 1_000;
+const GROUP = 'machines';
+const NO_RESPONSE_CODES = new Set(['ETIMEDOUT', 'EHOSTUNREACH', 'ENETUNREACH', 'EHOSTDOWN']);
+
+export class MachineWatch {
+  readonly #host: ClusterHost;
+  readonly #log: Logger;
+  readonly #prober = new Prober({
+    onOpinion: () => this.reconcile(),
+    // Without jitter, the probes run in a few bursts. Waking the thread for each would cost more than the probe itself.
+    random: () => 0.5,
+    probe: (target, done) => this.#probe(target, done),
+  });
+  readonly #byPool = new Map<string, readonly string[]>();
+  /** The number of pools that use each machine. */
+  readonly #machines = new Map<string, number>();
+  #timer: NodeJS.Timeout | null = null;
+  #isStarted = false;
+  #isClosed = false;
+
+  constructor(host: ClusterHost, log: Logger) {
+    this.#host = host;
+    this.#log = log;
+  }
+
+  /** Takes the pools of a routing snapshot. Without `removed`, they replace all others. */
+  setPools(pools: readonly PoolSpec[], removed: readonly string[] = [...this.#byPool.keys()]): void {
+    this.#isStarted = true;
+    const { state } = this.#host;
+    let hasChanged = false;
+    const assign = (pool: string, machines: readonly string[]): void => {
+      for (const machine of machines) hasChanged = this.#count(machine, 1) === 1 || hasChanged;
+      for (const machine of this.#byPool.get(pool) ?? []) hasChanged = this.#count(machine, -1) === 0 || hasChanged;
+      if (machines.length === 0) this.#byPool.delete(pool);
+      else this.#byPool.set(pool, machines);
+    };
+    for (const pool of removed) assign(pool, []);
+    for (const { name, backends } of pools) {
+      const tagged = backends.filter(({ tags }) => MACHINE_TAG in tags);
+      assign(name, [...new Set(tagged.flatMap(({ id }) => machineOf(state, backendKey(name, id)) ?? []))]);
+    }
+    if (hasChanged) this.#prober.setTargets(this.#targets());
+  }
+
+  /** The backends that this node would avoid if it had to decide alone. */
+  lostHere(): BackendRef[] {
+    const { state } = this.#host;
+    const hasBeenUp = (machine: string): boolean => (state.machines.get(machine)?.verdict ?? 'unknown') !== 'unknown';
+    const failing = this.#prober.opinions().filter(({ ok, backend }) => !ok && hasBeenUp(backend));
+    const dead = new Set(failing.map(({ backend }) => backend));
+    if (dead.size === 0) return [];
+    return [...this.#byPool]
+      .filter(([, machines]) => machines.some((machine) => dead.has(machine)))
+      .flatMap(([pool]) => lostBackends(state, pool, (machine) => dead.has(machine)).map((id) => ({ pool, id })));
+  }
+
+  /** Proposes the opinions that the state lacks. Call it periodically, because the state drops those of an absent node. */
+  reconcile(delayMs = observeBatchMs): void {
+    if (this.#timer !== null || this.#isClosed || !this.#isStarted) return;
+    if (this.#machines.size + this.#host.state.machines.size === 0) return;
+    this.#timer = setTimeout(() => void this.#report(), delayMs);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    if (this.#timer !== null) clearTimeout(this.#timer);
+    this.#prober.close();
+  }
+
+  #count(machine: string, by: number): number {
+    const count = (this.#machines.get(machine) ?? 0) + by;
+    if (count === 0) this.#machines.delete(machine);
+    else this.#machines.set(machine, count);
+    return count;
+  }
+
+  #targets(): ProbeTarget[] {
+    const intervalMs = CHECK.intervalMs * Math.ceil(this.#machines.size / MACHINES_PER_INTERVAL_COUNT);
+    const health = { ...CHECK, intervalMs };
+    const common = { pool: GROUP, health, http2: false, proxyProtocol: 'none', tls: null } as const;
+    return [...this.#machines.keys()].flatMap((backend) => {
+      const address = parseAddress(machineAddress(backend));
+      return address === null ? [] : { ...common, backend, ...address, secret: () => undefined };
+    });
+  }
+
+  /** A refusal comes from the machine's kernel, and proves that it runs. A local error, such as EMFILE, proves nothing. */
+  #probe(...[target, done]: Parameters<typeof probe>): () => void {
+    return probe(target, (result, code = '') => {
+      if (result.ok || NO_RESPONSE_CODES.has(code)) return done(result);
+      const wasUp = this.#prober.opinion(GROUP, target.backend)?.ok === true;
+      done({ ...result, ok: code === 'ECONNREFUSED' || code === 'ECONNRESET' || wasUp });
+    });
+  }
+
+  async #report(): Promise<void> {
+    const host = this.#host;
+    const { state, nodeId: node } = host;
+    const observations = this.#unreported();
+    // Any report makes the state machine forget the machines that have no endpoints left.
+    const isDue = observations.length > 0 || [...state.machines.keys()].some((machine) => !this.#machines.has(machine));
+    const mayReport = isDue && clusterLevel(state) >= commandLevel('observe.machines') && state.members.has(node);
+    try {
+      if (mayReport && host.status().leader !== null)
+        await host.proposeOwn({ type: 'observe.machines', node, observations }, PROPOSAL_TIMEOUT_MS);
+    } catch (error) {
+      this.#log.debug({ reason: errorText(error) }, 'cannot report the health of machines yet');
+    }
+    this.#timer = null;
+    if (mayReport) this.reconcile(RETRY_MS);
+  }
+
+  #unreported(): MachineObservationInput[] {
+    const { state, nodeId } = this.#host;
+    const stored = (machine: string) => state.machines.get(machine)?.observations.find(({ node }) => node === nodeId);
+    return this.#prober
+      .opinions()
+      .filter(({ backend, ok }) => stored(backend)?.ok !== ok)
+      .map(({ backend, ok, detail }) => ({ machine: backend, ok, detail }))
+      .take(observeBatchMax)
+      .toArray();
+  }
+}
