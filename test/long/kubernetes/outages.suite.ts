@@ -95,6 +95,13 @@ describe('outages', () => {
       await leader.process.end('SIGKILL');
       await waitForReasons(/^2 of . observers see the machine dying at 10.244.41.1:9 down/);
       await waitForBackends(address, [ips[1]!]);
+      const { call } = await cluster.leader();
+      const listeners: { name: string }[] = (await call('GET', '/v1/listeners')).body.items;
+      const listener = listeners.find(({ name }) => name.includes('spread-80-tcp'))?.name;
+      expect((await call('GET', `/v1/explain?listener=${listener}`)).body.pools[0].candidates).toMatchObject([
+        { verdict: 'down', reason: expect.stringContaining('the machine dying') },
+        { verdict: 'up' },
+      ]);
       for (const target of [...targetsAt(address), ...targetsAt(address)])
         expect(await exchangeDatagram(target, 10_000)).toBe(ips[1]);
     }

@@ -57,7 +57,7 @@ it.each<[string, Manifest[], string[]]>([
     'shares between namespaces only if both consent',
     [
       service('a/x:25', admitting('b, c')),
-      service('b/x:993', admitting('a')),
+      service('b/x:993', admitting('a,c')),
       service('c/x:143', KEY),
       service('d/x:110', admitting('a,b,c')),
     ],
