@@ -3,6 +3,7 @@
  * so that it also runs in a container.
  *
  * `GET /begin?URL` opens an upload, a download and a WebSocket, and keeps sending POSTs over keep-alive connections.
+ * `GET /begin-posts?URL` only sends the POSTs.
  * `GET /finish?URL` completes them, and responds with "ok" or with the failures.
  */
 import { createHash, randomBytes } from 'node:crypto';
@@ -100,10 +101,8 @@ async function download(url: string): Promise<Finish> {
   };
 }
 
-async function begin(url: string): Promise<string> {
-  const clients = await Promise.all(
-    [upload, posts, webSocket, download].map(async (start) => ({ name: start.name, finish: await start(url) })),
-  );
+async function begin(url: string, kinds = [upload, posts, webSocket, download]): Promise<string> {
+  const clients = await Promise.all(kinds.map(async (start) => ({ name: start.name, finish: await start(url) })));
   open.set(url, async () => {
     const timeout = sleep(FINISH_TIMEOUT_MS).then(() => Promise.reject(new Error('timeout')));
     const failures = clients.map(({ name, finish }) =>
@@ -121,6 +120,7 @@ async function respond(request: IncomingMessage): Promise<string> {
   const [path = '', url = ''] = (request.url ?? '').split('?');
   arrivals.emit(path);
   if (path === '/begin') return begin(url);
+  if (path === '/begin-posts') return begin(url, [posts]);
   if (path === '/finish') return open.get(url)?.() ?? 'not begun';
   if (path === '/download') return 'x'.repeat(DOWNLOAD_BYTES);
   return request.method === 'POST' ? text(request) : `${path} via ${request.socket.remoteAddress}`;

@@ -22,6 +22,7 @@ import { SCENARIO_TIMEOUT_MS } from '../harness/scenario-timeout.ts';
 const API = '10.77.0.100';
 const [SHOP, BLOG] = ['10.77.0.101', '10.77.0.102'];
 const POD_PORT = 8_080;
+const KUBELET_PORT = 10_250;
 const WAIT = { ...SLOW_POLL, timeoutMs: 30_000 };
 const isPossible = canMakeNetworks();
 if (!isPossible) console.log('skipping the Kubernetes address tests: they require root and nftables');
@@ -143,6 +144,12 @@ describe.skipIf(!isPossible)('Kubernetes behind a virtual address', () => {
   async function serveService(): Promise<void> {
     expect(await createService('shop')).toBe(SHOP);
     await expectServed(SHOP);
+    const own = createServer((_, response) => response.end('machine'));
+    const listener = await listenOn(cluster.lan.machine(await cluster.holder(SHOP)), KUBELET_PORT);
+    listener.on('connection', (socket) => own.emit('connection', socket));
+    const undeclared = await cluster.client.call('GET', `http://${SHOP}:${KUBELET_PORT}/`);
+    listener.close();
+    expect(undeclared.status, 'other ports of the machine are closed').toBe(0);
     const { body: status } = await cluster.client.call('GET', cluster.api('n1', '/v1/steering'));
     expect(status).toMatchObject({
       addresses: [{ address: `${API}/24` }, { address: `${SHOP}/24` }],

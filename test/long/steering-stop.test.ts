@@ -44,7 +44,7 @@ describe.skipIf(!isPossible)('a stopping holder of virtual addresses', () => {
   });
   afterAll(() => cluster?.remove());
 
-  async function requests(step: 'begin' | 'finish', hosts = SINGLE_HOSTS): Promise<void> {
+  async function requests(step: 'begin' | 'begin-posts' | 'finish', hosts = SINGLE_HOSTS): Promise<void> {
     const results = await Promise.all(hosts.map((host) => get(`http://127.0.0.1:3000/${step}?http://${host}`)));
     expect(results, cluster.watch.events.join('\n')).toEqual(hosts.map(() => 'ok'));
   }
@@ -67,6 +67,18 @@ describe.skipIf(!isPossible)('a stopping holder of virtual addresses', () => {
     await requests('finish');
     await requests('begin');
     await servedBy('n1');
+    await requests('finish');
+  }
+
+  /** Only the latest previous holder gets packets, so the first one must have told its clients to connect again. */
+  async function moveTwice(): Promise<void> {
+    await requests('begin-posts');
+    for (const name of ['n2', 'n3']) {
+      await cluster.configure(steering([name]), SERVICE);
+      await servedBy(name);
+      const hasClients = async () => (await shell('n1', 'ss -Htn state established sport = 80')) !== '';
+      await waitFor('the clients to leave n1', async () => !(await hasClients()), WAIT);
+    }
     await requests('finish');
   }
 
@@ -97,6 +109,7 @@ describe.skipIf(!isPossible)('a stopping holder of virtual addresses', () => {
     timeout: SCENARIO_TIMEOUT_MS,
   }, async () => {
     await restartInPlaceAndReturn();
+    await moveTwice();
     await stopWhileAnotherMoveIsDue();
     expect(cluster.watch.overlaps).toEqual([]);
   });

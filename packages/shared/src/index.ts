@@ -15,6 +15,7 @@ export * from './contract/identity.ts';
 export type * from './contract/kernel.ts';
 export * from './contract/limit-usage.ts';
 export * from './contract/message-text.ts';
+export type * from './contract/ports.ts';
 export * from './contract/reserved-headers.ts';
 export * from './contract/route.ts';
 export * from './contract/routing-update.ts';

@@ -5,7 +5,15 @@
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { DnsChallenge, DnsView, FromSteering, FlowSyncResult, SteeringView, ToSteering } from '@flotilla/shared';
+import type {
+  DnsChallenge,
+  DnsView,
+  FromSteering,
+  FlowSyncResult,
+  PortsView,
+  SteeringView,
+  ToSteering,
+} from '@flotilla/shared';
 import { AddressLayer } from './addresses/address-layer.ts';
 import { Anycast } from './bgp/anycast.ts';
 import { DnsServer } from './dns/server.ts';
@@ -47,6 +55,8 @@ export class SteeringAgent {
   /** The machine's addresses at the last pass. The DNS server is reconciled when they change. */
   #machineAddresses: readonly Address[] = [];
   #dnsListening: Promise<void> | undefined;
+  /** The last ports, until their message has been answered. */
+  #unansweredPorts: { readonly id: number; readonly ports: PortsView } | null = null;
   #reported = '';
   #isStopping = false;
   readonly #pendingRequests = new Map<number, (response: FlowSyncResult) => void>();
@@ -62,6 +72,9 @@ export class SteeringAgent {
     switch (message.type) {
       case 'view':
         return void this.#prepare(message.view);
+      case 'ports':
+        this.#unansweredPorts = message;
+        return parts?.addresses.setPorts(message.ports);
       case 'dns':
         return this.#applyDns(message.dns);
       case 'challenges':
@@ -117,6 +130,7 @@ export class SteeringAgent {
       onFirewallChange: () => kernel.verify(),
       onPass: () => this.#afterPass(),
     });
+    if (this.#unansweredPorts !== null) addresses.setPorts(this.#unansweredPorts.ports);
     const kernel: KernelEngine = new KernelEngine({
       node,
       nowMs,
@@ -161,6 +175,10 @@ export class SteeringAgent {
     if (current !== this.#machineAddresses) this.#dnsListening = this.#dns?.reconcile();
     this.#machineAddresses = current;
     this.#report();
+    if (this.#unansweredPorts !== null && addresses.arePortsApplied) {
+      this.#options.send({ type: 'ports-applied', id: this.#unansweredPorts.id, canDivert: addresses.canDivert });
+      this.#unansweredPorts = null;
+    }
     await this.#dnsListening;
   }
 

@@ -17,10 +17,11 @@ interface Scenario {
   readonly more?: Partial<SteeredAddress>;
   /** Whether the second node held the addresses earlier, and has TIME_WAIT sockets for ports that the client reuses. */
   readonly reusesPorts?: boolean;
+  readonly sourcePort?: number;
 }
 
 /** Opens the client's connections `old` to the first node, and then moves the addresses to the second. */
-async function move({ setup = ':', more = {}, reusesPorts = false }: Scenario = {}) {
+async function move({ setup = ':', more = {}, reusesPorts = false, sourcePort = 0 }: Scenario = {}) {
   const lan = new TestLan();
   const [first, second, neighbor] = [lan.add(), lan.add(), lan.add()];
   const addresses = BOTH.map((address) => ({ ...address, ...more }));
@@ -28,7 +29,7 @@ async function move({ setup = ':', more = {}, reusesPorts = false }: Scenario = 
   const [previous, next] = [new SteeringProcess(first), new SteeringProcess(second, { node: 'n2' })];
   const [client, onFirst] = [neighbor.python(), first.python()];
   await Promise.all([onFirst("serve('n1')"), second.python()("serve('n2')")]);
-  const dialBoth = `[dial(ip, source=${reusesPorts ? '20000 + len(ip)' : 0}) for ip in ${IPS}]`;
+  const dialBoth = `[dial(ip, source=${reusesPorts ? '20000 + len(ip)' : sourcePort}) for ip in ${IPS}]`;
   if (reusesPorts) {
     await next.hold(...addresses);
     await client(`list(map(quit, ${dialBoth}))`);
@@ -72,6 +73,13 @@ describe.skipIf(!isPossible)('a handover', () => {
     next.want(...addresses);
     await poll('the cleanup', () => first.leftovers().length + second.leftovers().length === 0);
     expect(await client('list(map(ask, new))')).toBe("['n2', 'n2']");
+  });
+
+  it('keeps an old connection if its client uses the same source port for a new one', async () => {
+    const { second, client } = await move({ sourcePort: 20_000 });
+    await second.python()("serve('n2', 81)");
+    expect(await client(`[ask(dial(ip, 81, source=20000)) for ip in ${IPS}]`)).toBe("['n2', 'n2']");
+    expect(await client(ASK_OLD)).toBe("['n1', 'n1']");
   });
 
   it('hands over on interfaces without addresses, and resets the clients of a dead previous holder', async () => {

@@ -15,7 +15,7 @@ const RESTART_MAX_MS = 10_000;
  */
 const STOP_TIMEOUT_MS = 3_000;
 /** The messages that carry state, which a restarted process needs again. */
-const REPLAYED = new Set<ToSteering['type']>(['view', 'dns', 'challenges', 'flush']);
+const REPLAYED = new Set<ToSteering['type']>(['ports', 'view', 'dns', 'challenges', 'flush']);
 
 export interface SteeringProcessOptions {
   /** The node's `addressHook`. */

@@ -109,9 +109,13 @@ function socketsOf(listener: unknown): Sockets[] {
 function portsOf(sockets: Sockets, virtual: readonly NamedAddress[]): ListenerPort[] {
   const { udp, addresses } = sockets;
   if (addresses.length === 0) return portsIn(sockets).map((port) => ({ port, udp }));
-  // TCP on a virtual address needs a wildcard socket.
+  // A wildcard stands for TCP on a virtual address. Only the nodes that cannot divert its port check it.
   const wildcards = new Map(udp ? [] : virtual.map(virtualIp).map((ip) => [ip, wildcardFor(ip, ip)]));
-  const hosts = listenerIps({ addresses }, virtual).map((ip) => wildcards.get(ip) ?? ip);
+  // A single UDP port of a virtual address is diverted, too.
+  const unchecked = new Set(udp && sockets.lastPort === undefined ? virtual.map(virtualIp) : []);
+  const hosts = listenerIps({ addresses }, virtual).flatMap((ip) =>
+    unchecked.has(ip) ? [] : (wildcards.get(ip) ?? ip),
+  );
   return [...new Set(hosts)].flatMap((address) => portsIn(sockets).map((port) => ({ port, udp, address })));
 }
 

@@ -1,5 +1,6 @@
 /** Checks whether a revision is being served and whether ports are free, on this node or on all live nodes. */
-import type { PortError, ServedResponse } from '@flotilla/shared';
+import { isWildcard, type PortError, type ServedResponse } from '@flotilla/shared';
+import { canBindTransparently } from '@flotilla/shared/runtime';
 import type { ServingStatus, Wait } from '../api/context.ts';
 import type { Caller } from '../rpc/delegated-call.ts';
 import type { PeerClient, NodePortError } from '../rpc/peer-client.ts';
@@ -42,7 +43,9 @@ export class Serving implements ServingStatus {
 
   portErrors(query: PortQuery): Promise<readonly PortError[]> {
     const { settings, publisher } = this.#options;
-    return checkPorts(query, settings, publisher.threads.length);
+    const isDiverting = publisher.isDiverting && canBindTransparently();
+    const ports = query.ports.filter(({ address = '' }) => !isDiverting || !isWildcard(address));
+    return checkPorts({ ...query, ports }, settings, publisher.threads.length);
   }
 
   clusterPortErrors(query: PortQuery, caller: Caller): Promise<readonly NodePortError[]> {

@@ -21,6 +21,7 @@ import {
   type RouteCounts,
   type RoutingSnapshot,
   routingUpdate,
+  type ThreadPorts,
   type TicketSecret,
   type TraceSpec,
 } from '@flotilla/shared';
@@ -50,6 +51,8 @@ export interface PublisherEvents {
   /** A thread needs the record of a login, and waits for `respond` until the Unix time `untilMs`. */
   readonly onLogin?: (request: LoginRequest, untilMs: number, respond: (reply: LoginReply | null) => void) => void;
   readonly onListener?: (threadId: number, report: ListenerReport) => void;
+  /** The result of `ports` has changed. */
+  readonly onPorts?: () => void;
   /** A thread proposes pins. `skipped` is the number of sessions for which it proposed none. */
   readonly onPins?: (words: Int32Array, skipped: number) => void;
   /** A thread reports the traffic of its routes. Each request is reported only once. */
@@ -65,6 +68,8 @@ export interface TraceFollower {
 }
 
 export class Publisher {
+  /** Resolves to true when clients can reach the ports that the threads have reported, or to false after the timeout. */
+  whenReachable: (timeoutMs: number) => Promise<boolean> = () => Promise.resolve(true);
   readonly #subscribers: PublisherEvents[];
   /** Returns the current full snapshot. Called only when a thread connects. */
   readonly #current: () => RoutingSnapshot | null;
@@ -77,6 +82,7 @@ export class Publisher {
   #pins: SharedArrayBuffer | null | undefined = undefined;
   #quotas: SharedArrayBuffer | null = null;
   #ticketSecrets: readonly TicketSecret[] = [];
+  #isDiverting = false;
   #traces: TraceFollower | null = null;
   #posted: { readonly revision: number; readonly atMs: number } | null = null;
 
@@ -100,6 +106,7 @@ export class Publisher {
     if (this.#pins !== undefined) link.post({ type: 'pins', memory: this.#pins });
     if (this.#quotas !== null) link.post({ type: 'quotas', memory: this.#quotas });
     if (this.#ticketSecrets.length > 0) link.post({ type: 'ticket-secrets', secrets: this.#ticketSecrets });
+    if (this.#isDiverting) link.post({ type: 'diversion', isEnabled: true });
     const snapshot = this.#current();
     if (snapshot !== null) link.postSnapshot(routingUpdate(snapshot));
     if (this.#overlay.length > 0) link.post({ type: 'overlay', down: this.#overlay });
@@ -160,6 +167,27 @@ export class Publisher {
     if (isDeepStrictEqual(secrets, this.#ticketSecrets)) return;
     this.#ticketSecrets = secrets;
     this.#post({ type: 'ticket-secrets', secrets });
+  }
+
+  get isDiverting(): boolean {
+    return this.#isDiverting;
+  }
+
+  /** Tells the threads whether the steering process diverts the ports of virtual addresses. */
+  setDiversion(isEnabled: boolean): void {
+    if (isEnabled === this.#isDiverting) return;
+    this.#isDiverting = isEnabled;
+    this.#post({ type: 'diversion', isEnabled });
+  }
+
+  /** The ports on which each thread accepts clients, in the order of the threads' IDs. */
+  get ports(): (readonly ThreadPorts[])[] {
+    return [...this.#links.values()].sort((a, b) => a.threadId - b.threadId).map(({ ports }) => ports);
+  }
+
+  /** Tells the threads that these virtual addresses have moved to another node. */
+  addressesMoved(ips: readonly string[]): void {
+    this.#post({ type: 'moved', ips });
   }
 
   drain(deadlineMs: number): void {
@@ -283,6 +311,7 @@ export class Publisher {
     if (this.#links.get(link.threadId) !== link) return;
     this.#links.delete(link.threadId);
     this.#stats.retire(link);
+    for (const events of this.#subscribers) events.onPorts?.();
     this.#waiters.settle(this.activeRevision);
   }
 
@@ -300,6 +329,11 @@ export class Publisher {
       case 'listener':
         link.listeners.set(message.name, message);
         for (const events of this.#subscribers) events.onListener?.(link.threadId, message);
+        break;
+      case 'ports':
+        if (isDeepStrictEqual(message.ports, link.ports)) break;
+        link.ports = message.ports;
+        for (const events of this.#subscribers) events.onPorts?.();
         break;
       case 'stats':
         link.statsParts.push(message.stats);

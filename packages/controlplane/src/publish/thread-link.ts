@@ -3,7 +3,7 @@
  * counters.
  */
 import type { MessagePort } from 'node:worker_threads';
-import type { ControlToProxy, ProxyIo, ProxyStats, ProxyToControl, RoutingUpdate } from '@flotilla/shared';
+import type { ControlToProxy, ProxyIo, ProxyStats, ProxyToControl, RoutingUpdate, ThreadPorts } from '@flotilla/shared';
 
 export interface ListenerReport {
   readonly name: string;
@@ -36,6 +36,7 @@ export class ThreadLink {
   #posted: Int32Array | null = null;
   /** The thread's latest report for each listener, by name. */
   readonly listeners = new Map<string, ListenerReport>();
+  ports: readonly ThreadPorts[] = [];
   /** Undefined until the thread has reported it. */
   io: ProxyIo | undefined;
   lastStats: ProxyStats | null = null;

@@ -71,7 +71,7 @@ async function checkPort(wanted: ListenerPort, { bindAddress, portOffset }: Bind
   if (error === '') return null;
   const message = cannotListenText(transport, own, error);
   if (address === undefined) return { port, udp, message };
-  const note = isWildcard(address) ? '; TCP on a virtual address needs its port on all addresses' : '';
+  const note = isWildcard(address) ? '; to share a port, a node needs nft and CAP_NET_ADMIN' : '';
   return { port, udp, address, message: message + note };
 }
 

@@ -15,7 +15,9 @@ export interface ServedQuery {
 
 export async function servedHere(publisher: Publisher, id: string, query: ServedQuery): Promise<ServedResponse> {
   const { revision, listeners, timeoutMs } = query;
-  const served = publisher.activeRevision >= revision || (await publisher.whenActive(revision, timeoutMs));
+  const endMs = performance.now() + timeoutMs;
+  const isActive = await publisher.whenActive(revision, timeoutMs);
+  const served = isActive && (await publisher.whenReachable(Math.max(0, endMs - performance.now())));
   return { id, served, faults: served ? publisher.refusals(listeners) : [] };
 }
 

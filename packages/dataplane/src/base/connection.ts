@@ -76,6 +76,8 @@ export interface Accepted {
   readonly context: DataplaneContext;
   /** Applies only to raw streams. By default, the port is not changed. */
   readonly backendPort?: PortMapping;
+  /** Set when the local address has moved to another node. As in a drain, the next HTTP response is the last. */
+  hasMoved?: boolean;
 }
 
 export interface ClientConnection {

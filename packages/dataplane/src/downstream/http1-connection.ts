@@ -73,7 +73,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
   }
 
   get isEnding(): boolean {
-    return this.#endsItself || this.accepted.listener.closing();
+    return this.#endsItself || this.accepted.listener.closing() || this.accepted.hasMoved === true;
   }
 
   get #endsItself(): boolean {

@@ -150,7 +150,7 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
     if (this.#partialHeadStreamId !== 0 && nowMs - this.#headSinceMs >= headerMs) this.#headTimedOut();
     const isIdle = session.streams.size === 0 && nowMs - this.#idleSinceMs >= idleMs;
     // Announce a drain early. Requests already in transit are served, and the client sends later ones elsewhere.
-    if (isIdle || this.accepted.listener.closing()) session.goaway();
+    if (isIdle || this.accepted.listener.closing() || this.accepted.hasMoved === true) session.goaway();
     if (!session.isEnded) timers.restart(this.#watch, this.#watchMs());
   }
 }

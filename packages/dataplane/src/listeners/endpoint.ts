@@ -17,6 +17,8 @@ export interface Endpoint<L> {
   open(): Promise<string>;
   /** True from a successful `open` until the socket is closed. */
   readonly isOpen: boolean;
+  /** The actual port, which the kernel chooses if port 0 was requested. */
+  readonly boundPort: number;
   /** Closes the socket as soon as no session needs it. */
   close(): void;
   /** Cancels a pending `close`. */

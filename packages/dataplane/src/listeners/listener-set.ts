@@ -3,8 +3,8 @@
  * are bound, and removed ones stop accepting and drain.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { canonicalIp, commonPortCount, type ListenerSpec, rangeSocketCount } from '@flotilla/shared';
-import { rangeFilesError } from '@flotilla/shared/runtime';
+import { canonicalIp, commonPortCount, type ListenerSpec, rangeSocketCount, type ThreadPorts } from '@flotilla/shared';
+import { canBindNatively, canBindTransparently, rangeFilesError } from '@flotilla/shared/runtime';
 import type { ListenerTable, RoutingTable } from '../routing/table.ts';
 import {
   BIND_ERRORS_LOGGED_MAX_COUNT,
@@ -16,7 +16,9 @@ import { PortGroup } from './port-group.ts';
 import { type PlannedPort, PortPlanner } from './port-planner.ts';
 import { StreamListener } from './stream-listener.ts';
 import type { ListenerEnvironment } from './stream-listener.ts';
+import { TcpDiversion } from './tcp-diversion.ts';
 import { TcpEndpoint } from './tcp-endpoint.ts';
+import { joinRanges } from './thread-ports.ts';
 import { UdpEndpoint } from './udp-endpoint.ts';
 import { UdpListener } from './udp-listener.ts';
 
@@ -60,7 +62,11 @@ export class ListenerSet {
   readonly #states = new Map<string, ListenerState>();
   /** Removed listeners that still have connections. */
   readonly #draining = new Set<Listener>();
-  readonly #planner: PortPlanner;
+  readonly #diversion: TcpDiversion;
+  #planner: PortPlanner;
+  #isDiverting = false;
+  /** Stays true, because a UDP socket keeps its hidden port when its address is no longer virtual. */
+  #hasVirtualAddresses = false;
   #loggedCount = 0;
   #isStopped = false;
 
@@ -71,8 +77,24 @@ export class ListenerSet {
   ) {
     this.#environment = environment;
     this.#binding = { bindAddress: canonicalIp(bindAddress) ?? bindAddress, portOffset };
-    this.#planner = new PortPlanner(this.#binding.bindAddress);
+    this.#planner = this.#createPlanner();
+    this.#diversion = new TcpDiversion(this.#finder(StreamListener), environment.context.log);
     this.#report = report;
+  }
+
+  /** Sets whether the ports of virtual addresses are diverted. Returns true if `reconcile` must follow. */
+  setDiversion(isEnabled: boolean): boolean {
+    const isDiverting = isEnabled && canBindTransparently();
+    if (isDiverting === this.#isDiverting) return false;
+    this.#isDiverting = isDiverting;
+    this.#planner = this.#createPlanner();
+    return true;
+  }
+
+  /** The ports on which this thread accepts clients. Null without virtual addresses, whose rules alone need them. */
+  ports(): ThreadPorts[] | null {
+    if (!this.#hasVirtualAddresses) return null;
+    return joinRanges([this.#diversion, ...this.#ports.values()].flatMap((owner) => [...owner.ports()]));
   }
 
   /** Resolves when every listener in the table is bound or has reported an error. Calls must not overlap. */
@@ -95,9 +117,10 @@ export class ListenerSet {
     }
   }
 
-  /** Whether a socket could not be bound. The caller retries, because the other process may release the port. */
+  /** Whether a socket is missing. The caller then reconciles again, because another process may release the port. */
   anyUnbound(): boolean {
-    return this.states().some((state) => !state.bound) || [...this.#ports.values()].some((port) => port.hasErrors);
+    const isIncomplete = this.#ports.values().some((port) => port.hasErrors || port.hasLostHiddenPort);
+    return isIncomplete || this.states().some((state) => !state.bound);
   }
 
   /** Returns the state of every listener, to be resent after the control thread restarts. */
@@ -113,15 +136,32 @@ export class ListenerSet {
     this.#isStopped = true;
     for (const listener of this.#active.values()) listener.stopAccepting();
     for (const port of this.#ports.values()) port.close();
+    this.#diversion.close();
   }
 
   closeConnections(): void {
     for (const listener of this.#all()) listener.closeConnections();
   }
 
+  endKeepAlive(localIps: ReadonlySet<string>): void {
+    for (const listener of this.#all()) if (listener instanceof StreamListener) listener.endKeepAlive(localIps);
+  }
+
   /** Destroys the remaining connections and returns their number. */
   destroyConnections(): number {
     return this.#all().reduce((sum, listener) => sum + listener.destroyConnections(), 0);
+  }
+
+  #createPlanner(): PortPlanner {
+    const binding = this.#isDiverting ? 'diverted' : canBindNatively('0.0.0.0') ? 'direct' : 'wildcard';
+    return new PortPlanner(this.#binding.bindAddress, binding);
+  }
+
+  #finder<L>(kind: new (...parameters: never[]) => L): (name: string) => L | null {
+    return (name) => {
+      const listener = this.#active.get(name);
+      return listener instanceof kind ? listener : null;
+    };
   }
 
   #all(): Listener[] {
@@ -136,8 +176,9 @@ export class ListenerSet {
     const listeners = specs.map((spec) => ({ ...spec, isProxied: this.#active.has(spec.name) }));
     const planned = this.#planner.plan(listeners, virtualAddresses);
     const changes: PlannedPort[] = [];
+    this.#hasVirtualAddresses ||= virtualAddresses.length > 0;
     for (const port of planned.values())
-      if (this.#ports.get(port.key)?.fulfills(port.plan) !== true) changes.push(port);
+      if (!(this.#ports.get(port.key)?.fulfills(port.plan) ?? port.plan.sockets().length === 0)) changes.push(port);
     // Ports are closed first, to free their file descriptors.
     const unused = [...this.#ports.keys()].filter((key) => !planned.has(key)).map((key) => this.#planner.unused(key));
     const work = [...unused, ...changes];
@@ -147,6 +188,10 @@ export class ListenerSet {
       changes.length === 0 ? '' : rangeFilesError(rangeSocketCount(specs), this.#environment.admission.threadCount);
     const failures = new Map<string, Failure>();
     this.#loggedCount = 0;
+    for (const [name, error] of await this.#diversion.reconcile(planned)) {
+      failures.set(name, { port: this.#active.get(name)?.table().spec.port ?? 0, error, count: 1 });
+      if (this.#states.get(name)?.error !== error) this.#logBindError(error, [name]);
+    }
     for (let start = 0; start < work.length; start += PORTS_PER_TURN_COUNT) {
       if (start > 0) await nextTurn();
       if (this.#isStopped) break;
@@ -200,22 +245,16 @@ export class ListenerSet {
 
   #createGroup(transport: 'tcp' | 'udp', configuredPort: number): PortGroup<StreamListener> | PortGroup<UdpListener> {
     const { timers, log } = this.#environment.context;
-    const common = { ...this.#binding, configuredPort, timers, failed: this.#logBindError };
-    const finder =
-      <L>(kind: new (...parameters: never[]) => L) =>
-      (name: string): L | null => {
-        const listener = this.#active.get(name);
-        return listener instanceof kind ? listener : null;
-      };
+    const common = { ...this.#binding, transport, configuredPort, timers, failed: this.#logBindError };
     return transport === 'udp'
       ? new PortGroup<UdpListener>({
           ...common,
-          listener: finder(UdpListener),
+          listener: this.#finder(UdpListener),
           createEndpoint: (address, target) => new UdpEndpoint(address, target, this.#environment.context),
         })
       : new PortGroup<StreamListener>({
           ...common,
-          listener: finder(StreamListener),
+          listener: this.#finder(StreamListener),
           createEndpoint: (address, target) => new TcpEndpoint(address, target, log),
         });
   }

@@ -2,12 +2,14 @@
  * Reconciles a proxy thread's sockets for one port and transport with a {@link PortPlan}. A socket stays open while any
  * listener uses it, so changing addresses loses no connection in the accept queue.
  */
+import type { ThreadPorts } from '@flotilla/shared';
 import type { Timer, Timers } from '../base/timers.ts';
 import type { Endpoint, EndpointAddress, Target } from './endpoint.ts';
 import { REPLACED_SOCKET_LINGER_MS } from './limits.ts';
 import type { PlannedSocket, PortPlan } from './port-plan.ts';
 
 export interface PortGroupOptions<L> {
+  readonly transport: 'tcp' | 'udp';
   readonly configuredPort: number;
   readonly portOffset: number;
   readonly bindAddress: string;
@@ -22,6 +24,7 @@ export class PortGroup<L> {
   readonly #options: PortGroupOptions<L>;
   /** Open sockets by host. */
   readonly #endpoints = new Map<string, Endpoint<L>>();
+  readonly #hidden = new WeakSet<Endpoint<L>>();
   readonly #lingering = new Map<string, Timer>();
   /** Errors of planned sockets that could not be opened, by host. */
   #errors = new Map<string, string>();
@@ -39,9 +42,24 @@ export class PortGroup<L> {
     return !this.hasErrors && ![...this.#endpoints.values()].some(({ isOpen }) => isOpen);
   }
 
+  /** Whether a socket on a hidden port has closed since the last `reconcile`, because its last session has ended. */
+  get hasLostHiddenPort(): boolean {
+    return this.#endpoints.values().some((endpoint) => !endpoint.isOpen && this.#hidden.has(endpoint));
+  }
+
+  *ports(): Generator<ThreadPorts> {
+    const { transport, configuredPort: port, bindAddress } = this.#options;
+    for (const [host, endpoint] of this.#endpoints) {
+      if (!endpoint.isOpen) continue;
+      const hiddenPort = this.#hidden.has(endpoint) ? endpoint.boundPort : 0;
+      const ips = host === '::' && bindAddress === '::' ? ['0.0.0.0', host] : [host];
+      for (const ip of ips) yield { transport, ip, port, lastPort: port, hiddenPort };
+    }
+  }
+
   /** Whether all sockets of this plan are already open. */
   fulfills(plan: PortPlan): boolean {
-    return plan === this.#plan && !this.hasErrors;
+    return plan === this.#plan && !this.hasErrors && !this.hasLostHiddenPort;
   }
 
   /** Directs the open sockets to the plan's listeners, without opening or closing any. */
@@ -51,7 +69,11 @@ export class PortGroup<L> {
 
   /** Resolves with an error for each listener that lacks a socket. Calls must not overlap. */
   async reconcile(plan: PortPlan): Promise<Map<string, string>> {
-    for (const [host, { isOpen }] of this.#endpoints) if (!isOpen) this.#endpoints.delete(host);
+    for (const [host, endpoint] of this.#endpoints) {
+      const isUnreachable = this.#hidden.has(endpoint) && !plan.reachesHiddenPorts;
+      if (isUnreachable) endpoint.close();
+      if (isUnreachable || !endpoint.isOpen) this.#endpoints.delete(host);
+    }
     const kept = [...this.#endpoints.keys()].filter((host) => plan.isWorthKeeping(host));
     const planned = plan.sockets(kept);
     const wanted = new Set([...kept, ...planned.map(({ host }) => host)]);
@@ -86,9 +108,12 @@ export class PortGroup<L> {
   async #open(plan: PortPlan, { host, requiredBy }: PlannedSocket): Promise<string> {
     if (this.#endpoints.has(host)) return '';
     const { configuredPort, portOffset, bindAddress, createEndpoint, failed } = this.#options;
-    const address = { host, port: configuredPort + portOffset, configuredPort, isBindAddress: host === bindAddress };
+    const isHidden = plan.isHidden(host);
+    const port = isHidden ? 0 : configuredPort + portOffset;
+    const address = { host, port, configuredPort, isBindAddress: host === bindAddress && !isHidden };
     const endpoint = createEndpoint(address, this.#target(plan, host));
     this.#endpoints.set(host, endpoint);
+    if (isHidden) this.#hidden.add(endpoint);
     const error = await endpoint.open();
     if (error !== '' && error !== this.#errors.get(host)) failed(error, requiredBy);
     return error;

@@ -13,6 +13,7 @@ const plan = (inputs: Partial<PortInputs>): PortPlan =>
     bindAddress: '0.0.0.0',
     transport: 'tcp',
     seesLocalAddress: true,
+    virtualBinding: 'direct',
     ...inputs,
   });
 
@@ -36,7 +37,7 @@ test('skips the local address lookup if a listener has the port to itself', () =
 });
 
 test('addresses get their own sockets unless a wildcard socket covers them', () => {
-  for (const inputs of [{ virtualAddresses: [] }, { transport: 'udp' }] as const) {
+  for (const inputs of [{}, { transport: 'udp' }] as const) {
     expect(sockets({ ...inputs, listeners: [WITH_ADDRESSES] })).toEqual({ [IPV4]: 'own', [IPV6]: 'own' });
     expect(sockets({ ...inputs, listeners: [WITH_ADDRESSES, FALLBACK] })).toEqual({
       '0.0.0.0': 'rest,own',
@@ -45,9 +46,18 @@ test('addresses get their own sockets unless a wildcard socket covers them', () 
   }
 });
 
-test('binds a wildcard socket for TCP on a virtual address, but serves no other address on it', () => {
-  expect(sockets({ listeners: [WITH_ADDRESSES] })).toEqual({ '0.0.0.0': 'own', '::': 'own' });
-  const exclusive = plan({ listeners: [WITH_ADDRESSES] });
+test('diverts the virtual addresses of a listener, except for a UDP range', () => {
+  const inputs = { listeners: [WITH_ADDRESSES], virtualAddresses: [IPV4], virtualBinding: 'diverted' } as const;
+  expect([sockets(inputs), plan(inputs).divertedTcp]).toEqual([{ [IPV6]: 'own' }, [IPV4]]);
+  const udp = plan({ ...inputs, transport: 'udp' });
+  const range = plan({ ...inputs, transport: 'udp', listeners: [{ ...WITH_ADDRESSES, lastPort: 2_000 }] });
+  expect([udp.isHidden(IPV4), udp.isHidden(IPV6), range.isHidden(IPV4)]).toEqual([true, false, false]);
+});
+
+test('binds a wildcard socket if absent addresses cannot be bound, but serves no other address on it', () => {
+  const inputs = { listeners: [WITH_ADDRESSES], virtualBinding: 'wildcard' } as const;
+  expect(sockets(inputs)).toEqual({ '0.0.0.0': 'own', '::': 'own' });
+  const exclusive = plan(inputs);
   expect([exclusive.isShared('0.0.0.0'), exclusive.listenerAt('10.0.0.11'), exclusive.isWorthKeeping(IPV4)]).toEqual([
     true,
     null,

@@ -9,7 +9,17 @@ interface PlannedListener {
   readonly addresses: readonly string[];
   /** False for the kernel engine, and for a listener that could not start. */
   readonly isProxied: boolean;
+  /** Set for a range of ports. */
+  readonly lastPort?: number;
 }
+
+/**
+ * How a listener gets the clients of a virtual address in its `addresses`.
+ * - diverted: through a hidden port, which leaves its own port to other programs. See `shared/contract/ports.ts`.
+ * - direct: it binds the address.
+ * - wildcard: for TCP, it binds all addresses, because the system cannot bind one that the machine does not have.
+ */
+export type VirtualBinding = 'diverted' | 'direct' | 'wildcard';
 
 export interface PortInputs {
   /** The listeners on this port and transport. */
@@ -20,6 +30,7 @@ export interface PortInputs {
   readonly transport: 'tcp' | 'udp';
   /** False if a wildcard socket cannot report the destination address of incoming traffic. */
   readonly seesLocalAddress: boolean;
+  readonly virtualBinding: VirtualBinding;
 }
 
 export interface PlannedSocket {
@@ -31,6 +42,8 @@ export interface PlannedSocket {
 }
 
 export class PortPlan {
+  /** The addresses whose connections arrive through `tcp-diversion.ts`, and need no socket on this port. */
+  readonly divertedTcp: readonly string[];
   readonly #inputs: PortInputs;
   /** Listener names by IP address. Null if the proxy does not serve that listener, so its clients are rejected. */
   readonly #owners = new Map<string, string | null>();
@@ -39,9 +52,10 @@ export class PortPlan {
   /** Virtual addresses that belong to the fallback listener but are not covered by the bind address. */
   readonly #implicit: ReadonlySet<string>;
   readonly #needsWildcard: ReadonlySet<string>;
+  readonly #diverted: ReadonlySet<string>;
 
   constructor(inputs: PortInputs) {
-    const { listeners, virtualAddresses, bindAddress, transport, seesLocalAddress } = inputs;
+    const { listeners, virtualAddresses, bindAddress, transport, seesLocalAddress, virtualBinding } = inputs;
     this.#inputs = inputs;
     for (const { name, addresses, isProxied } of listeners)
       for (const ip of addresses) this.#owners.set(ip, isProxied ? name : null);
@@ -53,7 +67,23 @@ export class PortPlan {
     // Handovers and anycast forward TCP packets that belong to no local connection. Their rules match these with
     // `socket wildcard`, the only way in nftables to distinguish a listening socket from a connection. For UDP, a
     // wildcard merely saves sockets.
-    this.#needsWildcard = new Set(transport === 'tcp' ? virtualAddresses : seesLocalAddress ? implicit : []);
+    const shared = virtualAddresses.filter((ip) => virtualBinding === 'wildcard' || !this.#owners.has(ip));
+    this.#needsWildcard = new Set(transport === 'tcp' ? shared : seesLocalAddress ? implicit : []);
+    // A UDP range would need a hidden port for each port and thread, and exhaust the ephemeral ports.
+    const divertible = listeners.filter(({ isProxied, lastPort }) => isProxied && (transport === 'tcp' || !lastPort));
+    const ips = virtualBinding === 'diverted' ? divertible.flatMap(({ addresses }) => addresses) : [];
+    this.#diverted = new Set(ips.filter((ip) => virtualAddresses.includes(ip)));
+    this.divertedTcp = transport === 'tcp' ? [...this.#diverted] : [];
+  }
+
+  /** Whether rules lead to sockets on hidden ports. */
+  get reachesHiddenPorts(): boolean {
+    return this.#inputs.virtualBinding === 'diverted';
+  }
+
+  /** Whether a new socket for this host binds a hidden port. */
+  isHidden(host: string): boolean {
+    return this.#diverted.has(host);
   }
 
   /** The name of the listener for a canonical local address, or null if there is none. */
@@ -72,7 +102,8 @@ export class PortPlan {
   /** Whether an open socket that is not planned should stay, because closing it would lose connections or sessions. */
   isWorthKeeping(host: string): boolean {
     const isUdp = this.#inputs.transport === 'udp';
-    if (!isWildcard(host)) return this.listenerAt(host) !== null && (isUdp || !this.#needsWildcard.has(host));
+    const isReplaced = this.#needsWildcard.has(host) || this.#diverted.has(host);
+    if (!isWildcard(host)) return this.listenerAt(host) !== null && (isUdp || !isReplaced);
     // Replacing the sockets would make the kernel send clients to threads that do not have their sessions.
     return isUdp && this.servesThrough(host);
   }
@@ -85,7 +116,7 @@ export class PortPlan {
   /** Returns the sockets to open. `kept` lists the hosts of open sockets that will stay open anyway. */
   sockets(kept: readonly string[] = []): PlannedSocket[] {
     const { bindAddress } = this.#inputs;
-    const targets = this.#targets();
+    const targets = this.#targets().filter(({ ip }) => !this.divertedTcp.includes(ip));
     const wildcards = [
       ...(this.#fallback === null ? [] : [bindAddress]),
       ...kept,

@@ -4,7 +4,7 @@
  */
 import { type ListenerSpec, portsIn } from '@flotilla/shared';
 import { hasPktinfo } from '../wire/pktinfo-socket.ts';
-import { PortPlan } from './port-plan.ts';
+import { PortPlan, type VirtualBinding } from './port-plan.ts';
 
 type Transport = 'tcp' | 'udp';
 type Listener = Pick<ListenerSpec, 'name' | 'protocol' | 'port' | 'lastPort' | 'addresses'> & {
@@ -12,7 +12,7 @@ type Listener = Pick<ListenerSpec, 'name' | 'protocol' | 'port' | 'lastPort' | '
 };
 
 export interface PlannedPort {
-  /** Identifies the transport and port. */
+  /** Identifies the transport and port. For TCP, it is the port. */
   readonly key: number;
   readonly transport: Transport;
   /** Without the node's port offset. */
@@ -26,13 +26,15 @@ const UDP_KEY = 65_536;
 
 export class PortPlanner {
   readonly #bindAddress: string;
+  readonly #virtualBinding: VirtualBinding;
   readonly #unusedPlans: Readonly<Record<Transport, PortPlan>>;
   #virtualAddresses: readonly string[] = [];
   /** The plans of the latest call, by their serialized inputs. */
   #plans = new Map<string, PortPlan>();
   #latest: { readonly inputs: string; readonly ports: ReadonlyMap<number, PlannedPort> } | null = null;
 
-  constructor(bindAddress: string) {
+  constructor(bindAddress: string, virtualBinding: VirtualBinding) {
+    this.#virtualBinding = virtualBinding;
     this.#bindAddress = bindAddress;
     this.#unusedPlans = { tcp: this.#create('tcp', []), udp: this.#create('udp', []) };
   }
@@ -56,7 +58,7 @@ export class PortPlanner {
       if (own !== shared.listeners) {
         const id = JSON.stringify([
           transport,
-          own.map(({ name, addresses, isProxied }) => [name, addresses, isProxied]),
+          own.map(({ name, addresses, isProxied, lastPort }) => [name, addresses, isProxied, lastPort === undefined]),
         ]);
         const plan: PortPlan = this.#plans.get(id) ?? previous?.get(id) ?? this.#create(transport, own);
         this.#plans.set(id, plan);
@@ -83,6 +85,7 @@ export class PortPlanner {
       bindAddress,
       transport,
       seesLocalAddress,
+      virtualBinding: this.#virtualBinding,
     });
   }
 }

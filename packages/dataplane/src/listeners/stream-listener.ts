@@ -5,7 +5,7 @@
  * A configuration change replaces only its table. A new listener is created only if it keeps none of its ports.
  */
 import { AccessList, CLIENT_DENIED } from '../base/access-list.ts';
-import { NO_EXTENSIONS } from '../base/connection.ts';
+import { type Accepted, NO_EXTENSIONS } from '../base/connection.ts';
 import type { ClientConnection, Endpoints, ListenerHandle, PortMapping, TlsIdentity } from '../base/connection.ts';
 import type { DataplaneContext } from '../base/context.ts';
 import { Roster } from '../base/roster.ts';
@@ -40,6 +40,7 @@ interface Tracked extends RosterItem {
   /** Null until the client is identified. */
   clientIp: string | null;
   /** Null while waiting for a PROXY header or the TLS handshake. */
+  accepted: Accepted | null;
   connection: ClientConnection | null;
   age: Timer | null;
   /** The address or network that counts toward the per-client limit. Null until the client is identified. */
@@ -103,6 +104,14 @@ export class StreamListener implements ListenerHandle {
     for (const { connection } of this.#connections.all()) connection?.close();
   }
 
+  /** Tells the HTTP clients of these local addresses to open a new connection for later requests. */
+  endKeepAlive(localIps: ReadonlySet<string>): void {
+    const { protocol } = this.#table.spec;
+    if (protocol !== 'http' && protocol !== 'https') return;
+    for (const { socket, accepted } of this.#connections.all())
+      if (accepted !== null && localIps.has(canonicalAddress(socket.localAddress ?? ''))) accepted.hasMoved = true;
+  }
+
   /** Destroys the connections that remain at the drain deadline, counts them as errors and returns their number. */
   destroyConnections(): number {
     const open = this.#connections.all();
@@ -148,6 +157,7 @@ export class StreamListener implements ListenerHandle {
       backendPort,
       hasSlot,
       clientIp: null,
+      accepted: null,
       connection: null,
       age: null,
       client: null,
@@ -257,14 +267,16 @@ export class StreamListener implements ListenerHandle {
     // The queue or the PROXY header paused the socket. Resume it first, because the protocol handler may pause it again.
     if (client.socket.isPaused()) client.socket.resume();
     const isPassedThrough = spec.protocol === 'https' && client.tls === null;
-    const connection = protocols[isPassedThrough ? 'tls' : spec.protocol]({
+    tracked.accepted = {
       socket: client.socket,
       endpoints: client.endpoints,
       tls: client.tls,
       listener: this,
       context,
       backendPort: tracked.backendPort,
-    });
+      hasMoved: false,
+    };
+    const connection = protocols[isPassedThrough ? 'tls' : spec.protocol](tracked.accepted);
     tracked.connection = connection;
     if (spec.maxConnectionAgeMs <= 0) return;
     const jitter = 1 + (context.random() * 2 - 1) * CONNECTION_AGE_JITTER_RATIO;

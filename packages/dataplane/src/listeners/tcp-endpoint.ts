@@ -38,7 +38,6 @@ export class TcpEndpoint implements Endpoint<StreamListener> {
     return this.#server !== null;
   }
 
-  /** The actual port, which the kernel chooses if port 0 was requested. */
   get boundPort(): number {
     return this.#server?.port ?? 0;
   }

@@ -48,7 +48,6 @@ export class UdpEndpoint implements Endpoint<UdpListener>, DatagramReceiver {
     return this.#socket !== null;
   }
 
-  /** The actual port, which the kernel chooses if port 0 was requested. */
   get boundPort(): number {
     return this.#socket?.port ?? 0;
   }

@@ -78,6 +78,8 @@ class ProxyThread {
   #quotas: Quotas | null = null;
   /** True while listeners are being reconciled. When that finishes, it runs again if the table has changed. */
   #isReconciling = false;
+  /** True if the listeners must be reconciled even though the table is the same. */
+  #hasNewDiversion = false;
   /** The table index in the last `active` message. */
   #activeIndex = 0;
   readonly #reported = new WeakMap<object, number>();
@@ -200,6 +202,7 @@ class ProxyThread {
         return;
       case 'stop':
         this.#listeners.stopAccepting();
+        this.#reportPorts();
         this.#drain.begin(message.deadlineMs, (cutCount) => this.#exit(cutCount));
         return;
       default:
@@ -213,6 +216,7 @@ class ProxyThread {
     const { threadId } = this.#data;
     this.#link.send({ type: 'hello', threadId, index, revision, posted: this.#link.posted, io: this.#io });
     for (const state of this.#listeners.states()) this.#link.send({ type: 'listener', ...state });
+    this.#reportPorts();
     if (index > 0 && !this.#isReconciling) this.#link.send({ type: 'active', index, revision });
   }
 
@@ -239,6 +243,12 @@ class ProxyThread {
       case 'ticket-secrets':
         this.#tickets.replace(message.secrets);
         return;
+      case 'diversion':
+        if (!this.#listeners.setDiversion(message.isEnabled)) return;
+        this.#hasNewDiversion = true;
+        return this.#reconcileListeners();
+      case 'moved':
+        return this.#listeners.endKeepAlive(new Set(message.ips));
       case 'traces':
         this.#traces.replace(message.traces);
         return;
@@ -264,6 +274,7 @@ class ProxyThread {
   #reconcileListeners(): void {
     if (this.#isReconciling || this.#drain.stopping) return;
     this.#isReconciling = true;
+    this.#hasNewDiversion = false;
     const table = this.#routing.table();
     this.#listeners.reconcile(table).then(
       () => this.#onReconciled(table.listeners),
@@ -276,9 +287,15 @@ class ProxyThread {
 
   #onReconciled(listeners: object): void {
     this.#isReconciling = false;
+    this.#reportPorts();
     // Deltas keep the same listeners object, so a different one means that a new snapshot has arrived.
-    if (this.#routing.table().listeners === listeners) this.#announceActive();
+    if (this.#routing.table().listeners === listeners && !this.#hasNewDiversion) this.#announceActive();
     else this.#reconcileListeners();
+  }
+
+  #reportPorts(): void {
+    const ports = this.#listeners.ports();
+    if (ports !== null) this.#link.send({ type: 'ports', ports });
   }
 
   #announceActive(): void {

@@ -8,6 +8,7 @@ import type { BgpConfig } from '../schema/steering-bgp.ts';
 import type { BgpNeighborStatus } from './bgp.ts';
 import type { DnsChallenge, DnsView } from './dns.ts';
 import type { KernelCount, FlowSyncResult, KernelService, KernelStatus } from './kernel.ts';
+import type { PortsView } from './ports.ts';
 
 /** The token for addresses that are held without a lease, because there is no quorum to grant one. */
 export const ORPHAN_TOKEN = -1;
@@ -75,6 +76,8 @@ export interface SteeringView {
 export type ToSteering =
   /** The complete view, sent on every change. */
   | { readonly type: 'view'; readonly view: SteeringView }
+  /** The ports of the virtual addresses, sent on every change and before the view. The response is `ports-applied`. */
+  | { readonly type: 'ports'; readonly id: number; readonly ports: PortsView }
   /** The complete DNS data, sent on every change. Null if there are no zones. */
   | { readonly type: 'dns'; readonly dns: DnsView | null }
   /** All pending dns-01 challenges, sent on every change. The response is `challenges-served`. */
@@ -133,6 +136,8 @@ export type FromSteering =
   | SteeringReport
   /** The DNS server has these challenges, and listens on all addresses that it can bind. */
   | { readonly type: 'challenges-served'; readonly id: number }
+  /** The rules for these ports are loaded, or have failed. Without `canDivert`, listeners must bind their own ports. */
+  | { readonly type: 'ports-applied'; readonly id: number; readonly canDivert: boolean }
   /** Requests a listener's flow table from another node. */
   | { readonly type: 'ask'; readonly id: number; readonly node: string; readonly service: string }
   | { readonly type: 'recalled'; readonly id: number; readonly memory: FlowSyncResult }

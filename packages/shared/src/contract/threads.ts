@@ -4,6 +4,7 @@
  * The main thread (supervisor) starts the others and owns the shared memory, so that it survives a crash of the control
  * thread. Each proxy thread has one MessagePort to the control thread, and keeps serving traffic if that port closes.
  */
+import type { ThreadPorts } from './ports.ts';
 import type { MessagePort } from 'node:worker_threads';
 import type { AccessRecord } from '../api/traffic.ts';
 import type { LoginReply, LoginRequest } from '../logins/messages.ts';
@@ -120,6 +121,10 @@ export type ControlToProxy =
   | { readonly type: 'quotas'; readonly memory: SharedArrayBuffer }
   /** Replaces the secrets for TLS session tickets. The newest comes first. */
   | { readonly type: 'ticket-secrets'; readonly secrets: readonly TicketSecret[] }
+  /** Whether the steering process diverts the ports of virtual addresses: see `ports.ts`. Initially it does not. */
+  | { readonly type: 'diversion'; readonly isEnabled: boolean }
+  /** These virtual addresses have moved to another node. HTTP connections to them end after their next response. */
+  | { readonly type: 'moved'; readonly ips: readonly string[] }
   /** Replaces all active traces. */
   | { readonly type: 'traces'; readonly traces: readonly TraceSpec[] }
   /** The reply is null if the node has not loaded its list of members yet. */
@@ -152,6 +157,8 @@ export type ProxyToControl =
       readonly bound: boolean;
       readonly error: string;
     }
+  /** All ports on which the thread accepts clients. Not sent until there is a virtual address. */
+  | { readonly type: 'ports'; readonly ports: readonly ThreadPorts[] }
   /** The counters of many pools come in several messages. All but the last have `hasMore`. */
   | {
       readonly type: 'stats';

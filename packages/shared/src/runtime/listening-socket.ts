@@ -9,7 +9,7 @@ import { ipSocketAddress, NativeSocket } from './native-socket.ts';
 import { openFilesLimit } from './open-files.ts';
 
 const [SOL_SOCKET, SO_REUSEADDR, SO_REUSEPORT] = [1, 2, 15];
-const [IPPROTO_IP, IP_PKTINFO, IP_FREEBIND] = [0, 8, 15];
+const [IPPROTO_IP, IP_PKTINFO, IP_FREEBIND, IP_TRANSPARENT] = [0, 8, 15, 19];
 const [IPPROTO_IPV6, IPV6_V6ONLY, IPV6_RECVPKTINFO] = [41, 26, 49];
 
 export interface ListeningAddress {
@@ -20,6 +20,8 @@ export interface ListeningAddress {
    * `::` is for IPv6 only.
    */
   readonly isBindAddress: boolean;
+  /** Whether the socket accepts the connections that a `tproxy` rule gives it. */
+  readonly isTransparent?: boolean;
 }
 
 let hasFfi: boolean | undefined;
@@ -28,6 +30,18 @@ let hasFfi: boolean | undefined;
 export function canBindNatively(host: string): boolean {
   hasFfi ??= libcFunctions({}) !== null;
   return hasFfi && !host.includes('%');
+}
+
+/** Whether this process may create transparent sockets, which takes CAP_NET_ADMIN or CAP_NET_RAW. */
+export function canBindTransparently(): boolean {
+  try {
+    bindListeningSocket('tcp', { host: '127.0.0.1', port: 0, isBindAddress: false, isTransparent: true }).close();
+    return true;
+  } catch (error) {
+    if (!isSystemError(error)) throw error;
+    // Other errors, such as a lack of file descriptors, pass.
+    return error.code !== 'EPERM' && error.code !== 'ENOSYS';
+  }
 }
 
 /**
@@ -46,6 +60,7 @@ export function bindListeningSocket(transport: 'tcp' | 'udp', address: Listening
     if (isV6) socket.setOption(IPPROTO_IPV6, IPV6_V6ONLY, isBindAddress ? 0 : 1);
     if (isV6 && transport === 'udp') socket.setOption(IPPROTO_IPV6, IPV6_RECVPKTINFO, 1);
     if (!isBindAddress) socket.setOption(IPPROTO_IP, IP_FREEBIND, 1);
+    if (address.isTransparent === true) socket.setOption(IPPROTO_IP, IP_TRANSPARENT, 1);
     if (port > 65_535 || port < 0) throw new RangeError('invalid port number');
     socket.bind(ipSocketAddress(host, port));
     // IPv6 needs IP_FREEBIND to reply from an address that has only a local route, as on a virtual address's previous

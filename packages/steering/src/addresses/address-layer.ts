@@ -3,9 +3,10 @@
  * synchronous and takes well under a millisecond if nothing has changed.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { AddressStatus, SteeringView } from '@flotilla/shared';
+import type { AddressStatus, PortsView, SteeringView } from '@flotilla/shared';
 import { isSystemError, type SystemError } from '@flotilla/shared/runtime';
 import type { HeldAddress } from '../hooks/hook-runner.ts';
+import { NO_PORTS, PortTable } from '../ports/port-table.ts';
 import { isFlushing } from '../system/connections.ts';
 import { type Blackhole, EMPTY_MACHINE, type Machine } from '../system/machine.ts';
 import type { NetlinkEvents } from '../system/netlink.ts';
@@ -43,6 +44,8 @@ export class AddressLayer {
   readonly #network: MachineNetwork;
   readonly #reconciler: AddressReconciler;
   readonly #ecmp: NftTable<EcmpForwarding>;
+  readonly #portTable: PortTable;
+  #ports = NO_PORTS;
   #view: SteeringView | null = null;
   #machine = EMPTY_MACHINE;
   /** The error of the last attempt to read or change the kernel's state, or null if it succeeded. */
@@ -66,12 +69,14 @@ export class AddressLayer {
     const handoverIdleMs = options.hasHook ? HANDOVER_IDLE_WITH_HOOK_MS : HANDOVER_IDLE_MS;
     const onLoad = (): void => this.#pass();
     this.#network = new MachineNetwork({ node, nowMs, onChange: () => this.schedule() });
+    this.#portTable = new PortTable({ name: `${table}_ports`, nowMs, onLoad });
     this.#reconciler = new AddressReconciler({
       table,
       network: this.#network,
       nowMs,
       handoverIdleMs,
       onReleased,
+      ports: this.#portTable,
       onChange: onLoad,
     });
     // Version 0.2.0 used this table name. Reusing it replaces any rules that version left behind.
@@ -111,14 +116,29 @@ export class AddressLayer {
     const ecmp = this.#view !== null && anycastIps(this.#view).length > 0 ? this.#ecmp.error : null;
     return [
       ...announcements,
+      ...this.#portTable.errors(),
       ...(handover === null ? [] : [`connections break when an address moves: ${handover}`]),
       ...(ecmp === null ? [] : [`anycast connections break when ECMP paths change: ${ecmp.message}`]),
     ];
   }
 
+  /** Whether the rules for the last ports are loaded or have failed. */
+  get arePortsApplied(): boolean {
+    return this.#view !== null && !this.#portTable.rules.isLoading;
+  }
+
+  get canDivert(): boolean {
+    return this.#portTable.diversionError === null;
+  }
+
+  setPorts(ports: PortsView): void {
+    this.#ports = ports;
+    if (this.#view !== null) this.update(this.#view);
+  }
+
   update(view: SteeringView): void {
     this.#view = view;
-    if (view.addresses.length > 0)
+    if (view.addresses.length > 0 || this.#ports.declared.length > 0)
       this.#access ??= {
         hasNetAdmin: hasNetAdmin(),
         announceError: checkAnnouncements(),
@@ -186,8 +206,9 @@ export class AddressLayer {
   }
 
   async close(): Promise<void> {
+    this.#ports = NO_PORTS;
     this.#pass();
-    await Promise.all([this.#reconciler.rules.idle(), this.#ecmp.idle()]);
+    await Promise.all([this.#reconciler.rules.idle(), this.#ecmp.idle(), this.#portTable.rules.idle()]);
     this.#phase = 'closed';
     clearTimeout(this.#timer);
     this.#access?.firewall?.close();
@@ -196,7 +217,7 @@ export class AddressLayer {
   }
 
   #repairRules(): void {
-    const tables = [this.#reconciler.rules, this.#ecmp];
+    const tables = [this.#reconciler.rules, this.#ecmp, this.#portTable.rules];
     this.#options.onFirewallChange();
     if (tables.map((table) => table.verify()).includes(false)) this.#pass();
   }
@@ -223,14 +244,16 @@ export class AddressLayer {
 
   #reconcile(view: SteeringView): void {
     const machine = this.#network.read();
+    this.#portTable.reconcile(this.#ports, machine);
     const ips = anycastIps(view);
     const ring = ips.length === 0 ? null : ringOf(view, machine);
     const families = ring === null ? [] : forwardingOf(ips, ring, () => this.#macOf(ring, machine));
     const routing = routingFor(families.flatMap(({ neighbor }) => neighbor ?? []));
     this.#reconciler.reconcile({ ...routing, ...this.#options.beforePass() });
+    const diverted = this.#ports.diverted.filter(({ transport, ip }) => transport === 'tcp' && ips.includes(ip));
     // Peers keep forwarding through this machine until they learn that it has left,
     // so its rules must outlive the process.
-    this.#ecmp.reconcile({ families, isLast: this.#phase === 'leaving' && families.length > 0 });
+    this.#ecmp.reconcile({ families, diverted, isLast: this.#phase === 'leaving' && families.length > 0 });
   }
 
   /**

@@ -56,6 +56,8 @@ export interface Observation {
   /** The lease was given back. Another node may have the address, whatever the view still says. */
   readonly isReturned: boolean;
   readonly handoverIdleMs: number;
+  /** Why the ports of the address cannot be restricted as they must be, or null. */
+  readonly portsObstacle: string | null;
 }
 
 export class AddressState {
@@ -96,6 +98,7 @@ export class AddressState {
     readonly delayMs: number;
     readonly untilMs: number;
   } | null = null;
+  #portsObstacle: string | null = null;
   #nowMs = 0;
 
   constructor(entry: SteeredAddress) {
@@ -156,10 +159,11 @@ export class AddressState {
     );
   }
 
-  observe({ machine, instances, nowMs, leaseEndMs, isReturned, handoverIdleMs }: Observation): void {
+  observe({ machine, instances, nowMs, leaseEndMs, isReturned, handoverIdleMs, portsObstacle }: Observation): void {
     const { mode, task, token, interface: name } = this.entry;
     const loopback = machine.links.find(({ index }) => index === LOOPBACK_INDEX) ?? null;
     this.#nowMs = nowMs;
+    this.#portsObstacle = portsObstacle;
     this.link = mode === 'anycast' ? loopback : name === null ? linkFor(machine, this.cidr) : linkNamed(machine, name);
     this.present = instances.find(({ owner }) => owner === 'self') ?? null;
     this.#observeOtherPrograms(machine, instances);
@@ -295,6 +299,7 @@ export class AddressState {
       return `another program has it on ${foreign.link.name}: ${remedy}`;
     }
     if (link === null) return `no interface ${entry.interface ?? `has a network that contains ${entry.address}`}`;
+    if (this.#portsObstacle !== null) return this.#portsObstacle;
     if (!link.isUp) return `interface ${link.name} is down`;
     if (isV6(entry.address) && !link.hasIpv6) return `IPv6 is disabled on ${link.name} (sysctl disable_ipv6)`;
     return this.#isRefused ? `refused by ${link.name}: ${this.#refusal?.message}` : null;

@@ -6,7 +6,8 @@
  * Routers hash an ICMP "packet too big" by its own header, so it rarely reaches the node with the connection (RFC
  * 7690). It is therefore copied to all nodes of the ring.
  */
-import { canonicalIp, type SteeringView } from '@flotilla/shared';
+import { canonicalIp, type PortSpan, type SteeringView } from '@flotilla/shared';
+import { forPorts } from '../ports/port-rules.ts';
 import { hostCidr, isV6, parseCidr } from '../system/ip.ts';
 import { type Link, linkFor, type Machine, type Neighbor } from '../system/machine.ts';
 import type { NftRules } from '../system/nft-table.ts';
@@ -32,6 +33,8 @@ interface FamilyForwarding {
 
 export interface EcmpForwarding {
   readonly families: readonly FamilyForwarding[];
+  /** TCP ports that the proxy serves without a listening socket on them. */
+  readonly diverted: readonly PortSpan[];
   /** Whether the process is exiting, so that the rules must expire by themselves. */
   readonly isLast: boolean;
 }
@@ -74,7 +77,11 @@ const SYNTAX = {
   ip6: { type: 'ipv6_addr', ttl: 'ip6 hoplimit', tooBig: 'icmpv6 type packet-too-big' },
 } as const;
 
-function rulesOf(family: 'ip' | 'ip6', { ips, nextHop, size, link }: FamilyForwarding, isLast: boolean): string[] {
+function rulesOf(
+  family: 'ip' | 'ip6',
+  { ips, nextHop, size, link }: FamilyForwarding,
+  { diverted, isLast }: EcmpForwarding,
+): string[] {
   const { type, ttl, tooBig } = SYNTAX[family];
   const copy = `${ttl} > 1 dup to ${nextHop} device "${link.name}"`;
   const limit = `limit rate ${ECMP_MAX_PER_SECOND}/second burst ${ECMP_BURST_COUNT} packets`;
@@ -94,6 +101,13 @@ function rulesOf(family: 'ip' | 'ip6', { ips, nextHop, size, link }: FamilyForwa
     // Only a listener matches: this machine has no such connection.
     `tcp flags & syn == 0 socket wildcard 1 ${limit} jump pass`,
     'socket transparent 0 accept',
+    'socket transparent 1 accept',
+    ...ips.flatMap((ip) =>
+      forPorts(
+        diverted.filter((span) => span.ip === ip),
+        `${family} daddr ${ip} tcp flags & syn != 0 accept`,
+      ),
+    ),
     // Nothing listens: this node no longer serves the address, or never did.
     `${limit} jump pass`,
     '}',
@@ -105,11 +119,11 @@ function rulesOf(family: 'ip' | 'ip6', { ips, nextHop, size, link }: FamilyForwa
   ];
 }
 
-export function ecmpRules({ families, isLast }: EcmpForwarding): NftRules {
+export function ecmpRules(all: EcmpForwarding): NftRules {
   const rules: NftRules = {};
-  for (const forwarding of families) {
+  for (const forwarding of all.families) {
     const family = isV6(forwarding.nextHop) ? 'ip6' : 'ip';
-    rules[family] = rulesOf(family, forwarding, isLast);
+    rules[family] = rulesOf(family, forwarding, all);
   }
   return rules;
 }

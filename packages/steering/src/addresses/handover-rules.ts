@@ -44,7 +44,7 @@ function baseChain(name: string, hook: string, rules: readonly string[], priorit
 
 function forwardingChains(family: string, { ip, linkName, previous }: Adopted): string[] {
   const copy = `dup to ${previous.ip} device "${linkName}"`;
-  const flow = `${family} saddr . tcp sport`;
+  const flow = `${family} saddr . tcp sport . ${family} daddr . tcp dport`;
   const icmpErrors = isV6(ip) ? 'icmpv6 type packet-too-big' : 'icmp type destination-unreachable';
   return [
     `chain ${chainOf(ip)} {`,
@@ -76,11 +76,13 @@ function forwarding(family: 'ip' | 'ip6', all: readonly Adopted[]): string[] {
   const options = (seconds: number): string =>
     `flags dynamic, timeout; timeout ${seconds}s; size ${HANDSHAKES_MAX_COUNT};`;
   const sent = `${family} saddr { ${adopted.map(({ ip }) => ip).join(', ')} } tcp flags`;
-  const client = `{ ${family} daddr . tcp dport }`;
+  // A client can use one source port for several connections, as long as their destinations differ.
+  const flowType = `${type} . inet_service . ${type} . inet_service`;
+  const client = `{ ${family} daddr . tcp dport . ${family} saddr . tcp sport }`;
   const targets = adopted.map(({ ip }) => `${ip} : goto ${chainOf(ip)}`).join(', ');
   return [
-    `set handshakes { type ${type} . inet_service; ${options(HANDSHAKE_S)} }`,
-    `set closing { type ${type} . inet_service; ${options(CLOSING_S)} }`,
+    `set handshakes { type ${flowType}; ${options(HANDSHAKE_S)} }`,
+    `set closing { type ${flowType}; ${options(CLOSING_S)} }`,
     `set flooded { type ${type}; ${options(HANDSHAKE_S)} }`,
     ...adopted.flatMap((address) => forwardingChains(family, address)),
     ...baseChain('sent', 'output', [

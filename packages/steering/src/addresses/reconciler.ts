@@ -6,6 +6,7 @@
  */
 import { type AddressStatus, LEASE_OVERDUE_LEFT_MS, type SteeredAddress } from '@flotilla/shared';
 import { isSystemError } from '@flotilla/shared/runtime';
+import type { PortTable } from '../ports/port-table.ts';
 import { addressesInUse } from '../system/connections.ts';
 import { parseCidr } from '../system/ip.ts';
 import type { Link, Machine, Routing } from '../system/machine.ts';
@@ -38,6 +39,7 @@ export interface ReconcilerOptions {
    * or ''.
    */
   readonly onReleased: (token: number, mac: string) => void;
+  readonly ports: Pick<PortTable, 'obstacle' | 'isLoading'>;
   /** Called when another pass is needed. */
   readonly onChange: () => void;
 }
@@ -181,7 +183,8 @@ export class AddressReconciler {
     for (const [ip, { state }] of this.#tracked) {
       const { token } = state.entry;
       const lease = { leaseEndMs: this.#leaseEndsMs.get(token), isReturned: this.#returned.has(token) };
-      state.observe({ machine, instances: byIp.get(ip) ?? [], nowMs, handoverIdleMs, ...lease });
+      const portsObstacle = this.#options.ports.obstacle(ip);
+      state.observe({ machine, instances: byIp.get(ip) ?? [], nowMs, handoverIdleMs, portsObstacle, ...lease });
     }
     if (this.#earlyTakeover !== null && nowMs >= this.#earlyTakeover.endMs) this.#earlyTakeover = null;
     return machine;
@@ -244,7 +247,10 @@ export class AddressReconciler {
       const address = state.desiredAddress(
         (isPending && error === null) || (otherNeeds.areRulesLoading && state.wantsHold && state.present === null),
       );
-      return { address, routes: state.desiredRoutes(machine, loadedReleased.has(ip)), previous: adopted?.previous };
+      // Without its rules, a new address would lead to other programs, so this wait has no deadline.
+      const awaitsPorts = address !== null && state.present === null && this.#options.ports.isLoading(ip);
+      const routes = state.desiredRoutes(machine, loadedReleased.has(ip));
+      return { address: awaitsPorts ? null : address, routes, previous: adopted?.previous };
     });
     const forwarding = routingFor(parts.flatMap(({ previous }) => previous ?? []));
     return {

@@ -10,8 +10,8 @@ export interface NftTableOptions<T> {
   readonly name: string;
   readonly render: (value: T) => NftRules;
   readonly nowMs: () => number;
-  /** Called when a load has finished. The owner should call `reconcile` again. */
-  readonly onLoad: () => void;
+  /** Called when the load of `value` has succeeded or failed. The owner should call `reconcile` again. */
+  readonly onLoad: (value: T) => void;
 }
 
 const familiesOf = (rules: NftRules): NftFamily[] => NFT_FAMILIES.filter((family) => (rules[family]?.length ?? 0) > 0);
@@ -51,6 +51,10 @@ export class NftTable<T> {
     return this.#loaded?.value ?? null;
   }
 
+  get isLoading(): boolean {
+    return this.#loading !== null;
+  }
+
   /** Returns false if the loaded rules are no longer in the kernel. The next `reconcile` then restores them. */
   verify(): boolean {
     const isLost = this.#loading === null && this.#loaded?.marker.isPresent() === false;
@@ -67,7 +71,7 @@ export class NftTable<T> {
       this.#loading = null;
       // `verify` ignores firewall flushes during a load, so check now.
       this.verify();
-      this.#options.onLoad();
+      this.#options.onLoad(value);
     });
   }
 

@@ -108,7 +108,12 @@ def serve(name, port=80):
     def accept():
         while True: _thread.start_new_thread(reply, (server.accept()[0], name.encode()))
     _thread.start_new_thread(accept, ())
-def dial(host, port=80, timeout=30, source=0): return socket.create_connection((host, port), timeout, ('', source))
+def dial(host, port=80, timeout=30, source=0):
+    family, _, _, _, address = socket.getaddrinfo(host, port)[0]
+    peer = socket.socket(family)
+    peer.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, source != 0)
+    peer.settimeout(timeout); peer.bind(('', source)); peer.connect(address)
+    return peer
 def quit(peer): peer.send(b'Q'); peer.recv(1); peer.close()
 def ask(peer): peer.send(b'?'); return peer.recv(99).decode()
 def download(peer): peer.send(b'L'); return len(peer.makefile('rb').read(300000))

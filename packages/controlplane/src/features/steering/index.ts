@@ -33,6 +33,7 @@ export const steering: Feature = (node) => ({
     member.provide('steering', controller);
     return {
       onChange(changes) {
+        if (changes.config) controller.portFeed.invalidate();
         if (affectsReadiness(changes) || changes.leases.length > 0 || changes.config) controller.reconcile();
       },
       onRouting({ acmeChallenges }, removed) {
@@ -60,6 +61,7 @@ function createSteering(node: NodeServices, member: Member): Steering {
   const apiPort = settings.apiListen.port || (parseHostPort(member.options.api)?.port ?? 0);
   return new Steering({
     host,
+    publisher: node.publisher,
     start: settings.witness === true ? undefined : links.steering,
     listen: { bindAddress: settings.bindAddress, portOffset: settings.portOffset },
     dns: new LocalDns({ host, settings, overlay, peers, ready: () => status.ready() }),

@@ -29,6 +29,7 @@ import {
   neighborUpdateMs,
   withdrawCheckMs,
 } from '../../limits.ts';
+import type { Publisher } from '../../publish/publisher.ts';
 import type { NodeTls } from '../../rpc/node-tls.ts';
 import type { MemberCall } from '../../rpc/peer-client.ts';
 import { clusterLevel, commandLevel, activeSteering } from '../../state-machine/index.ts';
@@ -41,11 +42,14 @@ import { EarlyTakeover } from './early-takeover.ts';
 import { FlowSync } from './flow-sync.ts';
 import { type KeepAliveSetup, monotonicMs } from './keep-alive/link.ts';
 import { kernelServices } from './kernel-services.ts';
+import { MovedAddresses } from './moved-addresses.ts';
+import { PortFeed } from './port-feed.ts';
 import { type Renewable, Renewals } from './renewals.ts';
 import { UnservedAddresses } from './unserved-address-tracker.ts';
 
 export interface SteeringOptions {
   readonly host: ClusterHost;
+  readonly publisher: Publisher;
   readonly start: StartSteering | undefined;
   readonly listen: Omit<DnsListenOptions, 'node'>;
   readonly dns: LocalDns;
@@ -71,7 +75,9 @@ export class Steering {
   readonly #reporter: AgentReporter;
   readonly dns: DnsFeed;
   readonly #flowSync: FlowSync;
+  readonly portFeed: PortFeed;
   readonly #unserved = new UnservedAddresses();
+  readonly #moved = new MovedAddresses();
   readonly #renewals: Renewals;
   #port: SteeringPort | null = null;
   #status: SteeringReport | null = null;
@@ -104,6 +110,9 @@ export class Steering {
       log: options.log,
     });
     this.#flowSync = new FlowSync(options);
+    this.portFeed = new PortFeed(options.publisher, options.start !== undefined && !this.#hasPortOffset, () =>
+      this.reconcile(),
+    );
     this.dns = new DnsFeed({ node: options.host.nodeId, ...options.listen }, options.dns, options.onAnswers);
     this.#renewals = new Renewals({
       ...options,
@@ -166,6 +175,7 @@ export class Steering {
     this.#services = isServing ? kernelServices(host.state) : [];
     this.#watchHolders(this.#services.length > 0);
     this.#unserved.update(host.state, this.#options);
+    this.portFeed.update(this.#port, host.state);
     const view = this.#view();
     const text = JSON.stringify(view);
     if (text !== this.#sent) {
@@ -178,6 +188,8 @@ export class Steering {
     const known = new Set(this.#addresses.map(({ token }) => token));
     const isNew = view.addresses.some(({ token, task }) => task === 'hold' && !known.has(token));
     this.#addresses = view.addresses;
+    const moved = this.#moved.due(view.addresses, performance.now());
+    if (moved.length > 0) this.#options.publisher.addressesMoved(moved);
     this.#released = new Set([...this.#released].filter((token) => tokens.has(token)));
     if (isNew) this.#renewals.renew();
     void this.#reporter.report();
@@ -246,6 +258,7 @@ export class Steering {
 
   async close(): Promise<void> {
     this.#isClosed = true;
+    this.portFeed.close();
     clearInterval(this.#timer);
     this.#watchHolders(false);
     const port = this.#port;
@@ -315,6 +328,7 @@ export class Steering {
   #onAgentMessage(message: FromSteering): void {
     if (message.type === 'closed') return this.#closed();
     if (message.type === 'flushed') return this.#flushed();
+    if (message.type === 'ports-applied') return this.portFeed.onApplied(message.id, message.canDivert);
     if (message.type === 'challenges-served') return this.dns.onChallengesServed(message.id);
     if (message.type === 'recalled') return this.#flowSync.onAgentResponse(message.id, message.memory);
     if (message.type === 'ask') return void this.#fetchPeerFlows(message);

@@ -1,0 +1,208 @@
+/**
+ * Renders the nftables rules that divert the clients of virtual addresses to the proxy's hidden ports, and that keep
+ * them away from other programs on the machine. Firewalls and connection tracking see only the declared ports.
+ *
+ * - TCP: `tproxy` gives the SYN to a transparent socket. Later packets find their connection without a rule.
+ * - UDP: a reply has the port of its socket, so ports are rewritten after the firewall's input chains, and back before
+ *   its output chains. That needs no state.
+ *
+ * Only anonymous sets are used, because flushing a table keeps the elements of named ones.
+ */
+import { type DivertedPorts, isWildcard, type PortSpan, type PortsView } from '@flotilla/shared';
+import { isV6 } from '../system/ip.ts';
+import type { NftRules } from '../system/nft-table.ts';
+
+type Family = 'ip' | 'ip6';
+
+const LOOPBACK = { ip: '127.0.0.1', ip6: '::1' } as const;
+const SYN = 'tcp flags & (syn | ack) == syn';
+const RESET = 'reject with tcp reset';
+const PRIORITY = {
+  /** After connection tracking, and before DNAT, which would expose the node ports of Kubernetes on every address. */
+  guard: -140,
+  /** After DNAT and firewalls. */
+  last: 1_000,
+  /** Before the raw table and connection tracking. */
+  first: -350,
+} as const;
+
+const chain = (name: string, rules: readonly string[]): string[] => [`chain ${name} {`, ...rules, '}'];
+const nameOf = (prefix: string, ip: string): string => `${prefix}_${ip.replace(/\W/g, '_')}`;
+
+function baseChain(name: string, hook: string, priority: number, rules: readonly string[]): string[] {
+  return rules.length === 0 ? [] : chain(name, [`type filter hook ${hook} priority ${priority};`, ...rules]);
+}
+
+/** Returns one rule for each transport in `spans`, which applies `action` to packets for their ports. */
+export function forPorts(spans: readonly PortSpan[], action: string): string[] {
+  return Array.from(
+    Map.groupBy(spans, ({ transport }) => transport),
+    ([transport, own]) => {
+      const ports = new Set(own.map(({ port, lastPort }) => (port === lastPort ? port : `${port}-${lastPort}`)));
+      return `${transport} dport { ${[...ports].join(', ')} } ${action}`;
+    },
+  );
+}
+
+/** Returns a chain for each address, and the rule that selects among them. */
+function byAddress(
+  family: Family,
+  prefix: string,
+  ips: Iterable<string>,
+  rulesOf: (ip: string) => readonly string[],
+): { readonly chains: string[]; readonly dispatch: string[] } {
+  const all = [...new Set(ips)];
+  const targets = all.map((ip) => `${ip} : goto ${nameOf(prefix, ip)}`);
+  return {
+    chains: all.flatMap((ip) => chain(nameOf(prefix, ip), rulesOf(ip))),
+    dispatch: all.length === 0 ? [] : [`${family} daddr vmap { ${targets.join(', ')} }`],
+  };
+}
+
+/** Matches the clients of one thread. The seed is fixed, so that a UDP client keeps its thread when rules are reloaded. */
+function shareOf(family: Family, at: number, count: number): string {
+  return count === 1 ? '' : `jhash ${family} saddr . th sport mod ${count} seed 0x1 == ${at} `;
+}
+
+function guardRules(family: Family, { allocated, declared }: PortsView): string[] {
+  if (allocated.length === 0) return [];
+  const spans = Map.groupBy(declared, ({ ip }) => ip);
+  const { chains, dispatch } = byAddress(family, 'guard', allocated, (ip) => [
+    ...forPorts(spans.get(ip) ?? [], 'accept'),
+    'goto undeclared',
+  ]);
+  return [
+    ...chain('undeclared', [
+      // A machine that does not have the address may route packets to its holder.
+      'fib daddr type != local accept',
+      `meta l4proto ${family === 'ip' ? 'icmp' : 'ipv6-icmp'} accept`,
+      // A program that connects to an address of its own machine uses it as the source, too.
+      'ct direction reply accept',
+      `${SYN} ${RESET}`,
+      // Another program accepted this connection while a firewall reload had removed the rules.
+      `meta l4proto tcp ct direction original socket transparent 0 ${RESET}`,
+      // The connections of a removed listener may finish.
+      'meta l4proto tcp accept',
+      'reject',
+    ]),
+    ...chains,
+    ...baseChain('guard', 'prerouting', PRIORITY.guard, dispatch),
+  ];
+}
+
+function tcpRules(family: Family, diverted: readonly DivertedPorts[]): string[] {
+  if (diverted.length === 0) return [];
+  const hiddenPorts = [...new Set(diverted.flatMap((span) => span.hiddenPorts))];
+  const assign = (port: number): string =>
+    `tproxy to ${family === 'ip' ? LOOPBACK.ip : `[${LOOPBACK.ip6}]`}:${port} accept`;
+  const spans = Map.groupBy(diverted, ({ ip }) => ip);
+  const { chains, dispatch } = byAddress(family, 'divert', spans.keys(), (ip) =>
+    forPorts(spans.get(ip) ?? [], 'fib daddr type local goto assign'),
+  );
+  const again = `dup to ${LOOPBACK[family]} device "lo"`;
+  return [
+    ...chain('assign', [
+      ...hiddenPorts.map((port, at) => `meta l4proto tcp ${shareOf(family, at, hiddenPorts.length)}${assign(port)}`),
+      // The chosen thread has crashed.
+      ...(hiddenPorts.length === 1 ? [] : hiddenPorts.map((port) => `meta l4proto tcp ${assign(port)}`)),
+    ]),
+    ...chains,
+    ...baseChain('divert', 'prerouting', PRIORITY.last, [`${SYN} ${dispatch[0]}`, `iif lo ${dispatch[0]}`]),
+    // With br_netfilter, as for pods on a bridge, a packet loses its socket after the prerouting hook. A copy on the
+    // loopback interface passes that hook again.
+    ...chain('opening', [
+      // `socket wildcard` matches neither a half-open connection nor one in TIME_WAIT. The kernel would pass a SYN for
+      // the latter on to the program that listens on the declared port.
+      'socket transparent 1 socket wildcard 0 accept',
+      'iif lo socket transparent 1 drop',
+      `iif lo meta l4proto tcp ${RESET}`,
+      // Dropping the original would discard its entry in connection tracking, so it goes to a port without a socket.
+      `${again} tcp dport set 0 accept`,
+      'drop',
+    ]),
+    ...baseChain('silence', 'output', PRIORITY.first, [
+      `tcp sport 0 ${family} saddr { ${[...spans.keys()].join(', ')} } drop`,
+    ]),
+    ...chain('diverted', [
+      `${SYN} goto opening`,
+      'socket transparent 1 accept',
+      // Connections that the wildcard socket of a listener without addresses has accepted stay open.
+      'socket wildcard 0 accept',
+      // The last packet of a handshake with a SYN cookie needs the listening socket, too.
+      `iif != lo ${again} drop`,
+    ]),
+  ];
+}
+
+function udpRewrites(family: Family, { port, hiddenPorts }: DivertedPorts): string[] {
+  return hiddenPorts.flatMap((hiddenPort, at) => {
+    const match = `udp dport ${port} ${shareOf(family, at, hiddenPorts.length)}`;
+    // nft before 1.1.1 also updates the checksum 0, which means that there is none.
+    const unchecked = `${match}udp checksum 0 udp dport set ${hiddenPort} udp checksum set 0 accept`;
+    return [...(family === 'ip' ? [unchecked] : []), `${match}udp dport set ${hiddenPort} accept`];
+  });
+}
+
+function udpReplies(family: Family, diverted: readonly DivertedPorts[]): string[] {
+  // A key can occur twice if a thread has not yet reported that it closed a socket, and nft would reject that.
+  const byKey = new Map(
+    diverted.flatMap(({ ip, port, hiddenPorts }) => hiddenPorts.map((own) => [`${ip} . ${own}`, port] as const)),
+  );
+  const ports = Array.from(byKey, ([key, port]) => `${key} : ${port}`);
+  const rule = `udp sport set ${family} saddr . udp sport map { ${ports.join(', ')} }`;
+  return baseChain('replies', 'output', PRIORITY.first, ports.length === 0 ? [] : [rule]);
+}
+
+function familyRules(family: Family, view: PortsView): string[] {
+  const { allocated, declared, bound, diverted } = view;
+  const tcp = diverted.filter(({ transport }) => transport === 'tcp');
+  const udp = diverted.filter(({ transport }) => transport === 'udp');
+  const { chains, dispatch } = byAddress(
+    family,
+    'ports',
+    [...declared, ...diverted].map(({ ip }) => ip),
+    (ip) => {
+      const own = <T extends PortSpan>(spans: readonly T[]): T[] =>
+        spans.filter((span) => span.ip === ip || isWildcard(span.ip));
+      const hiddenPorts = own(udp).flatMap((span) => span.hiddenPorts);
+      // Ends connections that another program accepted while a firewall reload had removed the rules.
+      const intruders = `tcp flags & syn == 0 socket transparent 0 socket wildcard 0 ${RESET}`;
+      return [
+        ...(allocated.includes(ip) ? forPorts(own(tcp), intruders) : []),
+        ...forPorts(own(tcp), 'goto diverted'),
+        ...own(udp).flatMap((span) => udpRewrites(family, span)),
+        ...(hiddenPorts.length === 0 ? [] : [`udp dport { ${hiddenPorts.join(', ')} } reject`]),
+        ...forPorts(own(bound), 'accept'),
+        ...forPorts(own(declared), 'goto unserved'),
+      ];
+    },
+  );
+  const unserved = chain('unserved', [`${SYN} ${RESET}`, 'meta l4proto udp reject']);
+  return [
+    ...guardRules(family, view),
+    ...tcpRules(family, tcp),
+    ...udpReplies(family, udp),
+    ...(dispatch.length === 0 ? [] : [...unserved, ...chains]),
+    ...baseChain('deliver', 'input', PRIORITY.last, dispatch),
+  ];
+}
+
+/** Returns the part of a view whose addresses satisfy `keeps`. */
+export function filterPorts(view: PortsView, keeps: (ip: string) => boolean): PortsView {
+  return {
+    allocated: view.allocated.filter(keeps),
+    declared: view.declared.filter(({ ip }) => keeps(ip)),
+    bound: view.bound.filter(({ ip }) => keeps(ip)),
+    diverted: view.diverted.filter(({ ip }) => keeps(ip)),
+  };
+}
+
+export function portRules(view: PortsView): NftRules {
+  return {
+    ip: familyRules(
+      'ip',
+      filterPorts(view, (ip) => !isV6(ip)),
+    ),
+    ip6: familyRules('ip6', filterPorts(view, isV6)),
+  };
+}
