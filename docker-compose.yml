@@ -2,6 +2,7 @@
 #
 #   API        http://127.0.0.1:7401 7402 7403   Authorization: Bearer ${FLOTILLA_TOKEN:-flotilla-dev}
 #   web        http://127.0.0.1:8081 8082 8083
+#   commands   docker compose exec n1 flotilla status
 #
 # The default token and secret are for local use only. Anywhere else, set FLOTILLA_TOKEN and FLOTILLA_CLUSTER_SECRET.
 

@@ -126,6 +126,10 @@ describe.skipIf(command === null)('a cluster of containers', () => {
     }
   }
 
+  async function expectCommandToFindItsNode(): Promise<void> {
+    expect(await cluster.compose('exec', '-T', 'n1', 'flotilla', 'status')).toMatch(/n3 +(leader|follower)/);
+  }
+
   async function expectNewVolumeWritable(): Promise<void> {
     expect(await cluster.docker(['exec'], 'b1', 'sh', '-c', `touch ${DATA}/file && id -un`)).toBe('node');
   }
@@ -212,6 +216,7 @@ describe.skipIf(command === null)('a cluster of containers', () => {
     await expectDashboardServed(cluster.nodes[0]!.call);
     await expectTokenRequired();
     await expectHealthChecksToPass();
+    await expectCommandToFindItsNode();
     await expectNewVolumeWritable();
     await killLeaders();
     await killFollower();

@@ -86,6 +86,7 @@ export async function renderChart(values: object = {}): Promise<Json[]> {
     'flotilla',
     chart,
     ...versions,
+    '--no-hooks',
     '-n',
     'default',
     '-f',

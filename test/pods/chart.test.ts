@@ -1,21 +1,187 @@
-/** The life of the Helm chart on a cluster with real pods. */
+/**
+ * The life of a Helm release on a cluster with real pods: from an installation of 0.3.0, through upgrades and
+ * maintenance under traffic, to its removal and a new installation over the old data.
+ */
+import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
+import { REPOSITORY } from '../harness/process.ts';
+import { hasRelease, RELEASES } from '../harness/released-code.ts';
 import { deployApplication } from './harness/application.ts';
-import { curl, installChart, readApi, waitForAddresses } from './harness/chart.ts';
-import { PodCluster, SLOWLY } from './harness/cluster.ts';
-import { currentImage } from './harness/images.ts';
-import { missingForPods } from './harness/programs.ts';
+import { addressesIn, curl, installChart, readApi, upgradeChart } from './harness/chart.ts';
+import { waitForAddresses, waitForChart } from './harness/chart.ts';
+import { type Json, PodCluster, SLOWLY } from './harness/cluster.ts';
+import { currentImage, imageNameOf, releasedImage } from './harness/images.ts';
+import { ADDRESS_RANGES } from './harness/layout.ts';
+import { execute, missingForPods } from './harness/programs.ts';
+import { type PodTraffic, startTraffic } from './harness/traffic.ts';
 
-it('installs the chart and serves a Service', async (context) => {
+const OLD_COMMIT = RELEASES['0.3.0'].commit;
+const [LAN] = ADDRESS_RANGES;
+const SECOND = { name: 'second', first: '10.99.0.200/24', last: '10.99.0.220' };
+const THIRD = { name: 'third', first: '10.99.0.230/24', last: '10.99.0.240' };
+const OBJECTS = ['service/web', 'ingress/web', 'gateway/web'];
+const GATEWAY_API = 'gateway.networking.k8s.io/v1';
+const REQUESTS_MIN_COUNT = 200;
+
+const logStep = (step: string): void => console.log(`${new Date().toISOString()} ${step}`);
+
+async function installOldRelease(cluster: PodCluster): Promise<void> {
+  const [archive, chart] = [join(cluster.directory, 'chart.tar'), 'deploy/helm/flotilla'];
+  await execute(['git', '-C', REPOSITORY, 'archive', '--output', archive, OLD_COMMIT, chart]);
+  await execute(['tar', '-xf', archive, '-C', cluster.directory]);
+  await installChart(cluster, { image: imageNameOf(OLD_COMMIT) }, join(cluster.directory, chart));
+}
+
+async function exposeApplication(cluster: PodCluster): Promise<void> {
+  await deployApplication(cluster, { name: 'web' });
+  const metadata = { name: 'web' };
+  await cluster.apply(
+    {
+      apiVersion: 'v1',
+      kind: 'Service',
+      metadata,
+      spec: { type: 'LoadBalancer', selector: { app: 'web' }, ports: [{ port: 80 }] },
+    },
+    {
+      apiVersion: 'networking.k8s.io/v1',
+      kind: 'Ingress',
+      metadata,
+      spec: { ingressClassName: 'flotilla', defaultBackend: { service: { name: 'web', port: { number: 80 } } } },
+    },
+    {
+      apiVersion: GATEWAY_API,
+      kind: 'Gateway',
+      metadata,
+      spec: { gatewayClassName: 'flotilla', listeners: [{ name: 'http', protocol: 'HTTP', port: 80 }] },
+    },
+    {
+      apiVersion: GATEWAY_API,
+      kind: 'HTTPRoute',
+      metadata,
+      spec: { parentRefs: [{ name: 'web' }], rules: [{ backendRefs: [{ name: 'web', port: 80 }] }] },
+    },
+  );
+}
+
+async function waitUntilServed(cluster: PodCluster, object: string): Promise<string> {
+  const [address = ''] = await waitForAddresses(cluster, object);
+  await waitFor(`a response from ${object}`, () => curl(cluster, `http://${address}/`), SLOWLY);
+  return address;
+}
+
+/** In 0.3.0, an address that moves twice cuts connections, so the traffic starts after the first moves. */
+async function waitUntilSpread(cluster: PodCluster): Promise<void> {
+  const holdersCount = async (): Promise<number> =>
+    new Set((await readApi(cluster, '/v1/steering')).addresses.flatMap(({ holders }: Json) => holders)).size;
+  await waitFor('an address on each machine', async () => (await holdersCount()) === 3, SLOWLY);
+}
+
+async function expectNoFailure(traffic: PodTraffic, step: string): Promise<void> {
+  const { okCount, failures } = await traffic.take();
+  logStep(`${step}: ${okCount} requests succeeded, ${failures.length} failed`);
+  expect.soft(failures, step).toEqual([]);
+  expect(okCount, step).toBeGreaterThan(REQUESTS_MIN_COUNT);
+}
+
+const podsOf = async (cluster: PodCluster): Promise<Json[]> =>
+  (await cluster.get('-n', 'flotilla', 'pods', '-l', 'app.kubernetes.io/name=flotilla')).items;
+
+const rangesOf = async (cluster: PodCluster): Promise<string[]> =>
+  (await readApi(cluster, '/v1/config')).steering.addressRanges.map(({ name }: Json) => name);
+
+async function holderPod(cluster: PodCluster, address: string): Promise<Json> {
+  const { addresses } = await readApi(cluster, '/v1/steering');
+  const { holders } = addresses.find((entry: Json) => entry.address.startsWith(`${address}/`));
+  return (await podsOf(cluster)).find(({ spec }) => spec.nodeName === holders[0]);
+}
+
+async function waitForReadyPods(cluster: PodCluster): Promise<void> {
+  const isReady = ({ status }: Json): boolean => status.containerStatuses?.[0].ready === true;
+  await waitFor('three ready pods', async () => (await podsOf(cluster)).filter(isReady).length === 3, SLOWLY);
+  await waitForChart(cluster);
+}
+
+async function upgradeFromOldRelease(cluster: PodCluster): Promise<void> {
+  await upgradeChart(cluster);
+  const { items } = await readApi(cluster, '/v1/members');
+  expect(items.filter(({ version, drain }: Json) => version.startsWith('0.3.') || drain !== null)).toEqual([]);
+  const status = await cluster.kubectl('-n', 'flotilla', 'exec', 'flotilla-0', '--', 'flotilla', 'status');
+  expect(status).toMatch(/worker-3 +(leader|follower)/);
+}
+
+async function upgradeValues(cluster: PodCluster): Promise<void> {
+  const before = (await podsOf(cluster)).map(({ metadata }) => metadata.uid);
+  await upgradeChart(cluster, { addressRanges: [LAN, SECOND], settings: { proxyThreads: 2 } });
+  expect((await podsOf(cluster)).filter(({ metadata }) => before.includes(metadata.uid))).toEqual([]);
+  expect((await readApi(cluster, '/v1/status')).proxyThreads).toHaveLength(2);
+  expect(await rangesOf(cluster)).toEqual(['lan', 'second']);
+}
+
+async function refuseValues(cluster: PodCluster): Promise<void> {
+  const errorOf = (values: object): Promise<unknown> => upgradeChart(cluster, values).catch(String);
+  expect.soft(await errorOf({ addressRanges: [SECOND] })).toMatch(/must include 10\.99\.0\.10\d, which is allocated/);
+  const renamed = { machines: { 'worker-1': '10.99.0.11' }, controllerName: 'example.test/other' };
+  expect.soft(await errorOf(renamed)).toMatch('the names in machines cannot change');
+  expect((await cluster.get('-n', 'flotilla', 'statefulset/flotilla')).spec.replicas).toBe(3);
+}
+
+/** The latest values are the refused ones, so the hook must find the controller's name elsewhere. */
+async function uninstall(cluster: PodCluster): Promise<void> {
+  await cluster.helm('uninstall', 'flotilla', '-n', 'flotilla');
+  const { items } = await cluster.get(...OBJECTS);
+  expect(items.map(addressesIn)).toEqual([[], [], []]);
+  expect(items.flatMap(({ metadata }: Json) => metadata.finalizers ?? [])).toEqual([]);
+  await cluster.kubectl('delete', 'service/web', '--timeout=30s');
+}
+
+async function reinstallWithOtherRanges(cluster: PodCluster): Promise<void> {
+  const ingressClass = { annotations: { 'flotilla.dev/address-range': 'third' } };
+  await upgradeChart(cluster, { addressRanges: [{ ...LAN, autoAssign: false }, THIRD], ingressClass });
+  expect(await rangesOf(cluster)).toEqual(['lan', 'third']);
+  await cluster.kubectl('expose', 'deployment/web', '--name=new', '--type=LoadBalancer');
+  for (const object of ['service/new', 'ingress/web']) {
+    const isInRange = async () => addressesIn(await cluster.get(object))[0]?.startsWith('10.99.0.23');
+    await waitFor(`${object} to get an address of the new range`, isInRange, SLOWLY);
+    await waitUntilServed(cluster, object);
+  }
+}
+
+it('upgrades from 0.3.0 and survives maintenance without a failed request, applies values, and uninstalls', async (context) => {
   const missing = missingForPods();
   context.skip(missing !== null, `needs ${missing}`);
+  context.skip(!hasRelease(OLD_COMMIT), 'needs the Git history');
+  logStep('starting');
   await using cluster = await PodCluster.start({
-    images: [currentImage()],
+    images: [currentImage(), releasedImage(OLD_COMMIT)],
+    gatewayApi: true,
   });
-  await Promise.all([installChart(cluster), deployApplication(cluster, { name: 'web' })]);
-  await cluster.kubectl('expose', 'deployment/web', '--type=LoadBalancer');
-  const [address] = await waitForAddresses(cluster, 'service/web');
-  await waitFor('a response', () => curl(cluster, `http://${address}/`), SLOWLY);
-  expect((await readApi(cluster, '/v1/members')).items).toHaveLength(3);
+  logStep('the cluster runs');
+  await Promise.all([installOldRelease(cluster), exposeApplication(cluster)]);
+  const addresses = await Promise.all(OBJECTS.map((object) => waitUntilServed(cluster, object)));
+  await waitUntilSpread(cluster);
+  logStep('0.3.0 serves');
+  {
+    using traffic = startTraffic(cluster, addresses);
+    await upgradeFromOldRelease(cluster);
+    await expectNoFailure(traffic, 'upgrade from 0.3.0');
+
+    await upgradeValues(cluster);
+    await expectNoFailure(traffic, 'upgrade of values');
+
+    await cluster.kubectl('-n', 'flotilla', 'delete', 'pod', (await holderPod(cluster, addresses[0]!)).metadata.name);
+    await waitForReadyPods(cluster);
+    await expectNoFailure(traffic, 'deletion of a pod');
+
+    const { nodeName } = (await holderPod(cluster, addresses[1]!)).spec;
+    await cluster.kubectl('drain', nodeName, '--timeout=120s');
+    await cluster.kubectl('uncordon', nodeName);
+    await waitForReadyPods(cluster);
+    await expectNoFailure(traffic, 'drain of a machine');
+  }
+  await refuseValues(cluster);
+  logStep('values were refused');
+  await uninstall(cluster);
+  logStep('uninstalled');
+  await reinstallWithOtherRanges(cluster);
 });

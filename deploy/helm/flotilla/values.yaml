@@ -1,21 +1,23 @@
 # See docs/kubernetes.md.
 
-# Required. Build it from the Dockerfile of the repository, and push it to your registry.
+# Required. Build it from the Dockerfile of the same version as this chart, and push it to your registry.
 image: ''
 imagePullSecrets: []
 
-# Required. The machines that run Flotilla, usually three: the name of each Node and its InternalIP.
+# Required. The machines that run Flotilla, usually three: the name of each Node and its InternalIP. The names
+# cannot be changed later.
 #   worker-1: 192.0.2.11
 machines: {}
 
-# The ranges from which Services and Gateways get their addresses. They are the first configuration; change them later
-# with `flotilla apply`.
+# The ranges from which Services and Gateways get their addresses. They replace the ranges of the cluster. If the list
+# is empty, they are left to `flotilla apply`.
 #   - { name: lan, first: 192.0.2.100/24, last: 192.0.2.150 }
 addressRanges: []
 
 # An existing Secret with the keys apiTokens, clusterSecret and key. By default, it has the name of the release.
 secretName: ''
 
+# It cannot be changed later.
 controllerName: flotilla.dev/controller
 # Whether Services without a loadBalancerClass are served too.
 defaultLoadBalancer: false
@@ -25,6 +27,8 @@ targets: pods
 ingressClass:
   create: true
   default: false
+  # For example, flotilla.dev/address-range.
+  annotations: {}
 # It is created only if the Gateway API is installed.
 gatewayClass:
   create: true
@@ -38,12 +42,15 @@ apiServer:
 apiPort: 7400
 raftPort: 7500
 
-# Each machine keeps its copy of the log below this directory.
+# Each machine keeps its copy of the log below this directory. It cannot be changed later.
 hostDirectory: /var/lib/flotilla
 
 # Further node settings: docs/reference/settings.md
 settings:
   proxyThreads: 2
+
+# A node needs up to a minute more than the setting drainMs to stop.
+terminationGracePeriodSeconds: 90
 
 priorityClassName: system-cluster-critical
 tolerations: []

@@ -9,7 +9,7 @@ export type { StoredEntry, StoredLog } from './recovery.ts';
 export { VERSION } from './version.ts';
 export { resolveSettings } from './settings/resolve.ts';
 export type { ResolvedSettings } from './settings/resolve.ts';
-export type { SettingSources } from './settings/sources.ts';
+export { collectSettings, type SettingSources } from './settings/sources.ts';
 export { SETTINGS, SETTING_KEYS, environmentName, flagName, isSwitch } from './settings/definitions.ts';
 export type { SettingKey } from './settings/definitions.ts';
 export type { NodeSettings } from './settings/types.ts';

@@ -5,6 +5,9 @@ metadata:
   name: {{ .Release.Name }}
   labels: {{- include "flotilla.labels" . | nindent 4 }}
   annotations:
+    {{- with .Values.ingressClass.annotations }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
     ingressclass.kubernetes.io/is-default-class: {{ .Values.ingressClass.default | quote }}
 spec:
   controller: {{ .Values.controllerName }}

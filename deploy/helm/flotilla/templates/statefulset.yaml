@@ -1,4 +1,5 @@
 {{- $secret := .Values.secretName | default .Release.Name }}
+{{- $configMap := include (print .Template.BasePath "/settings.yaml") . | fromYaml }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -17,9 +18,11 @@ spec:
     metadata:
       labels: {{- include "flotilla.labels" . | nindent 8 }}
       annotations:
-        checksum/settings: {{ include (print .Template.BasePath "/settings.yaml") . | sha256sum }}
+        # A hook applies the address ranges, without a restart.
+        checksum/settings: {{ omit $configMap.data "initial-config" | toYaml | sha256sum }}
     spec:
       serviceAccountName: {{ .Release.Name }}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 90 }}
       hostNetwork: true
       dnsPolicy: Default
       # A Service with the name flotilla would add variables that look like settings.
@@ -60,8 +63,8 @@ spec:
             - { name: raft, containerPort: {{ .Values.raftPort }}, hostPort: {{ .Values.raftPort }} }
           startupProbe:
             httpGet: { path: /live, port: api }
-            periodSeconds: 2
-            failureThreshold: 150
+            periodSeconds: 1
+            failureThreshold: 300
           livenessProbe:
             httpGet: { path: /live, port: api }
             timeoutSeconds: 5
@@ -77,7 +80,9 @@ spec:
                   fetch(`http://${ip.includes(':') ? `[${ip}]` : ip}:{{ .Values.apiPort }}/ready`)
                   .then((response) => response.json())
                   .then(({ ready, operational }) => process.exit(ready || operational ? 0 : 1))
+            periodSeconds: 3
             timeoutSeconds: 5
+          terminationMessagePolicy: FallbackToLogsOnError
           resources: {{- toYaml .Values.resources | nindent 12 }}
           securityContext:
             # Kubernetes gives added capabilities only to root.

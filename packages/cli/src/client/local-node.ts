@@ -9,6 +9,7 @@ import { CliError } from '../cli-error.ts';
 
 export const SYSTEM_DIRECTORY = '/etc/flotilla';
 export const SETTINGS_FILE = 'flotilla.yaml';
+export const LOOPBACK_FOR_WILDCARD: Readonly<Record<string, string>> = { '0.0.0.0': '127.0.0.1', '::': '::1' };
 const PLAIN_ADMIN_TOKEN = /^\s*admin(?:@[a-z0-9._-]+)?[:=](?!sha256:)([\x21-\x7e]+)\s*$/gm;
 
 export interface LocalNode {
@@ -38,7 +39,7 @@ export function localNodeIn(directory: string): LocalNode | null {
   const { tlsCaKey, tlsCa, apiTokensFile, apiListen } = readSettings(settingsFile);
   const address = typeof apiListen === 'string' ? parseHostPort(apiListen) : null;
   if (!tlsCaKey || typeof tlsCa !== 'string' || typeof apiTokensFile !== 'string' || address === null) return null;
-  const host = { '0.0.0.0': '127.0.0.1', '::': '::1' }[address.host] ?? address.host;
+  const host = LOOPBACK_FOR_WILDCARD[address.host] ?? address.host;
   const server = URL.parse(`https://${formatHostPort({ host, port: address.port })}`);
   return server && { settingsFile, server, caFile: tlsCa, tokensFile: apiTokensFile };
 }
@@ -58,7 +59,7 @@ export const localToken = (node: LocalNode): string | null => localTokens(node)[
 /** Returns the admin tokens that the node has in plain text. */
 export function localTokens({ tokensFile }: LocalNode): string[] {
   try {
-    return Array.from(readFileSync(tokensFile, 'utf8').matchAll(PLAIN_ADMIN_TOKEN), ([, token = '']) => token);
+    return adminTokensInLines(readFileSync(tokensFile, 'utf8'));
   } catch (error) {
     throw new CliError(
       EXIT.disk,
@@ -66,3 +67,9 @@ export function localTokens({ tokensFile }: LocalNode): string[] {
     );
   }
 }
+
+export const adminTokensInLines = (text: string): string[] =>
+  Array.from(text.matchAll(PLAIN_ADMIN_TOKEN), ([, token = '']) => token);
+
+/** For the comma-separated list of the setting `apiTokens`. */
+export const adminTokensInList = (text = ''): string[] => adminTokensInLines(text.replaceAll(',', '\n'));

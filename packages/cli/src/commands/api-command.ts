@@ -5,6 +5,7 @@ import { EXIT, errorText } from '@flotilla/shared';
 import { readTextFile } from '@flotilla/shared/runtime';
 import { CliError } from '../cli-error.ts';
 import { ApiClient } from '../client/api-client.ts';
+import { findContainerNode } from '../client/container-node.ts';
 import { findLocalNode, localToken } from '../client/local-node.ts';
 import { DEFAULT_SERVERS, parseServers } from '../client/servers.ts';
 import { RETRY_FOR_DEFAULT_MS } from '../limits.ts';
@@ -60,21 +61,24 @@ export function apiCommand(name: string, description: string): Command {
 
 /**
  * Creates the API client and output settings from the command's options. If they name no server, the node of this
- * machine is used, with its CA and token as defaults. Its token is never sent to any other address.
+ * machine or container is used, with its CA and token as defaults. Its token is never sent to any other address.
  */
 export function apiContext(command: Command): ApiContext {
   const options = command.opts<ApiOptions>();
   const { token = null, retryFor: retryForMs } = options;
-  const local = command.getOptionValueSource('server') === 'default' ? findLocalNode() : null;
-  const servers = local === null ? options.server : [local.server];
+  const isDefault = command.getOptionValueSource('server') === 'default';
+  const local = isDefault ? findLocalNode() : null;
+  const contained = isDefault && local === null ? findContainerNode() : null;
+  const own = local ?? contained;
+  const servers = own === null ? options.server : [own.server];
   // Not checked in an argument parser, because commander would print the rejected token.
   if (token !== null && !/^[\x21-\x7e]*$/.test(token))
     throw new CliError(
       EXIT.usage,
       'the token (--token, FLOTILLA_TOKEN) contains a space, a line break or another invalid character',
     );
-  const ownToken = token ?? (local === null ? null : localToken(local));
-  const caFile = options.ca ?? local?.caFile;
+  const ownToken = token ?? (local === null ? (contained?.token ?? null) : localToken(local));
+  const caFile = options.ca ?? own?.caFile;
   const ca = caFile === undefined ? null : readCa(caFile);
   const client = new ApiClient({ servers, token: ownToken, ca, retryForMs });
   const scheme = servers[0]?.protocol ?? 'http:';

@@ -1,0 +1,20 @@
+/** Tests how a command finds the node of its container. */
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { findContainerNode } from './container-node.ts';
+
+const NODE = ['node', '--single-threaded-gc', join(import.meta.dirname, '../main.ts'), 'node'];
+
+it('uses the address and the first plain admin token of the node, and prefers its flags', () => {
+  const environment = {
+    FLOTILLA_API_LISTEN: '0.0.0.0:7400',
+    FLOTILLA_API_TOKENS: 'viewer:look, admin:sha256:00,admin@ci:secret,admin:other',
+  };
+  expect(findContainerNode(NODE, environment)).toEqual({ server: new URL('http://127.0.0.1:7400'), token: 'secret' });
+  expect(findContainerNode([...NODE, '--api-listen=[::]:81'], environment)?.server.href).toBe('http://[::1]:81/');
+});
+
+it('finds no node if the first process is another command or another program', () => {
+  expect(findContainerNode([...NODE.slice(0, -1), 'backend'], {})).toBeNull();
+  expect(findContainerNode(['node', 'server.js'], {})).toBeNull();
+});

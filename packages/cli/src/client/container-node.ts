@@ -1,0 +1,50 @@
+/** Finds the node that is the main process of this container, for `docker exec` and `kubectl exec`. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { collectSettings, flagName, SETTING_KEYS } from '@flotilla/node';
+import { formatHostPort, parseHostPort } from '@flotilla/shared';
+import { adminTokensInLines, adminTokensInList, LOOPBACK_FOR_WILDCARD } from './local-node.ts';
+
+const MAIN = join(import.meta.dirname, '../main.ts');
+const API_LISTEN_DEFAULT = '127.0.0.1:7400';
+
+export interface ContainerNode {
+  readonly server: URL;
+  readonly caFile: string | undefined;
+  /** Null if the node has only hashes. */
+  readonly token: string | null;
+}
+
+/**
+ * Returns null unless the first process is a node from this installation, or an init process with its arguments. A
+ * command in a container inherits the environment of that process.
+ */
+export function findContainerNode(
+  words = readOrEmpty('/proc/1/cmdline').split('\0'),
+  environment = process.env,
+): ContainerNode | null {
+  if (!words.includes(MAIN) || words[words.indexOf(MAIN) + 1] !== 'node') return null;
+  const valueOf = (flag: string): string | undefined => {
+    const at = words.findIndex((word) => word === flag || word.startsWith(`${flag}=`));
+    return words[at] === flag ? words[at + 1] : words[at]?.slice(flag.length + 1);
+  };
+  const flags = Object.fromEntries(SETTING_KEYS.map((key) => [key, valueOf(flagName(key))]));
+  const given = collectSettings({ file: valueOf('--config'), environment, flags }, []);
+  const address = parseHostPort(given.apiListen?.text ?? API_LISTEN_DEFAULT);
+  if (address === null) return null;
+  const scheme = (given.apiTlsCert ?? given.tlsCaKey) === undefined ? 'http' : 'https';
+  const host = LOOPBACK_FOR_WILDCARD[address.host] ?? address.host;
+  const server = URL.parse(`${scheme}://${formatHostPort({ host, port: address.port })}`);
+  const lines = given.apiTokensFile === undefined ? '' : readOrEmpty(given.apiTokensFile.text);
+  const [token = null] = [...adminTokensInList(given.apiTokens?.text), ...adminTokensInLines(lines)];
+  return server && { server, caFile: (given.apiTlsCa ?? given.tlsCa)?.text, token };
+}
+
+function readOrEmpty(file: string): string {
+  try {
+    return readFileSync(file, 'utf8');
+  } catch {
+    // Commands for other clusters must keep working if the file is missing or private.
+    return '';
+  }
+}

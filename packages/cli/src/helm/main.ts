@@ -1,0 +1,39 @@
+/** Entry point of the Helm chart's hooks. The arguments are the name of the hook and the release, as JSON. */
+import { EXIT, errorText } from '@flotilla/shared';
+import { remark } from '../output/terminal.ts';
+import { report } from '../report.ts';
+import { eventually } from './poll.ts';
+import { isManagedByHelm, type Release, statefulSetOf } from './release.ts';
+import { completeRollout, holdOldPods, readyClient } from './rollout.ts';
+import { uninstall } from './uninstall.ts';
+import { applyRanges, checkFixedValues } from './values.ts';
+
+async function check(release: Release): Promise<void> {
+  const set = await eventually('the StatefulSet', () => statefulSetOf(release));
+  const cluster = await readyClient(release)
+    .then(async (client) => ({ client, members: await client.get('GET /v1/members') }))
+    .catch((error: unknown) => remark(`the values are not checked: ${errorText(error)}`));
+  // An upgrade must be able to repair a cluster that does not run.
+  if (set === null || cluster === undefined) return;
+  await checkFixedValues(release, set);
+  await eventually('the check of the address ranges', () => applyRanges(cluster.client, release, true));
+  const versions = cluster.members.items.map(({ version }) => version);
+  if (isManagedByHelm(set)) await holdOldPods(release, set, versions);
+}
+
+async function apply(release: Release): Promise<void> {
+  await completeRollout(release);
+  await eventually('the address ranges', async () => applyRanges(await readyClient(release), release, false));
+}
+
+const HOOKS = { check, apply, uninstall };
+
+// The first process of a container ignores signals for which it has no handler.
+process.once('SIGTERM', () => process.exit(EXIT.failure));
+
+try {
+  const [hook, release = ''] = process.argv.slice(2);
+  await HOOKS[hook as keyof typeof HOOKS](JSON.parse(release) as Release);
+} catch (error) {
+  process.exitCode = report(error);
+}

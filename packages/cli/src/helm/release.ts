@@ -1,0 +1,106 @@
+/** The Helm release as the hooks see it: the values that it should have, and the objects that it has now. */
+import { parse } from 'yaml';
+import { formatHostPort } from '@flotilla/shared';
+import { ApiClient } from '../client/api-client.ts';
+import { adminTokensInList } from '../client/local-node.ts';
+import { parseServers } from '../client/servers.ts';
+import { getObject, listObjects, type Metadata } from './kubernetes.ts';
+
+const SETTINGS_SUFFIX = '.yaml';
+
+/** Written by templates/hooks.yaml of the chart. */
+export interface Release {
+  readonly name: string;
+  readonly namespace: string;
+  /** The node ID for the name of each Node. */
+  readonly machines: Readonly<Record<string, string>>;
+  readonly addressRanges: readonly object[];
+  readonly controllerName: string;
+  readonly dataDirectory: string;
+}
+
+interface Installed {
+  readonly machines: readonly string[];
+  readonly controllerName: string;
+}
+
+export interface StatefulSet {
+  readonly metadata: Metadata;
+  readonly spec: {
+    readonly replicas: number;
+    readonly updateStrategy: { readonly rollingUpdate?: { readonly partition?: number } };
+    readonly template: {
+      readonly spec: {
+        readonly volumes: readonly { readonly name: string; readonly hostPath?: { readonly path: string } }[];
+      };
+    };
+  };
+  readonly status: { readonly observedGeneration?: number; readonly updateRevision?: string };
+}
+
+interface Condition {
+  readonly type: string;
+  readonly status: string;
+  readonly message?: string;
+}
+
+export interface Pod {
+  readonly metadata: Metadata & { readonly deletionTimestamp?: string };
+  readonly spec: {
+    readonly nodeName?: string;
+    readonly containers: readonly { readonly ports?: readonly { name?: string; containerPort: number }[] }[];
+  };
+  readonly status: {
+    readonly hostIP?: string;
+    readonly conditions?: readonly Condition[];
+    readonly containerStatuses?: readonly {
+      readonly name: string;
+      readonly started?: boolean;
+      readonly restartCount: number;
+      readonly state?: { readonly waiting?: { readonly reason?: string; readonly message?: string } };
+      readonly lastState?: { readonly terminated?: { readonly message?: string } };
+    }[];
+  };
+}
+
+export const statefulSetPath = ({ namespace, name }: Release): string =>
+  `/apis/apps/v1/namespaces/${namespace}/statefulsets/${name}`;
+
+export const statefulSetOf = (release: Release): Promise<StatefulSet | null> => getObject(statefulSetPath(release));
+
+/** Without Helm, as in `helm template | kubectl apply`, the Jobs of all hooks run at once, and none means what it says. */
+export const isManagedByHelm = ({ metadata }: StatefulSet): boolean =>
+  metadata.annotations?.['meta.helm.sh/release-name'] !== undefined;
+
+/** Returns what the nodes run with. After a refused upgrade, that is not what the latest values say. */
+export async function installedValues({ namespace, name }: Release): Promise<Installed | null> {
+  const configMap = await getObject<{ readonly data: Readonly<Record<string, string>> }>(
+    `/api/v1/namespaces/${namespace}/configmaps/${name}`,
+  );
+  const files = Object.entries(configMap?.data ?? {}).filter(([file]) => file.endsWith(SETTINGS_SUFFIX));
+  if (files[0] === undefined) return null;
+  return {
+    machines: files.map(([file]) => file.slice(0, -SETTINGS_SUFFIX.length)),
+    controllerName: (parse(files[0][1]) as { readonly kubernetesController: string }).kubernetesController,
+  };
+}
+
+export function podsOf({ namespace, name }: Release): Promise<readonly Pod[]> {
+  const selector = encodeURIComponent(`app.kubernetes.io/name=flotilla,app.kubernetes.io/instance=${name}`);
+  return listObjects(`/api/v1/namespaces/${namespace}/pods?labelSelector=${selector}`);
+}
+
+export const isReady = ({ metadata, status }: Pod): boolean =>
+  metadata.deletionTimestamp === undefined &&
+  (status.conditions ?? []).some((condition) => condition.type === 'Ready' && condition.status === 'True');
+
+/** Returns a client for the pods that are ready, or null if none is. The values may name a port that they lack. */
+export async function clientOf(release: Release): Promise<ApiClient | null> {
+  const servers = (await podsOf(release)).filter(isReady).flatMap(({ spec, status: { hostIP: host } }) => {
+    const api = spec.containers.flatMap(({ ports = [] }) => ports).find(({ name }) => name === 'api');
+    return host === undefined || api === undefined ? [] : formatHostPort({ host, port: api.containerPort });
+  });
+  if (servers.length === 0) return null;
+  const [token = null] = adminTokensInList(process.env['FLOTILLA_API_TOKENS']);
+  return new ApiClient({ servers: parseServers(servers.join()), token });
+}

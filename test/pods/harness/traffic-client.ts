@@ -1,0 +1,52 @@
+/**
+ * Sends GET and POST requests, on new and on keep-alive connections, to each address in the arguments. It never
+ * retries. For each line of input, it prints a JSON report of the requests since the previous one.
+ */
+import { Agent, type IncomingMessage, request, type RequestOptions } from 'node:http';
+import { createInterface } from 'node:readline';
+import { text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { TrafficReport } from './traffic.ts';
+
+const TIMEOUT_MS = 20_000;
+const CLIENTS = [
+  { method: 'GET', keepAlive: false, pauseMs: 250 },
+  { method: 'POST', keepAlive: false, pauseMs: 250 },
+  { method: 'POST', keepAlive: true, pauseMs: 50 },
+  // This connection is idle at most moments at which a node stops.
+  { method: 'POST', keepAlive: true, pauseMs: 700 },
+];
+
+let report: TrafficReport = { okCount: 0, failures: [] };
+
+async function send(options: RequestOptions): Promise<void> {
+  let local = '';
+  try {
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      const outgoing = request({ ...options, signal: AbortSignal.timeout(TIMEOUT_MS) }, resolve).on('error', reject);
+      outgoing.once('socket', ({ localPort }) => (local = outgoing.reusedSocket ? ` reusing port ${localPort}` : ''));
+      outgoing.end(options.method === 'POST' ? 'body' : undefined);
+    });
+    const body = await text(response);
+    if (response.statusCode !== 200) throw new Error(`status ${response.statusCode}: ${body}`);
+    report.okCount++;
+  } catch (error) {
+    report.failures.push(`${new Date().toISOString()} ${options.method} ${options.host}${local}: ${String(error)}`);
+  }
+}
+
+async function run(host: string, { method, keepAlive, pauseMs }: (typeof CLIENTS)[number]): Promise<never> {
+  const agent = new Agent({ keepAlive });
+  for (;;) {
+    await send({ host, method, agent });
+    await sleep(pauseMs);
+  }
+}
+
+for (const host of process.argv.slice(2)) for (const client of CLIENTS) void run(host, client);
+createInterface(process.stdin)
+  .on('line', () => {
+    console.log(JSON.stringify(report));
+    report = { okCount: 0, failures: [] };
+  })
+  .on('close', () => process.exit());
