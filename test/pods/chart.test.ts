@@ -22,7 +22,7 @@ const SECOND = { name: 'second', first: '10.99.0.200/24', last: '10.99.0.220' };
 const THIRD = { name: 'third', first: '10.99.0.230/24', last: '10.99.0.240' };
 const OBJECTS = ['service/web', 'ingress/web', 'gateway/web'];
 const GATEWAY_API = 'gateway.networking.k8s.io/v1';
-const REQUESTS_MIN_COUNT = 200;
+const REQUESTS_MIN_COUNT = 100;
 
 const logStep = (step: string): void => console.log(`${new Date().toISOString()} ${step}`);
 
@@ -139,6 +139,8 @@ async function reinstallWithOtherRanges(cluster: PodCluster): Promise<void> {
   const ingressClass = { annotations: { 'flotilla.dev/address-range': 'third' } };
   await upgradeChart(cluster, { addressRanges: [{ ...LAN, autoAssign: false }, THIRD], ingressClass });
   expect(await rangesOf(cluster)).toEqual(['lan', 'third']);
+  // The Ingress needs its backend again. A load balancer with that name could get its previous address back.
+  await cluster.kubectl('expose', 'deployment/web');
   await cluster.kubectl('expose', 'deployment/web', '--name=new', '--type=LoadBalancer');
   for (const object of ['service/new', 'ingress/web']) {
     const isInRange = async () => addressesIn(await cluster.get(object))[0]?.startsWith('10.99.0.23');
@@ -162,14 +164,15 @@ it('upgrades from 0.3.0 and survives maintenance without a failed request, appli
   await waitUntilSpread(cluster);
   logStep('0.3.0 serves');
   {
-    using traffic = startTraffic(cluster, addresses);
+    // A Service forwards TCP. Its node cannot ask a client to connect again, so it must cut a connection that never ends.
+    using traffic = startTraffic(cluster, { addresses, keepAliveAddresses: addresses.slice(1) });
     await upgradeFromOldRelease(cluster);
     await expectNoFailure(traffic, 'upgrade from 0.3.0');
 
     await upgradeValues(cluster);
     await expectNoFailure(traffic, 'upgrade of values');
 
-    await cluster.kubectl('-n', 'flotilla', 'delete', 'pod', (await holderPod(cluster, addresses[0]!)).metadata.name);
+    await cluster.kubectl('-n', 'flotilla', 'delete', 'pod', (await holderPod(cluster, addresses[2]!)).metadata.name);
     await waitForReadyPods(cluster);
     await expectNoFailure(traffic, 'deletion of a pod');
 

@@ -1,12 +1,12 @@
 /**
- * Sends GET and POST requests, on new and on keep-alive connections, to each address in the arguments. It never
+ * Sends GET and POST requests, on new and on keep-alive connections, to the targets in its argument. It never
  * retries. For each line of input, it prints a JSON report of the requests since the previous one.
  */
 import { Agent, type IncomingMessage, request, type RequestOptions } from 'node:http';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { TrafficReport } from './traffic.ts';
+import type { TrafficReport, TrafficTargets } from './traffic.ts';
 
 const TIMEOUT_MS = 20_000;
 const CLIENTS = [
@@ -43,7 +43,9 @@ async function run(host: string, { method, keepAlive, pauseMs }: (typeof CLIENTS
   }
 }
 
-for (const host of process.argv.slice(2)) for (const client of CLIENTS) void run(host, client);
+const { addresses, keepAliveAddresses } = JSON.parse(process.argv[2] ?? '') as TrafficTargets;
+for (const client of CLIENTS)
+  for (const host of client.keepAlive ? keepAliveAddresses : addresses) void run(host, client);
 createInterface(process.stdin)
   .on('line', () => {
     console.log(JSON.stringify(report));

@@ -8,14 +8,24 @@ export interface TrafficReport {
   readonly failures: string[];
 }
 
+export interface TrafficTargets {
+  /** These get a new connection for each request. */
+  readonly addresses: readonly string[];
+  readonly keepAliveAddresses: readonly string[];
+}
+
 export interface PodTraffic extends Disposable {
   /** Returns the results since the previous call. */
   take(): Promise<TrafficReport>;
 }
 
 /** Sends requests for `/` to port 80 of each address. */
-export function startTraffic(cluster: PodCluster, addresses: readonly string[]): PodTraffic {
-  const client = cluster.spawn([process.execPath, join(import.meta.dirname, 'traffic-client.ts'), ...addresses]);
+export function startTraffic(cluster: PodCluster, targets: TrafficTargets): PodTraffic {
+  const client = cluster.spawn([
+    process.execPath,
+    join(import.meta.dirname, 'traffic-client.ts'),
+    JSON.stringify(targets),
+  ]);
   const lines = createInterface(client.stdout)[Symbol.asyncIterator]();
   return {
     async take() {
