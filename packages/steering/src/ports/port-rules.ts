@@ -75,7 +75,8 @@ function guardRules(family: Family, { allocated, declared }: PortsView): string[
     ...chain('undeclared', [
       // A machine that does not have the address may route packets to its holder.
       'fib daddr type != local accept',
-      `meta l4proto ${family === 'ip' ? 'icmp' : 'ipv6-icmp'} accept`,
+      // These names are keywords of nft. Others, such as ipv6-icmp, need /etc/protocols, which slim images lack.
+      `meta l4proto ${family === 'ip' ? 'icmp' : 'icmpv6'} accept`,
       // A program that connects to an address of its own machine uses it as the source, too.
       'ct direction reply accept',
       `${SYN} ${RESET}`,
