@@ -1,0 +1,9 @@
+/** Runs the suites in ./networking on one dual-stack cluster with real pods and with kube-proxy in nftables mode. */
+import { afterAll } from 'vitest';
+import './networking/gateway.suite.ts';
+import './networking/services.suite.ts';
+import './networking/bgp.suite.ts';
+import './networking/machines.suite.ts';
+import { stopCluster } from './networking/fixture.ts';
+
+afterAll(stopCluster);
