@@ -70,6 +70,16 @@ async function waitUntilServed(cluster: PodCluster, object: string): Promise<str
   return address;
 }
 
+async function exposeHttpPort(cluster: PodCluster): Promise<string> {
+  await cluster.apply({
+    apiVersion: 'v1',
+    kind: 'Service',
+    metadata: { name: 'http', annotations: { 'flotilla.dev/http-ports': '80' } },
+    spec: { type: 'LoadBalancer', selector: { app: 'web' }, ports: [{ port: 80 }] },
+  });
+  return waitUntilServed(cluster, 'service/http');
+}
+
 /** In 0.3.0, an address that moves twice cuts connections, so the traffic starts after the first moves. */
 async function waitUntilSpread(cluster: PodCluster): Promise<void> {
   const holdersCount = async (): Promise<number> =>
@@ -163,12 +173,16 @@ it('upgrades from 0.3.0 and survives maintenance without a failed request, appli
   const addresses = await Promise.all(OBJECTS.map((object) => waitUntilServed(cluster, object)));
   await waitUntilSpread(cluster);
   logStep('0.3.0 serves');
+  // A node cannot ask the client of a TCP port to connect again, so it must cut a connection that never ends.
+  const keepAliveAddresses = addresses.slice(1);
   {
-    // A Service forwards TCP. Its node cannot ask a client to connect again, so it must cut a connection that never ends.
-    using traffic = startTraffic(cluster, { addresses, keepAliveAddresses: addresses.slice(1) });
+    using traffic = startTraffic(cluster, { addresses, keepAliveAddresses });
     await upgradeFromOldRelease(cluster);
     await expectNoFailure(traffic, 'upgrade from 0.3.0');
-
+  }
+  keepAliveAddresses.push(await exposeHttpPort(cluster));
+  {
+    using traffic = startTraffic(cluster, { addresses, keepAliveAddresses });
     await upgradeValues(cluster);
     await expectNoFailure(traffic, 'upgrade of values');
 

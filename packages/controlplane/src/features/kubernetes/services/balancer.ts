@@ -7,6 +7,7 @@ import { type Address, type Addressing, labelOf, portOwner } from './sharing.ts'
 import type { Service, ServicePort, Warning } from './types.ts';
 
 const PROXY_PROTOCOL_ANNOTATION = 'flotilla.dev/proxy-protocol';
+const HTTP_PORTS_ANNOTATION = 'flotilla.dev/http-ports';
 /** The predecessor of `loadBalancerSourceRanges`, which Kubernetes still accepts. */
 const SOURCE_RANGES_ANNOTATION = 'service.beta.kubernetes.io/load-balancer-source-ranges';
 const DEFAULT_AFFINITY_SECONDS = 10_800;
@@ -50,6 +51,7 @@ export function translateBalancer(
     warnings: [...addressing.warnings],
   };
 
+  const httpPorts = httpPortsOf(service, balancer.warnings);
   for (const declared of service.spec?.ports ?? []) {
     const { port, protocol = 'TCP' } = declared;
     const refuse = (address: Address, problem: Warning): void =>
@@ -73,7 +75,7 @@ export function translateBalancer(
       const listener = resourceName(namespace, name, port, protocol, address.request.family);
       const value: ResourceValues['listener'] = {
         port,
-        protocol: protocol === 'TCP' ? 'tcp' : 'udp',
+        protocol: protocol === 'UDP' ? 'udp' : httpPorts.has(port) ? 'http' : 'tcp',
         addresses: [address.name],
         ...sourceRangesOf(service),
       };
@@ -88,6 +90,19 @@ export function translateBalancer(
     }
   }
   return balancer;
+}
+
+/** The ports to serve as HTTP. Only then can a stopping node ask keep-alive clients to connect again. */
+function httpPortsOf({ metadata, spec }: Service, warnings: Warning[]): Set<number> {
+  const tcpPorts = spec?.ports?.filter(({ protocol = 'TCP' }) => protocol === 'TCP') ?? [];
+  const ports = new Set<number>();
+  for (const item of metadata.annotations?.[HTTP_PORTS_ANNOTATION]?.match(/[^\s,]+/g) ?? []) {
+    const found = tcpPorts.find(({ name, port }) => name === item || String(port) === item);
+    const message = `The annotation ${HTTP_PORTS_ANNOTATION} has "${item}", which is not a TCP port of this Service.`;
+    if (found === undefined) warnings.push({ reason: 'InvalidAnnotation', message });
+    else ports.add(found.port);
+  }
+  return ports;
 }
 
 function poolOf(
@@ -110,7 +125,7 @@ function poolOf(
   }
   const settings: ResourceValues['pool'] = {
     ...affinityOf(service),
-    // The listener does not interpret the bytes, so `appProtocol` must have no effect.
+    // A `tcp` listener does not interpret the bytes, so `appProtocol` must have no effect.
     upstream: { protocol: 'http1', proxyProtocol: protocol === 'TCP' ? proxyProtocol : 'none' },
   };
   const found = servicePool(objects, options, { namespace, service: name, port, protocol, variant: 'lb', settings });

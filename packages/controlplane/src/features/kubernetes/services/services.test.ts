@@ -194,3 +194,12 @@ describe('pools', () => {
     expect(poolOf(manifest)).toMatchObject({ pool: { value } });
   });
 });
+
+it('serves the annotated ports as HTTP, and warns about unknown ones', () => {
+  const ports = [{ port: 80 }, { port: 80, protocol: 'UDP' }, { name: 'admin', port: 81 }, { port: 443 }];
+  const manifest = annotated({ 'flotilla.dev/http-ports': '80, admin,8080' }, { ports });
+  expect(valuesOf('listener', manifest).map(({ protocol }) => protocol)).toEqual(['http', 'udp', 'http', 'tcp']);
+  expect(updateOf(manifest)?.warnings).toEqual([
+    { reason: 'InvalidAnnotation', message: expect.stringContaining('"8080"') },
+  ]);
+});
