@@ -14,6 +14,12 @@ machines: {}
 #   - { name: lan, first: 192.0.2.100/24, last: 192.0.2.150 }
 addressRanges: []
 
+# The routers to which the nodes announce ranges with `announce: true` or `mode: anycast`: docs/bgp.md. It replaces
+# steering.bgp of the cluster. If it is empty, that is left to `flotilla apply`.
+#   asn: 65010
+#   neighbors: [{ address: 192.0.2.1, asn: 65000 }]
+bgp: {}
+
 # An existing Secret with the keys apiTokens, clusterSecret and key. By default, it has the name of the release.
 secretName: ''
 

@@ -113,6 +113,8 @@ export class PodCluster {
   async powerOff(machine: string): Promise<void> {
     await this.run(['ip', 'link', 'delete', machine]);
     await this.#kill(machine);
+    // At its next start, the kubelet would wait 6 s for each cgroup that has lost its container.
+    removeEmptyCgroups();
   }
 
   /** Boots a worker with the disk that it had. */

@@ -5,21 +5,12 @@ import { join } from 'node:path';
 import { expect, it, type TestContext } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { hasRouters } from '../../harness/routers.ts';
-import { readApi } from '../harness/chart.ts';
+import { readApi, upgradeChart } from '../harness/chart.ts';
 import type { Json, PodCluster } from '../harness/cluster.ts';
-import { ADDRESS_RANGES, LAN, WORKERS } from '../harness/layout.ts';
-import { addressesOf, distinct, DUAL_STACK, flotilla, hostOf, MACHINES, replies } from './fixture.ts';
+import { LAN, WORKERS } from '../harness/layout.ts';
+import { addressesOf, distinct, DUAL_STACK, hostOf, MACHINES, replies } from './fixture.ts';
 import { repliesOfAllPods, service, sharedCluster, WAIT } from './fixture.ts';
-
-const BGP = { asn: 65_010, neighbors: [{ address: LAN[0], asn: 65_000 }] };
-const ANNOUNCED = { interface: 'lo', announce: true, autoAssign: false };
-const ANYCAST = { mode: 'anycast', autoAssign: false };
-const RANGES = [
-  { name: 'routed', first: '10.98.0.1/32', last: '10.98.0.9', ...ANNOUNCED },
-  { name: 'routed6', first: 'fd98::1/128', last: 'fd98::9', ...ANNOUNCED },
-  { name: 'anycast', first: '10.98.1.1/32', last: '10.98.1.9', ...ANYCAST },
-  { name: 'anycast6', first: 'fd98:1::1/128', last: 'fd98:1::9', ...ANYCAST },
-];
+import { BGP, VALUES } from './values.ts';
 
 const BIRD = `
 router id ${LAN[0]};
@@ -35,7 +26,9 @@ template bgp nodes {
 ${WORKERS.map(({ addresses }) => `protocol bgp from nodes { neighbor ${addresses[0]} as ${BGP.asn}; }`).join('\n')}
 `;
 
-/** Runs BIRD on the clients' machine until the test ends, and makes it the neighbor of all nodes. */
+const controlSocket = (cluster: PodCluster): string => join(cluster.directory, 'bird.ctl');
+
+/** Runs BIRD on the clients' machine until the test ends. The nodes keep trying to connect to it. */
 async function clusterWithRouter(context: TestContext): Promise<PodCluster> {
   context.skip(!hasRouters(), 'needs FRR and BIRD');
   const { cluster } = await sharedCluster(context);
@@ -43,16 +36,13 @@ async function clusterWithRouter(context: TestContext): Promise<PodCluster> {
   writeFileSync(file, BIRD);
   // By default, the ports have no influence on the choice of a next hop.
   await cluster.run(['sysctl', '-qw', 'net.ipv4.fib_multipath_hash_policy=1', 'net.ipv6.fib_multipath_hash_policy=1']);
-  const bird = cluster.spawn(['bird', '-f', '-c', file, '-s', join(cluster.directory, 'bird.ctl')]);
+  const bird = cluster.spawn(['bird', '-f', '-c', file, '-s', controlSocket(cluster)]);
   bird.stderr.pipe(process.stderr, { end: false });
   const exit = once(bird, 'exit');
   context.onTestFinished(async () => {
     bird.kill();
     await exit;
   });
-  const config = await readApi(cluster, '/v1/config');
-  const steering = { ...config.steering, bgp: BGP, addressRanges: [...ADDRESS_RANGES, ...RANGES] };
-  await flotilla(cluster, ['apply', '--yes', '-'], JSON.stringify({ ...config, steering }));
   return cluster;
 }
 
@@ -80,7 +70,7 @@ async function holderOf(cluster: PodCluster, address: string): Promise<string[]>
   return holders;
 }
 
-it('announces the addresses of a Service from their holders, and withdraws them with the Service', async (context) => {
+it('announces the addresses of a Service from their holders, applies a Helm value, and withdraws them', async (context) => {
   const cluster = await clusterWithRouter(context);
   await cluster.apply(service('routed', DUAL_STACK, { 'flotilla.dev/addresses': '10.98.0.5,fd98::5' }));
   const addresses = await addressesOf(cluster, 'service/routed', 2);
@@ -88,6 +78,9 @@ it('announces the addresses of a Service from their holders, and withdraws them 
     await waitForHops(cluster, address, () => holderOf(cluster, address));
     await repliesOfAllPods(cluster, `http://${hostOf(address)}`);
   }
+  await upgradeChart(cluster, { ...VALUES, bgp: { ...BGP, communities: ['65010:7'] } });
+  const show = ['birdc', '-s', controlSocket(cluster), 'show', 'route', 'all', `${addresses[0]}/32`];
+  await waitFor('the community', async () => (await cluster.run(show)).includes('(65010,7)'), WAIT);
   await cluster.kubectl('delete', 'service/routed', '--timeout=90s');
   for (const address of addresses) await waitForHops(cluster, address, async () => []);
 });

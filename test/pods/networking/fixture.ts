@@ -12,6 +12,7 @@ import { currentImage } from '../harness/images.ts';
 import { WORKERS } from '../harness/layout.ts';
 import { missingForPods } from '../harness/programs.ts';
 import { POD_HOSTNAME, SINGLE_PORTS, singlePodScript } from './single-pod.ts';
+import { VALUES } from './values.ts';
 
 export const MACHINES = WORKERS.map(({ name }) => name);
 export const WAIT = { timeoutMs: 60_000, everyMs: 300 };
@@ -40,7 +41,7 @@ async function start(): Promise<Fixture> {
   const podAuthority = await TestAuthority.create('Pods');
   const script = singlePodScript(await podAuthority.issue(POD_HOSTNAME));
   await Promise.all([
-    installChart(cluster),
+    installChart(cluster, VALUES),
     deployApplication(cluster, { name: 'web' }),
     deployApplication(cluster, { name: 'single', replicas: 1, port: SINGLE_PORTS.http, script }),
   ]);
@@ -51,7 +52,9 @@ async function printState(cluster: PodCluster): Promise<void> {
   const results = await Promise.allSettled([
     cluster.kubectl('get', 'pods,services,ingresses,gateways', '--all-namespaces', '--output=wide'),
     cluster.kubectl('get', 'events', '--field-selector=type=Warning'),
-    ...['steering', 'providers', 'health'].map((command) => flotilla(cluster, [command])),
+    ...['steering', 'providers', 'health'].map((command) =>
+      cluster.kubectl('-n', 'flotilla', 'exec', 'flotilla-0', '--', 'flotilla', command),
+    ),
   ]);
   for (const result of results) console.log(result.status === 'fulfilled' ? result.value : String(result.reason));
 }
@@ -70,11 +73,6 @@ export async function sharedCluster(context: TestContext): Promise<Fixture> {
 
 export async function stopCluster(): Promise<void> {
   await running?.[Symbol.asyncDispose]();
-}
-
-/** Runs the command line in a pod of the chart. */
-export function flotilla(cluster: PodCluster, args: readonly string[], input = ''): Promise<string> {
-  return cluster.run(['kubectl', '-n', 'flotilla', 'exec', '-i', 'flotilla-0', '--', 'flotilla', ...args], { input });
 }
 
 export const hostOf = (address: string): string => (address.includes(':') ? `[${address}]` : address);

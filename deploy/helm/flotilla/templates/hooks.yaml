@@ -8,6 +8,7 @@
   "namespace" .Release.Namespace
   "machines" $machines
   "addressRanges" (.Values.addressRanges | default list)
+  "bgp" (.Values.bgp | default dict)
   "controllerName" (dig "kubernetesController" .Values.controllerName (.Values.settings | default dict))
   "dataDirectory" (printf "%s/%s" .Values.hostDirectory .Release.Name) }}
 {{- $pod := (include (print .Template.BasePath "/statefulset.yaml") . | fromYaml).spec.template.spec }}

@@ -6,6 +6,10 @@
 {{- range $name, $address := .Values.machines }}
 {{- $_ := set $peers (include "flotilla.nodeId" $name) (include "flotilla.endpoint" (list $address $.Values.raftPort)) }}
 {{- end }}
+{{- $steering := dict "addressRanges" .Values.addressRanges }}
+{{- with .Values.bgp }}
+{{- $_ := set $steering "bgp" . }}
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -14,7 +18,7 @@ metadata:
   labels: {{- include "flotilla.labels" . | nindent 4 }}
 data:
   initial-config: |
-    {{- dict "listeners" list "pools" list "steering" (dict "addressRanges" .Values.addressRanges) | toYaml | nindent 4 }}
+    {{- dict "listeners" list "pools" list "steering" $steering | toYaml | nindent 4 }}
   {{- range $name, $address := .Values.machines }}
   {{- $settings := dict
     "nodeId" (include "flotilla.nodeId" $name)

@@ -6,7 +6,7 @@ import { eventually } from './poll.ts';
 import { isManagedByHelm, type Release, statefulSetOf } from './release.ts';
 import { completeRollout, holdOldPods, readyClient } from './rollout.ts';
 import { uninstall } from './uninstall.ts';
-import { applyRanges, checkFixedValues } from './values.ts';
+import { applySteering, checkFixedValues } from './values.ts';
 
 async function check(release: Release): Promise<void> {
   const set = await eventually('the StatefulSet', () => statefulSetOf(release));
@@ -16,14 +16,14 @@ async function check(release: Release): Promise<void> {
   // An upgrade must be able to repair a cluster that does not run.
   if (set === null || cluster === undefined) return;
   await checkFixedValues(release, set);
-  await eventually('the check of the address ranges', () => applyRanges(cluster.client, release, true));
+  await eventually('the check of addressRanges and bgp', () => applySteering(cluster.client, release, true));
   const versions = cluster.members.items.map(({ version }) => version);
   if (isManagedByHelm(set)) await holdOldPods(release, set, versions);
 }
 
 async function apply(release: Release): Promise<void> {
   await completeRollout(release);
-  await eventually('the address ranges', async () => applyRanges(await readyClient(release), release, false));
+  await eventually('addressRanges and bgp', async () => applySteering(await readyClient(release), release, false));
 }
 
 const HOOKS = { check, apply, uninstall };

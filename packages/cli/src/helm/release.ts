@@ -15,6 +15,7 @@ export interface Release {
   /** The node ID for the name of each Node. */
   readonly machines: Readonly<Record<string, string>>;
   readonly addressRanges: readonly object[];
+  readonly bgp: object;
   readonly controllerName: string;
   readonly dataDirectory: string;
 }

@@ -33,12 +33,18 @@ export async function checkFixedValues(release: Release, { spec }: StatefulSet):
       );
 }
 
-/** Replaces the cluster's address ranges. If the values have none, the ranges are left to `flotilla apply`. */
-export async function applyRanges(client: ApiClient, { addressRanges }: Release, dryRun: boolean): Promise<void> {
-  if (addressRanges.length === 0) return;
+/** Replaces the cluster's address ranges and BGP configuration. One whose value is empty is left to `flotilla apply`. */
+export async function applySteering(
+  client: ApiClient,
+  { addressRanges, bgp }: Release,
+  dryRun: boolean,
+): Promise<void> {
+  const values = { ...(addressRanges.length > 0 && { addressRanges }), ...(Object.keys(bgp).length > 0 && { bgp }) };
+  const names = Object.keys(values).join(' and ');
+  if (names === '') return;
   try {
     const { body: config, revision } = await client.call('GET /v1/config');
-    const body = { ...config, steering: { ...config.steering, addressRanges } };
+    const body = { ...config, steering: { ...config.steering, ...values } };
     // Even a write that changes nothing would appear in the audit log.
     const { changed } = await client.dryRun('PUT /v1/config', { body });
     if (changed && !dryRun)
@@ -46,9 +52,9 @@ export async function applyRanges(client: ApiClient, { addressRanges }: Release,
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
     if (error.status === 401 || error.status === 403)
-      throw new Refusal('addressRanges cannot be applied: apiTokens in the Secret needs an admin token in plain text');
+      throw new Refusal(`${names} cannot be applied: apiTokens in the Secret needs an admin token in plain text`);
     if (error.code === 'REVISION_MISMATCH' || error.status >= 429) throw error;
     const details = error.details.map(({ path, message }) => `\n  ${path}: ${message}`).join('');
-    throw new Refusal(`addressRanges cannot be applied:${details || ` ${error.message}`}`);
+    throw new Refusal(`${names} cannot be applied:${details || ` ${error.message}`}`);
   }
 }
