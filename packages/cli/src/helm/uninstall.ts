@@ -23,7 +23,10 @@ interface Served {
     readonly controller?: string;
     readonly controllerName?: string;
   };
-  readonly status?: { readonly loadBalancer?: { readonly ingress?: readonly unknown[] } };
+  readonly status?: {
+    readonly loadBalancer?: { readonly ingress?: readonly unknown[] };
+    readonly conditions?: readonly { readonly type: string }[];
+  };
 }
 
 interface Patch {
@@ -70,10 +73,11 @@ async function classesOf(path: string, controller: string): Promise<readonly Met
 }
 
 function releaseServices(controller: string): Promise<void> {
-  return patchStatuses(CORE, 'services', ({ metadata: { finalizers = [] }, spec }) => {
+  return patchStatuses(CORE, 'services', ({ metadata: { finalizers = [] }, spec, status }) => {
     const others = finalizers.filter((name) => !name.startsWith(FINALIZER_PREFIX));
     if (others.length === finalizers.length || (spec?.loadBalancerClass ?? controller) !== controller) return null;
-    return { metadata: { finalizers: others }, status: NO_ADDRESSES };
+    const conditions = status?.conditions?.filter(({ type }) => type !== 'LoadBalancerPortsError');
+    return { metadata: { finalizers: others }, status: { ...NO_ADDRESSES, conditions } };
   });
 }
 

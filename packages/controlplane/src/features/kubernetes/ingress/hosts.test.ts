@@ -49,6 +49,16 @@ test.each([
   expect(routesOf(manifests, from)).toEqual([`%{scheme}://${host}%{target}`]);
 });
 
+test('keeps an alias and a redirect while cert-manager solves challenges for their names', () => {
+  const manifests = [
+    annotated('x.test', { 'server-alias': 'y.test', 'from-to-www-redirect': 'true' }),
+    ...['y.test', 'www.x.test'].map((host) => ingress(host, [`${host} /.well-known/acme-challenge/abc Exact b`])),
+  ];
+  expect(routesOf(manifests, 'y.test')).toEqual(['shop-b', 'shop-a']);
+  expect(routesOf(manifests, 'www.x.test')).toEqual(['shop-b', '%{scheme}://x.test%{target}']);
+  expect(translate(manifests).warnings).toEqual([]);
+});
+
 test('gives an alias its own certificate, or else that of its host', () => {
   const tls = ['x', 'y'].map((name) => ({ secretName: name, hosts: [`${name}.test`] }));
   const site = annotated('x.test', { 'server-alias': 'y.test,z.test' }, { tls });

@@ -1,6 +1,7 @@
 /** Decides which namespace may use each host name of an IngressClass. */
 import { isHostName } from '@flotilla/shared/schema';
 import type { Output } from './output.ts';
+import { ACME_PATH, textOf } from './paths.ts';
 import { settingsOf } from './settings.ts';
 import type { Ingress, IngressClass } from './types.ts';
 
@@ -67,7 +68,8 @@ export function claimHosts(
   for (const alias of wanted) {
     const { ingress, name, target } = alias;
     if (!hosts.get(target)?.includes(ingress) || !claim(ingress, name)) continue;
-    if (!hosts.has(name) && aliases.getOrInsert(name, alias).target === target) continue;
+    const isFree = (hosts.get(name) ?? []).every((user) => hasOnlyChallenges(user, name));
+    if (isFree && aliases.getOrInsert(name, alias).target === target) continue;
     if (!hostsOf(ingress).has(name))
       output.warn(ingress, 'HostConflict', `${name} does not lead to ${target}, because a rule or an alias has it.`);
   }
@@ -82,6 +84,12 @@ export function claimHosts(
       hosts.set(host, []);
   }
   return { hosts, aliases };
+}
+
+/** cert-manager adds such an Ingress for each name while it orders a certificate. That must not switch an alias off. */
+function hasOnlyChallenges({ spec }: Ingress, host: string): boolean {
+  const paths = (spec?.rules ?? []).filter((rule) => nameOf(rule) === host).flatMap(({ http }) => http?.paths ?? []);
+  return spec?.defaultBackend === undefined && paths.length > 0 && paths.every((path) => ACME_PATH.test(textOf(path)));
 }
 
 function aliasesOf(ingress: Ingress): Alias[] {

@@ -7,7 +7,7 @@ import { Refusal } from './annotations.ts';
 import { certificatesOf } from './certificates.ts';
 import { ANY_HOST, claimHosts } from './hosts.ts';
 import { labelOf, type Output } from './output.ts';
-import { routesOf } from './routes.ts';
+import { challengeRoutesOf, routesOf } from './routes.ts';
 import { settingsOf } from './settings.ts';
 import type { Ingress, IngressClass } from './types.ts';
 
@@ -51,11 +51,13 @@ export function translateClass(
   const { tls, secureHosts } = certificatesOf(ingressClass, hosts, aliases, output);
   const servedIngresses = new Set<Ingress>();
   let passesThrough = false;
-  for (const name of [...hosts.keys(), ...aliases.keys()]) {
+  for (const name of new Set([...hosts.keys(), ...aliases.keys()])) {
     const alias = aliases.get(name);
     const users = hosts.get(alias?.target ?? name) ?? [];
     const host = { name, ingresses: users, hasTls: secureHosts.has(name), ...(alias && { alias }) };
-    for (const { key, order, ingress, http, https } of routesOf(host, output)) {
+    const solvers = alias && hosts.get(name);
+    const challenges = solvers ? challengeRoutesOf({ name, ingresses: solvers, hasTls: host.hasTls }, output) : [];
+    for (const { key, order, ingress, http, https } of [...challenges, ...routesOf(host, output)]) {
       const add = (scheme: 'http' | 'https', route: RouteInput): void => {
         const value = { listener: listeners[scheme], order, route };
         const owner = ingress === undefined ? object : labelOf(ingress);

@@ -8,6 +8,9 @@ const PATH_MAX_CHARS = 500;
 const COMPARED_BYTES = 24;
 const SPECIAL = /[\\^$.|?*+()[\]{}]/g;
 
+/** Like ingress-nginx, do not redirect or authenticate the paths that cert-manager adds for HTTP-01 challenges. */
+export const ACME_PATH = /^\/\.well-known\/acme-challenge\/[\w-]*$/;
+
 export interface PathCondition {
   readonly match: Match;
   /** Equal for equal conditions. */

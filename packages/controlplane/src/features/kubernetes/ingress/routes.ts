@@ -4,7 +4,7 @@ import { Refusal } from './annotations.ts';
 import { type AuthServer, usersOf } from './authentication.ts';
 import { type Alias, ANY_HOST, nameOf } from './hosts.ts';
 import { labelOf, type Output } from './output.ts';
-import { conditionOf, literalPrefix, type PathCondition, textOf } from './paths.ts';
+import { ACME_PATH, conditionOf, literalPrefix, type PathCondition, textOf } from './paths.ts';
 import { authPool, backendPool } from './pools.ts';
 import { allFilters, type Handling, settingsOf } from './settings.ts';
 import type { Ingress, IngressPath, Match } from './types.ts';
@@ -14,15 +14,13 @@ const NOT_FOUND: RouteInput = { respond: { status: 404, body: 'Not Found\n' } };
 const MISDIRECTED: RouteInput = { respond: { status: 421, body: 'Misdirected Request\n' } };
 const TO_HTTPS: RouteInput = { redirect: { scheme: 'https', status: 308 } };
 const DEFAULT_BACKEND: PathCondition = { match: {}, key: 'default', rank: '2' };
-/** Like ingress-nginx, do not redirect or authenticate the paths that cert-manager adds for HTTP-01 challenges. */
-const ACME_PATH = /^\/\.well-known\/acme-challenge\/[\w-]*$/;
 
 export interface Host {
   readonly name: string;
   /** Sorted by precedence. */
   readonly ingresses: readonly Ingress[];
   readonly hasTls: boolean;
-  /** Set if no rule has this name. `ingresses` are then those of its target. */
+  /** If set, `ingresses` are those of its target. */
   readonly alias?: Alias;
 }
 
@@ -71,6 +69,14 @@ export function routesOf(host: Host, output: Output): HostRoute[] {
     ...(http === undefined ? {} : { http: onHost(http) }),
     ...(https === undefined ? {} : { https: onHost(https) }),
   }));
+}
+
+/** The routes of a host that has only ACME challenges, to go before those of the alias with the same name. */
+export function challengeRoutesOf(host: Host, output: Output): HostRoute[] {
+  const [order] = hostCondition(host.name);
+  return routesOf(host, output)
+    .filter(({ ingress, key }) => ingress !== undefined && key !== 'app-root')
+    .map((route) => ({ ...route, key: `challenge ${route.key}`, order }));
 }
 
 /** As in ingress-nginx, the redirect belongs to the whole host, and comes before all paths and their restrictions. */

@@ -32,6 +32,9 @@ test.each([
   [external('db.test', PORTS), 'web', 'db.test:8080'],
   [external('db.test'), 'web', 'has no port web'],
   [external('site.blog.svc.cluster.local'), 81, 'blog/site:admin'],
+  [external('site.blog'), 81, 'blog/site:admin'],
+  [external('site.blog.'), 81, 'site.blog:81'],
+  [external('site'), 81, 'site:81'],
   [external('localhost'), 80, 'not a loopback'],
   [external('127.0.0.1'), 80, 'not a loopback'],
 ])('resolves %j with port %s to "%s"', (spec, port, expected) => {

@@ -106,8 +106,8 @@ function externalPool(
 
   const name = resourceName(namespace, serviceName, listed?.port ?? port, 'external', variant);
   const object = request.object ?? label;
-  // The nodes may have no access to the cluster's DNS.
-  const [first = '', second = '', suffix] = host.split('.');
+  // The nodes may have no access to the cluster's DNS. Short names are completed as the search domains of a pod would.
+  const [first = '', second = namespace, suffix = externalName.endsWith('.') ? '' : 'svc'] = host.split('.');
   const target = suffix === 'svc' ? objects.get<Service>('Service', second, first) : undefined;
   if (target !== undefined && target.spec?.type !== 'ExternalName')
     return servicePool(objects, options, {
