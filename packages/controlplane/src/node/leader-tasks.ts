@@ -4,7 +4,7 @@ import type { Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../host/cluster-host.ts';
 import { replicasOf } from '../host/cluster-host.ts';
 import { leaderTickMs, livenessCheckMs } from '../limits.ts';
-import { raisableLevel } from '../state-machine/index.ts';
+import { clusterLevel, raisableLevel } from '../state-machine/index.ts';
 import type { LeaderTask, MemberHooks } from './member-hooks.ts';
 
 /** See `LeaderTask.order`. */
@@ -57,7 +57,12 @@ export class LeaderTasks {
     }
     if (status.role !== 'leader' || !status.quorum) return;
     this.#busy = true;
-    void this.#round().finally(() => (this.#busy = false));
+    const level = clusterLevel(this.#options.host.state);
+    void this.#round().finally(() => {
+      this.#busy = false;
+      // Tasks such as the initial configuration and the providers wait for a feature level.
+      if (clusterLevel(this.#options.host.state) > level) this.run();
+    });
   }
 
   /** Errors are caught per task, so that a task that keeps failing cannot stop log time. */
