@@ -16,7 +16,7 @@ const loopbackFor = (ip: string): string => (ip.includes(':') ? '::1' : '127.0.0
 export class TcpDiversion {
   readonly #listener: (name: string) => StreamListener | null;
   readonly #log: Logger;
-  /** By loopback address. They stay open when they are unused, because their queues may still have connections. */
+  /** The listening sockets by loopback address. An unused one stays open, because its accept queue may not be empty. */
   readonly #servers = new Map<string, WireServer>();
   #planned: ReadonlyMap<number, PlannedPort> = new Map();
   #isClosed = false;

@@ -1,5 +1,5 @@
 /**
- * Decides when the HTTP clients of an address that has left this node are told to connect again. A new holder forwards
+ * Decides when the HTTP clients of an address that has left this node must connect again. A new holder forwards
  * packets only to its predecessor, so the next move would reset a keep-alive connection that stayed here.
  */
 import type { SteeredAddress } from '@flotilla/shared';
