@@ -4,15 +4,16 @@
  *
  *   ./scripts/with-node node bench/compare.ts --install     once; needs micromamba and the network
  *   ./scripts/with-node node bench/compare.ts [--write] [--rounds 3] [--seconds 1.2] [--rate 2000] [--peers DIR]
- *       [--only flotilla,nginx,traefik,caddy] [--workloads get,tls,browser,close,resumed,handshake,64k,bulk,paced]
+ *       [--only flotilla,nginx,traefik,caddy] [--workloads get,paced,...]
  *
  * --install puts nginx, Traefik and Caddy from conda-forge into --peers, by default .tools/peers. HAProxy is the
- * reference and always runs. The contestant `flotilla:VALUE` is a node with FLOTILLA_PROXY_IO=VALUE. --rate is the
+ * reference and always runs. The contestant `flotilla:VALUE` is a node with FLOTILLA_PROXY_IO=VALUE, and
+ * `flotilla@PATH` one with another launcher, for paired runs. `WORKLOADS` lists the workloads. --rate is the
  * requests per second of the workload `paced`. --write also puts the table into docs/performance.md.
  *
  * The proxy runs on core 0, the origins and the load generator on core 1. Contestants take turns within each round,
  * because the machine's speed drifts, and are paused in between, so that their timers do not disturb the others.
- * Needs haproxy, nginx, wrk, h2load (nghttp2), openssl and ports 8101-8319, 9001-9013, 17410-17519 of 127.0.0.1.
+ * Needs haproxy, nginx, wrk, h2load (nghttp2), openssl and ports 8101-8519, 9001-9023, 17410-17519 of 127.0.0.1.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -23,8 +24,18 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { waitFor } from '@flotilla/shared/testing';
 import { observeHandshakes } from './harness/handshakes.ts';
-import { fullHandshakes, paced, resumedHandshakes, saturate } from './harness/load.ts';
-import { caddy, flotilla, haproxy, nginx, TCP_OFFSET, TLS_OFFSET, traefik } from './harness/peers.ts';
+import { fullHandshakes, multiplexed, paced, resumedHandshakes, saturate, unaryCalls } from './harness/load.ts';
+import {
+  BACKEND_TLS_OFFSET,
+  caddy,
+  flotilla,
+  GRPC_OFFSET,
+  haproxy,
+  nginx,
+  TCP_OFFSET,
+  TLS_OFFSET,
+  traefik,
+} from './harness/peers.ts';
 import type { Certificate } from './harness/peers.ts';
 import {
   LAUNCHER,
@@ -75,7 +86,7 @@ const { values } = parseArgs({
     write: { type: 'boolean', default: false },
     peers: { type: 'string', default: fileURLToPath(new URL('../.tools/peers', import.meta.url)) },
     only: { type: 'string', default: 'flotilla,nginx,traefik,caddy' },
-    workloads: { type: 'string', default: 'get,tls,browser,close,resumed,handshake,64k,bulk,paced' },
+    workloads: { type: 'string' },
     rounds: { type: 'string', default: '3' },
     seconds: { type: 'string', default: '1.2' },
     rate: { type: 'string', default: '2000' },
@@ -91,8 +102,8 @@ interface Workload {
   readonly load: (url: string, seconds: number, connections: number) => Promise<number | void>;
   /** Each request has its own TLS handshake. */
   readonly handshakes?: boolean;
-  /** A contestant that cannot serve this workload. */
-  readonly without?: string;
+  /** Contestants that are not set up for this workload. */
+  readonly without?: readonly string[];
 }
 
 const WORKLOADS: Readonly<Record<string, Workload>> = {
@@ -113,7 +124,21 @@ const WORKLOADS: Readonly<Record<string, Workload>> = {
     offset: TCP_OFFSET,
     path: '/1m',
     load: saturate,
-    without: 'caddy',
+    without: ['caddy'],
+  },
+  h2: { title: 'small GETs over HTTP/2 and TLS', offset: TLS_OFFSET, load: multiplexed },
+  grpc: {
+    title: 'unary gRPC calls',
+    offset: GRPC_OFFSET,
+    path: '/bench.Echo/Say',
+    load: unaryCalls,
+    without: ['traefik', 'caddy'],
+  },
+  'backend-tls': {
+    title: 'small GETs with TLS to backends',
+    offset: BACKEND_TLS_OFFSET,
+    load: saturate,
+    without: ['traefik', 'caddy'],
   },
   paced: {
     title: `small GETs at ${Number(values.rate).toLocaleString('en')} per second`,
@@ -185,8 +210,11 @@ async function cost(pid: number, seconds: number): Promise<number> {
   return usedUs() / ((await originRequests()) - before);
 }
 
+const takingPart = (all: readonly Running[], { without = [] }: Workload): Running[] =>
+  all.filter(({ name }) => !without.includes(name));
+
 async function warmUp(all: readonly Running[], workload: Workload, factor: number): Promise<void> {
-  for (const contestant of all.filter(({ name }) => name !== workload.without)) {
+  for (const contestant of takingPart(all, workload)) {
     const seconds = contestant.name.startsWith('flotilla') ? WARM_UP_SECONDS.node * factor : WARM_UP_SECONDS.peer;
     await turn(contestant, () => generate(contestant, workload, seconds));
   }
@@ -195,7 +223,7 @@ async function warmUp(all: readonly Running[], workload: Workload, factor: numbe
 /** Returns the samples of each contestant, one per round. */
 async function measure(all: readonly Running[], workload: Workload): Promise<Sample[][]> {
   const samples = new Map(all.map((contestant) => [contestant, [] as Sample[]]));
-  const able = all.filter(({ name }) => name !== workload.without);
+  const able = takingPart(all, workload);
   const seconds = Number(values.seconds);
   for (let round = 1; round <= Number(values.rounds); round += 1) {
     process.stderr.write(`  round ${round}, µs per request:`);
@@ -219,7 +247,7 @@ async function measure(all: readonly Running[], workload: Workload): Promise<Sam
 function costs([reference = [], ...others]: readonly Sample[][]): string[] {
   const referenceUs = reference.map(({ usPerRequest }) => usPerRequest);
   const ratio = ({ usPerRequest }: Sample, round: number): number => usPerRequest / (referenceUs[round] ?? NaN);
-  const cells = others.map((samples) => (samples.length === 0 ? 'not supported' : spread(samples.map(ratio), 2)));
+  const cells = others.map((samples) => (samples.length === 0 ? 'not measured' : spread(samples.map(ratio), 2)));
   return [spread(referenceUs, 1, ' µs'), ...cells];
 }
 
@@ -266,7 +294,7 @@ function markdown(all: readonly Running[], rows: readonly string[][]): string {
 }
 
 async function compare(): Promise<string> {
-  const workloads = values.workloads.split(',').map((name) => {
+  const workloads = (values.workloads?.split(',') ?? Object.keys(WORKLOADS)).map((name) => {
     const workload = WORKLOADS[name];
     if (workload === undefined) throw new Error(`Unknown workload ${name}. Use ${Object.keys(WORKLOADS).join(', ')}.`);
     return workload;

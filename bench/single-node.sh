@@ -1,9 +1,9 @@
 #!/bin/sh
-# Runs a complete node in the foreground, with a temporary data directory and backends on 127.0.0.1:9001-9003, for
+# Runs a complete node in the foreground, with a temporary data directory and backends on 127.0.0.1:9001-9023, for
 # comparisons with other proxies. HTTP and h2c are on PORT, HTTPS and h2 on PORT + 100, and TCP on PORT + 200.
-# The API is on PORT + 9300 and Raft on PORT + 9400.
+# PORT + 300 leads to gRPC backends, and PORT + 400 to backends with TLS. The API is on PORT + 9300 and Raft on PORT + 9400.
 #
-#   [THREADS=1] [LOG_RATIO=0] bench/single-node.sh [PORT]      default 8110
+#   [THREADS=1] [LOG_RATIO=0] [LAUNCHER=./flotilla] bench/single-node.sh [PORT]      default 8110
 #
 # THREADS is the number of proxy threads. LOG_RATIO is the access log's sample ratio, from 0 to 1. Needs openssl.
 set -eu
@@ -19,6 +19,6 @@ indented() { sed 's/^/      /' "$1"; }
   printf 'certificates:\n  - name: local\n    certPem: |\n%s\n    keyPem: |\n%s\n' \
     "$(indented "$data/cert.pem")" "$(indented "$data/key.pem")"
 } >"$data/cluster.yaml"
-"$here/../flotilla" node --node-id bench --data-dir "$data/node" --initial-config "$data/cluster.yaml" \
+"${LAUNCHER:-$here/../flotilla}" node --node-id bench --data-dir "$data/node" --initial-config "$data/cluster.yaml" \
   --api-listen 127.0.0.1:$((port + 9300)) --raft-listen 127.0.0.1:$((port + 9400)) --bind-address 127.0.0.1 \
   --port-offset $((port - 8080)) --proxy-threads "${THREADS:-1}" --log-level warn

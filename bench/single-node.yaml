@@ -14,7 +14,31 @@ listeners:
     port: 8280
     protocol: tcp
     routes: [{ match: {}, pool: origins }]
+  - name: grpc
+    port: 8380
+    protocol: http
+    routes: [{ match: {}, pool: grpc }]
+  - name: encrypting
+    port: 8480
+    protocol: http
+    routes: [{ match: {}, pool: encrypted }]
 pools:
+  - name: grpc
+    algorithm: round-robin
+    health: { protocol: none }
+    upstream: { protocol: h2c }
+    backends:
+      - { id: g1, address: '127.0.0.1:9011' }
+      - { id: g2, address: '127.0.0.1:9012' }
+      - { id: g3, address: '127.0.0.1:9013' }
+  - name: encrypted
+    algorithm: round-robin
+    health: { protocol: none }
+    upstream: { tls: { verify: false } }
+    backends:
+      - { id: e1, address: '127.0.0.1:9021' }
+      - { id: e2, address: '127.0.0.1:9022' }
+      - { id: e3, address: '127.0.0.1:9023' }
   - name: origins
     algorithm: round-robin
     health: { protocol: tcp }

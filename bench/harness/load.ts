@@ -1,27 +1,36 @@
 /**
- * HTTP/1.1 load that runs in the background on CPU 1, so that the caller can measure during it or combine two loads.
+ * Load that runs in the background on CPU 1, so that the caller can measure during it or combine two loads.
  * Durations may be fractions of a second. Each function rejects if a request fails.
  */
 import { execFile } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { GRPC_MESSAGE } from './testbed.ts';
 
 const HANDSHAKE_CLIENT = fileURLToPath(new URL('handshake-client.ts', import.meta.url));
 /** The exit code with which timeout(1) reports that it has stopped its command. */
 const TIMED_OUT = 124;
+const STREAMS_COUNT = 8;
 
 async function run(command: readonly string[]): Promise<string> {
   return (await promisify(execFile)('taskset', ['-c', '1', ...command], { maxBuffer: Infinity })).stdout;
 }
 
-/** Passes h2load's logging option to `generate`, and returns the microseconds that each logged request took. */
-async function durationsUs(generate: (option: string) => Promise<unknown>): Promise<number[]> {
+async function withTemporaryFile<T>(use: (path: string) => Promise<T>): Promise<T> {
   const folder = mkdtempSync(join(tmpdir(), 'flotilla-load-'));
   try {
-    const log = join(folder, 'requests');
+    return await use(join(folder, 'file'));
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
+
+/** Passes h2load's logging option to `generate`, and returns the microseconds that each logged request took. */
+function durationsUs(generate: (option: string) => Promise<unknown>): Promise<number[]> {
+  return withTemporaryFile(async (log) => {
     await generate(`--log-file=${log}`);
     // Each line has the start time, the status and the duration.
     return readFileSync(log, 'utf8')
@@ -32,9 +41,7 @@ async function durationsUs(generate: (option: string) => Promise<unknown>): Prom
         if (status !== '200') throw new Error(`h2load saw a failure: ${status}`);
         return Number(tookUs);
       });
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+  });
 }
 
 /** Sends requests as fast as possible. */
@@ -49,6 +56,27 @@ export async function saturate(
   const headers = fields.flatMap((field) => ['-H', field]);
   const text = await run([...limit, 'wrk', '-t1', `-c${connections}`, `-d${Math.ceil(seconds) + 1}`, ...headers, url]);
   if (/Non-2xx|Socket errors/.test(text)) throw new Error(`wrk saw failures: ${text}`);
+}
+
+/** Sends HTTP/2 requests as fast as possible, with eight of the `concurrency` requests on each connection. */
+export async function multiplexed(
+  url: string,
+  seconds: number,
+  concurrency: number,
+  options: readonly string[] = [],
+): Promise<void> {
+  const streams = [`-c${Math.ceil(concurrency / STREAMS_COUNT)}`, `-m${STREAMS_COUNT}`];
+  const text = await run(['h2load', ...streams, `-D${Math.round(seconds * 1000)}ms`, ...options, url]);
+  if (!/protocol: h2.* 0 failed.* 0 4xx, 0 5xx/s.test(text)) throw new Error(`h2load saw failures: ${text}`);
+}
+
+/** Like {@link multiplexed}, with unary gRPC calls. */
+export function unaryCalls(url: string, seconds: number, concurrency: number): Promise<void> {
+  return withTemporaryFile((body) => {
+    writeFileSync(body, GRPC_MESSAGE);
+    const fields = ['-H', 'content-type: application/grpc', '-H', 'te: trailers'];
+    return multiplexed(url, seconds, concurrency, ['-d', body, ...fields]);
+  });
 }
 
 /** Sends each request on a new TLS connection with a full handshake, as fast as possible. */

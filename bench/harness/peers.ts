@@ -1,15 +1,18 @@
 /**
  * The proxies in a comparison. Each has one worker, keep-alive connections to the three origins and no access log, and
- * adds X-Forwarded-For. HTTP is on `port`, HTTPS on `port + 100` and TCP on `port + 200`.
+ * adds X-Forwarded-For. HTTP is on `port`, HTTPS on `port + 100` and TCP on `port + 200`. Flotilla, HAProxy and
+ * nginx also forward gRPC from `port + 300`, and HTTP to origins with TLS from `port + 400`.
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { ORIGIN_PORTS } from './testbed.ts';
+import { GRPC_PORTS, LAUNCHER, ORIGIN_PORTS, TLS_ORIGIN_PORTS } from './testbed.ts';
 import type { Contestant, Testbed } from './testbed.ts';
 
 export const TLS_OFFSET = 100;
 export const TCP_OFFSET = 200;
+export const GRPC_OFFSET = 300;
+export const BACKEND_TLS_OFFSET = 400;
 const NGINX_PORT = 8101;
 const HAPROXY_PORT = 8102;
 const CADDY_PORT = 8103;
@@ -29,14 +32,18 @@ export interface NginxDirectives {
   readonly server?: string;
 }
 
-/** `name` is `flotilla`, or `flotilla:VALUE` to set FLOTILLA_PROXY_IO. Nodes that run together need distinct slots. */
+/**
+ * `name` is `flotilla[:IO][@LAUNCHER]`: a value for FLOTILLA_PROXY_IO, and the launcher of another checkout or of a
+ * package. Nodes that run together need distinct slots.
+ */
 export function flotilla(name: string, slot = 0): Contestant {
-  if (!/^flotilla(:\w+)?$/.test(name))
-    throw new Error(`Unknown contestant ${name}. The head of the script lists them.`);
-  const io = name.split(':')[1];
+  const parts = /^flotilla(?::(\w+))?(?:@(.+))?$/.exec(name);
+  if (parts === null) throw new Error(`Unknown contestant ${name}. The head of the script lists them.`);
+  const [, io, launcher = LAUNCHER] = parts;
   const port = FLOTILLA_PORT + slot;
   const command = `${fileURLToPath(new URL('../single-node.sh', import.meta.url))} ${port}`;
-  return { name, port, command, env: { THREADS: '1', ...(io === undefined ? {} : { FLOTILLA_PROXY_IO: io }) } };
+  const env = { THREADS: '1', LAUNCHER: launcher, ...(io === undefined ? {} : { FLOTILLA_PROXY_IO: io }) };
+  return { name, port, command, env };
 }
 
 /** `rules` are additional lines of the HTTP frontend. Its backend is named `b`. */
@@ -45,7 +52,8 @@ export function haproxy(
   certificate: Certificate | null = null,
   rules: readonly string[] = [],
 ): Contestant {
-  const servers = ORIGINS.map((address, at) => `server s${at} ${address}`).join('\n');
+  const servers = (ports: readonly number[], options = ''): string =>
+    ports.map((port) => `server s${port} 127.0.0.1:${port} ${options}`).join('\n');
   let secure = '';
   if (certificate !== null) {
     const both = testbed.file('both.pem', `${read(certificate.key)}${read(certificate.cert)}`);
@@ -71,24 +79,42 @@ export function haproxy(
     backend b
       mode http
       http-reuse always
-      ${servers}
+      ${servers(ORIGIN_PORTS)}
+    listen grpc
+      mode http
+      option forwardfor
+      http-reuse always
+      bind 127.0.0.1:${HAPROXY_PORT + GRPC_OFFSET} proto h2
+      ${servers(GRPC_PORTS, 'proto h2')}
+    listen encrypting
+      mode http
+      option forwardfor
+      http-reuse always
+      bind 127.0.0.1:${HAPROXY_PORT + BACKEND_TLS_OFFSET}
+      ${servers(TLS_ORIGIN_PORTS, 'ssl verify none')}
     listen raw
       mode tcp
       option splice-response
       bind 127.0.0.1:${HAPROXY_PORT + TCP_OFFSET}
-      ${servers}\n`,
+      ${servers(ORIGIN_PORTS)}\n`,
   );
   return { name: 'haproxy', port: HAPROXY_PORT, command: `haproxy -db -q -f ${config}` };
 }
 
-/** `program` is conda-forge's nginx. The default is the one in PATH, without a TCP listener, which needs a module. */
+/** `program` is conda-forge's nginx. The default is the one in PATH, with only HTTP/1.1 and plain origins. */
 export function nginx(testbed: Testbed, tls: Certificate, more: NginxDirectives = {}, program?: string): Contestant {
   const { folder } = testbed;
-  const servers = ORIGINS.map((address) => `server ${address};`).join(' ');
+  const servers = (ports: readonly number[]): string => ports.map((port) => `server 127.0.0.1:${port};`).join(' ');
+  const upstream = (name: string, ports: readonly number[]): string =>
+    `upstream ${name} { ${servers(ports)} keepalive ${IDLE_CONNECTIONS}; keepalive_requests 1000000000; }`;
+  const protocols = `http2 on; ${upstream('grpc', GRPC_PORTS)} ${upstream('encrypted', TLS_ORIGIN_PORTS)}
+    server { listen 127.0.0.1:${NGINX_PORT + GRPC_OFFSET};
+      location / { grpc_set_header X-Forwarded-For $proxy_add_x_forwarded_for; grpc_pass grpc; } }
+    server { listen 127.0.0.1:${NGINX_PORT + BACKEND_TLS_OFFSET}; location / { proxy_pass https://encrypted; } }`;
   const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
     (use) => `${use}_temp_path ${folder}/${use};`,
   );
-  const stream = `stream { upstream origins { ${servers} }
+  const stream = `stream { upstream origins { ${servers(ORIGIN_PORTS)} }
     server { listen 127.0.0.1:${NGINX_PORT + TCP_OFFSET}; proxy_buffer_size 64k; proxy_pass origins; } }`;
   // conda-forge's nginx defaults to the group `nobody`, which Debian lacks.
   const user =
@@ -101,12 +127,13 @@ export function nginx(testbed: Testbed, tls: Certificate, more: NginxDirectives 
     events { worker_connections 8192; }
     ${program === undefined ? '' : stream}
     http { access_log off; keepalive_requests 1000000000; ${temporary.join(' ')} ${more.http ?? ''}
-      upstream origins { ${servers} keepalive ${IDLE_CONNECTIONS}; keepalive_requests 1000000000; }
+      ${upstream('origins', ORIGIN_PORTS)}
+      proxy_http_version 1.1; proxy_set_header Connection "";
+      proxy_buffers 4 64k; proxy_max_temp_file_size 0;
+      proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
+      ${program === undefined ? '' : protocols}
       server { listen 127.0.0.1:${NGINX_PORT}; listen 127.0.0.1:${NGINX_PORT + TLS_OFFSET} ssl;
         ssl_certificate ${tls.cert}; ssl_certificate_key ${tls.key};
-        proxy_http_version 1.1; proxy_set_header Connection "";
-        proxy_buffers 4 64k; proxy_max_temp_file_size 0;
-        proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
         ${more.server ?? ''}
         location / { proxy_pass http://origins; } } }`,
   );

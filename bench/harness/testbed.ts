@@ -5,7 +5,7 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -17,8 +17,10 @@ export const LAUNCHER = fileURLToPath(new URL('../../flotilla', import.meta.url)
 export const ORIGIN_PORTS = [9001, 9002, 9003];
 /** h2c origins that respond to every gRPC call with one message and a `grpc-status: 0` trailer. */
 export const GRPC_PORTS = [9011, 9012, 9013];
+/** Like `ORIGIN_PORTS`, with TLS. */
+export const TLS_ORIGIN_PORTS = [9021, 9022, 9023];
 /** A length-prefixed, uncompressed gRPC message of 32 bytes. */
-const MESSAGE = Buffer.concat([Buffer.from([0, 0, 0, 0, 32]), Buffer.alloc(32, 0x61)]);
+export const GRPC_MESSAGE = Buffer.concat([Buffer.from([0, 0, 0, 0, 32]), Buffer.alloc(32, 0x61)]);
 /** Sizes of the larger response bodies, by path. */
 const BODIES_BYTES = { '64k': 65_536, '1m': 1_048_576 };
 const START_MS = 30_000;
@@ -34,12 +36,9 @@ export interface Contestant {
   readonly env?: Readonly<Record<string, string>>;
 }
 
-export interface Load {
+export interface TimedLoad {
   readonly requests: number;
   readonly perSecond: number;
-}
-
-export interface TimedLoad extends Load {
   readonly p50Ms: number;
   readonly p99Ms: number;
 }
@@ -55,9 +54,10 @@ export class Testbed {
     return path;
   }
 
-  /** Creates a self-signed certificate for localhost and returns the file paths. */
+  /** Returns the file paths of a self-signed certificate for localhost. */
   certificate(): { readonly cert: string; readonly key: string } {
     const [cert, key] = [join(this.folder, 'cert.pem'), join(this.folder, 'key.pem')];
+    if (existsSync(cert)) return { cert, key };
     const curve = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes', '-days', '7'];
     const files = ['-keyout', key, '-out', cert, '-subj', '/CN=localhost'];
     execFileSync('openssl', ['req', '-x509', ...curve, ...files], { stdio: 'ignore' });
@@ -67,22 +67,27 @@ export class Testbed {
   async startOrigin(): Promise<void> {
     // When started as root, nginx workers run as another user and must be able to read the folder.
     chmodSync(this.folder, 0o755);
-    this.file('message', MESSAGE);
+    this.file('message', GRPC_MESSAGE);
     for (const [name, bytes] of Object.entries(BODIES_BYTES)) this.file(name, randomBytes(bytes));
-    const plain = ORIGIN_PORTS.map(
+    const { cert, key } = this.certificate();
+    const plain = [...ORIGIN_PORTS, ...TLS_ORIGIN_PORTS.map((port) => `${port} ssl`)].map(
       (port) =>
         `server { listen 127.0.0.1:${port}; root ${this.folder}; location = / { return 200 "hello world\\n"; }
           location = /status { stub_status; } }`,
     );
+    // The mirror makes nginx read the request before it responds. HAProxy takes an earlier response for an error.
     const grpc = GRPC_PORTS.map(
-      (port) => `server { listen 127.0.0.1:${port} http2; root ${this.folder}; location / {
-        default_type application/grpc; add_trailer grpc-status 0; error_page 405 =200 /message; rewrite ^ /message break; } }`,
+      (port) => `server { listen 127.0.0.1:${port} http2; root ${this.folder}; default_type application/grpc;
+        location / { mirror /discard; error_page 405 =200 /message; rewrite ^ /message break; }
+        location = /discard { return 204; }
+        location = /message { add_trailer grpc-status 0; } }`,
     );
     const config = this.file(
       'origin.conf',
       `daemon off; worker_processes 1; pid ${this.folder}/origin.pid; error_log ${this.folder}/origin.log;
       events { worker_connections 16384; }
-      http { access_log off; keepalive_requests 1000000000; keepalive_timeout 1000; ${plain.join('\n')} ${grpc.join('\n')} }`,
+      http { access_log off; keepalive_requests 1000000000; keepalive_timeout 1000;
+        ssl_certificate ${cert}; ssl_certificate_key ${key}; ssl_protocols TLSv1.3; ${plain.join('\n')} ${grpc.join('\n')} }`,
     );
     await this.start({ name: 'the origin', port: ORIGIN_PORTS[0] as number, command: `nginx -c ${config}` }, '1');
   }
@@ -263,14 +268,6 @@ export function wrk(url: string, { seconds, connections, fields = [], script }: 
   };
   const perSecond = Number(/Requests\/sec:\s+([\d.]+)/.exec(text)?.[1]);
   return { requests, perSecond, p50Ms: quantile(50), p99Ms: quantile(99) };
-}
-
-/** Runs h2load for the given time. `more` holds additional arguments. */
-export function h2load(url: string, seconds: number, more: readonly string[]): Load {
-  const text = generate('h2load', ['-t1', '-D', String(seconds), ...more, url]);
-  const [, done = '', failed = ''] = /(\d+) succeeded, (\d+) failed/.exec(text) ?? [];
-  if (done === '' || Number(failed) > 0) throw new Error(`h2load saw failures: ${text}`);
-  return { requests: Number(done), perSecond: Number(/, ([\d.]+) req\/s/.exec(text)?.[1]) };
 }
 
 /** Formats the median and the range of some measurements, such as `1.2 ms (1.1–1.5)`. */
