@@ -1,4 +1,6 @@
 /** The only code that calls C functions or uses private handles of Node.js. README.md has the ownership rules. */
+export * from './aio.ts';
+export * from './batch.ts';
 export * from './datagram-filter.ts';
 export * from './datagram-socket.ts';
 export {
@@ -15,7 +17,6 @@ export * from './nodejs.ts';
 export * from './open-files.ts';
 export { hasOpenssl } from './openssl.ts';
 export * from './poller.ts';
-export { BATCH_READ_BYTES, type ReadBatch, SequentialReads } from './read-batch.ts';
 export * from './readable-watch.ts';
 export { allocateResources, releaseResources, Resources, threadResources } from './resources.ts';
 export * from './ring.ts';

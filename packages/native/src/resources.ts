@@ -5,9 +5,10 @@
  */
 import { requireFunctions } from './libc.ts';
 
-export const RESOURCE = { descriptor: 1, mapping: 2, tlsSession: 3, tlsContext: 4 } as const;
+export const RESOURCE = { descriptor: 1, mapping: 2, tlsSession: 3, tlsContext: 4, aioContext: 5 } as const;
 type Kind = (typeof RESOURCE)[keyof typeof RESOURCE];
 
+export const [SYS_IO_SETUP, SYS_IO_DESTROY] = process.arch === 'x64' ? [206, 207] : [0, 1];
 /** The size of every recorded mapping. */
 export const MAPPING_BYTES = 8_192;
 /** An entry is `value * KINDS + kind`. Addresses have at most 48 bits, so that is exact. */
@@ -60,6 +61,7 @@ export function releaseResources(memory: SharedArrayBuffer): void {
 const loadLibc = () =>
   requireFunctions({
     close: { arguments: ['int32'], return: 'int32' },
+    syscall: { arguments: ['int32', 'pointer'], return: 'int32' },
     munmap: { arguments: ['pointer', 'uint64'], return: 'int32' },
   });
 const loadOpenssl = () =>
@@ -70,6 +72,7 @@ let openssl: ReturnType<typeof loadOpenssl> | undefined;
 function release(kind: number, value: number): void {
   if (kind === RESOURCE.descriptor) (libc ??= loadLibc()).close(value);
   else if (kind === RESOURCE.mapping) (libc ??= loadLibc()).munmap(BigInt(value), BigInt(MAPPING_BYTES));
+  else if (kind === RESOURCE.aioContext) (libc ??= loadLibc()).syscall(SYS_IO_DESTROY, BigInt(value));
   else if (kind === RESOURCE.tlsSession) (openssl ??= loadOpenssl()).SSL_free(BigInt(value));
   else (openssl ??= loadOpenssl()).SSL_CTX_free(BigInt(value));
 }

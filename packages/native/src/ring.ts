@@ -1,20 +1,9 @@
-/**
- * Performs many reads or writes in one system call, through io_uring(7).
- *
- * No operation waits: one that would block fails with EAGAIN, as on a non-blocking socket. All of them have therefore
- * completed when `submit` returns. The kernel holds no buffer or socket in between, nothing needs cancelling, and the
- * system call orders all accesses to the rings.
- */
-import { constants } from 'node:os';
+/** Performs many reads or writes in one system call, through io_uring(7). That call orders all accesses to the rings. */
+import { BATCH_ENTRIES_COUNT, Batch } from './batch.ts';
 import { requireFunctions } from './libc.ts';
-import { BATCH_READ_BYTES, type ReadBatch, readSlots } from './read-batch.ts';
-import { ADDRESS, Region } from './region.ts';
+import { ADDRESS } from './region.ts';
 import { MAPPING_BYTES, RESOURCE, type Resources } from './resources.ts';
-import { libc, type TcpSocket } from './tcp-socket.ts';
-
-/** The most operations in one batch. Their entries fill one mapping. */
-export const RING_ENTRIES_COUNT = 128;
-const OUTPUT_BYTES = 262_144;
+import { libc } from './tcp-socket.ts';
 
 const [SYS_SETUP, SYS_ENTER, OP_SEND, OP_RECV, ENTER_GETEVENTS] = [425, 426, 26, 27, 1];
 /** SUBMIT_ALL, SINGLE_ISSUER and DEFER_TASKRUN, which need Linux 6.1. */
@@ -26,27 +15,16 @@ const PARAMS = { flags: 8, sqHead: 40, sqTail: 44, sqArray: 64, cqHead: 80, cqTa
 /** Offsets in `struct io_uring_sqe` and `struct io_uring_cqe`, in 32-bit words. */
 const SQE = { opcode: 0, fd: 1, address: 4, length: 6, flags: 7, data: 8, end: 16 } as const;
 const CQE = { data: 0, result: 2, end: 4 } as const;
-const { EAGAIN } = constants.errno;
 
-export class Ring implements ReadBatch {
-  readonly #slots = readSlots(RING_ENTRIES_COUNT);
-  readonly inputs = this.#slots.inputs;
-  /** The source of the writes of a batch. */
-  readonly output: Buffer;
-  readonly results = new Int32Array(RING_ENTRIES_COUNT);
+export class Ring extends Batch {
   readonly #syscall = requireFunctions({
     syscall: { arguments: ['int32', 'int32', 'int32', 'int32', 'int32', ADDRESS, ADDRESS], return: 'int32' },
   }).syscall;
-  readonly #output = new Region(OUTPUT_BYTES);
-  /** Addresses have at most 48 bits, so numbers hold them exactly, and without allocation. */
-  readonly #inputAddresses = Float64Array.from(this.#slots.addresses, Number);
-  readonly #outputAddress = Number(this.#output.at(0, 0));
   readonly #fd: number;
   readonly #rings: Int32Array;
   readonly #entries: Int32Array;
   /** Indexes in `#rings`. */
   readonly #at: Readonly<Record<'sqHead' | 'sqTail' | 'cqHead' | 'cqTail' | 'cqes', number>>;
-  #count = 0;
 
   /** Returns null if the kernel is too old or forbids io_uring. The ring lives as long as its thread. */
   static open(resources: Resources): Ring | null {
@@ -56,7 +34,7 @@ export class Ring implements ReadBatch {
     });
     const params = Buffer.alloc(PARAMS.end);
     params.writeUInt32LE(SETUP_FLAGS, PARAMS.flags);
-    const fd = syscall(SYS_SETUP, RING_ENTRIES_COUNT, params);
+    const fd = syscall(SYS_SETUP, BATCH_ENTRIES_COUNT, params);
     if (fd < 0) return null;
     const [rings, entries] = [0n, OFF_SQES].map((offset) => {
       const address = mmap(0n, BigInt(MAPPING_BYTES), PROT_READ_WRITE, MAP_SHARED, fd, offset);
@@ -75,6 +53,7 @@ export class Ring implements ReadBatch {
   }
 
   private constructor(fd: number, params: Buffer, rings: Int32Array, entries: Int32Array) {
+    super(OP_RECV, OP_SEND);
     const word = (name: keyof typeof PARAMS): number => params.readUInt32LE(PARAMS[name]) / 4;
     this.#fd = fd;
     this.#rings = rings;
@@ -86,27 +65,12 @@ export class Ring implements ReadBatch {
       cqTail: word('cqTail'),
       cqes: word('cqes'),
     };
-    for (let index = 0; index < RING_ENTRIES_COUNT; index++) rings[word('sqArray') + index] = index;
-    this.output = this.#output.bytes;
+    for (let index = 0; index < BATCH_ENTRIES_COUNT; index++) rings[word('sqArray') + index] = index;
   }
 
-  read(socket: TcpSocket): number {
-    return this.#add(OP_RECV, socket, this.#inputAddresses[this.#count] as number, BATCH_READ_BYTES);
-  }
-
-  /** Adds a write of a part of `output`, like {@link read}. */
-  write(socket: TcpSocket, start: number, length: number): number {
-    this.#output.check(start, length);
-    return this.#add(OP_SEND, socket, this.#outputAddress + start, length);
-  }
-
-  /** Performs the batch, and fills `results`. */
-  submit(): void {
-    const count = this.#count;
-    if (count === 0) return;
+  protected perform(count: number): void {
     const rings = this.#rings;
     const { sqHead, sqTail } = this.#at;
-    this.#count = 0;
     rings[sqTail] = (rings[sqHead] as number) + count;
     const submitted = Math.max(0, this.#enter(count, count));
     // Without memory, the kernel takes only some entries. The others are withdrawn and keep the result EAGAIN.
@@ -114,20 +78,16 @@ export class Ring implements ReadBatch {
     for (let done = this.#reap(); done < submitted; done += this.#reap()) this.#enter(0, submitted - done);
   }
 
-  #add(opcode: number, socket: TcpSocket, address: number, length: number): number {
-    const position = this.#count;
-    if (position === RING_ENTRIES_COUNT) throw new RangeError('the batch is full');
+  protected prepare(position: number, opcode: number, fd: number, address: number, length: number): void {
     const entries = this.#entries;
-    const at = (((this.#rings[this.#at.sqHead] as number) + position) & (RING_ENTRIES_COUNT - 1)) * SQE.end;
+    const at = (((this.#rings[this.#at.sqHead] as number) + position) & (BATCH_ENTRIES_COUNT - 1)) * SQE.end;
     entries[at + SQE.opcode] = opcode;
-    entries[at + SQE.fd] = socket.fd;
+    entries[at + SQE.fd] = fd;
     entries[at + SQE.address] = address;
     entries[at + SQE.address + 1] = address / 2 ** 32;
     entries[at + SQE.length] = length;
     entries[at + SQE.flags] = MSG_DONTWAIT | MSG_NOSIGNAL;
     entries[at + SQE.data] = position;
-    this.results[position] = -EAGAIN;
-    return this.#count++;
   }
 
   #enter(toSubmit: number, toComplete: number): number {
@@ -141,7 +101,7 @@ export class Ring implements ReadBatch {
     const count = ((rings[cqTail] as number) - head) | 0;
     for (let index = 0; index < count; index++) {
       // The completion ring has twice as many entries as the submission ring.
-      const at = cqes + ((head + index) & (2 * RING_ENTRIES_COUNT - 1)) * CQE.end;
+      const at = cqes + ((head + index) & (2 * BATCH_ENTRIES_COUNT - 1)) * CQE.end;
       this.results[rings[at + CQE.data] as number] = rings[at + CQE.result] as number;
     }
     rings[cqHead] = head + count;

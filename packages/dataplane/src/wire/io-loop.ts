@@ -4,14 +4,15 @@
  * reads and the writes of a turn each take one system call.
  */
 import {
+  Aio,
+  type Batch,
   hasNativeIo,
   hasOpenssl,
   POLL_EVENTS_COUNT,
   Poller,
-  type ReadBatch,
   type Resources,
   Ring,
-  SequentialReads,
+  SequentialBatch,
   SplicePipe,
   type TcpSocket,
   threadResources,
@@ -38,10 +39,10 @@ export class IoLoop {
   readonly input = transferBuffers().input;
   readonly output = transferBuffers().output;
   readonly pipe: SplicePipe;
-  /** Null without io_uring. */
   batch: SendBatch | null = null;
-  #reads: ReadBatch | null = null;
+  #reads: Batch | null = null;
   #ring: Ring | null | undefined;
+  #fallback: Batch | undefined;
   readonly #poller = new Poller(() => this.#turn());
   /** By the slot of their socket. */
   readonly #handlers: (IoHandler | null)[] = [];
@@ -66,8 +67,8 @@ export class IoLoop {
   /** Returns whether io_uring is in use from now on. */
   useRing(isWanted: boolean): boolean {
     const ring = isWanted ? (this.#ring ??= Ring.open(this.resources)) : null;
-    this.#reads = ring ?? new SequentialReads();
-    this.batch = ring === null ? null : new SendBatch(ring);
+    this.#reads = ring ?? (this.#fallback ??= Aio.open(this.resources) ?? new SequentialBatch());
+    this.batch = new SendBatch(this.#reads);
     setWriteBatch(this.batch);
     return ring !== null;
   }
@@ -128,7 +129,7 @@ export class IoLoop {
     endTurn();
   }
 
-  #dispatch(at: number, reads: ReadBatch | null): void {
+  #dispatch(at: number, reads: Batch | null): void {
     const handler = this.#ready[at] as IoHandler | null;
     if (handler === null) return;
     this.#ready[at] = null;

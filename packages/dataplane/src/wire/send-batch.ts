@@ -1,5 +1,5 @@
 /** Collects the small writes at the end of a turn, and sends them with one system call. */
-import { type Ring, RING_ENTRIES_COUNT, type TcpSocket } from '@flotilla/native';
+import { type Batch, BATCH_ENTRIES_COUNT, type TcpSocket } from '@flotilla/native';
 import type { WriteBatch } from './write-turn.ts';
 
 export interface BatchedWriter {
@@ -10,15 +10,15 @@ export interface BatchedWriter {
 }
 
 export class SendBatch implements WriteBatch {
-  readonly #ring: Ring;
-  readonly #writers: (BatchedWriter | null)[] = Array.from({ length: RING_ENTRIES_COUNT }, () => null);
-  /** Where each write begins in the ring's buffer, and where the last one ends. */
-  readonly #offsets = new Int32Array(RING_ENTRIES_COUNT + 1);
+  readonly #batch: Batch;
+  readonly #writers: (BatchedWriter | null)[] = Array.from({ length: BATCH_ENTRIES_COUNT }, () => null);
+  /** Where each write begins in the batch's buffer, and where the last one ends. */
+  readonly #offsets = new Int32Array(BATCH_ENTRIES_COUNT + 1);
   #count = 0;
   #isOpen = false;
 
-  constructor(ring: Ring) {
-    this.#ring = ring;
+  constructor(batch: Batch) {
+    this.#batch = batch;
   }
 
   begin(): void {
@@ -32,12 +32,12 @@ export class SendBatch implements WriteBatch {
 
   /** Returns false if the caller must write the text itself. Otherwise, it must call `submit` before using its socket. */
   add(writer: BatchedWriter, socket: TcpSocket, latin1: string): boolean {
-    const { output } = this.#ring;
+    const { output } = this.#batch;
     const count = this.#count;
     const start = this.#offsets[count] as number;
-    if (!this.#isOpen || count === RING_ENTRIES_COUNT || start + latin1.length > output.length) return false;
+    if (!this.#isOpen || count === BATCH_ENTRIES_COUNT || start + latin1.length > output.length) return false;
     const length = output.write(latin1, start, latin1.length, 'latin1');
-    this.#ring.write(socket, start, length);
+    this.#batch.write(socket, start, length);
     this.#writers[count] = writer;
     this.#offsets[++this.#count] = start + length;
     return true;
@@ -45,10 +45,10 @@ export class SendBatch implements WriteBatch {
 
   submit(): void {
     const count = this.#count;
-    const { output, results } = this.#ring;
+    const { output, results } = this.#batch;
     const offsets = this.#offsets;
     this.#count = 0;
-    this.#ring.submit();
+    this.#batch.submit();
     let failed: BatchedWriter[] | null = null;
     for (let at = 0; at < count; at++) {
       const writer = this.#writers[at] as BatchedWriter;
