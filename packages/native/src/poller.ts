@@ -1,17 +1,23 @@
-/** A level-triggered epoll instance (epoll(7)) that the event loop of Node.js watches as a whole. */
-import { requireFunctions } from './libc.ts';
+/** A level-triggered epoll instance (epoll(7)) that runs together with the event loop of Node.js. */
+import { requireFunctions, systemError } from './libc.ts';
+import { NodeLoop } from './node-loop.ts';
 import { type ReadableWatch, watchReadable } from './readable-watch.ts';
 import { ADDRESS, Region } from './region.ts';
+import { RESOURCE, type Resources } from './resources.ts';
 import { checked, resultOf, type TcpSocket } from './tcp-socket.ts';
 
 /** `failed` is EPOLLERR and EPOLLHUP, which are reported even if they were not requested. */
 export const POLL = { readable: 1, writable: 4, failed: 8 | 16 } as const;
-/** The most events that one call of `wait` returns. */
+/** The most events that are reported at once. */
 export const POLL_EVENTS_COUNT = 128;
 
 const [EPOLL_CTL_ADD, EPOLL_CTL_DEL, EPOLL_CTL_MOD, EPOLL_CLOEXEC] = [1, 2, 3, 0o2000000];
 /** The size of `struct epoll_event` and the offset of its data, in 32-bit words. It is packed only on x86-64. */
 const [EVENT_WORDS, DATA_WORD] = process.arch === 'x64' ? [3, 1] : [4, 2];
+/** No socket has this slot. */
+const NODE_LOOP_SLOT = 0;
+
+type Listener = (count: number, poller: Poller) => void;
 
 export class Poller {
   readonly #libc = requireFunctions({
@@ -23,12 +29,40 @@ export class Poller {
   readonly #words = new Int32Array(this.#events.bytes.buffer);
   readonly #request = new Region(4 * EVENT_WORDS);
   readonly #requestWords = new Int32Array(this.#request.bytes.buffer);
+  readonly #listener: Listener;
   readonly #watch: ReadableWatch;
+  readonly #fd: number;
 
-  /** `onReady` is called in each loop iteration in which `wait` has events. The poller lives as long as its thread. */
-  constructor(onReady: (poller: Poller) => void) {
-    this.#watch = watchReadable(checked(this.#libc.epoll_create1(EPOLL_CLOEXEC), 'epoll_create1'), () => onReady(this));
+  /**
+   * The poller lives as long as its thread. With `primary`, it does the waiting for the whole thread, which is cheaper if
+   * it has most of the events. The listener must then ignore events of slot 0.
+   */
+  constructor(listener: Listener, primary?: Resources) {
+    const fd = checked(this.#libc.epoll_create1(EPOLL_CLOEXEC), 'epoll_create1');
+    this.#listener = listener;
+    if (primary === undefined) {
+      this.#watch = watchReadable(fd, () => listener(this.#wait(0), this));
+      this.#fd = this.#watch.fd;
+    } else {
+      primary.add(RESOURCE.descriptor, fd);
+      const loop: NodeLoop = new NodeLoop(() => this.#runUntilNeeded(loop));
+      this.#watch = loop.watch;
+      this.#fd = fd;
+      const error = this.change({ fd: loop.fd, slot: NODE_LOOP_SLOT }, 0, 0, POLL.readable);
+      if (error !== 0) throw systemError(-error, 'epoll_ctl');
+    }
     this.#watch.keepAlive(false);
+  }
+
+  #runUntilNeeded(loop: NodeLoop): void {
+    for (let isNeeded = false; !isNeeded; ) {
+      const timeoutMs = loop.timeoutMs();
+      const count = this.#wait(timeoutMs);
+      isNeeded = timeoutMs === 0 || count === 0;
+      for (let at = 0; at < count; at++) isNeeded ||= this.slotAt(at) === NODE_LOOP_SLOT;
+      if (count > 0) this.#listener(count, this);
+      if (!isNeeded) loop.runTicks();
+    }
   }
 
   keepAlive(isNeeded: boolean): void {
@@ -39,19 +73,18 @@ export class Poller {
    * Changes the events of interest, and returns 0 or the negated errno. A socket without any is removed, or its errors
    * would be reported in an endless loop. Each event carries the socket's slot and `serial`.
    */
-  change(socket: TcpSocket, serial: number, before: number, after: number): number {
+  change(socket: Pick<TcpSocket, 'fd' | 'slot'>, serial: number, before: number, after: number): number {
     const words = this.#requestWords;
     words[0] = after;
     words[DATA_WORD] = socket.slot;
     words[DATA_WORD + 1] = serial;
     const operation = before === 0 ? EPOLL_CTL_ADD : after === 0 ? EPOLL_CTL_DEL : EPOLL_CTL_MOD;
-    return resultOf(this.#libc.epoll_ctl(this.#watch.fd, operation, socket.fd, this.#request.at(0, 4 * EVENT_WORDS)));
+    return resultOf(this.#libc.epoll_ctl(this.#fd, operation, socket.fd, this.#request.at(0, 4 * EVENT_WORDS)));
   }
 
-  /** Returns the number of events without blocking. */
-  wait(): number {
+  #wait(timeoutMs: number): number {
     const events = this.#events.at(0, 4 * EVENT_WORDS * POLL_EVENTS_COUNT);
-    return Math.max(0, this.#libc.epoll_wait(this.#watch.fd, events, POLL_EVENTS_COUNT, 0));
+    return Math.max(0, this.#libc.epoll_wait(this.#fd, events, POLL_EVENTS_COUNT, timeoutMs));
   }
 
   eventsAt(index: number): number {

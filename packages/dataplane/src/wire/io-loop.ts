@@ -43,7 +43,7 @@ export class IoLoop {
   #reads: Batch | null = null;
   #ring: Ring | null | undefined;
   #fallback: Batch | undefined;
-  readonly #poller = new Poller(() => this.#turn());
+  readonly #poller: Poller;
   /** By the slot of their socket. */
   readonly #handlers: (IoHandler | null)[] = [];
   /**
@@ -61,6 +61,7 @@ export class IoLoop {
 
   constructor(resources: Resources) {
     this.resources = resources;
+    this.#poller = new Poller((count) => this.#turn(count), resources);
     this.pipe = new SplicePipe(resources);
   }
 
@@ -106,9 +107,8 @@ export class IoLoop {
     setImmediate(() => this.#runDeferred());
   }
 
-  #turn(): void {
+  #turn(count: number): void {
     const poller = this.#poller;
-    const count = poller.wait();
     const reads = count > 1 ? this.#reads : null;
     for (let at = 0; at < count; at++) {
       const slot = poller.slotAt(at);

@@ -29,8 +29,7 @@ export function exchangeOverTcp(ip: string, port: number, events: TcpExchangeEve
   return () => exchange.close();
 }
 
-function dispatch(source: Poller): void {
-  const count = source.wait();
+function dispatch(count: number, source: Poller): void {
   for (let at = 0; at < count; at++) exchanges.get(source.serialAt(at))?.ready(source.eventsAt(at));
 }
 
