@@ -12,6 +12,7 @@ export const TRANSFER_BYTES = 131_072;
 
 const [AF_INET, SOCK_STREAM, NONBLOCK_CLOEXEC, F_DUPFD_CLOEXEC, SHUT_WR] = [2, 1, 0o2004000, 1_030, 1];
 const [SOL_SOCKET, SO_ERROR, SO_LINGER, IPPROTO_TCP, TCP_NODELAY, TCP_CORK] = [1, 4, 13, 6, 1, 3];
+const [MSG_MORE, POLLIN] = [0x8000, 1];
 /** The size of `struct sockaddr_in6`, rounded up. The length of an address or option is stored after it. */
 const NAME_BYTES = 32;
 const { EINPROGRESS } = constants.errno;
@@ -36,7 +37,9 @@ function load() {
     // These return ssize_t. Its low 32 bits are enough, and avoid a BigInt.
     read: { arguments: ['int32', 'pointer', 'uint64'], return: 'int32' },
     write: { arguments: ['int32', 'pointer', 'uint64'], return: 'int32' },
+    send: { arguments: ['int32', ADDRESS, 'uint64', 'int32'], return: 'int32' },
     writev: { arguments: ['int32', 'pointer', 'int32'], return: 'int32' },
+    poll: { arguments: ['pointer', 'uint32', 'int32'], return: 'int32' },
     shutdown: { arguments: ['int32', 'int32'], return: 'int32' },
     close: { arguments: ['int32'], return: 'int32' },
   });
@@ -113,6 +116,14 @@ export class TcpSocket {
     checked(libc().listen(this.#fd, backlog), 'listen');
   }
 
+  /** Much cheaper than an `accept` that fails, for which the kernel creates and destroys a socket. */
+  isReadable(): boolean {
+    const { poll, name, nameAt } = libc();
+    name.writeInt32LE(this.#fd, 0);
+    name.writeInt32LE(POLLIN, 4);
+    return poll(nameAt, 1, 0) !== 0;
+  }
+
   accept(): TcpSocket | number {
     const { accept4, name, nameAt, lengthAt } = libc();
     name[NAME_BYTES] = NAME_BYTES;
@@ -138,15 +149,16 @@ export class TcpSocket {
   }
 
   /** Reads to the start of the input buffer. Returns 0 at the end of the stream. */
-  read(): number {
+  read(maxBytes = TRANSFER_BYTES): number {
     const { read, input } = libc();
-    return resultOf(read(this.#fd, input.at(0, TRANSFER_BYTES), TRANSFER_SIZE));
+    return resultOf(read(this.#fd, input.at(0, maxBytes), BigInt(maxBytes)));
   }
 
-  /** Writes the start of the output buffer. */
-  write(length: number): number {
-    const { write, output } = libc();
-    return resultOf(write(this.#fd, output.at(0, length), BigInt(length)));
+  /** Writes the start of the output buffer. With `hasMore`, an incomplete packet waits for the next write or the FIN. */
+  write(length: number, hasMore = false): number {
+    const { send, write, output } = libc();
+    const start = output.at(0, length);
+    return resultOf(hasMore ? send(this.#fd, start, BigInt(length), MSG_MORE) : write(this.#fd, start, BigInt(length)));
   }
 
   /** Writes the start of the output buffer, followed by a part of the input buffer, which saves copying that part. */
@@ -191,8 +203,6 @@ export class TcpSocket {
     setsockopt(this.#fd, level, option, nameAt, length);
   }
 }
-
-const TRANSFER_SIZE = BigInt(TRANSFER_BYTES);
 
 function endpointOf(name: Buffer): IpEndpoint {
   const port = name.readUInt16BE(2);

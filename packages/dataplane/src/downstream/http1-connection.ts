@@ -176,8 +176,8 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     }
   }
 
-  spliceTarget(): Wire | null {
-    return this.#state === STATE.tunnel ? (this.#pipeline.tunnel?.clientSpliceTarget() ?? null) : null;
+  spliceTarget(length: number): Wire | null {
+    return this.#state === STATE.tunnel ? (this.#pipeline.tunnel?.clientSpliceTarget(length) ?? null) : null;
   }
 
   spliced(length: number): void {

@@ -24,7 +24,7 @@ export interface MessageWriter {
   /** Returns the number of bytes flushed since the last call. */
   takeBytes(): number;
   /** Returns the wire if data may bypass this writer, which is when it would overtake nothing. Absent for HTTP/2. */
-  spliceTarget?(): Wire | null;
+  spliceTarget?(length: number): Wire | null;
   /** Counts data that has bypassed this writer. */
   spliced?(length: number): void;
 }

@@ -146,14 +146,14 @@ export class SocketWriter implements MessageWriter, TurnWriter, Borrower {
   }
 
   /** Writes the flushed text to the socket now, without waiting for the end of the turn. */
-  writeFlushed(): void {
+  writeFlushed(hasMore = false): void {
     const length = this.#flushedLength;
     if (length === 0) return;
     const text = this.#text;
     this.#flushedLength = 0;
     this.#text = length === text.length ? '' : text.slice(length);
     const flushed = length === text.length ? text : text.slice(0, length);
-    this.#write(this.#aheadBytes === 0 ? flushed : this.#withoutAhead(flushed));
+    this.#write(this.#aheadBytes === 0 ? flushed : this.#withoutAhead(flushed), hasMore);
   }
 
   turnEnded(): void {
@@ -164,7 +164,7 @@ export class SocketWriter implements MessageWriter, TurnWriter, Borrower {
   end(): void {
     this.flush();
     if (this.#flushedLength > 0) this.#output?.expectEnd();
-    this.writeFlushed();
+    this.writeFlushed(true);
     this.#wire.end();
   }
 
@@ -228,8 +228,8 @@ export class SocketWriter implements MessageWriter, TurnWriter, Borrower {
     wire.uncork?.();
   }
 
-  spliceTarget(): Wire | null {
-    this.writeFlushed();
+  spliceTarget(length: number): Wire | null {
+    if (length > 0) this.writeFlushed(true);
     return this.isEmpty && this.#aheadBytes === 0 ? this.#wire : null;
   }
 
@@ -237,10 +237,10 @@ export class SocketWriter implements MessageWriter, TurnWriter, Borrower {
     this.#bytes += length;
   }
 
-  #write(latin1: string): void {
+  #write(latin1: string, hasMore = false): void {
     const wire = this.#wire;
     if (wire.destroyed || wire.writableEnded) return;
     if (this.#output === null) wire.write(latin1, 'latin1');
-    else this.#output.text(latin1);
+    else this.#output.text(latin1, hasMore);
   }
 }

@@ -157,7 +157,7 @@ export class StreamProxy implements ClientConnection {
         to.flush();
         forwarded(length);
       },
-      spliceTarget: () => to.spliceTarget(),
+      spliceTarget: (length) => to.spliceTarget(length),
       spliced: forwarded,
     };
   }

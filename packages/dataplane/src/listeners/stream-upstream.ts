@@ -212,7 +212,7 @@ type UpstreamTls = NonNullable<PoolSpec['upstream']['tls']>;
 function dial(accepted: Accepted, backend: Backend, port: number, spec: PoolSpec): Upstream {
   const receiver: Receiver = {
     received: (buffer, length) => upstream.receiver?.received(buffer, length),
-    spliceTarget: () => upstream.receiver?.spliceTarget?.() ?? null,
+    spliceTarget: (length) => upstream.receiver?.spliceTarget?.(length) ?? null,
     spliced: (length) => upstream.receiver?.spliced?.(length),
   };
   const { tls } = spec.upstream;

@@ -12,6 +12,7 @@ import type { RequestHead, ResponseHead } from '../http1/head.ts';
 import { errorReply, type Reply } from '../http1/reply.ts';
 import type { QueuedRequest } from '../upstream/pool-queue.ts';
 import type { BodyFraming, ReuseCheck, UpstreamHandle, UpstreamUser } from '../upstream/user.ts';
+import type { Wire } from '../wire/wire.ts';
 import { accept } from './accept.ts';
 import { Attempt } from './attempt.ts';
 import { shouldBuffer } from './buffered-request.ts';
@@ -286,6 +287,15 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
 
   bodyBytes(buffer: Buffer, start: number, end: number): void {
     this.#sender.content(buffer, start, end);
+  }
+
+  spliceTarget(length: number): Wire | null {
+    return this.#sender.isPassingThrough ? (this.#client.out.spliceTarget?.(length) ?? null) : null;
+  }
+
+  spliced(length: number): void {
+    if (this.tunnel === null) this.exchange.responseBytes += length;
+    this.#sender.spliced(length);
   }
 
   responseEnd(trailers: string): void {

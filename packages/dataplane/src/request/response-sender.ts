@@ -86,6 +86,19 @@ export class ResponseSender {
     return true;
   }
 
+  /** Whether the backend's body reaches the client unchanged, and no faster than the client reads. */
+  get isPassingThrough(): boolean {
+    return this.#body === null && !this.#mayBuffer;
+  }
+
+  /** Counts data that the kernel has passed to the client directly. */
+  spliced(length: number): void {
+    const { client, engine } = this.#exchange;
+    client.out.spliced?.(length);
+    this.lastByteMs = engine.context.timers.nowMs;
+    if (client.out.isCongested) this.#source.pause();
+  }
+
   // ---- bodies of any source ----
 
   content(buffer: Buffer, start: number, end: number): void {

@@ -29,8 +29,8 @@ export class Tunnel implements TunnelUser {
     this.clientForwarded(end - start);
   }
 
-  clientSpliceTarget(): Wire | null {
-    return this.#attempt.connection?.out.spliceTarget?.() ?? null;
+  clientSpliceTarget(length: number): Wire | null {
+    return this.#attempt.connection?.out.spliceTarget?.(length) ?? null;
   }
 
   clientForwarded(length: number): void {
@@ -48,17 +48,6 @@ export class Tunnel implements TunnelUser {
   backendBytes(buffer: Buffer, start: number, end: number): void {
     this.#exchange.client.out.copy(buffer, start, end);
     this.#sender.flush();
-  }
-
-  backendSpliceTarget(): Wire | null {
-    return this.#exchange.client.out.spliceTarget?.() ?? null;
-  }
-
-  backendSpliced(length: number): void {
-    const { client, engine } = this.#exchange;
-    client.out.spliced?.(length);
-    this.#sender.lastByteMs = engine.context.timers.nowMs;
-    if (client.out.isCongested) this.#attempt.pause();
   }
 
   backendEnd(): void {

@@ -234,12 +234,15 @@ export class UpstreamConnection implements UpstreamHandle {
     this.#user?.responseFlush();
   }
 
-  spliceTarget(): Wire | null {
-    return this.#isTunnel ? (this.#user?.tunnel?.backendSpliceTarget() ?? null) : null;
+  /** Bytes beyond the end of the body must take the ordinary path, which refuses to reuse the connection. */
+  spliceTarget(length: number): Wire | null {
+    const isBody = this.#state === STATE.body && this.#framing === 'length' && length <= this.#bodyLeft;
+    return isBody || this.#isTunnel ? (this.#user?.spliceTarget?.(length) ?? null) : null;
   }
 
   spliced(length: number): void {
-    this.#user?.tunnel?.backendSpliced(length);
+    this.#user?.spliced?.(length);
+    if (this.#state === STATE.body && (this.#bodyLeft -= length) === 0) this.#user?.responseEnd('');
   }
 
   #readHead(chunk: Buffer, length: number): void {

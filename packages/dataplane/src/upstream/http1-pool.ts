@@ -176,7 +176,7 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
         connection.connected();
       },
       received: (buffer, length) => connection.received(buffer, length),
-      spliceTarget: () => connection.spliceTarget(),
+      spliceTarget: (length) => connection.spliceTarget(length),
       spliced: (length) => connection.spliced(length),
     });
     const timeout = timers.after(spec.connectTimeoutMs, () => connection.connectFailed(ERROR.connectTimeout));

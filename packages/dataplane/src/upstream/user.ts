@@ -100,6 +100,9 @@ export interface UpstreamUser extends BodySink {
   switchedProtocols(head: ResponseHead): void;
   /** Set by `switchedProtocols`, unless the user has closed the connection instead. */
   readonly tunnel: TunnelUser | null;
+  /** For a tunnel, or a body of known length. See `Receiver`. */
+  spliceTarget?(length: number): Wire | null;
+  spliced?(length: number): void;
   upstreamDrain(): void;
 }
 
@@ -107,8 +110,5 @@ export interface UpstreamUser extends BodySink {
 export interface TunnelUser {
   /** Like all buffers passed to a user, `buffer` is valid only during the call. */
   backendBytes(buffer: Buffer, start: number, end: number): void;
-  /** See `Receiver`. */
-  backendSpliceTarget(): Wire | null;
-  backendSpliced(length: number): void;
   backendEnd(): void;
 }

@@ -55,14 +55,16 @@ export class NativeOutput implements BatchedWriter {
     return this.#mayWrite() && this.#queue === null && this.#wire.tls === null;
   }
 
-  text(latin1: string): void {
+  /** With `hasMore`, the text can share a packet with further data or the FIN, which must follow at once. */
+  text(latin1: string, hasMore = false): void {
     if (!this.#mayWrite()) return;
     const { loop, socket, tls } = this.#wire;
     const { length } = latin1;
+    const mayBatch = tls === null && this.#queue === null && !hasMore;
     if (length > loop.output.length) this.parts([latin1]);
-    else if (tls === null && this.#queue === null && loop.batch?.add(this, socket as TcpSocket, latin1) === true)
+    else if (mayBatch && loop.batch?.add(this, socket as TcpSocket, latin1) === true)
       this.#isBatched = true;
-    else this.#send(loop.output.write(latin1, 0, length, 'latin1'));
+    else this.#send(loop.output.write(latin1, 0, length, 'latin1'), hasMore);
   }
 
   /** Writes several parts with as few system calls as possible. */
@@ -134,9 +136,9 @@ export class NativeOutput implements BatchedWriter {
     if (queue !== null && !this.#wire.destroyed) this.#wire.emit('drain');
   }
 
-  /** Lets the next write share a packet with the FIN. `end` must follow at once. */
+  /** Lets the next TLS record share a packet with close_notify and the FIN. `end` must follow at once. */
   expectEnd(): void {
-    if (this.#mayWrite() && this.#queue === null) this.#wire.socket?.cork();
+    if (this.#wire.tls !== null && this.#mayWrite() && this.#queue === null) this.#wire.socket?.cork();
   }
 
   /** Sends close_notify and FIN after all queued data. */
@@ -164,8 +166,8 @@ export class NativeOutput implements BatchedWriter {
   }
 
   /** Sends or queues the start of the loop's output buffer. */
-  #send(length: number): void {
-    const result = this.#queue === null ? this.#transmit(length) : 0;
+  #send(length: number, hasMore = false): void {
+    const result = this.#queue === null ? this.#transmit(length, hasMore) : 0;
     if (result < 0) this.#fail(result);
     else if (result < length) this.#enqueue(this.#wire.loop.output, result, length);
   }
@@ -181,10 +183,10 @@ export class NativeOutput implements BatchedWriter {
   }
 
   /** Returns the number of bytes that the kernel accepted, or a negative number on failure. */
-  #transmit(length: number): number {
+  #transmit(length: number, hasMore = false): number {
     const { socket, tls } = this.#wire;
     // An empty write goes to the socket, where it reports a reset.
-    const result = tls === null || length === 0 ? (socket as TcpSocket).write(length) : tls.write(length);
+    const result = tls === null || length === 0 ? (socket as TcpSocket).write(length, hasMore) : tls.write(length);
     return result === -EAGAIN ? 0 : result;
   }
 

@@ -14,6 +14,8 @@ import type { Receiver } from './wire.ts';
 
 const { EAGAIN } = constants.errno;
 const TLS_RECORD_BYTES = 16_384;
+/** Enough for most HTTP heads. */
+const PREFIX_BYTES = 1_024;
 
 export class NativeWire extends WireEmitter implements IoHandler {
   readonly loop: IoLoop;
@@ -38,6 +40,8 @@ export class NativeWire extends WireEmitter implements IoHandler {
   #isPaused = false;
   /** Whether the last read was too large for a batch. */
   #isBulk = false;
+  /** Whether the last data was spliced. */
+  #wasSpliced = false;
   #peerEnded = false;
   #destroysSoon = false;
   #keepsAlive = true;
@@ -137,8 +141,15 @@ export class NativeWire extends WireEmitter implements IoHandler {
 
   #read(): void {
     const socket = this.socket as TcpSocket;
-    if (this.tls !== null) this.#readTls(this.tls);
-    else if (!this.#isBulk || !this.#splice(socket)) this.#handleRead(socket.read(), this.loop.input);
+    if (this.tls !== null) return this.#readTls(this.tls);
+    if (this.#isBulk && this.#splice(socket)) return;
+    // What ends a run of splices is usually the head of a response, whose body can be spliced again.
+    const isPrefix = this.#isBulk && this.#wasSpliced;
+    const result = isPrefix ? socket.read(PREFIX_BYTES) : socket.read();
+    this.#handleRead(result, this.loop.input);
+    if (!isPrefix || result < PREFIX_BYTES || !this.#wantsRead) return;
+    this.#isBulk = true;
+    this.#read();
   }
 
   #readTls(tls: TlsSession): void {
@@ -159,25 +170,33 @@ export class NativeWire extends WireEmitter implements IoHandler {
 
   /** Passes data to the receiver's destination inside the kernel. Returns false if an ordinary read is needed. */
   #splice(socket: TcpSocket): boolean {
-    const { receiver } = this;
-    const target = receiver?.spliceTarget?.();
-    if (!(target instanceof NativeWire) || !target.output.canSplice) return false;
+    if (this.#spliceTarget(0) === null) return false;
     const { pipe, input } = this.loop;
-    const result = pipe.move(socket, target.socket as TcpSocket);
+    const result = pipe.fill(socket);
     // Urgent data also gives these results, until an ordinary read has skipped it.
     if (result === 0 || result === -EAGAIN) return false;
-    if (result < 0) this.#close(true);
-    else {
-      this.#isBulk = result >= BATCH_READ_BYTES;
-      if (pipe.leftBytes > 0) target.output.afterSplice(input.subarray(0, pipe.leftBytes));
-      receiver?.spliced?.(result);
+    const target = result < 0 ? null : this.#spliceTarget(result);
+    const leftBytes = result < 0 ? 0 : pipe.empty(target?.socket ?? null);
+    if (target === null) {
+      if (!this.destroyed) this.#handleRead(result, input);
+      return true;
     }
+    this.#isBulk = result >= BATCH_READ_BYTES;
+    this.#wasSpliced = true;
+    if (leftBytes > 0) target.output.afterSplice(input.subarray(0, leftBytes));
+    this.receiver?.spliced?.(result);
     return true;
+  }
+
+  #spliceTarget(length: number): NativeWire | null {
+    const target = this.receiver?.spliceTarget?.(length);
+    return target instanceof NativeWire && target.output.canSplice ? target : null;
   }
 
   #handleRead(result: number, buffer: Buffer): void {
     if (result > 0) {
       this.#isBulk = result >= BATCH_READ_BYTES;
+      this.#wasSpliced = false;
       this.#deliver(buffer, result);
     } else if (result === 0 && this.output.failure !== 'aborted') {
       this.#peerEnded = true;

@@ -86,7 +86,7 @@ class NativeServer implements WireServer, IoHandler {
 
   ready(): void {
     for (let count = 0; count < ACCEPTS_PER_TURN_COUNT && this.#socket.fd >= 0; count++) {
-      const socket = this.#socket.accept();
+      const socket = count === 0 || this.#socket.isReadable() ? this.#socket.accept() : -EAGAIN;
       if (typeof socket !== 'number') this.#accept(socket);
       else if (socket === -EAGAIN) return void (this.#isFailing = false);
       else if (LASTING_ERRORS.has(-socket)) return this.#backOff(-socket);

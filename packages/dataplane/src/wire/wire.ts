@@ -9,10 +9,10 @@ export interface Receiver {
   /** Receives incoming data. `buffer` is valid only during the call, so copy any data that is needed later. */
   received(buffer: Buffer, length: number): void;
   /**
-   * Returns the wire to which the next data would be written unchanged, or null. Data may then go there directly, and
-   * `spliced` is called instead of `received`.
+   * Returns the wire to which the next `length` bytes would be written unchanged, or null. Unless `length` is 0, they
+   * then follow at once. If they go there directly, `spliced` is called instead of `received`.
    */
-  spliceTarget?(): Wire | null;
+  spliceTarget?(length: number): Wire | null;
   spliced?(length: number): void;
 }
 
