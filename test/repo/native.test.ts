@@ -5,7 +5,7 @@ import { importsOf, read, report, sourceFiles, withoutComments } from './workspa
 const HOME = 'packages/native/src/';
 /** The ways to call C code, and the private fields that lead to handles. Some of those have symbols as their keys. */
 const NATIVE_USE =
-  /['"]node:ffi['"]|\b(?:dlopen|process\.binding|internalBinding|_linkedBinding|_handle|_parent|_sharedCreds|getOwnPropertySymbols)\b/g;
+  /['"]node:ffi['"]|\b(?:dlopen|process\.binding|internalBinding|_linkedBinding|_tickCallback|_handle|_parent|_sharedCreds|getOwnPropertySymbols)\b/g;
 
 const usesOf = (path: string): string[] =>
   [...withoutComments(read(path)).matchAll(NATIVE_USE)].map(([use]) => `${path}: ${use}`);

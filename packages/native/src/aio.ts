@@ -12,7 +12,6 @@ import { resultOf, TcpSocket } from './tcp-socket.ts';
 
 const SYS_IO_SUBMIT = process.arch === 'x64' ? 209 : 2;
 const [CMD_PREAD, CMD_PWRITE, RING_MAGIC] = [0, 1, 0xa10a10a1 | 0];
-const [AF_UNIX, NONBLOCKING_STREAM] = [1, 0o2004001];
 /** Offsets in `struct iocb`, `struct aio_ring` and `struct io_event`, in 32-bit words. */
 const IOCB = { data: 0, opcode: 4, fd: 5, address: 6, length: 8, end: 16 } as const;
 const RING = { size: 1, head: 2, tail: 3, magic: 4, incompatible: 6, events: 8 } as const;
@@ -60,13 +59,9 @@ export class Aio extends Batch {
 
   /** A seccomp filter may allow the setup but not the use, and a sandbox that emulates Linux may support only files. */
   #worksOnSockets(resources: Resources): boolean {
-    const { socketpair } = requireFunctions({
-      socketpair: { arguments: ['int32', 'int32', 'int32', 'buffer'], return: 'int32' },
-    });
-    const fds = Buffer.alloc(8);
-    if (socketpair(AF_UNIX, NONBLOCKING_STREAM, 0, fds) < 0) return false;
-    const near = new TcpSocket(fds.readInt32LE(0), resources);
-    const far = new TcpSocket(fds.readInt32LE(4), resources);
+    const pair = TcpSocket.pair(resources);
+    if (pair === null) return false;
+    const [near, far] = pair;
     this.write(near, 0, 1);
     this.read(far);
     this.submit();

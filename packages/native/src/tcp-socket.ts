@@ -12,7 +12,7 @@ export const TRANSFER_BYTES = 131_072;
 
 const [AF_INET, SOCK_STREAM, NONBLOCK_CLOEXEC, F_DUPFD_CLOEXEC, SHUT_WR] = [2, 1, 0o2004000, 1_030, 1];
 const [SOL_SOCKET, SO_ERROR, SO_LINGER, IPPROTO_TCP, TCP_NODELAY, TCP_CORK] = [1, 4, 13, 6, 1, 3];
-const [MSG_MORE, POLLIN] = [0x8000, 1];
+const [AF_UNIX, MSG_MORE, POLLIN] = [1, 0x8000, 1];
 /** The size of `struct sockaddr_in6`, rounded up. The length of an address or option is stored after it. */
 const NAME_BYTES = 32;
 const { EINPROGRESS } = constants.errno;
@@ -27,6 +27,7 @@ function load() {
   const name = new Region(NAME_BYTES + 4);
   const functions = requireFunctions({
     socket: { arguments: ['int32', 'int32', 'int32'], return: 'int32' },
+    socketpair: { arguments: ['int32', 'int32', 'int32', ADDRESS], return: 'int32' },
     connect: { arguments: ['int32', 'buffer', 'uint32'], return: 'int32' },
     listen: { arguments: ['int32', 'int32'], return: 'int32' },
     accept4: { arguments: ['int32', ADDRESS, ADDRESS, 'int32'], return: 'int32' },
@@ -103,6 +104,13 @@ export class TcpSocket {
   /** Shares the connection of another descriptor, whose owner should then close it. */
   static duplicate(fd: number, resources: Resources): TcpSocket {
     return new TcpSocket(checked(libc().fcntl(fd, F_DUPFD_CLOEXEC, 0), 'connect'), resources);
+  }
+
+  /** Returns two connected Unix sockets, or null if the kernel refuses. */
+  static pair(resources: Resources): [TcpSocket, TcpSocket] | null {
+    const { socketpair, name, nameAt } = libc();
+    if (socketpair(AF_UNIX, SOCK_STREAM | NONBLOCK_CLOEXEC, 0, nameAt) < 0) return null;
+    return [new TcpSocket(name.readInt32LE(0), resources), new TcpSocket(name.readInt32LE(4), resources)];
   }
 
   /** -1 after `close`. */

@@ -1,7 +1,7 @@
 /**
- * A proxy thread's own I/O loop. It runs inside the event loop of Node.js, which sees it as one descriptor. Each turn
- * takes the ready sockets from epoll, reads them, runs their handlers, and then writes the results. With io_uring, the
- * reads and the writes of a turn each take one system call.
+ * A proxy thread's own I/O loop, which yields to the event loop of Node.js whenever that has work. Each turn takes the
+ * ready sockets from epoll, reads them, runs their handlers, and then writes the results. The reads and the writes of a
+ * turn each take one system call. A single socket takes the same path, so that low load runs no other, colder code.
  */
 import {
   Aio,
@@ -39,8 +39,8 @@ export class IoLoop {
   readonly input = transferBuffers().input;
   readonly output = transferBuffers().output;
   readonly pipe: SplicePipe;
-  batch: SendBatch | null = null;
-  #reads: Batch | null = null;
+  batch!: SendBatch;
+  #reads!: Batch;
   #ring: Ring | null | undefined;
   #fallback: Batch | undefined;
   readonly #poller: Poller;
@@ -59,6 +59,7 @@ export class IoLoop {
   #willRunDeferred = false;
   #usersCount = 0;
 
+  /** Call {@link useRing} next. */
   constructor(resources: Resources) {
     this.resources = resources;
     this.#poller = new Poller((count) => this.#turn(count), resources);
@@ -109,19 +110,18 @@ export class IoLoop {
 
   #turn(count: number): void {
     const poller = this.#poller;
-    const reads = count > 1 ? this.#reads : null;
+    const reads = this.#reads;
     for (let at = 0; at < count; at++) {
       const slot = poller.slotAt(at);
+      // The event that Node.js has work has a slot without a handler.
       const handler = this.#serials[slot] === poller.serialAt(at) ? (this.#handlers[slot] ?? null) : null;
-      const socket = reads === null || handler === null ? null : handler.socketToRead(poller.eventsAt(at));
+      const socket = handler === null ? null : handler.socketToRead(poller.eventsAt(at));
       this.#ready[at] = handler;
-      this.#positions[at] = reads === null || socket === null ? -1 : reads.read(socket);
+      this.#positions[at] = socket === null ? -1 : reads.read(socket);
     }
-    if (reads !== null) {
-      reads.submit();
-      // Handlers may submit writes, which replace the ring's results.
-      for (let at = 0; at < count; at++) this.#results[at] = reads.results[at] as number;
-    }
+    reads.submit();
+    // Handlers may submit writes, which replace the batch's results.
+    for (let at = 0; at < count; at++) this.#results[at] = reads.results[at] as number;
     this.#willRunDeferred = true;
     beginTurn();
     for (let at = 0; at < count; at++) this.#dispatch(at, reads);
@@ -129,13 +129,13 @@ export class IoLoop {
     endTurn();
   }
 
-  #dispatch(at: number, reads: Batch | null): void {
+  #dispatch(at: number, reads: Batch): void {
     const handler = this.#ready[at] as IoHandler | null;
     if (handler === null) return;
     this.#ready[at] = null;
     const position = this.#positions[at] as number;
     try {
-      if (reads === null || position < 0) handler.ready(this.#poller.eventsAt(at));
+      if (position < 0) handler.ready(this.#poller.eventsAt(at));
       else handler.wasRead(this.#results[position] as number, reads.inputs[position] as Buffer);
     } catch (error) {
       reportLater(error);

@@ -34,14 +34,14 @@ const OPTIONAL_CLIENT_AUTH = {
 } as const;
 
 /**
- * Resolves once the event loop is idle, which a spinning one never is. Garbage collection and earlier tests can also
+ * Resolves once the thread is idle, which a spinning one never is. Garbage collection and earlier tests can also
  * keep it busy, but only for a while. A child process gets the source of this function.
  */
 async function untilIdle(): Promise<void> {
-  const [windowMs, iterationsMaxCount] = [30, 20];
-  const count = (): number => performance.nodeTiming.uvMetricsInfo.loopCount;
-  for (let before = -Infinity; count() - before > iterationsMaxCount; ) {
-    before = count();
+  const [windowMs, busyMaxUs] = [30, 1_000];
+  const usedUs = (): number => process.threadCpuUsage().user + process.threadCpuUsage().system;
+  for (let before = -Infinity; usedUs() - before > busyMaxUs; ) {
+    before = usedUs();
     await new Promise((resolve) => void setTimeout(resolve, windowMs));
   }
 }

@@ -62,8 +62,7 @@ export class NativeOutput implements BatchedWriter {
     const { length } = latin1;
     const mayBatch = tls === null && this.#queue === null && !hasMore;
     if (length > loop.output.length) this.parts([latin1]);
-    else if (mayBatch && loop.batch?.add(this, socket as TcpSocket, latin1) === true)
-      this.#isBatched = true;
+    else if (mayBatch && loop.batch.add(this, socket as TcpSocket, latin1)) this.#isBatched = true;
     else this.#send(loop.output.write(latin1, 0, length, 'latin1'), hasMore);
   }
 
@@ -162,7 +161,7 @@ export class NativeOutput implements BatchedWriter {
   }
 
   #submitBatch(): void {
-    if (this.#isBatched) this.#wire.loop.batch?.submit();
+    if (this.#isBatched) this.#wire.loop.batch.submit();
   }
 
   /** Sends or queues the start of the loop's output buffer. */

@@ -2,7 +2,7 @@
  * Batches socket writes at the end of an event loop turn, after all pending reads have been processed.
  *
  * A write wakes the receiving process. If writes are spread between reads, the receiver goes back to sleep each time.
- * With io_uring, the writes of a batch also share one system call.
+ * In the I/O loop, the writes of a batch also share one system call.
  */
 
 /** A batch of this size is written immediately, so that the first receivers do not wait for every read. */
@@ -24,7 +24,7 @@ let isScheduled = false;
 let isInTurn = false;
 let batch: WriteBatch | null = null;
 
-export function setWriteBatch(next: WriteBatch | null): void {
+export function setWriteBatch(next: WriteBatch): void {
   batch = next;
 }
 
@@ -55,8 +55,7 @@ function writeAll(): void {
   const writers = waiting;
   if (writers.length === 0) return;
   waiting = [];
-  const shared = writers.length > 1 ? batch : null;
-  shared?.begin();
+  batch?.begin();
   for (const writer of writers) {
     try {
       writer.turnEnded();
@@ -64,7 +63,7 @@ function writeAll(): void {
       reportLater(error);
     }
   }
-  shared?.end();
+  batch?.end();
 }
 
 /** Throws outside the turn, so that the other sockets of the turn lose neither what was read nor what is to be sent. */
