@@ -31,7 +31,9 @@ async function answerOf(respond: string, wrapper: readonly string[] = []): Promi
       },
     });
     client.on('connect', () => client.write('ping', 'latin1'));`;
-  const [program = '', ...rest] = [...wrapper, process.execPath, '--input-type=module', '-e', script];
+  // The timer of V8's memory reducer would wake the loop after a few seconds.
+  const flags = ['--no-memory-reducer', '--input-type=module'];
+  const [program = '', ...rest] = [...wrapper, process.execPath, ...flags, '-e', script];
   return promisify(execFile)(program, rest, { timeout: 20_000 });
 }
 
