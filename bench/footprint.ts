@@ -1,23 +1,38 @@
 /**
- * Measures the memory of one node under small GETs, and its memory and CPU time without traffic, beside HAProxy.
+ * Measures the memory of one node under small GETs, and its memory and CPU time without traffic, beside HAProxy. Then
+ * measures each node of an idle demo cluster, which exchanges heartbeats and runs health checks.
  *
- *   ./scripts/with-node node bench/footprint.ts [--settle 10] [--idle 10]
+ *   ./scripts/with-node node bench/footprint.ts [--settle 10] [--idle 10] [--only node|demo] [--launcher PATH]...
  *
- * `--settle` is the time in seconds between the load and the idle period, in which the node finishes compiling. Private
- * memory excludes the pages of program files, which processes share and the kernel can reclaim. Takes about 40 s.
- * Needs nginx, haproxy, wrk, openssl and ports 8102, 8110, 8210, 8310, 9001-9013, 17410, 17510.
+ * `--settle` is the time in seconds before the idle period, in which a node finishes compiling. `--launcher` starts the
+ * demo with the `flotilla` of another clone or an installed package; repeat it to compare several. Private memory
+ * excludes the pages of program files, which processes share and the kernel can reclaim. Takes about 70 s.
+ * Needs nginx, haproxy, wrk, openssl and ports 8102, 8110, 8210, 8310, 9001-9013, 17410, 17510, and those of the demo
+ * plus 4000.
  */
 import { readdirSync, readFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { waitFor } from '@flotilla/shared/testing';
+import { allReady, LAUNCHER, leaderNumber, NUMBERS, pidOf, webPort } from './harness/demo-run.ts';
 import { haproxy } from './harness/peers.ts';
 import { type Contestant, processes, Testbed, wrk } from './harness/testbed.ts';
 
 const { values } = parseArgs({
-  options: { settle: { type: 'string', default: '10' }, idle: { type: 'string', default: '10' } },
+  options: {
+    settle: { type: 'string', default: '10' },
+    idle: { type: 'string', default: '10' },
+    only: { type: 'string' },
+    launcher: { type: 'string', multiple: true, default: [LAUNCHER] },
+  },
 });
 const NODE: Contestant = { name: 'flotilla', port: 8110, command: `${import.meta.dirname}/single-node.sh` };
 const LOAD = { seconds: 3, connections: 64 };
+const DEMO_PORT_SHIFT = 4_000;
+
+type Row = Record<string, number>;
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((total, number) => total + number, 0);
 
@@ -40,24 +55,32 @@ function activity(root: number): { readonly cpuNs: number; readonly wakeUps: num
   };
 }
 
-async function measure({ port }: Contestant, pid: number, settleSeconds: number): Promise<Record<string, number>> {
-  wrk(`http://127.0.0.1:${port}/`, LOAD);
-  const loaded = { 'peak MiB': memoryMiB(pid, 'VmHWM'), 'private under load': memoryMiB(pid, 'RssAnon') };
+async function measureIdle(pid: number, settleSeconds: number): Promise<Row> {
   await pause(settleSeconds * 1_000);
   const seconds = Number(values.idle);
   const before = activity(pid);
   await pause(seconds * 1_000);
   const after = activity(pid);
   return {
-    ...loaded,
     'idle MiB': memoryMiB(pid, 'VmRSS'),
     'idle CPU, %': Number(((after.cpuNs - before.cpuNs) / seconds / 1e7).toFixed(2)),
     'wake-ups/s': Math.round((after.wakeUps - before.wakeUps) / seconds),
   };
 }
 
-const testbed = new Testbed();
-try {
+async function measure({ port }: Contestant, pid: number, settleSeconds: number): Promise<Row> {
+  wrk(`http://127.0.0.1:${port}/`, LOAD);
+  const loaded = { 'peak MiB': memoryMiB(pid, 'VmHWM'), 'private under load': memoryMiB(pid, 'RssAnon') };
+  return { ...loaded, ...(await measureIdle(pid, settleSeconds)) };
+}
+
+/** The demo serves DNS, so each node has a steering process, which all figures but the last include. */
+async function measureDemoNode(pid: number): Promise<Row> {
+  const idle = await measureIdle(pid, Number(values.settle));
+  return { ...idle, 'MiB without steering': Math.round(statusField(`/proc/${pid}`, 'VmRSS') / 1024) };
+}
+
+async function reportNode(testbed: Testbed): Promise<void> {
   await testbed.startOrigin();
   // The first start of a clone fills the compile cache, which takes more memory than any later start.
   await testbed.during(NODE, '0', () => Promise.resolve());
@@ -66,6 +89,31 @@ try {
     [NODE.name]: await testbed.during(NODE, '0', (pid) => measure(NODE, pid, Number(values.settle))),
     [peer.name]: await testbed.during(peer, '0', (pid) => measure(peer, pid, 0)),
   });
+}
+
+/** Starts the demo twice, because the first start may fill the compile cache. */
+async function reportDemo(testbed: Testbed, launcher: string, data: string): Promise<void> {
+  const command = `${launcher} demo --data ${data} --port-shift ${DEMO_PORT_SHIFT}`;
+  const demo: Contestant = { name: 'the demo', port: webPort(1), command };
+  const cpus = `0-${availableParallelism() - 1}`;
+  const untilReady = () => waitFor('three ready nodes', allReady, { timeoutMs: 60_000 });
+  await testbed.during(demo, cpus, untilReady);
+  await testbed.during(demo, cpus, async () => {
+    await untilReady();
+    const rows = await Promise.all(NUMBERS.map((number) => measureDemoNode(pidOf({ data }, number))));
+    const leader = await leaderNumber();
+    const names = NUMBERS.map((number) => `n${number}, ${number === leader ? 'leader' : 'follower'}`);
+    console.log(`${launcher} demo`);
+    console.table(Object.fromEntries(names.map((name, index) => [name, rows[index]])));
+  });
+}
+
+const testbed = new Testbed();
+try {
+  if (values.only !== 'demo') await reportNode(testbed);
+  if (values.only !== 'node')
+    for (const [index, launcher] of values.launcher.entries())
+      await reportDemo(testbed, launcher, join(testbed.folder, `demo-${index}`));
 } finally {
   await testbed.close();
 }
