@@ -37,6 +37,12 @@ export class DiskWatch {
     return this.#reported;
   }
 
+  /** Until this time, `check` has nothing to do unless a write is in flight. */
+  get idleUntilMs(): number {
+    const mayChange = this.#checking || this.#stalled || this.#full !== this.#reported.full;
+    return mayChange ? -Infinity : this.#checkAtMs;
+  }
+
   /** Returns the disk state if it has changed since the last report, otherwise null. */
   check(nowMs: number, overdueMs: number): DiskState | null {
     this.#stalled = overdueMs > this.#stallMs;

@@ -57,7 +57,7 @@ export const SNAPSHOT_POLICY = {
 } as const;
 export const SNAPSHOT_SENDS_MAX_COUNT = 2;
 
-/** Interval for checking deadlines, retries and the disk. */
+/** Interval for checking deadlines, retries and the disk while a proposal, read or write is pending. */
 export const HOUSEKEEPING_EVERY_MS = 20;
 export const FREE_SPACE_CHECK_EVERY_MS = 5_000;
 /** The disk counts as full below this much free space, and as usable again at twice as much. */

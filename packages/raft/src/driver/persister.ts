@@ -45,6 +45,10 @@ export class Persister {
     this.#deliver();
   }
 
+  get isWriting(): boolean {
+    return this.#writingSinceMs !== null;
+  }
+
   /** Age of the write in flight minus an allowance for its size, or 0 if there is none. */
   overdueMs(nowMs: number): number {
     if (this.#writingSinceMs === null) return 0;

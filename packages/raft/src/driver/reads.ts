@@ -28,6 +28,10 @@ export class Reads {
     this.#nextSeq = firstSeq;
   }
 
+  get count(): number {
+    return this.#count;
+  }
+
   submit(waiter: Waiter<Index>): void {
     if (this.#count >= READS_PENDING_MAX_COUNT) {
       waiter.reject(raftError('OVERLOADED', null));

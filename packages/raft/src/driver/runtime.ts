@@ -128,6 +128,7 @@ export class Runtime {
     this.#ticker = new Ticker(this.clock, config.heartbeatMs, {
       onStall: (gapMs) => this.#stalled(gapMs),
       onTime: () => this.#step({ type: 'time', nowMs: this.clock.nowMs(), wallMs: this.clock.wallMs() }),
+      idleUntilMs: () => this.#idleUntilMs(),
       onHousekeeping: () => this.#housekeeping(),
     });
   }
@@ -225,6 +226,7 @@ export class Runtime {
       this.fail(error);
     } finally {
       this.#draining = false;
+      this.#ticker.update();
     }
   }
 
@@ -321,8 +323,7 @@ export class Runtime {
     this.#drain();
   }
 
-  #roleChanged(change: RoleChange): void {
-    const { role, term, leader } = change;
+  #roleChanged({ role, term, leader }: RoleChange): void {
     const before = this.role;
     this.role = { role, term, leader };
     if (leader !== before.leader) {
@@ -378,6 +379,12 @@ export class Runtime {
     this.#logger.warn({ gapMs: Math.round(gapMs) }, 'the event loop stalled');
     if (!this.started) return;
     this.#step({ type: 'stall', nowMs: this.clock.nowMs(), gapMs });
+  }
+
+  /** Must cover everything that `#housekeeping` checks. */
+  #idleUntilMs(): number {
+    const isIdle = this.started && this.proposals.count === 0 && this.reads.count === 0 && !this.persister.isWriting;
+    return isIdle ? this.disk.idleUntilMs : -Infinity;
   }
 
   #housekeeping(): void {

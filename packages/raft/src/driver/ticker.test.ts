@@ -1,6 +1,11 @@
 /** Tests the node's timer with a manual clock. */
 import { expect, test } from 'vitest';
+import { EMPTY_CONF } from '../core/types.ts';
+import { MemoryDisk, MemoryStorage } from '../testing/memory-storage.ts';
+import { MemoryNetwork, MemoryTransport } from '../testing/memory-transport.ts';
+import { RecordingMachine } from '../testing/recording-machine.ts';
 import type { Clock } from './ports.ts';
+import { RaftNode } from './raft-node.ts';
 import { Ticker } from './ticker.ts';
 
 class ManualClock implements Clock {
@@ -37,14 +42,31 @@ class ManualClock implements Clock {
   turn(): void {
     for (const run of this.immediates.splice(0)) run();
   }
+
+  /** Fires each timer on time, and returns how many fired. */
+  runUntil(endMs: number): number {
+    let count = 0;
+    for (let next = this.timers[0]; next !== undefined && next.atMs <= endMs; next = this.timers[0], count++) {
+      this.fire(next.atMs);
+      this.turn();
+    }
+    this.#nowMs = endMs;
+    return count;
+  }
+
+  /** Sets the time without firing timers, like a blocked event loop. */
+  block(untilMs: number): void {
+    this.#nowMs = untilMs;
+  }
 }
 
-function setUp(): { clock: ManualClock; ticker: Ticker; events: string[] } {
+function setUp(idleUntilMs = () => -Infinity): { clock: ManualClock; ticker: Ticker; events: string[] } {
   const clock = new ManualClock();
   const events: string[] = [];
   const ticker = new Ticker(clock, 100, {
     onStall: (gapMs) => events.push(`stall ${gapMs}`),
     onTime: () => events.push(`time ${clock.nowMs()}`),
+    idleUntilMs,
     onHousekeeping: () => events.push('housekeeping'),
   });
   ticker.start();
@@ -97,4 +119,90 @@ test('reports nothing after it is stopped', () => {
   clock.turn();
   expect(events).toEqual([]);
   expect(clock.timers).toEqual([]);
+});
+
+test('does not fire on an idle node that receives heartbeats', () => {
+  const { clock, ticker } = setUp(() => 5_000);
+  for (let atMs = 100; atMs < 5_000; atMs += 100) {
+    expect(clock.runUntil(atMs)).toBe(0);
+    ticker.update();
+  }
+  expect(clock.timers).toMatchObject([{ atMs: 5_000 }]);
+});
+
+test('runs housekeeping every 20 ms while work is pending, however often events arrive', () => {
+  let idleUntilMs = 5_000;
+  const { clock, ticker, events } = setUp(() => idleUntilMs);
+  clock.runUntil(50);
+  idleUntilMs = -Infinity;
+  for (let atMs = 50; atMs <= 110; atMs += 5) {
+    clock.runUntil(atMs);
+    ticker.update();
+  }
+  expect(events).toHaveLength(3);
+  idleUntilMs = 5_000;
+  ticker.update();
+  clock.runUntil(4_999);
+  expect(events).toHaveLength(3);
+});
+
+test('notices pending work even if no event reports it', () => {
+  let idleUntilMs = Infinity;
+  const { clock, events } = setUp(() => idleUntilMs);
+  idleUntilMs = -Infinity;
+  clock.runUntil(140);
+  expect(events).toEqual(['housekeeping']);
+});
+
+test('reports the whole stall of an idle node, even if an event is processed before the timer', () => {
+  const { clock, ticker, events } = setUp(() => Infinity);
+  clock.block(450);
+  ticker.update();
+  clock.fire(450);
+  clock.turn();
+  expect(events).toEqual(['stall 430']);
+});
+
+/** Opens a node that has no reachable peer, and lets it become idle. `pass` advances its clock. */
+async function idleNode(voters: string[]) {
+  const [clock, disk, replica] = [new ManualClock(), new MemoryDisk(), 'n1#a'];
+  const storage = new MemoryStorage(disk);
+  await storage.open();
+  await storage.initialise({ clusterId: 'c1', replica, format: 1, createdMs: 0 }, { ...EMPTY_CONF, voters });
+  const transport = new MemoryTransport(new MemoryNetwork(clock), replica);
+  const recovered = await storage.open();
+  const node = new RaftNode({ storage, recovered, transport, clock, stateMachine: new RecordingMachine() });
+  const pass = async (durationMs: number): Promise<void> => {
+    for (let leftMs = durationMs; leftMs > 0; leftMs -= 10) {
+      clock.turn();
+      clock.runUntil(clock.nowMs() + 10);
+      await new Promise(setImmediate);
+    }
+  };
+  await node.open();
+  await pass(1_000);
+  return { node, disk, pass };
+}
+
+test.each([
+  ['proposal', (node: RaftNode) => node.propose(Buffer.from('x'), { timeoutMs: 30 })],
+  ['read', (node: RaftNode) => node.readIndex({ timeoutMs: 30 })],
+])('fails a %s on an idle node within 20 ms of its deadline', async (_name, request) => {
+  const { node, pass } = await idleNode(['n1#a', 'n2#b', 'n3#c']);
+  let code = '';
+  request(node).catch((error: { code: string }) => (code = error.code));
+  await pass(50);
+  expect(code).toBe('NO_QUORUM');
+});
+
+test('notices a stalled write for which no request waits, and its end', async () => {
+  const { node, disk, pass } = await idleNode(['n1#a']);
+  const write = Promise.withResolvers<void>();
+  disk.beforeWrite = () => write.promise;
+  node.propose(Buffer.from('x'), { timeoutMs: 30 }).catch(() => undefined);
+  await pass(830);
+  expect(node.status().disk.stalled).toBe(true);
+  write.resolve();
+  await pass(30);
+  expect(node.status().disk.stalled).toBe(false);
 });

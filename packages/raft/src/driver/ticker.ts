@@ -2,40 +2,46 @@
  * The single timer that drives a node. It detects event loop stalls and reports them before the time event. The time
  * event is deferred by one `immediate`, so that heartbeats waiting in the sockets are read first. Otherwise a 300 ms
  * stall would start an election against a healthy leader.
+ *
+ * The timer is always due within one heartbeat interval and a margin, so that it detects stalls and `update` never
+ * goes uncalled for long. Each event postpones it, so it rarely wakes a follower that receives heartbeats.
  */
 import { HOUSEKEEPING_EVERY_MS } from './limits.ts';
 import type { Clock, TimerHandle } from './ports.ts';
 
 export interface TickerHandlers {
-  /** Called if the timer fired `gapMs` late because the event loop was blocked. */
+  /** Called if the timer fired more than a heartbeat interval late. The event loop was blocked for up to `gapMs`. */
   readonly onStall: (gapMs: number) => void;
   /** Called when the wake-up time that the core requested has been reached. */
   readonly onTime: () => void;
-  /** Called every HOUSEKEEPING_EVERY_MS to check deadlines, retries and the disk. */
+  /** Returns the time until which housekeeping has nothing to do. */
+  readonly idleUntilMs: () => number;
+  /** Called every HOUSEKEEPING_EVERY_MS from that time on, to check deadlines, retries and the disk. */
   readonly onHousekeeping: () => void;
 }
 
 export class Ticker {
   readonly #clock: Clock;
   readonly #handlers: TickerHandlers;
-  readonly #stallMs: number;
+  readonly #heartbeatMs: number;
   #timer: TimerHandle | null = null;
   /** When the pending timer is due. */
   #dueMs = 0;
+  /** The last time before `#dueMs` at which the event loop was seen running. */
+  #runningAtMs = 0;
   #wakeAtMs = Infinity;
-  #housekeepingAtMs = 0;
+  #housekeepingAtMs = Infinity;
   #running = false;
 
-  constructor(clock: Clock, stallMs: number, handlers: TickerHandlers) {
+  constructor(clock: Clock, heartbeatMs: number, handlers: TickerHandlers) {
     this.#clock = clock;
-    this.#stallMs = stallMs;
+    this.#heartbeatMs = heartbeatMs;
     this.#handlers = handlers;
   }
 
   start(): void {
     this.#running = true;
-    this.#housekeepingAtMs = this.#clock.nowMs() + HOUSEKEEPING_EVERY_MS;
-    this.#arm();
+    this.#arm(this.#plan(this.#clock.nowMs()));
   }
 
   stop(): void {
@@ -44,25 +50,46 @@ export class Ticker {
     this.#timer = null;
   }
 
-  /** Sets the core's wake-up time, replacing the previous one. A pending timer is kept if it fires early enough. */
+  /** Sets the core's wake-up time, replacing the previous one. */
   wakeAt(atMs: number): void {
     this.#wakeAtMs = atMs;
-    if (!this.#running || this.#timer === null || atMs >= this.#dueMs) return;
-    this.#timer.cancel();
-    this.#arm();
+    if (atMs < this.#dueMs) this.update();
   }
 
-  #arm(): void {
-    this.#dueMs = Math.max(Math.min(this.#wakeAtMs, this.#housekeepingAtMs), this.#clock.nowMs());
-    this.#timer = this.#clock.setTimer(this.#dueMs, () => this.#fired());
+  /** Call it after processing events. A pending timer is kept if it fires only a little too early. */
+  update(): void {
+    const nowMs = this.#clock.nowMs();
+    // Replacing an overdue timer would hide a stall.
+    if (this.#timer === null || nowMs >= this.#dueMs) return;
+    const dueMs = this.#plan(nowMs);
+    if (dueMs >= this.#dueMs && dueMs <= this.#dueMs + HOUSEKEEPING_EVERY_MS) return;
+    this.#timer.cancel();
+    this.#arm(dueMs);
+  }
+
+  /** Schedules the next housekeeping, and returns when the timer must fire. */
+  #plan(nowMs: number): number {
+    this.#runningAtMs = nowMs;
+    const soonMs = Math.min(this.#housekeepingAtMs, nowMs + HOUSEKEEPING_EVERY_MS);
+    this.#housekeepingAtMs = Math.max(soonMs, this.#handlers.idleUntilMs());
+    const stallCheckMs = nowMs + this.#heartbeatMs + HOUSEKEEPING_EVERY_MS;
+    return Math.max(nowMs, Math.min(this.#wakeAtMs, this.#housekeepingAtMs, stallCheckMs));
+  }
+
+  #arm(dueMs: number): void {
+    this.#dueMs = dueMs;
+    this.#timer = this.#clock.setTimer(dueMs, () => this.#fired());
   }
 
   #fired(): void {
     this.#timer = null;
-    const gapMs = this.#clock.nowMs() - this.#dueMs;
+    const firedMs = this.#clock.nowMs();
     this.#clock.immediate(() => {
       if (!this.#running) return;
-      if (gapMs > this.#stallMs) this.#handlers.onStall(gapMs);
+      if (firedMs - this.#dueMs > this.#heartbeatMs) {
+        // The stall may have begun long before the timer was due.
+        this.#handlers.onStall(firedMs - Math.min(this.#dueMs, this.#runningAtMs + HOUSEKEEPING_EVERY_MS));
+      }
       const nowMs = this.#clock.nowMs();
       if (this.#wakeAtMs <= nowMs) {
         this.#wakeAtMs = Infinity;
@@ -72,7 +99,7 @@ export class Ticker {
         this.#housekeepingAtMs = nowMs + HOUSEKEEPING_EVERY_MS;
         this.#handlers.onHousekeeping();
       }
-      if (this.#running && this.#timer === null) this.#arm();
+      if (this.#running) this.#arm(this.#plan(this.#clock.nowMs()));
     });
   }
 }
