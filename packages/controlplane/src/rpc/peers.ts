@@ -4,12 +4,13 @@
  *
  * Each peer is polled once a second. A peer that does not respond counts as not ready.
  */
-import type { Agent as HttpAgent } from 'node:http';
-import { Agent as HttpsAgent } from 'node:https';
-import { HttpClientError, nodeHttp, peerTlsOptions, sendRequest } from '@flotilla/shared/runtime';
+import { isDeepStrictEqual } from 'node:util';
+import { parseHostPort } from '@flotilla/shared';
+import { alignedInterval, peerTlsOptions } from '@flotilla/shared/runtime';
 import { isPacked } from '../metrics/load.ts';
 import { networkErrorText } from './network-error.ts';
 import { type NodeTls } from './node-tls.ts';
+import { PollConnection } from './poll-connection.ts';
 import { PEER_POLL_MS, PEER_POLL_TIMEOUT_MS, REASONS_MAX_COUNT } from '../limits.ts';
 
 export interface PeerView {
@@ -43,6 +44,12 @@ export interface PeerAddressBook {
   (): readonly { readonly id: string; readonly api: string }[];
 }
 
+interface PeerConnection {
+  readonly api: string;
+  readonly ca: readonly string[];
+  readonly connection: PollConnection;
+}
+
 const UNREACHABLE: PeerView = {
   reachable: false,
   ready: false,
@@ -56,14 +63,13 @@ const UNREACHABLE: PeerView = {
   load: null,
   atMs: 0,
 };
-const RESPONSE_MAX_BYTES = 65_536;
 
 export class Peers {
   readonly #others: PeerAddressBook;
   readonly #views = new Map<string, PeerView>();
   readonly #tls: () => NodeTls | null;
-  readonly #agent: HttpAgent | HttpsAgent;
-  readonly #timer: NodeJS.Timeout;
+  readonly #connections = new Map<string, PeerConnection>();
+  readonly #stopTimer: () => void;
   #closed = false;
   /** The request in flight to each peer. Concurrent callers share its response. */
   readonly #inFlight = new Map<string, Promise<PeerView>>();
@@ -72,14 +78,7 @@ export class Peers {
   constructor(others: PeerAddressBook, tls: () => NodeTls | null) {
     this.#tls = tls;
     this.#others = others;
-    const shared = { keepAlive: true, maxSockets: 4 };
-    if (tls() === null) {
-      this.#agent = new nodeHttp.Agent(shared);
-    } else {
-      this.#agent = new HttpsAgent(shared);
-    }
-    this.#timer = setInterval(() => void this.refresh(), PEER_POLL_MS);
-    this.#timer.unref();
+    this.#stopTimer = alignedInterval(PEER_POLL_MS, () => void this.refresh());
   }
 
   /** Returns the result of the latest poll of a peer. */
@@ -95,7 +94,11 @@ export class Peers {
   async refresh(): Promise<void> {
     if (this.#closed) return;
     const others = this.#others();
-    for (const id of this.#views.keys()) if (!others.some((other) => other.id === id)) this.#views.delete(id);
+    for (const id of this.#views.keys()) {
+      if (others.some((other) => other.id === id)) continue;
+      this.#views.delete(id);
+      this.#disconnect(id);
+    }
     await Promise.all(others.map((other) => this.#poll(other)));
   }
 
@@ -113,8 +116,8 @@ export class Peers {
 
   close(): void {
     this.#closed = true;
-    clearInterval(this.#timer);
-    this.#agent.destroy();
+    this.#stopTimer();
+    for (const id of this.#connections.keys()) this.#disconnect(id);
   }
 
   #poll(other: { readonly id: string; readonly api: string }): Promise<PeerView> {
@@ -130,30 +133,42 @@ export class Peers {
   }
 
   async #fetch({ id, api }: { readonly id: string; readonly api: string }): Promise<PeerView> {
+    if (this.#closed) return UNREACHABLE;
+    const connection = this.#connectionTo(id, api);
     // One invalid address in the log must not crash the control threads of all nodes.
-    if (!URL.canParse(`http://${api}/`)) {
-      return { ...UNREACHABLE, reasons: [`its API address "${api}" is invalid`] };
-    }
-    const scheme = this.#agent instanceof HttpsAgent ? 'https' : 'http';
-    const tls = this.#tls();
+    if (connection === null) return { ...UNREACHABLE, reasons: [`its API address "${api}" is invalid`] };
     try {
-      const { text } = await sendRequest(`${scheme}://${api}/ready?load=true`, {
-        method: 'GET',
-        agent: this.#agent,
-        tls: tls && peerTlsOptions(tls.ca, id),
-        signal: AbortSignal.timeout(PEER_POLL_TIMEOUT_MS),
-        responseMaxBytes: RESPONSE_MAX_BYTES,
-      });
-      return parseView(text);
+      return parseView(await connection.get());
     } catch (error) {
-      if (!(error instanceof HttpClientError)) return UNREACHABLE;
-      return { ...UNREACHABLE, reasons: [`does not respond: ${failureReason(error)}`] };
+      if (error instanceof SyntaxError || error instanceof TypeError) return UNREACHABLE;
+      return { ...UNREACHABLE, reasons: [`does not respond: ${networkErrorText(error)}`] };
     }
   }
-}
 
-function failureReason(error: HttpClientError): string {
-  return error.code === 'ABORT_ERR' ? `timed out after ${PEER_POLL_TIMEOUT_MS} ms` : networkErrorText(error);
+  /** Replaces the connection if the address or the trusted authorities have changed. Null if the address is invalid. */
+  #connectionTo(id: string, api: string): PollConnection | null {
+    const tls = this.#tls();
+    const ca = tls?.ca ?? [];
+    const known = this.#connections.get(id);
+    if (known?.api === api && isDeepStrictEqual(known.ca, ca)) return known.connection;
+    this.#disconnect(id);
+    const address = parseHostPort(api);
+    if (address === null || !URL.canParse(`http://${api}/`)) return null;
+    const connection = new PollConnection({
+      address,
+      authority: api,
+      path: '/ready?load=true',
+      tls: tls && peerTlsOptions(tls.ca, id),
+      timeoutMs: PEER_POLL_TIMEOUT_MS,
+    });
+    this.#connections.set(id, { api, ca, connection });
+    return connection;
+  }
+
+  #disconnect(id: string): void {
+    this.#connections.get(id)?.connection.close();
+    this.#connections.delete(id);
+  }
 }
 
 function parseView(text: string): PeerView {

@@ -1,0 +1,41 @@
+/**
+ * Runs the periodic tasks of a thread from one timer. Waking an idle thread costs more than most of these tasks do, so
+ * they share their wake-ups.
+ */
+
+/** Tasks run at multiples of this on the monotonic clock, as do the connection checks of Raft's transport. */
+const STEP_MS = 250;
+
+interface Task {
+  readonly everySteps: number;
+  readonly run: () => void;
+}
+
+const tasks = new Set<Task>();
+let timer: NodeJS.Timeout | undefined;
+
+/**
+ * Calls `run` every `everyMs`, which must be a multiple of 250, and returns a function that stops it. The first call
+ * may come sooner. After a pause of the thread, missed calls are merged into one.
+ */
+export function alignedInterval(everyMs: number, run: () => void): () => void {
+  const everySteps = everyMs / STEP_MS;
+  if (!Number.isInteger(everySteps) || everySteps < 1) throw new RangeError(`${everyMs} is no multiple of ${STEP_MS}`);
+  const task = { everySteps, run };
+  if (tasks.size === 0) waitAfter(Math.floor(performance.now() / STEP_MS));
+  tasks.add(task);
+  return () => {
+    tasks.delete(task);
+    if (tasks.size === 0) clearTimeout(timer);
+  };
+}
+
+function waitAfter(previous: number): void {
+  const delayMs = Math.ceil((previous + 1) * STEP_MS - performance.now());
+  timer = setTimeout(() => {
+    // Timers may fire a millisecond early.
+    const step = Math.max(previous + 1, Math.floor(performance.now() / STEP_MS));
+    waitAfter(step);
+    for (const { everySteps, run } of tasks) if (step - (step % everySteps) > previous) run();
+  }, delayMs);
+}
