@@ -290,6 +290,8 @@ export const OVERDUE_LEAD_MS = 400;
 /** A holder does not continue without its lease for this long after a voter has reported the lease as lost. */
 export const LEASE_LOST_MS = 10_000;
 export const STEERING_CHECK_MS = 250;
+/** Without virtual addresses, everything but the DNS view is checked only this often. */
+export const STEERING_DNS_ONLY_CHECK_MS = 1_000;
 /**
  * How often a node with the kernel engine checks for unresponsive holders, and how long the result is valid for early
  * takeover.

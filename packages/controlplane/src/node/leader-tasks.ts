@@ -1,6 +1,6 @@
 /** Runs the periodic tasks that only the leader does: those of the features, the tick of log time, and raising the feature level. */
 import { errorText } from '@flotilla/shared';
-import type { Logger } from '@flotilla/shared/runtime';
+import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../host/cluster-host.ts';
 import { replicasOf } from '../host/cluster-host.ts';
 import { LEADER_TICK_MS, LIVENESS_CHECK_MS } from '../limits.ts';
@@ -16,7 +16,7 @@ export interface LeaderTasksOptions {
 export class LeaderTasks {
   readonly #options: LeaderTasksOptions;
   readonly #tasks: readonly LeaderTask[];
-  readonly #timer: NodeJS.Timeout;
+  readonly #stopTimer: () => void;
   #busy = false;
   #lastTickMs = -Infinity;
   /** The term in which this node leads, or null if it does not. */
@@ -33,11 +33,11 @@ export class LeaderTasks {
       ...options.hooks.flatMap((hooks) => hooks.leaderTasks ?? []),
     ];
     this.#tasks = LEADER_PHASES.flatMap((current) => tasks.filter(({ phase = 'maintenance' }) => phase === current));
-    this.#timer = setInterval(() => this.run(), LIVENESS_CHECK_MS);
+    this.#stopTimer = alignedInterval(LIVENESS_CHECK_MS, () => this.run());
   }
 
   close(): void {
-    clearInterval(this.#timer);
+    this.#stopTimer();
   }
 
   /** Starts a round, unless one is running or this node is not the leader. */

@@ -1,6 +1,6 @@
 /** Runs the periodic tasks that every node does for itself: on a timer, and at once after a relevant change. */
 import { errorText } from '@flotilla/shared';
-import type { Logger } from '@flotilla/shared/runtime';
+import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
 import { type ClusterHost, replicasOf } from '../host/cluster-host.ts';
 import { NODE_TASKS_MS } from '../limits.ts';
 import type { MemberHooks } from './member-hooks.ts';
@@ -15,7 +15,7 @@ export interface NodeTasksOptions {
 
 export class NodeTasks {
   readonly #options: NodeTasksOptions;
-  readonly #timer: NodeJS.Timeout;
+  readonly #stopTimer: () => void;
   #busy = false;
   #again = false;
   #caughtUp = false;
@@ -23,7 +23,7 @@ export class NodeTasks {
 
   constructor(options: NodeTasksOptions) {
     this.#options = options;
-    this.#timer = setInterval(() => this.run(), NODE_TASKS_MS);
+    this.#stopTimer = alignedInterval(NODE_TASKS_MS, () => this.run());
   }
 
   /** True once a linearizable read has succeeded since the start. */
@@ -33,7 +33,7 @@ export class NodeTasks {
 
   close(): void {
     this.#closed = true;
-    clearInterval(this.#timer);
+    this.#stopTimer();
   }
 
   run(): void {

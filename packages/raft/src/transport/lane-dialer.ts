@@ -13,6 +13,7 @@ import {
   RESET_IDLE_MAX_MS,
   DIAL_STALE_MS,
   PING_EVERY_MS,
+  WATCH_EVERY_MS,
   RECONNECT_MAX_MS,
   RECONNECT_MIN_MS,
   RESET_CHECK_TIMEOUT_MS,
@@ -81,7 +82,7 @@ export class LaneDialer {
     if (connection === null) return;
     if (!isPeerBusy && nowMs - connection.lastReceivedMs > IDLE_TIMEOUT_MS) {
       connection.close('silent');
-    } else if (nowMs - this.#pingedMs >= PING_EVERY_MS) {
+    } else if (pingPeriod(nowMs) > pingPeriod(this.#pingedMs)) {
       this.#pingedMs = nowMs;
       connection.send(FrameType.ping, () => undefined);
     }
@@ -203,4 +204,9 @@ export class LaneDialer {
       this.#dial();
     });
   }
+}
+
+/** All lanes ping in the same check. Periods begin halfway between two checks, so that timer jitter does not matter. */
+function pingPeriod(atMs: number): number {
+  return Math.floor((atMs + WATCH_EVERY_MS / 2) / PING_EVERY_MS);
 }

@@ -361,7 +361,8 @@ export class TcpTransport implements Transport {
 
   #watchLater(): void {
     const { clock } = this.#local;
-    const dueMs = clock.nowMs() + limits.WATCH_EVERY_MS;
+    // At multiples of the interval, the check shares its wake-up with the other periodic tasks of the thread.
+    const dueMs = (Math.round(clock.nowMs() / limits.WATCH_EVERY_MS) + 1) * limits.WATCH_EVERY_MS;
     this.#watch = clock.setTimer(dueMs, () => {
       // After a local stall, read the pending data before checking for timeouts.
       clock.immediate(() => {

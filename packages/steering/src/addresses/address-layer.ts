@@ -23,6 +23,7 @@ import {
   HANDOVER_IDLE_MS,
   HANDOVER_IDLE_WITH_HOOK_MS,
   PASS_EVERY_MS,
+  UNUSED_PASS_EVERY_MS,
 } from './limits.ts';
 import { routingFor } from './next-hop.ts';
 import { AddressReconciler } from './reconciler.ts';
@@ -236,7 +237,8 @@ export class AddressLayer {
     if (view === null || this.#phase === 'closed') return;
     if (this.#access !== null) this.#guarded(() => this.#reconcile(view));
     const nextMs = this.#error === null ? this.#reconciler.nextPassMs - this.#options.nowMs() : Infinity;
-    this.schedule(Math.max(EVENT_DELAY_MS, Math.min(PASS_EVERY_MS, nextMs)));
+    const everyMs = this.#access === null ? UNUSED_PASS_EVERY_MS : PASS_EVERY_MS;
+    this.schedule(Math.max(EVENT_DELAY_MS, Math.min(everyMs, nextMs)));
     const ready = (this.#ready = this.#options.onPass());
     if (this.#reconciler.areAnnouncementsHeld) void this.#announceWhen(ready);
   }

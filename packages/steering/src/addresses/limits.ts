@@ -1,6 +1,8 @@
 /** Timeouts and limits for managing virtual addresses. */
 
 export const PASS_EVERY_MS = 1_000;
+/** The interval of an agent that has never had an address or a port, and so has nothing to repair. */
+export const UNUSED_PASS_EVERY_MS = 30_000;
 /** Delay between a kernel event and the reconciliation pass that it triggers. */
 export const EVENT_DELAY_MS = 5;
 /** This process removes an address this long before its lease ends, unless the kernel already has. */

@@ -3,7 +3,7 @@
  * delay.
  */
 import { errorText } from '@flotilla/shared';
-import type { Logger } from '@flotilla/shared/runtime';
+import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { LEASE_CHECK_MAX_MS, LEASE_CHECK_MIN_MS } from '../../limits.ts';
 import { leaseEndMs, leaseFreeMs } from './state/leases.ts';
@@ -12,18 +12,24 @@ import type { LeaseRow } from './state/tables.ts';
 export class LeaseExpiryTimer {
   readonly #host: ClusterHost;
   readonly #log: Logger;
-  #timer: NodeJS.Timeout;
+  readonly #stopPolling: () => void;
+  #timer: NodeJS.Timeout | undefined;
+  /** Whether a check is running, or is scheduled for a lease that ends before the next poll. */
+  #isChecking = false;
   #lastSeen = { logTimeMs: 0, atMs: 0 };
   #isClosed = false;
 
   constructor(host: ClusterHost, log: Logger) {
     this.#host = host;
     this.#log = log;
-    this.#timer = setTimeout(() => void this.#check(), LEASE_CHECK_MAX_MS);
+    this.#stopPolling = alignedInterval(LEASE_CHECK_MAX_MS, () => {
+      if (!this.#isChecking) void this.#check();
+    });
   }
 
   close(): void {
     this.#isClosed = true;
+    this.#stopPolling();
     clearTimeout(this.#timer);
   }
 
@@ -31,6 +37,8 @@ export class LeaseExpiryTimer {
     // A lease may still need votes after it expires in log time. They are due at about the same moment, so poll from
     // then on.
     const dueMs = this.#dueMs(leaseFreeMs);
+    this.#isChecking = dueMs < LEASE_CHECK_MAX_MS;
+    if (!this.#isChecking) return;
     const isExpired = dueMs <= 0 && this.#dueMs((row) => leaseEndMs(this.#host.state, row)) <= 0;
     if (isExpired && this.#host.status().role === 'leader') {
       await this.#host.proposeOwn({ type: 'tick' }).catch((error: unknown) => {
@@ -38,10 +46,7 @@ export class LeaseExpiryTimer {
       });
     }
     if (this.#isClosed) return;
-    this.#timer = setTimeout(
-      () => void this.#check(),
-      Math.min(Math.max(dueMs, LEASE_CHECK_MIN_MS), LEASE_CHECK_MAX_MS),
-    );
+    this.#timer = setTimeout(() => void this.#check(), Math.max(dueMs, LEASE_CHECK_MIN_MS));
   }
 
   /** Returns the time until the next lease ends, based on this node's estimate of the current log time. */

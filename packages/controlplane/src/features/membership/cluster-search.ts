@@ -6,7 +6,7 @@
  */
 import type { PeerContact } from '@flotilla/raft';
 import { errorText, formatHostPort, type HostPort, parseHostPort } from '@flotilla/shared';
-import type { Logger } from '@flotilla/shared/runtime';
+import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
 import { SEARCH_EVERY_MS, SEARCH_LOG_EVERY_MS, SEARCH_LOG_AFTER_MS } from '../../limits.ts';
 import { nameOf } from '../../host/cluster-host.ts';
 import { callNode } from '../../rpc/node-call.ts';
@@ -29,18 +29,18 @@ export interface ClusterSearchOptions {
 export class ClusterSearch {
   readonly #options: ClusterSearchOptions;
   readonly #startedMs = performance.now();
-  readonly #timer: NodeJS.Timeout;
+  readonly #stopTimer: () => void;
   #queryError = '';
   #isQuerying = false;
   #loggedMs = -Infinity;
 
   constructor(options: ClusterSearchOptions) {
     this.#options = options;
-    this.#timer = setInterval(() => this.#check(), SEARCH_EVERY_MS);
+    this.#stopTimer = alignedInterval(SEARCH_EVERY_MS, () => this.#check());
   }
 
   close(): void {
-    clearInterval(this.#timer);
+    this.#stopTimer();
   }
 
   /** Explains why the peers are unreachable. Empty if they were found, or during the grace period after startup. */

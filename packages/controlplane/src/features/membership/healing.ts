@@ -6,7 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import type { ConfState } from '@flotilla/raft';
 import { errorText, type HostPort, parseHostPort } from '@flotilla/shared';
-import type { Logger } from '@flotilla/shared/runtime';
+import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
 import { type ClusterHost, replicasOf } from '../../host/cluster-host.ts';
 import { HEALING_CHECK_MS, INCARNATION_BYTES, INSPECTION_SENT_MS, INSPECTIONS_SENT_COUNT } from '../../limits.ts';
 import { forgetSuccessor, readSuccessor, type Successor, writeSuccessor } from '../../recovery/successor.ts';
@@ -43,7 +43,7 @@ export interface HealingOptions {
 
 export class Healing {
   readonly #options: HealingOptions;
-  readonly #timer: NodeJS.Timeout;
+  readonly #stopTimer: () => void;
   #busy = false;
   #isCatchingUp: boolean;
   /** Describes the current healing step. Empty if the node is not healing. */
@@ -57,11 +57,11 @@ export class Healing {
   constructor(options: HealingOptions) {
     this.#options = options;
     this.#isCatchingUp = options.successor !== null;
-    this.#timer = setInterval(() => this.run(), HEALING_CHECK_MS);
+    this.#stopTimer = alignedInterval(HEALING_CHECK_MS, () => this.run());
   }
 
   close(): void {
-    clearInterval(this.#timer);
+    this.#stopTimer();
   }
 
   /** The fence on this replica, or null. The state of a fenced replica has diverged and must not be trusted. */

@@ -5,7 +5,7 @@
  */
 import type { PeerContact } from '@flotilla/raft';
 import type { HostPort } from '@flotilla/shared';
-import type { Logger } from '@flotilla/shared/runtime';
+import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
 import { type ClusterHost, replicasOf } from '../../host/cluster-host.ts';
 import { REMOVAL_QUERIED_COUNT, SEARCH_EVERY_MS } from '../../limits.ts';
 import { DRAIN_DEADLINE_DEFAULT_MS, type DrainRow } from '../../state-machine/index.ts';
@@ -32,7 +32,7 @@ export interface RemovalOptions {
 
 export class Removal {
   readonly #options: RemovalOptions;
-  readonly #timer: NodeJS.Timeout;
+  readonly #stopTimer: () => void;
   #isConfirmed = false;
   #isQuerying = false;
   #sinceMs: number | null = null;
@@ -40,11 +40,11 @@ export class Removal {
 
   constructor(options: RemovalOptions) {
     this.#options = options;
-    this.#timer = setInterval(() => void this.#check(), SEARCH_EVERY_MS);
+    this.#stopTimer = alignedInterval(SEARCH_EVERY_MS, () => void this.#check());
   }
 
   close(): void {
-    clearInterval(this.#timer);
+    this.#stopTimer();
   }
 
   get isKnown(): boolean {

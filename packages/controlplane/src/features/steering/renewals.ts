@@ -4,9 +4,12 @@
  * node should hold.
  */
 import { addressLifetimeSeconds, errorText, type ToSteering } from '@flotilla/shared';
-import type { Logger } from '@flotilla/shared/runtime';
+import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { ANYCAST_LIFE_MS, LEASE_LOST_MS, OVERDUE_LEAD_MS, RENEWALS_MAX, RENEW_EVERY_MS } from '../../limits.ts';
+import type { ReadonlyState } from '../../state-machine/index.ts';
+import { activeSteering } from '../configuration/state/index.ts';
+import { isAddressLease } from '../locks/state/index.ts';
 import { KeepAliveLink, type KeepAliveSetup, monotonicMs } from './keep-alive/link.ts';
 import { isLogRenewalDue, MISSED_RATIO } from './keep-alive/schedule.ts';
 import { type OwnLease, renewedUntil, type LeaseStatus } from './agent-view.ts';
@@ -44,7 +47,7 @@ interface Times {
 export class Renewals {
   readonly #options: RenewalsOptions;
   readonly keepAlives: KeepAliveLink;
-  #timer: NodeJS.Timeout;
+  #stopTimer: () => void;
   #everyMs = RENEW_EVERY_MS;
   /** Keyed by fencing token. */
   #times = new Map<number, Times>();
@@ -66,16 +69,22 @@ export class Renewals {
       onLost: (tokens) => this.#noteLost(tokens),
       log,
     });
-    this.#timer = this.#startTimer();
+    this.#stopTimer = alignedInterval(RENEW_EVERY_MS, () => {
+      if (!usesAddresses(host.state)) return;
+      this.#restartTimer();
+      this.renew();
+    });
   }
 
-  #startTimer(): NodeJS.Timeout {
-    return setInterval(() => {
+  #restartTimer(): void {
+    this.#stopTimer();
+    const timer = setInterval(() => {
       if (this.#isRoutine()) return this.keepAlives.repeat();
       this.renew();
       // If this thread was blocked, renewals from that period are still queued as messages. Process them first.
       setImmediate(() => this.#updateStatuses());
     }, this.#everyMs);
+    this.#stopTimer = () => clearInterval(timer);
   }
 
   /**
@@ -111,8 +120,7 @@ export class Renewals {
     const everyMs = this.keepAlives.update(own, unleased);
     if (everyMs !== this.#everyMs && !this.#isClosed) {
       this.#everyMs = everyMs;
-      clearInterval(this.#timer);
-      this.#timer = this.#startTimer();
+      this.#restartTimer();
     }
     const isDue = this.#times.values().some((times) => isLogRenewalDue(times, everyMs, atMs));
     if (!isDue || this.#proposing >= RENEWALS_MAX) return;
@@ -122,7 +130,7 @@ export class Renewals {
 
   close(): Promise<void> {
     this.#isClosed = true;
-    clearInterval(this.#timer);
+    this.#stopTimer();
     return this.keepAlives.close();
   }
 
@@ -175,4 +183,11 @@ export class Renewals {
     this.#statuses = statuses;
     if ([...statuses].some(([token, status]) => before.get(token) !== status)) this.#options.onStatusChange();
   }
+}
+
+/** The lease of a removed address still needs votes to end. */
+function usesAddresses(state: ReadonlyState): boolean {
+  if (activeSteering(state).addresses.length > 0) return true;
+  for (const [name] of state.leases.entries()) if (isAddressLease(name)) return true;
+  return false;
 }

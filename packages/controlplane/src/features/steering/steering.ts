@@ -15,7 +15,7 @@ import {
   type SteeringReport,
   type SteeringView,
 } from '@flotilla/shared';
-import type { Logger } from '@flotilla/shared/runtime';
+import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
 import { LEASE_DEFAULT_MS } from '@flotilla/shared/schema';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import {
@@ -27,6 +27,7 @@ import {
   HANDSHAKE_GRACE_MS,
   STEERING_CHECK_MS,
   STEERING_CLOSING_MAX_MS,
+  STEERING_DNS_ONLY_CHECK_MS,
   NEIGHBOR_UPDATE_MS,
   WITHDRAW_CHECK_MS,
 } from '../../limits.ts';
@@ -70,7 +71,7 @@ export interface SteeringOptions {
 export class Steering {
   readonly session = randomBytes(INCARNATION_BYTES).toString('hex');
   readonly #options: SteeringOptions;
-  readonly #timer: NodeJS.Timeout;
+  readonly #stopTimer: () => void;
   readonly #takeover: EarlyTakeover;
   /** Runs only while the kernel engine serves listeners, because it wakes the thread often. */
   #takeoverTimer: NodeJS.Timeout | undefined;
@@ -95,6 +96,7 @@ export class Steering {
    */
   #released: ReadonlySet<number> = new Set<number>();
   #quorumMs = performance.now();
+  #reconciledMs = -Infinity;
   #leaving = false;
   #areListenersClosing = false;
   #isClosed = false;
@@ -135,7 +137,7 @@ export class Steering {
       },
     });
     // The plan depends on log time, which advances without a change notification.
-    this.#timer = setInterval(() => this.reconcile(), STEERING_CHECK_MS);
+    this.#stopTimer = alignedInterval(STEERING_CHECK_MS, () => this.#poll());
   }
 
   /** The latest status of the steering agent, or null if it has not reported. */
@@ -177,6 +179,7 @@ export class Steering {
       if (addresses.length === 0 && dns === null) return;
       this.#port = start((message) => this.#onAgentMessage(message));
     }
+    this.#reconciledMs = performance.now();
     const isServing = !this.#hasPortOffset && isTrusted(host.state, host.nodeId);
     this.#services = isServing ? kernelServices(host.state) : [];
     this.#watchHolders(this.#services.length > 0);
@@ -199,6 +202,15 @@ export class Steering {
     this.#released = new Set([...this.#released].filter((token) => tokens.has(token)));
     if (isNew) this.#renewals.renew();
     void this.#reporter.report();
+  }
+
+  /** Without addresses, only the DNS view is urgent. A new address is a change, which calls `reconcile` itself. */
+  #poll(): void {
+    const { state } = this.#options.host;
+    const isRecent = performance.now() - this.#reconciledMs < STEERING_DNS_ONLY_CHECK_MS;
+    const hasAddresses = this.#addresses.length + activeSteering(state).addresses.length > 0;
+    if (this.#port !== null && isRecent && !hasAddresses) this.dns.update(this.#port, state);
+    else this.reconcile();
   }
 
   /** Whether the node is about to stop. */
@@ -265,7 +277,7 @@ export class Steering {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.portFeed.close();
-    clearInterval(this.#timer);
+    this.#stopTimer();
     this.#watchHolders(false);
     const port = this.#port;
     this.#port = null;
