@@ -8,15 +8,15 @@
  * demo with the `flotilla` of another clone or an installed package; repeat it to compare several. Private memory
  * excludes the pages of program files, which processes share and the kernel can reclaim. Takes about 70 s.
  * Needs nginx, haproxy, wrk, openssl and ports 8102, 8110, 8210, 8310, 9001-9013, 17410, 17510, and those of the demo
- * plus 4000.
+ * plus 4000, 4010 and so on.
  */
-import { readdirSync, readFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { waitFor } from '@flotilla/shared/testing';
-import { allReady, LAUNCHER, leaderNumber, NUMBERS, pidOf, webPort } from './harness/demo-run.ts';
+import { LAUNCHER, NUMBERS, pidOf } from './harness/demo-run.ts';
 import { haproxy } from './harness/peers.ts';
 import { type Contestant, processes, Testbed, wrk } from './harness/testbed.ts';
 
@@ -31,8 +31,17 @@ const { values } = parseArgs({
 const NODE: Contestant = { name: 'flotilla', port: 8110, command: `${import.meta.dirname}/single-node.sh` };
 const LOAD = { seconds: 3, connections: 64 };
 const DEMO_PORT_SHIFT = 4_000;
+const DEMO_PORT_STEP = 10;
+const ALL_CPUS = `0-${availableParallelism() - 1}`;
 
 type Row = Record<string, number>;
+
+interface DemoNode {
+  readonly pid: number;
+  readonly api: string;
+}
+
+const testbed = new Testbed();
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((total, number) => total + number, 0);
 
@@ -75,12 +84,14 @@ async function measure({ port }: Contestant, pid: number, settleSeconds: number)
 }
 
 /** The demo serves DNS, so each node has a steering process, which all figures but the last include. */
-async function measureDemoNode(pid: number): Promise<Row> {
+async function measureDemoNode({ pid, api }: DemoNode, index: number): Promise<[name: string, row: Row]> {
   const idle = await measureIdle(pid, Number(values.settle));
-  return { ...idle, 'MiB without steering': Math.round(statusField(`/proc/${pid}`, 'VmRSS') / 1024) };
+  const ownMiB = Math.round(statusField(`/proc/${pid}`, 'VmRSS') / 1024);
+  const { role } = (await (await fetch(`${api}/v1/status`)).json()) as { role: string };
+  return [`n${index + 1}, ${role}`, { ...idle, 'MiB without steering': ownMiB }];
 }
 
-async function reportNode(testbed: Testbed): Promise<void> {
+async function reportNode(): Promise<void> {
   await testbed.startOrigin();
   // The first start of a clone fills the compile cache, which takes more memory than any later start.
   await testbed.during(NODE, '0', () => Promise.resolve());
@@ -91,29 +102,36 @@ async function reportNode(testbed: Testbed): Promise<void> {
   });
 }
 
-/** Starts the demo twice, because the first start may fill the compile cache. */
-async function reportDemo(testbed: Testbed, launcher: string, data: string): Promise<void> {
-  const command = `${launcher} demo --data ${data} --port-shift ${DEMO_PORT_SHIFT}`;
-  const demo: Contestant = { name: 'the demo', port: webPort(1), command };
-  const cpus = `0-${availableParallelism() - 1}`;
-  const untilReady = () => waitFor('three ready nodes', allReady, { timeoutMs: 60_000 });
-  await testbed.during(demo, cpus, untilReady);
-  await testbed.during(demo, cpus, async () => {
-    await untilReady();
-    const rows = await Promise.all(NUMBERS.map((number) => measureDemoNode(pidOf({ data }, number))));
-    const leader = await leaderNumber();
-    const names = NUMBERS.map((number) => `n${number}, ${number === leader ? 'leader' : 'follower'}`);
-    console.log(`${launcher} demo`);
-    console.table(Object.fromEntries(names.map((name, index) => [name, rows[index]])));
+/** Runs `work` while a demo is ready. The index selects its ports. */
+function duringDemo<T>(launcher: string, index: number, work: (nodes: readonly DemoNode[]) => Promise<T>): Promise<T> {
+  const shift = DEMO_PORT_SHIFT + index * DEMO_PORT_STEP;
+  const data = mkdtempSync(join(testbed.folder, 'demo-'));
+  const command = `${launcher} demo --data ${data} --port-shift ${shift}`;
+  const api = (number: number): string => `http://127.0.0.1:${7400 + shift + number}`;
+  const isReady = async (): Promise<boolean> =>
+    (await Promise.all(NUMBERS.map((number) => fetch(`${api(number)}/ready`)))).every(({ ok }) => ok);
+  return testbed.during({ name: 'the demo', port: 8081 + shift, command }, ALL_CPUS, async () => {
+    await waitFor('three ready nodes', isReady, { timeoutMs: 60_000 });
+    return work(NUMBERS.map((number) => ({ pid: pidOf({ data }, number), api: api(number) })));
   });
 }
 
-const testbed = new Testbed();
+/** The demos run at the same time, because the machine's speed drifts by more than they differ. */
+async function reportDemos(launchers: readonly string[]): Promise<void> {
+  const duringAll = <T>(work: (nodes: readonly DemoNode[]) => Promise<T>): Promise<T[]> =>
+    Promise.all(launchers.map((launcher, index) => duringDemo(launcher, index, work)));
+  // Fills the compile caches.
+  await duringAll(() => Promise.resolve());
+  const tables = await duringAll((nodes) => Promise.all(nodes.map(measureDemoNode)));
+  for (const [index, rows] of tables.entries()) {
+    console.log(`${launchers[index]} demo`);
+    console.table(Object.fromEntries(rows));
+  }
+}
+
 try {
-  if (values.only !== 'demo') await reportNode(testbed);
-  if (values.only !== 'node')
-    for (const [index, launcher] of values.launcher.entries())
-      await reportDemo(testbed, launcher, join(testbed.folder, `demo-${index}`));
+  if (values.only !== 'demo') await reportNode();
+  if (values.only !== 'node') await reportDemos(values.launcher);
 } finally {
   await testbed.close();
 }
