@@ -12,6 +12,7 @@ import type { LeaseRow } from './state/tables.ts';
 export class LeaseExpiryTimer {
   readonly #host: ClusterHost;
   readonly #log: Logger;
+  readonly #unsubscribe: () => void;
   readonly #stopPolling: () => void;
   #timer: NodeJS.Timeout | undefined;
   /** Whether a check is running, or is scheduled for a lease that ends before the next poll. */
@@ -22,6 +23,8 @@ export class LeaseExpiryTimer {
   constructor(host: ClusterHost, log: Logger) {
     this.#host = host;
     this.#log = log;
+    // The leader's tick is committed just after a poll, so the next poll would see its time a whole interval late.
+    this.#unsubscribe = host.raft.on('applied', () => this.#noteLogTime());
     this.#stopPolling = alignedInterval(LEASE_CHECK_MAX_MS, () => {
       if (!this.#isChecking) void this.#check();
     });
@@ -29,6 +32,7 @@ export class LeaseExpiryTimer {
 
   close(): void {
     this.#isClosed = true;
+    this.#unsubscribe();
     this.#stopPolling();
     clearTimeout(this.#timer);
   }
@@ -49,13 +53,16 @@ export class LeaseExpiryTimer {
     this.#timer = setTimeout(() => void this.#check(), Math.max(dueMs, LEASE_CHECK_MIN_MS));
   }
 
+  #noteLogTime(): void {
+    const { logTimeMs } = this.#host.state.meta;
+    if (logTimeMs !== this.#lastSeen.logTimeMs) this.#lastSeen = { logTimeMs, atMs: performance.now() };
+  }
+
   /** Returns the time until the next lease ends, based on this node's estimate of the current log time. */
   #dueMs(endMs: (row: LeaseRow) => number): number {
     const { state } = this.#host;
-    const nowMs = performance.now();
-    if (state.meta.logTimeMs !== this.#lastSeen.logTimeMs)
-      this.#lastSeen = { logTimeMs: state.meta.logTimeMs, atMs: nowMs };
-    const logNowMs = this.#lastSeen.logTimeMs + nowMs - this.#lastSeen.atMs;
+    this.#noteLogTime();
+    const logNowMs = this.#lastSeen.logTimeMs + performance.now() - this.#lastSeen.atMs;
     let dueMs = LEASE_CHECK_MAX_MS;
     for (const [, row] of state.leases.entries()) dueMs = Math.min(dueMs, endMs(row) - logNowMs);
     return dueMs;
