@@ -3,7 +3,7 @@
  * delay.
  */
 import { errorText } from '@flotilla/shared';
-import type { Logger } from '@flotilla/shared/runtime';
+import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { LEASE_CHECK_MAX_MS, LEASE_CHECK_MIN_MS } from '../../limits.ts';
 import { leaseEndMs, leaseFreeMs } from './state/leases.ts';
@@ -12,18 +12,28 @@ import type { LeaseRow } from './state/tables.ts';
 export class LeaseExpiryTimer {
   readonly #host: ClusterHost;
   readonly #log: Logger;
-  #timer: NodeJS.Timeout;
+  readonly #unsubscribe: () => void;
+  readonly #stopPolling: () => void;
+  #timer: NodeJS.Timeout | undefined;
+  /** Whether a check is running, or is scheduled for a lease that ends before the next poll. */
+  #isChecking = false;
   #lastSeen = { logTimeMs: 0, atMs: 0 };
   #isClosed = false;
 
   constructor(host: ClusterHost, log: Logger) {
     this.#host = host;
     this.#log = log;
-    this.#timer = setTimeout(() => void this.#check(), LEASE_CHECK_MAX_MS);
+    // The leader's tick is committed just after a poll, so the next poll would see its time a whole interval late.
+    this.#unsubscribe = host.raft.on('applied', () => this.#noteLogTime());
+    this.#stopPolling = alignedInterval(LEASE_CHECK_MAX_MS, () => {
+      if (!this.#isChecking) void this.#check();
+    });
   }
 
   close(): void {
     this.#isClosed = true;
+    this.#unsubscribe();
+    this.#stopPolling();
     clearTimeout(this.#timer);
   }
 
@@ -31,6 +41,8 @@ export class LeaseExpiryTimer {
     // A lease may still need votes after it expires in log time. They are due at about the same moment, so poll from
     // then on.
     const dueMs = this.#dueMs(leaseFreeMs);
+    this.#isChecking = dueMs < LEASE_CHECK_MAX_MS;
+    if (!this.#isChecking) return;
     const isExpired = dueMs <= 0 && this.#dueMs((row) => leaseEndMs(this.#host.state, row)) <= 0;
     if (isExpired && this.#host.status().role === 'leader') {
       await this.#host.proposeOwn({ type: 'tick' }).catch((error: unknown) => {
@@ -38,19 +50,19 @@ export class LeaseExpiryTimer {
       });
     }
     if (this.#isClosed) return;
-    this.#timer = setTimeout(
-      () => void this.#check(),
-      Math.min(Math.max(dueMs, LEASE_CHECK_MIN_MS), LEASE_CHECK_MAX_MS),
-    );
+    this.#timer = setTimeout(() => void this.#check(), Math.max(dueMs, LEASE_CHECK_MIN_MS));
+  }
+
+  #noteLogTime(): void {
+    const { logTimeMs } = this.#host.state.meta;
+    if (logTimeMs !== this.#lastSeen.logTimeMs) this.#lastSeen = { logTimeMs, atMs: performance.now() };
   }
 
   /** Returns the time until the next lease ends, based on this node's estimate of the current log time. */
   #dueMs(endMs: (row: LeaseRow) => number): number {
     const { state } = this.#host;
-    const nowMs = performance.now();
-    if (state.meta.logTimeMs !== this.#lastSeen.logTimeMs)
-      this.#lastSeen = { logTimeMs: state.meta.logTimeMs, atMs: nowMs };
-    const logNowMs = this.#lastSeen.logTimeMs + nowMs - this.#lastSeen.atMs;
+    this.#noteLogTime();
+    const logNowMs = this.#lastSeen.logTimeMs + performance.now() - this.#lastSeen.atMs;
     let dueMs = LEASE_CHECK_MAX_MS;
     for (const [, row] of state.leases.entries()) dueMs = Math.min(dueMs, endMs(row) - logNowMs);
     return dueMs;
