@@ -1,10 +1,12 @@
-# One image for nodes and sample backends. It contains the whole workspace, because Node strips types only outside
-# node_modules.
+# One image for nodes and sample backends. It runs the same build as the npm package.
 
-FROM node:26-bookworm-slim AS dependencies
+FROM node:26-bookworm-slim AS pnpm
 WORKDIR /opt/flotilla
-# Copy the manifests first, so that the dependency layer is rebuilt only when they change.
 COPY package.json pnpm-lock.yaml pnpm-workspace.yaml ./
+RUN npm install --global --no-audit --no-fund "$(node -p 'require("./package.json").packageManager')"
+
+FROM pnpm AS build
+# Copy the manifests first, so that the dependency layer is rebuilt only when they change.
 COPY packages/cli/package.json packages/cli/
 COPY packages/controlplane/package.json packages/controlplane/
 COPY packages/dashboard/package.json packages/dashboard/
@@ -20,26 +22,19 @@ COPY packages/steering/package.json packages/steering/
 COPY packages/store/package.json packages/store/
 COPY test/package.json test/
 COPY bench/package.json bench/
-RUN npm install --global --no-audit --no-fund "$(node -p 'require("./package.json").packageManager')" \
- && pnpm install --prod --frozen-lockfile --reporter=append-only --store-dir /tmp/store \
-    --filter '@flotilla/cli...' --filter '!@flotilla/dashboard'
-
-# The image gets only the built dashboard, without the bundler and the libraries.
-FROM dependencies AS dashboard
-RUN pnpm install --prod --frozen-lockfile --reporter=append-only --store-dir /tmp/store --filter @flotilla/dashboard
-COPY tsconfig.json ./
-COPY packages/shared/src/traversal.ts packages/shared/src/is-object.ts packages/shared/src/
-COPY packages/dashboard packages/dashboard
-RUN node packages/dashboard/src/build.ts /tmp/dashboard
-
-FROM dependencies AS workspace
+RUN pnpm install --prod --frozen-lockfile --ignore-scripts --reporter=append-only --filter '@flotilla/cli...'
+# The build context has just enough of .git to find the commit that nodes report.
 COPY . ./
-COPY --from=dashboard /tmp/dashboard packages/dashboard/dist
-# Record the commit that nodes report. The build context has just enough of .git for that, and the image has none of it.
-RUN node -e "import('./packages/node/src/commit.ts').then(({ commitOf }) => fs.writeFileSync('COMMIT', commitOf('.') ?? ''))" \
- && rm -rf .git
-# COPY keeps the modes of the sources, and a strict umask would hide them from the user that runs the node.
-RUN find . -name node_modules -prune -o -exec chmod go+rX {} +
+# Released Compose files name the entry point as main.ts. COPY keeps the modes of the sources, and a strict umask would
+# hide them from the user that runs the node.
+RUN node scripts/build.mjs \
+ && cp -r --parents LICENSE deploy/compose deploy/flotilla dist \
+ && ln -s main.js dist/packages/cli/src/main.ts \
+ && chmod -R go+rX dist
+
+# The libraries that are not bundled.
+FROM pnpm AS libraries
+RUN pnpm install --prod --frozen-lockfile --ignore-scripts --reporter=append-only --config.node-linker=hoisted
 
 FROM node:26-bookworm-slim
 # Without nft, open connections break when a virtual address moves.
@@ -51,17 +46,18 @@ ENV NODE_ENV=production \
     UV_THREADPOOL_SIZE=16 \
     NODE_COMPILE_CACHE=/var/cache/flotilla \
     FLOTILLA_DATA_DIR=/var/lib/flotilla
-COPY --from=workspace /opt/flotilla /opt/flotilla
-# Fill the compile cache. Otherwise every start, and every health check, would strip the types of the sources again. The
-# cache is specific to the user and to V8's flags. The worker threads load their code with one more flag, which
-# packages/node/src/threads/startup-memory.ts sets. The Helm chart runs the image as root, so both users get a cache.
+COPY --from=libraries /opt/flotilla/node_modules /opt/flotilla/node_modules
+COPY --from=build /opt/flotilla/dist /opt/flotilla
+# Fill the compile cache, which is specific to the user and to V8's flags. The worker threads load their code with one
+# more flag, which packages/node/src/threads/startup-memory.ts sets. Here they fail after loading, because they have no
+# settings. The Helm chart runs the image as root, so both users get a cache.
 RUN install -m 755 /opt/flotilla/deploy/flotilla /usr/local/bin/ \
  && install -d -o node -g node /var/lib/flotilla \
  && install -d -m 1777 /var/cache/flotilla \
  && cd /opt/flotilla/packages \
  && flags='--single-threaded-gc --no-allocation-site-pretenuring --compaction-max-evacuated-bytes-mb=1' \
- && node $flags cli/src/main.ts --help >/dev/null \
- && load="for (const name of ['node', 'controlplane', 'dataplane']) import('./' + name + '/src/index.ts')" \
+ && node $flags cli/src/main.js --help >/dev/null \
+ && load="Promise.allSettled(['control', 'proxy'].map((name) => import('./node/src/threads/' + name + '-thread.js')))" \
  && node $flags -e "v8.setFlagsFromString('--semi-space-growth-factor=1'); new worker_threads.Worker(process.argv[1], { eval: true })" "$load" \
  && for cache in /var/cache/flotilla/*-0; do cp -r "$cache" "${cache%0}$(id -u node)" && chown -R node: "${cache%0}$(id -u node)"; done
 USER node
@@ -74,5 +70,5 @@ HEALTHCHECK --interval=10s --timeout=3s --start-period=30s --retries=3 \
 # The process is PID 1 and handles its signals itself.
 # The launcher script explains the flags.
 ENTRYPOINT ["node", "--single-threaded-gc", "--no-allocation-site-pretenuring", "--compaction-max-evacuated-bytes-mb=1", \
-  "/opt/flotilla/packages/cli/src/main.ts"]
+  "/opt/flotilla/packages/cli/src/main.js"]
 CMD ["node"]

@@ -206,24 +206,12 @@ importers:
       '@peculiar/x509':
         specifier: 2.2.0
         version: 2.2.0
-      ajv:
-        specifier: 8.20.0
-        version: 8.20.0
       apache-md5:
         specifier: 1.1.8
         version: 1.1.8
       bcryptjs:
         specifier: 3.0.3
         version: 3.0.3
-      cli-table3:
-        specifier: 0.6.5
-        version: 0.6.5
-      commander:
-        specifier: 15.1.0
-        version: 15.1.0
-      fastify:
-        specifier: 5.12.8
-        version: 5.12.8
       jose:
         specifier: 6.3.1
         version: 6.3.1
@@ -233,30 +221,15 @@ importers:
       level:
         specifier: 10.0.0
         version: 10.0.0
-      mime:
-        specifier: 4.1.0
-        version: 4.1.0
-      msgpackr:
-        specifier: 2.1.4
-        version: 2.1.4
       openid-client:
         specifier: 6.9.1
         version: 6.9.1
-      pino:
-        specifier: 10.4.0
-        version: 10.4.0
-      prom-client:
-        specifier: 15.1.3
-        version: 15.1.3
       re2js:
         specifier: 2.10.0
         version: 2.10.0
       reflect-metadata:
         specifier: 0.2.2
         version: 0.2.2
-      typebox:
-        specifier: 1.4.3
-        version: 1.4.3
       yaml:
         specifier: 2.9.1
         version: 2.9.1

@@ -73,10 +73,11 @@ publicHoistPattern:
   - knip
   - oxlint
   - oxlint-tsgolint
+  - rolldown
   - typescript
   - vitest
 
-# Leads into the npm package, which a clone need not have: see scripts/package.mjs.
+# Leads into the npm package, which a clone need not have: see scripts/build.mjs.
 ignoredOptionalDependencies:
   - '@flotilla/plugin'
   - '@flotilla/raft'

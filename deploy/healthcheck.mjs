@@ -8,9 +8,6 @@ import { readFileSync } from 'node:fs';
 import { request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 
-/** Imported lazily, because sample backends are checked by URL and need no settings. */
-const SETTINGS = '../packages/node/src/settings';
-
 const [target = '/live'] = process.argv.slice(2);
 const url = target.startsWith('/') ? new URL(target, await ownApi()) : new URL(target);
 const request = url.protocol === 'https:' ? requestHttps : requestHttp;
@@ -26,10 +23,11 @@ request(url, { rejectUnauthorized: false }, ({ statusCode = 0 }) => {
 
 /** Returns the base URL of the node's API, from its settings file, environment and flags. */
 async function ownApi() {
+  // Imported lazily, because sample backends are checked by URL and need no settings.
   const { formatHostPort } = await import('../packages/shared/src/net/host-port.ts');
   const { isWildcard } = await import('../packages/shared/src/net/bind-address.ts');
-  const { parseEndpoint } = await import(`${SETTINGS}/addresses.ts`);
-  const { collectSettings } = await import(`${SETTINGS}/sources.ts`);
+  const { parseEndpoint } = await import('../packages/node/src/settings/addresses.ts');
+  const { collectSettings } = await import('../packages/node/src/settings/sources.ts');
   const { config: file, ...flags } = flagsOfNode();
   const { apiListen, apiTlsCert } = collectSettings({ file, environment: process.env, flags }, []);
   const { host, port } = parseEndpoint(apiListen?.text ?? '') ?? { host: '127.0.0.1', port: 7400 };

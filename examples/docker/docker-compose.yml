@@ -53,7 +53,7 @@ services:
   # Replace this with your application. The sample backend echoes each request, and names its container.
   app:
     build: ../..
-    entrypoint: [sh, -c, 'exec node /opt/flotilla/packages/cli/src/main.ts backend --id $$HOSTNAME --listen 0.0.0.0:9100']
+    entrypoint: [sh, -c, 'exec flotilla backend --id $$HOSTNAME --listen 0.0.0.0:9100']
     labels:
       flotilla.enable: 'true'
       flotilla.pool: app

@@ -4,7 +4,16 @@
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { runReadmeExample } from '@flotilla/raft/testing';
@@ -17,6 +26,14 @@ import { REPOSITORY } from '../harness/process.ts';
 
 const COMMAND_LIMIT_MS = 300_000;
 const OLDEST_NODE = '24.21.0';
+const RELEASED_ENTRIES = [
+  'controlplane/src/api/yaml-thread.js',
+  'controlplane/src/features/steering/keep-alive/thread.js',
+  'dataplane/src/filters/basic-auth/hash-thread.js',
+  'node/src/threads/control-thread.js',
+  'node/src/threads/proxy-thread.js',
+  'steering/src/process.js',
+];
 
 /** The environment of a user without a clone. It keeps the machine's extra CAs, which a registry mirror may need. */
 const env = {
@@ -51,6 +68,7 @@ function hasRegistry(): boolean {
 describe.skipIf(!hasRegistry())('an installation by npm', () => {
   const directory = mkdtempSync(join(tmpdir(), 'flotilla-npm-'));
   const folder = join(directory, 'folder');
+  const dist = join(folder, 'node_modules/flotilla/dist');
 
   beforeAll(() => {
     const clone = join(directory, 'clone');
@@ -64,11 +82,30 @@ describe.skipIf(!hasRegistry())('an installation by npm', () => {
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
   it('installs compiled code and the types for plug-ins, without sources, tests or the simulator', () => {
-    const files = readdirSync(join(folder, 'node_modules/flotilla/dist'), { recursive: true, encoding: 'utf8' });
+    const files = readdirSync(dist, { recursive: true, encoding: 'utf8' });
     expect(files).toContain('packages/cli/src/main.js');
     expect(files.filter((file) => /\.ts$|\.test\.|testing|simulator/.test(file))).toEqual([
       'packages/plugin/index.d.ts',
     ]);
+  });
+
+  it('keeps the paths at which running nodes of earlier releases start threads and processes', () => {
+    const missing = RELEASED_ENTRIES.filter((path) => !existsSync(join(dist, 'packages', path)));
+    expect(missing).toEqual([]);
+  });
+
+  it('ships the licenses of bundled libraries, and does not install those libraries', () => {
+    const fastify = readdirSync(join(dist, 'bundled')).find((name) => name.startsWith('fastify@')) ?? '';
+    expect(readdirSync(join(dist, 'bundled', fastify)).toSorted()).toEqual(['LICENSE', 'package.json']);
+    expect(existsSync(join(folder, 'node_modules/fastify'))).toBe(false);
+  });
+
+  it('maps stack traces to the sources on request', () => {
+    const entry = join(dist, 'packages/node/src/threads/proxy-thread.js');
+    const { stderr } = spawnSync(process.execPath, ['--enable-source-maps', entry], { env, encoding: 'utf8' });
+    const [, file = '', line] = /at .*\/flotilla\/(packages\/\S+\.ts):(\d+)/.exec(stderr) ?? [];
+    expect(file, stderr).toBe('packages/node/src/threads/proxy-thread.ts');
+    expect(readFileSync(join(directory, 'clone', file), 'utf8').split('\n')[Number(line) - 1]).toContain('throw');
   });
 
   it('runs the demo, which prints a status command that works in the installation folder', async () => {
@@ -88,7 +125,10 @@ describe.skipIf(!hasRegistry())('an installation by npm', () => {
       const command = /^ {2}npx (flotilla status --server \S+)/m.exec(output)?.[1];
       expect(command, output).toBeDefined();
       expect(run(folder, 'npx', ...(command ?? '').split(' '))).toMatch(/n1[\s\S]+n2[\s\S]+n3/);
-      await expectDashboardServed(apiOf(/Dashboard: (\S+)\//.exec(output)?.[1] ?? ''));
+      const server = /Dashboard: (\S+)\//.exec(output)?.[1] ?? '';
+      await expectDashboardServed(apiOf(server));
+      // This page combines a lazily imported module, bundled libraries and the files of an installed one.
+      expect((await fetch(`${server}/docs/static/swagger-ui.css`)).status).toBe(200);
     } finally {
       // Signal the whole process group, as Ctrl-C does.
       process.kill(-(demo.pid ?? 0), 'SIGINT');

@@ -128,7 +128,7 @@ describe.skipIf(!hasTools)('a release', () => {
     await run('dpkg-deb', ['--extract', files.debian, cwd]);
     const lockfile = parse(readFileSync(join(REPOSITORY, 'pnpm-lock.yaml'), 'utf8'));
     const installed = readdirSync(cwd, { recursive: true, encoding: 'utf8' })
-      .filter((path) => /node_modules\/(?!@?flotilla\/)(@[^/]+\/)?[^/]+\/package\.json$/.test(path))
+      .filter((path) => /(node_modules|dist\/bundled)\/(?!@?flotilla\/)(@[^/]+\/)?[^/]+\/package\.json$/.test(path))
       .map((path) => JSON.parse(readFileSync(join(cwd, path), 'utf8')))
       .map(({ name, version }) => `${name}@${version}`);
     expect(installed.length).toBeGreaterThan(100);
@@ -150,6 +150,8 @@ describe.skipIf(!hasTools)('a release', () => {
       'org.opencontainers.image.revision': COMMIT,
     });
     expect(await docker('run', '--rm', '--network=none', IMAGE, '--version')).toBe(VERSION_WITH_COMMIT);
+    const released = ['--entrypoint=node', IMAGE, '/opt/flotilla/packages/cli/src/main.ts', '--version'];
+    expect(await docker('run', '--rm', '--network=none', ...released)).toBe(VERSION_WITH_COMMIT);
     const find = ['/opt/flotilla', '-name', 'node_modules', '-prune', '-o', '-printf', '%P\\n'];
     const paths = (await docker('run', '--rm', '--network=none', '--entrypoint=find', IMAGE, ...find)).split('\n');
     expect(paths).toContain('LICENSE');

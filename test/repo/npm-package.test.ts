@@ -1,6 +1,6 @@
 /**
  * The root package.json defines the npm package, so it cannot use workspaces, the pnpm catalog or development tools. It
- * repeats the dependencies of the workspace packages, and these tests keep the two in sync.
+ * repeats those dependencies of the workspace packages that are not bundled, and these tests keep the two in sync.
  */
 import { isBuiltin } from 'node:module';
 import { describe, expect, test } from 'vitest';
@@ -12,14 +12,16 @@ const { catalog } = parse(read('pnpm-workspace.yaml')) as { catalog: Record<stri
 const root = JSON.parse(read('package.json')) as Manifest;
 /** The simulator is not part of the npm package, and the libraries of the dashboard are bundled into its files. */
 const NOT_PACKED = new Set(['simulator', 'dashboard']);
+/** Libraries that scripts/build.mjs bundles. They have no native code and read no files of their own. */
+const BUNDLED = new Set('ajv cli-table3 commander fastify mime msgpackr pino prom-client typebox'.split(' '));
 const WEB = 'packages/dashboard/src/web/';
 
 describe('package.json', () => {
-  test('lists the dependencies of all published packages at their catalog versions', () => {
+  test('lists the libraries that are not bundled at their catalog versions', () => {
     const names = packages()
       .filter(({ name }) => !NOT_PACKED.has(name))
       .flatMap(({ manifest }) => Object.entries(manifest.dependencies ?? {}))
-      .filter(([, version]) => version === 'catalog:')
+      .filter(([name, version]) => version === 'catalog:' && !BUNDLED.has(name))
       .map(([name]) => name);
     const wanted = Object.fromEntries([...new Set(names)].toSorted().map((name) => [name, catalog[name]]));
     expect(root.dependencies, 'write these versions into "dependencies" of package.json').toEqual(wanted);
@@ -66,14 +68,15 @@ test('the dashboard imports only types and the schema traversal from other packa
       !isTest(path) &&
       /^import (?!type\b)[^;]*'@flotilla\/(?!shared\/traversal')/m.test(read(path)),
   );
-  expect(report(problems, 'use `import type`: the image and the npm package build the dashboard without them')).toBe(
-    '',
-  );
+  expect(report(problems, 'use `import type`: scripts/dashboard.mjs does not notice their changes')).toBe('');
 });
 
 test('sources name their threads and files in the form that the package build follows', () => {
   const problems = sourceFiles().filter(
-    (path) => !isTest(path) && /import\.meta\.(url\.(replace|slice)|filename)/.test(read(path)),
+    (path) =>
+      !isTest(path) &&
+      !NOT_PACKED.has(path.split('/')[1] ?? '') &&
+      /import\.meta\.(url\.(replace|slice)|filename|dirname|resolve)/.test(read(path)),
   );
   expect(
     report(problems, "write new URL('NAME.ts', import.meta.url), or the file is missing from the npm package"),

@@ -16,7 +16,7 @@ test('gives no workspace package or chart a version of its own', () => {
   const problems = folders
     .map((folder) => `${folder}/package.json`)
     .filter((path) => 'version' in JSON.parse(read(path)));
-  expect(report(problems, 'remove "version": scripts/package.mjs adds it to the published packages')).toBe('');
+  expect(report(problems, 'remove "version": scripts/build.mjs adds it to the published packages')).toBe('');
   const { version, appVersion } = parse(read('deploy/helm/flotilla/Chart.yaml'));
   expect({ version, appVersion }, 'npm run release sets these').toEqual({ version: '0.0.0', appVersion: undefined });
 });

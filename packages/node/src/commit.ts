@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 
 /**
- * A file in the repository root. It contains a placeholder, which `git archive` (.gitattributes) and the Dockerfile
+ * A file in the repository root. It contains a placeholder, which `git archive` (.gitattributes) and the build
  * replace.
  */
 const COMMIT_FILE = 'COMMIT';

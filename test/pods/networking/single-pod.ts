@@ -16,7 +16,7 @@ https.createServer({ cert, key }, respond).listen(ports.https);
 const udp = dgram.createSocket('udp6').bind(ports.udp);
 udp.on('message', (message, { port, address }) => udp.send(String(message).toUpperCase(), port, address));
 
-const grpc = require('/opt/flotilla/packages/store/node_modules/@grpc/grpc-js');
+const grpc = require('/opt/flotilla/node_modules/@grpc/grpc-js');
 const server = new grpc.Server();
 const register = (name, type, handler) => server.register('/pods.Echo/' + name, handler, Buffer.from, String, type);
 register('Unary', 'unary', ({ request }, reply) =>

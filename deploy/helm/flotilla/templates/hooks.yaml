@@ -85,7 +85,7 @@ spec:
             - --single-threaded-gc
             - --no-allocation-site-pretenuring
             - --compaction-max-evacuated-bytes-mb=1
-            - /opt/flotilla/packages/cli/src/helm/main.ts
+            - /opt/flotilla/packages/cli/src/helm/main.js
           args: [{{ $hook }}, {{ toJson $release | quote }}]
           env:
             - name: FLOTILLA_API_TOKENS

@@ -1,11 +1,13 @@
 /** Finds the node that is the main process of this container, for `docker exec` and `kubectl exec`. */
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { collectSettings, flagName, SETTING_KEYS } from '@flotilla/node';
 import { formatHostPort, parseHostPort } from '@flotilla/shared';
 import { adminTokensInLines, adminTokensInList, LOOPBACK_FOR_WILDCARD } from './local-node.ts';
 
-const MAIN = join(import.meta.dirname, '../main.ts');
+const MAIN = fileURLToPath(new URL('../main.ts', import.meta.url));
+/** The image also has its entry point under the name of the source file. */
+const MAIN_PATHS = new Set([MAIN, MAIN.replace(/\.js$/, '.ts')]);
 const API_LISTEN_DEFAULT = '127.0.0.1:7400';
 
 export interface ContainerNode {
@@ -23,7 +25,7 @@ export function findContainerNode(
   words = readOrEmpty('/proc/1/cmdline').split('\0'),
   environment = process.env,
 ): ContainerNode | null {
-  if (!words.includes(MAIN) || words[words.indexOf(MAIN) + 1] !== 'node') return null;
+  if (!words.some((word, index) => MAIN_PATHS.has(word) && words[index + 1] === 'node')) return null;
   const valueOf = (flag: string): string | undefined => {
     const at = words.findIndex((word) => word === flag || word.startsWith(`${flag}=`));
     return words[at] === flag ? words[at + 1] : words[at]?.slice(flag.length + 1);
