@@ -14,6 +14,8 @@ import { LOADING_MAX_MS } from '../limits.ts';
 /** A shared cell instead of a message, which an older supervisor would not know after an in-place upgrade. */
 const LOADED_CELL = 'flotilla-loaded';
 const DEFAULT_GROWTH_FACTOR = 2;
+/** After loading, a thread still compiles schemas and reads its state, which leaves more free memory behind. */
+const SETTLED_AFTER_MS = 5_000;
 
 let loadingCount = 0;
 
@@ -29,8 +31,10 @@ export function spawnCompactly(spawn: () => Worker, maxMs = LOADING_MAX_MS): Wor
   loadingCount++;
   setGrowthFactor(1);
   void Promise.resolve(Atomics.waitAsync(cell, 0, 0, maxMs).value).then(() => {
-    if (--loadingCount === 0) setGrowthFactor(DEFAULT_GROWTH_FACTOR);
     releaseFreeMemory();
+    if (--loadingCount > 0) return;
+    setGrowthFactor(DEFAULT_GROWTH_FACTOR);
+    setTimeout(releaseFreeMemory, SETTLED_AFTER_MS).unref();
   });
   return spawn().once('exit', () => Atomics.notify(cell, 0));
 }
