@@ -60,6 +60,8 @@ const keepPaths = {
   transform: {
     filter: { id: { exclude: LIBRARY_DIRECTORY }, code: 'import.meta.url' },
     handler(source, id) {
+      // The bundler's own helpers have no source file.
+      if (!id.startsWith(root)) return null;
       const code = source
         .replace(NAMED_FILE, (all, name) => {
           const file = resolve(dirname(id), name);

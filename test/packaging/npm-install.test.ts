@@ -15,7 +15,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, join } from 'node:path';
+import { basename, delimiter, join } from 'node:path';
 import { runReadmeExample } from '@flotilla/raft/testing';
 import { freePorts, NodeLog, waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -87,6 +87,11 @@ describe.skipIf(!hasRegistry())('an installation by npm', () => {
     expect(files.filter((file) => /\.ts$|\.test\.|testing|simulator/.test(file))).toEqual([
       'packages/plugin/index.d.ts',
     ]);
+  });
+
+  it('contains no path of the build machine', () => {
+    const search = ['-rlF', '-e', basename(directory), '-e', 'flotilla-build-', dist];
+    expect(spawnSync('grep', search, { encoding: 'utf8' })).toMatchObject({ status: 1, stdout: '' });
   });
 
   it('keeps the paths at which running nodes of earlier releases start threads and processes', () => {
