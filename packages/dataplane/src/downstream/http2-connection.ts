@@ -25,6 +25,8 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
   #headSinceMs = 0;
   /** Set while new requests are deferred. */
   #deferral: Timer | null = null;
+  /** Handlers of finished requests. Each check of the timeouts drops them, so an idle connection holds none. */
+  readonly #spare: ServerStream[] = [];
 
   constructor(accepted: Accepted) {
     super(accepted);
@@ -77,7 +79,12 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
       return null;
     }
     this.accepted.isUsed = true;
-    return this.#defers() ? new DeferredStream(stream) : new ServerStream(stream, this);
+    if (this.#defers()) return new DeferredStream(stream);
+    return this.#spare.pop()?.reuse(stream) ?? new ServerStream(stream, this);
+  }
+
+  recycle(handler: ServerStream): void {
+    this.#spare.push(handler);
   }
 
   /** Returns true if new requests must wait, and schedules their start. */
@@ -146,6 +153,7 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
   #check(): void {
     const { timers } = this.accepted.context;
     const { nowMs } = timers;
+    this.#spare.length = 0;
     const session = this.#session;
     for (const { user, isClosed } of session.streams.all())
       if (!isClosed && user instanceof ServerStream) user.checkTimeouts(nowMs);

@@ -60,6 +60,14 @@ it('forwards a request body as chunks unless it has a Content-Length', async () 
   expect(length).not.toContain('chunked');
 });
 
+it('applies the body limit to each of several consecutive requests separately', async () => {
+  const { session } = await http2Fixture(undefined, { listener: { maxRequestBodyBytes: 8 } });
+  const statuses: unknown[] = [];
+  for (const body of ['hello', 'hello', 'hello world', 'hello'])
+    statuses.push((await http2Get(session, { ':path': '/', ':method': 'POST' }, body)).headers[':status']);
+  expect(statuses).toEqual([200, 200, 413, 200]);
+});
+
 it('forwards trailers in both directions', async () => {
   const { session, backend } = await http2Fixture(
     () => 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\nX-End: yes\r\n\r\n',

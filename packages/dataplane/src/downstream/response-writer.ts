@@ -7,7 +7,8 @@ import type { MessageWriter } from '../http1/message-writer.ts';
 import { DONE } from '../http1/parse-fields.ts';
 import { parseResponse } from '../http1/parse-response.ts';
 import { hasGrpcTrailers, UNAVAILABLE_TRAILERS } from '../http2/grpc.ts';
-import { responseFields, trailerFields } from '../http2/message-fields.ts';
+import { loadText } from '../http2/head-text.ts';
+import { listFields, responseLines, trailerFields } from '../http2/message-fields.ts';
 import { CODE } from '../http2/protocol.ts';
 import type { Http2Stream } from '../http2/stream.ts';
 import { acceptsKey, acceptValue } from '../http2/websocket-key.ts';
@@ -42,8 +43,8 @@ export class ResponseWriter implements MessageWriter {
   #trailers: string | null = null;
   /** Remaining body bytes, or UNKNOWN if the body runs until the trailers. */
   #remainingBytes = UNKNOWN;
-  /** The fields of the final response, if its length is unknown. */
-  #streamedFields: readonly string[] | null = null;
+  /** The content type of the final response, if its length is unknown. */
+  #streamedType = '';
   #bytes = 0;
 
   constructor(stream: Http2Stream, request: RequestTraits) {
@@ -112,10 +113,9 @@ export class ResponseWriter implements MessageWriter {
 
   /** Ends the message as a failure, after the data that has been flushed. */
   abort(isBackendLost: boolean): void {
-    const fields = this.#streamedFields;
     this.discard();
     this.#state = STATE.ended;
-    if (isBackendLost && fields !== null && hasGrpcTrailers(fields)) {
+    if (isBackendLost && hasGrpcTrailers(this.#streamedType)) {
       this.#stream.end(UNAVAILABLE_TRAILERS);
       this.#stream.pump();
     } else this.#stream.resetAfterData(CODE.internalError);
@@ -139,7 +139,7 @@ export class ResponseWriter implements MessageWriter {
       return;
     }
     const head = takeResponseHead(HEAD_CEILING_BYTES);
-    head.feedText(text);
+    loadText(head, text);
     const isComplete = parseResponse(head) === DONE;
     const rest = isComplete && head.end < text.length ? text.slice(head.end) : '';
     this.#bytes += text.length - rest.length;
@@ -156,7 +156,7 @@ export class ResponseWriter implements MessageWriter {
       return;
     }
     if (status < 200) {
-      this.#stream.headers(responseFields(head, status), false);
+      this.#stream.headers([':status', String(status)], false, responseLines(head));
       return;
     }
     // The client would treat any 2xx as an established tunnel (RFC 8441 §5) and read the body as tunnel data.
@@ -165,9 +165,8 @@ export class ResponseWriter implements MessageWriter {
       return;
     }
     const isBodiless = this.#request.isHead || status === 204 || status === 304 || head.contentLength === 0;
-    const fields = responseFields(head, status);
-    if (head.contentLength < 0) this.#streamedFields = fields;
-    this.#stream.headers(fields, isBodiless);
+    if (head.contentLength < 0) this.#streamedType = head.field('content-type') ?? '';
+    this.#stream.headers([':status', String(status)], isBodiless, responseLines(head));
     this.#state = isBodiless ? STATE.ended : STATE.body;
     this.#remainingBytes = head.contentLength >= 0 ? head.contentLength : UNKNOWN;
   }
@@ -178,7 +177,7 @@ export class ResponseWriter implements MessageWriter {
       this.#rejectResponse();
       return;
     }
-    const fields = responseFields(head, 200);
+    const fields = [':status', '200', ...listFields(responseLines(head))];
     const at = fields.indexOf('sec-websocket-accept');
     if (at > 0) fields.splice(at, 2);
     // RFC 8441 has no keys, but the client of Node.js sends one and fails without the matching value.

@@ -1,6 +1,8 @@
 /**
  * One request from an HTTP/2 client. Converts its headers to an HTTP/1.1 head and feeds the body, under flow control,
  * to the same pipeline that HTTP/1.1 uses. `response-writer.ts` writes the response.
+ *
+ * After a request that ended normally, the object and its pipeline can serve another stream of the same connection.
  */
 import type { ProxiedAddresses } from '../base/connection.ts';
 import { ERROR, type HttpError } from '../http1/errors.ts';
@@ -8,9 +10,10 @@ import { releaseRequestHead, type RequestHead, takeRequestHead } from '../http1/
 import { DONE } from '../http1/parse-fields.ts';
 import { parseRequest } from '../http1/parse-request.ts';
 import { grpcDeadlineMs, isGrpc } from '../http2/grpc.ts';
+import { headText } from '../http2/head-text.ts';
 import { fieldValue } from '../http2/message-fields.ts';
 import { CODE } from '../http2/protocol.ts';
-import { requestText, trailerText } from '../http2/request-fields.ts';
+import { trailerText, writeRequest } from '../http2/request-fields.ts';
 import type { Http2Stream, StreamUser } from '../http2/stream.ts';
 import { newKey } from '../http2/websocket-key.ts';
 import type { ListenerStats } from '../metrics/stats-recorder.ts';
@@ -35,10 +38,12 @@ export interface StreamClient {
   readonly engine: HttpEngine;
   listener(): ListenerTable;
   addresses(): ProxiedAddresses;
+  /** Takes a handler that is ready for `reuse`. */
+  recycle(handler: ServerStream): void;
 }
 
 export class ServerStream implements ClientSide, StreamUser, RequestTraits {
-  readonly out: ResponseWriter;
+  out: ResponseWriter;
   readonly remoteAddress: string;
   readonly scheme: 'http' | 'https';
   readonly certificateField: string;
@@ -49,7 +54,7 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
   tunnelKey = '';
   clientKey = '';
   readonly #client: StreamClient;
-  readonly #stream: Http2Stream;
+  #stream: Http2Stream;
   readonly #pipeline: RequestPipeline;
   #head: RequestHead | null = null;
   /** Bytes of the declared Content-Length that have not arrived yet. */
@@ -61,6 +66,8 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
   #isOverdue = false;
   /** True if the client violated the protocol on this stream. */
   #isMalformed = false;
+  /** False once the stream has been reset, aborted or made a tunnel. */
+  #isReusable = true;
   /** Coarse time at which the client last sent or read data. */
   #sinceMs: number;
   #linger: Linger | null = null;
@@ -75,6 +82,15 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
     this.out = new ResponseWriter(stream, this);
     this.#pipeline = new RequestPipeline(this, client.engine);
     this.#sinceMs = client.engine.context.timers.nowMs;
+  }
+
+  reuse(stream: Http2Stream): this {
+    this.#stream = stream;
+    this.out = new ResponseWriter(stream, this);
+    this.isHead = this.#isPaused = false;
+    this.#bodyBytes = 0;
+    this.#sinceMs = this.#client.engine.context.timers.nowMs;
+    return this;
   }
 
   countStalled(afterMs: number, untilMs: number): void {
@@ -100,15 +116,15 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
   }
 
   #begin(fields: string[], endStream: boolean): void {
-    const text = requestText(fields, endStream, () => (this.tunnelKey = newKey()));
-    if (typeof text !== 'string') {
-      this.#reject(text);
+    const invalid = writeRequest(fields, endStream, () => (this.tunnelKey = newKey()));
+    if (invalid !== null) {
+      this.#reject(invalid);
       return;
     }
-    const head = takeRequestHead(this.#pipeline.exchange.listener.spec.maxHeaderBytes);
-    head.feedText(text);
+    const head = takeRequestHead(this.listener().spec.maxHeaderBytes);
+    headText.feed(head);
     // Validate the assembled head again with the HTTP/1.1 parser, which must consume exactly this text.
-    if (parseRequest(head) !== DONE || head.end !== text.length) {
+    if (parseRequest(head) !== DONE || head.end !== head.raw.length) {
       const error = head.error ?? ERROR.headTooLarge;
       releaseRequestHead(head);
       this.#reject(error);
@@ -185,6 +201,7 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
   }
 
   reset(): void {
+    this.#isReusable = false;
     this.#pipeline.cancel();
     this.#releaseHead();
   }
@@ -225,10 +242,16 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
   exchangeDone(): void {
     this.#releaseHead();
     this.#sinceMs = this.#client.engine.context.timers.nowMs;
-    if (!this.#isMalformed) this.#stream.linger((bytes) => this.#lingering().discard(bytes));
+    const stream = this.#stream;
+    if (this.#isMalformed || stream.user !== this) return;
+    if (this.#isReusable && stream.isClosed && this.#pipeline.exchange.requestDone && this.tunnelKey === '') {
+      stream.detach();
+      this.#client.recycle(this);
+    } else stream.linger((bytes) => this.#lingering().discard(bytes));
   }
 
   abort(): void {
+    this.#isReusable = false;
     if (!this.#isMalformed) this.out.abort(this.#pipeline.exchange.reason === ERROR.upstreamReset.reason);
     this.exchangeDone();
   }
@@ -236,6 +259,7 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
   startTunnel(): void {
     this.#releaseHead();
     this.#isTunnel = true;
+    this.#isReusable = false;
     this.#stream.deliversAfterReset = true;
     this.resumeReading();
   }

@@ -1,4 +1,5 @@
 /** Buffers outgoing frames and writes them once per event loop turn, so that many streams share one system call. */
+import { NativeWire } from '../wire/native-wire.ts';
 import type { Wire } from '../wire/wire.ts';
 import { FRAME_HEADER_BYTES } from './protocol.ts';
 
@@ -41,7 +42,8 @@ export class FrameOutput {
     this.#used = at + FRAME_HEADER_BYTES + length;
     if (!this.#scheduled) {
       this.#scheduled = true;
-      setImmediate(this.#writeNow);
+      if (this.#socket instanceof NativeWire) this.#socket.loop.defer(this.#writeNow);
+      else setImmediate(this.#writeNow);
     }
     return at + FRAME_HEADER_BYTES;
   }

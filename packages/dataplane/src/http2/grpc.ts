@@ -1,6 +1,5 @@
 /** Detects gRPC messages, parses deadlines and reports the loss of a backend. */
 import type { RequestHead } from '../http1/head.ts';
-import { fieldValue } from './message-fields.ts';
 
 const UNIT_MS: Readonly<Record<string, number>> = {
   H: 3_600_000,
@@ -14,9 +13,9 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 /** Clients reconnect on the status UNAVAILABLE. They report a reset as INTERNAL, which they do not retry. */
 export const UNAVAILABLE_TRAILERS = ['grpc-status', '14', 'grpc-message', 'upstream-reset'];
 
-/** Returns true if a response with these fields has its status in trailers. gRPC-Web has it in the body instead. */
-export function hasGrpcTrailers(fields: readonly string[]): boolean {
-  return /^application\/grpc($|[+;])/.test(fieldValue(fields, 'content-type'));
+/** Returns true if a response of this content type has its status in trailers. gRPC-Web has it in the body instead. */
+export function hasGrpcTrailers(contentType: string): boolean {
+  return /^application\/grpc($|[+;])/.test(contentType);
 }
 
 export function isGrpc(head: RequestHead): boolean {

@@ -1,16 +1,13 @@
 /**
  * The HPACK encoder (RFC 7541). Fields that tend to repeat are added to the dynamic table, fields that change with
- * every message are not, and credentials are marked as never indexed.
+ * every message are not, and credentials are marked as never indexed. Fields are read as bytes, so that those of a parsed
+ * head need no strings.
  */
+import { HEAD_CEILING_BYTES } from '../limits.ts';
+import { copyBytes } from './copy-bytes.ts';
 import { DynamicTable, ENTRY_OVERHEAD_BYTES, STATIC_COUNT, STATIC_NAMES, STATIC_VALUES } from './hpack-table.ts';
 import { HEADER_TABLE_BYTES } from './limits.ts';
-
-const staticNames = new Map<string, number>();
-const staticFields = new Map<string, number>();
-STATIC_NAMES.forEach((name, at) => {
-  if (!staticNames.has(name)) staticNames.set(name, at + 1);
-  if (STATIC_VALUES[at] !== '') staticFields.set(`${name}\0${STATIC_VALUES[at]}`, at + 1);
-});
+import type { HeadLines } from './message-fields.ts';
 
 /** Fields whose values change between messages, so that indexing them would not help. */
 const VOLATILE = new Set([
@@ -30,11 +27,96 @@ const SECRET = new Set(['authorization', 'proxy-authorization', 'set-cookie', 'c
 /** Longer values are not indexed, because they would evict useful entries. */
 const INDEXED_MAX_BYTES = 512;
 
+/** The most entries that a dynamic table can have. */
+const ENTRIES_MAX_COUNT = HEADER_TABLE_BYTES / ENTRY_OVERHEAD_BYTES;
+/** How many entries with the same tag are compared with a field. This bounds the work that similar fields can cause. */
+const COMPARED_MAX_COUNT = 4;
+const LOWER = Uint8Array.from({ length: 256 }, (_, code) => (code >= 0x41 && code <= 0x5a ? code | 0x20 : code));
+
+interface KnownName {
+  readonly name: Uint8Array;
+  /** The first index in the static table, or 0. */
+  readonly index: number;
+  /** The values in the static table, from `index` on. */
+  readonly values: readonly string[];
+  readonly isVolatile: boolean;
+  readonly isSecret: boolean;
+}
+
+function knownName(name: string): KnownName {
+  return {
+    name: Uint8Array.from(name, (character) => character.charCodeAt(0)),
+    index: STATIC_NAMES.indexOf(name) + 1,
+    values: STATIC_VALUES.filter((value, at) => value !== '' && STATIC_NAMES[at] === name),
+    isVolatile: VOLATILE.has(name),
+    isSecret: SECRET.has(name),
+  };
+}
+
+const OTHER_NAME = knownName('');
+const KNOWN_NAMES = [...new Set([...STATIC_NAMES, ...VOLATILE, ...SECRET])].map(knownName);
+const KNOWN_BY_LENGTH = Array.from({ length: 32 }, (_, length) =>
+  KNOWN_NAMES.filter(({ name }) => name.length === length),
+);
+/** Holds a field that was given as strings. No field is larger than the head that it came from. */
+const staging = Buffer.allocUnsafeSlow(HEAD_CEILING_BYTES);
+
+/** The field that is being encoded. Its name may contain upper-case letters. */
+class Field {
+  bytes: Uint8Array = staging;
+  nameStart = 0;
+  nameEnd = 0;
+  valueStart = 0;
+  valueEnd = 0;
+
+  stage(name: string, value: string): void {
+    this.bytes = staging;
+    this.nameStart = 0;
+    this.nameEnd = this.valueStart = name.length;
+    this.valueEnd = name.length + value.length;
+    for (let at = 0; at < name.length; at++) staging[at] = name.charCodeAt(at);
+    for (let at = 0; at < value.length; at++) staging[name.length + at] = value.charCodeAt(at);
+  }
+
+  /** A number that equal fields share, and different ones rarely do. */
+  get tag(): number {
+    const { bytes, nameStart, nameEnd, valueStart, valueEnd } = this;
+    const last = valueEnd > valueStart ? (bytes[valueEnd - 1] as number) : 0;
+    return ((valueEnd - valueStart) << 16) ^ ((nameEnd - nameStart) << 8) ^ last;
+  }
+
+  get knownName(): KnownName {
+    const { bytes, nameStart } = this;
+    const length = this.nameEnd - nameStart;
+    if (length >= KNOWN_BY_LENGTH.length) return OTHER_NAME;
+    for (const known of KNOWN_BY_LENGTH[length] as KnownName[]) {
+      let at = length - 1;
+      while (at >= 0 && LOWER[bytes[nameStart + at] as number] === known.name[at]) at--;
+      if (at < 0) return known;
+    }
+    return OTHER_NAME;
+  }
+
+  equals(start: number, end: number, text: string): boolean {
+    if (end - start !== text.length) return false;
+    const { bytes } = this;
+    for (let at = text.length - 1; at >= 0; at--) if (bytes[start + at] !== text.charCodeAt(at)) return false;
+    return true;
+  }
+
+  text(start: number, end: number): string {
+    const { buffer, byteOffset } = this.bytes;
+    return Buffer.from(buffer, byteOffset + start, end - start).toString('latin1');
+  }
+}
+
+const field = new Field();
+
 export class HpackEncoder {
+  /** Names are stored as they were given, so each spelling has its own entry. */
   readonly #table = new DynamicTable(HEADER_TABLE_BYTES);
-  /** Maps a field to the sequence number of its latest table entry. Its age is `#added` minus that number. */
-  readonly #numbers = new Map<string, number>();
-  #added = 0;
+  /** The tags of the table's entries, from the newest to the oldest. Those of evicted entries may follow. */
+  readonly #tags: number[] = [];
   /** The pending table size update (-1 if none), and the smallest size since the last update was sent (§4.2). */
   #newBytes = -1;
   #smallestBytes = HEADER_TABLE_BYTES;
@@ -52,9 +134,9 @@ export class HpackEncoder {
 
   /**
    * Writes a header block to the start of `target` and returns its length. `target` must have room for all names and
-   * values, plus a few bytes per field.
+   * values, plus a few bytes per field. `lines` follow `fields`.
    */
-  encode(fields: readonly string[], target: Buffer): number {
+  encode(fields: readonly string[], target: Buffer, lines: HeadLines | null = null): number {
     this.#target = target;
     this.#at = 0;
     if (this.#newBytes >= 0) {
@@ -63,51 +145,68 @@ export class HpackEncoder {
       this.#newBytes = -1;
       this.#smallestBytes = HEADER_TABLE_BYTES;
     }
-    for (let at = 0; at < fields.length; at += 2) this.#field(fields[at] as string, fields[at + 1] as string);
+    for (let at = 0; at < fields.length; at += 2) {
+      field.stage(fields[at] as string, fields[at + 1] as string);
+      this.#field();
+    }
+    if (lines !== null) this.#lines(lines);
     return this.#at;
   }
 
-  #field(name: string, value: string): void {
-    const nameIndex = staticNames.get(name) ?? 0;
-    const indexable = !VOLATILE.has(name) && !SECRET.has(name) && value.length <= INDEXED_MAX_BYTES;
-    if (indexable || name === ':path') {
-      const key = `${name}\0${value}`;
-      const index = (nameIndex > 0 ? staticFields.get(key) : undefined) ?? this.#dynamicIndex(key);
-      if (index > 0) {
-        this.#integer(0x80, 0x7f, index);
-        return;
-      }
-      if (indexable && name.length + value.length + ENTRY_OVERHEAD_BYTES <= this.#table.maxBytes) {
-        this.#literal(0x40, 0x3f, nameIndex, name, value);
-        this.#table.add(name, value);
-        this.#numbers.set(key, ++this.#added);
-        this.#pruneNumbers();
-        return;
-      }
+  #lines({ head, dropped }: HeadLines): void {
+    const { base } = head;
+    field.bytes = head.bytes;
+    for (let index = 0; index < head.fieldCount; index++) {
+      if (dropped[head.ids[index] as number] === 1) continue;
+      field.nameStart = base + (head.nameStart[index] as number);
+      field.nameEnd = base + (head.nameEnd[index] as number);
+      field.valueStart = base + (head.valueStart[index] as number);
+      field.valueEnd = base + (head.valueEnd[index] as number);
+      this.#field();
     }
-    this.#literal(SECRET.has(name) ? 0x10 : 0x00, 0x0f, nameIndex, name, value);
   }
 
-  #dynamicIndex(key: string): number {
-    const number = this.#numbers.get(key);
-    if (number === undefined) return 0;
-    const age = this.#added - number;
-    if (age < this.#table.count) return STATIC_COUNT + 1 + age;
-    this.#numbers.delete(key);
-    return 0;
+  #field(): void {
+    const { nameStart, nameEnd, valueStart, valueEnd, tag } = field;
+    const age = this.#find(tag);
+    if (age >= 0) return this.#integer(0x80, 0x7f, STATIC_COUNT + 1 + age);
+    const { index, values, isVolatile, isSecret } = field.knownName;
+    for (let at = 0; at < values.length; at++)
+      if (field.equals(valueStart, valueEnd, values[at] as string)) return this.#integer(0x80, 0x7f, index + at);
+    const valueBytes = valueEnd - valueStart;
+    const fits = nameEnd - nameStart + valueBytes + ENTRY_OVERHEAD_BYTES <= this.#table.maxBytes;
+    if (isVolatile || isSecret || valueBytes > INDEXED_MAX_BYTES || !fits)
+      return this.#literal(isSecret ? 0x10 : 0x00, 0x0f, index);
+    this.#literal(0x40, 0x3f, index);
+    this.#table.add(field.text(nameStart, nameEnd), field.text(valueStart, valueEnd));
+    if (this.#tags.unshift(tag) > ENTRIES_MAX_COUNT) this.#tags.pop();
   }
 
-  /** Removes evicted entries from the map once it is twice as large as the table can be. */
-  #pruneNumbers(): void {
-    if (this.#numbers.size <= 256) return;
-    for (const [key, number] of this.#numbers) if (this.#added - number >= this.#table.count) this.#numbers.delete(key);
+  /** Returns the age of the field's entry in the dynamic table, or -1. */
+  #find(tag: number): number {
+    const table = this.#table;
+    const tags = this.#tags;
+    const { count } = table;
+    for (let age = 0, compared = 0; age < count && compared < COMPARED_MAX_COUNT; age++) {
+      if (tags[age] !== tag) continue;
+      const hasName = field.equals(field.nameStart, field.nameEnd, table.name(age));
+      if (hasName && field.equals(field.valueStart, field.valueEnd, table.value(age))) return age;
+      compared++;
+    }
+    return -1;
   }
 
-  // oxlint-disable-next-line max-params -- hot path: an options object would be allocated for every field
-  #literal(pattern: number, mask: number, nameIndex: number, name: string, value: string): void {
+  #literal(pattern: number, mask: number, nameIndex: number): void {
+    const { bytes, nameStart, nameEnd, valueStart, valueEnd } = field;
+    const target = this.#target;
     this.#integer(pattern, mask, nameIndex);
-    if (nameIndex === 0) this.#string(name);
-    this.#string(value);
+    if (nameIndex === 0) {
+      this.#integer(0x00, 0x7f, nameEnd - nameStart);
+      for (let from = nameStart; from < nameEnd; from++) target[this.#at++] = LOWER[bytes[from] as number] as number;
+    }
+    this.#integer(0x00, 0x7f, valueEnd - valueStart);
+    copyBytes(bytes, target, this.#at, valueStart, valueEnd);
+    this.#at += valueEnd - valueStart;
   }
 
   #integer(pattern: number, mask: number, value: number): void {
@@ -120,10 +219,5 @@ export class HpackEncoder {
     let rest = value - mask;
     for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) target[this.#at++] = (rest & 0x7f) | 0x80;
     target[this.#at++] = rest;
-  }
-
-  #string(text: string): void {
-    this.#integer(0x00, 0x7f, text.length);
-    this.#at += this.#target.write(text, this.#at, 'latin1');
   }
 }

@@ -1,8 +1,12 @@
 /** Tests HPACK with the examples of RFC 7541, malformed blocks and round trips of random fields. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { MessageHead } from '../http1/head.ts';
+import { DONE, parseFields } from '../http1/parse-fields.ts';
+import { loadText } from './head-text.ts';
 import { HpackDecoder } from './hpack-decoder.ts';
 import { HpackEncoder } from './hpack-encoder.ts';
+import { responseLines } from './message-fields.ts';
 
 const BIG = 1_000_000;
 
@@ -56,7 +60,7 @@ it('round-trips fields across many blocks and table size changes', () => {
   });
   const name = fc.oneof(
     fc.constantFrom(':status', 'date', 'set-cookie', 'x-a', 'x-b', ':path', 'authorization'),
-    latin1,
+    latin1.map((text) => text.replaceAll(/[A-Z]/g, 'x')),
   );
   const value = fc.oneof(fc.constantFrom('200', '/', '', 'same'), latin1);
   const block = fc.record({
@@ -77,6 +81,36 @@ it('round-trips fields across many blocks and table size changes', () => {
     }),
     { numRuns: 300 },
   );
+});
+
+function encodeLines(encoder: HpackEncoder, lines: string): string {
+  const head = new MessageHead();
+  loadText(head, `${lines}\r\n`);
+  expect(parseFields(head, false)).toBe(DONE);
+  const target = Buffer.alloc(4_096);
+  return target.toString('hex', 0, encoder.encode([':status', '200'], target, responseLines(head)));
+}
+
+it('encodes the lines of a head in lower case, without hop-by-hop fields, and indexes them', () => {
+  const encoder = new HpackEncoder();
+  const lines = 'Server: a\r\nConnection: close\r\nX-One:  B \r\n';
+  const fields = decodeHex(new HpackDecoder(), encodeLines(encoder, lines));
+  expect(fields).toEqual([':status', '200', 'server', 'a', 'x-one', 'B']);
+  expect(encodeLines(encoder, lines)).toBe('88bfbe');
+});
+
+it('never indexes credentials, in any spelling', () => {
+  const encoder = new HpackEncoder();
+  for (const name of ['Set-Cookie', 'Set-Cookie', 'SET-COOKIE'])
+    expect(encodeLines(encoder, `${name}: a\r\n`)).toBe('881f280161');
+});
+
+it('distinguishes indexed fields that have the same lengths and the same last byte', () => {
+  const encoder = new HpackEncoder();
+  const decoder = new HpackDecoder();
+  const fields = ['x-a', 'x-b'].flatMap((name) => ['1z', '2z', 'Az', 'az'].map((value) => [name, value]));
+  for (const field of [...fields, ...fields.toReversed()])
+    expect(decodeHex(decoder, encodeLines(encoder, `${field.join(': ')}\r\n`))?.slice(2)).toEqual(field);
 });
 
 it('never throws on random input', () => {

@@ -168,7 +168,7 @@ export class Inbound implements FrameSink {
     }
     if (to < from) return CODE.protocolError;
     const endStream = (flags & FLAG.endStream) !== 0;
-    if ((flags & FLAG.endHeaders) !== 0) return this.#blockDone(streamId, endStream, buffer.subarray(from, to));
+    if ((flags & FLAG.endHeaders) !== 0) return this.#blockDone(streamId, endStream, this.#decode(buffer, from, to));
     this.#block.open(streamId, endStream);
     return this.#blockPart(flags, buffer, from, to);
   }
@@ -178,12 +178,16 @@ export class Inbound implements FrameSink {
     if (!block.add(buffer, start, end, this.#session.maxHeaderBytes)) return CODE.enhanceYourCalm;
     if ((flags & FLAG.endHeaders) === 0) return OK;
     const { streamId, endStream } = block;
-    return this.#blockDone(streamId, endStream, block.close());
+    const whole = block.close();
+    return this.#blockDone(streamId, endStream, this.#decode(whole, 0, whole.length));
   }
 
-  #blockDone(streamId: number, endStream: boolean, block: Buffer): number {
-    // Decode the block even if the stream is rejected, to keep the HPACK table in sync.
-    const fields = this.#decoder.decode(block, 0, block.length, this.#session.maxHeaderBytes);
+  /** A block is decoded even if its stream is rejected, to keep the HPACK table in sync. */
+  #decode(buffer: Buffer, start: number, end: number): string[] | null {
+    return this.#decoder.decode(buffer, start, end, this.#session.maxHeaderBytes);
+  }
+
+  #blockDone(streamId: number, endStream: boolean, fields: string[] | null): number {
     if (fields === null) return CODE.compressionError;
     const { tooLarge } = this.#decoder;
     const session = this.#session;

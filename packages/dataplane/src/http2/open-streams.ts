@@ -29,7 +29,10 @@ export class OpenStreams<T extends Numbered> {
   remove(stream: T): boolean {
     const index = this.#lowerBound(stream.id);
     if (this.#open[index] !== stream) return false;
-    this.#open.splice(index, 1);
+    // `splice` would allocate an array.
+    const open = this.#open;
+    for (let at = index + 1; at < open.length; at++) open[at - 1] = open[at] as T;
+    open.pop();
     return true;
   }
 

@@ -1,9 +1,11 @@
 /** Serializes outgoing HTTP/2 frames in call order, and tracks the connection's send window. */
 import type { Wire } from '../wire/wire.ts';
 import { HEAD_CEILING_BYTES } from '../limits.ts';
+import { copyBytes } from './copy-bytes.ts';
 import { FrameOutput } from './frame-output.ts';
 import { HpackEncoder } from './hpack-encoder.ts';
 import { FRAME_MAX_BYTES, OUTPUT_HIGH_BYTES } from './limits.ts';
+import type { HeadLines } from './message-fields.ts';
 import { FLAG, FRAME, PREFACE, WINDOW_DEFAULT_BYTES } from './protocol.ts';
 import { ownSettings, type Role } from './settings.ts';
 
@@ -70,13 +72,13 @@ export class Outbound {
     this.#output.slab.writeUInt32BE(bytes, at);
   }
 
-  headers(streamId: number, fields: readonly string[], endStream: boolean): void {
-    const length = this.encoder.encode(fields, blockScratch);
+  headers(streamId: number, fields: readonly string[], endStream: boolean, lines: HeadLines | null): void {
+    const length = this.encoder.encode(fields, blockScratch, lines);
     for (let sent = 0; sent === 0 || sent < length; ) {
       const part = Math.min(length - sent, FRAME_MAX_BYTES);
       const flags = (sent === 0 && endStream ? FLAG.endStream : 0) | (sent + part === length ? FLAG.endHeaders : 0);
       const at = this.#output.frame(sent === 0 ? FRAME.headers : FRAME.continuation, flags, streamId, part);
-      blockScratch.copy(this.#output.slab, at, sent, sent + part);
+      copyBytes(blockScratch, this.#output.slab, at, sent, sent + part);
       sent += part;
       if (length === 0) return;
     }
@@ -92,6 +94,6 @@ export class Outbound {
     const length = span.end - span.start;
     this.windowBytes -= length;
     const at = this.#output.frame(FRAME.data, endStream ? FLAG.endStream : 0, streamId, length);
-    if (length > 0) span.buffer.copy(this.#output.slab, at, span.start, span.end);
+    copyBytes(span.buffer, this.#output.slab, at, span.start, span.end);
   }
 }

@@ -8,9 +8,8 @@
 import { BYTE_CLASS, TARGET, TOKEN, VALUE } from '../http1/bytes.ts';
 import { ERROR, type HttpError } from '../http1/errors.ts';
 import { H2_ERROR } from './errors.ts';
-
-/** Connection-specific fields, which HTTP/2 forbids (RFC 9113 §8.2.2). `te` is checked separately. */
-const CONNECTION_SPECIFIC = new Set(['connection', 'keep-alive', 'proxy-connection', 'transfer-encoding', 'upgrade']);
+import { headText, LOWER_TOKEN } from './head-text.ts';
+import { fieldValue } from './message-fields.ts';
 
 interface Pseudo {
   method: string;
@@ -20,25 +19,29 @@ interface Pseudo {
   protocol: string;
 }
 
-/** `tunnelKey` generates the Sec-WebSocket-Key that an extended CONNECT request (RFC 8441) lacks. */
-export function requestText(
-  fields: readonly string[],
-  endStream: boolean,
-  tunnelKey: () => string,
-): string | HttpError {
+/** Writes the head to `headText`. `tunnelKey` generates the Sec-WebSocket-Key that an extended CONNECT (RFC 8441) lacks. */
+export function writeRequest(fields: readonly string[], endStream: boolean, tunnelKey: () => string): HttpError | null {
   const pseudo: Pseudo = { method: '', scheme: '', authority: null, path: '', protocol: '' };
   let at = 0;
   for (; at < fields.length && (fields[at] as string).startsWith(':'); at += 2)
     if (!takePseudo(pseudo, fields[at] as string, fields[at + 1] as string)) return H2_ERROR.pseudoField;
-  const error = checkPseudo(pseudo);
+  const error = checkPseudo(pseudo) ?? writeLines(fields, at, pseudo);
   if (error !== null) return error;
-  const lines = regularLines(fields, at, pseudo);
-  if (typeof lines !== 'string') return lines;
-  if (pseudo.method === 'CONNECT') return connectText(pseudo, lines, endStream ? '' : tunnelKey());
-  const hasLength = lines.includes('\r\ncontent-length: ');
-  if (endStream && hasLength && !lines.includes('\r\ncontent-length: 0\r\n')) return ERROR.badContentLength;
-  const framing = endStream || hasLength ? '' : 'transfer-encoding: chunked\r\n';
-  return `${pseudo.method} ${pseudo.path} HTTP/1.1${lines}${framing}\r\n`;
+  let hasLength = false;
+  let hasZeroLength = false;
+  for (; at < fields.length; at += 2) {
+    if (fields[at] !== 'content-length') continue;
+    hasLength = true;
+    hasZeroLength ||= fields[at + 1] === '0';
+  }
+  if (pseudo.method === 'CONNECT') {
+    // An extended CONNECT becomes an HTTP/1.1 WebSocket upgrade.
+    if (endStream || hasLength) return H2_ERROR.pseudoField;
+    headText.append(`connection: upgrade\r\nupgrade: websocket\r\nsec-websocket-key: ${tunnelKey()}\r\n`);
+  } else if (endStream && hasLength && !hasZeroLength) return ERROR.badContentLength;
+  else if (!endStream && !hasLength) headText.append('transfer-encoding: chunked\r\n');
+  headText.endLine();
+  return null;
 }
 
 function takePseudo(pseudo: Pseudo, name: string, value: string): boolean {
@@ -85,73 +88,82 @@ function checkPseudo({ method, scheme, path, protocol }: Pseudo): HttpError | nu
   return null;
 }
 
-/** Returns the header lines, starting with the CRLF that ends the request line. */
-function regularLines(fields: readonly string[], from: number, pseudo: Pseudo): string | HttpError {
+/** Writes the request line and the client's header lines. */
+function writeLines(fields: readonly string[], from: number, pseudo: Pseudo): HttpError | null {
   let host = pseudo.authority;
   let cookies = '';
-  let lines = '';
+  headText.clear();
+  headText.append(pseudo.method === 'CONNECT' ? 'GET' : pseudo.method);
+  headText.append(' ');
+  headText.append(pseudo.path);
+  headText.append(' HTTP/1.1\r\nHost: ');
+  // The loop validates a Host field.
+  headText.append(host ?? fieldValue(fields, 'host'));
+  headText.endLine();
   for (let at = from; at < fields.length; at += 2) {
     const name = fields[at] as string;
     const value = fields[at + 1] as string;
-    const error = checkField(name, value);
-    if (error !== null) return error;
-    if (name === 'host') {
+    // An extended CONNECT has no use for a key (RFC 8441 §5), but Node.js sends one. The backend gets only ours.
+    if (name !== 'host' && name !== 'cookie' && (pseudo.protocol === '' || name !== 'sec-websocket-key')) {
+      const error = writeField(name, value);
+      if (error !== null) return error;
+    } else if (!isValue(value)) return ERROR.badHeaderValue;
+    else if (name === 'host') {
       if (host !== null && host.toLowerCase() !== value.toLowerCase()) return H2_ERROR.authority;
       host ??= value;
     } else if (name === 'cookie') {
       // RFC 9113 §8.2.3: cookies that were split for compression must be joined for HTTP/1.1.
       cookies += cookies === '' ? value : `; ${value}`;
-    } else if (pseudo.protocol === '' || name !== 'sec-websocket-key') {
-      // An extended CONNECT has no use for a key (RFC 8441 §5), but Node.js sends one. The backend gets only ours.
-      lines += `${name}: ${value}\r\n`;
     }
   }
   if (host === null) return ERROR.badHost;
-  if (cookies !== '') lines += `cookie: ${cookies}\r\n`;
-  return `\r\nHost: ${host}\r\n${lines}`;
-}
-
-/** Converts an extended CONNECT to an HTTP/1.1 WebSocket upgrade. */
-function connectText({ path }: Pseudo, lines: string, key: string): string | HttpError {
-  if (key === '' || lines.includes('\r\ncontent-length: ')) return H2_ERROR.pseudoField;
-  const upgrade = `connection: upgrade\r\nupgrade: websocket\r\nsec-websocket-key: ${key}\r\n`;
-  return `GET ${path} HTTP/1.1${lines}${upgrade}\r\n`;
-}
-
-/** Validates one regular field of a request, a response or trailers. */
-export function checkField(name: string, value: string): HttpError | null {
-  if (!isFieldName(name)) return name.startsWith(':') ? H2_ERROR.pseudoField : ERROR.badHeaderName;
-  if (!isValue(value)) return ERROR.badHeaderValue;
-  if (CONNECTION_SPECIFIC.has(name) || (name === 'te' && value !== 'trailers')) return H2_ERROR.connectionField;
+  if (cookies !== '') headText.append(`cookie: ${cookies}\r\n`);
   return null;
+}
+
+/** Validates a regular field of a request, a response or trailers. After an error, `headText` must not be used. */
+export function writeField(name: string, value: string): HttpError | null {
+  if ((headText.append(name) & LOWER_TOKEN) === 0 || name === '')
+    return name.startsWith(':') ? H2_ERROR.pseudoField : ERROR.badHeaderName;
+  headText.endName();
+  if ((headText.append(value) & VALUE) === 0 || !isTrimmed(value)) return ERROR.badHeaderValue;
+  headText.endLine();
+  return isConnectionSpecific(name, value) ? H2_ERROR.connectionField : null;
+}
+
+/** HTTP/2 forbids these fields (RFC 9113 §8.2.2). Switching on the length avoids hashing or comparing most names. */
+function isConnectionSpecific(name: string, value: string): boolean {
+  switch (name.length) {
+    case 'te'.length:
+      return name === 'te' && value !== 'trailers';
+    case 'upgrade'.length:
+      return name === 'upgrade';
+    case 'connection'.length:
+      return name === 'connection' || name === 'keep-alive';
+    case 'proxy-connection'.length:
+      return name === 'proxy-connection';
+    default:
+      return name === 'transfer-encoding';
+  }
 }
 
 /** Returns the trailers as lines followed by an empty line, or null if they are malformed. */
 export function trailerText(fields: readonly string[]): string | null {
-  let text = '';
-  for (let at = 0; at < fields.length; at += 2) {
-    const name = fields[at] as string;
-    const value = fields[at + 1] as string;
-    if (checkField(name, value) !== null) return null;
-    text += `${name}: ${value}\r\n`;
-  }
-  return text === '' ? '' : `${text}\r\n`;
-}
-
-function isFieldName(name: string): boolean {
-  for (let at = 0; at < name.length; at++) {
-    const code = name.charCodeAt(at);
-    if (code >= 0x41 && code <= 0x5a) return false;
-    if (((BYTE_CLASS[code] as number) & TOKEN) === 0) return false;
-  }
-  return name !== '';
+  if (fields.length === 0) return '';
+  headText.clear();
+  for (let at = 0; at < fields.length; at += 2)
+    if (writeField(fields[at] as string, fields[at + 1] as string) !== null) return null;
+  headText.endLine();
+  return headText.toString();
 }
 
 /** Rejects control characters, and leading or trailing whitespace (RFC 9113 §8.2.1). */
 function isValue(value: string): boolean {
-  if (value === '') return true;
-  if (isBlank(value.charCodeAt(0)) || isBlank(value.charCodeAt(value.length - 1))) return false;
-  return consistsOf(value, VALUE);
+  return isTrimmed(value) && consistsOf(value, VALUE);
+}
+
+function isTrimmed(value: string): boolean {
+  return value === '' || !(isBlank(value.charCodeAt(0)) || isBlank(value.charCodeAt(value.length - 1)));
 }
 
 function consistsOf(text: string, bit: number): boolean {

@@ -11,6 +11,7 @@ import { FloodGuard } from './flood-guard.ts';
 import { FrameReader } from './frame-reader.ts';
 import { type FrameHost, Inbound } from './inbound.ts';
 import { CONNECTION_WINDOW_BYTES, GOAWAY_NOTICE_MS, OUTPUT_MAX_BYTES } from './limits.ts';
+import type { HeadLines } from './message-fields.ts';
 import { OpenStreams } from './open-streams.ts';
 import { Outbound } from './outbound.ts';
 import { CODE, PREFACE, STREAM_ID_MAX, WINDOW_DEFAULT_BYTES } from './protocol.ts';
@@ -265,8 +266,8 @@ export class Http2Session implements FrameHost, StreamHost {
 
   // ---- calls from streams ----
 
-  sendHeaders(streamId: number, fields: readonly string[], endStream: boolean): void {
-    this.out.headers(streamId, fields, endStream);
+  sendHeaders(streamId: number, fields: readonly string[], endStream: boolean, lines: HeadLines | null): void {
+    this.out.headers(streamId, fields, endStream, lines);
   }
 
   roomFor(wanted: number): number {

@@ -5,6 +5,7 @@
  * replenished only as data is forwarded.
  */
 import { STREAM_PENDING_BYTES, STREAM_WINDOW_BYTES } from './limits.ts';
+import type { HeadLines } from './message-fields.ts';
 import { CODE } from './protocol.ts';
 
 /** Receives the events of a stream. */
@@ -25,7 +26,7 @@ export interface StreamUser {
 
 /** The part of the session that its streams use. */
 export interface StreamHost {
-  sendHeaders(streamId: number, fields: readonly string[], endStream: boolean): void;
+  sendHeaders(streamId: number, fields: readonly string[], endStream: boolean, lines: HeadLines | null): void;
   /** Returns how many of the `wanted` bytes can be sent in one DATA frame now. */
   roomFor(wanted: number): number;
   sendData(streamId: number, span: { buffer: Buffer; start: number; end: number }, endStream: boolean): void;
@@ -94,6 +95,11 @@ export class Http2Stream {
     this.sendWindow = sendWindow;
   }
 
+  /** Ends the calls to the handler. */
+  detach(): void {
+    this.user = NO_USER;
+  }
+
   // ---- sending ----
 
   get isCongested(): boolean {
@@ -102,9 +108,10 @@ export class Http2Stream {
     return true;
   }
 
-  headers(fields: readonly string[], endStream: boolean): void {
+  /** Sends `fields`, followed by `lines`. */
+  headers(fields: readonly string[], endStream: boolean, lines: HeadLines | null = null): void {
     if (this.isClosed || this.localEnded) return;
-    this.#host.sendHeaders(this.id, fields, endStream);
+    this.#host.sendHeaders(this.id, fields, endStream, lines);
     if (endStream) this.#endLocal();
   }
 
@@ -157,7 +164,7 @@ export class Http2Stream {
     if (this.#resetCode !== null) this.reset(this.#resetCode);
     if (!this.#endRequested || this.localEnded || this.isClosed) return;
     if (this.#trailers === null) this.#host.sendData(this.id, { buffer: EMPTY, start: 0, end: 0 }, true);
-    else this.#host.sendHeaders(this.id, this.#trailers, true);
+    else this.#host.sendHeaders(this.id, this.#trailers, true, null);
     this.#endLocal();
   }
 

@@ -7,6 +7,8 @@ import { releaseRequestHead, type RequestHead, takeRequestHead } from '../http1/
 import type { MessageWriter } from '../http1/message-writer.ts';
 import { DONE } from '../http1/parse-fields.ts';
 import { parseRequest } from '../http1/parse-request.ts';
+import { copyBytes } from '../http2/copy-bytes.ts';
+import { loadText } from '../http2/head-text.ts';
 import { trailerFields } from '../http2/message-fields.ts';
 import type { Http2Stream } from '../http2/stream.ts';
 import { HEAD_CEILING_BYTES } from '../limits.ts';
@@ -51,7 +53,9 @@ export class RequestWriter implements MessageWriter, BodySink {
   }
 
   copy(buffer: Buffer, start: number, end: number): void {
-    this.#items.push(Buffer.concat([buffer.subarray(start, end)]));
+    const copy = Buffer.allocUnsafe(end - start);
+    copyBytes(buffer, copy, 0, start, end);
+    this.#items.push(copy);
   }
 
   trailers(lines: string): void {
@@ -89,7 +93,7 @@ export class RequestWriter implements MessageWriter, BodySink {
 
   #head(text: string): void {
     const head = takeRequestHead(HEAD_CEILING_BYTES);
-    head.feedText(text);
+    loadText(head, text);
     // The head was valid on arrival, but headers added by the proxy or the route may have made it too large.
     if (parseRequest(head) === DONE) this.#open(head);
     else {

@@ -8,10 +8,11 @@ import { ERROR, type HttpError } from '../http1/errors.ts';
 import { releaseResponseHead, type RequestHead, type ResponseHead, takeResponseHead } from '../http1/head.ts';
 import { DONE } from '../http1/parse-fields.ts';
 import { parseResponse } from '../http1/parse-response.ts';
-import { requestFields } from '../http2/message-fields.ts';
+import { headText } from '../http2/head-text.ts';
+import { listFields, requestFields, requestLines } from '../http2/message-fields.ts';
 import { CODE } from '../http2/protocol.ts';
 import { trailerText } from '../http2/request-fields.ts';
-import { responseText, statusOf, switchingText } from '../http2/response-text.ts';
+import { statusOf, writeResponse, writeSwitching } from '../http2/response-text.ts';
 import type { Http2Stream, StreamUser } from '../http2/stream.ts';
 import { HEAD_MAX_BYTES, INTERIM_MAX_COUNT } from '../limits.ts';
 import { RequestWriter, type StreamOpener } from './request-writer.ts';
@@ -164,11 +165,13 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
       return null;
     }
     const fields = requestFields(head, carrier.scheme);
-    const isTunnel = isWebSocket(this.#user) && this.#asConnect(fields);
+    const lines = isWebSocket(this.#user) ? null : requestLines(head);
+    if (lines === null) fields.push(...listFields(requestLines(head)));
+    const isTunnel = lines === null && this.#asConnect(fields);
     const stream = carrier.open(this);
     this.#stream = stream;
     stream.deliversAfterReset = true;
-    stream.headers(fields, endStream && !isTunnel);
+    stream.headers(fields, endStream && !isTunnel, lines);
     return { stream, isTunnel };
   }
 
@@ -199,17 +202,18 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   }
 
   #head(fields: string[], endStream: boolean): void {
-    const head = this.#parsed(responseText(fields, endStream && this.#user?.method !== 'HEAD'));
+    const head = this.#parsed(writeResponse(fields, endStream && this.#user?.method !== 'HEAD'));
     if (head === null) return;
     if (head.status < 200) this.#interim(head, endStream);
     else this.#final(head, endStream);
     releaseResponseHead(head);
   }
 
-  #parsed(text: string | null): ResponseHead | null {
+  /** Parses `headText`, if the fields that were written to it are valid. */
+  #parsed(isValid: boolean): ResponseHead | null {
     const head = takeResponseHead(this.#user?.exchange.listener?.spec.maxHeaderBytes);
-    head.feedText(text ?? '');
-    if (text !== null && parseResponse(head) === DONE && head.end === text.length) return head;
+    if (isValid) headText.feed(head);
+    if (isValid && parseResponse(head) === DONE && head.end === head.raw.length) return head;
     releaseResponseHead(head);
     this.#fail(ERROR.upstreamInvalid);
     return null;
@@ -238,7 +242,7 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   }
 
   #switched(fields: string[], endStream: boolean): void {
-    const head = this.#parsed(switchingText(fields, this.#tunnelKey));
+    const head = this.#parsed(writeSwitching(fields, this.#tunnelKey));
     if (head === null) return;
     this.#headSeen = true;
     this.#user?.switchedProtocols(head);
