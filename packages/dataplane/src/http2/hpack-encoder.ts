@@ -1,7 +1,7 @@
 /**
  * The HPACK encoder (RFC 7541). Fields that tend to repeat are added to the dynamic table, fields that change with
- * every message are not, and credentials are marked as never indexed. Fields are read as bytes, so that those of a parsed
- * head need no strings.
+ * every message are not, and credentials are marked as never indexed. Fields are read as bytes, so that those of a
+ * parsed head need no strings.
  */
 import { HEAD_CEILING_BYTES } from '../limits.ts';
 import { copyBytes } from './copy-bytes.ts';

@@ -19,7 +19,7 @@ interface Pseudo {
   protocol: string;
 }
 
-/** Writes the head to `headText`. `tunnelKey` generates the Sec-WebSocket-Key that an extended CONNECT (RFC 8441) lacks. */
+/** Writes the head to `headText`. `tunnelKey` generates the key that an extended CONNECT (RFC 8441) lacks. */
 export function writeRequest(fields: readonly string[], endStream: boolean, tunnelKey: () => string): HttpError | null {
   const pseudo: Pseudo = { method: '', scheme: '', authority: null, path: '', protocol: '' };
   let at = 0;
