@@ -1,6 +1,6 @@
-/** The functions of the OpenSSL inside Node.js that terminate TLS, and the two callbacks that it needs. */
+/** The functions of the OpenSSL inside Node.js for TLS servers and clients, and the two callbacks that it needs. */
 import { libcFunctions } from './libc.ts';
-import { ADDRESS } from './region.ts';
+import { ADDRESS, Region } from './region.ts';
 
 const [P, INT] = ['pointer', 'int32'] as const;
 const [TLSEXT_ERR_OK, TLSEXT_ERR_ALERT_FATAL] = [0, 2];
@@ -11,6 +11,7 @@ const DEFINITIONS = {
   BIO_new_socket: { arguments: [INT, INT], return: P },
   BIO_write: { arguments: [P, P, INT], return: INT },
   BIO_ctrl: { arguments: [ADDRESS, INT, 'int64', ADDRESS], return: INT },
+  BIO_number_written: { arguments: [P], return: 'uint64' },
   BIO_free: { arguments: [P], return: INT },
   ERR_clear_error: {},
   ERR_peek_error: { return: 'uint64' },
@@ -22,6 +23,11 @@ const DEFINITIONS = {
   X509_STORE_add_cert: { arguments: [P, P], return: INT },
   X509_STORE_set_flags: { arguments: [P, 'uint64'], return: INT },
   i2d_X509: { arguments: [P, P], return: INT },
+  i2d_SSL_SESSION: { arguments: [P, P], return: INT },
+  d2i_SSL_SESSION: { arguments: [P, P, 'int64'], return: P },
+  SSL_SESSION_is_resumable: { arguments: [P], return: INT },
+  SSL_SESSION_free: { arguments: [P] },
+  TLS_client_method: { return: P },
   TLS_server_method: { return: P },
   SSL_CTX_new: { arguments: [P], return: P },
   SSL_CTX_free: { arguments: [P] },
@@ -33,19 +39,27 @@ const DEFINITIONS = {
   SSL_CTX_set_alpn_select_cb: { arguments: [P, P, P] },
   SSL_CTX_set_verify: { arguments: [P, INT, P] },
   SSL_CTX_get_cert_store: { arguments: [P], return: P },
+  SSL_CTX_set1_cert_store: { arguments: [P, P] },
   SSL_CTX_add_client_CA: { arguments: [P, P], return: INT },
   SSL_CTX_use_certificate: { arguments: [P, P], return: INT },
   SSL_CTX_use_PrivateKey: { arguments: [P, P], return: INT },
   SSL_CTX_check_private_key: { arguments: [P], return: INT },
   SSL_new: { arguments: [P], return: P },
   SSL_free: { arguments: [P] },
-  SSL_get_SSL_CTX: { arguments: [P], return: P },
   SSL_set_bio: { arguments: [P, P, P] },
   SSL_set0_rbio: { arguments: [P, P] },
+  SSL_ctrl: { arguments: [P, INT, 'int64', P], return: INT },
+  SSL_set_verify: { arguments: [P, INT, P] },
+  SSL_set_alpn_protos: { arguments: [P, P, 'uint32'], return: INT },
+  SSL_get0_alpn_selected: { arguments: [P, P, P] },
+  SSL_set_session: { arguments: [P, P], return: INT },
+  SSL_get_session: { arguments: [P], return: P },
+  SSL_connect: { arguments: [P], return: INT },
   SSL_accept: { arguments: [ADDRESS], return: INT },
   SSL_read: { arguments: [P, P, INT], return: INT },
   SSL_write: { arguments: [P, P, INT], return: INT },
   SSL_shutdown: { arguments: [P], return: INT },
+  SSL_in_init: { arguments: [P], return: INT },
   SSL_has_pending: { arguments: [P], return: INT },
   SSL_get_error: { arguments: [P, INT], return: INT },
   SSL_get_version: { arguments: [P], return: P },
@@ -108,6 +122,21 @@ export function succeeded<T extends number | bigint>(result: T, what: string): T
   const reason = textAt(reasonOf(peek()));
   clear();
   throw new Error(`${what}: ${reason || 'rejected by OpenSSL'}`);
+}
+
+/** Returns `length` bytes of memory after a pointer to them, which is the argument of the DER functions. */
+export function derRegion(length: number): Region {
+  const region = new Region(8 + length);
+  region.bytes.writeBigUInt64LE(region.at(8, length));
+  return region;
+}
+
+/** Encodes an object with its `i2d` function. Returns null on failure. */
+export function toDer(encode: (object: bigint, out: bigint | null) => number, object: bigint): Buffer | null {
+  const length = encode(object, null);
+  if (length <= 0) return null;
+  const region = derRegion(length);
+  return encode(object, region.at(0, 8)) === length ? region.bytes.subarray(8) : null;
 }
 
 /** Returns a memory BIO with a copy of the bytes. The caller owns it. */

@@ -7,8 +7,7 @@ import { hasNativeIo } from './nodejs.ts';
 import { Region } from './region.ts';
 import { allocateResources, releaseResources, Resources } from './resources.ts';
 import { TcpSocket, TRANSFER_BYTES } from './tcp-socket.ts';
-import { TlsContext } from './tls-context.ts';
-import { TICKET_KEYS_BYTES } from './tls-session.ts';
+import { TICKET_KEYS_BYTES, TlsServerContext } from './tls-server.ts';
 
 const { EBADF } = constants.errno;
 const TICKET_KEYS = randomBytes(TICKET_KEYS_BYTES);
@@ -64,7 +63,7 @@ describe('native objects', () => {
 
   test.each(['session', 'socket'] as const)('a TLS session cannot be used after its %s is closed', (owner) => {
     const resources = new Resources();
-    const context = new TlsContext(SETTINGS, [], resources);
+    const context = new TlsServerContext(SETTINGS, [], resources);
     const socket = bind(resources);
     const session = context.accept(socket, Buffer.alloc(0), TICKET_KEYS);
     context.close();
@@ -79,7 +78,7 @@ describe('native objects', () => {
     const memory = allocateResources();
     const resources = new Resources(memory);
     const left = bind(resources);
-    new TlsContext(SETTINGS, [], resources).accept(left, Buffer.alloc(0), TICKET_KEYS);
+    new TlsServerContext(SETTINGS, [], resources).accept(left, Buffer.alloc(0), TICKET_KEYS);
     bind(resources).close();
     const others = [bind(new Resources())];
     releaseResources(memory);

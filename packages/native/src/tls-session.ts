@@ -1,23 +1,19 @@
 /**
- * The server's side of one TLS connection: an `SSL`. Results are those of `TcpSocket`.
+ * One side of a TLS connection: an `SSL`. Results are those of `TcpSocket`.
  *
  * OpenSSL writes to the socket itself, but reads from memory. Given the socket, it would not return for as long as the
- * client keeps sending messages without application data, such as KeyUpdate.
+ * peer keeps sending messages without application data, such as KeyUpdate.
  */
-import { randomBytes } from 'node:crypto';
 import { constants } from 'node:os';
-import { alpn, memoryBio, openssl, succeeded, textAt } from './openssl.ts';
+import { memoryBio, openssl, textAt, toDer } from './openssl.ts';
 import { POLL } from './poller.ts';
 import { Region } from './region.ts';
 import { RESOURCE, type Resources } from './resources.ts';
 import { libc, resultOf, type TcpSocket, TRANSFER_BYTES } from './tcp-socket.ts';
 
-/** A name of 16 bytes, and 32 bytes each for HMAC and AES. */
-export const TICKET_KEYS_BYTES = 80;
-
-const [FAILED, WANT_READ, WANT_WRITE, ZERO_RETURN, BIO_NOCLOSE, X509_V_OK] = [1, 2, 3, 6, 0, 0];
-const [BIO_CTRL_PENDING, CTRL_TICKET_KEYS] = [10, 59];
-const { EAGAIN, EPROTO } = constants.errno;
+const [FAILED, WANT_READ, WANT_WRITE, SYSCALL, ZERO_RETURN, BIO_NOCLOSE, X509_V_OK] = [1, 2, 3, 5, 6, 0, 0];
+const BIO_CTRL_PENDING = 10;
+const { EAGAIN, EPIPE, EPROTO } = constants.errno;
 /** The most bytes that one call reads from the socket, which bounds its work. */
 const RECEIVE_BYTES = 32_768;
 const RECEIVE_SIZE = BigInt(RECEIVE_BYTES);
@@ -25,24 +21,16 @@ const RECEIVE_SIZE = BigInt(RECEIVE_BYTES);
 const RETAINED_MAX_BYTES = 4_096;
 
 let ciphertext: Region | undefined;
-/** Overwrites the ticket keys in a context, which an open connection can keep alive long after they have expired. */
-let unusedTicketKeys: Buffer | undefined;
 
-interface Start {
-  readonly socket: TcpSocket;
-  readonly received: Buffer;
-  readonly protocols: readonly string[];
-  readonly ticketKeys: Buffer;
-}
-
-export class TlsSession {
+export abstract class TlsSession {
   /** The event to wait for after a read or a handshake has returned EAGAIN. */
   readWaitsFor: number = POLL.readable;
   /** The negotiated ALPN protocol, or ''. */
   alpn = '';
+  /** The BIO of the socket. The `SSL` owns it. */
+  protected readonly output: bigint;
   readonly #ssl = openssl();
   readonly #socket: TcpSocket;
-  readonly #protocols: readonly string[];
   readonly #resources: Resources;
   readonly #slot: number;
   #address: bigint;
@@ -50,49 +38,41 @@ export class TlsSession {
   #input: bigint;
   #isInputLarge = true;
   #hasPending = true;
-  /** Null once the handshake is complete. */
-  #ticketKeys: Buffer | null;
 
-  /** Use `TlsContext.accept`. */
-  constructor(address: bigint, { socket, received, protocols, ticketKeys }: Start, resources: Resources) {
+  /** Takes ownership of the `SSL`. `received` is what has already been read from the socket. */
+  constructor(address: bigint, socket: TcpSocket, received: Buffer, resources: Resources) {
     this.#address = address;
     this.#socket = socket;
-    this.#protocols = protocols;
-    this.#ticketKeys = ticketKeys;
     this.#resources = resources;
     this.#slot = resources.add(RESOURCE.tlsSession, address);
     this.#input = memoryBio(received);
-    this.#ssl.SSL_set_bio(address, this.#input, this.#ssl.BIO_new_socket(socket.fd, BIO_NOCLOSE));
+    this.output = this.#ssl.BIO_new_socket(socket.fd, BIO_NOCLOSE);
+    this.#ssl.SSL_set_bio(address, this.#input, this.output);
   }
 
   /** OpenSSL keeps the descriptor's number, which belongs to another connection once the socket is closed. */
-  get #live(): bigint {
+  protected get live(): bigint {
     if (this.#address === 0n || this.#socket.fd < 0) throw new Error('the TLS session is closed');
     return this.#address;
   }
 
+  /** Calls OpenSSL's handshake function, and returns its result. */
+  protected abstract step(address: bigint): number;
+
   /** Continues the handshake. Returns 1 when it is complete. */
   handshake(): number {
-    const address = this.#live;
+    const address = this.live;
     const received = this.#hasPending ? 1 : this.#receive();
     if (received <= 0) return received;
-    alpn.offered = this.#protocols;
-    alpn.chosen = this.alpn;
-    // OpenSSL takes ticket keys from the context, which is shared with handshakes that use other keys.
-    const context = this.#ssl.SSL_get_SSL_CTX(address);
-    if (this.#ticketKeys !== null) setTicketKeys(context, this.#ticketKeys);
-    const result = this.#ssl.SSL_accept(address);
-    setTicketKeys(context, (unusedTicketKeys ??= randomBytes(TICKET_KEYS_BYTES)));
-    if (result > 0) this.#ticketKeys = null;
-    this.alpn = alpn.chosen;
-    // An optional certificate that failed verification leaves errors, which Node.js would report on its own sockets.
+    const result = this.step(address);
+    // A certificate that failed verification leaves errors, which Node.js would report on its own sockets.
     if (result > 0) this.#ssl.ERR_clear_error();
     return this.#readOutcome(result);
   }
 
   /** Decrypts at most one record into the input buffer. */
   read(start: number): number {
-    const address = this.#live;
+    const address = this.live;
     const received = this.#hasPending ? 1 : this.#receive();
     if (received <= 0) return received;
     const length = TRANSFER_BYTES - start;
@@ -110,7 +90,7 @@ export class TlsSession {
     let start = 0;
     while (start < length) {
       const rest = length - start;
-      const outcome = this.#writeOutcome(this.#ssl.SSL_write(this.#live, output.at(start, rest), rest));
+      const outcome = this.#writeOutcome(this.#ssl.SSL_write(this.live, output.at(start, rest), rest));
       if (outcome < 0) return outcome === -EAGAIN && start > 0 ? start : outcome;
       start += outcome;
     }
@@ -119,29 +99,29 @@ export class TlsSession {
 
   /** Sends close_notify. Returns false if it must be called again when the socket is writable. */
   shutdown(): boolean {
-    const result = this.#ssl.SSL_shutdown(this.#live);
+    const result = this.#ssl.SSL_shutdown(this.live);
     return result >= 0 || this.#writeOutcome(result) !== -EAGAIN;
   }
 
+  /** The bytes that the kernel has accepted, including those of the handshake and the overhead of records. */
+  get sentBytes(): number {
+    return this.#address === 0n ? -1 : Number(this.#ssl.BIO_number_written(this.output));
+  }
+
   get protocol(): string {
-    return textAt(this.#ssl.SSL_get_version(this.#live));
+    return textAt(this.#ssl.SSL_get_version(this.live));
   }
 
   get cipher(): string {
-    return textAt(this.#ssl.SSL_CIPHER_get_name(this.#ssl.SSL_get_current_cipher(this.#live)));
+    return textAt(this.#ssl.SSL_CIPHER_get_name(this.#ssl.SSL_get_current_cipher(this.live)));
   }
 
-  /** Returns the client's certificate as DER, or null if it sent none or it is not trusted. */
+  /** Returns the peer's certificate as DER, or null if it sent none or it is not trusted. */
   verifiedCertificate(): Buffer | null {
     const ssl = this.#ssl;
-    const certificate = ssl.SSL_get0_peer_certificate(this.#live);
-    if (certificate === 0n || ssl.SSL_get_verify_result(this.#live) !== X509_V_OK) return null;
-    const length = ssl.i2d_X509(certificate, null);
-    if (length <= 0) return null;
-    // The function takes a pointer to a pointer, which is stored before the destination.
-    const region = new Region(8 + length);
-    region.bytes.writeBigUInt64LE(region.at(8, length));
-    return ssl.i2d_X509(certificate, region.at(0, 8)) === length ? region.bytes.subarray(8) : null;
+    const certificate = ssl.SSL_get0_peer_certificate(this.live);
+    if (certificate === 0n || ssl.SSL_get_verify_result(this.live) !== X509_V_OK) return null;
+    return toDer(ssl.i2d_X509, certificate);
   }
 
   /** Sends nothing, and leaves the socket open. */
@@ -178,10 +158,13 @@ export class TlsSession {
     return error === WANT_READ || error === WANT_WRITE ? -EAGAIN : -EPROTO;
   }
 
-  /** A write needs to read only in the middle of a fragmented KeyUpdate or renegotiation, which counts as a failure. */
+  /** A write needs to read only in the middle of a renegotiation or of a fragmented KeyUpdate, which counts as a failure. */
   #writeOutcome(result: number): number {
     if (result > 0) return result;
-    return this.#errorOf(result, false) === WANT_WRITE ? -EAGAIN : -EPROTO;
+    const errno = libc().errno[0];
+    const error = this.#errorOf(result, false);
+    if (error === WANT_WRITE) return -EAGAIN;
+    return error === SYSCALL && errno === EPIPE ? -EPIPE : -EPROTO;
   }
 
   /**
@@ -192,12 +175,9 @@ export class TlsSession {
     const hasEntry = this.#ssl.ERR_peek_error() !== 0n;
     if (hasEntry) this.#ssl.ERR_clear_error();
     const error = this.#ssl.SSL_get_error(this.#address, result);
+    // Without the queue, a fatal alert looks like close_notify, except that it puts OpenSSL back into the handshake state.
+    if (hasEntry && error === ZERO_RETURN && this.#ssl.SSL_in_init(this.#address) === 1) return FAILED;
     // If a failed read could not send its alert, OpenSSL asks to wait for the socket, and repeats that forever.
     return isRead && hasEntry && error === WANT_WRITE ? FAILED : error;
   }
-}
-
-/** OpenSSL checks the length, and copies the keys. */
-function setTicketKeys(context: bigint, keys: Buffer): void {
-  succeeded(openssl().SSL_CTX_ctrl(context, CTRL_TICKET_KEYS, BigInt(keys.length), keys), 'ticket keys');
 }

@@ -2,18 +2,18 @@
  * Connects a raw stream to a backend. It waits for one that is full or restarting, and retries others on failure. No
  * client data is sent before the connection is established, so a retry is always safe.
  */
-import { isIP, type LookupFunction, type Socket } from 'node:net';
+import type { LookupFunction } from 'node:net';
 import { backendHostName, type PoolSpec } from '@flotilla/shared';
 import { type Accepted, proxiedAddresses } from '../base/connection.ts';
 import type { Timer } from '../base/timers.ts';
 import type { HttpError } from '../http1/errors.ts';
 import { SUSPECT_MS } from '../limits.ts';
 import type { Backend, BackendRuntime, PickContext, Pool } from '../routing/table.ts';
-import { secureContext } from '../upstream/dial.ts';
+import { credentialsOf } from '../upstream/dial.ts';
 import { poolQueueOf } from '../upstream/pool-factory.ts';
 import { PoolQueue, type QueuedRequest } from '../upstream/pool-queue.ts';
 import { proxyHeader } from '../upstream/proxy-header-out.ts';
-import { type DialTarget, rotatingLookup } from '../wire/dial-lookup.ts';
+import { rotatingLookup } from '../wire/dial-lookup.ts';
 import { dialPlain } from '../wire/dial-plain.ts';
 import { dialTls } from '../wire/dial-tls.ts';
 import type { DialedWire, Receiver } from '../wire/wire.ts';
@@ -207,32 +207,26 @@ export function streamProxyHeader({ endpoints, tls }: Accepted, version: 'v1' | 
   return proxyHeader(version, { ...addresses, extensions: withTlsExtensions(addresses.extensions, tls) });
 }
 
-type UpstreamTls = NonNullable<PoolSpec['upstream']['tls']>;
-
 function dial(accepted: Accepted, backend: Backend, port: number, spec: PoolSpec): Upstream {
   const receiver: Receiver = {
     received: (buffer, length) => upstream.receiver?.received(buffer, length),
     spliceTarget: () => upstream.receiver?.spliceTarget?.() ?? null,
     spliced: (length) => upstream.receiver?.spliced?.(length),
   };
-  const { tls } = spec.upstream;
+  const { tls, proxyProtocol } = spec.upstream;
   const lookup = spec.upstream.rotateAddresses
     ? lookups.getOrInsertComputed(backend.runtime, rotatingLookup)
     : undefined;
   const address = { host: backend.host, port, lookup, access: accepted.context };
-  const socket: DialedWire = tls === null ? dialPlain(address, receiver) : dialSecure(accepted, address, spec, tls);
-  if (tls !== null) socket.on('data', (chunk) => receiver.received(chunk, chunk.length));
+  const secure = tls && {
+    credentials: credentialsOf(tls, accepted.context.table().certificates),
+    name: tls.serverName || backendHostName(backend.host),
+    verify: tls.verify,
+    // Only the protocol that was agreed with the client is offered.
+    alpn: accepted.tls?.alpn ?? '',
+    preface: proxyProtocol === 'none' ? null : () => streamProxyHeader(accepted, proxyProtocol),
+  };
+  const socket = secure === null ? dialPlain(address, receiver) : dialTls(address, secure, receiver);
   const upstream: Upstream = { backend, socket, receiver: null };
   return upstream;
-}
-
-/** Opens a TLS connection that allows half-open streams. It offers only the ALPN protocol agreed with the client. */
-function dialSecure(accepted: Accepted, address: DialTarget, spec: PoolSpec, tls: UpstreamTls): Socket {
-  const secure = secureContext(tls, accepted.context.table().certificates);
-  const servername = tls.serverName ?? (isIP(address.host) === 0 ? backendHostName(address.host) : '');
-  const options = { allowHalfOpen: true, secureContext: secure, servername, rejectUnauthorized: tls.verify };
-  const { proxyProtocol } = spec.upstream;
-  const header = proxyProtocol === 'none' ? null : () => streamProxyHeader(accepted, proxyProtocol);
-  const alpn = accepted.tls?.alpn ?? '';
-  return dialTls(address, alpn === '' ? options : { ...options, ALPNProtocols: [alpn] }, header);
 }

@@ -5,7 +5,7 @@
 import { constants, X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createSecureContext, createServer, type SecureContextOptions, type Server, type TLSSocket } from 'node:tls';
-import { type KeyPair, replaceSecureContext, TlsContext, type TlsSettings } from '@flotilla/native';
+import { type KeyPair, replaceSecureContext, TlsServerContext, type TlsSettings } from '@flotilla/native';
 import { currentLoop, type IoLoop } from '../wire/io-loop.ts';
 import { startHandshake } from '../wire/native-handshake.ts';
 import { NativeWire } from '../wire/native-wire.ts';
@@ -30,7 +30,7 @@ type Done = (secured: Secured) => void;
 export class TlsAcceptor {
   readonly #settings: TlsSettings;
   readonly #keyPairs: readonly KeyPair[];
-  #context: TlsContext | null = null;
+  #context: TlsServerContext | null = null;
   /** A server has one ticket key, and is collected together with it. */
   readonly #servers = new WeakMap<TicketKey, Server>();
   /** The servers' handshakes by peer address, because a TLS socket does not expose its underlying socket. */
@@ -66,8 +66,8 @@ export class TlsAcceptor {
     this.#context = null;
   }
 
-  #createContext({ resources }: IoLoop): TlsContext {
-    return new TlsContext(this.#settings, this.#keyPairs, resources);
+  #createContext({ resources }: IoLoop): TlsServerContext {
+    return new TlsServerContext(this.#settings, this.#keyPairs, resources);
   }
 
   #acceptNative(socket: NativeWire, ticketKey: TicketKey, done: Done): void {

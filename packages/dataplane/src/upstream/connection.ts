@@ -16,6 +16,7 @@ import { wasOffered } from '../http1/upgrade.ts';
 import { DELIVERY_POLL_MAX_MS, HEAD_MAX_BYTES, INTERIM_MAX_COUNT } from '../limits.ts';
 import { ackedNothingSince } from '../wire/delivery.ts';
 import { keepReadingOnWriteError } from '../wire/keep-reading.ts';
+import { NativeWire } from '../wire/native-wire.ts';
 import type { Wire } from '../wire/wire.ts';
 import type { BodyFraming, UpstreamHandle, UpstreamUser } from './user.ts';
 
@@ -194,7 +195,9 @@ export class UpstreamConnection implements UpstreamHandle {
     this.#state = STATE.head;
     this.#hasResponseBytes = false;
     this.#bytesBefore = this.out.writtenBytes;
-    this.#wireBytesBefore = this.socket instanceof TLSSocket ? bytesWritten(this.socket) : this.#bytesBefore;
+    const { socket } = this;
+    if (socket instanceof NativeWire) this.#wireBytesBefore = socket.tls?.sentBytes ?? this.#bytesBefore;
+    else this.#wireBytesBefore = socket instanceof TLSSocket ? bytesWritten(socket) : this.#bytesBefore;
     this.#reusable = false;
     this.#interims = 0;
   }
@@ -281,7 +284,6 @@ export class UpstreamConnection implements UpstreamHandle {
         return;
       }
       this.#state = STATE.tunnel;
-      if (this.socket instanceof TLSSocket) this.socket.allowHalfOpen = true;
       user.switchedProtocols(head);
       return;
     }

@@ -1,14 +1,14 @@
 /** Opens plain or TLS sockets to a backend, with a PROXY header if the pool is configured for one. */
-import { isIP, type LookupFunction, type Socket } from 'node:net';
-import type { SecureContext } from 'node:tls';
+import type { LookupFunction } from 'node:net';
 import { backendHostName, type BackendTls, type UpstreamSpec } from '@flotilla/shared';
-import { backendTlsContext } from '@flotilla/shared/runtime';
+import type { BackendCredentials } from '@flotilla/shared/runtime';
 import type { ProxiedAddresses } from '../base/connection.ts';
 import { ERROR, type HttpError } from '../http1/errors.ts';
 import type { Certificates } from '../routing/certificate-store.ts';
 import { type DialTarget, rotatingLookup } from '../wire/dial-lookup.ts';
 import { dialPlain } from '../wire/dial-plain.ts';
 import { dialTls } from '../wire/dial-tls.ts';
+import { currentLoop } from '../wire/io-loop.ts';
 import type { Receiver, Wire } from '../wire/wire.ts';
 import { proxyHeader } from './proxy-header-out.ts';
 
@@ -25,12 +25,12 @@ export interface DialEvents extends Receiver {
 /** Opens connections with a pool's upstream settings. Created once per configuration, not per connection. */
 export class Dialer {
   readonly spec: UpstreamSpec;
-  readonly context: SecureContext | null;
+  readonly context: BackendCredentials | null;
   readonly #lookup: LookupFunction | undefined;
-  /** The backend's most recent TLS session, used for resumption. */
-  #session: Buffer | undefined;
+  /** The backend's most recent TLS session. Node.js and native wires store it in different formats. */
+  readonly #resumption = { node: {}, native: {} };
 
-  constructor(spec: UpstreamSpec, context: SecureContext | null) {
+  constructor(spec: UpstreamSpec, context: BackendCredentials | null) {
     this.spec = spec;
     this.context = context;
     this.#lookup = spec.rotateAddresses ? rotatingLookup() : undefined;
@@ -44,33 +44,20 @@ export class Dialer {
       socket.once('connect', () => events.connected());
       return socket;
     }
-    return this.#dialSecure(tls, this.context, target, events);
-  }
-
-  #dialSecure(
-    tls: NonNullable<UpstreamSpec['tls']>,
-    secureContext: SecureContext,
-    target: DialTarget,
-    events: DialEvents,
-  ): Socket {
-    const host = backendHostName(target.host);
-    const servername = tls.serverName ?? (isIP(host) === 0 ? host : undefined);
-    const options = {
-      secureContext,
-      rejectUnauthorized: tls.verify,
-      ALPNProtocols: [alpnOf(this.spec.protocol)],
-      ...(servername === undefined ? {} : { servername }),
-      ...(this.#session === undefined ? {} : { session: this.#session }),
-    };
     const { proxyProtocol } = this.spec;
     const header = (): string => {
       const addresses = events.addresses();
       return proxyProtocol === 'none' || addresses === null ? '' : proxyHeader(proxyProtocol, addresses);
     };
-    const socket = dialTls(target, options, proxyProtocol === 'none' ? null : header);
-    socket.setNoDelay(true);
-    socket.on('session', (session: Buffer) => (this.#session = session));
-    socket.on('data', (chunk: Buffer) => events.received(chunk, chunk.length));
+    const options = {
+      credentials: this.context,
+      name: tls.serverName || backendHostName(host),
+      verify: tls.verify,
+      alpn: alpnOf(this.spec.protocol),
+      resumption: this.#resumption[currentLoop() === null ? 'node' : 'native'],
+      preface: proxyProtocol === 'none' ? null : header,
+    };
+    const socket = dialTls(target, options, events);
     socket.once('secureConnect', () => events.connected());
     return socket;
   }
@@ -87,9 +74,15 @@ function alpnOf(protocol: UpstreamSpec['protocol']): string {
   }
 }
 
-/** Returns the TLS context for `tls`. The object stays the same while its certificates are unchanged. */
-export function secureContext(tls: BackendTls, certificates: Certificates): SecureContext {
-  return backendTlsContext({ ca: certificates.get(tls.ca), client: certificates.get(tls.clientCertificate) });
+const NONE = {};
+const credentials = new WeakMap<object, WeakMap<object, BackendCredentials>>();
+
+/** Returns the certificates that `tls` names. The object stays the same while they are unchanged. */
+export function credentialsOf(tls: BackendTls, certificates: Certificates): BackendCredentials {
+  const ca = certificates.get(tls.ca);
+  const client = certificates.get(tls.clientCertificate);
+  const byClient = credentials.getOrInsertComputed(ca ?? NONE, () => new WeakMap());
+  return byClient.getOrInsertComputed(client ?? NONE, () => ({ ca, client }));
 }
 
 /** Classifies an error during connection setup as a connect failure or a TLS failure. */

@@ -6,8 +6,8 @@
  * The pool belongs to the backend's runtime, so it survives configuration changes. If the backend is removed, requests
  * in flight finish before their connections close.
  */
-import type { SecureContext } from 'node:tls';
 import type { UpstreamSpec } from '@flotilla/shared';
+import type { BackendCredentials } from '@flotilla/shared/runtime';
 import { ERROR } from '../http1/errors.ts';
 import { HTTP10_REMEMBERED_MS, UPSTREAM_IDLE_MAX_COUNT, UPSTREAM_RECENT_MS, UPSTREAM_SWEEP_MS } from '../limits.ts';
 import { type ConnectionOwner, UpstreamConnection } from './connection.ts';
@@ -31,7 +31,7 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
   readonly #queue: WaitingQueue;
   readonly #dns: DnsWatch;
 
-  constructor(options: UpstreamPoolOptions, spec: UpstreamSpec, context: SecureContext | null) {
+  constructor(options: UpstreamPoolOptions, spec: UpstreamSpec, context: BackendCredentials | null) {
     this.#options = options;
     this.#settings = new PoolSettings(spec, context);
     const { host, timers } = options;
@@ -51,7 +51,7 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
   }
 
   /** Applies the current settings, and closes idle connections if they have changed. Called for every request. */
-  configure(spec: UpstreamSpec, context: SecureContext | null): void {
+  configure(spec: UpstreamSpec, context: BackendCredentials | null): void {
     if (!this.#settings.update(spec, context)) return;
     this.#closeIdle();
     this.#closePrivate();

@@ -2,8 +2,8 @@
  * One proxy thread's pool of HTTP/2 connections to one backend. Each connection carries many requests. As with
  * HTTP/1.1, the in-flight count, limits and queue apply to requests rather than connections.
  */
-import type { SecureContext } from 'node:tls';
 import type { UpstreamSpec } from '@flotilla/shared';
+import type { BackendCredentials } from '@flotilla/shared/runtime';
 import type { Timers } from '../base/timers.ts';
 import { UPSTREAM_SWEEP_MS } from '../limits.ts';
 import { Http1Pool } from './http1-pool.ts';
@@ -26,7 +26,7 @@ export class Http2Pool implements Upstreams, SessionPool, StreamPool {
   /** The HTTP/1.1 pool for WebSockets, created if the backend does not support them over HTTP/2 (RFC 8441). */
   #http1: Http1Pool | null = null;
 
-  constructor(options: UpstreamPoolOptions, spec: UpstreamSpec, context: SecureContext | null) {
+  constructor(options: UpstreamPoolOptions, spec: UpstreamSpec, context: BackendCredentials | null) {
     this.#options = options;
     this.#settings = new PoolSettings(spec, context);
     const { host, timers } = options;
@@ -40,7 +40,7 @@ export class Http2Pool implements Upstreams, SessionPool, StreamPool {
   }
 
   /** Applies the current settings, and retires all connections if they have changed. Called for every request. */
-  configure(spec: UpstreamSpec, context: SecureContext | null): void {
+  configure(spec: UpstreamSpec, context: BackendCredentials | null): void {
     if (this.#settings.update(spec, context)) this.retire();
   }
 

@@ -5,7 +5,7 @@
 import type { UpstreamSpec } from '@flotilla/shared';
 import type { DataplaneContext } from '../base/context.ts';
 import type { Backend, BackendRuntime, Pool } from '../routing/table.ts';
-import { secureContext } from './dial.ts';
+import { credentialsOf } from './dial.ts';
 import { Http1Pool } from './http1-pool.ts';
 import { Http2Pool } from './http2-pool.ts';
 import { PoolQueue } from './pool-queue.ts';
@@ -13,7 +13,7 @@ import { PoolQueue } from './pool-queue.ts';
 export function upstreamPoolOf(backend: Backend, pool: Pool, context: DataplaneContext): Http1Pool | Http2Pool {
   const { runtime } = backend;
   const { upstream: spec } = pool.spec;
-  const tls = spec.tls === null ? null : secureContext(spec.tls, context.table().certificates);
+  const tls = spec.tls === null ? null : credentialsOf(spec.tls, context.table().certificates);
   const PoolClass = poolFor(spec.protocol);
   if (runtime.upstream instanceof PoolClass) {
     runtime.upstream.configure(spec, tls);

@@ -3,8 +3,8 @@
  * connections opened with the old settings are then not reused.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { SecureContext } from 'node:tls';
 import type { UpstreamSpec } from '@flotilla/shared';
+import type { BackendCredentials } from '@flotilla/shared/runtime';
 import type { Timers } from '../base/timers.ts';
 import type { BackendRuntime } from '../routing/table.ts';
 import type { DialTarget } from '../wire/dial-lookup.ts';
@@ -19,13 +19,13 @@ export class PoolSettings {
   spec: UpstreamSpec;
   dialer: Dialer;
 
-  constructor(spec: UpstreamSpec, context: SecureContext | null) {
+  constructor(spec: UpstreamSpec, context: BackendCredentials | null) {
     this.spec = spec;
     this.dialer = new Dialer(spec, context);
   }
 
   /** Applies the settings and returns true if they have changed. Called for every request. */
-  update(spec: UpstreamSpec, context: SecureContext | null): boolean {
+  update(spec: UpstreamSpec, context: BackendCredentials | null): boolean {
     const isSame = context === this.dialer.context && (spec === this.spec || isDeepStrictEqual(spec, this.spec));
     this.spec = spec;
     if (!isSame) this.dialer = new Dialer(spec, context);

@@ -2,7 +2,6 @@
  * An HTTP/2 connection to a backend. It connects, waits for the backend's SETTINGS, carries as many streams as they
  * allow, and closes if the backend stops responding.
  */
-import { TLSSocket } from 'node:tls';
 import type { UpstreamSpec } from '@flotilla/shared';
 import { Roster } from '../base/roster.ts';
 import type { Timer, Timers } from '../base/timers.ts';
@@ -11,6 +10,7 @@ import { PROBE_TIMEOUT_MS, UPSTREAM_CANCELS_MAX_COUNT, UPSTREAM_STREAMS_DEFAULT_
 import { Http2Session, type SessionOwner } from '../http2/session.ts';
 import type { Http2Stream, StreamUser } from '../http2/stream.ts';
 import { HEAD_CEILING_BYTES } from '../limits.ts';
+import { negotiatedProtocol } from '../wire/dial-tls.ts';
 import { keepReadingOnWriteError } from '../wire/keep-reading.ts';
 import type { DialTarget } from '../wire/dial-lookup.ts';
 import type { Wire } from '../wire/wire.ts';
@@ -74,7 +74,9 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
     this.#connectTimeout = timers.after(this.#spec.connectTimeoutMs, () => this.#lost(ERROR.connectTimeout));
     socket.on('error', (error: NodeJS.ErrnoException) => this.#lost(connectError(error, this.#spec)));
     socket.on('end', () => this.#lost(ERROR.connectFailure));
-    socket.on('close', () => this.#lost(ERROR.connectFailure));
+    // With TLS 1.3, a backend rejects the client certificate after the handshake, when native wires emit no `error`.
+    const failure = this.#spec.tls === null ? ERROR.connectFailure : ERROR.tlsFailure;
+    socket.on('close', (hadError) => this.#lost(hadError ? failure : ERROR.connectFailure));
   }
 
   get isReady(): boolean {
@@ -144,7 +146,7 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
   #connected(): void {
     if (this.#isClosed) return;
     const socket = this.#socket;
-    if (socket instanceof TLSSocket && socket.alpnProtocol !== 'h2') {
+    if (this.#spec.tls !== null && negotiatedProtocol(socket) !== 'h2') {
       this.#lost(ERROR.unsupportedUpstream);
       return;
     }

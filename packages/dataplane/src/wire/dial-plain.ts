@@ -4,7 +4,7 @@ import { descriptorOf, POLL, socketAddress, systemError, TcpSocket } from '@flot
 import { isSocketPath } from '@flotilla/shared';
 import { connectWhenAccepted, ipSocketAddress, UnixSocket } from '@flotilla/shared/runtime';
 import type { DialTarget } from './dial-lookup.ts';
-import { currentLoop } from './io-loop.ts';
+import { currentLoop, type IoLoop } from './io-loop.ts';
 import { NativeWire } from './native-wire.ts';
 import type { DialedWire, Receiver } from './wire.ts';
 
@@ -23,6 +23,11 @@ export function dialPlain(target: DialTarget, receiver: Receiver): DialedWire {
     const options = { allowHalfOpen: true, onread: { buffer: READ_BUFFER, callback } };
     return isSocketPath(host) ? new UnixSocket(target, options) : connect({ ...target, ...options, noDelay: true });
   }
+  return dialNative(loop, target, receiver);
+}
+
+export function dialNative(loop: IoLoop, target: DialTarget, receiver: Receiver): NativeWire {
+  const { host } = target;
   const wire = new NativeWire(loop);
   wire.receiver = receiver;
   if (isSocketPath(host)) connectToPath(wire, target);
@@ -90,7 +95,8 @@ function established(wire: NativeWire): void {
   if (!wire.destroyed) wire.emit('connect');
 }
 
-function fail(wire: NativeWire, error: Error): void {
+/** Ends a connection attempt. */
+export function fail(wire: NativeWire, error: Error): void {
   if (wire.destroyed) return;
   wire.destroy(error);
   wire.emit('error', error);

@@ -1,14 +1,98 @@
 /** Opens a TLS connection to a backend, optionally sending a plaintext PROXY header before the handshake. */
 import { connect, isIP, type Socket } from 'node:net';
+import { constants } from 'node:os';
 import { Duplex } from 'node:stream';
-import { connect as connectTls, type ConnectionOptions, type TLSSocket } from 'node:tls';
+import { checkServerIdentity, connect as connectTls, type ConnectionOptions, TLSSocket } from 'node:tls';
+import { type Resources, type TcpSocket, TlsClientContext, type TlsClientOptions } from '@flotilla/native';
 import { isSocketPath } from '@flotilla/shared';
-import { UnixSocket } from '@flotilla/shared/runtime';
+import { type BackendCredentials, backendTlsContext, publicAuthorities, UnixSocket } from '@flotilla/shared/runtime';
 import type { DialTarget } from './dial-lookup.ts';
+import { dialNative, fail } from './dial-plain.ts';
+import { currentLoop } from './io-loop.ts';
 import { keepReadingOnWriteError } from './keep-reading.ts';
+import { NativeWire } from './native-wire.ts';
+import type { DialedWire, Receiver, Wire } from './wire.ts';
 
-/** If `preface` is set, it is called once TCP is connected, and its result is sent first as Latin-1. */
-export function dialTls(target: DialTarget, options: ConnectionOptions, preface: (() => string) | null): TLSSocket {
+const { EAGAIN } = constants.errno;
+
+interface TlsOptions extends TlsClientOptions {
+  readonly credentials: BackendCredentials;
+  /** Called once TCP is connected. Its result is sent first, as Latin-1. */
+  readonly preface: (() => string) | null;
+}
+
+const contexts = new WeakMap<BackendCredentials, TlsClientContext>();
+const unusedContexts = new FinalizationRegistry<TlsClientContext>((context) => context.close());
+/** Loading the public CAs takes tens of milliseconds, so all contexts share one copy. */
+let publicContext: TlsClientContext | undefined;
+
+/** The wire allows half-open. It emits `secureConnect` once the backend is verified, and otherwise `error`. */
+export function dialTls(target: DialTarget, options: TlsOptions, receiver: Receiver): DialedWire {
+  const loop = currentLoop();
+  if (loop === null) return dialWithNode(target, options, receiver);
+  const wire = dialNative(loop, target, receiver);
+  // These handshakes bypass the queue of `native-handshake.ts`, where a flood of clients would make them time out.
+  const step = (): void => {
+    let result: number;
+    try {
+      const { credentials, preface } = options;
+      wire.tls ??= contextOf(credentials, loop.resources).connect(wire.socket as TcpSocket, options, preface?.() ?? '');
+      result = wire.tls.handshake();
+    } catch (error) {
+      return fail(wire, error as Error);
+    }
+    if (result === -EAGAIN) return wire.waitFor(wire.tls.readWaitsFor, step);
+    if (result <= 0) {
+      const error = new Error('the TLS handshake failed');
+      wire.destroy(error);
+      // As with Node.js, this makes a backend that only closes the connection count as unreachable.
+      if (result === 0) wire.emit('end');
+      return wire.emit('error', error);
+    }
+    wire.start();
+    if (!wire.destroyed) wire.emit('secureConnect');
+  };
+  wire.once('connect', step);
+  return wire;
+}
+
+/** Returns the negotiated ALPN protocol, or ''. */
+export function negotiatedProtocol(wire: Wire): string {
+  if (wire instanceof NativeWire) return wire.tls?.alpn ?? '';
+  return (wire instanceof TLSSocket && wire.alpnProtocol) || '';
+}
+
+function contextOf(credentials: BackendCredentials, resources: Resources): TlsClientContext {
+  return contexts.getOrInsertComputed(credentials, ({ ca, client }) => {
+    const authorities =
+      ca === undefined
+        ? (publicContext ??= new TlsClientContext({ roots: publicAuthorities().join('\n') }, null, resources))
+        : { anchors: ca.certPem };
+    // A certificate that is still being ordered is empty.
+    const context = new TlsClientContext(authorities, client?.certPem && client.keyPem ? client : null, resources);
+    unusedContexts.register(credentials, context);
+    return context;
+  });
+}
+
+function dialWithNode(target: DialTarget, options: TlsOptions, receiver: Receiver): TLSSocket {
+  const { name, alpn, resumption } = options;
+  const settings: ConnectionOptions & { allowHalfOpen: true } = {
+    allowHalfOpen: true,
+    secureContext: backendTlsContext(options.credentials),
+    rejectUnauthorized: options.verify,
+    // Without SNI, Node.js would expect `localhost` on a socket that it is given.
+    checkServerIdentity: (_host, certificate) => checkServerIdentity(name, certificate),
+    ...(isIP(name) === 0 && { servername: name }),
+    ...(alpn !== '' && { ALPNProtocols: [alpn] }),
+    ...(resumption?.session && { session: resumption.session }),
+  };
+  const socket = openSocket(target, settings, options.preface).setNoDelay(true);
+  if (resumption !== undefined) socket.on('session', (session: Buffer) => (resumption.session = session));
+  return socket.on('data', (chunk: Buffer) => receiver.received(chunk, chunk.length));
+}
+
+function openSocket(target: DialTarget, options: ConnectionOptions, preface: (() => string) | null): TLSSocket {
   const isUnix = isSocketPath(target.host);
   if (preface === null && !isUnix) return connectTls({ ...options, ...target });
   const tcp = isUnix

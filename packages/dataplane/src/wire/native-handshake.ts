@@ -3,7 +3,7 @@
  * in each turn of the loop, and wait in a queue for the next. The listener's connection limit bounds that queue.
  */
 import { constants } from 'node:os';
-import type { TlsContext, TlsSession } from '@flotilla/native';
+import type { TlsServerContext, TlsSession } from '@flotilla/native';
 import type { NativeWire } from './native-wire.ts';
 import { reportLater } from './write-turn.ts';
 
@@ -18,7 +18,7 @@ let isScheduled = false;
 /** Begins with the bytes that were put back. Calls `done` on success, and otherwise destroys the wire. */
 export function startHandshake(
   wire: NativeWire,
-  context: TlsContext,
+  context: TlsServerContext,
   ticketKeys: Buffer,
   done: (session: TlsSession) => void,
 ): void {

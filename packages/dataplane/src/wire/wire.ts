@@ -1,6 +1,6 @@
 /**
  * The connection interface used by listeners and protocols. It is implemented by `NativeWire`, in the thread's own I/O
- * loop, and by Node.js sockets, which are the portable fallback and carry TLS to backends.
+ * loop, and by Node.js sockets, which are the portable fallback.
  *
  * Connections always allow half-open: the peer can still receive after it has finished sending.
  */

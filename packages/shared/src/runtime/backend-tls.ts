@@ -21,9 +21,14 @@ export function backendTlsContext({ ca, client }: BackendCredentials): SecureCon
   return context;
 }
 
+/** Returns the CAs of the system and of Node.js, as PEM. */
+export function publicAuthorities(): string[] {
+  return [...new Set([...getCACertificates('default'), ...getCACertificates('system')])];
+}
+
 function createContext({ ca, client }: BackendCredentials): SecureContext {
   if (ca === undefined && !trustsSystem) {
-    setDefaultCACertificates([...new Set([...getCACertificates('default'), ...getCACertificates('system')])]);
+    setDefaultCACertificates(publicAuthorities());
     trustsSystem = true;
   }
   return createSecureContext({
