@@ -78,6 +78,7 @@ export class TcpSocket {
   peer: IpEndpoint | null = null;
   readonly #resources: Resources;
   #fd: number;
+  #isHeld = false;
 
   /** Takes ownership of a non-blocking descriptor. */
   constructor(fd: number, resources: Resources) {
@@ -162,7 +163,20 @@ export class TcpSocket {
 
   /** Holds back incomplete packets until `shutdown`. */
   cork(): void {
-    this.#setOption(IPPROTO_TCP, TCP_CORK, 4);
+    if (!this.#isHeld) this.#setOption(IPPROTO_TCP, TCP_CORK, 4);
+    this.#isHeld = false;
+  }
+
+  /** Holds back incomplete packets until `release`, but at most for 200 ms. */
+  hold(): void {
+    this.cork();
+    this.#isHeld = true;
+  }
+
+  /** Does nothing if `cork` was called after `hold`. */
+  release(): void {
+    if (this.#isHeld) this.#setOption(IPPROTO_TCP, TCP_CORK, 4, 0);
+    this.#isHeld = false;
   }
 
   /** Sends FIN. */
@@ -183,10 +197,10 @@ export class TcpSocket {
     libc().close(fd);
   }
 
-  /** Sets an option whose first `int` is 1, and whose second one, if it has one, is 0. */
-  #setOption(level: number, option: number, length: 4 | 8): void {
+  /** Sets an option whose first `int` is `value`, and whose second one, if it has one, is 0. */
+  #setOption(level: number, option: number, length: 4 | 8, value = 1): void {
     const { setsockopt, name, nameAt } = libc();
-    name.writeInt32LE(1, 0);
+    name.writeInt32LE(value, 0);
     name.writeInt32LE(0, 4);
     setsockopt(this.#fd, level, option, nameAt, length);
   }
