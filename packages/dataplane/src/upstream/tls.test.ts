@@ -3,13 +3,17 @@ import { constants } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { createServer as createTlsServer, type TlsOptions, type TLSSocket } from 'node:tls';
+import { bytesWritten } from '@flotilla/native';
 import type { BackendTls, UpstreamSpec } from '@flotilla/shared';
-import { forgetNames, resolveName } from '@flotilla/shared/testing';
+import { forgetNames, resolveName, skipWithout, waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { TestAuthority, type TestCertificate } from '../testing/certificates.ts';
 import { fixtureSnapshot, get, type HttpFixtureOptions, response, startProxy } from '../testing/http-fixture.ts';
 import { rawRequest } from '../testing/raw-tcp.ts';
 import { backendSpec } from '../testing/snapshots.ts';
+import { ackedNothingSince } from '../wire/delivery.ts';
+import { dialTls } from '../wire/dial-tls.ts';
+import { NativeWire } from '../wire/native-wire.ts';
 
 const root = await TestAuthority.create();
 const intermediate = await root.issueAuthority('Intermediate');
@@ -162,6 +166,24 @@ test('lets a backend renegotiate to request the client certificate, but not to c
     });
   expect(await request(renegotiating(app), { clientCertificate: 'client' })).toBe('CN=client');
   expect(await request(renegotiating(await root.issue('other.test')))).toBe('upstream-reset');
+});
+
+test('counts the bytes of the handshake like the kernel, which shows whether a request was delivered', async (context) => {
+  skipWithout(context, 'Linux');
+  const port = await listen(tlsServer(app));
+  const options = {
+    credentials: { ca: undefined, client: undefined },
+    name: 'a',
+    verify: false,
+    alpn: '',
+    preface: null,
+  };
+  const wire = dialTls({ host: '127.0.0.1', port }, options, { received: () => {} });
+  onTestFinished(() => void wire.destroy());
+  await new Promise<void>((resolve) => wire.once('secureConnect', resolve));
+  const sentBytes = (): number =>
+    wire instanceof NativeWire ? (wire.tls?.sentBytes ?? -1) : bytesWritten(wire as TLSSocket);
+  await waitFor('the acknowledgment', () => ackedNothingSince(wire, sentBytes()));
 });
 
 test('ends a close-delimited body at a FIN without close_notify', async () => {
