@@ -31,7 +31,7 @@ const DEFINITIONS = {
   TLS_server_method: { return: P },
   SSL_CTX_new: { arguments: [P], return: P },
   SSL_CTX_free: { arguments: [P] },
-  SSL_CTX_ctrl: { arguments: [P, INT, 'int64', P], return: INT },
+  SSL_CTX_ctrl: { arguments: [ADDRESS, INT, 'int64', ADDRESS], return: INT },
   SSL_CTX_set_options: { arguments: [P, 'uint64'], return: 'uint64' },
   SSL_CTX_set_cipher_list: { arguments: [P, 'string'], return: INT },
   SSL_CTX_set_ciphersuites: { arguments: [P, 'string'], return: INT },
@@ -75,16 +75,24 @@ export const alpn = { offered: [] as readonly string[], chosen: '' };
 /** Chooses by the server's preference, and fails without a common protocol (RFC 7301 §3.2). */
 function selectProtocol(out: bigint, outLength: bigint, list: bigint, listLength: number): number {
   const ffi = process.getBuiltinModule('node:ffi');
-  const wanted = ffi.toBuffer(list, listLength).toString('latin1');
   for (const protocol of alpn.offered)
-    for (let at = 0; at < wanted.length; at += 1 + wanted.charCodeAt(at)) {
-      if (wanted.charCodeAt(at) !== protocol.length || !wanted.startsWith(protocol, at + 1)) continue;
+    for (let at = 0; at < listLength; at += 1 + ffi.getUint8(list, at)) {
+      if (!isNameAt(list, at, protocol)) continue;
       ffi.setUint64(out, 0, list + BigInt(at + 1));
       ffi.setUint8(outLength, 0, protocol.length);
       alpn.chosen = protocol;
       return TLSEXT_ERR_OK;
     }
   return TLSEXT_ERR_ALERT_FATAL;
+}
+
+/** OpenSSL has checked the lengths in the list. Reading single bytes is cheaper than creating a buffer. */
+function isNameAt(list: bigint, at: number, name: string): boolean {
+  const ffi = process.getBuiltinModule('node:ffi');
+  let isSame = ffi.getUint8(list, at) === name.length;
+  for (let index = 0; isSame && index < name.length; index++)
+    isSame = ffi.getUint8(list, at + 1 + index) === name.charCodeAt(index);
+  return isSame;
 }
 
 function load() {

@@ -65,11 +65,11 @@ function configure(context: bigint, { ciphers, minVersion }: Protocols): void {
   const ssl = openssl();
   const list = (isTls13: boolean): string => ciphers.filter((name) => name.startsWith('TLS_') === isTls13).join(':');
   ssl.SSL_CTX_set_options(context, OP_NO_COMPRESSION);
-  ssl.SSL_CTX_ctrl(context, CTRL.mode, MODES, null);
-  ssl.SSL_CTX_ctrl(context, CTRL.readAhead, 1n, null);
+  ssl.SSL_CTX_ctrl(context, CTRL.mode, MODES, 0n);
+  ssl.SSL_CTX_ctrl(context, CTRL.readAhead, 1n, 0n);
   // A server keeps sessions only in tickets, so that any thread of any node can resume them.
-  ssl.SSL_CTX_ctrl(context, CTRL.cacheMode, 0n, null);
-  succeeded(ssl.SSL_CTX_ctrl(context, CTRL.minVersion, VERSIONS[minVersion], null), 'minimum version');
+  ssl.SSL_CTX_ctrl(context, CTRL.cacheMode, 0n, 0n);
+  succeeded(ssl.SSL_CTX_ctrl(context, CTRL.minVersion, VERSIONS[minVersion], 0n), 'minimum version');
   succeeded(ssl.SSL_CTX_set_ciphersuites(context, list(true)), 'cipher suites');
   succeeded(ssl.SSL_CTX_set_cipher_list(context, list(false)), 'ciphers');
 }

@@ -1,6 +1,7 @@
 /** The server's side of TLS. */
 import { randomBytes } from 'node:crypto';
 import { alpn, openssl, succeeded } from './openssl.ts';
+import { Region } from './region.ts';
 import type { Resources } from './resources.ts';
 import type { TcpSocket } from './tcp-socket.ts';
 import {
@@ -25,6 +26,7 @@ const VERIFY_FAIL_IF_NO_PEER_CERT = 2;
 
 /** Overwrites the ticket keys in a context, which an open connection can keep alive long after they have expired. */
 let unusedTicketKeys: Buffer | undefined;
+let ticketKeysCopy: Region | undefined;
 
 export interface TlsSettings extends Protocols {
   readonly alpn: readonly string[];
@@ -66,10 +68,20 @@ interface Start {
 class ServerSession extends TlsSession {
   /** Null once the handshake is complete. */
   #start: Start | null;
+  #isFirstStep = true;
 
   constructor(address: bigint, socket: TcpSocket, start: Start, resources: Resources) {
     super(address, socket, start.received, resources);
     this.#start = start;
+  }
+
+  /** If a request has arrived with the client's Finished, the tickets share a packet with the response. */
+  override handshake(): number {
+    if (!this.#isFirstStep) this.socket.hold();
+    this.#isFirstStep = false;
+    const result = super.handshake();
+    if (result <= 0 || !this.hasPending()) this.socket.release();
+    return result;
   }
 
   protected step(address: bigint): number {
@@ -89,7 +101,10 @@ class ServerSession extends TlsSession {
 
 /** OpenSSL checks the length, and copies the keys. */
 function setTicketKeys(context: bigint, keys: Buffer): void {
-  succeeded(openssl().SSL_CTX_ctrl(context, CTRL.ticketKeys, BigInt(keys.length), keys), 'ticket keys');
+  ticketKeysCopy ??= new Region(TICKET_KEYS_BYTES);
+  ticketKeysCopy.bytes.set(keys);
+  const address = ticketKeysCopy.at(0, keys.length);
+  succeeded(openssl().SSL_CTX_ctrl(context, CTRL.ticketKeys, BigInt(keys.length), address), 'ticket keys');
 }
 
 function configure(context: bigint, settings: TlsSettings): void {
@@ -97,7 +112,7 @@ function configure(context: bigint, settings: TlsSettings): void {
   const { sessionIdContext: id } = settings;
   ssl.SSL_CTX_set_options(context, OPTIONS);
   // Without a CA, there is nothing to complete a chain from, and each handshake would try.
-  if (settings.clientCa === '') ssl.SSL_CTX_ctrl(context, CTRL.mode, MODE_NO_AUTO_CHAIN, null);
+  if (settings.clientCa === '') ssl.SSL_CTX_ctrl(context, CTRL.mode, MODE_NO_AUTO_CHAIN, 0n);
   succeeded(ssl.SSL_CTX_set_session_id_context(context, id, id.length), 'session ID context');
   if (settings.alpn.length > 0) ssl.SSL_CTX_set_alpn_select_cb(context, ssl.onAlpn, null);
 }

@@ -27,10 +27,10 @@ export abstract class TlsSession {
   readWaitsFor: number = POLL.readable;
   /** The negotiated ALPN protocol, or ''. */
   alpn = '';
+  protected readonly socket: TcpSocket;
   /** The BIO of the socket. The `SSL` owns it. */
   protected readonly output: bigint;
   readonly #ssl = openssl();
-  readonly #socket: TcpSocket;
   readonly #resources: Resources;
   readonly #slot: number;
   #address: bigint;
@@ -42,7 +42,7 @@ export abstract class TlsSession {
   /** Takes ownership of the `SSL`. `received` is what has already been read from the socket. */
   constructor(address: bigint, socket: TcpSocket, received: Buffer, resources: Resources) {
     this.#address = address;
-    this.#socket = socket;
+    this.socket = socket;
     this.#resources = resources;
     this.#slot = resources.add(RESOURCE.tlsSession, address);
     this.#input = memoryBio(received);
@@ -52,7 +52,7 @@ export abstract class TlsSession {
 
   /** OpenSSL keeps the descriptor's number, which belongs to another connection once the socket is closed. */
   protected get live(): bigint {
-    if (this.#address === 0n || this.#socket.fd < 0) throw new Error('the TLS session is closed');
+    if (this.#address === 0n || this.socket.fd < 0) throw new Error('the TLS session is closed');
     return this.#address;
   }
 
@@ -91,6 +91,7 @@ export abstract class TlsSession {
     while (start < length) {
       const rest = length - start;
       const outcome = this.#writeOutcome(this.#ssl.SSL_write(this.live, output.at(start, rest), rest));
+      this.socket.release();
       if (outcome < 0) return outcome === -EAGAIN && start > 0 ? start : outcome;
       start += outcome;
     }
@@ -135,7 +136,7 @@ export abstract class TlsSession {
 
   #receive(): number {
     const address = (ciphertext ??= new Region(RECEIVE_BYTES)).at(0, RECEIVE_BYTES);
-    const count = resultOf(libc().read(this.#socket.fd, address, RECEIVE_SIZE));
+    const count = resultOf(libc().read(this.socket.fd, address, RECEIVE_SIZE));
     if (count > RETAINED_MAX_BYTES) this.#isInputLarge = true;
     return count <= 0 || this.#ssl.BIO_write(this.#input, address, count) === count ? count : -EPROTO;
   }

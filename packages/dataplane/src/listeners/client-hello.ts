@@ -35,6 +35,12 @@ const EXTENSION_SERVER_NAME = 0;
 const EXTENSION_ALPN = 16;
 const EXTENSION_SESSION_TICKET = 35;
 const EXTENSION_PRE_SHARED_KEY = 41;
+const USED_EXTENSIONS = new Set([
+  EXTENSION_SERVER_NAME,
+  EXTENSION_ALPN,
+  EXTENSION_SESSION_TICKET,
+  EXTENSION_PRE_SHARED_KEY,
+]);
 const ACME_ALPN = Buffer.from([0, ACME_PROTOCOL.length + 1, ACME_PROTOCOL.length, ...Buffer.from(ACME_PROTOCOL)]);
 const NAME_TYPE_HOST = 0;
 const HOST_MAX_BYTES = 255;
@@ -60,7 +66,12 @@ export function parseClientHello(bytes: Buffer): ClientHelloResult {
   let ticket: Buffer | null = null;
   while (!cursor.failed && cursor.remaining > 0) {
     const type = cursor.uint(2);
-    const extension = cursor.take(cursor.uint(2));
+    const length = cursor.uint(2);
+    if (!USED_EXTENSIONS.has(type)) {
+      cursor.skip(length);
+      continue;
+    }
+    const extension = cursor.take(length);
     if (extension === null) break;
     if (type === EXTENSION_SERVER_NAME) named ??= serverName(extension);
     else if (type === EXTENSION_ALPN) isAcme = extension.equals(ACME_ALPN);
@@ -80,6 +91,8 @@ function firstIdentity(extension: Buffer): Buffer | null {
   return cursor.take(cursor.uint(2));
 }
 
+const joined = (parts: readonly Buffer[]): Buffer => (parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts));
+
 /** Reassembles the ClientHello message from its records. */
 function handshakeBytes(bytes: Buffer): Buffer | ClientHelloResult {
   const parts: Buffer[] = [];
@@ -96,10 +109,10 @@ function handshakeBytes(bytes: Buffer): Buffer | ClientHelloResult {
     parts.push(part);
     receivedBytes += part.length;
     if (messageBytes === null && receivedBytes >= HANDSHAKE_HEADER_BYTES) {
-      messageBytes = HANDSHAKE_HEADER_BYTES + Buffer.concat(parts).readUIntBE(1, 3);
+      messageBytes = HANDSHAKE_HEADER_BYTES + joined(parts).readUIntBE(1, 3);
       if (messageBytes > CLIENT_HELLO_MAX_BYTES) return TOO_LARGE;
     }
-    if (messageBytes !== null && receivedBytes >= messageBytes) return Buffer.concat(parts, messageBytes);
+    if (messageBytes !== null && receivedBytes >= messageBytes) return joined(parts).subarray(0, messageBytes);
     if (part.length < contentBytes) break;
     offset = start + contentBytes;
   }
@@ -161,20 +174,17 @@ class Cursor {
   }
 
   uint(size: 1 | 2): number {
-    const bytes = this.take(size);
-    return bytes === null ? 0 : bytes.readUIntBE(0, size);
+    return this.skip(size) ? this.#bytes.readUIntBE(this.#offset - size, size) : 0;
   }
 
-  skip(count: number): void {
-    this.take(count);
+  /** Returns false on failure. */
+  skip(count: number): boolean {
+    if (count > this.remaining) this.failed = true;
+    if (!this.failed) this.#offset += count;
+    return !this.failed;
   }
 
   take(count: number): Buffer | null {
-    if (this.failed || count > this.remaining) {
-      this.failed = true;
-      return null;
-    }
-    this.#offset += count;
-    return this.#bytes.subarray(this.#offset - count, this.#offset);
+    return this.skip(count) ? this.#bytes.subarray(this.#offset - count, this.#offset) : null;
   }
 }

@@ -29,7 +29,8 @@ export class SessionTickets {
 
   /** `ticket` is the one that the client offers. */
   keyFor(ticket: Buffer | undefined, settings: TlsSettings, nowMs: number): TicketKey {
-    const keys = this.#validEntries(nowMs).flatMap((entry) => keysOf(entry, settings.sessionIdContext));
+    const keys: TicketKey[] = [];
+    for (const entry of this.#validEntries(nowMs)) keys.push(...keysOf(entry, settings.sessionIdContext));
     const offered = ticket && keys.find((key) => key.matches(ticket));
     if (ticket !== undefined && offered !== undefined && mayResume(offered, ticket, settings, nowMs)) return offered;
     return keys.find((key) => key !== offered) as TicketKey;
