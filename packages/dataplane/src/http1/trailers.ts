@@ -30,6 +30,8 @@ const FORBIDDEN_NAMES = ['authorization', 'content-encoding', 'content-type', 'c
  */
 const FORBIDDEN_IN_RESPONSE = fieldMask(...HOP_BY_HOP, FIELD.trailer);
 const FORBIDDEN_NAMES_IN_RESPONSE = FORBIDDEN_NAMES.slice(1);
+/** Reused, because every gRPC call has trailers, and a head has six typed arrays. */
+const lines = new MessageHead();
 
 /**
  * Returns the trailers to forward, including the final empty line, or null if they are malformed. `dropped` lists the
@@ -37,7 +39,7 @@ const FORBIDDEN_NAMES_IN_RESPONSE = FORBIDDEN_NAMES.slice(1);
  */
 export function forwardableTrailers(text: string, dropped: readonly string[], isResponse = false): string | null {
   if (text === '') return '\r\n';
-  const lines = new MessageHead();
+  lines.reset();
   // The connection that received the trailers has limited their size.
   lines.maxBytes = text.length;
   lines.feedText(text);
