@@ -30,7 +30,7 @@ export const SAMPLE_STOP_MS = 1_000;
 /** How long the demo waits for its processes to become ready. */
 export const DEMO_READY_MS = 60_000;
 export const DEMO_POLL_MS = 100;
-export const DEMO_WATCH_MS = 500;
+export const DEMO_WATCH_MS = 1_000;
 /** These two limits keep the demo's shutdown under five seconds. */
 export const DEMO_DRAIN_MS = 2_500;
 export const DEMO_STOP_MS = 4_200;

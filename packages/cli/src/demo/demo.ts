@@ -159,10 +159,7 @@ function failedStart(part: DemoPart, child: ChildProcess): CliError {
 
 async function isReady(part: DemoPart): Promise<boolean> {
   try {
-    const response = await fetch(part.readyUrl, {
-      signal: AbortSignal.timeout(1_000),
-      headers: { connection: 'close' },
-    });
+    const response = await fetch(part.readyUrl, { signal: AbortSignal.timeout(1_000) });
     await response.arrayBuffer();
     // A backend counts as running even after POST /fail.
     return part.kind === 'backend' || response.status === 200;
