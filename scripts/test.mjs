@@ -106,7 +106,7 @@ function execute([program, ...args], moreEnvironment = {}) {
   const child = spawn(program, args, { cwd: root, env, detached: true, stdio: ['ignore', 'inherit', 'inherit'] });
   const signalGroup = (signal) => {
     try {
-      process.kill(-child.pid, signal);
+      process.kill(-Number(child.pid), signal);
     } catch {
       // The process group has already exited.
     }

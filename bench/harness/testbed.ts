@@ -141,7 +141,7 @@ export async function serves(port: number): Promise<boolean> {
 }
 
 /** Returns true if a local port accepts connections. */
-export function accepts(port: number): Promise<boolean> {
+function accepts(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1', () => {
       socket.destroy();

@@ -7,10 +7,10 @@ import { constants } from 'node:os';
 import { BATCH_ENTRIES_COUNT, Batch } from './batch.ts';
 import { requireFunctions } from './libc.ts';
 import { ADDRESS, Region } from './region.ts';
-import { RESOURCE, type Resources, SYS_IO_SETUP } from './resources.ts';
+import { RESOURCE, type Resources } from './resources.ts';
 import { resultOf, TcpSocket } from './tcp-socket.ts';
 
-const SYS_IO_SUBMIT = process.arch === 'x64' ? 209 : 2;
+const [SYS_IO_SETUP, SYS_IO_SUBMIT] = process.arch === 'x64' ? [206, 209] : [0, 2];
 const [CMD_PREAD, CMD_PWRITE, RING_MAGIC] = [0, 1, 0xa10a10a1 | 0];
 /** Offsets in `struct iocb`, `struct aio_ring` and `struct io_event`, in 32-bit words. */
 const IOCB = { data: 0, opcode: 4, fd: 5, address: 6, length: 8, end: 16 } as const;
@@ -70,6 +70,7 @@ export class Aio extends Batch {
     return this.results[0] === 1 && this.results[1] === 1;
   }
 
+  // oxlint-disable-next-line max-params -- hot path: no object per operation
   protected prepare(position: number, opcode: number, fd: number, address: number, length: number): void {
     const words = this.#words;
     const at = position * IOCB.end;

@@ -69,6 +69,7 @@ export abstract class Batch {
     return this.#count++;
   }
 
+  // oxlint-disable-next-line max-params -- hot path: no object per operation
   protected abstract prepare(position: number, opcode: number, fd: number, address: number, length: number): void;
   protected abstract perform(count: number): void;
 }
@@ -81,6 +82,7 @@ export class SequentialBatch extends Batch {
     super(READ, WRITE);
   }
 
+  // oxlint-disable-next-line max-params -- hot path: no object per operation
   protected prepare(position: number, opcode: number, fd: number, address: number, length: number): void {
     const call = opcode === READ ? libc().read : libc().write;
     this.results[position] = resultOf(call(fd, BigInt(address), BigInt(length)));

@@ -8,7 +8,7 @@ import { requireFunctions } from './libc.ts';
 export const RESOURCE = { descriptor: 1, mapping: 2, tlsSession: 3, tlsContext: 4, aioContext: 5 } as const;
 type Kind = (typeof RESOURCE)[keyof typeof RESOURCE];
 
-export const [SYS_IO_SETUP, SYS_IO_DESTROY] = process.arch === 'x64' ? [206, 207] : [0, 1];
+const SYS_IO_DESTROY = process.arch === 'x64' ? 207 : 1;
 /** The size of every recorded mapping. */
 export const MAPPING_BYTES = 8_192;
 /** An entry is `value * KINDS + kind`. Addresses have at most 48 bits, so that is exact. */

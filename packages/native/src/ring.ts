@@ -78,6 +78,7 @@ export class Ring extends Batch {
     for (let done = this.#reap(); done < submitted; done += this.#reap()) this.#enter(0, submitted - done);
   }
 
+  // oxlint-disable-next-line max-params -- hot path: no object per operation
   protected prepare(position: number, opcode: number, fd: number, address: number, length: number): void {
     const entries = this.#entries;
     const at = (((this.#rings[this.#at.sqHead] as number) + position) & (BATCH_ENTRIES_COUNT - 1)) * SQE.end;

@@ -33,11 +33,13 @@ test('responds with 408 to an incomplete request head', async () => {
 });
 
 test('responds with 408 and closes the backend connection if the request body stalls', async () => {
-  const { backend, port } = await startFixture(() => null, timeouts({ idleMs: 60 }));
+  const { backend, port, proxy } = await startFixture(() => null, timeouts({ idleMs: 30_000 }));
   const client = await rawClient(port);
   client.send(`POST / HTTP/1.1\r\n${H}Content-Length: 10\r\n\r\nabc`);
-  expect(await client.toEnd()).toMatch(/^HTTP\/1\.1 408 /);
   const peer = await backend.peer();
+  await peer.contains('abc');
+  await passTime(proxy, 31_000);
+  expect(await client.toEnd()).toMatch(/^HTTP\/1\.1 408 /);
   await waitFor('the backend to be dropped', () => peer.ended || peer.closed);
 });
 

@@ -48,7 +48,7 @@ export function afterConnectFailure(exchange: Exchange, error: HttpError): boole
 export function proofFor({ head, upgradeRequested, requestCount, client }: Exchange): ReuseCheck {
   const isSmall = !head.chunked && head.contentLength <= REPLAY_MAX_BYTES;
   if (isSmall && !upgradeRequested && isIdempotent(head)) return REUSE_CHECK.none;
-  // `requestCount` is always 1 for HTTP/2, so it does not identify a first request.
+  // With HTTP/2, `requestCount` does not identify the first request of a connection.
   return requestCount > 1 || client.out.framesBodies ? REUSE_CHECK.recent : REUSE_CHECK.reused;
 }
 

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { describeIo } from '../testing/each-io.ts';
 
 /**
- * Returns what a process answers to its only client. `respond` must lead to a call of `answer`. Nothing else
+ * Returns the last of ten answers of a process to its only client. `respond` must lead to a call of `answer`. Nothing else
  * happens in that process, so an event that the loop misses is never handled.
  */
 async function answerOf(respond: string, wrapper: readonly string[] = []): Promise<{ stdout: string; stderr: string }> {
@@ -23,8 +23,10 @@ async function answerOf(respond: string, wrapper: readonly string[] = []): Promi
       ${respond};
     }).on('end', () => wire.end());
     const server = await listenForWires({ host: '127.0.0.1', port: 0, isBindAddress: true }, { accepted });
+    let roundsLeft = 10;
     const client = dialPlain({ host: '127.0.0.1', port: server.port }, {
       received(buffer, length) {
+        if (--roundsLeft > 0) return client.write('ping', 'latin1');
         console.log(buffer.toString('latin1', 0, length));
         client.end();
         server.close();
@@ -33,7 +35,7 @@ async function answerOf(respond: string, wrapper: readonly string[] = []): Promi
     client.on('connect', () => client.write('ping', 'latin1'));`;
   // The timer of V8's memory reducer would wake the loop after a few seconds.
   const flags = ['--no-memory-reducer', '--input-type=module'];
-  const [program = '', ...rest] = [...wrapper, process.execPath, ...flags, '-e', script];
+  const [program, ...rest] = [...wrapper, process.execPath, ...flags, '-e', script];
   return promisify(execFile)(program, rest, { timeout: 20_000 });
 }
 
