@@ -55,13 +55,17 @@ export class Poller {
   }
 
   #runUntilNeeded(loop: NodeLoop): void {
-    for (let isNeeded = false; !isNeeded; ) {
+    for (let isFirst = true; ; isFirst = false) {
       const timeoutMs = loop.timeoutMs();
+      if (timeoutMs === 0 && !isFirst) return;
       const count = this.#wait(timeoutMs);
-      isNeeded = timeoutMs === 0 || count === 0;
+      let isNeeded = timeoutMs === 0;
       for (let at = 0; at < count; at++) isNeeded ||= this.slotAt(at) === NODE_LOOP_SLOT;
-      if (count > 0) this.#listener(count, this);
-      if (!isNeeded) loop.runTicks();
+      // Node.js goes first unless it has just run, so that a message is handled before a request that follows it.
+      if (count === 0 || (isNeeded && !isFirst)) return;
+      this.#listener(count, this);
+      if (isNeeded) return;
+      loop.runTicks();
     }
   }
 
