@@ -31,7 +31,10 @@ export interface Spans {
 }
 
 export interface DataplaneContext {
-  /** Returns the current routing table. A request reads it once and uses that version throughout. */
+  /**
+   * Returns the current routing table, after applying the deltas that have been posted. Call it before choosing a
+   * backend, because the event loop may deliver their messages only after the request.
+   */
   table(): RoutingTable;
   readonly stats: StatsRecorder;
   /** True while the node is draining, which disables keep-alive and closes idle connections. */

@@ -12,6 +12,8 @@ export function pickByAddress(clientIp: string): PickContext {
 /** Returns null if there is no route, or if it has no pool. */
 export function poolByAddress(context: DataplaneContext, route: RouteTable | null, clientIp: string): Pool | null {
   if (route === null) return null;
+  // Applies pending changes of the backends.
+  context.table();
   const random = (): number => context.random();
   const shares = route.stickyShares();
   if (shares === null) return route.pool(random);

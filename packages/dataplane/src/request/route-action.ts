@@ -76,6 +76,7 @@ export function chooseUpstream(exchange: Exchange): Reply | null {
   const { rewrite, buffering } = route.spec;
   if ((rewrite.path !== undefined || exchange.view !== null) && !replaceTarget(exchange, rewrite))
     return errorReply(ERROR.ambiguousPath);
+  const { pools } = engine.context.table();
   const shares = route.stickyShares();
   if (shares === null) exchange.pool = route.pool(engine.context.random);
   else {
@@ -83,8 +84,7 @@ export function chooseUpstream(exchange: Exchange): Reply | null {
     exchange.pool = drawPool(engine.affinity.narrowSplit(shares, client), engine.context.random);
   }
   // The pool may have changed during the upload.
-  if (buffering?.request === true)
-    exchange.pool = engine.context.table().pools.get(exchange.pool?.spec.name ?? '') ?? exchange.pool;
+  if (buffering?.request === true) exchange.pool = pools.get(exchange.pool?.spec.name ?? '') ?? exchange.pool;
   return exchange.pool === null ? errorReply(ERROR.noRoute) : chooseBackend(exchange);
 }
 

@@ -68,6 +68,10 @@ export class InProcessProxy {
     return this.#server.port;
   }
 
+  get table(): LiveTable {
+    return this.#table;
+  }
+
   pool(name: string): Pool {
     const pool = this.#table.pools.get(name);
     if (pool === undefined) throw new Error(`no pool ${name}`);
