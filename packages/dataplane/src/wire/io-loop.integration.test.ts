@@ -5,10 +5,13 @@ import { expect, test } from 'vitest';
 import { describeIo } from '../testing/each-io.ts';
 
 /**
- * Returns the last of ten answers of a process to its only client. `respond` must lead to a call of `answer`. Nothing else
+ * Returns the last answer of a process to its own clients. `respond` must lead to a call of `answer`. Nothing else
  * happens in that process, so an event that the loop misses is never handled.
  */
-async function answerOf(respond: string, wrapper: readonly string[] = []): Promise<{ stdout: string; stderr: string }> {
+async function answerOf(
+  respond: string,
+  { wrapper = [] as readonly string[], clientsCount = 1, roundsCount = 10 } = {},
+): Promise<{ stdout: string; stderr: string }> {
   const script = `
     import { listenForWires } from '${new URL('wire-server.ts', import.meta.url).href}';
     import { dialPlain } from '${new URL('dial-plain.ts', import.meta.url).href}';
@@ -23,16 +26,20 @@ async function answerOf(respond: string, wrapper: readonly string[] = []): Promi
       ${respond};
     }).on('end', () => wire.end());
     const server = await listenForWires({ host: '127.0.0.1', port: 0, isBindAddress: true }, { accepted });
-    let roundsLeft = 10;
-    const client = dialPlain({ host: '127.0.0.1', port: server.port }, {
-      received(buffer, length) {
-        if (--roundsLeft > 0) return client.write('ping', 'latin1');
-        console.log(buffer.toString('latin1', 0, length));
-        client.end();
-        server.close();
-      },
-    });
-    client.on('connect', () => client.write('ping', 'latin1'));`;
+    let openCount = ${clientsCount};
+    for (let count = 0; count < ${clientsCount}; count++) {
+      let roundsLeft = ${roundsCount};
+      const client = dialPlain({ host: '127.0.0.1', port: server.port }, {
+        received(buffer, length) {
+          if (--roundsLeft > 0) return client.write('ping', 'latin1');
+          client.end();
+          if (--openCount > 0) return;
+          console.log(buffer.toString('latin1', 0, length));
+          server.close();
+        },
+      });
+      client.on('connect', () => client.write('ping', 'latin1'));
+    }`;
   // The timer of V8's memory reducer would wake the loop after a few seconds.
   const flags = ['--no-memory-reducer', '--input-type=module'];
   const [program, ...rest] = [...wrapper, process.execPath, ...flags, '-e', script];
@@ -54,12 +61,22 @@ describeIo(['epoll'], () => {
   });
 
   test.each([
-    ['io_submit', 'works', [], /io_submit\(.*"pong".* = 1/],
-    ['write', 'is exhausted', ['--inject=io_setup:error=EAGAIN'], /write\(\d+, "pong"/],
-    ['write', 'is forbidden', ['--inject=io_submit:error=EPERM'], /write\(\d+, "pong"/],
-  ])('sends with %s if AIO %s', async (_call, _state, faults, call) => {
-    const { stdout, stderr } = await answerOf('answer()', ['strace', '--trace=write,io_setup,io_submit', ...faults]);
+    ['uses AIO for many busy connections', 12, [], true],
+    ['does not use AIO for a few connections', 2, [], false],
+    ['works if fs.aio-max-nr is exhausted', 12, ['--inject=io_setup:error=EAGAIN'], false],
+    ['works if io_submit is forbidden', 12, ['--inject=io_submit:error=EPERM'], false],
+  ])('%s', async (_, clientsCount, faults, usesAio) => {
+    const wrapper = [
+      'strace',
+      '--follow-forks',
+      '--seccomp-bpf',
+      '--trace=io_setup,io_submit',
+      '--verbose=none',
+      ...faults,
+    ];
+    const { stdout, stderr } = await answerOf('answer()', { wrapper, clientsCount, roundsCount: 300 });
     expect(stdout).toBe('pong\n');
-    expect(stderr).toMatch(call);
+    expect(stderr.split('io_setup(')).toHaveLength(clientsCount > 2 ? 2 : 1);
+    expect(/io_submit\(.* = 12$/m.test(stderr)).toBe(usesAio);
   });
 });

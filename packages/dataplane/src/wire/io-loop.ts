@@ -1,7 +1,8 @@
 /**
  * A proxy thread's own I/O loop, which yields to the event loop of Node.js whenever that has work. Each turn takes the
- * ready sockets from epoll, reads them, runs their handlers, and then writes the results. The reads and the writes of a
- * turn each take one system call. A single socket takes the same path, so that low load runs no other, colder code.
+ * ready sockets from epoll, reads them, runs their handlers, and then writes the results. With io_uring or AIO, the
+ * reads and the writes of a turn each take one system call. A single socket takes the same path, so that low load runs
+ * no other, colder code.
  */
 import {
   Aio,
@@ -21,6 +22,9 @@ import {
 import type { ProxyIo } from '@flotilla/shared';
 import { SendBatch } from './send-batch.ts';
 import { beginTurn, endTurn, reportLater, setWriteBatch } from './write-turn.ts';
+
+/** AIO is used once this many turns have had this many events together, since only large batches gain from it. */
+const BUSY = { turnsCount: 256, eventsCount: 2_048 } as const;
 
 /** The owner of a socket in the loop. */
 export interface IoHandler {
@@ -42,7 +46,10 @@ export class IoLoop {
   batch!: SendBatch;
   #reads!: Batch;
   #ring: Ring | null | undefined;
-  #fallback: Batch | undefined;
+  /** Undefined until it is needed, and null if it is not available. */
+  #aio: Aio | null | undefined;
+  #turnsCount = 0;
+  #eventsCount = 0;
   readonly #poller: Poller;
   /** By the slot of their socket. */
   readonly #handlers: (IoHandler | null)[] = [];
@@ -69,10 +76,25 @@ export class IoLoop {
   /** Returns whether io_uring is in use from now on. */
   useRing(isWanted: boolean): boolean {
     const ring = isWanted ? (this.#ring ??= Ring.open(this.resources)) : null;
-    this.#reads = ring ?? (this.#fallback ??= Aio.open(this.resources) ?? new SequentialBatch());
-    this.batch = new SendBatch(this.#reads);
-    setWriteBatch(this.batch);
+    this.#use(ring ?? this.#aio ?? new SequentialBatch());
     return ring !== null;
+  }
+
+  #use(batch: Batch): void {
+    this.#reads = batch;
+    this.batch = new SendBatch(batch);
+    setWriteBatch(this.batch);
+  }
+
+  /** A process with an AIO context closes its sockets 40 ms later if it is killed, so only a busy thread opens one. */
+  #useAioIfBusy(count: number): void {
+    this.#eventsCount += count;
+    if (++this.#turnsCount < BUSY.turnsCount) return;
+    const isBusy = this.#eventsCount >= BUSY.eventsCount;
+    this.#turnsCount = this.#eventsCount = 0;
+    if (!isBusy || this.#aio !== undefined) return;
+    this.#aio = Aio.open(this.resources);
+    if (this.#aio !== null) this.#use(this.#aio);
   }
 
   add({ slot }: TcpSocket, handler: IoHandler): void {
@@ -109,6 +131,7 @@ export class IoLoop {
   }
 
   #turn(count: number): void {
+    if (this.#reads instanceof SequentialBatch) this.#useAioIfBusy(count);
     const poller = this.#poller;
     const reads = this.#reads;
     for (let at = 0; at < count; at++) {
