@@ -12,7 +12,7 @@
  *
  * Each part starts a new proxy, so that it cannot reuse memory that an earlier part has freed. `flotilla:VALUE` is a
  * node with FLOTILLA_PROXY_IO=VALUE. The proxy runs on core 0, everything else on core 1.
- * Needs haproxy, nginx, h2load (nghttp2), openssl and ports 8102-8310, 9001-9013, 17410, 17510 of 127.0.0.1.
+ * Needs haproxy, nginx, h2load (nghttp2), openssl and ports 8102-8510, 9001-9023, 17410, 17510 of 127.0.0.1.
  */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';

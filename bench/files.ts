@@ -4,7 +4,7 @@
  *   ./scripts/with-node node bench/files.ts [--rounds 2] [--seconds 2] [--connections 64]
  *
  * The server runs on core 0 and the load generator on core 1. The CPU time includes all threads.
- * Needs wrk, nginx, openssl and ports 8101-8302, 17410, 17510 of 127.0.0.1.
+ * Needs wrk, nginx, openssl and ports 8101-8502, 17410, 17510 of 127.0.0.1.
  */
 import { randomBytes } from 'node:crypto';
 import { chmodSync, mkdtempSync } from 'node:fs';

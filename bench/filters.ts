@@ -10,7 +10,7 @@
  * rate-limit  a limit per client address that is not reached
  *
  * The proxy runs on core 0, the origins and the load generator on core 1. The CPU time includes all threads.
- * Needs wrk, nginx, haproxy, openssl and ports 8101-8302, 9001-9013, 17410, 17510 of 127.0.0.1.
+ * Needs wrk, nginx, haproxy, openssl and ports 8101-8502, 9001-9023, 17410, 17510 of 127.0.0.1.
  */
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync } from 'node:fs';

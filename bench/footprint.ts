@@ -7,7 +7,7 @@
  * `--settle` is the time in seconds before the idle period, in which a node finishes compiling. `--launcher` starts the
  * demo with the `flotilla` of another clone or an installed package; repeat it to compare several. Private memory
  * excludes the pages of program files, which processes share and the kernel can reclaim. Takes about 70 s.
- * Needs nginx, haproxy, wrk, openssl and ports 8102, 8110, 8210, 8310, 9001-9013, 17410, 17510, and those of the demo
+ * Needs nginx, haproxy, wrk, openssl and ports 8102-8510, 9001-9023, 17410, 17510, and those of the demo
  * plus 4000, 4010 and so on.
  */
 import { mkdtempSync, readdirSync, readFileSync } from 'node:fs';

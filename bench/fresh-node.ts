@@ -5,7 +5,7 @@
  *
  * Prints the node's CPU time per request for each batch of 1,000. Each request uses a new connection, or every 25th
  * with TLS. `--beside` alternates with another clone for comparison.
- * Needs nginx, openssl and ports 8110, 8210, 8310, 9001-9013, 17410, 17510.
+ * Needs nginx, openssl and ports 8110, 8210, 8310, 9001-9023, 17410, 17510.
  */
 import { once } from 'node:events';
 import { connect } from 'node:net';

@@ -5,7 +5,7 @@
  *
  * "Stall" is the highest latency of requests to another listener during a step. For HAProxy, applying a file means
  * starting a new process, and backends are added through the runtime API. With `--nodes 3`, elections are counted too.
- * Needs root, nginx, HAProxy, and ports 8110-8312, 9001-9013 and 17410-17512 of 127.0.0.1.
+ * Needs root, nginx, HAProxy, and ports 8110-8312, 9001-9023 and 17410-17512 of 127.0.0.1.
  */
 import { fork, spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';

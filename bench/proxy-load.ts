@@ -8,7 +8,7 @@
  * - scaling: requests per second with one and two proxy threads. Each is limited to a quarter of a core, so that the
  *   load generator can saturate them. Needs root and cgroup v1.
  *
- * Needs nginx, wrk, openssl and ports 8110-8310, 9001-9013, 17410, 17510.
+ * Needs nginx, wrk, openssl and ports 8110-8510, 9001-9023, 17410, 17510.
  */
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';

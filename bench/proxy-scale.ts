@@ -10,7 +10,7 @@
  *   core its control thread competes with its proxy thread.
  *
  * Otherwise the node runs on CPU 0 and everything else on CPU 1. Needs nginx, wrk, ports 8110, 17410, 17510 and
- * 9001-9013 of 127.0.0.1, and a `ulimit -n` above the number of connections.
+ * 9001-9023 of 127.0.0.1, and a `ulimit -n` above the number of connections.
  */
 import { once } from 'node:events';
 import { Agent, request } from 'node:http';
