@@ -49,8 +49,10 @@ images() {
   mount_disk
   printf 'version = 2\ndisabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.grpc.v1.cri"]\n' >containerd.toml
   containerd --config containerd.toml >containerd.log 2>&1 &
+  # ctr does not retry if the socket exists, but is not listening yet.
+  wait_until ctr version
   local archive
-  for archive; do ctr --connect-timeout 60s --namespace k8s.io images import "$archive" >/dev/null; done
+  for archive; do ctr --namespace k8s.io images import "$archive" >/dev/null; done
   kill $!
 }
 
