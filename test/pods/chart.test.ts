@@ -94,6 +94,23 @@ async function expectNoFailure(traffic: PodTraffic, step: string): Promise<void>
   expect(okCount, step).toBeGreaterThan(REQUESTS_MIN_COUNT);
 }
 
+/**
+ * An address moves back to a pod that has restarted. A second move breaks the connections that are still at the previous
+ * holder (docs/steering.md), so the next step waits until each client has had several responses since the first.
+ */
+async function waitForMovesToEnd(cluster: PodCluster, traffic: PodTraffic): Promise<void> {
+  await waitUntilSpread(cluster);
+  let count = -Infinity;
+  const hasEnough = async (): Promise<boolean> => {
+    const { okCount, failures } = await traffic.take();
+    expect.soft(failures, 'the return of an address').toEqual([]);
+    // The first report covers the time before the move.
+    count = Math.max(0, count + okCount);
+    return count > 3 * REQUESTS_MIN_COUNT;
+  };
+  await waitFor('the clients to connect again', hasEnough, SLOWLY);
+}
+
 const podsOf = async (cluster: PodCluster): Promise<Json[]> =>
   (await cluster.get('-n', 'flotilla', 'pods', '-l', 'app.kubernetes.io/name=flotilla')).items;
 
@@ -186,10 +203,12 @@ it('upgrades from 0.3.0 and survives maintenance without a failed request, appli
     await upgradeValues(cluster);
     await expectNoFailure(traffic, 'upgrade of values');
 
+    await waitForMovesToEnd(cluster, traffic);
     await cluster.kubectl('-n', 'flotilla', 'delete', 'pod', (await holderPod(cluster, addresses[2]!)).metadata.name);
     await waitForReadyPods(cluster);
     await expectNoFailure(traffic, 'deletion of a pod');
 
+    await waitForMovesToEnd(cluster, traffic);
     const { nodeName } = (await holderPod(cluster, addresses[1]!)).spec;
     await cluster.kubectl('drain', nodeName, '--timeout=120s');
     await cluster.kubectl('uncordon', nodeName);
