@@ -1,6 +1,6 @@
 /**
  * Regenerates the proxy table of docs/performance.md: one node with one proxy thread beside HAProxy, nginx, Traefik and
- * Caddy. The default run takes about five minutes.
+ * Caddy. The default run takes about ten minutes.
  *
  *   ./scripts/with-node node bench/compare.ts --install     once; needs micromamba and the network
  *   ./scripts/with-node node bench/compare.ts [--write] [--rounds 3] [--seconds 1.2] [--rate 2000] [--peers DIR]
