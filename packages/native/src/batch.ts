@@ -76,7 +76,7 @@ export abstract class Batch {
 
 const [READ, WRITE] = [0, 1];
 
-/** The fallback, with one system call per operation. */
+/** Makes one system call per operation, for threads that use neither io_uring nor AIO. */
 export class SequentialBatch extends Batch {
   constructor() {
     super(READ, WRITE);

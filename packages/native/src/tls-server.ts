@@ -99,7 +99,7 @@ class ServerSession extends TlsSession {
   }
 }
 
-/** OpenSSL checks the length, and copies the keys. */
+/** Sets the keys that encrypt session tickets. OpenSSL copies them, so one buffer serves all calls. */
 function setTicketKeys(context: bigint, keys: Buffer): void {
   ticketKeysCopy ??= new Region(TICKET_KEYS_BYTES);
   ticketKeysCopy.bytes.set(keys);

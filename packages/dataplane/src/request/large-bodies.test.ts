@@ -8,7 +8,7 @@ import { rawClient, type RawPeer } from '../testing/raw-tcp.ts';
 
 const GET = 'GET / HTTP/1.1\r\nHost: a\r\n\r\n';
 const TEXT = randomBytes(4_000_000).toString('hex');
-/** Around the sizes of the first read, of a batched read and of the pipe. */
+/** Body sizes near the limits at which the proxy changes how it reads: 1 KiB, 16 KiB and 128 KiB. */
 const SIZES_BYTES = [0, 900, 1_024, 5_000, 16_384, 17_000, 65_536, 131_072, 140_000, 600_000];
 const LARGE = response('', TEXT.slice(0, 60_000));
 

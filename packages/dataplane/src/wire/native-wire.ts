@@ -40,7 +40,7 @@ export class NativeWire extends WireEmitter implements IoHandler {
   #isPaused = false;
   /** Whether the last read was too large for a batch. */
   #isBulk = false;
-  /** Whether the last data was spliced. */
+  /** Whether the last data went to another socket with splice(2). If so, the next ordinary read is kept short. */
   #wasSpliced = false;
   #peerEnded = false;
   #destroysSoon = false;

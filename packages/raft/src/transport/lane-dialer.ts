@@ -206,7 +206,10 @@ export class LaneDialer {
   }
 }
 
-/** All lanes ping in the same check. Periods begin halfway between two checks, so that timer jitter does not matter. */
+/**
+ * Numbers the ping intervals, so that all connections to peers send their pings in one wake-up. An interval begins
+ * halfway between two runs of the timer, so that jitter cannot move a run into another interval.
+ */
 function pingPeriod(atMs: number): number {
   return Math.floor((atMs + WATCH_EVERY_MS / 2) / PING_EVERY_MS);
 }
