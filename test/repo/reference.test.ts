@@ -54,8 +54,10 @@ test('documents exactly the error reasons that the proxy reports', () => {
   compare('Errors towards clients', found('packages/dataplane/src', ...literals));
 });
 
-test('documents exactly the error codes of the API', () => {
+test('documents exactly the error codes of the API, with the status and retry value that are sent', () => {
   compare('Errors of the API', Object.keys(ERROR_CODES));
+  for (const [code, { status, retry }] of Object.entries(ERROR_CODES))
+    expect(section('Errors of the API')).toContain(`| \`${code}\` | ${status} | \`${retry}\` |`);
 });
 
 test('documents exactly the exit codes of the CLI', () => {

@@ -1,11 +1,11 @@
 /**
  * Flotilla's error class and error codes. Callers match on `code`; `message` and `hint` are for humans.
  *
- * The codes are part of the public API. `retry` advises the client: `no` (do not retry), `yes` (retry immediately),
- * `after` (wait for Retry-After) or `other-node` (use another node).
+ * The codes are part of the public API. `retry` advises the client: `no` (do not retry), `after` (wait for
+ * Retry-After) or `other-node` (use another node).
  */
 
-export type Retry = 'no' | 'yes' | 'after' | 'other-node';
+export type Retry = 'no' | 'after' | 'other-node';
 
 export interface ErrorDetail {
   /** The location of the error, such as `pools[0].backends[2].address`. */

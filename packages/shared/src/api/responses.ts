@@ -150,7 +150,7 @@ export const ErrorResponseSchema = object({
     code: oneOf(Object.keys(ERROR_CODES) as ErrorCode[], 'Stable. Programs should compare this, not the message.'),
     message: string('What happened.'),
     hint: string('What to do about it.'),
-    retry: oneOf(['no', 'yes', 'after', 'other-node'], 'Whether, when and where the request can be repeated.'),
+    retry: oneOf(['no', 'after', 'other-node'], 'Whether, when and where the request can be repeated.'),
     details: array(config.detail),
   }),
 });

@@ -4,6 +4,7 @@ import { canonicalIp, closed, parseAddress, RANGE_SOCKETS_MAX_COUNT } from '@flo
 import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../context.ts';
+import { noLeaderError } from '../../host/no-leader.ts';
 import { PORTS_CHECKED_MAX, SERVED_LISTENERS_MAX, WAIT_MAX_MS } from '../../limits.ts';
 import { callerOf, fresh, idParameter, NoQuery, ReadQuery } from '../exchange.ts';
 import { addRoute } from '../route.ts';
@@ -130,7 +131,7 @@ function statusRoutes(app: FastifyInstance, context: ApiContext): void {
     { ...viewer, schema: { tags, summary: 'Show the leader', querystring: ReadQuery } },
     () => {
       const { leader, term } = context.host().status();
-      if (leader === null) throw new FlotillaError('NO_LEADER', 'there is currently no leader');
+      if (leader === null) throw noLeaderError(context.host());
       return { id: leader.split('#')[0] ?? '', api: context.views.apiOf(leader), term };
     },
   );

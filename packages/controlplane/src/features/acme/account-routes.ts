@@ -6,6 +6,7 @@ import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
 import { callerOf, conditions, fresh, NoQuery } from '../../api/exchange.ts';
 import { addRoute } from '../../api/route.ts';
+import { noLeaderError } from '../../host/no-leader.ts';
 import { clusterLevel, commandLevel, TEXT_MAX_CHARS } from '../../state-machine/index.ts';
 import { changeKeys, deactivate } from './account-changes.ts';
 import type { Issuer } from './issuer.ts';
@@ -21,6 +22,7 @@ export function accountRoutes(app: FastifyInstance, api: ApiContext, issuerOf: (
       throw new FlotillaError('CONFLICT', `changes of ACME accounts need feature level ${level}`, { hint });
     }
     const { role, leader } = host.status();
+    if (leader === null) throw noLeaderError(host);
     const issuer = issuerOf();
     if (role === 'leader' && issuer !== undefined) {
       const { author, source } = conditions(request, host, () => true);

@@ -5,6 +5,7 @@
 import { FlotillaError, formatHostPort, type HostPort, type JoinResponse, parseHostPort } from '@flotilla/shared';
 import type { RequestOrigin } from '../../api/exchange.ts';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
+import { noLeaderError } from '../../host/no-leader.ts';
 import { REMOVAL_TIMEOUT_MS, TRANSFER_TIMEOUT_MS } from '../../limits.ts';
 import type { NodeStatusReader } from '../../node/node-status.ts';
 import type { StartupGate } from '../../node/startup-gate.ts';
@@ -76,7 +77,7 @@ export class MemberChanges {
   async transferLeadership(to: string | null, caller: Caller): Promise<string> {
     const host = this.#options.gate.host();
     const { leader } = host.status();
-    if (leader === null) throw new FlotillaError('NO_LEADER', 'there is currently no leader');
+    if (leader === null) throw noLeaderError(host);
     if (leader === host.raft.replica) {
       const target = await this.#transferTarget(host, to);
       if (target !== leader && host.status().conf.voters.length < 2)
