@@ -27,6 +27,13 @@ it('restricts an existing data directory and its contents, and reports it once',
   expect(tightenDataDir(directory)).toEqual({ closed: [], open: [] });
 });
 
+it('restricts an empty data directory without a report', () => {
+  mkdirSync(at('volume'));
+  chmodSync(at('volume'), 0o755);
+  expect(tightenDataDir(at('volume'))).toEqual({ closed: [], open: [] });
+  expect(modeOf('volume')).toBe('700');
+});
+
 it('keeps the mode of unrelated files and of the directory that contains them', () => {
   writeFileSync(at('notes.txt'), 'x');
   chmodSync(at('notes.txt'), 0o644);

@@ -83,7 +83,8 @@ export function tightenDataDir(path: string): Tightened {
   // Restrict files in a private directory too, because a copy would keep their modes, but do not report them.
   const inner: Found = isReachable ? found : { closed: [], open: found.open };
   for (const name of names) if (OWN_ENTRIES.test(name)) tighten(join(path, name), DEPTH_MAX, inner);
-  return found;
+  // An empty directory, such as a new Docker volume, has exposed nothing.
+  return names.length === 0 ? { closed: [], open: found.open } : found;
 }
 
 const isOpen = ({ mode }: Stats): boolean => (mode & OTHERS) !== 0;
