@@ -35,20 +35,11 @@ jobs:
     # .ci/run installs packages by their names in Debian 12. See docs/releases.md.
     runs-on: ${{ vars.CI_RUNNER || 'ubuntu-24.04' }}
     timeout-minutes: 360
-    env:
-      FLOTILLA_TEST_GATEWAY_API: ${{ github.workspace }}/.tools/gateway-api/config/crd/standard
     steps:
       - uses: actions/checkout@v5
         with:
           # Upgrade tests run the code of earlier releases.
           fetch-depth: 0
-          persist-credentials: false
-      - uses: actions/checkout@v5
-        with:
-          repository: kubernetes-sigs/gateway-api
-          ref: v1.6.1
-          path: .tools/gateway-api
-          sparse-checkout: config/crd/standard
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
@@ -61,6 +52,6 @@ jobs:
       # sudo replaces PATH, which has Node.js and micromamba.
       - if: github.event_name == 'push' || github.event_name == 'pull_request'
         timeout-minutes: 90
-        run: sudo --preserve-env=FLOTILLA_TEST_GATEWAY_API env "PATH=$PATH" .ci/run
+        run: sudo env "PATH=$PATH" .ci/run
       - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
-        run: sudo --preserve-env=FLOTILLA_TEST_GATEWAY_API env "PATH=$PATH" .ci/run --release
+        run: sudo env "PATH=$PATH" .ci/run --release

@@ -8,7 +8,7 @@ import { filesBelow, read, root } from '../repo/workspace.ts';
 
 const ACTIONLINT = join(process.env['FLOTILLA_TEST_KUBERNETES'] ?? join(root, '.tools/kubernetes'), 'bin/actionlint');
 const WORKFLOWS = filesBelow('.github/workflows');
-const COMMAND = /^(?:sudo \S+ env \S+ )?(?:npm (?:run )?(?<script>[\w:]+)|(?<path>\.ci\/[\w-]+))(?: [^\n;&|]*)?$/;
+const COMMAND = /^(?:sudo env \S+ )?(?:npm (?:run )?(?<script>[\w:]+)|(?<path>\.ci\/[\w-]+))(?: [^\n;&|]*)?$/;
 
 interface Workflow {
   readonly permissions?: unknown;
