@@ -3,7 +3,11 @@
 FROM node:26-bookworm-slim AS pnpm
 WORKDIR /opt/flotilla
 COPY package.json pnpm-lock.yaml pnpm-workspace.yaml ./
-RUN npm install --global --no-audit --no-fund "$(node -p 'require("./package.json").packageManager')"
+# The setup script of a clone downloads pnpm and checks its hash. Node.js is that of the base image.
+COPY scripts/bootstrap.mjs scripts/dashboard.mjs scripts/hashes.json scripts/lock.mjs scripts/
+ENV FLOTILLA_NODEJS=/usr/local/bin/node \
+    PATH=/opt/flotilla/.tools/bin:$PATH
+RUN node scripts/bootstrap.mjs pnpm
 
 FROM pnpm AS build
 # Copy the manifests first, so that the dependency layer is rebuilt only when they change.

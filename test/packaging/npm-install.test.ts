@@ -26,6 +26,11 @@ import { REPOSITORY } from '../harness/process.ts';
 
 const COMMAND_LIMIT_MS = 300_000;
 const OLDEST_NODE = '24.21.0';
+/** The hashes of its npm packages, by architecture. */
+const OLDEST_NODE_HASHES: Record<string, string> = {
+  x64: 'sha512-3nULszZ5X0fciYpG0t6TrdApJzAn8+FlINP6OiMX7V8HrvpATPN936U1LlReOJriLRa4e8yEqQBYCnLyPNAs7Q==',
+  arm64: 'sha512-FpJRPEz2OvvTLfjIOlNGFY9JLPMKgl5m+d4oGYBLg24kJ1mmvN1Zl/HPJgF4HDaJ51ISev1l1cRZ/DM+keXW5g==',
+};
 const RELEASED_ENTRIES = [
   'controlplane/src/api/yaml-thread.js',
   'controlplane/src/features/steering/keep-alive/thread.js',
@@ -147,12 +152,14 @@ describe.skipIf(!hasRegistry())('an installation by npm', () => {
     const other = join(directory, 'other');
     mkdirSync(other);
     const name = `node-linux-${process.arch}`;
-    run(other, 'npm', 'install', '--prefix', other, '--prefer-offline', '--no-audit', `${name}@${OLDEST_NODE}`);
+    const [packed] = JSON.parse(run(other, 'npm', 'pack', '--json', '--prefer-offline', `${name}@${OLDEST_NODE}`));
+    expect(packed.integrity).toBe(OLDEST_NODE_HASHES[process.arch]);
+    run(other, 'tar', 'xzf', packed.filename, 'package/bin/node');
     const [api, raft, port] = await freePorts(3);
     const listeners = [{ name: 'web', port, protocol: 'http', routes: [{ redirect: { path: '/there' } }] }];
     writeFileSync(join(other, 'cluster.json'), JSON.stringify({ listeners }));
     const settings = {
-      FLOTILLA_NODEJS: join(other, 'node_modules', name, 'bin/node'),
+      FLOTILLA_NODEJS: join(other, 'package/bin/node'),
       FLOTILLA_NODE_ID: 'n1',
       FLOTILLA_API_LISTEN: `127.0.0.1:${api}`,
       FLOTILLA_RAFT_LISTEN: `127.0.0.1:${raft}`,

@@ -1,11 +1,13 @@
 /** Tests that setup uses the pinned Node.js unless the user chooses another. A local registry serves fake binaries. */
 import { execFile, execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import {
   cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   rmSync,
   statSync,
@@ -20,13 +22,18 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { read, root } from './workspace.ts';
 
 const PINNED = /NODE_VERSION = '(.*)'/.exec(read('scripts/bootstrap.mjs'))?.[1] ?? '';
+const NODE_PACKAGES: string[] = read('scripts/bootstrap.mjs').match(/(?<=': ')node-[\w-]+/g) ?? [];
+const NODE_PACKAGE = NODE_PACKAGES.find((name) => name.endsWith(`${process.platform}-${process.arch}`)) ?? '';
 const EXIT_UNAVAILABLE = 69;
+
+const manifest = JSON.parse(read('package.json')) as { files: string[]; packageManager: string };
+const versionOf = (name: string): string => (name === 'pnpm' ? manifest.packageManager.replace('pnpm@', '') : PINNED);
 
 let directory: string;
 let installed: string;
 let registry: ReturnType<typeof createServer>;
-/** The shell script that the registry serves as Node.js. */
-let served: string;
+/** The archive that the registry serves for every package. */
+let served: Buffer;
 let isDownloadCut: boolean;
 let downloadsCount: number;
 
@@ -39,10 +46,18 @@ function writeProgram(path: string, script: string): string {
   return path;
 }
 
-function tarball(name: string): Buffer {
-  writeProgram(join(directory, 'package/bin/node'), served);
-  writeFileSync(join(directory, 'package/package.json'), JSON.stringify({ name, version: PINNED }));
-  return execFileSync('tar', ['cz', 'package'], { cwd: directory });
+const hashOf = (bytes: Buffer): string => `sha512-${createHash('sha512').update(bytes).digest('base64')}`;
+
+/** Makes the registry serve a package that has this shell script as Node.js. */
+function publish(script: string, name = NODE_PACKAGE): void {
+  writeProgram(join(directory, 'package/bin/node'), script);
+  writeFileSync(join(directory, 'package/package.json'), JSON.stringify({ name, version: versionOf(name) }));
+  served = execFileSync('tar', ['cz', 'package'], { cwd: directory });
+}
+
+function pinServed(name = NODE_PACKAGE): void {
+  const hashes = { [`${name}@${versionOf(name)}`]: hashOf(served) };
+  writeFileSync(join(directory, 'scripts/hashes.json'), JSON.stringify(hashes));
 }
 
 const registryUrl = (): string => `http://127.0.0.1:${(registry.address() as AddressInfo).port}`;
@@ -50,20 +65,23 @@ const registryUrl = (): string => `http://127.0.0.1:${(registry.address() as Add
 beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), 'flotilla-nodejs-'));
   installed = join(directory, '.tools/node/bin/node');
-  for (const file of ['flotilla', 'package.json', 'scripts/bootstrap.mjs', 'scripts/dashboard.mjs', 'scripts/lock.mjs'])
+  for (const file of ['flotilla', 'package.json', ...manifest.files.filter((path) => path !== 'dist')])
     cpSync(join(root, file), join(directory, file));
-  [served, isDownloadCut, downloadsCount] = [fakeNode(PINNED), false, 0];
+  [isDownloadCut, downloadsCount] = [false, 0];
+  publish(fakeNode(PINNED));
+  pinServed();
   registry = createServer(({ url = '' }, response) => {
     const [, name = '', file] = url.split('/');
+    response.setHeader('cache-control', 'no-store');
     if (file === undefined) {
-      const version = { name, version: PINNED, dist: { tarball: `${registryUrl()}/${name}/node.tgz` } };
-      return void response.end(JSON.stringify({ name, versions: { [PINNED]: version } }));
+      const version = versionOf(name);
+      const dist = { tarball: `${registryUrl()}/${name}/package.tgz`, integrity: hashOf(served) };
+      return void response.end(JSON.stringify({ name, versions: { [version]: { name, version, dist } } }));
     }
     downloadsCount += 1;
-    const bytes = tarball(name);
-    response.setHeader('content-length', bytes.length);
-    if (isDownloadCut) response.write(bytes.subarray(0, bytes.length / 2), () => response.destroy());
-    else response.end(bytes);
+    response.setHeader('content-length', served.length);
+    if (isDownloadCut) response.write(served.subarray(0, served.length / 2), () => response.destroy());
+    else response.end(served);
   }).listen(0, '127.0.0.1');
   await once(registry, 'listening');
 });
@@ -109,11 +127,40 @@ test('replaces a symlink to another Node.js version left by earlier releases', a
 });
 
 test('names the missing library instead of falling back to another version', async () => {
-  served = 'echo "node: error while loading shared libraries: libatomic.so.1: cannot open" >&2; exit 127';
+  publish('echo "node: error while loading shared libraries: libatomic.so.1: cannot open" >&2; exit 127');
+  pinServed();
   const { code, output } = await launch();
   expect(code).toBe(EXIT_UNAVAILABLE);
   expect(output).toMatch(/Install the package libatomic1[^]*FLOTILLA_NODEJS/);
   expect(existsSync(installed)).toBe(false);
+});
+
+test('pins a hash for pnpm and for the Node.js of each platform, and packs the hashes for npm', () => {
+  const hash = expect.stringMatching(/^sha512-[\w+/]{86}==$/);
+  const entries = [...NODE_PACKAGES, 'pnpm'].map((name) => [`${name}@${versionOf(name)}`, hash]);
+  expect(JSON.parse(read('scripts/hashes.json')), 'see docs/releases.md').toEqual(Object.fromEntries(entries));
+  expect(manifest.files).toContain('scripts/hashes.json');
+});
+
+test('refuses a Node.js with another hash without running it, and accepts the pinned one afterwards', async () => {
+  const [genuine, marker] = [served, join(directory, 'was-run')];
+  publish(`touch ${marker}; ${fakeNode(PINNED)}`);
+  const output = expect.stringContaining(`expected ${hashOf(genuine)}\n  received ${hashOf(served)}`);
+  expect(await launch()).toEqual({ code: EXIT_UNAVAILABLE, output });
+  expect([existsSync(marker), readdirSync(join(directory, '.tools'))]).toEqual([false, []]);
+  served = genuine;
+  expect((await launch()).code).toBe(0);
+});
+
+test('refuses a pnpm that has no pinned hash or another one', async () => {
+  writeFileSync(join(directory, 'pnpm-lock.yaml'), '');
+  const refused = (text: string) => ({ code: EXIT_UNAVAILABLE, output: expect.stringContaining(text) });
+  const env = { FLOTILLA_NODEJS: process.execPath };
+  expect(await launch(env)).toEqual(refused(`has no hash for ${manifest.packageManager}`));
+  pinServed('pnpm');
+  publish('', 'pnpm');
+  expect(await launch(env)).toEqual(refused(`${manifest.packageManager} does not match its hash`));
+  expect(readdirSync(join(directory, '.tools'))).toEqual([]);
 });
 
 test('recovers from an interrupted download', async () => {
