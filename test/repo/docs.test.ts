@@ -57,7 +57,25 @@ const missingScripts = (document: string): string[] => {
     .map((match) => `${document}: ${match[0]}`);
 };
 
+/** Returns the line numbers of tables that touch other text. A list item absorbs such a table, and a table such text. */
+function crampedTables(markdown: string): number[] {
+  const lines = markdown.replaceAll(/^ *```[^]*?^ *```/gm, (block) => block.replaceAll('|', '.')).split('\n');
+  const isBlank = (line = ''): boolean => line.trim() === '';
+  return lines.flatMap((line, at) => {
+    if (!/^(?=.*\|)(?=.*-)[ |:-]+$/.test(line)) return [];
+    const next = lines.slice(at).find((later) => !later.includes('|'));
+    return isBlank(lines[at - 2]) && isBlank(next) ? [] : [at];
+  });
+}
+
 describe('documents', () => {
+  test('finds a blank line before and after every table', () => {
+    const folders = ['.github', 'bench', 'deploy', 'examples', 'test'];
+    const pages = [...documents(), ...folders.flatMap(filesBelow).filter((path) => path.endsWith('.md'))];
+    const problems = pages.flatMap((path) => crampedTables(read(path)).map((line) => `${path}:${line}`));
+    expect(report(problems, 'add the blank line, or the table is not rendered as written')).toBe('');
+  });
+
   test('finds all required documents in the repository root', () => {
     expect(
       report(
@@ -94,13 +112,19 @@ describe('documents', () => {
     );
   });
 
+  test('requires a date for every release in the changelog but the next', () => {
+    const [, ...released] = read('CHANGELOG.md').match(/^## .+/gm) ?? [];
+    const problems = released.filter((heading) => !/ \(\d{4}-\d\d-\d\d\)$/.test(heading));
+    expect(report(problems, 'write VERSION (YYYY-MM-DD)')).toBe('');
+  });
+
   test('requires each release in the changelog to use Added, Changed, Fixed and Security in that order', () => {
     const releases = read('CHANGELOG.md').split(/^## /m).slice(1);
     expect(releases.length).toBeGreaterThan(0);
     for (const release of releases) {
       const headings = [...release.matchAll(/^### (.+)$/gm)].map((match) => match[1] ?? '');
       const [version] = release.split('\n');
-      expect(headings.length, version).toBeGreaterThan(0);
+      expect(headings.length > 0 || version?.endsWith('(not released)'), `${version} lists no changes`).toBe(true);
       expect(headings, version).toEqual(CHANGELOG_HEADINGS.filter((heading) => headings.includes(heading)));
     }
   });
