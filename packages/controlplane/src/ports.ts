@@ -8,6 +8,7 @@ import type {
   CredentialKind,
   ExplainRequest,
   HostPort,
+  PublishedPort,
   KernelService,
   NodeCondition,
   RouteExplanation,
@@ -102,6 +103,7 @@ export interface ControlSettings extends Credentials {
   /** The address to which the proxy threads bind listeners, and the offset added to their port numbers. */
   readonly bindAddress: string;
   readonly portOffset: number;
+  readonly publishedPorts?: readonly PublishedPort[];
   /** IP addresses by which clients reach this node. */
   readonly publicAddresses?: readonly string[];
   readonly raftListen: HostPort;

@@ -21,7 +21,12 @@ export function registerExpose(program: Command): void {
   );
   addBackendOptions(command)
     .option('--address <ip/bits>', 'virtual address that one healthy node holds, such as 10.0.0.100/24')
-    .option('--http-port <port>', 'port for HTTP', port, 80)
+    .option(
+      '--http-port <port>',
+      'port for HTTP; if the default is not published, a published listener is used',
+      port,
+      80,
+    )
     .option('--https-port <port>', 'port for HTTPS', port, 443)
     .addOption(new Option('--plain-http', 'serve HTTP without a certificate').conflicts(['certificate', 'acme']))
     .addOption(new Option('--certificate <name>', 'use this certificate of the configuration').conflicts('acme'))
@@ -49,7 +54,8 @@ export function registerExpose(program: Command): void {
     withGuardOptions(command)
       .action(async (host: string, options: ExposeOptions, self: Command) => {
         const { runExpose } = await import('./run-expose.ts');
-        await runExpose(apiContext(self), host, options);
+        const hasHttpPort = self.getOptionValueSource('httpPort') !== 'default';
+        await runExpose(apiContext(self), host, { ...options, hasHttpPort });
       })
       .addHelpText(
         'after',

@@ -9,19 +9,24 @@ import { type ApiContext, confirmOnTerminal } from '../command-base/index.ts';
 import { readText } from '../files.ts';
 import { followGuard, type GuardOptions, guardQuery, isRejected } from '../guards/index.ts';
 import { FLOTILLA } from '../invocation.ts';
-import { FIRST_CHECKS_MS, FIRST_CHECKS_POLL_MS } from '../limits.ts';
+import { FIRST_CHECKS_POLL_MS } from '../limits.ts';
 import { renderDiff } from '../output/diff.ts';
 import { colors, remark, show, showDone } from '../output/index.ts';
 import { backendLine, readBackends } from './backend-health.ts';
+import { clientPort, defaultHttpPort, type NodePorts, refuseUnpublished, siteUrl } from './client-ports.ts';
 import { editConfig } from './edit-config.ts';
 import { readIssued, waitForCertificate } from './order-progress.ts';
 import { exposeSite, redirectSite, type Site, type SiteEdit } from './site.ts';
 
 /** Time for the steering processes to start and for one node to get the lease. */
 const ADDRESS_WAIT_MS = 20_000;
+/** A container that was started a moment ago may fail its first checks. */
+const BACKEND_WAIT_MS = 10_000;
 const SERVED_WAIT_MS = 5_000;
 
 export interface ExposeOptions extends Omit<Site, 'host' | 'acmeCaPem' | 'issued'>, GuardOptions {
+  /** False if `httpPort` is only the default. */
+  readonly hasHttpPort: boolean;
   readonly acmeCa?: string;
   readonly timeout: number;
   readonly dryRun?: boolean;
@@ -34,7 +39,8 @@ const warn = (text: string): void => remark(colors.yellow(oneLine(`warning: ${te
 
 export async function runExpose(context: ApiContext, host: string, options: ExposeOptions): Promise<void> {
   const { client, format } = context;
-  const site = siteOf(host, options);
+  let site = siteOf(host, options);
+  const { node } = await client.get('GET /v1/status');
   const guarding = await guardQuery(client, options);
   // Keep standard output clean for JSON and YAML.
   const print = format === 'table' ? show : remark;
@@ -48,11 +54,17 @@ export async function runExpose(context: ApiContext, host: string, options: Expo
   };
   const { edit, preview, revision, isWritten, isGuarded } = await editConfig(
     client,
-    async (current) => exposeSite(current, { ...site, issued: await readIssued(client, current) }, Date.now()),
+    async (current) => {
+      if (!options.hasHttpPort) site = { ...site, httpPort: defaultHttpPort(node, current, host) };
+      const next = exposeSite(current, { ...site, issued: await readIssued(client, current) }, Date.now());
+      refuseUnpublished(node, current, next);
+      return next;
+    },
     review,
     guarding,
   ).catch(withOwnHint);
-  const { url, pool, certificate } = edit;
+  const { pool, certificate } = edit;
+  const url = siteUrl(node, host, edit);
   const result = {
     url,
     pool,
@@ -75,7 +87,7 @@ export async function runExpose(context: ApiContext, host: string, options: Expo
     if (!isRejected(guard) && certificate?.acme) print('Once it is confirmed, repeat this command to finish HTTPS.');
     return showUnfinished(guard);
   }
-  await reportBackends(client, edit, print);
+  const hasBackend = await reportBackends(client, edit, print);
   if (site.to.some((target) => isLoopback(target.host))) await warnOfLoopback(client);
   const problems = [await waitForAddress(client, edit.address, print)];
   if (certificate === null && site.plainHttp !== true)
@@ -99,12 +111,26 @@ export async function runExpose(context: ApiContext, host: string, options: Expo
   } else if (edit.isRedirectDeferred)
     warn('HTTP does not redirect yet; repeat this command once the certificate is issued');
   const unsolved = problems.filter((problem) => problem !== null);
-  const outcome = order?.isIssued === false ? `${url} is served once its certificate is issued` : `Serving ${url}`;
+  const outcome = outcomeOf(url, { node, port: edit.port, hasBackend, awaitsCertificate: order?.isIssued === false });
   const final = { ...result, ...(guard && { guard }), problems: unsolved };
   if (unsolved.length === 0) return showDone(format, outcome, final);
   if (format !== 'table') showDone(format, '', final);
   const advice = 'The site is configured and the cluster keeps trying. To check on it, repeat this command.';
   throw new CliError(EXIT.failure, [...unsolved.map(oneLine), advice].join('\n'));
+}
+
+interface Findings {
+  readonly node: NodePorts;
+  readonly port: number;
+  readonly hasBackend: boolean;
+  readonly awaitsCertificate: boolean;
+}
+
+function outcomeOf(url: string, { node, port, hasBackend, awaitsCertificate }: Findings): string {
+  if (clientPort(node, port) === null)
+    return `${url} is configured, but only containers reach it, because port ${port} is not published`;
+  if (awaitsCertificate) return `${url} is served once its certificate is issued`;
+  return hasBackend ? `Serving ${url}` : `${url} is configured, but none of its backends has passed a health check`;
 }
 
 const isKept = (guard: Guard): boolean => guard.endedAt !== null && !isRejected(guard);
@@ -148,15 +174,18 @@ async function poll<T>(read: () => Promise<T>, isFinal: (value: T) => boolean, t
   }
 }
 
-async function reportBackends(client: ApiClient, { document, pool }: SiteEdit, print: Print): Promise<void> {
+/** Returns whether any backend is up. */
+async function reportBackends(client: ApiClient, { document, pool }: SiteEdit, print: Print): Promise<boolean> {
+  print('waiting for the health checks');
   const states = await poll(
     async () => (await readBackends(client)).filter((state) => state.pool === pool),
-    (all) => all.every(({ verdict }) => verdict !== 'unknown'),
-    FIRST_CHECKS_MS,
+    (all) => all.every(({ verdict }) => verdict !== 'unknown') && all.some(({ verdict }) => verdict === 'up'),
+    BACKEND_WAIT_MS,
   );
   const backends = document.pools.find(({ name }) => name === pool)?.backends ?? [];
   for (const state of states)
     print(backendLine(backends.find(({ id }) => id === state.id)?.address ?? state.id, state));
+  return states.some(({ verdict }) => verdict === 'up');
 }
 
 async function warnOfLoopback(client: ApiClient): Promise<void> {

@@ -60,9 +60,9 @@ const addressesOf = ({ pools }: Document): string[][] => pools.map(({ backends }
 
 describe('routes', () => {
   it('serves a private name over HTTP only, and checks health with that name', () => {
-    const { document, url } = expose(EMPTY, 'wiki.internal');
-    expect([url, routesOf(document), document.listeners.length]).toEqual([
-      'http://wiki.internal/',
+    const { document, scheme, port } = expose(EMPTY, 'wiki.internal');
+    expect([`${scheme}:${port}`, routesOf(document), document.listeners.length]).toEqual([
+      'http:80',
       ['wiki.internal>wiki-internal'],
       1,
     ]);
@@ -186,13 +186,13 @@ describe('HTTPS', () => {
   const account = { directory: DIRECTORY, email: 'ops@example.com', ca: 'acme-ca' };
 
   it('orders a certificate for a public name and redirects HTTP', () => {
-    const { document, url } = shop;
+    const { document, scheme, port } = shop;
     expect(document.certificates).toEqual([
       { name: 'acme-ca', certPem: CERTIFICATE_TWO.certPem },
       { name: 'shop-example-com', acme: { domains: ['shop.example.com'], ...account } },
     ]);
-    expect([url, routesOf(document), routesOf(document, 443)]).toEqual([
-      'https://shop.example.com/',
+    expect([`${scheme}:${port}`, routesOf(document), routesOf(document, 443)]).toEqual([
+      'https:443',
       ['shop.example.com>https'],
       ['shop.example.com>shop-example-com'],
     ]);
@@ -248,8 +248,8 @@ describe('HTTPS', () => {
   });
 
   it('opens no HTTPS port for plain HTTP', () => {
-    const { document, url } = expose(EMPTY, 'shop.example.com', ':1', { plainHttp: true, httpPort: 8080 });
-    expect([url, document.certificates, document.listeners.length]).toEqual(['http://shop.example.com:8080/', [], 1]);
+    const { document, scheme, port } = expose(EMPTY, 'shop.example.com', ':1', { plainHttp: true, httpPort: 8080 });
+    expect([`${scheme}:${port}`, document.certificates, document.listeners.length]).toEqual(['http:8080', [], 1]);
   });
 
   const uploaded = stored({ certificates: [ONE] });
@@ -352,5 +352,12 @@ it('keeps the name of a route that it rewrites', () => {
   expect(namesAfter({ pool: 'old' }, { acmeDirectory: DIRECTORY, issued: ['shop-example-com'] })).toEqual([
     'shop',
     'shop',
+  ]);
+});
+
+it('warns if the site keeps another pool on another port', () => {
+  const { document } = expose(EMPTY, 'wiki.internal');
+  expect(expose(document, 'wiki.internal', ':1', { httpPort: 8080 }).warnings).toEqual([
+    'listener http on port 80 still sends wiki.internal to pool wiki-internal',
   ]);
 });

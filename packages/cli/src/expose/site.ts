@@ -38,17 +38,18 @@ export interface Edit {
 }
 
 export interface SiteEdit extends Edit {
-  readonly url: string;
+  readonly scheme: 'http' | 'https';
+  readonly port: number;
   readonly certificate: Certificate | null;
   /** The name of the virtual address that was requested. */
   readonly address: string | null;
-  /** The name of the listener that serves `url`. */
+  /** The name of the listener that serves the site. */
   readonly listener: string;
   /** True if HTTP keeps its routes, because HTTPS has no certificate yet. See `redirectSite`. */
   readonly isRedirectDeferred: boolean;
 }
 
-const DEFAULT_PORTS = { http: 80, https: 443 };
+export const DEFAULT_PORTS = { http: 80, https: 443 };
 
 /** The edit of `flotilla expose`. */
 export function exposeSite(current: Document, site: Site, nowMs: number): SiteEdit {
@@ -60,11 +61,10 @@ export function exposeSite(current: Document, site: Site, nowMs: number): SiteEd
   const http = listenerFor(document, 'http', httpPort, place);
   const scheme = chosen === null ? 'http' : 'https';
   const port = chosen === null ? httpPort : httpsPort;
-  const url = `${scheme}://${host}${port === DEFAULT_PORTS[scheme] ? '' : `:${port}`}/`;
   if (chosen === null) {
     const secure = document.listeners.find(({ protocol, routes }) => protocol === 'https' && siteRoute(routes, host));
     const edit = serve(document, adopt(http, secure, host), host, site);
-    return { ...edit, url, certificate: null, address, listener: http.name, isRedirectDeferred: false };
+    return { ...edit, scheme, port, certificate: null, address, listener: http.name, isRedirectDeferred: false };
   }
   if (httpPort === httpsPort) throw new CliError(EXIT.usage, '--http-port and --https-port must differ');
   const https = listenerFor(document, 'https', httpsPort, place);
@@ -81,7 +81,7 @@ export function exposeSite(current: Document, site: Site, nowMs: number): SiteEd
     for (const field of ['allow', 'deny', 'filters'] as const)
       if (http[field] !== undefined && https[field] === undefined)
         warnings.push(`listener ${http.name} has ${field}, but ${https.name}, which serves the site, does not`);
-  return { ...edit, warnings, url, certificate: chosen, address, listener: https.name, isRedirectDeferred };
+  return { ...edit, warnings, scheme, port, certificate: chosen, address, listener: https.name, isRedirectDeferred };
 }
 
 /** Adds the deferred redirect and nothing else, so that changes made during the order stay. */
@@ -176,6 +176,11 @@ function serve(document: Document, listener: Listener, host: SiteHost, backends:
   const warnings = (host === null ? [] : divertingRoutes(routes, host)).map(
     (at) => `routes[${at}] of listener ${listener.name} sends some requests for ${host} to pool ${routes[at]?.pool}`,
   );
+  for (const other of host === null ? [] : document.listeners) {
+    const otherPool = siteRoute(other.routes, host)?.pool ?? pool.name;
+    if (other.name !== listener.name && other.protocol === listener.protocol && otherPool !== pool.name)
+      warnings.push(`listener ${other.name} on port ${other.port} still sends ${host} to pool ${otherPool}`);
+  }
   const listeners = withItem(document.listeners, { ...listener, routes });
   return { document: { ...document, listeners, pools: withItem(document.pools, pool) }, pool: pool.name, warnings };
 }

@@ -131,6 +131,8 @@ export class NodeStatusReader implements NodeViews {
         incarnation: host?.incarnation ?? '',
         version: settings.version,
         startedAt: this.#startedAt,
+        portOffset: settings.portOffset,
+        publishedPorts: settings.publishedPorts ?? [],
       },
       clusterName: settings.clusterName,
       role: raft === undefined ? 'follower' : ownRole(raft),

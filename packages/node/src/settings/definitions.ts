@@ -66,6 +66,10 @@ export const SETTINGS = {
     value: 'N',
     help: 'A number that is added to all listener ports, so that several nodes can run on one machine. The default is 0.',
   },
+  publishedPorts: {
+    value: 'LIST',
+    help: 'In a container, the listener ports that are published on the host, such as 8081:8080. The command expose then uses only these. By default, all ports count as reachable.',
+  },
   publicAddresses: {
     value: 'LIST',
     help: 'The IP addresses that DNS answers contain for this node. The default is bindAddress or, if that is a wildcard, the address that other nodes use.',

@@ -242,3 +242,12 @@ describe('invalid settings', () => {
     expect(resolveSettings({ file: undefined, environment: { FLOTILLA_NODE_ID: 'n1' }, flags: {} }).ok).toBe(true);
   });
 });
+
+it('parses published ports and rejects other forms', () => {
+  const { publishedPorts } = resolveValid({ FLOTILLA_NODE_ID: 'n1', FLOTILLA_PUBLISHED_PORTS: '8081:8080, 443:443' });
+  expect(publishedPorts).toEqual([
+    { published: 8081, target: 8080 },
+    { published: 443, target: 443 },
+  ]);
+  expect(errorsOf({ FLOTILLA_PUBLISHED_PORTS: '8080,0:80,80:65536,127.0.0.1:80:80' })).toHaveLength(4);
+});

@@ -35,6 +35,7 @@ import { credentialSources } from './credential-sources.ts';
 import { environmentName } from './definitions.ts';
 import type { SettingKey } from './definitions.ts';
 import { exposedFiles } from './exposed-files.ts';
+import { parsePublishedPorts } from './published-ports.ts';
 import { checkRelations } from './relations.ts';
 import { collectSettings } from './sources.ts';
 import type { GivenSettings, SettingSources } from './sources.ts';
@@ -104,6 +105,9 @@ function assemble(reader: Reader): Omit<NodeSettings, 'exposedFiles' | 'credenti
     forgetAfterMs: reader.integer('forgetAfterMs', FORGET_AFTER_DEFAULT_MS, { min: 0, max: FORGET_AFTER_MAX_MS }),
     bindAddress,
     portOffset: reader.integer('portOffset', 0, { min: -PORT_OFFSET_MAX, max: PORT_OFFSET_MAX }),
+    publishedPorts: parsePublishedPorts(splitList(reader.text('publishedPorts')), (message) =>
+      reader.report('publishedPorts', message),
+    ),
     publicAddresses: reader.ips('publicAddresses') ?? publicDefault(bindAddress, advertisedHosts),
     addressHook: reader.text('addressHook'),
     zone: reader.text('zone'),
@@ -281,7 +285,6 @@ class Reader {
     return this.#read(key)?.text ?? null;
   }
 
-  /** Returns the absolute path of a directory that must be readable. */
   /** Absolute paths, which need not exist yet. */
   paths(key: SettingKey): string[] {
     const list = splitList(this.text(key));
@@ -289,6 +292,7 @@ class Reader {
     return list.map((path) => resolve(path));
   }
 
+  /** Returns the absolute path of a directory that must be readable. */
   directory(key: SettingKey): string | null {
     const path = this.text(key);
     if (path === null) return null;

@@ -1,7 +1,7 @@
 /** The validated settings of a node. Unset values are null. */
 import type { ApiToken, Authority, Credentials } from '@flotilla/controlplane';
 import type { KubernetesSettings } from '@flotilla/kubernetes';
-import type { HostPort, ProxyIo } from '@flotilla/shared';
+import type { HostPort, ProxyIo, PublishedPort } from '@flotilla/shared';
 import type { DynamoOptions, EtcdOptions } from '@flotilla/store';
 
 export interface PeerSetting extends HostPort {
@@ -29,6 +29,8 @@ export interface NodeSettings {
   readonly forgetAfterMs: number;
   readonly bindAddress: string;
   readonly portOffset: number;
+  /** Empty if clients can reach every port. */
+  readonly publishedPorts: readonly PublishedPort[];
   /** IP addresses by which clients reach this node. */
   readonly publicAddresses: readonly string[];
   /** A shell command that runs when this node gains or loses a virtual address. */

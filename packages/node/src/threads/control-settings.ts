@@ -13,6 +13,7 @@ export function toControlSettings(settings: ThreadSettings): ControlSettings {
     apiAdvertise: settings.apiAdvertise,
     bindAddress: settings.bindAddress,
     portOffset: settings.portOffset,
+    publishedPorts: settings.publishedPorts ?? [],
     // DNS must never send clients to a witness.
     publicAddresses: witness ? [] : publicAddresses,
     raftListen: settings.raftListen,

@@ -40,12 +40,20 @@ const CertificateAgeSchema = object({
   missingIssuer: optional(nullable(string(), 'Only for listeners: the issuer, if the chain lacks its certificate.')),
 });
 
+const PublishedPortSchema = object({
+  published: integer('The port on the host.'),
+  target: integer('The port in the container.'),
+});
+export type PublishedPort = Static<typeof PublishedPortSchema>;
+
 export const StatusSchema = object({
   node: object({
     id: string(),
     incarnation: string('Identifies the data directory.'),
     version: string(),
     startedAt: string('ISO 8601.'),
+    portOffset: optional(integer('Added to the port of each listener. Absent before version 0.5.0.')),
+    publishedPorts: optional(array(PublishedPortSchema, 'If there are any, clients can reach only these ports.')),
   }),
   clusterName: string(),
   role: oneOf(['leader', 'follower', 'candidate', 'learner']),

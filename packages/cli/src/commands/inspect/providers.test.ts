@@ -36,3 +36,8 @@ it('removes a provider only after confirmation, and fails if there is none', asy
   const missing = await providers(server, 'remove', 'docker', '--yes');
   expect(missing).toMatchObject({ code: 1, stderr: expect.stringContaining('there is no provider docker') });
 });
+
+it('explains that labels have no effect if there is no provider', async () => {
+  const { stdout } = await providers(await serveLists({ providers: [] }), '--local');
+  expect(stdout).toMatch(/Docker labels .* have no effect[^]*--docker-socket/);
+});

@@ -25,6 +25,9 @@ const REJECTED_COLUMNS: readonly Column<ProviderStatus['rejected'][number] & Pic
   { title: 'reason', get: ({ reason }) => reason },
 ];
 
+const NO_PROVIDERS = `No provider has reported, so Docker labels and Kubernetes objects have no effect.
+Start the nodes with --docker-socket or --kubeconfig. For Compose, see "Labels" in docs/compose.md.`;
+
 function countsText(counts: ProviderStatus['resources']): string {
   const texts = Object.entries(counts).map(([kind, count]) => `${kind}: ${count}`);
   return texts.toSorted().join(', ') || 'none';
@@ -46,6 +49,7 @@ function listCommand(): Command {
     .action(async (options: { local?: boolean }, command: Command) => {
       const { client, format } = apiContext(command);
       const value = await client.get('GET /v1/providers', { query: options.local ? LOCAL_READ : {} });
+      if (format === 'table' && value.items.length === 0) return show(NO_PROVIDERS);
       const table = renderList(format, { value, rows: value.items, columns: COLUMNS });
       const rows = value.items.flatMap(({ node, rejected }) => rejected.map((item) => ({ ...item, node })));
       if (format !== 'table' || rows.length === 0) return show(table);

@@ -1,0 +1,44 @@
+/** Maps the ports of listeners to those that clients use, which differ in a container and with a port offset. */
+import { EXIT, type NodeStatus } from '@flotilla/shared';
+import { CliError } from '../cli-error.ts';
+import type { Document } from './document.ts';
+import { siteRoute } from './routes.ts';
+import { DEFAULT_PORTS, type SiteEdit } from './site.ts';
+
+export type NodePorts = Pick<NodeStatus['node'], 'id' | 'portOffset' | 'publishedPorts'>;
+
+/** Returns the port on which clients reach a listener's port on this node, or null if it is not published. */
+export function clientPort({ portOffset = 0, publishedPorts = [] }: NodePorts, port: number): number | null {
+  if (publishedPorts.length === 0) return port + portOffset;
+  return publishedPorts.find(({ target }) => target === port + portOffset)?.published ?? null;
+}
+
+/** Prefers port 80, and then a listener that clients can reach. A site that is on port 80 already stays there. */
+export function defaultHttpPort(node: NodePorts, { listeners }: Document, host: string): number {
+  const isOnDefault = listeners.some(({ port, routes }) => port === DEFAULT_PORTS.http && siteRoute(routes, host));
+  if (isOnDefault || clientPort(node, DEFAULT_PORTS.http) !== null) return DEFAULT_PORTS.http;
+  const reachable = listeners.filter(({ protocol, port }) => protocol === 'http' && clientPort(node, port) !== null);
+  return (reachable.find(({ routes }) => siteRoute(routes, host)) ?? reachable[0])?.port ?? DEFAULT_PORTS.http;
+}
+
+/**
+ * Refuses a new listener that clients cannot reach. One that exists already is accepted, because other containers may
+ * use it.
+ */
+export function refuseUnpublished(node: NodePorts, current: Document, edit: SiteEdit): void {
+  if (clientPort(node, edit.port) !== null || current.listeners.some(({ name }) => name === edit.listener)) return;
+  const { portOffset = 0, publishedPorts = [] } = node;
+  const choices = publishedPorts.map(({ published, target }) => `${target - portOffset} (${published} on the host)`);
+  const option = edit.scheme === 'https' ? 'Add --plain-http, set --https-port' : 'Set --http-port';
+  throw new CliError(
+    EXIT.failure,
+    `port ${edit.port} of ${node.id} is not published, so nothing was changed. Published: ${choices.join(', ')}\n` +
+      `${option} to a published port, or publish ${edit.port} and add it to FLOTILLA_PUBLISHED_PORTS of each node.`,
+  );
+}
+
+/** Returns the URL of the site on this node. */
+export function siteUrl(node: NodePorts, host: string, { scheme, port }: SiteEdit): string {
+  const shown = clientPort(node, port) ?? port;
+  return `${scheme}://${host}${shown === DEFAULT_PORTS[scheme] ? '' : `:${shown}`}/`;
+}

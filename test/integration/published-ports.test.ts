@@ -1,0 +1,47 @@
+/** Tests `expose` on a node of which clients can reach only one port, as in a container. */
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { freePorts } from '@flotilla/shared/testing';
+import { Cluster } from '../harness/cluster.ts';
+import { flotilla } from '../harness/process.ts';
+
+const [web = 0, internal = 0, unused = 0] = await freePorts(3);
+let cluster: Cluster;
+beforeAll(async () => {
+  const listeners = Object.entries({ internal, web }).map(([name, port]) => ({
+    name,
+    port,
+    protocol: 'http',
+    routes: [],
+  }));
+  const settings = { portOffset: 0, publishedPorts: `8081:${web}` };
+  cluster = await Cluster.start({ nodes: 1, backends: 1, settings, document: { listeners } });
+});
+afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+/** Names a directory of its own, so that no mistake can reach a public CA. */
+function expose(host: string, args: readonly string[] = [], port = cluster.backends[0]!.port) {
+  const env = { FLOTILLA_SERVER: cluster.node('n1').api, FLOTILLA_ACME_DIRECTORY: `https://127.0.0.1:${unused}/` };
+  return flotilla(['expose', host, '--to', `127.0.0.1:${port}`, ...args], { env });
+}
+const config = async (): Promise<unknown> => (await cluster.node('n1').call('GET', '/v1/config')).body;
+
+it('uses the published listener, prints its port on the host, and changes nothing the second time', async () => {
+  expect((await expose('app.test')).stdout).toContain('Serving http://app.test:8081/');
+  expect((await expose('app.test')).stdout).toContain('no changes');
+});
+
+it.for([
+  ['new.test', '--http-port', '8081'],
+  ['new.test', '--http-port', '80'],
+  ['new.test', '--acme', '--yes'],
+])('refuses a listener that is not published and leaves nothing behind: %s %s %s', async ([host = '', ...args]) => {
+  const before = await config();
+  const { code, stderr } = await expose(host, args);
+  expect([code, stderr]).toEqual([1, expect.stringContaining(`Published: ${web} (8081 on the host)`)]);
+  expect(await config()).toEqual(before);
+});
+
+it('does not claim to serve a site on an unpublished listener, or without a working backend', async () => {
+  expect((await expose('inner.test', ['--http-port', `${internal}`])).stdout).toContain('only containers reach it');
+  expect((await expose('dead.test', [], unused)).stdout).toContain('none of its backends has passed');
+});
