@@ -3,6 +3,7 @@
 #   API        http://127.0.0.1:7401 7402 7403   Authorization: Bearer ${FLOTILLA_TOKEN:-flotilla-dev}
 #   web        http://127.0.0.1:8081 8082 8083
 #   commands   docker compose exec n1 flotilla status
+#   chaos test docker compose run --rm chaos
 #
 # The default token and secret are for local use only. Anywhere else, set FLOTILLA_TOKEN and FLOTILLA_CLUSTER_SECRET.
 
@@ -81,6 +82,21 @@ services:
   b3:
     <<: *backend
     command: [backend, --id, b3, --listen, '0.0.0.0:9100']
+  # Kills, pauses and disconnects the containers above: see docs/chaos.md. The profile keeps `up` from starting it.
+  chaos:
+    <<: *common
+    profiles: [chaos]
+    entrypoint: [node, /opt/flotilla/deploy/chaos.mjs]
+    restart: 'no'
+    healthcheck: { disable: true }
+    # Time to restore the cluster.
+    stop_grace_period: 2m
+    environment:
+      FLOTILLA_TOKEN: ${FLOTILLA_TOKEN:-flotilla-dev}
+    # The socket belongs to root, and its group differs between hosts.
+    user: root
+    working_dir: /
+    volumes: ['${DOCKER_SOCKET:-/var/run/docker.sock}:/var/run/docker.sock']
 
 volumes:
   n1:

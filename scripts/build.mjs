@@ -10,7 +10,7 @@
  * their names, so that such a module never links to an outdated chunk that the thread has already loaded.
  */
 import { execFileSync } from 'node:child_process';
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { build } from 'rolldown';
 import { commitOf } from '../packages/node/src/commit.ts';
@@ -107,6 +107,20 @@ const { output } = await build({
 const modules = output.flatMap((file) => file.moduleIds ?? []);
 for (const directory of new Set(modules.flatMap((id) => LIBRARY_DIRECTORY.exec(id)?.[0] ?? [])))
   describeLibrary(directory);
+
+// The chaos test of docker-compose.yml. Only the workspace of the image has its sources. It is bundled separately, so
+// that it does not affect the chunks that nodes load.
+const chaos = join(root, 'test/chaos/compose/main.ts');
+if (existsSync(chaos)) {
+  await build({
+    input: chaos,
+    platform: 'node',
+    // The dependencies of test/package.json are not installed there.
+    resolve: { alias: { '@flotilla/shared/testing': join(root, 'packages/shared/src/testing/index.ts') } },
+    treeshake: { moduleSideEffects: false },
+    output: { file: join(dist, 'deploy/chaos.mjs') },
+  });
+}
 
 const dashboard = [join(root, 'packages/dashboard/src/build.ts'), join(dist, 'packages/dashboard/dist')];
 execFileSync(process.execPath, dashboard, { stdio: 'inherit' });

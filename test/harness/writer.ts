@@ -22,7 +22,7 @@ export interface WriterReport {
 export class Writer {
   readonly #random = new SeededRandom();
   readonly #nodes: readonly WriterTarget[];
-  readonly #backend: string;
+  readonly #path: string;
   readonly #pauseMs: number;
   readonly #acknowledged: { revision: number; weight: number }[] = [];
   #possible = new Set<number>();
@@ -31,9 +31,9 @@ export class Writer {
   #running = true;
   #work: Promise<void> = Promise.resolve();
 
-  constructor(nodes: readonly WriterTarget[], backend: string, pauseMs: number) {
+  constructor(nodes: readonly WriterTarget[], backend: string, pauseMs: number, pool = 'api') {
     this.#nodes = nodes;
-    this.#backend = backend;
+    this.#path = `/v1/pools/${pool}/backends/${backend}?wait=commit`;
     this.#pauseMs = pauseMs;
   }
 
@@ -77,9 +77,7 @@ export class Writer {
     const node = running[this.#random.integer(0, running.length - 1)];
     if (node === undefined) return;
     try {
-      const { status, body } = await node.call('PATCH', `/v1/pools/api/backends/${this.#backend}?wait=commit`, {
-        body: { weight },
-      });
+      const { status, body } = await node.call('PATCH', this.#path, { body: { weight } });
       if (status === 200) {
         this.#acknowledged.push({ revision: body.revision as number, weight });
         this.#possible = new Set([weight]);

@@ -5,6 +5,7 @@ import { filesBelow, packages, read, report } from './workspace.ts';
 
 interface Service {
   readonly command: readonly string[];
+  readonly profiles?: readonly string[];
   readonly ports?: readonly string[];
   readonly environment?: Readonly<Record<string, string | number>>;
   readonly volumes?: readonly string[];
@@ -13,12 +14,18 @@ interface Service {
 }
 
 const compose = parse(read('docker-compose.yml'), { merge: true }) as { services: Record<string, Service> };
+const { chaos, ...started } = compose.services;
 const nodes = ['n1', 'n2', 'n3'];
 const backends = ['b1', 'b2', 'b3'];
 
 describe('docker-compose.yml', () => {
   test('defines three nodes and three backends', () => {
-    expect(Object.keys(compose.services).toSorted()).toEqual([...backends, ...nodes]);
+    expect(Object.keys(started).toSorted()).toEqual([...backends, ...nodes]);
+  });
+
+  test('mounts the Docker socket only in the chaos test, which `up` does not start', () => {
+    expect(chaos?.profiles).toEqual(['chaos']);
+    expect(JSON.stringify(started)).not.toContain('docker.sock');
   });
 
   test.each(nodes)('publishes the documented ports of %s on loopback only', (name) => {
@@ -43,8 +50,8 @@ describe('docker-compose.yml', () => {
     expect(compose.services[name]?.command).toEqual(['backend', '--id', name, '--listen', '0.0.0.0:9100']);
   });
 
-  test('gives every service a health check whose script is in the image', () => {
-    const problems = Object.entries(compose.services).filter(([, { healthcheck }]) => {
+  test('gives every node and backend a health check whose script is in the image', () => {
+    const problems = Object.entries(started).filter(([, { healthcheck }]) => {
       const file = healthcheck.test.find((part) => part.endsWith('.mjs')) ?? '';
       return !filesBelow('deploy').includes(file.replace('/opt/flotilla/', ''));
     });
