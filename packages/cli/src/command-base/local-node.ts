@@ -5,6 +5,7 @@ import { join, resolve } from 'node:path';
 import { parse } from 'yaml';
 import { EXIT, errorText, formatHostPort, parseHostPort } from '@flotilla/shared';
 import { readTextFile } from '@flotilla/shared/runtime';
+import { blankJsonComments } from '@flotilla/shared/yaml';
 import { CliError } from '../cli-error.ts';
 
 export const SYSTEM_DIRECTORY = '/etc/flotilla';
@@ -46,7 +47,9 @@ export function localNodeIn(directory: string): LocalNode | null {
 
 function readSettings(file: string): Readonly<Record<string, unknown>> {
   try {
-    return { ...(parse(readTextFile(file).text, { logLevel: 'error', uniqueKeys: false }) as object) };
+    return {
+      ...(parse(blankJsonComments(readTextFile(file).text), { logLevel: 'error', uniqueKeys: false }) as object),
+    };
   } catch {
     // Commands for other clusters must keep working if this file is missing, private or invalid.
     return {};

@@ -5,6 +5,7 @@ import { join, resolve } from 'node:path';
 import { type Document, isMap, parseDocument } from 'yaml';
 import { type NodeSettings, resolveSettings } from '@flotilla/node';
 import { DATA_FILES, EXIT } from '@flotilla/shared';
+import { blankJsonComments } from '@flotilla/shared/yaml';
 import { CliError } from '../cli-error.ts';
 import { isRoot, SETTINGS_FILE, SYSTEM_DIRECTORY, userDirectory } from '../command-base/index.ts';
 import { readText } from '../files.ts';
@@ -56,7 +57,9 @@ export function chooseInstallation(chosen: string | undefined): Installation {
 }
 
 function readDocument(file: string): Document {
-  const document: Document = parseDocument(existsSync(file) ? readText(file, 'check its permissions') : '');
+  const document: Document = parseDocument(
+    existsSync(file) ? blankJsonComments(readText(file, 'check its permissions')) : '',
+  );
   const [error] = document.errors;
   if (error === undefined && (document.contents === null || isMap(document.contents))) return document;
   throw new CliError(

@@ -5,7 +5,7 @@
 import { parseDocument } from 'yaml';
 import { type ErrorDetail, errorText, isObject } from '@flotilla/shared';
 import { readTextFile, type TextFile } from '@flotilla/shared/runtime';
-import { invisibleCause } from '@flotilla/shared/yaml';
+import { blankJsonComments, invisibleCause } from '@flotilla/shared/yaml';
 import { environmentName, flagName, SETTING_KEYS } from './definitions.ts';
 import type { SettingKey } from './definitions.ts';
 
@@ -52,7 +52,7 @@ function readFile(path: string | undefined, errors: ErrorDetail[]): GivenSetting
     if (path !== undefined) errors.push({ path: file, message: `cannot be read: ${errorText(error)}` });
     return {};
   }
-  const document = parseDocument(read.text);
+  const document = parseDocument(blankJsonComments(read.text));
   if (document.errors.length > 0) {
     if (read.error !== null) errors.push({ path: file, message: read.error });
     else

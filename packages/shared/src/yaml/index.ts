@@ -11,6 +11,7 @@ import { escapeControlCharacters, hasControlCharacters } from '../control-charac
 import { DEPTH_MAX_COUNT, DOCUMENT_MAX_BYTES, VALUES_MAX_COUNT } from '../schema/limits.ts';
 import { isObject } from '../is-object.ts';
 import { hasCrLineEnds, invisibleCause } from './invisible.ts';
+import { blankJsonComments } from './json-comments.ts';
 import { jsYaml, MERGE_KEY, yaml } from './libraries.ts';
 import type { Position } from './positions.ts';
 
@@ -18,6 +19,7 @@ export * from '../short-forms/index.ts';
 export { omitDefaults } from '../traversal.ts';
 export { readCertificateFiles } from './certificate-files.ts';
 export { invisibleCause } from './invisible.ts';
+export { blankJsonComments } from './json-comments.ts';
 export { type Position, Positions, type Step } from './positions.ts';
 
 const LARGE_CHARS = 1_048_576;
@@ -50,10 +52,12 @@ export class YamlSyntaxError extends FlotillaError {
   }
 }
 
-/** Parses YAML or JSON, and resolves aliases and merge keys. Throws BAD_REQUEST. */
-export function parseYaml(text: string): unknown {
+/** Parses YAML, or JSON with comments, and resolves aliases and merge keys. Throws BAD_REQUEST. */
+export function parseYaml(source: string): unknown {
+  let text = source;
   let value: unknown;
   try {
+    text = blankJsonComments(source);
     value = text.length > LARGE_CHARS ? parseLarge(text) : parseSmall(text);
     // The library reads such a file as one line, and therefore as one comment if it starts with one.
     if (value === null && hasCrLineEnds(text) && /\r[ \t]*[^\s#]/.test(text)) throw new Error('No content was found');

@@ -3,6 +3,7 @@
  * without errors do not pay for positions.
  */
 import type { Event } from 'js-yaml';
+import { blankJsonComments } from './json-comments.ts';
 import { jsYaml, MERGE_KEY } from './libraries.ts';
 
 /** Both numbers start at 1. */
@@ -28,7 +29,7 @@ export class Positions {
   readonly #lineStarts: readonly number[];
 
   constructor(text: string) {
-    this.#root = treeOf(text);
+    this.#root = treeOf(blankJsonComments(text));
     this.#lineStarts = [0, ...Array.from(text.matchAll(/\r\n?|\n/g), (found) => found.index + found[0].length)];
   }
 

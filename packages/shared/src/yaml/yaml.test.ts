@@ -1,7 +1,7 @@
 /** Tests that YAML is limited by its expanded size, and that the parsers for small and large documents agree. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { longYamlText, parseYaml, yamlText } from './index.ts';
+import { longYamlText, parseYaml, Positions, yamlText } from './index.ts';
 
 const PADDING = `# ${'x'.repeat(1_100_000)}\n`;
 
@@ -104,4 +104,30 @@ it.each([
 
 it('quotes the keys and values that YAML 1.1 reads as booleans', () => {
   expect(yamlText({ on: ['no', 'Y', 'none', true] })).toBe('"on":\n  - "no"\n  - "Y"\n  - none\n  - true\n');
+});
+
+describe('comments in JSON', () => {
+  it('ignores comments between any two lines, and keeps those inside strings', () => {
+    const string = fc.string({ unit: fc.constantFrom('//', '/*', '*/', '"', '\\', ' ', 'a') });
+    const comment = fc.constantFrom('// a: "b\n', '/* " \n // */', '/**/', ' // */\r\n');
+    fc.assert(
+      fc.property(fc.array(fc.oneof(string, fc.integer())), comment, (list, between) => {
+        const text = `\n${JSON.stringify({ list }, null, 2)}\n`.replaceAll('\n', between);
+        expect(parseYaml(text)).toEqual({ list });
+      }),
+    );
+    expect(parseYaml(`// ${PADDING}{"a": 1 // one\n}`)).toEqual({ a: 1 });
+  });
+
+  it('keeps the positions of the values after a comment', () => {
+    expect(new Positions('/* a\nb */ {\n/* c */ "d": 1 }').of(['d'])).toEqual({ line: 3, column: 9 });
+  });
+
+  it('leaves unquoted URLs and paths in YAML unchanged', () => {
+    expect(parseYaml('{ a: http://b, c: /*, d: x*/ }')).toEqual({ a: 'http://b', c: '/*', d: 'x*/' });
+  });
+
+  it.each(['// shop\npools: []', '/* shop\n{\n"pools": []}'])('names the comment in %j', (text) => {
+    expect(() => parseYaml(text)).toThrow('line 1 has a // or /* comment');
+  });
 });

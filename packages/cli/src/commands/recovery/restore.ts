@@ -7,6 +7,7 @@ import { dirname, resolve } from 'node:path';
 import { Command } from 'commander';
 import { configuredDataDir, restoreInto } from '@flotilla/node';
 import { DATA_FILES, errorText, EXIT } from '@flotilla/shared';
+import { blankJsonComments } from '@flotilla/shared/yaml';
 import { CliError } from '../../cli-error.ts';
 import { findLocalNode, localNodeIn } from '../../command-base/index.ts';
 import { readDocument } from '../../document/index.ts';
@@ -140,7 +141,7 @@ function readBackup(file: string): Backup {
   const text = readDocument(file);
   let backup: Partial<Backup>;
   try {
-    backup = JSON.parse(text) as Partial<Backup>;
+    backup = JSON.parse(blankJsonComments(text)) as Partial<Backup>;
   } catch (error) {
     throw new CliError(EXIT.usage, `cannot read ${file}: ${errorText(error)}`);
   }
