@@ -203,7 +203,7 @@ export class Member {
 
   #onChange(index: Index, changes: Changes): void {
     const { watch, events } = this.options;
-    events.follow(changes.events);
+    events.follow(changes, this.host.state);
     this.feed.changed(changes);
     this.#publishPins();
     const ofFeatures = this.hooks.flatMap((hooks) => hooks.watchEvents?.(changes) ?? []);

@@ -9,7 +9,7 @@ import { EventList } from './events.ts';
 function createFixture(): { readonly log: TestLog; readonly lines: () => string[] } {
   const log = new TestLog();
   const events = new EventList();
-  log.machine.onApplied(({ changes }) => events.follow(changes.events));
+  log.machine.onApplied(({ changes }) => events.follow(changes, log.state));
   log.run({ type: 'config.replace', document: sampleDocument(10), author: 'admin@ada' });
   log.join('n1', 'n2', 'n3');
   const lines = (): string[] =>
@@ -28,6 +28,28 @@ it('lists node and backend events together with changes made by users', () => {
   expect(first).toMatch(/^config .*b2.* → 7 admin@ada$/);
   expect(second).toBe('node n3 does not respond');
   expect(third).toMatch(/^backend api\/b1 down: /);
+});
+
+it.each(['in place', 'at a new address', 'after it was removed'])('lists the recovery of a backend %s once', (how) => {
+  const { log, lines } = createFixture();
+  const replace = (document: unknown) => log.run({ type: 'config.replace', document });
+  for (const node of ['n1', 'n2']) log.observe(node, false, 'api/b10');
+  if (how === 'at a new address')
+    replace(JSON.parse(JSON.stringify(sampleDocument(10)).replaceAll(/(?<="address":")\d+/g, '11')));
+  if (how === 'after it was removed') for (const count of [9, 10]) replace(sampleDocument(count));
+  expect(log.state.verdicts.get('api/b10')?.verdict).toBe(how === 'in place' ? 'down' : 'unknown');
+  for (const node of ['n1', 'n2', 'n3']) log.observe(node, true, 'api/b10');
+  expect(lines().flatMap((line) => /^backend api\/b10 (\w+)/.exec(line)?.[1] ?? [])).toEqual(['up', 'down']);
+});
+
+it('lists the recovery of a backend that only a snapshot contains', () => {
+  const { log } = createFixture();
+  const events = new EventList();
+  for (const ok of [false, true]) {
+    for (const node of ['n1', 'n2']) log.observe(node, ok, 'api/b1');
+    events.restored(log.state);
+  }
+  expect(events.read(log.state)[0]?.summary).toMatch(/^up: /);
 });
 
 it('combines many backends that go down at once into one event', () => {

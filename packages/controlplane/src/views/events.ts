@@ -8,7 +8,7 @@ import type { ClusterEvent } from '@flotilla/shared';
 import type { EVENT_KINDS } from '@flotilla/shared/api';
 import { EVENTS_KEPT_COUNT, EVENTS_SUMMED_COUNT, QUORUM_MISSED_MS } from '../limits.ts';
 import { auditTarget } from '../secrets/session-names.ts';
-import type { AuditRow, ReadonlyState, StateEvent } from '../state-machine/index.ts';
+import type { AuditRow, Changes, ReadonlyState, StateEvent } from '../state-machine/index.ts';
 
 export type EventKind = (typeof EVENT_KINDS)[number];
 
@@ -22,19 +22,48 @@ export class EventList {
   #seen: LocalEvent[] = [];
   /** When the quorum was lost, or null if there is a quorum. */
   #quorumLoss: { readonly sinceMs: number; isReported: boolean } | null = null;
+  /** The backends whose last event was a failure, oldest first. */
+  readonly #failed = new Set<string>();
 
-  follow(events: readonly StateEvent[]): void {
-    if (events.length > 0) this.#append(aggregate(events));
+  follow({ events, verdicts }: Pick<Changes, 'events' | 'verdicts'>, state: ReadonlyState): void {
+    if (events.length > 0) this.#record(events);
+    // A backend that was replaced or has a new address starts as unknown, and the state machine has no event for it.
+    if (verdicts.length > 0)
+      this.#record(
+        this.#recoveries(
+          state,
+          verdicts.map(({ pool, id }) => `${pool}/${id}`),
+        ),
+      );
+  }
+
+  #recoveries(state: ReadonlyState, targets: readonly string[]): StateEvent[] {
+    const { index } = state.meta;
+    return [...new Set(targets)].flatMap((target) => {
+      const row = state.verdicts.get(target);
+      if (row?.verdict !== 'up' || !this.#failed.has(target)) return [];
+      return [{ index, timeMs: row.sinceMs, kind: 'backend', target, summary: `up: ${row.reason}` }];
+    });
+  }
+
+  #record(events: readonly StateEvent[]): void {
+    for (const { target, summary } of events.filter(({ kind }) => kind === 'backend')) {
+      this.#failed.delete(target);
+      if (wordOf(summary) !== 'up') this.#failed.add(target);
+    }
+    const excess = Math.max(0, this.#failed.size - EVENTS_KEPT_COUNT);
+    for (const target of this.#failed.values().take(excess)) this.#failed.delete(target);
+    this.#append(aggregate(events));
   }
 
   /**
    * Called after a snapshot has replaced the state. A snapshot has no history, so events are recreated for backends and
-   * nodes that are down.
+   * nodes that are down, and for backends that have recovered.
    */
   restored(state: ReadonlyState): void {
     const { index } = state.meta;
     const known = new Set(this.#seen.map(({ timeMs, target }) => `${timeMs} ${target}`));
-    const found: StateEvent[] = [];
+    const found = this.#recoveries(state, [...this.#failed]);
     for (const [target, { verdict, sinceMs: timeMs, reason }] of state.verdicts.entries()) {
       if (verdict !== 'up' && verdict !== 'unknown')
         found.push({ index, timeMs, kind: 'backend', target, summary: `${verdict}: ${reason}` });
@@ -42,7 +71,7 @@ export class EventList {
     for (const [target, { alive, aliveSinceMs: timeMs }] of state.members.entries()) {
       if (!alive) found.push({ index, timeMs, kind: 'node', target, summary: 'does not respond' });
     }
-    this.#append(aggregate(found.filter(({ timeMs, target }) => !known.has(`${timeMs} ${target}`))));
+    this.#record(found.filter(({ timeMs, target }) => !known.has(`${timeMs} ${target}`)));
     this.#seen.sort(byTime);
   }
 
