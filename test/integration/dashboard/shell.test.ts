@@ -13,6 +13,8 @@ it.runIf(hasBrowser)('asks for a token, rejects a wrong one and never puts it in
     requests.push({ url: request.url(), authorization: request.headers()['authorization'] }),
   );
   await page.goto(`http://${node.api}/`);
+  await page.getByText('flotilla-dev, unless you set FLOTILLA_TOKEN').waitFor();
+  expect(await page.content()).not.toContain(tokenOf('admin'));
   await page.getByLabel('API token').fill('wrong');
   await page.keyboard.press('Enter');
   await page.getByRole('alert').filter({ hasText: 'Invalid token' }).waitFor();

@@ -22,7 +22,8 @@ const field = <Row>(name: keyof Row & string, title: string = name): Column<Row>
 
 const MEMBER_COLUMNS: readonly Column<MemberStatus>[] = [
   field('id'),
-  field('role'),
+  // The API derives the role from the membership, so it also calls a dead node a follower.
+  { title: 'role', get: ({ role, alive }) => (alive ? role : 'unknown') },
   field('voter'),
   // Version 0.1.0 does not send `witness`.
   { title: 'witness', get: ({ witness }) => (witness ? true : null), isOptional: true },
@@ -48,7 +49,8 @@ const HEALTH_COLUMNS: readonly Column<MayLack<BackendHealth, 'state'>>[] = [
   { title: 'here', get: ({ avoidedHere }) => (avoidedHere ? 'avoided' : null), isOptional: true },
   {
     title: 'observers',
-    get: ({ observers }) => observers.map(({ node, ok }) => `${node} ${ok ? '✓' : '✗'}`).join('  '),
+    get: ({ observers }) =>
+      observers.map(({ node, ok, counts }) => `${node} ${ok ? '✓' : '✗'}${counts ? '' : ' (not counted)'}`).join('  '),
   },
 ];
 
@@ -125,7 +127,7 @@ function statusCommand(): Command {
           ['node', `${node.id} (${node.version}, up ${duration(status.uptimeMs)})`],
           ['role', status.role],
           ['ready', status.ready ? true : `no: ${status.reasons.join('; ')}`],
-          ['leader', leader === null ? 'none' : `${leader.id} at ${leader.api}`],
+          ['leader', leader === null || !status.quorum ? 'none' : `${leader.id} at ${leader.api}`],
           ['term', status.term],
           ['quorum', status.quorum],
           ...storeRow(status),

@@ -5,6 +5,35 @@ import { resetPolling } from '../api/poll.ts';
 import { setToken, token } from '../api/token.ts';
 import { Notice } from '../ui/page.tsx';
 
+/** The text is the same for every cluster, because it is shown without authentication. */
+const TokenSources = () => (
+  <section>
+    <h2>Where to find the token</h2>
+    <dl>
+      <dt>Docker Compose</dt>
+      <dd>
+        <code>flotilla-dev</code>, unless you set <code>FLOTILLA_TOKEN</code>
+      </dd>
+      <dt>flotilla init or join</dt>
+      <dd>
+        <code>sudo cat /etc/flotilla/tokens</code>
+      </dd>
+      <dt>Helm</dt>
+      <dd>
+        <code>{"kubectl -n flotilla get secret flotilla -o jsonpath='{.data.apiTokens}' | base64 -d"}</code>
+      </dd>
+      <dt>Other installations</dt>
+      <dd>
+        The node setting <code>apiTokens</code> or <code>apiTokensFile</code>
+      </dd>
+    </dl>
+    <p class="hint">
+      If an entry reads <code>admin:TOKEN</code> or <code>admin@cluster:TOKEN</code>, enter only the part after the
+      colon.
+    </p>
+  </section>
+);
+
 export function SignIn({ error }: { error: ApiError }) {
   const field = useRef<HTMLInputElement>(null);
   useEffect(() => {
@@ -44,10 +73,8 @@ export function SignIn({ error }: { error: ApiError }) {
         <button type="submit" class="primary">
           Sign in
         </button>
-        <p class="hint">
-          The token is kept in this tab until you close it. Tokens are defined in the <code>apiTokens</code> node
-          setting.
-        </p>
+        <p class="hint">The token is kept in this tab until you close it.</p>
+        <TokenSources />
       </form>
     </main>
   );

@@ -20,7 +20,14 @@ type Observer = BackendHealth['observers'][number];
 
 const OBSERVER_COLUMNS: readonly Column<Observer>[] = [
   { id: 'node', title: 'Node', cell: ({ node }) => <strong>{node}</strong> },
-  { id: 'result', title: 'Result', cell: ({ ok }) => <Badge tone={ok ? 'good' : 'bad'}>{ok ? 'up' : 'down'}</Badge> },
+  {
+    id: 'result',
+    title: 'Result',
+    cell: ({ ok, counts }) => {
+      const tone = ok ? 'good' : 'bad';
+      return <Badge tone={counts ? tone : 'quiet'}>{ok ? 'up' : 'down'}</Badge>;
+    },
+  },
   {
     id: 'details',
     title: 'Details',

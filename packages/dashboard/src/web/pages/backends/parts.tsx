@@ -116,7 +116,7 @@ export function TrafficNote({ traffic: { data, error } }: { traffic: TrafficInde
       <LoadState data={data} error={error} />
       <MissingNodes nodes={data?.nodes} />
       {data !== undefined && data.windowMs > 0 && (
-        <p class="hint">Rates and latencies cover the last {duration(data.windowMs)} on all nodes.</p>
+        <p class="hint">Rates and latencies cover the last {duration(data.windowMs)} on all reachable nodes.</p>
       )}
     </>
   );

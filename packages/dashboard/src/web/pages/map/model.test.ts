@@ -75,6 +75,7 @@ interface Situation extends Partial<ModelOptions> {
   readonly down?: string[];
   readonly portErrors?: PortError[];
   readonly query?: string;
+  readonly deadNode?: string;
 }
 
 function modelOf(graph: Graph, { rates = {}, down = [], portErrors = [], query = '', ...options }: Situation = {}) {
@@ -92,8 +93,9 @@ function modelOf(graph: Graph, { rates = {}, down = [], portErrors = [], query =
     route: (_: string, key: string) => usage(key),
     backend: (name: string, id: string) => usage(`${name}/${id}`),
   };
+  const nodes = ['n1', 'n2'].map((id) => ({ id, alive: id !== options.deadNode }));
   return buildModel(graph, {
-    read: readAll(graph, { traffic, health, portErrors }),
+    read: readAll(graph, { traffic, health, portErrors, nodes, hasQuorum: true }),
     scopes: [search(graph, query)],
     grouping: 'auto',
     opened: [],
@@ -160,6 +162,9 @@ describe('a small map', () => {
       ['10.0.0.2', 'two', 'no holder'],
       ['[::1]:81', 'bind address', 'all nodes'],
     ]);
+    const degraded = modelOf(buildGraph({ ...SMALL, listeners }, steering), { deadNode: 'n2' }).boxes;
+    const statuses = degraded.filter(({ column }) => column === 'address').map(({ reading }) => reading.status);
+    expect(statuses.sort()).toEqual(['1 of 2 nodes', 'last on n2', 'no holder']);
   });
 
   it('divides the traffic of a split by its shares, and gives its errors to the pool that has them', () => {

@@ -71,9 +71,11 @@ function useModel(graph: Graph, traffic: TrafficIndex, traced: TracedPath | null
   const { status, members, health } = useCluster();
   const verdicts = useVerdicts();
   const portErrors = portErrorsOf(status, members);
+  const nodes = members.filter(({ witness }) => !witness).map(({ id, alive }) => ({ id, alive }));
+  const hasQuorum = status.quorum;
   const read = useMemo(
-    () => readAll(graph, { traffic, health, portErrors }),
-    [graph, traffic, verdicts, JSON.stringify(portErrors)],
+    () => readAll(graph, { traffic, health, portErrors, nodes, hasQuorum }),
+    [graph, traffic, verdicts, hasQuorum, JSON.stringify([portErrors, nodes])],
   );
   const [query, group, open, show] = [parameter('q'), parameter('group'), parameter('open'), parameter('show')];
   const only = graph.byId.get(parameter('only'));

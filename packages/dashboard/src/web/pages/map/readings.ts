@@ -32,6 +32,9 @@ export interface Facts {
   readonly traffic: Pick<TrafficIndex, 'listener' | 'route' | 'pool' | 'backend'>;
   readonly health: readonly BackendHealth[];
   readonly portErrors: readonly PortError[];
+  /** The members that are meant to carry traffic. */
+  readonly nodes: readonly Pick<MemberStatus, 'id' | 'alive'>[];
+  readonly hasQuorum: boolean;
 }
 
 const SEVERITY: Readonly<Record<Tone, number>> = { quiet: 0, good: 0, warn: 1, bad: 2 };
@@ -95,7 +98,25 @@ function listenerHealth({ outputs }: Part, read: Readings): [Tone, string] {
   return [outputs.every((route) => read(route).tone === 'bad') ? 'bad' : 'warn', summary.status];
 }
 
-export function readAll(graph: Graph, { traffic, health, portErrors }: Facts): Readings {
+function addressHealth(
+  holders: readonly string[] | undefined,
+  errors: readonly PortError[],
+  { nodes, hasQuorum }: Facts,
+): Omit<Reading, 'usage'> {
+  const gone = nodes.filter(({ alive }) => !alive).map(({ id }) => id);
+  if (holders !== undefined)
+    return hasQuorum && !holders.some((id) => gone.includes(id))
+      ? { tone: 'good', status: `on ${abbreviated(holders)}` }
+      : { tone: 'warn', status: `last on ${abbreviated(holders)}` };
+  if (errors.length > 0)
+    return { tone: 'bad', status: `not on ${abbreviated([...new Set(errors.map(({ node }) => node))])}` };
+  return gone.length === 0
+    ? { tone: 'good', status: 'all nodes' }
+    : { tone: 'warn', status: `${nodes.length - gone.length} of ${count(nodes.length, 'node')}` };
+}
+
+export function readAll(graph: Graph, facts: Facts): Readings {
+  const { traffic, health, portErrors } = facts;
   const healthById = new Map(health.map((item) => [backendId(item.pool, item.backend), item]));
   const healthOf = ({ id }: Part) => healthById.get(id);
   const closed = Map.groupBy(portErrors, ({ listener }) => listener);
@@ -123,11 +144,7 @@ export function readAll(graph: Graph, { traffic, health, portErrors }: Facts): R
         const [first] = part.outputs;
         const usage = first?.inputs.length === 1 && part.outputs.length === 1 ? read(first).usage : undefined;
         if (holders?.length === 0) return { tone: 'bad', status: 'no holder', usage: undefined };
-        if (holders !== undefined) return { tone: 'good', status: `on ${abbreviated(holders)}`, usage };
-        const nodes = new Set(closed.get(first?.title ?? '')?.map(({ node }) => node));
-        return nodes.size === 0
-          ? { tone: 'good', status: 'all nodes', usage }
-          : { tone: 'bad', status: `not on ${abbreviated([...nodes])}`, usage };
+        return { ...addressHealth(holders, closed.get(first?.title ?? '') ?? [], facts), usage };
       }
     }
   };

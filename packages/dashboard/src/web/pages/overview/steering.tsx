@@ -2,6 +2,7 @@
 import type { AddressPlacement, DnsNameStatus, SteeringNode } from '@flotilla/shared/api';
 import { LOCAL } from '../../api/client.ts';
 import { usePoll } from '../../api/poll.ts';
+import { useCluster } from '../../cluster/state.ts';
 import { abbreviated } from '../../ui/format.ts';
 import { Badge, Time, type Tone } from '../../ui/labels.tsx';
 import { type Column, Table } from '../../ui/table.tsx';
@@ -90,10 +91,12 @@ const DNS_COLUMNS: readonly Column<DnsNameStatus>[] = [
 const PROBLEM_COLUMNS: readonly Column<Problem>[] = [NODE, { ...REASON, title: 'Problem' }];
 
 function Section<Row>(table: Parameters<typeof Table<Row>>[0]) {
+  const { quorum } = useCluster().status;
   if (table.rows.length === 0) return null;
   return (
     <section class="overview-steering">
       <h2>{table.label}</h2>
+      {!quorum && <p class="hint">This is the last known state. Without a quorum, it may be out of date.</p>}
       <Table {...table} />
     </section>
   );

@@ -90,3 +90,14 @@ it.each([
   const ids = nodeCards(factsOf({ members })).map(({ id }) => id);
   expect(ids.slice(0, 3)).toEqual(first);
 });
+
+it.each<[Partial<MemberStatus>, string]>([
+  [{}, 'the same on all nodes'],
+  [DEAD, 'confirmed on 1 of 2 nodes'],
+  [{ matchIndex: 6 }, 'confirmed on 1 of 2 nodes'],
+  [{ matchIndex: null }, 'confirmed on 1 of 2 nodes'],
+  [{ drain: { fence: {} } } as MemberStatus, 'confirmed on 1 of 2 nodes'],
+])('describes revision 7 with the member %j as "%s"', (member, detail) => {
+  const members = [{ matchIndex: 9 }, { matchIndex: 7, ...member }];
+  expect(tiles(factsOf({ members })).at(-1)?.detail).toBe(detail);
+});

@@ -77,12 +77,22 @@ function leaderTile({ status }: Facts): Tile {
     : { title: 'Leader', value: leader, detail: `term ${status.term}`, link: '#/nodes', tone: null };
 }
 
+/** A revision is an index of the log. A fenced node has the log, but may have derived another state from it. */
+function agreementText({ status, members }: Facts): string {
+  const { length } = members.filter(
+    ({ alive, drain, matchIndex }) => alive && !drain?.fence && (matchIndex ?? 0) >= status.revision,
+  );
+  return length === members.length
+    ? 'the same on all nodes'
+    : `confirmed on ${length} of ${count(members.length, 'node')}`;
+}
+
 function configurationTile(facts: Facts): Tile {
   const { revision, quorum } = facts.status;
   const tile = { title: 'Configuration', link: '#/config', tone: null };
   if (isUnconfigured(facts)) return { ...tile, value: 'empty', detail: 'revision 0' };
   if (revision === 0) return { ...tile, value: 'from providers', detail: 'no file applied', link: '#/map' };
-  return { ...tile, value: `revision ${revision}`, detail: quorum ? 'the same on all nodes' : 'as last agreed' };
+  return { ...tile, value: `revision ${revision}`, detail: quorum ? agreementText(facts) : 'as last agreed' };
 }
 
 export const tiles = (facts: Facts): Tile[] =>
