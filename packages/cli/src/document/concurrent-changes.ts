@@ -3,10 +3,12 @@
  * unedited file is not merged, because applying it is taken as a request to restore that revision.
  */
 import { type Config, isSame, merge, type RevisionSummary } from '@flotilla/shared';
-import { compact, ConfigSchema, KEPT_KEY, validateConfig } from '@flotilla/shared/schema';
 import type { ApiClient } from '../client/index.ts';
 import { HISTORY_MAX_COUNT } from '../limits.ts';
-import { originOf } from './revision-line.ts';
+import { findCommittedBase } from './committed-base.ts';
+import type { ConfigSource } from './config-source.ts';
+import { KEY_PLACEHOLDER, normalize, toDocument } from './normalize.ts';
+import { type Origin, originOf } from './revision-line.ts';
 
 export interface ConcurrentChanges {
   /** The revision that the file is based on. */
@@ -23,65 +25,63 @@ export interface ConcurrentChanges {
   readonly conflicts: readonly string[];
 }
 
-/** The revision from which the text was saved, if it is one of this cluster and is still stored. */
-export async function findBase(client: ApiClient, text: string): Promise<number | null> {
-  const origin = originOf(text);
-  if (origin === null) return null;
-  const { items } = await client.get('GET /v1/config/history', { query: { limit: HISTORY_MAX_COUNT } });
-  return items.some(({ revision, at }) => revision === origin.revision && at === origin.at) ? origin.revision : null;
+export interface Comparison {
+  /** The revision that the file was compared with, if it has a revision comment. */
+  readonly revision?: number | undefined;
+  /** Null if there is nothing to merge, for example because the cluster has not changed since the file was saved. */
+  readonly others: ConcurrentChanges | null;
+  /** The revision that shows which states, certificates and secrets were edited. If null, the server infers that. */
+  readonly base: number | null;
+  /** Set if the file replaces changes that its author may not know. */
+  readonly warning?: string;
 }
 
-/**
- * Returns null if there is nothing to merge, for example because the cluster has not changed since the file was saved.
- * `document` is the canonical form of `text`.
- */
-export async function findConcurrentChanges(
+/** `document` is the canonical form of `source`. */
+export async function compareWithCluster(
   client: ApiClient,
-  text: string,
+  source: ConfigSource,
   document: object,
-): Promise<ConcurrentChanges | null> {
-  const origin = originOf(text);
-  if (origin === null) return null;
+): Promise<Comparison> {
+  const origin = originOf(source.text);
+  if (origin === null) return { others: null, base: null };
   const { items: all } = await client.get('GET /v1/config/history', { query: { limit: HISTORY_MAX_COUNT } });
-  if (all[0]?.revision === origin.revision) return null;
-  const { revision } = origin;
+  return { ...(await compare(client, { source, document, origin }, all)), revision: all[0]?.revision };
+}
+
+async function compare(
+  client: ApiClient,
+  { source, document, origin }: { source: ConfigSource; document: object; origin: Origin },
+  all: readonly RevisionSummary[],
+): Promise<Comparison> {
+  const [newest, oldest] = [all[0], all.at(-1)];
+  const position = all.findIndex(({ revision, at }) => revision === origin.revision && at === origin.at);
+  if (position === 0) return { others: null, base: origin.revision };
+  const yours = normalize(document);
+  // If the file is invalid, the API has the error message.
+  if (newest === undefined || oldest === undefined || yours === null) return { others: null, base: null };
+  const isStored = position > 0;
+  if (!isStored && !(oldest.previousRevision >= origin.revision && oldest.at > origin.at))
+    return { others: null, base: null, warning: 'the file was saved from another cluster, so nothing is merged' };
+  const after = normalize(await client.get('GET /v1/config'));
+  const configAt = async (revision: number) =>
+    revision === newest.revision
+      ? after
+      : normalize((await client.get('GET /v1/config/history/:revision', { params: { revision } })).config);
+  const committed = await findCommittedBase(source, isStored ? all.slice(0, position + 1) : all, configAt);
+  const { revision } = committed ?? origin;
+  const wasApplied = all.some(
+    (item) => item.action === 'config.replace' && item.revision > origin.revision && item.revision <= revision,
+  );
+  const base = isStored && !wasApplied ? origin.revision : null;
   const items = all.filter((item) => item.revision > revision);
-  const oldest = all.at(-1);
-  const unknown = { revision, items, changed: null, merged: null, conflicts: [] };
-  if (!all.some((item) => item.revision === revision && item.at === origin.at)) {
-    const isExpired = oldest !== undefined && oldest.previousRevision >= revision && oldest.at > origin.at;
-    // Otherwise the file comes from another cluster and simply replaces the configuration.
-    return isExpired ? unknown : null;
-  }
-  const { config } = await client.get('GET /v1/config/history/:revision', { params: { revision } });
-  const [before, after, yours] = [config, await client.get('GET /v1/config'), document].map(normalize);
-  // The file is invalid. Leave the error message to the API.
-  if (!yours) return null;
-  if (!before || !after) return unknown;
+  if (items.length === 0) return { others: null, base };
+  const before = committed?.config ?? (isStored ? await configAt(revision) : null);
+  if (!before || !after) return { others: { revision, items, changed: null, merged: null, conflicts: [] }, base };
   const { value, conflicts } = merge(before, after, yours);
-  if (isSame(yours, before) || (conflicts.length === 0 && isSame(value, yours))) return null;
+  if (conflicts.length === 0 && isSame(value, yours)) return { others: null, base };
+  if (isSame(yours, before))
+    return { others: null, base, warning: `the file equals revision ${revision}, so it reverts the later changes` };
   const hasSecretValues = value.secrets.some((secret) => secret.value !== KEY_PLACEHOLDER);
   const merged = toDocument(value);
-  return { revision, items, changed: { before, after }, merged, hasSecretValues, conflicts };
-}
-
-/** Placeholder for a private key or secret that only the cluster has. */
-const KEY_PLACEHOLDER = '-----BEGIN KEPT PRIVATE KEY-----';
-
-/** Returns the configuration with defaults filled in, or null if it is not valid for this version. */
-function normalize(document: unknown): Config | null {
-  const validated = validateConfig(document, { get: () => KEY_PLACEHOLDER });
-  return document !== null && validated.ok ? validated.config : null;
-}
-
-/** Converts a configuration back to a document. Omits unused fields that older members would reject. */
-function toDocument(config: Config): object {
-  const certificates = config.certificates.map((certificate) =>
-    certificate.keyPem === KEY_PLACEHOLDER ? { ...certificate, keyPem: KEPT_KEY } : certificate,
-  );
-  const secrets = config.secrets.map(({ name, value }) => ({
-    name,
-    value: value === KEY_PLACEHOLDER ? KEPT_KEY : value,
-  }));
-  return compact(ConfigSchema, { ...config, certificates, secrets });
+  return { others: { revision, items, changed: { before, after }, merged, hasSecretValues, conflicts }, base };
 }

@@ -93,7 +93,9 @@ export class ConfigSource {
   readonly document: object;
   /** The text of a single file, which may have a revision comment, or '' for a directory. */
   readonly text: string;
+  readonly path: string;
   readonly warnings: Located[] = [];
+  readonly #options: SourceOptions;
   readonly #files: readonly SourceFile[];
 
   constructor({ path, isDirectory, files }: ConfigFiles, options: SourceOptions = {}) {
@@ -119,7 +121,23 @@ export class ConfigSource {
     this.document = combine(parts, errors) as object;
     refuse(errors);
     this.text = isDirectory ? '' : (files[0]?.text ?? '');
+    this.path = path;
     this.#files = files;
+    this.#options = options;
+  }
+
+  /** Whether the document may depend on environment variables. */
+  get hasVariables(): boolean {
+    return this.#options.expandEnv === true && this.text.includes('${');
+  }
+
+  /** Reads another version of the same file, without printing warnings. */
+  withText(text: string): ConfigSource {
+    const { path } = this;
+    const value = parseYaml(text);
+    if (!isObject(value)) throw new FlotillaError('INVALID_CONFIG', `${path} is not a configuration`);
+    const options = { ...this.#options, expandEnv: this.#options.expandEnv ?? false };
+    return new ConfigSource({ path, isDirectory: false, files: [{ name: path, text, value }] }, options);
   }
 
   /** Converts the lenient forms here, so that they also work with nodes of an older version. */

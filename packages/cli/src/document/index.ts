@@ -1,9 +1,10 @@
 /** Reads configuration documents. What needs the schemas, which are slow to load, is imported on demand. */
 import type { Command } from 'commander';
 
-export type { ConcurrentChanges } from './concurrent-changes.ts';
+export type { Comparison, ConcurrentChanges } from './concurrent-changes.ts';
 export type { ConfigSource, Merge, RefusalCode } from './config-source.ts';
 export * from './document-file.ts';
+export { isCommitted, isShallowClone } from './git-history.ts';
 export * from './revision-line.ts';
 
 export const loadCheckFile = () => import('./check-file.ts');

@@ -9,8 +9,11 @@ import { CliError } from '../../cli-error.ts';
 import { type ApiClient, ApiError, joinQueries } from '../../client/index.ts';
 import { apiCommand, apiContext, confirm, waitOption } from '../../command-base/index.ts';
 import {
+  type Comparison,
   type ConcurrentChanges,
   type ConfigSource,
+  isCommitted,
+  isShallowClone,
   loadConcurrentChanges,
   loadConfigSource,
   type Merge,
@@ -44,9 +47,8 @@ interface ApplyOptions extends GuardOptions {
 }
 
 /** What `apply` and `diff` send to the cluster. */
-interface Proposal {
+interface Proposal extends Comparison {
   readonly source: ConfigSource;
-  readonly others: ConcurrentChanges | null;
   readonly merge: Merge | undefined;
   readonly yaml: string;
 }
@@ -60,20 +62,24 @@ async function prepare(
   const { ConfigSource, readConfigFiles } = await loadConfigSource();
   const source = new ConfigSource(readConfigFiles(file, syntaxCode), { expandEnv: options.expandEnv });
   const own = await source.canonical();
-  const { findConcurrentChanges } = await loadConcurrentChanges();
-  const others = options.overwrite === true ? null : await findConcurrentChanges(client, source.text, own);
-  const merged = others?.merged ?? null;
-  return { source, others, merge: merged === null ? undefined : { merged, own }, yaml: JSON.stringify(merged ?? own) };
+  const { compareWithCluster } = await loadConcurrentChanges();
+  const found = await compareWithCluster(client, source, own);
+  const comparison = options.overwrite === true ? { others: null, base: found.base } : found;
+  const merged = comparison.others?.merged ?? null;
+  return {
+    ...comparison,
+    source,
+    merge: merged === null ? undefined : { merged, own },
+    yaml: JSON.stringify(merged ?? own),
+  };
 }
 
 /** Returns the query parameters that make the server keep renewed certificates, rotated secrets and backend states. */
-async function keepQuery(client: ApiClient, { source, others }: Proposal): Promise<string> {
-  const { findBase } = await loadConcurrentChanges();
+function keepQuery({ others, base }: Proposal): string {
   // A merged document has the current values, except where the file changes them. Secrets are the exception,
-  // because only the server can compare their values.
+  // because only the server can compare their values. Without a base, a certificate may be outdated too.
   const isMerged = Boolean(others?.merged);
-  if (isMerged && others?.hasSecretValues !== true) return '';
-  const base = await findBase(client, source.text);
+  if (isMerged && base !== null && others?.hasSecretValues !== true) return '';
   return `keep=certificates${isMerged ? '' : ',states'}${base === null ? '' : `&base=${base}`}`;
 }
 
@@ -133,15 +139,15 @@ export function applyCommand(): Command {
       const { client, format } = context;
       // Since 0.1.0, apply exits with 1 for a file that cannot be parsed. For diff, 1 would mean differences.
       const proposal = await prepare(client, file, options, 'BAD_REQUEST');
-      const { source, others, merge, yaml } = proposal;
-      const { text } = source;
+      const { source, others, merge, yaml, warning } = proposal;
       const guarding = await guardQuery(client, options);
       // Keep stdout clean for JSON and YAML. A user who is prompted still sees the changes on stderr.
       const print = format === 'table' ? show : remark;
       if (others !== null) await printConcurrentChanges(others, print);
       const forceQuery = options.force === true ? 'force=true' : '';
-      const keep = options.exact === true ? '' : await keepQuery(client, proposal);
+      const keep = options.exact === true ? '' : keepQuery(proposal);
       const { changes, body, revision, query } = await dryRun(client, proposal, joinQueries(forceQuery, keep));
+      if (changes !== '' && warning !== undefined) remark(colors.yellow(`warning: ${warning}`));
       // After a merge, or if values were kept, the file differs from the new revision and must not name it.
       const isSame = others === null && (body.kept ?? []).length === 0;
       if (changes !== '' && (format === 'table' || options.yes !== true))
@@ -149,32 +155,34 @@ export function applyCommand(): Command {
       if (others !== null) rejectUnconfirmedMerge(file, others, options);
       if (options.dryRun === true) return showDone(format, changes === '' ? 'no changes' : 'nothing was changed', body);
       if (changes === '') {
-        if (isSame) await updateRevisionComment(client, file, text);
+        if (isSame) await updateRevisionComment(client, source);
         return showDone(format, 'no changes', body);
       }
       const question =
         others === null ? 'Apply these changes?' : 'Apply the changes in this file and keep the other changes?';
       if (options.yes !== true && !(await confirm(question))) throw new CliError(EXIT.failure, 'nothing was changed');
-      // If-Match ensures that exactly the previewed changes are applied, or none.
+      // If-Match ensures that exactly the previewed changes are applied, or none. A change that others made between
+      // the comparison and the preview also fails it.
       const writing = client.call('PUT /v1/config', {
         query: joinQueries({ wait: options.wait }, guarding, query),
         yaml,
-        ifMatch: revision,
+        ifMatch: proposal.revision?.toString() ?? revision,
       });
       const written = await source.withLocations(whenWritten(client, writing, body.revision), merge);
       const [sentence, result] = [`revision ${written.revision}`, { ...written, diff: body.diff }];
       if (written.guarded === true && options.wait === 'commit') {
         showDone(format, sentence, result);
         remark(detachedText(written.revision));
-        return remarkUndecided(file, text);
+        return remarkUndecided(source);
       }
       const guard = await showWritten(context, sentence, result);
       // The file keeps its revision comment, so that its corrected version does not conflict with the undo.
       if (isRejected(guard)) return;
-      if (guard?.status === 'unconfirmed') return remarkUndecided(file, text);
+      if (guard?.status === 'unconfirmed') return remarkUndecided(source);
       if (guard === null && options.wait !== 'commit') await warnOfPoolsDown(client, body.diff);
       // A file without a revision comment was not saved from the cluster, so `get config` must not replace it.
-      if (isSame || originOf(text) === null) return updateRevisionComment(client, file, text, guard?.revision);
+      if (isSame || originOf(source.text) === null) return updateRevisionComment(client, source, guard?.revision);
+      if (others === null && !needsRevisionComment(source)) return;
       return remark(`${file} is now out of date. Before you edit it again, run: ${FLOTILLA} get config > ${file}`);
     })
     .addHelpText(
@@ -182,6 +190,7 @@ export function applyCommand(): Command {
       `${examples('apply cluster.yaml', 'apply cluster.yaml --guard 60s', 'apply --yes - < cluster.yaml', 'apply --expand-env conf.d')}
 A file saved with \`get config\` records its revision. If the configuration has changed since then, apply shows both
 sets of changes and offers to merge them. With --yes it fails instead, unless you add --merge or --overwrite.
+If the file is in a Git repository, its own earlier commits do not count as such changes.
 Renewed certificates, rotated secrets and backend states keep their current values, unless you edit them in the file or
 add --exact.
 With a guard, apply waits for its result unless you add --wait commit, and exits with 1 if the change is undone.
@@ -232,15 +241,23 @@ function rejectUnconfirmedMerge(
       ? `${file} is based on revision ${revision}, which is no longer stored, so later changes cannot be merged`
       : `${file} is based on revision ${revision}, but the configuration has changed since then`;
   const merging = changed === null ? '' : 'To keep those changes, add --merge. ';
+  const fetching = isShallowClone(file)
+    ? 'If those changes are earlier commits of the file, this shallow clone lacks them: run git fetch --unshallow. '
+    : '';
   throw new FlotillaError('REVISION_MISMATCH', `${message}; nothing was changed`, {
     details: conflicts.map((path) => ({ path, message: 'changed in both the file and the cluster' })),
-    hint: `${merging}To replace the configuration with the file, add --overwrite. If the file is the source of truth, for example in version control, delete the revision comment on its first line.`,
+    hint: `${fetching}${merging}To replace the configuration with the file, add --overwrite. If the file should always win, delete the revision comment on its first line.`,
   });
 }
 
+/** A committed file is recognized by its content. Rewriting it would make the next `git pull` fail. */
+const needsRevisionComment = ({ path, text, hasVariables }: ConfigSource): boolean =>
+  originOf(text) !== null && (hasVariables || !isCommitted(path, text));
+
 /** While the change can still be undone, the file keeps its revision comment. */
-function remarkUndecided(file: string, text: string): void {
-  if (originOf(text) !== null && file !== '-')
+function remarkUndecided(source: ConfigSource): void {
+  const file = source.path;
+  if (file !== '-' && needsRevisionComment(source))
     remark(`If the change stays, run this before you edit the file again: ${FLOTILLA} get config > ${file}`);
 }
 
@@ -248,9 +265,10 @@ function remarkUndecided(file: string, text: string): void {
  * Updates the revision comment in the file, so that the next `apply` compares against the current revision. After a
  * guard it is the `guarded` one, because the file lacks the changes that others made during the watch.
  */
-async function updateRevisionComment(client: ApiClient, file: string, text: string, guarded?: number): Promise<void> {
+async function updateRevisionComment(client: ApiClient, source: ConfigSource, guarded?: number): Promise<void> {
+  const { path: file, text } = source;
   const origin = originOf(text);
-  if (origin === null || file === '-') return;
+  if (origin === null || file === '-' || !needsRevisionComment(source)) return;
   const limit = guarded === undefined ? 1 : HISTORY_MAX_COUNT;
   const { items } = await client.get('GET /v1/config/history', { query: { limit } });
   const newest = items.find(({ revision }) => revision <= (guarded ?? Infinity));
@@ -259,17 +277,31 @@ async function updateRevisionComment(client: ApiClient, file: string, text: stri
   if (error !== null) remark(`cannot update the revision comment in ${file} to ${newest.revision}: ${error}`);
 }
 
+/** Compares without merging or keeping values. Returns null if the file needs a key or secret that is gone. */
+async function exactDiff(client: ApiClient, source: ConfigSource): Promise<ConfigDiff | null> {
+  try {
+    return (await client.dryRun('PUT /v1/config', { yaml: JSON.stringify(await source.canonical()) })).diff;
+  } catch (error) {
+    if (error instanceof ApiError && error.code === 'INVALID_CONFIG') return null;
+    throw error;
+  }
+}
+
 export function diffCommand(): Command {
-  return withConfigSource(apiCommand('diff', 'Show what apply would change; exits with 1 if there are changes'))
+  return withConfigSource(apiCommand('diff', 'Show what apply would change; exits with 1 if file and cluster differ'))
     .action(async (file: string, options: Pick<ApplyOptions, 'expandEnv'>, command: Command) => {
       const { client, format } = apiContext(command);
       const proposal = await prepare(client, file, options);
       const { others } = proposal;
       if (others !== null) await printConcurrentChanges(others, format === 'table' ? show : remark);
-      const { changes, body } = await dryRun(client, proposal, await keepQuery(client, proposal));
-      if (format !== 'table') show(renderValue(format, body.diff));
-      if (changes === '') return;
-      if (format === 'table') show(others === null ? changes : `Changes in this file:\n${changes}`);
+      const { changes, body } = await dryRun(client, proposal, keepQuery(proposal));
+      const hidesDifferences = changes === '' && (others !== null || (body.kept ?? []).length > 0);
+      const diff = hidesDifferences ? await exactDiff(client, proposal.source) : body.diff;
+      if (format !== 'table') show(renderValue(format, diff ?? body.diff));
+      if (diff?.changes.length === 0) return;
+      if (hidesDifferences)
+        remark('The file differs from the cluster, but only in values that apply does not replace.');
+      else if (format === 'table') show(others === null ? changes : `Changes in this file:\n${changes}`);
       process.exitCode = EXIT.failure;
     })
     .addHelpText('after', examples('diff cluster.yaml'));

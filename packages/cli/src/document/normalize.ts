@@ -1,0 +1,24 @@
+/** Converts between documents and complete configurations, which can be compared and merged. */
+import type { Config } from '@flotilla/shared';
+import { compact, ConfigSchema, KEPT_KEY, validateConfig } from '@flotilla/shared/schema';
+
+/** Placeholder for a private key or secret that only the cluster has. */
+export const KEY_PLACEHOLDER = '-----BEGIN KEPT PRIVATE KEY-----';
+
+/** Returns the configuration with defaults filled in, or null if it is not valid for this version. */
+export function normalize(document: unknown): Config | null {
+  const validated = validateConfig(document, { get: () => KEY_PLACEHOLDER });
+  return document !== null && validated.ok ? validated.config : null;
+}
+
+/** Converts a configuration back to a document. Omits unused fields that older members would reject. */
+export function toDocument(config: Config): object {
+  const certificates = config.certificates.map((certificate) =>
+    certificate.keyPem === KEY_PLACEHOLDER ? { ...certificate, keyPem: KEPT_KEY } : certificate,
+  );
+  const secrets = config.secrets.map(({ name, value }) => ({
+    name,
+    value: value === KEY_PLACEHOLDER ? KEPT_KEY : value,
+  }));
+  return compact(ConfigSchema, { ...config, certificates, secrets });
+}

@@ -1,0 +1,194 @@
+/** Tests `apply` and `diff` with a saved configuration that is kept in Git. All changes have the same author. */
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
+import { rounds } from '@flotilla/shared/testing';
+import { Cluster } from '../harness/cluster.ts';
+import { flotilla } from '../harness/process.ts';
+import { SeededRandom } from '../harness/random.ts';
+
+let cluster: Cluster;
+let initial: object;
+let directory: string;
+let file: string;
+
+async function call(method: string, path: string, body?: object) {
+  const response = await cluster.node('n1').call(method, path, { body });
+  expect(response.status, JSON.stringify(response.body)).toBeLessThan(300);
+  return response.body;
+}
+const run = (...args: string[]) => flotilla(args, { env: { FLOTILLA_SERVER: cluster.node('n1').api } });
+const git = (...args: string[]) =>
+  execFileSync('git', ['-c', 'user.name=Test', '-c', 'user.email=test@example.com', ...args], {
+    cwd: directory,
+    env: { PATH: process.env['PATH'] },
+    encoding: 'utf8',
+    stdio: 'pipe',
+  });
+const text = () => readFileSync(file, 'utf8');
+function commit(content: string): void {
+  writeFileSync(file, content);
+  git('add', '.');
+  git('commit', '--allow-empty', '-m', 'Change the configuration');
+}
+const commitField = (id: string, field: string, value: string | number) =>
+  commit(text().replace(new RegExp(`(id: ${id}[^]*?${field}:) \\w+`), `$1 ${value}`));
+const commitSaved = async () => commit((await run('get', 'config')).stdout);
+const patch = (id: string, body: object) => call('PATCH', `/v1/pools/api/backends/${id}`, body);
+const current = async (field = 'weight') =>
+  ((await call('GET', '/v1/pools/api')).backends as Record<string, unknown>[]).map((backend) => backend[field]);
+const diff = async () => (await run('diff', file)).code;
+async function apply(...args: string[]): Promise<string> {
+  const { code, stderr } = await run('apply', '--yes', '--wait', 'commit', file, ...args);
+  expect(code, stderr).toBe(0);
+  return stderr;
+}
+async function expectRefusal(): Promise<string> {
+  const before = await current();
+  const { code, stderr } = await run('apply', '--yes', file);
+  expect([code, stderr, await current()]).toEqual([1, expect.stringContaining('REVISION_MISMATCH'), before]);
+  return stderr;
+}
+
+beforeAll(async () => {
+  cluster = await Cluster.start({ nodes: 1, backends: 2 });
+  initial = await call('GET', '/v1/config');
+});
+beforeEach(async () => {
+  await call('PUT', '/v1/config', initial);
+  directory = mkdtempSync(join(cluster.directory, 'repository-'));
+  file = join(directory, 'cluster.yaml');
+  git('init');
+  await commitSaved();
+});
+afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+it('applies random commits and reverts, and refuses only those that would undo a change made elsewhere', async () => {
+  const random = new SeededRandom();
+  let unusedWeight = 100;
+  const anyBackend = () => random.pick(['b1', 'b2']);
+  const edit = () => commitField(anyBackend(), 'weight', ++unusedWeight);
+  const refuseAfter = async (drift: Promise<unknown>) => {
+    await drift;
+    expect(await diff()).toBe(1);
+    edit();
+    await expectRefusal();
+    await (random.pick([true, false]) ? apply('--overwrite') : commitSaved());
+    edit();
+  };
+  const steps = {
+    edit,
+    repeat: () => undefined,
+    skipCommit: () => [edit(), edit()],
+    revert: async () => {
+      edit();
+      await apply();
+      git('revert', '--no-edit', 'HEAD');
+    },
+    patch: () => refuseAfter(patch(anyBackend(), { weight: ++unusedWeight })),
+    replace: async () => {
+      const config = await call('GET', '/v1/config');
+      config.pools[0].backends[0].weight = ++unusedWeight;
+      await refuseAfter(call('PUT', '/v1/config', config));
+    },
+  };
+  // Every round has each kind of step, so no seed misses one.
+  for (let round = 0; round < rounds(1, 5); round++) {
+    const ranked = Object.entries(steps).map(([name, step]) => ({ name, step, rank: random.next() }));
+    for (const { name, step } of ranked.sort((a, b) => a.rank - b.rank)) {
+      await step();
+      const wanted = [...text().matchAll(/id: b\d[^]*?weight: (\d+)/g)].map(([, weight]) => Number(weight));
+      expect(await diff(), name).toBe(wanted.join() === (await current()).join() ? 0 : 1);
+      await apply();
+      expect([await current(), await diff(), git('status', '--porcelain')], name).toEqual([wanted, 0, '']);
+    }
+  }
+}, 600_000);
+
+it('does not undo a rollback, although an earlier commit has its result', async () => {
+  const { revision } = (await call('GET', '/v1/config/history')).items[0];
+  commitField('b1', 'weight', 10);
+  await apply();
+  await call('POST', '/v1/config/rollback', { revision });
+  commitField('b2', 'weight', 20);
+  await expectRefusal();
+});
+
+it('keeps and reports a drain across commits, and reverts a state that a commit has set', async () => {
+  await patch('b2', { state: 'draining' });
+  expect(await diff()).toBe(1);
+  for (const state of ['maintenance', 'enabled']) {
+    commitField('b1', 'state', state);
+    await apply();
+    expect(await current('state')).toEqual([state, 'draining']);
+  }
+  await patch('b2', { weight: 7 });
+  commitField('b1', 'weight', 8);
+  await apply('--merge');
+  expect([...(await current()), ...(await current('state'))]).toEqual([8, 7, 'enabled', 'draining']);
+  const { code, stdout } = await run('diff', file, '--output', 'json');
+  expect([code, stdout]).toEqual([1, expect.stringContaining('pools.api.backends.b2.weight')]);
+});
+
+it('changes a secret in successive commits, and keeps one that was rotated elsewhere', async () => {
+  const saved = text().replace(/^secrets:.*\n/m, '');
+  for (const value of ['first', 'second']) {
+    commit(`${saved}secrets: [{ name: key, value: ${value} }]\n`);
+    expect(await diff()).toBe(1);
+    await apply();
+    expect(await diff()).toBe(0);
+  }
+  await call('PUT', '/v1/secrets/key', { value: 'rotated' });
+  commitField('b1', 'weight', 1);
+  expect(await apply()).toContain('secrets.key');
+  expect(await diff()).toBe(1);
+});
+
+it('applies a commit after the revision of the file has left the history', async () => {
+  for (let batch = 0; batch < 21; batch++)
+    await Promise.all(Array.from({ length: 50 }, (_, at) => patch('b1', { weight: 200 + (batch % 2) * 50 + at })));
+  commitField('b1', 'weight', 1);
+  expect(await expectRefusal()).toContain('no longer stored');
+  await apply('--overwrite');
+  commitField('b1', 'weight', 2);
+  await apply();
+  expect(await current()).toEqual([2, 100]);
+}, 180_000);
+
+it('ignores a commit with errors, and refuses a branch that lacks an applied commit', async () => {
+  commitField('b1', 'weight', 1);
+  await apply();
+  commit('pools: [');
+  git('checkout', 'HEAD~', '.');
+  commitField('b1', 'weight', 2);
+  await apply();
+  git('checkout', '-b', 'outdated', 'HEAD~2');
+  commitField('b2', 'weight', 3);
+  await expectRefusal();
+});
+
+it('names the missing commits as a cause in a shallow clone', async () => {
+  commitField('b1', 'weight', 1);
+  await apply();
+  commitField('b1', 'weight', 2);
+  git('clone', '--depth', '1', `file://${directory}`, 'shallow');
+  file = join(directory, 'shallow', 'cluster.yaml');
+  expect(await expectRefusal()).toContain('git fetch --unshallow');
+});
+
+it('warns if an unedited file or one from another cluster replaces the configuration', async () => {
+  await patch('b1', { weight: 1 });
+  expect(await apply()).toContain('reverts the later changes');
+  commit(text().replace(/ of \d{4}/, ' of 2999'));
+  commitField('b1', 'weight', 2);
+  expect(await apply()).toContain('another cluster');
+  expect(await current()).toEqual([2, 100]);
+});
+
+it('reports a different order of the backends as a difference', async () => {
+  const config = await call('GET', '/v1/config');
+  config.pools[0].backends.reverse();
+  await call('PUT', '/v1/config', config);
+  expect(await diff()).toBe(1);
+});
