@@ -63,7 +63,8 @@ export class EventList {
   restored(state: ReadonlyState): void {
     const { index } = state.meta;
     const known = new Set(this.#seen.map(({ timeMs, target }) => `${timeMs} ${target}`));
-    const found = this.#recoveries(state, [...this.#failed]);
+    this.#record(this.#recoveries(state, [...this.#failed]));
+    const found: StateEvent[] = [];
     for (const [target, { verdict, sinceMs: timeMs, reason }] of state.verdicts.entries()) {
       if (verdict !== 'up' && verdict !== 'unknown')
         found.push({ index, timeMs, kind: 'backend', target, summary: `${verdict}: ${reason}` });

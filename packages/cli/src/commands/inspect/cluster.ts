@@ -49,8 +49,7 @@ const HEALTH_COLUMNS: readonly Column<MayLack<BackendHealth, 'state'>>[] = [
   { title: 'here', get: ({ avoidedHere }) => (avoidedHere ? 'avoided' : null), isOptional: true },
   {
     title: 'observers',
-    get: ({ observers }) =>
-      observers.map(({ node, ok, counts }) => `${node} ${ok ? '✓' : '✗'}${counts ? '' : ' (not counted)'}`).join('  '),
+    get: ({ observers }) => observers.map(({ node, ok }) => `${node} ${ok ? '✓' : '✗'}`).join('  '),
   },
 ];
 
