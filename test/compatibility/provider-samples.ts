@@ -25,6 +25,10 @@ const INGRESS_ANNOTATIONS = {
   'auth-url': 'http://app.shop.svc.cluster.local/check',
   'limit-rps': '10',
 };
+const SHARING_ANNOTATIONS = {
+  'flotilla.dev/shared-address': 'office',
+  'flotilla.dev/shared-address-namespaces': 'mail,chat',
+};
 
 export function sampleObjects(): Manifest[] {
   const ports = [{ name: 'web', port: 80, nodePort: 30_080 }];
@@ -39,7 +43,13 @@ export function sampleObjects(): Manifest[] {
       metadata: { name: 'worker' },
       status: { addresses: [{ type: 'InternalIP', address: '10.0.0.1' }] },
     },
-    { kind: 'EndpointSlice', metadata: { name: 'app', namespace }, addressType: 'IPv4' },
+    {
+      kind: 'EndpointSlice',
+      metadata: { name: 'app', namespace, labels: { 'kubernetes.io/service-name': 'app' } },
+      addressType: 'IPv4',
+      ports: [{ name: 'web', port: 80 }],
+      endpoints: [{ addresses: ['10.1.0.1'], nodeName: 'worker' }],
+    },
     { kind: 'Secret', metadata: { name: 'site', namespace }, type: 'kubernetes.io/tls', data },
     { kind: 'Secret', metadata: { name: 'users', namespace }, data: { auth: btoa('alice:hash') } },
     { kind: 'Service', metadata: { name: 'app', namespace }, spec: { ports } },
@@ -48,6 +58,12 @@ export function sampleObjects(): Manifest[] {
       metadata: { name: 'database', namespace, annotations: { 'flotilla.dev/targets': 'node-ports' } },
       spec: { type: 'LoadBalancer', loadBalancerClass: CONTROLLER, ipFamilies: ['IPv4', 'IPv6'], ports },
     },
+    // The namespaces that may share an address are looked up only if Services of two namespaces ask for it.
+    ...['mail', 'chat'].map((name, at) => ({
+      kind: 'Service',
+      metadata: { name, namespace: name, annotations: SHARING_ANNOTATIONS },
+      spec: { type: 'LoadBalancer', loadBalancerClass: CONTROLLER, ports: [{ name: 'web', port: 8_000 + at }] },
+    })),
     { kind: 'IngressClass', metadata: { name: 'flotilla' }, spec: { controller: CONTROLLER } },
     { kind: 'Ingress', metadata: { name: 'without-class', namespace }, spec: {} },
     {

@@ -18,13 +18,13 @@ import type { Cluster, ClusterNode } from './cluster.ts';
 import { REPOSITORY } from './process.ts';
 import type { TrafficTarget } from './traffic.ts';
 
-const HOST = 'shop.test';
+export const HOST = 'shop.test';
 const PASSWORD = 'open sesame';
 const USERS = `alice:{SHA}${createHash('sha1').update(PASSWORD).digest('base64')}`;
-const POLL = { timeoutMs: 30_000, everyMs: 100 };
+export const POLL = { timeoutMs: 30_000, everyMs: 100 };
 
 /** The port of the https listener `shop`. */
-const securePort = ({ webPort }: ClusterNode): number => webPort + 1;
+export const securePort = ({ webPort }: ClusterNode): number => webPort + 1;
 
 export const secureTargetsOf = (nodes: readonly ClusterNode[]): TrafficTarget[] =>
   nodes.map((node) => ({ id: node.id, host: '127.0.0.1', port: securePort(node), isTls: true }));
@@ -150,7 +150,7 @@ export class Level5State {
 }
 
 /** Sends a GET request, or a POST request if there is a body, on a new connection. */
-async function send(node: ClusterNode, path: string, headers: object = {}, body?: string) {
+export async function send(node: ClusterNode, path: string, headers: object = {}, body?: string) {
   const outgoing = request({
     host: '127.0.0.1',
     port: securePort(node),

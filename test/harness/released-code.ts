@@ -30,6 +30,7 @@ export const RELEASES = {
   '0.1.0': { commit: '43d2a31cdb72cc55f149d9c9b573f464fb11c7df' },
   '0.2.0': { commit: '8a9da4d1972665abec2c5216ca3dd752839985d6' },
   '0.3.0': { commit: 'b98531208875fbdeb99691a69679055fbf9327a1' },
+  '0.4.0': { commit: '66862c30fce5d9e4610916ec821f10b30dc3fca1' },
 } as const;
 
 /** The feature level that a cluster reaches when all its nodes are upgraded. */

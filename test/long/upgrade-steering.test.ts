@@ -1,5 +1,5 @@
 /**
- * Upgrades a cluster from the real code of 0.2.0 and 0.3.0 while it holds a virtual address, serves DNS, forwards
+ * Upgrades a cluster from the real code of 0.2.0 and later while it holds a virtual address, serves DNS, forwards
  * connections in the kernel and holds a lock, with the built-in log and with the log in etcd.
  */
 import { once } from 'node:events';
@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { CERTIFICATE_ONE, waitFor } from '@flotilla/shared/testing';
+import { CERTIFICATE_ONE, IS_RELEASE_RUN, waitFor } from '@flotilla/shared/testing';
 import { canMakeNetworks, holdStreams, SLOW_POLL, SPARSE_TRAFFIC_MS, streamAgent } from '../harness/lan.ts';
 import { flotilla, FlotillaProcess, REPOSITORY } from '../harness/process.ts';
 import { hasRelease, CURRENT_FEATURE_LEVEL, releasedCode, RELEASES } from '../harness/released-code.ts';
@@ -38,9 +38,12 @@ const LISTENERS = [
   { name: 'db', port: KERNEL_PORT, protocol: 'tcp', engine: 'kernel', routes: [{ pool: 'db' }] },
 ];
 
-const VERSIONS = ['0.2.0', '0.3.0'] as const;
+const VERSIONS = ['0.2.0', '0.3.0', '0.4.0'] as const;
 const LOGS = ['the built-in log', 'etcd'];
-const CASES = VERSIONS.flatMap((version) => LOGS.map((log) => [version, log] as const));
+/** Two earlier versions already cover etcd, so only the release run spends the time on 0.4.0 with etcd. */
+const CASES = VERSIONS.flatMap((version) => LOGS.map((log) => [version, log] as const)).filter(
+  ([version, log]) => IS_RELEASE_RUN || version !== '0.4.0' || log !== 'etcd',
+);
 
 const isPossible =
   canMakeNetworks() && has('etcd') && VERSIONS.every((version) => hasRelease(RELEASES[version].commit));

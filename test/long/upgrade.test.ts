@@ -13,6 +13,7 @@ import type { ApiCall } from '../harness/api.ts';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
 import { Level5State, secureTargetsOf } from '../harness/level-5-state.ts';
+import { Level6State } from '../harness/level-6-state.ts';
 import { flotilla, FlotillaProcess, REPOSITORY } from '../harness/process.ts';
 import { hasRelease, installCode, CURRENT_FEATURE_LEVEL, releasedCode, RELEASES } from '../harness/released-code.ts';
 import { balance, PROPAGATION_MS, stopDrained, returnToService } from '../harness/rolling.ts';
@@ -33,10 +34,11 @@ const CASES = [
     // This version saves a snapshot only after 20,000 entries or 64 MiB. The bytes take much less CPU time.
     log: { writesCount: rounds(1_100, 20_500), ballastBytes: rounds(65 * 2 ** 20, 0) },
     chartsError: 'its version has no charts',
-    hasLevel5: false,
+    level: 3,
   },
-  { version: '0.2.0', log: { writesCount: 500, ballastBytes: 0 }, chartsError: null, hasLevel5: false },
-  { version: '0.3.0', log: { writesCount: 300, ballastBytes: 0 }, chartsError: null, hasLevel5: true },
+  { version: '0.2.0', log: { writesCount: 500, ballastBytes: 0 }, chartsError: null, level: 4 },
+  { version: '0.3.0', log: { writesCount: 300, ballastBytes: 0 }, chartsError: null, level: 5 },
+  { version: '0.4.0', log: { writesCount: 300, ballastBytes: 0 }, chartsError: null, level: 6 },
 ] as const;
 
 describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit))).each(CASES)(
@@ -50,15 +52,19 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
     let users: SessionClients;
     let stored: StoredState;
     let level5: Level5State | undefined;
+    let level6: Level6State | undefined;
 
     beforeAll(async () => {
       const released = await releasedCode(RELEASES[from.version].commit);
       await installCode(released, clone);
       const [deadPort = 0] = await freePorts(1);
-      if (from.hasLevel5) level5 = await Level5State.start();
+      if (from.level >= 5) level5 = await Level5State.start();
+      if (from.level >= 6) level6 = new Level6State();
       cluster = await Cluster.prepare({
         document: (backends) => storedDocument(backends, deadPort),
-        settings: { key: Buffer.alloc(32, 7).toString('base64'), ...level5?.settings },
+        settings: { ...level5?.settings },
+        envOf: (id, directory) =>
+          level6?.envOf(id, directory) ?? { FLOTILLA_KEY: Buffer.alloc(32, 7).toString('base64') },
       });
       await Promise.all(cluster.backends.map((backend) => backend.start()));
       for (const { id, process } of cluster.nodes) {
@@ -67,6 +73,7 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
       }
       await Promise.all(cluster.nodes.map((node) => node.waitReady()));
       await level5?.populate(cluster);
+      await level6?.populate(cluster, released);
       users = await populateState(cluster, from.log);
       const { api, call } = cluster.node('n1');
       stored = await readStoredState(call);
@@ -78,6 +85,7 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
       users?.close();
       await cluster?.[Symbol.asyncDispose]();
       await level5?.close();
+      level6?.close();
       rmSync(scratch, { recursive: true, force: true });
     });
 
@@ -90,11 +98,14 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
           ClusterNode,
         ];
         const stop = new AbortController();
-        const targets = (from.hasLevel5 ? secureTargetsOf : targetsOf)(cluster.nodes);
+        const targets = (from.level >= 5 ? secureTargetsOf : targetsOf)(cluster.nodes);
         const traffic = new Traffic({ targets, pauseMs: THIN_PAUSE_MS });
         const expectServed = async (round: number): Promise<void> => {
           await users.round(round);
-          for (const node of cluster.nodes) await level5?.expectServed(node);
+          for (const node of cluster.nodes) {
+            await level5?.expectServed(node);
+            await level6?.expectServed(node);
+          }
         };
         traffic.withdraw(n3.id);
         traffic.start();
@@ -137,7 +148,7 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
         await cluster.waitAllListedReady();
         // Before 0.3.0, the main thread cannot close the descriptors of a crashed proxy thread, so native I/O would leak them.
         const io = async ({ call }: ClusterNode) => (await call('GET', '/v1/status')).body.proxyThreads[0].io;
-        expect(await io(n1)).toBe(from.hasLevel5 ? await io(n2) : 'node');
+        expect(await io(n1)).toBe(from.level >= 5 ? await io(n2) : 'node');
         const raised = `feature level ${CURRENT_FEATURE_LEVEL}`;
         await waitFor(raised, async () => (await summaries(n1)).includes(raised));
         await expectAgreement(cluster, [n1]);
@@ -153,6 +164,7 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
         for (const { call } of cluster.nodes) await expectStored(call, { ...stored, drains: [] });
         for (const { id, call } of cluster.nodes)
           expect((await call('GET', '/metrics')).body, id).toContain('flotilla_members_fenced 0\n');
+        await level6?.expectFinishable(cluster);
         await level5?.expectPluginClosed(n3);
       },
       TIMEOUT_MS,

@@ -18,6 +18,7 @@ const RELEASES = [
   { commit: '43d2a31', level: 3 },
   { commit: '8a9da4d', level: 4 },
   { commit: 'b985312', level: 5 },
+  { commit: '66862c3', level: 6 },
 ];
 const HAS_HISTORY = RELEASES.every(({ commit }) => hasCommit(commit));
 const STEPS_MAX_COUNT = 60;
