@@ -180,11 +180,11 @@ function toolEnvironment(node) {
   return { ...common, ...caches, ...(readable ? {} : { HOME: own, XDG_CONFIG_HOME: join(own, 'config') }) };
 }
 
-/** Runs npm in `directory`. The flags override those that an enclosing npm command passes on in the environment. */
-function npm(args, directory) {
+/** Saves the archive of a package. The flags override those that an enclosing npm passes on in the environment. */
+function download(spec, directory) {
   const [command, ...first] = npmCommand();
   const flags = ['--ignore-scripts', '--loglevel=error', '--global=false', '--workspaces=false', '--dry-run=false'];
-  return run(command, [...first, ...args, '--prefix', directory, ...flags], {
+  return run(command, [...first, 'pack', spec, '--pack-destination', directory, '--prefix', directory, ...flags], {
     cwd: directory,
     // Do not use the Node.js in .tools, which may be the broken one that is being replaced.
     env: toolEnvironment(process.execPath),
@@ -203,7 +203,7 @@ async function fetchPackage(name, version, directory) {
     throw new SetupError(`${HASHES_FILE} has no hash for ${spec}. See "Pinned downloads" in docs/releases.md.`);
   writeFileSync(join(directory, 'package.json'), '{"private":true}\n');
   try {
-    await npm(['pack', '--pack-destination', directory, spec], directory);
+    await download(spec, directory);
   } catch (error) {
     if (/E404|ETARGET/.test(error.stderr)) return undefined;
     throw new SetupError(`npm could not download ${spec} (${error.message}); see its output above.
@@ -218,11 +218,12 @@ async function fetchPackage(name, version, directory) {
   received ${received}
   Check your registry or mirror (npm config get registry), run npm cache clean --force, and try again.`);
   }
-  const flags = ['--offline', '--no-save', '--no-audit', '--no-fund', '--no-package-lock', '--force'];
-  await npm(['install', ...flags, archive], directory).catch((error) => {
-    throw new SetupError(`npm could not unpack ${spec} (${error.message}); see its output above.`);
+  // npm would take longer to unpack the thousands of files in the package of Node.js.
+  await run('tar', ['-xzf', archive, '--no-same-owner'], { cwd: directory }).catch((error) => {
+    throw new SetupError(`tar could not unpack ${spec} (${error.message}).
+  Check that tar and gzip are installed, and that the disk has space.`);
   });
-  return join(directory, 'node_modules', name);
+  return join(directory, 'package');
 }
 
 const replace = (from, to) => {
