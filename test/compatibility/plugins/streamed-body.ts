@@ -5,7 +5,7 @@
 import { Readable } from 'node:stream';
 import type { FilterFactory } from '@flotilla/plugin';
 
-const streamedBody: FilterFactory = () => ({
+const streamedBody: FilterFactory<unknown> = () => ({
   onRequest() {
     const body: AsyncIterable<Uint8Array> = Readable.from([Buffer.from('stre'), Buffer.from('amed')]);
     return { status: 200, body, bodyBytes: 8 };
