@@ -1,24 +1,21 @@
 /**
- * The cluster of docker-compose.yml loses its leader, a follower, a backend and the network while traffic flows and
- * weights change. This is a shorter version of the test with processes, with the same final checks. Then faults overlap
+ * Runs `docker compose run --rm chaos` against the cluster of docker-compose.yml, as a user would. Then faults overlap
  * while clients read, write, compare-and-set and increment through any container, and the history must be linearizable.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { FatalError, rounds, waitFor } from '@flotilla/shared/testing';
+import { rounds, TEST_SEED, waitFor } from '@flotilla/shared/testing';
+import { BACKENDS, NODES, waitForEqualDigests } from '../chaos/compose/cluster.ts';
 import { runCombined } from '../chaos/schedule.ts';
-import { Compose, composeCommand, PROJECT } from '../harness/compose.ts';
-import type { ComposeDocument, ComposeNode } from '../harness/compose.ts';
+import { Compose, composeCommand, NETWORK, PROJECT } from '../harness/compose.ts';
+import type { ComposeDocument } from '../harness/compose.ts';
 import { expectDashboardServed } from '../harness/dashboard-files.ts';
 import { SeededRandom } from '../harness/random.ts';
-import { Traffic } from '../harness/traffic.ts';
-import { Writer } from '../harness/writer.ts';
 import { OPERATIONS_MIN, Scenario } from '../linearizability/scenario.ts';
 import { CONTAINER_FAULTS, ContainerLab, EXTRA_NODE } from './faults.ts';
 import { buildImage } from './image.ts';
 
-const LEADER_KILLS = rounds(1, 5);
+const COMMAND_RUNS = rounds(1, 5);
 const FAULTS_COUNT = rounds(4, 30);
-const TRAFFIC_PAUSE_MS = rounds(100, 20);
 const SCENARIO_TIMEOUT_MS = rounds(900_000, 3_600_000);
 const START_TIMEOUT_MS = 600_000;
 const DATA = '/var/lib/flotilla';
@@ -42,76 +39,57 @@ function addExtraService({ services }: ComposeDocument): void {
 describe.skipIf(command === null)('a cluster of containers', () => {
   let lab: ContainerLab;
   let cluster: Compose;
-  let traffic: Traffic;
-  let writer: Writer;
+  let runsCount = 0;
 
   beforeAll(async () => {
     lab = new ContainerLab();
     cluster = new Compose(command ?? [], (document) => {
       addExtraService(document);
-      lab.prepare(document, ['n1', 'n2', 'n3']);
+      lab.prepare(document, NODES);
       // The lab replaces the volumes of the nodes, so another container gets an ordinary one.
       document.services['b1']!.volumes = [DATA];
     });
     await Promise.all([cluster.compose('down', '--volumes', '--timeout', '1'), buildImage(PROJECT)]);
     await cluster.compose('build');
-    await cluster.compose('up', '--detach', 'n1', 'n2', 'n3', 'b1', 'b2', 'b3');
+    await cluster.compose('up', '--detach', ...NODES, ...BACKENDS);
     await cluster.waitReady();
-    const targets = cluster.nodes.map(({ id, webPort }) => ({ id, host: '127.0.0.1', port: webPort }));
-    traffic = new Traffic({ targets, pauseMs: TRAFFIC_PAUSE_MS }).start();
-    writer = new Writer(cluster.nodes, 'b1', 200).start();
   }, START_TIMEOUT_MS);
   afterAll(async () => {
-    await Promise.all([writer?.stop(), traffic?.stop()]);
+    // `down` does not end a run that a failed assertion has left behind.
+    for (; runsCount > 0; runsCount -= 1)
+      await cluster.docker(['rm', '--force'], `chaos-${runsCount}`).catch(() => undefined);
     await cluster?.[Symbol.asyncDispose]();
     lab?.close();
   });
 
-  async function whileDown(node: ComposeNode, down: () => Promise<unknown>, up: () => Promise<unknown>): Promise<void> {
-    traffic.markDown(node.id);
-    node.isRunning = false;
-    await down();
-    const before = writer.acknowledgedCount;
-    await waitFor('an accepted write', () => writer.acknowledgedCount > before, { timeoutMs: 20_000 });
-    await up();
-    await cluster.waitReady([node]);
-    node.isRunning = true;
-    traffic.markUp(node.id);
-    expectNoErrors();
+  function chaos(...args: string[]) {
+    const name = `chaos-${++runsCount}`;
+    const running = cluster.start('run', '--rm', '-T', '--name', `${PROJECT}-${name}`, 'chaos', ...args);
+    let output = '';
+    running.child.stdout?.on('data', (chunk: string) => (output += chunk));
+    return {
+      docker: (...words: string[]) => cluster.docker(words, name),
+      printed: (text: string) =>
+        waitFor(text, () => output.includes(text) || Promise.reject(new Error(output)), { timeoutMs: 120_000 }),
+      /** The output, followed by the exit code. */
+      result: running.then(
+        () => `${output}exit 0`,
+        (error: { code: number; stderr: string }) => `${error.stderr}${output}exit ${error.code}`,
+      ),
+    };
   }
 
-  function expectNoErrors(): void {
-    const { failed, wrong, errors } = traffic.report();
-    expect({ failed, wrong, errors }).toEqual({ failed: 0, wrong: 0, errors: [] });
-  }
-
-  async function waitForEqualDigests(): Promise<void> {
-    await waitFor(
-      'equal digests at one index',
-      async () => {
-        const states = await Promise.all(cluster.nodes.map(({ call }) => call('GET', '/v1/status')));
-        if (states.some(({ status }) => status !== 200)) return false;
-        const indexes = new Set(states.map((state) => state.body.appliedIndex as number));
-        if (indexes.size > 1) return false;
-        const digests = new Set(states.map((state) => state.body.digest as string));
-        if (digests.size > 1) throw new FatalError(`digests differ at index ${[...indexes].join()}`);
-        return true;
-      },
-      { timeoutMs: 60_000, everyMs: 50 },
+  /** Reads the configuration through the published port of each node, and the aliases from Docker. */
+  function readSetup(): Promise<unknown> {
+    const format = '{{range .NetworkSettings.Networks}}{{json .Aliases}}{{end}}';
+    return Promise.all(
+      cluster.nodes.map(async ({ id, call }) => ({
+        listeners: (await call('GET', '/v1/listeners')).body.items.map(({ name }: { name: string }) => name),
+        pools: (await call('GET', '/v1/pools')).body.items.filter(({ name }: { name: string }) => name !== 'added'),
+        aliases: new Set(JSON.parse(await cluster.docker(['inspect', '--format', format], id))),
+      })),
     );
   }
-
-  const kill = (node: ComposeNode): Promise<void> =>
-    whileDown(
-      node,
-      () => cluster.docker(['kill'], node.id),
-      () => cluster.docker(['start'], node.id),
-    );
-
-  const follower = async (): Promise<ComposeNode> => {
-    const leader = await cluster.leader();
-    return cluster.nodes.find((node) => node !== leader)!;
-  };
 
   async function expectTokenRequired(): Promise<void> {
     const response = await fetch(`http://127.0.0.1:${7401 + 5_000}/v1/members`);
@@ -134,56 +112,80 @@ describe.skipIf(command === null)('a cluster of containers', () => {
     expect(await cluster.docker(['exec'], 'b1', 'sh', '-c', `touch ${DATA}/file && id -un`)).toBe('node');
   }
 
-  async function killLeaders(): Promise<void> {
-    for (let count = 0; count < LEADER_KILLS; count += 1) await kill(await cluster.leader());
+  async function expectInterruptedRunToRestore(): Promise<void> {
+    const before = await readSetup();
+    const run = chaos('disconnect-follower', 'pause-leader');
+    await run.printed(' leads');
+    await run.docker('kill', '--signal', 'SIGINT');
+    expect(await run.result).toMatch(/NO VERDICT: The test was interrupted.\nexit 2$/);
+    expect(await readSetup()).toEqual(before);
   }
 
-  async function killFollower(): Promise<void> {
-    await kill(await follower());
+  async function expectCommandToPass(seed: number): Promise<void> {
+    const { call } = cluster.nodes[0]!;
+    const before = await readSetup();
+    // A killed run leaves its pool behind.
+    await call('PUT', '/v1/pools/flotilla-chaos', { body: {} });
+    const run = chaos('--seed', String(seed));
+    await run.printed('event');
+    expect(await chaos().result).toMatch(/Another chaos test is running.*\nexit 2$/);
+    await waitFor('a change', async () => (await call('PUT', '/v1/pools/added', { body: {} })).status < 300);
+    const result = await run.result;
+    console.log(result);
+    expect(result).toMatch(/PASSED.*\nexit 0$/);
+    expect(result.match(/is back in service/g)).toHaveLength(7);
+    expect(result).not.toMatch(/.{101}/);
+    expect(await readSetup()).toEqual(before);
+    expect((await call('DELETE', '/v1/pools/added')).status).toBe(200);
   }
 
-  async function disconnectFollower(): Promise<void> {
-    const node = await follower();
-    const cutOff = async (): Promise<void> => {
-      await cluster.disconnect(node.id);
-      const alone = async (): Promise<boolean> => (await cluster.inside(node.id, '/v1/status')).body.quorum === false;
-      await waitFor('the node to report the loss of quorum', alone, { timeoutMs: 30_000, everyMs: 500 });
-      expect((await cluster.inside(node.id, '/v1/pools/api?consistency=local')).status).toBe(200);
-      expect((await cluster.inside(node.id, '/v1/pools/api')).status).toBe(503);
-    };
-    await whileDown(node, cutOff, () => cluster.connect(node.id));
-  }
-
-  async function killBackend(): Promise<void> {
-    const verdict = async (): Promise<string> => {
-      const { body } = await cluster.nodes[0]!.call('GET', '/v1/health');
-      return body.items.find((item: { backend: string }) => item.backend === 'b3').verdict as string;
-    };
-    await cluster.docker(['kill'], 'b3');
-    await waitFor('the verdict down', async () => (await verdict()) === 'down', { timeoutMs: 40_000, everyMs: 100 });
-    await cluster.docker(['start'], 'b3');
-    await waitFor('the verdict up', async () => (await verdict()) === 'up', { timeoutMs: 40_000, everyMs: 100 });
-    expectNoErrors();
-  }
-
-  async function expectNothingLost(): Promise<void> {
-    await waitFor('enough responses', () => traffic.okCount > 500);
-    const { possible, acknowledged } = await writer.stop();
-    const report = await traffic.stop();
-    console.log(
-      `${acknowledged.length} writes acknowledged;`,
-      JSON.stringify({ ...report, errors: report.errors.length }),
+  /** Erases the disks of all nodes during a run. */
+  async function expectLostWritesToFail(): Promise<void> {
+    const run = chaos('kill-backend', 'kill-backend');
+    await run.printed('kill backend');
+    await run.docker('pause');
+    const each = (words: string[], ...args: string[]): Promise<unknown> =>
+      Promise.all(NODES.map((id) => cluster.docker(words, id, ...args)));
+    await each(['kill', '--signal', 'SIGSTOP']);
+    await each(
+      ['exec'],
+      'find',
+      DATA,
+      '-mindepth',
+      '1',
+      '-maxdepth',
+      '1',
+      '-user',
+      'node',
+      '-exec',
+      'rm',
+      '-r',
+      '{}',
+      '+',
     );
-    expect(report).toMatchObject({ failed: 0, wrong: 0, errors: [] });
-    expect(report.ok).toBeGreaterThan(500);
-    await waitForEqualDigests();
-    for (const node of cluster.nodes) {
-      const { body } = await node.call('GET', '/v1/pools/api/backends/b1?consistency=local');
-      expect([...possible]).toContain(body.weight);
-    }
+    await each(['kill']);
+    await each(['start']);
+    await cluster.waitReady();
+    await run.docker('unpause');
+    expect(await run.result).toMatch(/FAILED: Acknowledged writes were lost.*\nexit 1$/);
   }
 
-  /** The history must contain every write, so the writer must have stopped. */
+  async function expectFailedRequestsToFail(): Promise<void> {
+    const run = chaos('pause-follower', 'pause-follower');
+    await run.printed('pause follower');
+    await Promise.all(BACKENDS.map((id) => cluster.docker(['kill'], id)));
+    await Promise.all(BACKENDS.map((id) => cluster.docker(['start'], id)));
+    expect(await run.result).toMatch(/FAILED: Requests failed.*\nexit 1$/s);
+  }
+
+  async function expectStoppedClusterToBeRefused(): Promise<void> {
+    await cluster.docker(['network', 'disconnect', NETWORK], 'n2');
+    const result = await chaos().result;
+    expect(result).toContain(`n1 is exited. Run: docker start ${PROJECT}-n1`);
+    expect(result).toContain(`docker network connect --alias n2 ${NETWORK} ${PROJECT}-n2`);
+    expect(result).toMatch(/exit 2$/);
+  }
+
   async function expectLinearizableUnderCombinedFaults(): Promise<void> {
     const scenario = await Scenario.start(cluster.nodes);
     const counts = await runCombined(
@@ -201,7 +203,7 @@ describe.skipIf(command === null)('a cluster of containers', () => {
     expect(end.verdict, `see the timeline in ${end.timeline}`).toBe('linearizable');
     expect(end.operations).toBeGreaterThan(OPERATIONS_MIN);
     expect(end.injected).toBeGreaterThanOrEqual(FAULTS_COUNT);
-    await waitForEqualDigests();
+    await waitForEqualDigests(cluster.nodes);
   }
 
   async function stopAllContainers(): Promise<void> {
@@ -210,7 +212,7 @@ describe.skipIf(command === null)('a cluster of containers', () => {
     expect(states).not.toMatch(/\bUp\b|running/);
   }
 
-  it('serves through single faults, stays linearizable under combined faults, and stops', {
+  it('passes the chaos command unless requests or writes are lost, and stays linearizable under combined faults', {
     timeout: SCENARIO_TIMEOUT_MS,
   }, async () => {
     await expectDashboardServed(cluster.nodes[0]!.call);
@@ -218,12 +220,12 @@ describe.skipIf(command === null)('a cluster of containers', () => {
     await expectHealthChecksToPass();
     await expectCommandToFindItsNode();
     await expectNewVolumeWritable();
-    await killLeaders();
-    await killFollower();
-    await disconnectFollower();
-    await killBackend();
-    await expectNothingLost();
+    await expectInterruptedRunToRestore();
+    for (let round = 0; round < COMMAND_RUNS; round += 1) await expectCommandToPass(TEST_SEED + round);
     await expectLinearizableUnderCombinedFaults();
+    await expectFailedRequestsToFail();
+    await expectLostWritesToFail();
     await stopAllContainers();
+    await expectStoppedClusterToBeRefused();
   });
 });

@@ -3,6 +3,7 @@
  * does not interfere with other clusters on this machine.
  */
 import { execFile, spawnSync } from 'node:child_process';
+import type { PromiseWithChild } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,7 +17,7 @@ import { REPOSITORY } from './process.ts';
 
 const run = promisify(execFile);
 export const PROJECT = 'flotilla-test';
-const NETWORK = `${PROJECT}_default`;
+export const NETWORK = `${PROJECT}_default`;
 const TOKEN = 'container-test';
 /** The shifted ports are above those of `freeDemoShift`, and below those that `freePorts` gives to the first eight workers. */
 const PORT_SHIFT = 5_000;
@@ -36,7 +37,7 @@ export interface ComposeService {
   build?: string;
   image?: string;
   container_name?: string;
-  healthcheck?: { readonly test: readonly string[]; readonly interval: string };
+  healthcheck?: { readonly test?: readonly string[]; readonly interval?: string };
   ports?: string[];
   volumes?: string[];
   environment?: Record<string, string>;
@@ -77,13 +78,17 @@ export class Compose {
 
   /** Runs a Compose subcommand, for example `compose('up', 'n1')`, and returns its output. */
   async compose(...args: readonly string[]): Promise<string> {
+    return (await this.start(...args)).stdout;
+  }
+
+  /** Like `compose`, with access to the running process. */
+  start(...args: readonly string[]): PromiseWithChild<{ stdout: string }> {
     const [command = '', ...first] = this.#command;
     const projectArgs = ['--project-name', PROJECT, '--project-directory', REPOSITORY, '--file', this.#file];
-    const { stdout } = await run(command, [...first, ...projectArgs, ...args], {
+    return run(command, [...first, ...projectArgs, ...args], {
       env: { ...process.env, FLOTILLA_TOKEN: TOKEN },
       maxBuffer: OUTPUT_MAX_BYTES,
     });
-    return stdout;
   }
 
   /**
@@ -92,32 +97,6 @@ export class Compose {
    */
   async docker(command: readonly string[], service: string, ...args: readonly string[]): Promise<string> {
     return (await run('docker', [...command, containerOf(service), ...args])).stdout.trim();
-  }
-
-  /** Disconnects a service from the network, which also cuts off its host ports. `connect` reverses this. */
-  async disconnect(service: string): Promise<void> {
-    await this.docker(['network', 'disconnect', NETWORK], service);
-  }
-
-  /** Reconnects a service with its network alias, which its peers use to resolve it. */
-  async connect(service: string): Promise<void> {
-    await this.docker(['network', 'connect', '--alias', service, NETWORK], service);
-  }
-
-  /** Sends `GET path` from inside the service's container, which works even while it is disconnected. */
-  async inside(service: string, path: string): Promise<{ status: number; body: Record<string, unknown> }> {
-    const init = `{ headers: { authorization: 'Bearer ${TOKEN}' } }`;
-    const script =
-      `const response = await fetch('http://127.0.0.1:7400${path}', ${init});` +
-      'console.log(JSON.stringify({ status: response.status, body: await response.json() }))';
-    const output = await this.docker(['exec'], service, 'node', '--input-type=module', '--eval', script);
-    return JSON.parse(output) as { status: number; body: Record<string, unknown> };
-  }
-
-  node(id: string): ComposeNode {
-    const node = this.nodes.find((candidate) => candidate.id === id);
-    if (node === undefined) throw new Error(`no node ${id}`);
-    return node;
   }
 
   async waitReady(nodes: readonly ComposeNode[] = this.nodes): Promise<void> {
@@ -132,17 +111,6 @@ export class Compose {
         }),
       ),
     );
-  }
-
-  async leader(): Promise<ComposeNode> {
-    const id = await waitFor('one leader', async () => {
-      const running = this.nodes.filter((node) => node.isRunning);
-      const responses = await Promise.all(running.map((node) => node.call('GET', '/v1/status')));
-      const ids = new Set(responses.map(({ body }) => (body.leader?.id ?? null) as string | null));
-      const [only] = ids;
-      return ids.size === 1 && running.some((node) => node.id === only) ? only : null;
-    });
-    return this.node(id);
   }
 
   /** Removes containers, volumes and networks of the project. */
@@ -167,14 +135,18 @@ function shiftedFile(change: (document: ComposeDocument) => void): string {
   change(document);
   for (const [name, service] of Object.entries(document.services)) {
     service.container_name = containerOf(name);
+    // Without these options, Docker would pass the names of stopped containers on to the DNS servers of the host.
+    Object.assign(service, { dns_opt: ['ndots:1'], dns_search: '.' });
     if (!IS_RELEASE_RUN) makeCheaper(name, service);
   }
-  return stringify(document, { aliasDuplicateObjects: false });
+  // Without masquerading, the containers cannot connect to other machines. An internal network would publish no ports.
+  const networks = { default: { driver_opts: { 'com.docker.network.bridge.enable_ip_masquerade': 'false' } } };
+  return stringify({ ...document, networks }, { aliasDuplicateObjects: false });
 }
 
 /** Even a build from the cache takes seconds, and each health check starts Node.js. */
 function makeCheaper(name: string, service: ComposeService): void {
   service.image = PROJECT;
   if (name !== 'n1') delete service.build;
-  if (service.healthcheck !== undefined) service.healthcheck = { ...service.healthcheck, interval: '1h' };
+  if (service.healthcheck?.test !== undefined) service.healthcheck = { ...service.healthcheck, interval: '1h' };
 }

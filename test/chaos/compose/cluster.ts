@@ -33,7 +33,7 @@ export class Node {
 
   async get(path: string): Promise<TestResponse['body']> {
     const { status, body } = await this.call('GET', path).catch((error: unknown) => {
-      throw new Error(`${this.id} does not respond`, { cause: error });
+      throw new Error(`${this.id} does not respond. See: docker compose logs ${this.id}`, { cause: error });
     });
     if (status === 401) throw new FatalError(`${this.id} rejects the token. Set FLOTILLA_TOKEN as for the cluster.`);
     if (status !== 200) throw new Error(`${this.id}: ${body.reasons?.join(', ') ?? messageOf(body)}`);
@@ -114,7 +114,7 @@ export class Cluster {
     for (const used of listeners.toSorted((a, b) => a.port - b.port))
       if (used.port <= port) port = Math.max(port, (used.lastPort ?? used.port) + 1);
     await this.call('PUT', `${POOL}?guardMs=0`, {
-      health: { intervalMs: 1_000, timeoutMs: 1_000 },
+      health: { intervalMs: 1_000, timeoutMs: 1_000, unhealthyAfter: 3 },
       backends: BACKENDS.map((id) => ({ id, address: `${id}:9100` })),
     });
     await this.call('PUT', `${LISTENER}?guardMs=0`, { port, protocol: 'http', routes: [{ pool: NAME }] });

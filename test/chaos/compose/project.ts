@@ -133,6 +133,9 @@ export async function findContainers(services: readonly string[]): Promise<Conta
       problems.push(`${service} is ${status}. Run: docker ${status === 'paused' ? 'unpause' : 'start'} ${name}`);
     if (!(network in found.NetworkSettings.Networks))
       problems.push(`${service} is disconnected. Run:\n  docker network connect --alias ${service} ${network} ${name}`);
+    // After a failed attempt to connect a container, the engine refuses further attempts.
+    else if (status === 'running' && found.NetworkSettings.Networks[network]?.IPAddress === '')
+      problems.push(`${service} has no address. Run: docker compose up --detach --force-recreate ${service}`);
     containers.push(new Container(service, found, network));
   }
   if (problems.length > 0) throw new Error(problems.join('\n'));

@@ -98,8 +98,7 @@ export class Scenario {
       await this.#progress();
       await held;
     } finally {
-      // The engine may refuse for a while, for example if another socket has taken a published port.
-      await waitFor(`Docker to restore ${service}`, () => container.restore().then(() => true), WAIT);
+      await container.restore();
       this.#log(`  ${UNDO[action]} ${service}`);
     }
     if (node === null) await this.#until(`${service} to be marked up`, () => cluster.hasVerdict(service, 'up'));
