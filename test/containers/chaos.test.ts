@@ -23,6 +23,9 @@ const DATA = '/var/lib/flotilla';
 const command = composeCommand();
 if (command === null) console.log('no container engine is available: skipping the container tests');
 
+/** Keeps a run busy until the test ends it. */
+const repeated = (fault: string): string[] => Array.from({ length: 10 }, () => fault);
+
 /** Adds a fourth node, which joins the cluster when it is started. */
 function addExtraService({ services }: ComposeDocument): void {
   const { environment, ...rest } = services['n3']!;
@@ -114,7 +117,7 @@ describe.skipIf(command === null)('a cluster of containers', () => {
 
   async function expectInterruptedRunToRestore(): Promise<void> {
     const before = await readSetup();
-    const run = chaos('disconnect-follower', 'pause-leader');
+    const run = chaos(...repeated('disconnect-follower'));
     await run.printed(' leads');
     await run.docker('kill', '--signal', 'SIGINT');
     expect(await run.result).toMatch(/NO VERDICT: The test was interrupted.\nexit 2$/);
@@ -141,7 +144,7 @@ describe.skipIf(command === null)('a cluster of containers', () => {
 
   /** Erases the disks of all nodes during a run. */
   async function expectLostWritesToFail(): Promise<void> {
-    const run = chaos('kill-backend', 'kill-backend');
+    const run = chaos(...repeated('kill-backend'));
     await run.printed('kill backend');
     await run.docker('pause');
     const each = (words: string[], ...args: string[]): Promise<unknown> =>
@@ -171,7 +174,7 @@ describe.skipIf(command === null)('a cluster of containers', () => {
   }
 
   async function expectFailedRequestsToFail(): Promise<void> {
-    const run = chaos('pause-follower', 'pause-follower');
+    const run = chaos(...repeated('pause-follower'));
     await run.printed('pause follower');
     await Promise.all(BACKENDS.map((id) => cluster.docker(['kill'], id)));
     await Promise.all(BACKENDS.map((id) => cluster.docker(['start'], id)));

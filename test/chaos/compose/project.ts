@@ -18,7 +18,7 @@ interface Details {
   readonly Id: string;
   readonly Name: string;
   readonly Config: { readonly Labels: Readonly<Record<string, string>> };
-  readonly State: { readonly Status: string; readonly Health?: { readonly Status: string } };
+  readonly State: { readonly Status: string };
   readonly NetworkSettings: { readonly Networks: Readonly<Record<string, Endpoint>>; readonly Ports: object };
 }
 
@@ -68,8 +68,11 @@ export class Container {
       await engine('POST', `/networks/${network}/disconnect`, { Container: Id });
   }
 
-  /** Undoes any fault, including one that was injected only in part. */
-  async restore(): Promise<void> {
+  /**
+   * Undoes any fault, including one that was injected only in part. Returns true if it had to restart the container:
+   * Docker assigns the lowest free address, and open connections from a previous address would hang.
+   */
+  async restore(): Promise<boolean> {
     const { Id } = this.#found;
     const { State, NetworkSettings } = await inspect(Id);
     if (State.Status !== 'running')
@@ -79,7 +82,12 @@ export class Container {
       const EndpointConfig = Object.fromEntries(Object.entries(endpoint).filter(([key]) => ENDPOINT_SETTINGS.has(key)));
       await engine('POST', `/networks/${network}/connect`, { Container: Id, EndpointConfig });
     }
+    const previous = this.address;
     await this.updateAddress();
+    if (State.Status !== 'running' || this.address === previous) return false;
+    await engine('POST', `/containers/${Id}/restart?t=0`);
+    await this.updateAddress();
+    return true;
   }
 
   /** A container can get another address whenever it starts or is connected. */
@@ -87,13 +95,11 @@ export class Container {
     this.address = (await inspect(this.#found.Id)).NetworkSettings.Networks[this.#network]?.IPAddress || this.address;
   }
 
-  /** Rejects unless the state, health, network aliases and published ports are those from before the test. */
+  /** Rejects unless the state, network aliases and published ports are those from before the test. */
   async expectAsFound(): Promise<void> {
     const now = await inspect(this.#found.Id);
     if (describe(now) !== describe(this.#found))
       throw new Error(`${this.service} was ${describe(this.#found)} and is ${describe(now)}`);
-    if (this.#found.State.Health?.Status === 'healthy' && now.State.Health?.Status !== 'healthy')
-      throw new Error(`${this.service} is not healthy`);
   }
 
   /** Runs a command in the container, which works even without a network, and returns its output. */

@@ -98,8 +98,8 @@ export class Scenario {
       await this.#progress();
       await held;
     } finally {
-      await container.restore();
-      this.#log(`  ${UNDO[action]} ${service}`);
+      const isRestarted = await container.restore();
+      this.#log(`  ${UNDO[action]} ${service}${isRestarted ? ', and restart it because its address changed' : ''}`);
     }
     if (node === null) await this.#until(`${service} to be marked up`, () => cluster.hasVerdict(service, 'up'));
     else {
