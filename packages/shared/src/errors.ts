@@ -37,6 +37,11 @@ export const ERROR_CODES = {
     retry: 'no',
     hint: 'The configuration has changed. Get it again, repeat your change, and send the new revision in If-Match.',
   },
+  VERSION_MISMATCH: {
+    status: 412,
+    retry: 'no',
+    hint: 'Nothing was changed. Get the resource again, repeat your change, and send its X-Flotilla-Resource-Version as ifVersion.',
+  },
   ALREADY_EXISTS: {
     status: 412,
     retry: 'no',

@@ -63,7 +63,7 @@ function sealAndCheck(state: ReadonlyState, sealing: Sealing, given: Draft): Dra
   const value = draft.type === 'config.rollback' ? readRollback(state, draft) : contentOf(draft);
   refuseContentErrors({ kind: 'kind' in draft ? draft.kind : 'document', value }, () => readConfig(state));
   refuseUnsupportedFields(state, draft);
-  refuseDnsErrors(state, draft);
+  refuseDnsErrors(state, withoutConditions(draft));
   return draft;
 }
 
@@ -85,9 +85,17 @@ function refuseUnsupportedFields(state: ReadonlyState, draft: Draft): void {
 
 const commandOf = (draft: Draft) => ({ v: 1, ...draft }) as ConfigCommand;
 
-/** Removes the preconditions, which the state machine evaluates: a retried request may have met them the first time. */
+/**
+ * Removes the preconditions, which the state machine evaluates. A retried request may have met them the first time, and
+ * this node may be behind the state that they name.
+ */
 function withoutConditions(draft: Draft): Draft {
-  const { ifMatch: _revision, ifAbsent: _absent, ...rest } = draft as Draft & { ifMatch?: number; ifAbsent?: boolean };
+  const {
+    ifMatch: _revision,
+    ifAbsent: _absent,
+    ifVersion: _version,
+    ...rest
+  } = draft as Draft & Partial<Record<'ifMatch' | 'ifAbsent' | 'ifVersion', unknown>>;
   return rest as Draft;
 }
 

@@ -15,16 +15,10 @@ const ERRORS_MAX_COUNT = 100;
 /** An ID of the maximum length, and a dot. */
 const GENERATED_LABEL_MAX_CHARS = 64;
 
+/** `draft` must have no preconditions, because one that fails here would skip the check. */
 export function refuseDnsErrors(state: ReadonlyState, draft: Draft): void {
   if (!mayAddErrors(state, draft)) return;
-  // Preconditions are evaluated when the command is applied. This node's state may be behind the revision that they
-  // name.
-  const {
-    ifMatch: _revision,
-    ifAbsent: _absent,
-    ...change
-  } = draft as Draft & { ifMatch?: number; ifAbsent?: boolean };
-  const preview = previewConfigCommand(state, { v: 1, ...change } as ConfigCommand);
+  const preview = previewConfigCommand(state, { v: 1, ...draft } as ConfigCommand);
   if (!preview.ok) return;
   const nodeIds = state.members.sortedKeys();
   const found = findDnsErrors(preview.after, nodeIds);

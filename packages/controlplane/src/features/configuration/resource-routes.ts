@@ -5,7 +5,7 @@
 import { type ApiResponse, FlotillaError, KIND_OF, LIST_NAMES } from '@flotilla/shared';
 import { BackendPatchSchema, BackendSchema, checkShape, closed, ErrorCollector } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import type { TSchema } from 'typebox';
+import Type, { type TSchema } from 'typebox';
 import {
   commit,
   conditions,
@@ -30,7 +30,8 @@ import type { ResourceRef } from './state/commands.ts';
 import { backendIds } from './state/found-backends.ts';
 import { KINDS } from './state/kinds.ts';
 import { readBackend, servedNames } from './state/reads.ts';
-import { type ConfigContext, submit, type WriteResult } from './submit.ts';
+import { IF_VERSION_LEVEL, nameOf, resourceVersion, VERSION_PATTERN } from './state/resource-version.ts';
+import { type ConfigContext, needLevel, submit, type WriteResult } from './submit.ts';
 
 type ResourcePath = `/v1/${(typeof LIST_NAMES)[number]}/:name` | '/v1/pools/:pool/backends/:name';
 
@@ -54,6 +55,14 @@ const BACKEND: Kind = {
 
 const NameParameters = closed({ name: idParameter });
 const BackendParameters = closed({ pool: idParameter, name: idParameter });
+/** This is not a header, because older nodes would ignore it and write anyway. They reject unknown query parameters. */
+const ifVersion = Type.Optional(
+  Type.String({
+    pattern: VERSION_PATTERN,
+    description:
+      'Write only if the resource still has this `X-Flotilla-Resource-Version`. Other resources may have changed.',
+  }),
+);
 
 export function resourceRoutes(app: FastifyInstance, context: ConfigContext): void {
   for (const list of LIST_NAMES) {
@@ -125,9 +134,11 @@ interface ResourceRoute extends Kind {
 function itemRoutes(app: FastifyInstance, context: ConfigContext, route: ResourceRoute): void {
   const { path, kind, parameters, read } = route;
   const common = { tags: ['configuration'], params: parameters };
+  const isConfidential = kind === 'certificate' || kind === 'secret';
+  const { properties } = ['listener', 'pool', 'backend'].includes(kind) ? ConfigQuery : WriteQuery;
   const write = {
     ...common,
-    querystring: withGuardParameters(['listener', 'pool', 'backend'].includes(kind) ? ConfigQuery : WriteQuery),
+    querystring: withGuardParameters(closed({ ...properties, ifVersion })),
   };
   addRoute(
     app,
@@ -139,6 +150,9 @@ function itemRoutes(app: FastifyInstance, context: ConfigContext, route: Resourc
       const found = read(host.state, ref, clusterLevel(host.state));
       if (found === undefined) throw notFound(ref);
       void reply.header('etag', etag(host.revision));
+      // The version is a hash, with which a viewer could test guesses of a secret that is stored unencrypted.
+      if (!isConfidential || request.caller?.role === 'admin')
+        void reply.header('x-flotilla-resource-version', resourceVersion(host.state, ref));
       return found;
     },
   );
@@ -164,7 +178,7 @@ function itemRoutes(app: FastifyInstance, context: ConfigContext, route: Resourc
       schema: {
         ...write,
         summary: `Change a ${kind} (JSON merge patch)`,
-        body: validatedLater(kind === 'backend' ? BackendPatchSchema : route.schema),
+        body: validatedLater(route.schema),
       },
     },
     (request, reply) =>
@@ -220,10 +234,25 @@ function change(
   const exists = (): boolean => route.read(host.state, ref, clusterLevel(host.state)) !== undefined;
   const absent = createsOnly(request) ? ifAbsent(host, ref, exists) : {};
   const full = { ...draft(ref), ...absent, ...conditions(request, host, exists) } as Draft;
+  const { ifVersion: version } = request.query as { readonly ifVersion?: string };
+  if (version !== undefined)
+    return submitVersioned(context, { request, reply }, { ...full, ifVersion: version } as Draft);
   // Fast path: the command for weight and state has no content to check.
   if (full.type === 'backend.set' && (request.query as WriteParameters).dryRun !== true)
     return commit(context, request, reply, full);
   return submit(context, request, reply, full);
+}
+
+async function submitVersioned(
+  context: ConfigContext,
+  { request, reply }: Exchange,
+  draft: Draft,
+): Promise<WriteResult> {
+  const host = context.host();
+  // A dry run uses the state of this node, which may be behind the node that reported the version.
+  if ((request.query as WriteParameters).dryRun === true) await host.read('linearizable');
+  await needLevel(host, IF_VERSION_LEVEL, 'writes with ifVersion');
+  return submit(context, request, reply, draft);
 }
 
 /**
@@ -280,8 +309,4 @@ function refOf(kind: ResourceRef['kind'], request: FastifyRequest): ResourceRef 
 
 function notFound(ref: ResourceRef): FlotillaError {
   return new FlotillaError('NOT_FOUND', `there is no ${nameOf(ref)}`);
-}
-
-function nameOf({ kind, name, pool }: ResourceRef): string {
-  return `${kind} ${pool === undefined ? name : `${pool}/${name}`}`;
 }

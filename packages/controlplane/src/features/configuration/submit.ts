@@ -68,12 +68,15 @@ export async function submit(
 }
 
 /** Throws unless all members support guards. */
-export async function needGuardLevel(host: ClusterHost): Promise<void> {
-  if (clusterLevel(host.state) >= GUARD_LEVEL) return;
-  const behind = [...host.state.members.entries()].flatMap(([id, row]) => (row.featureLevel < GUARD_LEVEL ? id : []));
-  if (behind.length === 0) await whenLevel(host, GUARD_LEVEL);
-  if (clusterLevel(host.state) < GUARD_LEVEL)
-    throw new FlotillaError('CONFLICT', `guards need feature level ${GUARD_LEVEL}; nothing was changed`, {
+export const needGuardLevel = (host: ClusterHost): Promise<void> => needLevel(host, GUARD_LEVEL, 'guards');
+
+/** Throws unless all members support the level. `features` names what needs it, in the plural. */
+export async function needLevel(host: ClusterHost, level: number, features: string): Promise<void> {
+  if (clusterLevel(host.state) >= level) return;
+  const behind = [...host.state.members.entries()].flatMap(([id, row]) => (row.featureLevel < level ? id : []));
+  if (behind.length === 0) await whenLevel(host, level);
+  if (clusterLevel(host.state) < level)
+    throw new FlotillaError('CONFLICT', `${features} need feature level ${level}; nothing was changed`, {
       hint: behind.length === 0 ? 'Retry in a moment.' : `Upgrade ${behind.join(', ')} first.`,
     });
 }

@@ -15,6 +15,11 @@ interface Guardable extends Conditional {
   readonly guard?: GuardSettings;
 }
 
+interface Versioned {
+  /** Fails with VERSION_MISMATCH unless the resource exists and has this version. See `resource-version.ts`. */
+  readonly ifVersion?: string;
+}
+
 export type ResourceKind = ListedKind | 'backend' | 'settings';
 
 /** Identifies a resource. For a backend, `pool` is set and `name` is its ID. For settings, `name` is ignored. */
@@ -48,7 +53,7 @@ export interface ConfigRollback extends Envelope, Guardable {
   readonly keep?: readonly Kept[];
 }
 
-export interface ResourcePut extends Envelope, Guardable, ResourceRef {
+export interface ResourcePut extends Envelope, Guardable, Versioned, ResourceRef {
   readonly type: 'resource.put';
   /** The complete resource. Its name may be omitted, and must otherwise equal `name`. */
   readonly value: unknown;
@@ -56,18 +61,18 @@ export interface ResourcePut extends Envelope, Guardable, ResourceRef {
   readonly ifAbsent?: boolean;
 }
 
-export interface ResourcePatch extends Envelope, Guardable, ResourceRef {
+export interface ResourcePatch extends Envelope, Guardable, Versioned, ResourceRef {
   readonly type: 'resource.patch';
   /** JSON merge patch (RFC 7396). */
   readonly patch: unknown;
 }
 
-export interface ResourceDelete extends Envelope, Guardable, ResourceRef {
+export interface ResourceDelete extends Envelope, Guardable, Versioned, ResourceRef {
   readonly type: 'resource.delete';
 }
 
 /** Sets a backend's weight or state. This is the most frequent command. */
-export interface BackendSet extends Envelope, Conditional {
+export interface BackendSet extends Envelope, Conditional, Versioned {
   readonly type: 'backend.set';
   readonly pool: string;
   readonly id: string;

@@ -16,6 +16,7 @@ import { keptValues } from './kinds.ts';
 import { type Unchanged, validatePartial } from './partial-document.ts';
 import type { ConfigCommand, Planned } from './plan-result.ts';
 import { planResource } from './resource-commands.ts';
+import { versionMismatch } from './resource-version.ts';
 import { readRollback } from './rollback.ts';
 import { planSummary } from './summary.ts';
 
@@ -30,6 +31,8 @@ export function planConfigCommand(state: ReadonlyState, command: ConfigCommand, 
     const message = `the configuration is at revision ${revision}, not ${command.ifMatch}`;
     return { ok: false, code: 'REVISION_MISMATCH', message, details };
   }
+  const mismatch = 'ifVersion' in command ? versionMismatch(state, command) : null;
+  if (mismatch !== null) return mismatch;
   if (command.type === 'backend.set') return planBackendSet(state, command);
   const owned = 'kind' in command ? callHooks(state, 'ownershipError', state, command).find(Boolean) : null;
   if (owned) return { ok: false, code: 'CONFLICT', message: owned, details: [] };

@@ -11,6 +11,7 @@ import { rebuildSlots } from './backend-rows.ts';
 import { applyClusterInit } from './cluster-init.ts';
 import type { ConfigurationFeatureCommand } from './commands.ts';
 import { applyConfigCommand } from './config-commands.ts';
+import { IF_VERSION_LEVEL, VERSION_PATTERN } from './resource-version.ts';
 import { CONFIGURATION_SECRECY, redactDocument } from './secrecy.ts';
 import type { ConfigurationTables } from './tables.ts';
 
@@ -64,12 +65,14 @@ function laterKinds(): Record<string, number> | undefined {
 }
 
 const ifMatch = Type.Optional(countField);
+const ifVersion = since(IF_VERSION_LEVEL, Type.Optional(Type.String({ pattern: VERSION_PATTERN })));
 const guard = since(6, Type.Optional(GuardSchema));
 const resource = {
   kind: oneOf([...LIST_NAMES.map((list) => KIND_OF[list]), 'backend', 'settings'], undefined, laterKinds()),
   name: Type.String({ maxLength: 63 }),
   pool: Type.Optional(Type.String({ maxLength: 63 })),
   ifMatch,
+  ifVersion,
   guard,
 };
 
@@ -127,6 +130,7 @@ export const configurationState: StateFeature<ConfigurationFeatureCommand, Confi
         weight: Type.Optional(Type.Integer({ minimum: 0, maximum: WEIGHT_MAX })),
         state: Type.Optional(oneOf(['enabled', 'draining', 'maintenance'])),
         ifMatch,
+        ifVersion,
       }),
       apply: applyConfigCommand,
       redact: unredacted,
