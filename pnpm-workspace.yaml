@@ -47,6 +47,8 @@ catalog:
   mime: 4.1.0
   msgpackr: 2.1.4
   oidc-provider: 9.16.1
+  openapi-fetch: 0.17.0
+  openapi-typescript: 7.13.0
   openid-client: 6.9.1
   oxlint: 1.94.0
   oxlint-tsgolint: 7.0.2007
@@ -71,11 +73,22 @@ publicHoistPattern:
   - '@types/node'
   - fast-check
   - knip
+  - openapi-fetch
+  - openapi-typescript
   - oxlint
   - oxlint-tsgolint
   - rolldown
   - typescript
   - vitest
+
+# openapi-typescript needs the compiler API, which TypeScript 7 lacks. Its peer dependency is therefore removed, and it
+# gets a private TypeScript 5. The `npm:` alias keeps the override from removing that one too.
+overrides:
+  openapi-typescript>typescript@^5: '-'
+packageExtensions:
+  openapi-typescript:
+    dependencies:
+      typescript: npm:typescript@5.9.3
 
 # Leads into the npm package, which a clone need not have: see scripts/build.mjs.
 ignoredOptionalDependencies:

@@ -2,6 +2,7 @@
  * Describes a public interface as flat facts: one entry per route, parameter, field, option or metric. The flat form is
  * easy to read and to compare between versions.
  */
+import { dereference } from '@flotilla/controlplane/testing';
 
 export interface Fact {
   readonly types?: readonly string[];
@@ -27,6 +28,7 @@ export interface Schema extends Omit<Fact, 'required' | 'types' | 'values' | 'la
   readonly type?: string;
   readonly enum?: readonly unknown[];
   readonly const?: unknown;
+  readonly 'x-default'?: unknown;
   readonly anyOf?: readonly Schema[];
   readonly items?: Schema;
   readonly properties?: Readonly<Record<string, Schema>>;
@@ -50,11 +52,12 @@ function addSchema(facts: Facts, name: string, schema: Schema, required = false)
     for (const [field, child] of Object.entries(variant.properties ?? {}))
       addSchema(facts, `${name}.${field}`, child, variant.required?.includes(field));
   }
+  const { default: fallback = schema['x-default'] } = schema;
   facts[name] = {
     ...(types.size === 0 ? {} : { types: [...types].sort() }),
     ...(values.size === 0 ? {} : { values: [...values] }),
     ...(required ? { required: true } : {}),
-    ...(schema.default === undefined ? {} : { default: schema.default }),
+    ...(fallback === undefined ? {} : { default: fallback }),
     ...bounds,
   };
 }
@@ -91,7 +94,7 @@ export function requestFacts(description: {
   readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
 }): Facts {
   const facts: Facts = {};
-  for (const [path, operations] of Object.entries(description.paths)) {
+  for (const [path, operations] of Object.entries(dereference(description).paths)) {
     for (const [method, { parameters = [], requestBody }] of Object.entries(operations)) {
       // The names of path parameters are not visible to clients.
       const name = `${method.toUpperCase()} ${path.replace(/\{\w+\}/g, '{}')}`;

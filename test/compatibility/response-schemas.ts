@@ -1,4 +1,5 @@
 /** Checks real responses against the OpenAPI document that the same node serves. */
+import { dereference } from '@flotilla/controlplane/testing';
 import { Ajv2020 } from 'ajv/dist/2020.js';
 
 interface Content {
@@ -10,7 +11,6 @@ interface OpenApiDocument {
     string,
     Record<string, { readonly responses: Record<string, { readonly content?: Content }> }>
   >;
-  readonly components: object;
 }
 
 /** A response that was received, or an event of the watch stream if `event` is set. */
@@ -33,11 +33,9 @@ function forbidUnknownFields(_key: string, schema: unknown): unknown {
 export class ResponseSchemas {
   readonly #ajv = new Ajv2020({ strict: false, allErrors: true, validateSchema: false });
   readonly #responses = new Map<string, OpenApiDocument['paths'][string][string]['responses']>();
-  readonly #components: object;
 
   constructor(openApi: unknown) {
-    const { paths, components } = JSON.parse(JSON.stringify(openApi), forbidUnknownFields) as OpenApiDocument;
-    this.#components = components;
+    const { paths } = dereference(JSON.parse(JSON.stringify(openApi), forbidUnknownFields) as OpenApiDocument);
     for (const [path, operations] of Object.entries(paths)) {
       for (const [method, { responses }] of Object.entries(operations))
         this.#responses.set(`${method.toUpperCase()} ${path.replaceAll(/\{\w+\}/g, '{}')}`, responses);
@@ -55,7 +53,7 @@ export class ResponseSchemas {
     const schema = event === undefined ? content?.schema : content?.schema.properties?.[event];
     const label = `${route} ${event ?? status}`;
     if (schema === undefined) return [`${label} has no schema`];
-    const validate = this.#ajv.compile({ ...schema, components: this.#components });
+    const validate = this.#ajv.compile(schema);
     if (validate(body)) return [];
     return (validate.errors ?? []).map(
       ({ instancePath, message, params }) => `${label}: ${instancePath} ${message} ${JSON.stringify(params)}`,

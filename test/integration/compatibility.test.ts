@@ -11,6 +11,7 @@ import { type ObservedResponse, ResponseSchemas } from '../compatibility/respons
 import { REPOSITORY } from '../harness/process.ts';
 import { RELEASES } from '../harness/released-code.ts';
 import { breakingChanges } from '../compatibility/compare.ts';
+import { requestFacts } from '../compatibility/facts.ts';
 import { DIRECTIONS, collectInterface } from '../compatibility/public-interface.ts';
 import type { PublicInterface } from '../compatibility/public-interface.ts';
 
@@ -63,6 +64,24 @@ it('keeps the public interface of every release', () => {
     });
   });
   expect(broken.join('\n')).toBe('');
+});
+
+it('reports changes to the types and parameters that the OpenAPI document defines behind references', () => {
+  const document = JSON.parse(JSON.stringify(observed.find(({ route }) => route === 'GET /openapi.json')?.body));
+  const { schemas, parameters } = document.components;
+  delete schemas.BackendInput.properties.weight;
+  delete schemas.Leader.properties.term;
+  schemas.BackendPatch.properties.weight['x-default'] = 1;
+  parameters.dryRun.name = 'preview';
+  expect(breakingChanges(current.requests, requestFacts(document), 'input')).toEqual(
+    expect.arrayContaining([
+      'PUT /v1/config body.pools[].backends[].weight: was removed',
+      'PATCH /v1/pools/{}/backends/{} body.weight: default 100 → 1',
+      'PUT /v1/config ?dryRun: was removed',
+    ]),
+  );
+  const leader = observed.find(({ route }) => route === 'GET /v1/leader')!;
+  expect(new ResponseSchemas(document).check(leader).join()).toContain('"term"');
 });
 
 it.each([

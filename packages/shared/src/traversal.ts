@@ -8,7 +8,7 @@ import { isObject } from './is-object.ts';
 
 export { isObject };
 
-/** The feature level at which a property was added. The OpenAPI document includes these keywords unchanged. */
+/** The feature level at which a property was added. The OpenAPI document includes this keyword. */
 export const SINCE = 'x-since';
 /** The feature levels of enum values that were added later. */
 export const ENUM_SINCE = 'x-enum-since';

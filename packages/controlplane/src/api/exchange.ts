@@ -23,7 +23,11 @@ const timeoutMs = Type.Optional(
   Type.Integer({ minimum: 0, maximum: WAIT_MAX_MS, description: 'Timeout for `wait`, in milliseconds.' }),
 );
 export const WriteQuery = closed({
-  dryRun: Type.Optional(Type.Boolean({ description: 'Only validate and return the differences.' })),
+  dryRun: Type.Optional(
+    Type.Boolean({
+      description: 'Only validate a change of the configuration, and return the differences. Drains have no dry run.',
+    }),
+  ),
   wait: Type.Optional(
     oneOf(
       ['commit', 'applied', 'all'] as const,

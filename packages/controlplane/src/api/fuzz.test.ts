@@ -10,7 +10,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { rounds, TEST_SEED, IS_RELEASE_RUN } from '@flotilla/shared/testing';
 import { exchangeRaw, isTruncated, type RawResponse } from '../testing/fuzz/raw-exchange.ts';
 import { type FuzzRequest, operationsOf, requestArbitrary } from '../testing/fuzz/request-arbitrary.ts';
-import { TestCluster, type TestNode } from '../testing/index.ts';
+import { dereference, TestCluster, type TestNode } from '../testing/index.ts';
 
 const FUZZ_MS = 45_000;
 const REQUESTS_COUNT = rounds(400, 1_000_000);
@@ -73,7 +73,7 @@ it(
   'handles fuzzed requests without stalls, internal errors or side effects of rejected requests',
   async () => {
     const { body } = await node.request('/openapi.json');
-    const operations = operationsOf(body.paths).filter(
+    const operations = operationsOf(dereference(body).paths).filter(
       ({ method, path }) => !LEFT_OUT.some((pattern) => pattern.test(`${method} ${path}`)),
     );
     expect(operations.length).toBeGreaterThan(35);

@@ -7,6 +7,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { Server as TlsServer } from 'node:tls';
 import { type ErrorCode, FlotillaError } from '@flotilla/shared';
+import type { SchemaNode } from '@flotilla/shared/traversal';
 import { Ajv, type AnySchema, type ErrorObject, type ValidateFunction } from 'ajv';
 import {
   fastify,
@@ -25,7 +26,7 @@ import { addBodyParsers } from './body.ts';
 import { errorBody, sendError, toFlotillaError } from './errors.ts';
 import { VALIDATED_LATER } from './exchange.ts';
 import { announceLongWork } from './long-work.ts';
-import { addOpenApi } from './openapi.ts';
+import { addOpenApi } from './openapi/index.ts';
 import { RequestMessage } from './request-message.ts';
 import { applyTimeouts } from './timeouts.ts';
 
@@ -115,6 +116,7 @@ function schemaCompilers(): Compilers {
   const strict = new Ajv(shared);
   const coercing = new Ajv({ ...shared, coerceTypes: true });
   const validator: FastifySchemaCompiler<AnySchema> = ({ schema, httpPart }) => {
+    if (httpPart === 'querystring') return withAnyCaseBooleans(schema, onFirstUse(coercing, schema));
     if (httpPart !== 'body') return onFirstUse(coercing, schema);
     return typeof schema === 'object' && VALIDATED_LATER in schema ? () => true : onFirstUse(strict, schema);
   };
@@ -123,11 +125,24 @@ function schemaCompilers(): Compilers {
   return { buildValidator: () => validator, buildSerializer: () => serializer } as unknown as Compilers;
 }
 
+type Validator = (value: unknown) => true | { error: ErrorObject[] };
+
+/** Python and .NET write booleans as `True` and `False`. */
+function withAnyCaseBooleans(schema: AnySchema, validate: Validator): Validator {
+  const { properties = {} } = schema as SchemaNode;
+  const names = Object.keys(properties).filter((name) => properties[name]?.type === 'boolean');
+  return (value) => {
+    const query = value as Record<string, unknown>;
+    for (const name of names) if (typeof query[name] === 'string') query[name] = query[name].toLowerCase();
+    return validate(query);
+  };
+}
+
 /**
  * Compiles a schema lazily. Compiling all of them would take a tenth of the startup time, and most nodes use few
  * routes.
  */
-function onFirstUse(ajv: Ajv, schema: AnySchema): (value: unknown) => true | { error: ErrorObject[] } {
+function onFirstUse(ajv: Ajv, schema: AnySchema): Validator {
   let validate: ValidateFunction | undefined;
   return (value) => {
     validate ??= ajv.compile(schema);

@@ -88,9 +88,9 @@ const ImpactSchema = object({
   ),
 });
 
-const DiffSchema = object({ changes: array(ChangeSchema), impact: ImpactSchema });
+export const DiffSchema = object({ changes: array(ChangeSchema), impact: ImpactSchema });
 
-const DryRunSchema = object({
+export const DryRunSchema = object({
   dryRun: Type.Literal(true),
   revision: integer('The current revision.'),
   changed: boolean(),

@@ -33,7 +33,12 @@ export { findDnsErrors } from './steering/relations-dns-names.ts';
 export { kernelAddresses, kernelObstacle, kernelEndpoint, kernelPool } from './steering/relations-engine.ts';
 export { filtersOf, namesUsedBy } from './filters/relations.ts';
 export { examinesBody, secretsOfPool, unescapeStep } from './pools/relations-health.ts';
-export { type ConditionsConfig, EXTENDED_CONDITIONS, type ExtendedConditions } from './routes/conditions.ts';
+export {
+  type ConditionsConfig,
+  ConditionsSchema,
+  EXTENDED_CONDITIONS,
+  type ExtendedConditions,
+} from './routes/conditions.ts';
 export * from './routes/route.ts';
 export * from './routes/spec.ts';
 export {

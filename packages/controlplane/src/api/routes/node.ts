@@ -9,6 +9,9 @@ import { PORTS_CHECKED_MAX, SERVED_LISTENERS_MAX, WAIT_MAX_MS } from '../../limi
 import { callerOf, fresh, idParameter, NoQuery, ReadQuery } from '../exchange.ts';
 import { addRoute } from '../route.ts';
 
+const ReadyQuery = Type.Object({
+  load: Type.Optional(Type.Unknown({ description: '`true` adds the load of this node. Other values are ignored.' })),
+});
 const ServedQuery = closed({
   revision: Type.Integer({ minimum: 0 }),
   timeoutMs: Type.Optional(Type.Integer({ minimum: 0, maximum: WAIT_MAX_MS })),
@@ -74,13 +77,13 @@ function publicRoutes(app: FastifyInstance, context: ApiContext): void {
   addRoute(
     app,
     'GET /ready',
-    { schema: { tags, summary: 'Readiness check: 200 if this node should receive traffic' } },
+    { schema: { tags, summary: 'Readiness check: 200 if this node should receive traffic', querystring: ReadyQuery } },
     (request, reply) => {
       const view = context.views.traffic();
       if (!view.ready) void reply.header('retry-after', '1');
       // Peers poll this route every second with `load=true`. Other parameters, which external load balancers may add,
       // are ignored.
-      const isPeer = (request.query as { readonly load?: string }).load === 'true';
+      const isPeer = String((request.query as { readonly load?: string }).load).toLowerCase() === 'true';
       return reply.code(view.ready ? 200 : 503).send(isPeer ? { ...view, load: context.recentLoad() } : view);
     },
   );

@@ -8,7 +8,7 @@ export interface Schema {
   readonly type?: string;
   readonly properties?: Readonly<Record<string, Schema>>;
   readonly required?: readonly string[];
-  readonly patternProperties?: Readonly<Record<string, Schema>>;
+  readonly additionalProperties?: Schema | boolean;
   readonly items?: Schema;
   readonly anyOf?: readonly Schema[];
   readonly enum?: readonly unknown[];
@@ -51,9 +51,8 @@ export function arbitraryOf(schema: Schema): fc.Arbitrary<unknown> {
   }
 }
 
-function objectOf({ properties, patternProperties, required = [] }: Schema): fc.Arbitrary<unknown> {
-  if (patternProperties !== undefined) {
-    const [value = {}] = Object.values(patternProperties);
+function objectOf({ properties, additionalProperties: value, required = [] }: Schema): fc.Arbitrary<unknown> {
+  if (typeof value === 'object') {
     return fc.dictionary(fc.constantFrom('zone', 'x-a', 'host'), arbitraryOf(value), { maxKeys: 2 });
   }
   const fields = Object.fromEntries(

@@ -4,8 +4,8 @@
  */
 import { FlotillaError } from '@flotilla/shared';
 import type { FastifyInstance, RouteOptions } from 'fastify';
-import type { ClusterHost } from '../host/cluster-host.ts';
-import type { StaticPage } from '../ports.ts';
+import type { ClusterHost } from '../../host/cluster-host.ts';
+import type { StaticPage } from '../../ports.ts';
 
 const PATHS = ['/openapi.json', '/docs', '/docs/*'];
 const HOP_BY_HOP = new Set(['connection', 'transfer-encoding']);
@@ -23,8 +23,8 @@ export function addOpenApi(app: FastifyInstance, { version, pages, host }: OpenA
   const load = async (): Promise<FastifyInstance> => {
     const end = host()?.announceBusy();
     try {
-      const { buildDocuments } = await import('./openapi-documents.ts');
-      return await buildDocuments(routes, version, pages, () => host()?.announceBusy());
+      const { buildPages } = await import('./pages.ts');
+      return await buildPages(routes, version, pages, () => host()?.announceBusy());
     } finally {
       end?.();
     }

@@ -1,51 +1,35 @@
-/** Builds the OpenAPI document and Swagger UI, in a Fastify instance that does not listen. See `openapi.ts`. */
+/** Serves the OpenAPI document and Swagger UI, in a Fastify instance that does not listen. See `index.ts`. */
 import swagger from '@fastify/swagger';
 import swaggerUi from '@fastify/swagger-ui';
-import { type Endpoint, ErrorResponseSchema, RESPONSES, WATCH_EVENTS } from '@flotilla/shared/api';
 import { longYamlText } from '@flotilla/shared/yaml';
 import { fastify, type FastifyInstance, type RouteOptions } from 'fastify';
-import type { ApiRole, StaticPage } from '../ports.ts';
-import { API_PAGE_POLICY } from './routes/dashboard.ts';
+import type { StaticPage } from '../../ports.ts';
+import { API_PAGE_POLICY } from '../routes/dashboard.ts';
+import { openApiDocument } from './document.ts';
 
 /** `pages` provides the dashboard's logo and stylesheet. */
-export async function buildDocuments(
+export async function buildPages(
   routes: readonly RouteOptions[],
   version: string,
   pages: readonly StaticPage[],
   announceBusy: () => (() => void) | undefined,
 ): Promise<FastifyInstance> {
-  // The copies of the API's routes are only described, and never called.
+  // No route has a schema to compile. Given these factories, Fastify does not load its own compilers.
   const unused = () => () => () => true;
   const app = fastify({
     routerOptions: { ignoreTrailingSlash: true },
     schemaController: { compilersFactory: { buildValidator: unused, buildSerializer: unused } as never },
   });
-  await app.register(swagger, {
-    openapi: {
-      openapi: '3.1.0',
-      info: {
-        title: 'Flotilla',
-        version,
-        description: 'Every node serves this API with the same data. Errors have code, message, hint and retry.',
-      },
-      components: {
-        securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
-        schemas: { Error: ErrorResponseSchema as object },
-      },
-    },
-    transform: ({ schema, url, route }) => ({
-      url,
-      schema: { ...schema, ...access(route.config?.role), response: responses(`${route.method} ${url}`) },
-    }),
-  });
+  const document = openApiDocument(routes, version);
+  await app.register(swagger, { mode: 'static', specification: { document: document as never } });
   const contentOf = (path: string): string => String(pages.find((page) => page.path === path)?.body ?? '');
   const mark = { type: 'image/svg+xml', content: contentOf('/mark.svg') };
-  // The plug-in's own YAML writer would block the control thread for seconds. This one is faster, but still slow.
+  // The plug-in's own YAML writer would block the control thread for much longer than this one.
   let yaml: string | undefined;
   const writeYaml = (): string => {
     const end = announceBusy();
     try {
-      return longYamlText(app.swagger());
+      return longYamlText(document);
     } finally {
       end?.();
     }
@@ -70,12 +54,8 @@ export async function buildDocuments(
       defaultModelsExpandDepth: -1,
     },
   });
-  app.get('/openapi.json', { schema: { hide: true } }, () => app.swagger());
-  for (const { method, url, schema = {}, config = {} } of routes)
-    app.route({ method, url, schema, config, handler: (_request, reply) => reply.callNotFound() });
+  app.get('/openapi.json', () => document);
   await app.ready();
-  // The document is cached. Build it now, while the other nodes expect a pause.
-  app.swagger();
   return app;
 }
 
@@ -99,29 +79,4 @@ function asVersion30(response: Record<string, unknown>): Record<string, unknown>
   const { url, text } = response as { readonly url: string; readonly text: string };
   if (url.endsWith('/docs/json')) response['text'] = text.replace('"openapi":"3.1.0"', '"openapi":"3.0.3"');
   return response;
-}
-
-/** Returns the security fields of an operation. `x-role` is the minimum role required. */
-function access(role: ApiRole | undefined): object {
-  return role === undefined ? { security: [] } : { security: [{ token: [] }], 'x-role': role };
-}
-
-/** The endpoints that do not respond with JSON. */
-const OTHER_CONTENT: Readonly<Record<string, object>> = {
-  'GET /metrics': { 'text/plain': { schema: { type: 'string' } } },
-  'GET /v1/watch': {
-    'text/event-stream': {
-      schema: { type: 'object', description: 'The data of each event, by event name.', properties: WATCH_EVENTS },
-    },
-  },
-};
-
-function responses(endpoint: string): object {
-  const json = (schema: object): object => ({ 'application/json': { schema } });
-  const content = OTHER_CONTENT[endpoint] ?? json(RESPONSES[endpoint as Endpoint]);
-  return {
-    200: { description: 'Success', content },
-    ...(endpoint === 'GET /ready' ? { 503: { description: 'The node is not ready', content } } : {}),
-    default: { description: 'Error', content: json({ $ref: '#/components/schemas/Error' }) },
-  };
 }
