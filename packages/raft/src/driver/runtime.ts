@@ -28,7 +28,7 @@ import { Proposals } from './proposals.ts';
 import { Reads } from './reads.ts';
 import { Snapshots } from './snapshots.ts';
 import { silentLogger, systemClock, systemRandom } from './system.ts';
-import { Ticker } from './ticker.ts';
+import { stallLogLevel, Ticker } from './ticker.ts';
 
 type Emit = <K extends keyof RaftNodeEvents>(name: K, value: RaftNodeEvents[K]) => void;
 
@@ -376,7 +376,7 @@ export class Runtime {
 
   #stalled(gapMs: number): void {
     this.#metrics.stallMs?.(gapMs);
-    this.#logger.warn({ gapMs: Math.round(gapMs) }, 'the event loop stalled');
+    this.#logger[stallLogLevel(gapMs, process.uptime() * 1000)]({ gapMs: Math.round(gapMs) }, 'the event loop stalled');
     if (!this.started) return;
     this.#step({ type: 'stall', nowMs: this.clock.nowMs(), gapMs });
   }

@@ -6,7 +6,7 @@ import { MemoryNetwork, MemoryTransport } from '../testing/memory-transport.ts';
 import { RecordingMachine } from '../testing/recording-machine.ts';
 import type { Clock } from './ports.ts';
 import { RaftNode } from './raft-node.ts';
-import { Ticker } from './ticker.ts';
+import { stallLogLevel, Ticker } from './ticker.ts';
 
 class ManualClock implements Clock {
   #nowMs = 0;
@@ -205,4 +205,8 @@ test('notices a stalled write for which no request waits, and its end', async ()
   write.resolve();
   await pass(30);
   expect(node.status().disk.stalled).toBe(false);
+});
+
+test('warns about every stall except a short one during startup', () => {
+  expect([stallLogLevel(200, 5_000), stallLogLevel(2_000, 5_000), stallLogLevel(200, 60_000)]).toEqual(['info', 'warn', 'warn']);
 });

@@ -103,3 +103,11 @@ export class Ticker {
     });
   }
 }
+
+const STARTUP_MS = 30_000;
+const STARTUP_STALL_MS = 1_000;
+
+/** A new process loads and compiles its code, so short stalls are expected then, and an operator cannot act on them. */
+export function stallLogLevel(gapMs: number, uptimeMs: number): 'info' | 'warn' {
+  return uptimeMs < STARTUP_MS && gapMs < STARTUP_STALL_MS ? 'info' : 'warn';
+}
