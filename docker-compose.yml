@@ -5,6 +5,7 @@
 #   commands   docker compose exec n1 flotilla status
 #   chaos test docker compose run --rm chaos
 #
+# docs/compose.md shows how to add your own container. Labels have no effect without deploy/compose/labels.yml.
 # The default token and secret are for local use only. Anywhere else, set FLOTILLA_TOKEN and FLOTILLA_CLUSTER_SECRET.
 
 x-common: &common
@@ -24,9 +25,10 @@ x-node: &node
   healthcheck: &healthcheck
     test: [CMD, node, /opt/flotilla/deploy/healthcheck.mjs, /ready]
     interval: 5s
-    timeout: 3s
+    # Each check starts Node.js, which is slow on a busy host, and `up --wait` fails once a container is unhealthy.
+    timeout: 10s
     retries: 3
-    start_period: 30s
+    start_period: 2m
 
 x-environment: &environment
   FLOTILLA_CLUSTER_NAME: compose
@@ -38,6 +40,7 @@ x-environment: &environment
   FLOTILLA_CLUSTER_SECRET: ${FLOTILLA_CLUSTER_SECRET:-flotilla-dev-secret}
   FLOTILLA_PROXY_THREADS: ${FLOTILLA_PROXY_THREADS:-1}
   FLOTILLA_DRAIN_MS: 10000
+  FLOTILLA_PLUGIN_DIR: /etc/flotilla/plugins
   # The initial configuration. It is ignored once the cluster has one.
   FLOTILLA_INITIAL_CONFIG: /opt/flotilla/deploy/compose/config.yaml
 
@@ -55,7 +58,8 @@ services:
       <<: *environment
       FLOTILLA_NODE_ID: n1
       FLOTILLA_API_ADVERTISE: n1:7400
-    volumes: ['n1:/var/lib/flotilla']
+      FLOTILLA_PUBLISHED_PORTS: '8081:8080'
+    volumes: ['n1:/var/lib/flotilla', 'plugins:/etc/flotilla/plugins']
     ports: ['127.0.0.1:7401:7400', '127.0.0.1:8081:8080']
   n2:
     <<: *node
@@ -63,7 +67,8 @@ services:
       <<: *environment
       FLOTILLA_NODE_ID: n2
       FLOTILLA_API_ADVERTISE: n2:7400
-    volumes: ['n2:/var/lib/flotilla']
+      FLOTILLA_PUBLISHED_PORTS: '8082:8080'
+    volumes: ['n2:/var/lib/flotilla', 'plugins:/etc/flotilla/plugins']
     ports: ['127.0.0.1:7402:7400', '127.0.0.1:8082:8080']
   n3:
     <<: *node
@@ -71,7 +76,8 @@ services:
       <<: *environment
       FLOTILLA_NODE_ID: n3
       FLOTILLA_API_ADVERTISE: n3:7400
-    volumes: ['n3:/var/lib/flotilla']
+      FLOTILLA_PUBLISHED_PORTS: '8083:8080'
+    volumes: ['n3:/var/lib/flotilla', 'plugins:/etc/flotilla/plugins']
     ports: ['127.0.0.1:7403:7400', '127.0.0.1:8083:8080']
   b1:
     <<: *backend
@@ -102,3 +108,4 @@ volumes:
   n1:
   n2:
   n3:
+  plugins:

@@ -14,7 +14,7 @@ const WORKERS = Math.min(2 * availableParallelism(), 8);
 const CONTAINER_WORKERS = 3;
 
 /** Groups of tiers, in the order in which they run. The tiers of a group share their workers. */
-const [UNIT_GROUP, PROCESS_GROUP, EXCLUSIVE_GROUP, CONTAINER_GROUP, POD_GROUP] = [0, 1, 2, 3, 4];
+const [UNIT_GROUP, PROCESS_GROUP, EXCLUSIVE_GROUP, CONTAINER_GROUP, COMPOSE_GROUP, POD_GROUP] = [0, 1, 2, 3, 4, 5];
 
 const UNIT_TIMEOUT_MS = 120_000;
 const PROCESS_TIMEOUT_MS = 300_000;
@@ -25,6 +25,8 @@ const INTEGRATION_BESIDE_SOURCES = 'packages/*/src/**/*.integration.test.ts';
 const UNIT_FOLDERS = 'test/{repo,runner,smoke}/**/*.test.ts';
 const EXCLUSIVE_FOLDER = 'test/exclusive/**/*.test.ts';
 const CONTAINER_FOLDERS = 'test/{containers,packaging}/**/*.test.ts';
+/** The manual runs alone, because its nodes and those of other tests would see each other's labelled containers. */
+const COMPOSE_MANUAL = 'test/manual/compose.test.ts';
 const POD_FOLDER = 'test/pods/**/*.test.ts';
 
 const IS_RELEASE = process.env['FLOTILLA_TEST_RELEASE'] === '1';
@@ -82,7 +84,7 @@ export default defineConfig({
       }),
       project('integration', PROCESS_GROUP, {
         include: [INTEGRATION_BESIDE_SOURCES, 'test/*/**/*.test.ts'],
-        exclude: [UNIT_FOLDERS, EXCLUSIVE_FOLDER, CONTAINER_FOLDERS, POD_FOLDER, '**/node_modules/**'],
+        exclude: [UNIT_FOLDERS, EXCLUSIVE_FOLDER, CONTAINER_FOLDERS, COMPOSE_MANUAL, POD_FOLDER, '**/node_modules/**'],
       }),
       ...['epoll', 'node'].map((io) =>
         project(`io-${io}`, PROCESS_GROUP, {
@@ -92,6 +94,7 @@ export default defineConfig({
       ),
       project('exclusive', EXCLUSIVE_GROUP, { include: [EXCLUSIVE_FOLDER], maxWorkers: 1 }),
       project('containers', CONTAINER_GROUP, { include: [CONTAINER_FOLDERS], maxWorkers: CONTAINER_WORKERS }),
+      project('containers-manual', COMPOSE_GROUP, { include: [COMPOSE_MANUAL] }),
       project('pods', POD_GROUP, {
         include: [POD_FOLDER],
         maxWorkers: 1,

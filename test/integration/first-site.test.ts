@@ -3,7 +3,7 @@
  * production.test.ts covers ACME and virtual addresses.
  */
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import { tmpdir } from 'node:os';
@@ -12,7 +12,7 @@ import { afterAll, expect, it } from 'vitest';
 import { sendRequest } from '@flotilla/shared/runtime';
 import { CERTIFICATE_ONE, freePorts, waitFor } from '@flotilla/shared/testing';
 import { apiOf } from '../harness/api.ts';
-import { flotilla, FlotillaProcess, REPOSITORY } from '../harness/process.ts';
+import { flotilla, FlotillaProcess } from '../harness/process.ts';
 
 type Ports = [number, number, number, number, number, number, number];
 const [web, secure, first, second, tlsBackend, unused, api] = (await freePorts(7)) as Ports;
@@ -40,17 +40,7 @@ const backends: Server[] = [
 ];
 await Promise.all(backends.map((server) => once(server, 'listening')));
 
-/** Returns the arguments of the first such command on a page, with the ports of this test. */
-function documented(page: string, command: string): string[] {
-  const line = new RegExp(`^\\./flotilla (${command} [^#>\\n]*)`, 'm').exec(
-    readFileSync(join(REPOSITORY, page), 'utf8'),
-  );
-  const ports: Record<string, number> = { 8080: web, 3000: first, 3001: second };
-  return line![1]!
-    .trim()
-    .replaceAll(/\b(8080|3000|3001)\b/g, (port) => `${ports[port]}`)
-    .split(/ +/);
-}
+const PROXY_ARGS = ['proxy', `:${web}`, '--to', `:${first}`];
 
 let proxy: FlotillaProcess | undefined;
 async function startProxy(args: readonly string[]): Promise<FlotillaProcess> {
@@ -77,11 +67,9 @@ const get = (host: string, url = `http://127.0.0.1:${web}/page`) =>
     tls: { ca: CERTIFICATE_ONE.certPem, checkServerIdentity: () => undefined },
   });
 
-/** Serves a backend with the command of the README. */
-async function startFromReadme(): Promise<void> {
-  const args = documented('README.md', 'proxy');
-  expect(documented('docs/getting-started.md', 'proxy')).toEqual(args);
-  const started = await startProxy(args);
+/** Serves a backend with one command. */
+async function startFirstProxy(): Promise<void> {
+  const started = await startProxy(PROXY_ARGS);
   expect((await get('localhost')).text).toBe('first http');
   await started.waitForOutput(`backend localhost:${first} is up`);
   expect(started.output).toContain(`http://localhost:${web}/`);
@@ -98,7 +86,7 @@ async function startSecondProxy(): Promise<void> {
 
 /** Adds a site ahead of the catch-all route, after a dry run, and only once. */
 async function exposeSite(): Promise<void> {
-  const args = documented('docs/getting-started.md', 'expose').slice(1);
+  const args = ['wiki.test', '--to', `:${second}`];
   const before = (await call('GET', '/v1/config')).body;
   const dry = await expose(...args, '--dry-run');
   expect([dry.code, dry.stdout], dry.stderr).toEqual([0, expect.stringContaining('+ pools.wiki-test')]);
@@ -167,7 +155,7 @@ async function editAndRestart(): Promise<void> {
   writeFileSync(file, (await cli('get', 'config')).stdout.replace(`localhost:${first}`, `127.0.0.1:${second}`));
   expect((await cli('apply', '--yes', file)).code).toBe(0);
   const edited = (await call('GET', '/v1/config')).body;
-  expect((await startProxy(documented('README.md', 'proxy'))).output).toContain('The arguments are unchanged');
+  expect((await startProxy(PROXY_ARGS)).output).toContain('The arguments are unchanged');
   expect((await call('GET', '/v1/config')).body).toEqual(edited);
   await startProxy(['proxy', `:${web}`, '--to', `https://localhost:${tlsBackend}`, '--skip-verify']);
   await waitFor('the new backend', async () => (await get('localhost')).text === 'tls http');
@@ -201,7 +189,7 @@ async function importConfiguration(): Promise<void> {
 }
 
 it('takes a new user from the command of the README to several sites, a restart and an import', async () => {
-  await startFromReadme();
+  await startFirstProxy();
   await startSecondProxy();
   await exposeSite();
   await exposeTwoAtOnce();

@@ -31,6 +31,7 @@ describe('docker-compose.yml', () => {
   test.each(nodes)('publishes the documented ports of %s on loopback only', (name) => {
     const number = name.slice(1);
     expect(compose.services[name]?.ports).toEqual([`127.0.0.1:740${number}:7400`, `127.0.0.1:808${number}:8080`]);
+    expect(compose.services[name]?.environment?.['FLOTILLA_PUBLISHED_PORTS']).toBe(`808${number}:8080`);
   });
 
   test.each(nodes)('gives %s a node ID, a volume, a token, a secret and time to drain', (name) => {
@@ -40,7 +41,7 @@ describe('docker-compose.yml', () => {
     // oxlint-disable-next-line no-template-curly-in-string -- Compose fills it in.
     expect(environment['FLOTILLA_API_TOKENS']).toBe('admin:${FLOTILLA_TOKEN:-flotilla-dev}');
     expect(environment['FLOTILLA_CLUSTER_SECRET']).toContain('FLOTILLA_CLUSTER_SECRET');
-    expect(service?.volumes).toEqual([`${name}:/var/lib/flotilla`]);
+    expect(service?.volumes).toEqual([`${name}:/var/lib/flotilla`, 'plugins:/etc/flotilla/plugins']);
     expect(Number.parseInt(service?.stop_grace_period ?? '', 10) * 1000).toBeGreaterThan(
       Number(environment['FLOTILLA_DRAIN_MS']),
     );

@@ -1,0 +1,63 @@
+/** Runs the pages for Compose as written, on a host that has only Docker, curl and the usual text tools. */
+import { execFileSync } from 'node:child_process';
+import { tmpdir } from 'node:os';
+import { expect, it, onTestFinished, type TestContext } from 'vitest';
+import { NodeLog, skipUnlessRuns } from '@flotilla/shared/testing';
+import { REPOSITORY } from '../harness/process.ts';
+import type { Step } from './page.ts';
+import { runCommand, runPage } from './run.ts';
+import { Shell } from './shell.ts';
+
+/** Compose names the project after its directory, so the volumes of the developer's own cluster are not touched. */
+const PROJECT = 'flotilla-manual';
+const PROGRAMS = 'docker curl cat grep sed stat';
+const PAGE_TIMEOUT_MS = 900_000;
+/** On a shared machine, a node can be right to report that it got no CPU time. */
+const BUSY_MACHINE = /the event loop stalled/;
+
+/** Also removes the containers that a page has added to the project's network. */
+function removeProject(): void {
+  const script = `docker ps -aq --filter network=${PROJECT}_default | xargs -r docker rm --force
+    docker compose --project-name ${PROJECT} down --volumes --remove-orphans --timeout 1`;
+  execFileSync('sh', ['-ec', script], { cwd: REPOSITORY, stdio: 'pipe' });
+}
+
+/** Like a fresh clone, the copy has no installed dependencies and no `.env`. */
+async function shellInCopy(context: TestContext): Promise<Shell> {
+  skipUnlessRuns(context, 'Docker with Compose v2', ['docker', 'compose', 'ls']);
+  removeProject();
+  const shell = new Shell({ cwd: tmpdir() });
+  onTestFinished(async () => {
+    await shell[Symbol.asyncDispose]();
+    removeProject();
+  });
+  await runCommand(
+    shell,
+    `cd ${shell.directory} && mkdir ${PROJECT} bin && ln -s $(type -P ${PROGRAMS}) bin &&
+    git -C '${REPOSITORY}' ls-files --cached --others --exclude-standard |
+      tar -c -C '${REPOSITORY}' --ignore-failed-read -T - | tar -x -C ${PROJECT} &&
+    PATH=$PWD/bin && cd ${PROJECT}`,
+  );
+  return shell;
+}
+
+function expectNoWarning(log: string): void {
+  const lines = log.split('\n');
+  expect(lines.filter((line) => line.includes('"starting node"'))).toHaveLength(3);
+  const warnings = lines.filter((line) => /"level":"(warn|error|fatal)"|Warning:/.test(line));
+  expect(warnings.filter((line) => !BUSY_MACHINE.test(line))).toEqual([]);
+}
+
+it('starts without a warning, and gets the results that the README and docs/compose.md show', {
+  timeout: PAGE_TIMEOUT_MS,
+}, async (context) => {
+  const shell = await shellInCopy(context);
+  const logs: string[] = [];
+  const afterStep = async ({ command }: Step): Promise<void> => {
+    if (command.startsWith('docker compose up')) logs.push(await runCommand(shell, 'docker compose logs --no-color'));
+  };
+  await runPage(shell, 'README.md', { variant: 'compose', afterStep });
+  expectNoWarning(logs[0] ?? '');
+  await runPage(shell, 'docs/compose.md', { variant: 'compose', afterStep });
+  new NodeLog('containers').append(logs.join(''));
+});

@@ -1,0 +1,35 @@
+/** Runs the pages that need only a clone. The pages for Compose run in `compose.test.ts`. */
+import { delimiter, dirname } from 'node:path';
+import { it, onTestFinished, type TestContext } from 'vitest';
+import { NodeLog, skipUnlessRuns } from '@flotilla/shared/testing';
+import { REPOSITORY } from '../harness/process.ts';
+import { runCommand, runPage } from './run.ts';
+import { Shell } from './shell.ts';
+
+/** Each page has the ports to itself, and no process outlives its shell. */
+const NAMESPACES = ['unshare', '--net', '--pid', '--mount-proc', '--kill-child'] as const;
+
+/** An overlay keeps the files that a page writes out of the clone, and hides the data of the developer's own demo. */
+async function shellInClone(context: TestContext): Promise<Shell> {
+  skipUnlessRuns(context, 'root, namespaces and curl', [...NAMESPACES, 'curl', '--version']);
+  const PATH = [dirname(process.execPath), process.env['PATH']].join(delimiter);
+  const shell = new Shell({ cwd: REPOSITORY, wrapper: NAMESPACES, env: { ...process.env, PATH } });
+  onTestFinished(() => shell[Symbol.asyncDispose]());
+  const layers = `${shell.directory}/layers`;
+  await runCommand(
+    shell,
+    `ip link set lo up && mkdir ${layers} && mount -t tmpfs layers ${layers} && mkdir ${layers}/{upper,work} &&
+    mount -t overlay -o "lowerdir=$PWD,upperdir=${layers}/upper,workdir=${layers}/work" clone "$PWD" &&
+    cd "$PWD" && rm -rf .flotilla`,
+  );
+  return shell;
+}
+
+it.for(['README.md', 'docs/demo.md', 'docs/getting-started.md', 'docs/api.md'])(
+  'gets the results that %s shows from its commands',
+  async (page, context) => {
+    const shell = await shellInClone(context);
+    await runPage(shell, page, { variant: 'npm' });
+    new NodeLog('demo').append(await runCommand(shell, `find '${REPOSITORY}/.flotilla' -name 'n?.log' -exec cat {} +`));
+  },
+);
