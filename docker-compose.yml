@@ -14,6 +14,10 @@ x-common: &common
   build: .
   # Restart after a crash, but not after `docker compose stop` or `kill`.
   restart: unless-stopped
+  # Otherwise Docker passes the names of stopped containers on to the host's DNS servers, which may know other machines
+  # by those names, or take seconds to respond.
+  dns_opt: ['ndots:1']
+  dns_search: .
   cap_drop: [ALL]
   security_opt: ['no-new-privileges:true']
 

@@ -135,8 +135,6 @@ function shiftedFile(change: (document: ComposeDocument) => void): string {
   change(document);
   for (const [name, service] of Object.entries(document.services)) {
     service.container_name = containerOf(name);
-    // Without these options, Docker would pass the names of stopped containers on to the DNS servers of the host.
-    Object.assign(service, { dns_opt: ['ndots:1'], dns_search: '.' });
     if (!IS_RELEASE_RUN) makeCheaper(name, service);
   }
   // Without masquerading, the containers cannot connect to other machines. An internal network would publish no ports.
