@@ -208,5 +208,9 @@ test('notices a stalled write for which no request waits, and its end', async ()
 });
 
 test('warns about every stall except a short one during startup', () => {
-  expect([stallLogLevel(200, 5_000), stallLogLevel(2_000, 5_000), stallLogLevel(200, 60_000)]).toEqual(['info', 'warn', 'warn']);
+  expect([stallLogLevel(200, 5_000), stallLogLevel(2_000, 5_000), stallLogLevel(200, 60_000)]).toEqual([
+    'info',
+    'warn',
+    'warn',
+  ]);
 });
