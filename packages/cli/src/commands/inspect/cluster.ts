@@ -20,7 +20,10 @@ const field = <Row>(name: keyof Row & string, title: string = name): Column<Row>
   get: (row) => row[name],
 });
 
-const MEMBER_COLUMNS: readonly Column<MemberStatus>[] = [
+/** The member list calls a candidate a follower, so `status` replaces the role of the queried node. */
+type MemberRow = Omit<MemberStatus, 'role'> & { readonly role: string };
+
+const MEMBER_COLUMNS: readonly Column<MemberRow>[] = [
   field('id'),
   // The API derives the role from the membership, so it also calls a dead node a follower.
   { title: 'role', get: ({ role, alive }) => (alive ? role : 'unknown') },
@@ -139,7 +142,8 @@ function statusCommand(): Command {
       );
       const down = await describePoolsDown(client, await findPoolsDown(client));
       for (const warning of [...warnings, ...down]) show(colors.yellow(`warning: ${warning}`));
-      return show(`\n${renderList(format, { value: members, rows: members.items, columns: MEMBER_COLUMNS })}`);
+      const rows = members.items.map((member) => (member.id === node.id ? { ...member, role: status.role } : member));
+      return show(`\n${renderList<MemberRow>(format, { value: members, rows, columns: MEMBER_COLUMNS })}`);
     })
     .addHelpText('after', examples('status', 'status --server 127.0.0.1:7402', 'status --output json | jq .digest'));
 }
