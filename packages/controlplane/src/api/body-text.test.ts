@@ -37,6 +37,23 @@ it.each([
   expect((await node.request(BACKEND)).body.tags).toEqual({ city: CITY });
 });
 
+it.each(['// note', '/* note */', '# note'])(
+  'names the comment %j in JSON, and accepts it in YAML',
+  async (comment) => {
+    const body = Buffer.from(`{ "tags": { "url": "http://a/#b" },\n ${comment}\n "address": "${ADDRESS}" }`);
+    expect((await put(BACKEND, body, 'application/json')).body.error.message).toContain('line 2 has a comment');
+    expect((await put(BACKEND, body, 'application/yaml')).status).toBe(200);
+  },
+);
+
+it.each(['{"a": "//",}', '{"a": http://b}', "{'a': '/*'}"])(
+  'reports no comment in the invalid JSON %s',
+  async (text) => {
+    const { status, body } = await put(BACKEND, Buffer.from(text), 'application/json');
+    expect([status, body.error.message]).toEqual([400, expect.not.stringContaining('comment')]);
+  },
+);
+
 it('decodes a YAML body in UTF-16', async () => {
   await node.request(BACKEND, { method: 'DELETE' });
   expect((await put('/v1/config', utf16(`\uFEFF${YAML_TEXT}`), 'application/yaml')).status).toBe(200);

@@ -4,7 +4,7 @@ import { errorCodes, type FastifyInstance, type FastifyRequest } from 'fastify';
 import { BODY_LIMIT_BYTES, LARGE_BODY_BYTES, PUBLIC_BODY_LIMIT_BYTES } from '../limits.ts';
 import { bodyText } from './body-text.ts';
 import { VALIDATED_LATER } from './exchange.ts';
-import { jsonBoundsError } from './json-bounds.ts';
+import { jsonBoundsError, stringEnd } from './json-bounds.ts';
 import type { RequestMessage } from './request-message.ts';
 import { yamlToJson } from './yaml.ts';
 
@@ -19,7 +19,7 @@ export function addBodyParsers(app: FastifyInstance, onLarge: (request: FastifyR
     const exceeded = jsonBoundsError(text);
     if (exceeded !== null) return done(exceeded);
     return void json(request, text, (error, value: unknown) => {
-      if (error !== null) return done(error);
+      if (error !== null) return done(commentError(text) ?? error);
       if (isObject(value)) resolveDurations(request, value);
       // The handler will block the event loop again, so yield first to let heartbeats go out.
       return isLarge ? void setImmediate(done, null, value) : done(null, value);
@@ -37,6 +37,23 @@ export function addBodyParsers(app: FastifyInstance, onLarge: (request: FastifyR
       void yamlToJson(text).then((asJson) => parse(request, asJson, done), done);
     });
   });
+}
+
+/** Names a comment as the reason why `text` is not JSON. It is not quoted, because it may be part of a secret. */
+function commentError(text: string): FlotillaError | null {
+  let line = 1;
+  for (let at = 0; at < text.length; at++) {
+    const character = text[at];
+    if (character === '"') at = stringEnd(text, at);
+    else if (character === '\n') line++;
+    // After a single quote or in an unquoted URL, these characters belong to a value.
+    else if (character === "'" || (character === ':' && text.startsWith('://', at))) return null;
+    else if (character === '#' || (character === '/' && (text[at + 1] === '/' || text[at + 1] === '*')))
+      return new FlotillaError('BAD_REQUEST', `the body is not valid JSON: line ${line} has a comment`, {
+        hint: 'Remove the comments, or send the file with Content-Type: application/yaml. With curl, use --data-binary, because -d joins the lines.',
+      });
+  }
+  return null;
 }
 
 /** For the flat bodies of operations, such as drains. The routes of the configuration call `canonicalize`. */

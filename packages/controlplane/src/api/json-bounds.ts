@@ -34,7 +34,8 @@ export function jsonBoundsError(text: string): FlotillaError | null {
   return null;
 }
 
-function stringEnd(text: string, start: number): number {
+/** Returns the position of the quote that closes the string at `start`. */
+export function stringEnd(text: string, start: number): number {
   for (let end = text.indexOf('"', start + 1); end >= 0; end = text.indexOf('"', end + 1)) {
     let backslashes = 0;
     while (text.charCodeAt(end - 1 - backslashes) === BACKSLASH) backslashes++;
