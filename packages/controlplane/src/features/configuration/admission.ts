@@ -15,6 +15,7 @@ import { planConfigCommand } from './state/config-commands.ts';
 import type { ConfigCommand, ConfigPlan } from './state/plan-result.ts';
 import { previewConfigCommand } from './state/preview.ts';
 import { readConfig } from './state/reads.ts';
+import { versionMismatch } from './state/resource-version.ts';
 import { readRollback } from './state/rollback.ts';
 import { findUnsupportedFields } from './state/unsupported-fields.ts';
 
@@ -39,7 +40,13 @@ export async function admit(host: ClusterHost, sealing: Sealing, given: Draft, n
   const planned = planConfigCommand(host.state, commandOf(withoutConditions(draft)));
   // A retried rollback may have succeeded, and its revision may have left the history since.
   if (!planned.ok && isRollback && planned.code === 'NOT_FOUND') return { draft, plan: null };
-  if (!planned.ok) throw new FlotillaError(planned.code, planned.message, { details: planned.details });
+  if (!planned.ok) {
+    // The change may be invalid only because its resource has changed or is gone, so the client should read it again.
+    const command = commandOf(draft);
+    const mismatch = 'ifVersion' in command ? versionMismatch(host.state, command) : null;
+    const { code, message, details } = mismatch?.ok === false ? mismatch : planned;
+    throw new FlotillaError(code, message, { details });
+  }
   await checkPlan(host.state, sealing, planned.plan, false);
   return { draft, plan: planned.plan };
 }

@@ -46,6 +46,7 @@ it.each([
   expect(await write('PUT', first, value)).toBe(MISMATCH);
   expect(await write('DELETE', first)).toBe(MISMATCH);
   expect(await write('DELETE', second)).toBe('200');
+  expect(await write('PATCH', second, patch), 'after the deletion').toBe(MISMATCH);
   expect(await write('PUT', second, value), 'after the deletion').toBe(MISMATCH);
   expect(await write('PUT', path, value)).toBe('200');
   expect(await write('DELETE', second), 'created again with other content').toBe(MISMATCH);
