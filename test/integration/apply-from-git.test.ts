@@ -115,6 +115,54 @@ it('does not undo a rollback, although an earlier commit has its result', async 
   await expectRefusal();
 });
 
+it('discards nothing when a pipeline repeats a commit', async () => {
+  commitField('b1', 'weight', 10);
+  await apply();
+  await patch('b2', { weight: 7 });
+  await expectRefusal();
+  await apply('--merge');
+  expect(await current()).toEqual([10, 7]);
+});
+
+it.each([100, 5])('reverts a merged commit to weight %i, and keeps the other change', async (weight) => {
+  commitField('b1', 'weight', weight);
+  await apply();
+  await patch('b2', { weight: 7 });
+  for (const next of [10, weight, weight]) {
+    commitField('b1', 'weight', next);
+    await apply('--merge');
+    expect(await current()).toEqual([next, 7]);
+  }
+});
+
+it('restores a saved file whose content an earlier save had too', async () => {
+  for (const weight of [1, 100]) {
+    await patch('b1', { weight });
+    await commitSaved();
+  }
+  const config = await call('GET', '/v1/config');
+  config.pools[0].backends[1].weight = 7;
+  await call('PUT', '/v1/config', config);
+  await apply();
+  expect(await current()).toEqual([100, 100]);
+});
+
+it('names commands for standard input that apply the next commit and notice other changes', async () => {
+  const pipe = (input: string, ...args: string[]) =>
+    flotilla([...args, '-'], { input, env: { FLOTILLA_SERVER: cluster.node('n1').api } });
+  const diffPrevious = async () => (await pipe(git('show', 'HEAD~:./cluster.yaml'), 'diff')).code;
+  commitField('b1', 'weight', 1);
+  await apply();
+  commitField('b1', 'weight', 2);
+  expect((await pipe(text(), 'apply', '--yes')).stderr).toContain('git show HEAD~:./FILE');
+  expect(await diffPrevious()).toBe(0);
+  await pipe(text(), 'apply', '--yes', '--overwrite');
+  expect(await current()).toEqual([2, 100]);
+  await patch('b2', { weight: 7 });
+  commitField('b1', 'weight', 3);
+  expect(await diffPrevious()).toBe(1);
+});
+
 it('keeps and reports a drain across commits, and reverts a state that a commit has set', async () => {
   await patch('b2', { state: 'draining' });
   expect(await diff()).toBe(1);
@@ -175,6 +223,8 @@ it('names the missing commits as a cause in a shallow clone', async () => {
   git('clone', '--depth', '1', `file://${directory}`, 'shallow');
   file = join(directory, 'shallow', 'cluster.yaml');
   expect(await expectRefusal()).toContain('git fetch --unshallow');
+  git('-C', 'shallow', 'fetch', '--unshallow');
+  await apply();
 });
 
 it('warns if an unedited file or one from another cluster replaces the configuration', async () => {

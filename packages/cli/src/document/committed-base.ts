@@ -5,17 +5,21 @@
  */
 import { type Config, FlotillaError, type RevisionSummary } from '@flotilla/shared';
 import type { ConfigSource } from './config-source.ts';
-import { commitsOf } from './git-history.ts';
+import { type Commit, commitsOf } from './git-history.ts';
 import { normalize } from './normalize.ts';
+import { originOf } from './revision-line.ts';
 
 /** Each revision that is compared has to be downloaded. */
 const REVISIONS_MAX_COUNT = 10;
+const COMMIT_TIME_PRECISION_MS = 1_000;
 /** What `apply` causes, itself or through its guard. */
 const APPLY_ACTIONS: ReadonlySet<string> = new Set(['config.replace', 'guard.undo']);
 
 export interface Base {
   readonly revision: number;
   readonly config: Config;
+  /** Returns the valid versions of the file that were committed after it, oldest first. */
+  readonly laterVersions: () => Promise<Config[]>;
 }
 
 /** Omits the values that `apply` may have kept, and those that the API does not return. */
@@ -47,22 +51,41 @@ export async function findCommittedBase(
   const commits = commitsOf(source.path);
   const [newest] = revisions;
   if (commits.length === 0 || newest === undefined) return null;
-  const versions = new Map<number, Promise<Config | null>>();
-  const match = async ({ revision }: RevisionSummary) => {
+  const versions = new Map<Commit, Promise<Config | null>>();
+  const versionOf = (commit: Commit) => versions.getOrInsertComputed(commit, () => parseVersion(source, commit.text()));
+  const versionsAfter = async (wanted: string, appliedAtMs: number): Promise<Config[]> => {
+    const seen: Config[] = [];
+    let laterCount: number | undefined;
+    for (const commit of commits) {
+      // Commits with another revision comment were made before the file was saved again.
+      if (laterCount !== undefined && originOf(commit.text())?.revision !== originOf(source.text)?.revision) break;
+      const version = await versionOf(commit);
+      if (version === null) continue;
+      if (comparable(version) === wanted) {
+        laterCount = seen.length;
+        // A revert has the same content as the applied commit, but did not exist yet.
+        if (commit.atMs + COMMIT_TIME_PRECISION_MS <= appliedAtMs) break;
+      }
+      seen.push(version);
+    }
+    return seen.slice(0, laterCount ?? 0).reverse();
+  };
+  const match = async ({ revision, at }: RevisionSummary) => {
     const config = await configAt(revision);
     if (config === null) return null;
     const wanted = comparable(config);
-    for (const [age, { text, atMs }] of commits.entries()) {
-      const version = await versions.getOrInsertComputed(age, () => parseVersion(source, text()));
+    const laterVersions = () => versionsAfter(wanted, at);
+    for (const [age, commit] of commits.entries()) {
+      const version = await versionOf(commit);
       // With the backend states of the commit, a drain counts as a change in the cluster, and not in the file.
       if (version !== null && comparable(version) === wanted)
-        return { revision, config: { ...config, pools: version.pools }, age, atMs };
+        return { revision, config: { ...config, pools: version.pools }, laterVersions, age, atMs: commit.atMs };
     }
     return null;
   };
   const current = await match(newest);
-  const applies = revisions.filter((item) => APPLY_ACTIONS.has(item.action) || item === revisions.at(-1));
-  for (const item of applies.slice(0, REVISIONS_MAX_COUNT)) {
+  const applies = revisions.filter((item) => APPLY_ACTIONS.has(item.action)).slice(0, REVISIONS_MAX_COUNT);
+  for (const item of new Set([...applies, ...revisions.slice(-1)])) {
     const applied = item === newest ? current : await match(item);
     if (applied === null) continue;
     // A rollback can also lead to the content of a commit, but that commit is older than the one last applied.

@@ -77,11 +77,31 @@ async function compare(
   if (items.length === 0) return { others: null, base };
   const before = committed?.config ?? (isStored ? await configAt(revision) : null);
   if (!before || !after) return { others: { revision, items, changed: null, merged: null, conflicts: [] }, base };
-  const { value, conflicts } = merge(before, after, yours);
-  if (conflicts.length === 0 && isSame(value, yours)) return { others: null, base };
-  if (isSame(yours, before))
+  const direct = merge(before, after, yours);
+  if (direct.conflicts.length === 0 && isSame(direct.value, yours)) return { others: null, base };
+  const mayHaveMerged = committed !== null && items.some(({ action }) => action === 'config.replace');
+  const versions = mayHaveMerged ? await committed.laterVersions() : [];
+  // Only the file as it was saved is a request to restore. A pipeline that repeats a later commit must discard nothing.
+  const isUnedited = [before, ...versions].every((version) => isSame(yours, version));
+  if (isUnedited && isStored && isSame(yours, await configAt(origin.revision)))
     return { others: null, base, warning: `the file equals revision ${revision}, so it reverts the later changes` };
+  const { value, conflicts } = versions.length === 0 ? direct : mergeInTurn(before, after, [...versions, yours]);
   const hasSecretValues = value.secrets.some((secret) => secret.value !== KEY_PLACEHOLDER);
   const merged = toDocument(value);
   return { others: { revision, items, changed: { before, after }, merged, hasSecretValues, conflicts }, base };
+}
+
+/**
+ * Merges the edits of each version. A merge leaves a revision that equals no commit, so if only the last version counted,
+ * the revert of a merged commit would not be seen as an edit.
+ */
+function mergeInTurn(before: Config, after: Config, versions: readonly Config[]) {
+  const conflicts = new Set<string>();
+  let value = after;
+  for (const [at, version] of versions.entries()) {
+    const step = merge(versions[at - 1] ?? before, value, version);
+    value = step.value;
+    for (const path of step.conflicts) conflicts.add(path);
+  }
+  return { value, conflicts: [...conflicts] };
 }

@@ -183,6 +183,8 @@ export function applyCommand(): Command {
       // A file without a revision comment was not saved from the cluster, so `get config` must not replace it.
       if (isSame || originOf(source.text) === null) return updateRevisionComment(client, source, guard?.revision);
       if (others === null && !needsRevisionComment(source)) return;
+      if (file === '-')
+        return remark(`The input is now out of date. Before you edit it again, save it with: ${FLOTILLA} get config`);
       return remark(`${file} is now out of date. Before you edit it again, run: ${FLOTILLA} get config > ${file}`);
     })
     .addHelpText(
@@ -236,18 +238,26 @@ function rejectUnconfirmedMerge(
   options: ApplyOptions,
 ): void {
   if (options.dryRun === true || (changed !== null && (options.yes !== true || options.merge === true))) return;
+  const name = file === '-' ? 'the input' : file;
   const message =
     changed === null
-      ? `${file} is based on revision ${revision}, which is no longer stored, so later changes cannot be merged`
-      : `${file} is based on revision ${revision}, but the configuration has changed since then`;
+      ? `${name} is based on revision ${revision}, which is no longer stored, so later changes cannot be merged`
+      : `${name} is based on revision ${revision}, but the configuration has changed since then`;
   const merging = changed === null ? '' : 'To keep those changes, add --merge. ';
-  const fetching = isShallowClone(file)
-    ? 'If those changes are earlier commits of the file, this shallow clone lacks them: run git fetch --unshallow. '
-    : '';
   throw new FlotillaError('REVISION_MISMATCH', `${message}; nothing was changed`, {
     details: conflicts.map((path) => ({ path, message: 'changed in both the file and the cluster' })),
-    hint: `${fetching}${merging}To replace the configuration with the file, add --overwrite. If the file should always win, delete the revision comment on its first line.`,
+    hint: `${missingCommitsHint(file)}${merging}To replace the configuration with the file, add --overwrite. If the file should always win, delete the revision comment on its first line.`,
   });
+}
+
+/** Without the history, the next commit of a file looks the same as another user's edit of the same saved revision. */
+function missingCommitsHint(file: string): string {
+  const condition = 'If those changes are earlier commits of the file,';
+  if (file === '-')
+    return `${condition} check that the cluster has the previous commit, and replace it: "git show HEAD~:./FILE | ${FLOTILLA} diff - && ${FLOTILLA} apply --yes --overwrite - < FILE". `;
+  return isShallowClone(file)
+    ? `${condition} this shallow clone lacks them: run git fetch --unshallow (in GitHub Actions, set fetch-depth: 0). `
+    : '';
 }
 
 /** A committed file is recognized by its content. Rewriting it would make the next `git pull` fail. */
