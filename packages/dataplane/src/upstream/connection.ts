@@ -80,6 +80,10 @@ export class UpstreamConnection implements UpstreamHandle {
     return this.#framing === 'chunked' && this.#chunked?.isBetweenChunks === false;
   }
 
+  get localAddress(): string | undefined {
+    return this.socket.localAddress;
+  }
+
   get isConnecting(): boolean {
     return this.#state === STATE.connecting;
   }

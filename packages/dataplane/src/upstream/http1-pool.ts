@@ -13,6 +13,7 @@ import { HTTP10_REMEMBERED_MS, UPSTREAM_IDLE_MAX_COUNT, UPSTREAM_RECENT_MS, UPST
 import { type ConnectionOwner, UpstreamConnection } from './connection.ts';
 import { connectError } from './dial.ts';
 import { DnsWatch } from './dns-watch.ts';
+import { findLostAddresses } from './lost-address.ts';
 import { PoolSettings, type UpstreamPoolOptions } from './pool-settings.ts';
 import { proxyHeader } from './proxy-header-out.ts';
 import { Sweeper } from './sweeper.ts';
@@ -201,6 +202,9 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
       (this.#idle[0] as UpstreamConnection).destroy();
     if (this.#settings.spec.maxConnectionAgeMs !== 0) this.#closeOutdated();
     this.#dns.refreshIfDue();
+    findLostAddresses(this.#idle, (lost) => {
+      for (const connection of this.#idle.filter(({ localAddress }) => localAddress === lost)) connection.destroy();
+    });
     if (this.#idle.length > 0) this.#sweeper.after(UPSTREAM_SWEEP_MS);
   }
 }

@@ -8,6 +8,7 @@ import type { Timers } from '../base/timers.ts';
 import { UPSTREAM_SWEEP_MS } from '../limits.ts';
 import { Http1Pool } from './http1-pool.ts';
 import { DnsWatch } from './dns-watch.ts';
+import { findLostAddresses } from './lost-address.ts';
 import { PoolSettings, type UpstreamPoolOptions } from './pool-settings.ts';
 import { type SessionPool, UpstreamSession } from './session.ts';
 import { isWebSocket, type StreamPool, UpstreamStream } from './stream.ts';
@@ -123,6 +124,9 @@ export class Http2Pool implements Upstreams, SessionPool, StreamPool {
       if (session.isReady && (isTooOld || isUnused)) session.retire();
     }
     this.#dns.refreshIfDue();
+    findLostAddresses(this.#sessions, (lost) => {
+      for (const session of this.#sessions.filter(({ localAddress }) => localAddress === lost)) session.retire();
+    });
     if (this.#sessions.length > 0) this.#sweeper.after(UPSTREAM_SWEEP_MS);
   }
 }

@@ -83,6 +83,10 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
     return this.#isReady;
   }
 
+  get localAddress(): string | undefined {
+    return this.#isReady ? this.#socket.localAddress : undefined;
+  }
+
   hasCurrentAddress(dns: DnsWatch): boolean {
     return dns.isCurrent(this.#socket);
   }
