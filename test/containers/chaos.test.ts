@@ -72,6 +72,7 @@ describe.skipIf(command === null)('a cluster of containers', () => {
     running.child.stdout?.on('data', (chunk: string) => (output += chunk));
     return {
       docker: (...words: string[]) => cluster.docker(words, name),
+      output: () => output,
       printed: (text: string) =>
         waitFor(text, () => output.includes(text) || Promise.reject(new Error(output)), { timeoutMs: 120_000 }),
       /** The output, followed by the exit code. */
@@ -181,6 +182,16 @@ describe.skipIf(command === null)('a cluster of containers', () => {
     expect(await run.result).toMatch(/FAILED: Requests failed.*\nexit 1$/s);
   }
 
+  /** Restarts a node during its own fault, when its failed requests do not count. */
+  async function expectCrashToFail(): Promise<void> {
+    const run = chaos('pause-follower');
+    await run.printed(' leads');
+    await run.docker('pause');
+    await cluster.docker(['restart', '-t', '0'], /follower (n\d)/.exec(run.output())![1]!);
+    await run.docker('unpause');
+    expect(await run.result).toMatch(/FAILED: n\d crashed.*\nexit 1$/);
+  }
+
   async function expectStoppedClusterToBeRefused(): Promise<void> {
     await cluster.docker(['network', 'disconnect', NETWORK], 'n2');
     const result = await chaos().result;
@@ -224,6 +235,7 @@ describe.skipIf(command === null)('a cluster of containers', () => {
     await expectCommandToFindItsNode();
     await expectNewVolumeWritable();
     await expectInterruptedRunToRestore();
+    await expectCrashToFail();
     for (let round = 0; round < COMMAND_RUNS; round += 1) await expectCommandToPass(TEST_SEED + round);
     await expectLinearizableUnderCombinedFaults();
     await expectFailedRequestsToFail();

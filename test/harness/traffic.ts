@@ -68,6 +68,8 @@ export class Traffic {
   readonly #downCount = new Map<string, number>();
   /** When each node stops receiving new requests, in the time of `performance.now()`. */
   readonly #withdrawnAtMs = new Map<string, number>();
+  /** The requests in flight that were sent to a node that was up. */
+  readonly #pending = new Set<Promise<void>>();
   #running = true;
   #workers: Promise<void>[] = [];
 
@@ -113,6 +115,11 @@ export class Traffic {
     return this.#counts.ok;
   }
 
+  /** Waits until the requests that have been sent so far are counted. Traffic continues. */
+  async settle(): Promise<void> {
+    await Promise.all(this.#pending);
+  }
+
   /** Waits for requests in flight and returns the report. */
   async stop(): Promise<TrafficReport> {
     this.#running = false;
@@ -135,7 +142,12 @@ export class Traffic {
     while (this.#running) {
       // Keep sending while the node is down, so that a starting node gets requests as soon as it listens.
       const isInService = performance.now() < (this.#withdrawnAtMs.get(target.id) ?? Infinity);
-      if (isInService) await this.#sendOne(target, method, agent);
+      if (isInService) {
+        const request = this.#sendOne(target, method, agent);
+        if (!this.#down.has(target.id)) this.#pending.add(request);
+        await request;
+        this.#pending.delete(request);
+      }
       await sleep(this.#options.pauseMs ?? PAUSE_MS);
     }
     agent?.destroy();

@@ -18,7 +18,7 @@ interface Details {
   readonly Id: string;
   readonly Name: string;
   readonly Config: { readonly Labels: Readonly<Record<string, string>> };
-  readonly State: { readonly Status: string };
+  readonly State: { readonly Status: string; readonly StartedAt: string };
   readonly NetworkSettings: { readonly Networks: Readonly<Record<string, Endpoint>>; readonly Ports: object };
 }
 
@@ -53,26 +53,27 @@ export class Container {
   address: string;
   readonly #found: Details;
   readonly #network: string;
+  /** Null while the test has killed the container. */
+  #startedAt: string | null;
 
   constructor(service: string, found: Details, network: string) {
     this.service = service;
     this.#found = found;
     this.#network = network;
+    this.#startedAt = found.State.StartedAt;
     this.address = found.NetworkSettings.Networks[network]?.IPAddress ?? '';
   }
 
   async inject(action: 'kill' | 'pause' | 'disconnect'): Promise<void> {
     const { Id, NetworkSettings } = this.#found;
+    if (action === 'kill') this.#startedAt = null;
     if (action !== 'disconnect') return void (await engine('POST', `/containers/${Id}/${action}`));
     for (const network of Object.keys(NetworkSettings.Networks))
       await engine('POST', `/networks/${network}/disconnect`, { Container: Id });
   }
 
-  /**
-   * Undoes any fault, including one that was injected only in part. Returns true if it had to restart the container:
-   * Docker assigns the lowest free address, and open connections from a previous address would hang.
-   */
-  async restore(): Promise<boolean> {
+  /** Undoes any fault, including one that was injected only in part. */
+  async restore(): Promise<void> {
     const { Id } = this.#found;
     const { State, NetworkSettings } = await inspect(Id);
     if (State.Status !== 'running')
@@ -82,12 +83,13 @@ export class Container {
       const EndpointConfig = Object.fromEntries(Object.entries(endpoint).filter(([key]) => ENDPOINT_SETTINGS.has(key)));
       await engine('POST', `/networks/${network}/connect`, { Container: Id, EndpointConfig });
     }
-    const previous = this.address;
+    this.#startedAt ??= (await inspect(Id)).State.StartedAt;
     await this.updateAddress();
-    if (State.Status !== 'running' || this.address === previous) return false;
-    await engine('POST', `/containers/${Id}/restart?t=0`);
-    await this.updateAddress();
-    return true;
+  }
+
+  /** True after a restart that the test did not cause. Docker's restart policy would otherwise hide a crash. */
+  async hasRestarted(): Promise<boolean> {
+    return (await inspect(this.#found.Id)).State.StartedAt !== this.#startedAt;
   }
 
   /** A container can get another address whenever it starts or is connected. */

@@ -98,8 +98,8 @@ export class Scenario {
       await this.#progress();
       await held;
     } finally {
-      const isRestarted = await container.restore();
-      this.#log(`  ${UNDO[action]} ${service}${isRestarted ? ', and restart it because its address changed' : ''}`);
+      await container.restore();
+      this.#log(`  ${UNDO[action]} ${service}`);
     }
     if (node === null) await this.#until(`${service} to be marked up`, () => cluster.hasVerdict(service, 'up'));
     else {
@@ -109,6 +109,11 @@ export class Scenario {
       this.#traffic.markUp(service);
     }
     await this.#progress();
+    if (await node?.container.hasRestarted())
+      throw new Failure(`${service} crashed or was restarted by someone else. See: docker compose logs ${service}`);
+    // Otherwise the next fault would excuse the requests that hang because of this one.
+    await this.#traffic.settle();
+    this.#expectCorrectResponses();
     this.#log(`  ${service} is back in service`);
   }
 
