@@ -10,6 +10,8 @@ import { Shell } from './shell.ts';
 
 /** Compose names the project after its directory, so the volumes of the developer's own cluster are not touched. */
 const PROJECT = 'flotilla-manual';
+/** The names differ, as they do for an unpacked archive, because Compose removes dots and capitals. */
+const DIRECTORY = 'Flotilla-.Manual';
 const PROGRAMS = 'docker curl cat grep sed stat';
 const PAGE_TIMEOUT_MS = 900_000;
 /** On a shared machine, a node can be right to report that it got no CPU time. */
@@ -26,17 +28,19 @@ function removeProject(): void {
 async function shellInCopy(context: TestContext): Promise<Shell> {
   skipUnlessRuns(context, 'Docker with Compose v2', ['docker', 'compose', 'ls']);
   removeProject();
-  const shell = new Shell({ cwd: tmpdir() });
+  // COMPOSE_PROJECT_NAME would make the page delete the volumes of the developer's own cluster.
+  const env = { ...process.env, COMPOSE_PROJECT_NAME: undefined, COMPOSE_FILE: undefined, FLOTILLA_TOKEN: undefined };
+  const shell = new Shell({ cwd: tmpdir(), env });
   onTestFinished(async () => {
     await shell[Symbol.asyncDispose]();
     removeProject();
   });
   await runCommand(
     shell,
-    `cd ${shell.directory} && mkdir ${PROJECT} bin && ln -s $(type -P ${PROGRAMS}) bin &&
+    `cd ${shell.directory} && mkdir ${DIRECTORY} bin && ln -s $(type -P ${PROGRAMS}) bin &&
     git -C '${REPOSITORY}' ls-files --cached --others --exclude-standard |
-      tar -c -C '${REPOSITORY}' --ignore-failed-read -T - | tar -x -C ${PROJECT} &&
-    PATH=$PWD/bin && cd ${PROJECT}`,
+      tar -c -C '${REPOSITORY}' --ignore-failed-read -T - | tar -x -C ${DIRECTORY} &&
+    PATH=$PWD/bin && cd ${DIRECTORY}`,
   );
   return shell;
 }

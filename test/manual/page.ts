@@ -68,8 +68,12 @@ function commandsOf(language: string, lines: readonly string[], first: number, f
     return [
       { line: first, command: [`cat > ${file} <<'END_OF_FILE'`, ...lines, 'END_OF_FILE'].join('\n'), output: '' },
     ];
-  if (/^(|bash|shell)$/.test(language)) throw new Error(`line ${first}: mark the block as console, sh or text`);
-  if (language !== 'console' && language !== 'sh') return [];
+  if (language !== 'console' && language !== 'sh') {
+    const hasCommands = /^$|^ *(bash|zsh|sh|console)/i.test(language) || lines.some((text) => text.startsWith('$ '));
+    if (hasCommands)
+      throw new Error(`line ${first}: mark the block as console or sh, or as text if it has no commands`);
+    return [];
+  }
   const commands: { line: number; command: string; output: string | null }[] = [];
   for (const [offset, text] of lines.entries()) {
     const last = commands.at(-1);

@@ -44,6 +44,8 @@ it.for<[string, string, RegExp]>([
   ['a skip without a reason', block('sh', 'true', 'skip'), /not a valid directive/],
   ['a directive without a block', `<!-- manual: exits 1 -->\ntext\n${block('sh', 'true')}`, /directly before/],
   ['commands that would not run', block('bash', 'true'), /mark the block/],
+  ['commands in a block with a title', block('sh title', 'false') + block('sh', 'true'), /mark the block/],
+  ['a prompt in a block of text', block('text', '$ false') + block('sh', 'true'), /mark the block/],
   ['no commands', block('yaml', 'a: 1'), /has no commands/],
 ])('fails a page with %s', async ([, page, error]) => {
   await expect(run(page)).rejects.toThrow(error);

@@ -64,6 +64,10 @@ describe('docker-compose.yml', () => {
     ).toBe('');
   });
 
+  test.each(['README.md', 'docs/compose.md'])('is started by %s from the current code, not an old image', (page) => {
+    expect(/^docker compose up.*/m.exec(read(page))?.[0]).toContain('--build');
+  });
+
   test('lists the three backends in the initial configuration', () => {
     const config = parse(read('deploy/compose/config.yaml')) as { pools: { backends: { address: string }[] }[] };
     expect(config.pools.flatMap((pool) => pool.backends.map(({ address }) => address))).toEqual(
