@@ -10,9 +10,9 @@ const useSource = (ip: string): string =>
 
 const program = (protocol: string): string => `(async () => {
   const { execSync } = require('node:child_process');
-  const { setTimeout: sleep } = require('node:timers/promises');
   const { startProxyThreads } = await import('${import.meta.resolve('../testing/proxy-threads.ts')}');
   const specs = await import('${import.meta.resolve('../testing/snapshots.ts')}');
+  const { waitFor } = await import('${import.meta.resolve('@flotilla/shared/testing')}');
   let connections = 0;
   require('${protocol === 'h2c' ? 'node:http2' : 'node:http'}')
     .createServer({ keepAliveTimeout: 0 }, ({ socket }, response) => response.end(socket.remoteAddress + ' ' + connections))
@@ -22,12 +22,13 @@ const program = (protocol: string): string => `(async () => {
   const pools = [{ ...pool, upstream: { ...pool.upstream, protocol: '${protocol}', keepAliveMs: 600_000 } }];
   const listeners = [specs.listenerSpec('web', { port: 8080, routes: [specs.routeTo('app')] })];
   await startProxyThreads().apply(specs.routingSnapshot({ index: 1, listeners, pools }));
-  const send = async () => console.log(await (await fetch('http://127.0.0.1:8080/')).text());
+  const get = async () => (await fetch('http://127.0.0.1:8080/')).text();
+  const send = async () => console.log(await get());
   await send();
-  await sleep(${3 * UPSTREAM_SWEEP_MS});
+  for (const end = performance.now() + ${3 * UPSTREAM_SWEEP_MS}; performance.now() < end; ) await get();
   await send();
   execSync('${useSource('10.0.0.2')}; ip address del 10.0.0.1/32 dev lo');
-  while (execSync('ss -Htn state established src 10.0.0.1').length > 0) await sleep(100);
+  await waitFor('the connection to close', () => execSync('ss -Htn state established src 10.0.0.1').length === 0);
   await send();
   process.exit();
 })()`;
