@@ -193,6 +193,79 @@ it('changes a secret in successive commits, and keeps one that was rotated elsew
   expect(await diff()).toBe(1);
 });
 
+/** Git records whole seconds, so only a commit in a later second is known to follow a revision. */
+async function nextSecond(): Promise<void> {
+  const nextMs = Math.ceil(Date.now() / 1_000) * 1_000 + 50;
+  await expect.poll(() => Date.now(), { timeout: 30_000 }).toBeGreaterThan(nextMs);
+}
+
+it('updates the revision comment for a pipeline that commits it', async () => {
+  commitField('b1', 'weight', 1);
+  await apply();
+  await commitSaved();
+  commitField('b1', 'weight', 2);
+  await apply();
+  expect(git('diff', '--numstat')).toBe('1\t1\tcluster.yaml\n');
+});
+
+it('reverts a secret, but refuses if that would also end a drain', async () => {
+  const saved = text().replace(/^secrets:.*\n/m, '');
+  for (const value of ['one', 'two', 'one']) {
+    await nextSecond();
+    commit(`${saved}secrets: [{ name: reverted, value: ${value} }]\n`);
+    await apply();
+  }
+  expect(await diff()).toBe(0);
+  await patch('b2', { state: 'draining' });
+  await nextSecond();
+  git('revert', '--no-edit', 'HEAD');
+  expect(await expectRefusal()).toContain('would have no effect');
+});
+
+it('ends a drain that a commit has adopted, and keeps a later one', async () => {
+  await patch('b2', { state: 'draining' });
+  commitField('b2', 'state', 'draining');
+  await nextSecond();
+  commitField('b2', 'state', 'enabled');
+  await apply();
+  expect(await current('state')).toEqual(['enabled', 'enabled']);
+  await patch('b2', { state: 'draining', weight: 7 });
+  await apply('--overwrite');
+  expect(await current('state')).toEqual(['enabled', 'draining']);
+});
+
+it('merges a commit that only changes a state', async () => {
+  await patch('b2', { weight: 7 });
+  commitField('b1', 'state', 'draining');
+  await apply('--merge');
+  expect([...(await current()), ...(await current('state'))]).toEqual([100, 7, 'draining', 'enabled']);
+});
+
+it('does not repeat a merged edit that an operator has undone', async () => {
+  await patch('b2', { weight: 7 });
+  commitField('b1', 'weight', 1);
+  await apply('--merge');
+  await patch('b1', { weight: 100 });
+  await apply('--merge');
+  expect(await current()).toEqual([100, 7]);
+});
+
+it('keeps the change of an operator when an older branch is merged', async () => {
+  git('branch', 'older');
+  commitField('b1', 'weight', 1);
+  await apply();
+  const config = await call('GET', '/v1/config');
+  config.pools[0].backends[0].weight = 7;
+  await call('PUT', '/v1/config', config);
+  git('checkout', 'older');
+  await nextSecond();
+  commitField('b2', 'weight', 2);
+  git('checkout', '-');
+  git('merge', '--no-edit', 'older');
+  await apply('--merge');
+  expect(await current()).toEqual([7, 2]);
+});
+
 it('applies a commit after the revision of the file has left the history', async () => {
   for (let batch = 0; batch < 21; batch++)
     await Promise.all(Array.from({ length: 50 }, (_, at) => patch('b1', { weight: 200 + (batch % 2) * 50 + at })));

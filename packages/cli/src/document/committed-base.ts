@@ -32,7 +32,7 @@ function comparable({ certificates, secrets, pools, ...rest }: Config): string {
   ]);
 }
 
-async function parseVersion(source: ConfigSource, text: string): Promise<Config | null> {
+export async function parseVersion(source: ConfigSource, text: string): Promise<Config | null> {
   try {
     return normalize(await source.withText(text).canonical());
   } catch (error) {
@@ -54,6 +54,8 @@ export async function findCommittedBase(
   const versions = new Map<Commit, Promise<Config | null>>();
   const versionOf = (commit: Commit) => versions.getOrInsertComputed(commit, () => parseVersion(source, commit.text()));
   const versionsAfter = async (wanted: string, appliedAtMs: number): Promise<Config[]> => {
+    // A commit of a merged branch lacks the edits made since that branch began, and would seem to revert them.
+    const mainline = new Set(commitsOf(source.path, '--first-parent').map(({ id }) => id));
     const seen: Config[] = [];
     let laterCount: number | undefined;
     for (const commit of commits) {
@@ -66,7 +68,7 @@ export async function findCommittedBase(
         // A revert has the same content as the applied commit, but did not exist yet.
         if (commit.atMs + COMMIT_TIME_PRECISION_MS <= appliedAtMs) break;
       }
-      seen.push(version);
+      if (mainline.has(commit.id)) seen.push(version);
     }
     return seen.slice(0, laterCount ?? 0).reverse();
   };

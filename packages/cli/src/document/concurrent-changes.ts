@@ -8,6 +8,7 @@ import { HISTORY_MAX_COUNT } from '../limits.ts';
 import { findCommittedBase } from './committed-base.ts';
 import type { ConfigSource } from './config-source.ts';
 import { KEY_PLACEHOLDER, normalize, toDocument } from './normalize.ts';
+import { findEditTimes, withEditedStates } from './operational-edits.ts';
 import { type Origin, originOf } from './revision-line.ts';
 
 export interface ConcurrentChanges {
@@ -21,6 +22,8 @@ export interface ConcurrentChanges {
   readonly merged: object | null;
   /** Whether the merged content has the value of a secret, and not only its placeholder. */
   readonly hasSecretValues?: boolean;
+  /** Whether the file's history has edits of backend states, certificates or secrets. */
+  readonly hasOperationalEdits?: boolean;
   /** Paths that the file and the cluster changed differently. */
   readonly conflicts: readonly string[];
 }
@@ -28,6 +31,8 @@ export interface ConcurrentChanges {
 export interface Comparison {
   /** The revision that the file was compared with, if it has a revision comment. */
   readonly revision?: number | undefined;
+  /** The stored revisions, newest first, if the file has a revision comment. */
+  readonly history?: readonly RevisionSummary[] | undefined;
   /** Null if there is nothing to merge, for example because the cluster has not changed since the file was saved. */
   readonly others: ConcurrentChanges | null;
   /** The revision that shows which states, certificates and secrets were edited. If null, the server infers that. */
@@ -45,7 +50,7 @@ export async function compareWithCluster(
   const origin = originOf(source.text);
   if (origin === null) return { others: null, base: null };
   const { items: all } = await client.get('GET /v1/config/history', { query: { limit: HISTORY_MAX_COUNT } });
-  return { ...(await compare(client, { source, document, origin }, all)), revision: all[0]?.revision };
+  return { ...(await compare(client, { source, document, origin }, all)), revision: all[0]?.revision, history: all };
 }
 
 async function compare(
@@ -79,16 +84,33 @@ async function compare(
   if (!before || !after) return { others: { revision, items, changed: null, merged: null, conflicts: [] }, base };
   const direct = merge(before, after, yours);
   if (direct.conflicts.length === 0 && isSame(direct.value, yours)) return { others: null, base };
-  const mayHaveMerged = committed !== null && items.some(({ action }) => action === 'config.replace');
-  const versions = mayHaveMerged ? await committed.laterVersions() : [];
+  const lastApply = items.find(({ action }) => action === 'config.replace');
+  const versions = committed && lastApply ? await committed.laterVersions() : [];
   // Only the file as it was saved is a request to restore. A pipeline that repeats a later commit must discard nothing.
   const isUnedited = [before, ...versions].every((version) => isSame(yours, version));
   if (isUnedited && isStored && isSame(yours, await configAt(origin.revision)))
     return { others: null, base, warning: `the file equals revision ${revision}, so it reverts the later changes` };
-  const { value, conflicts } = versions.length === 0 ? direct : mergeInTurn(before, after, [...versions, yours]);
+  const applied = lastApply && versions.length > 0 ? await configAt(lastApply.revision) : null;
+  // Merging an applied commit again would undo what others have changed in its fields since.
+  const last = versions.findLastIndex(
+    (_, at) => applied !== null && isSame(mergeInTurn(before, applied, versions.slice(0, at + 1)).value, applied),
+  );
+  const { value, conflicts } = mergeInTurn(versions[last] ?? before, after, [...versions.slice(last + 1), yours]);
+  const edits = await findEditTimes(source);
   const hasSecretValues = value.secrets.some((secret) => secret.value !== KEY_PLACEHOLDER);
-  const merged = toDocument(value);
-  return { others: { revision, items, changed: { before, after }, merged, hasSecretValues, conflicts }, base };
+  const merged = toDocument(withEditedStates(value, yours, edits));
+  return {
+    others: {
+      revision,
+      items,
+      changed: { before, after },
+      merged,
+      hasSecretValues,
+      hasOperationalEdits: edits.size > 0,
+      conflicts,
+    },
+    base,
+  };
 }
 
 /**

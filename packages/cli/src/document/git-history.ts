@@ -3,10 +3,13 @@ import { spawnSync } from 'node:child_process';
 import { basename, dirname } from 'node:path';
 
 const COMMITS_MAX_COUNT = 50;
+/** More than one, because saving the file again also changes its revision comment. */
+const COMMENT_CHANGES_MAX_COUNT = 5;
 const GIT_TIMEOUT_MS = 10_000;
 const GIT_OUTPUT_MAX_BYTES = 134_217_728;
 
 export interface Commit {
+  readonly id: string;
   /** Git rounds it down to seconds. */
   readonly atMs: number;
   readonly text: () => string;
@@ -28,12 +31,28 @@ const contentAt = (file: string, commit: string): string =>
   git(file, 'cat-file', 'blob', `${commit}:./${basename(file)}`)?.replace(/^\uFEFF/, '') ?? '';
 
 /** Returns the latest commits of the current branch that changed the file, newest first. */
-export function commitsOf(file: string): Commit[] {
-  const list = git(file, 'rev-list', '--timestamp', `--max-count=${COMMITS_MAX_COUNT}`, 'HEAD', '--', basename(file));
+export function commitsOf(file: string, ...options: string[]): Commit[] {
+  const list = git(
+    file,
+    'rev-list',
+    '--timestamp',
+    ...options,
+    `--max-count=${COMMITS_MAX_COUNT}`,
+    'HEAD',
+    '--',
+    basename(file),
+  );
   return Array.from((list ?? '').matchAll(/^(\d+) (\w+)$/gm), ([, seconds, commit = '']) => ({
+    id: commit,
     atMs: Number(seconds) * 1_000,
     text: () => contentAt(file, commit),
   }));
+}
+
+/** Whether a commit changed only the revision comment, as those of `apply && git commit -a` do. */
+export function hasRevisionCommits(file: string): boolean {
+  const filter = ['-G^# revision [0-9]+ of ', `--max-count=${COMMENT_CHANGES_MAX_COUNT}`];
+  return /^1\t1\t/m.test(git(file, 'log', '--follow', '--format=', '--numstat', ...filter, '--', basename(file)) ?? '');
 }
 
 export const isShallowClone = (file: string): boolean =>

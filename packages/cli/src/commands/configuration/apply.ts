@@ -12,10 +12,12 @@ import {
   type Comparison,
   type ConcurrentChanges,
   type ConfigSource,
+  hasRevisionCommits,
   isCommitted,
   isShallowClone,
   loadConcurrentChanges,
   loadConfigSource,
+  loadOperationalEdits,
   type Merge,
   originOf,
   type RefusalCode,
@@ -64,7 +66,7 @@ async function prepare(
   const own = await source.canonical();
   const { compareWithCluster } = await loadConcurrentChanges();
   const found = await compareWithCluster(client, source, own);
-  const comparison = options.overwrite === true ? { others: null, base: found.base } : found;
+  const comparison = options.overwrite === true ? { others: null, base: found.base, history: found.history } : found;
   const merged = comparison.others?.merged ?? null;
   return {
     ...comparison,
@@ -78,9 +80,30 @@ async function prepare(
 function keepQuery({ others, base }: Proposal): string {
   // A merged document has the current values, except where the file changes them. Secrets are the exception,
   // because only the server can compare their values. Without a base, a certificate may be outdated too.
-  const isMerged = Boolean(others?.merged);
+  // A value that a commit has edited may have been applied and changed again, which the server also decides.
+  const isMerged = Boolean(others?.merged) && others?.hasOperationalEdits !== true;
   if (isMerged && base !== null && others?.hasSecretValues !== true) return '';
   return `keep=certificates${isMerged ? '' : ',states'}${base === null ? '' : `&base=${base}`}`;
+}
+
+const withoutKeep = (query: string): string => query.replace(/&?keep=.*/, '');
+
+/** The file's values are wanted instead of the `kept` ones if all were edited after the cluster's latest change. */
+async function checkKept({ source, history = [] }: Proposal, kept: readonly string[]) {
+  const [newest] = history;
+  if (kept.length === 0 || newest === undefined) return { isWanted: false, disputed: [] };
+  const times = await (await loadOperationalEdits()).findEditTimes(source);
+  const editedAfter = (atMs: number) => kept.filter((path) => (times.get(path) ?? 0) > atMs);
+  const lastApply = history.find(({ action }) => action === 'config.replace') ?? history.at(-1) ?? newest;
+  return { isWanted: editedAfter(newest.at).length === kept.length, disputed: editedAfter(lastApply.at) };
+}
+
+function rejectIgnoredEdits(paths: readonly string[]): void {
+  if (paths.length === 0) return;
+  throw new FlotillaError('REVISION_MISMATCH', 'some edits in the file would have no effect; nothing was changed', {
+    details: paths.map((path) => ({ path, message: 'edited in the file, but the cluster would keep its value' })),
+    hint: 'Give these the same value in the file and the cluster. To replace all the kept values listed above, add --exact.',
+  });
 }
 
 /** Asks the cluster what the document would change, without applying it. */
@@ -98,14 +121,16 @@ async function dryRun(client: ApiClient, proposal: Proposal, query: string): Pro
     });
   if (body === null) {
     remark('This node runs an older version, which also replaces renewed certificates and backend states.');
-    return dryRun(client, proposal, query.replace(/&?keep=.*/, ''));
+    return dryRun(client, proposal, withoutKeep(query));
   }
   const { kept = [], warnings } = body;
+  const { isWanted, disputed } = await checkKept(proposal, kept);
+  if (isWanted) return dryRun(client, proposal, withoutKeep(query));
   if (kept.length > 0)
     remark(`Keeping the current values (add --exact to replace them):\n${kept.map((path) => `  ${path}`).join('\n')}`);
   source.warn(warnings, merge);
   const { renderDiff } = await import('../../output/diff.ts');
-  return { changes: renderDiff(body.diff), body, revision: String(body.revision), query };
+  return { changes: renderDiff(body.diff), body, revision: String(body.revision), query, disputed };
 }
 
 interface DryRunResult {
@@ -115,6 +140,8 @@ interface DryRunResult {
   readonly revision: string;
   /** The query parameters that the server accepted. */
   readonly query: string;
+  /** The kept values that were edited in the file since the last apply. */
+  readonly disputed: readonly string[];
 }
 
 export function applyCommand(): Command {
@@ -146,7 +173,11 @@ export function applyCommand(): Command {
       if (others !== null) await printConcurrentChanges(others, print);
       const forceQuery = options.force === true ? 'force=true' : '';
       const keep = options.exact === true ? '' : keepQuery(proposal);
-      const { changes, body, revision, query } = await dryRun(client, proposal, joinQueries(forceQuery, keep));
+      const { changes, body, revision, query, disputed } = await dryRun(
+        client,
+        proposal,
+        joinQueries(forceQuery, keep),
+      );
       if (changes !== '' && warning !== undefined) remark(colors.yellow(`warning: ${warning}`));
       // After a merge, or if values were kept, the file differs from the new revision and must not name it.
       const isSame = others === null && (body.kept ?? []).length === 0;
@@ -154,6 +185,7 @@ export function applyCommand(): Command {
         print(others === null ? changes : `Changes in this file:\n${changes}`);
       if (others !== null) rejectUnconfirmedMerge(file, others, options);
       if (options.dryRun === true) return showDone(format, changes === '' ? 'no changes' : 'nothing was changed', body);
+      rejectIgnoredEdits(disputed);
       if (changes === '') {
         if (isSame) await updateRevisionComment(client, source);
         return showDone(format, 'no changes', body);
@@ -260,9 +292,12 @@ function missingCommitsHint(file: string): string {
     : '';
 }
 
-/** A committed file is recognized by its content. Rewriting it would make the next `git pull` fail. */
+/**
+ * A committed file is recognized by its content, and rewriting it would make the next `git pull` fail. But a pipeline
+ * that commits the new comment fails if there is nothing to commit.
+ */
 const needsRevisionComment = ({ path, text, hasVariables }: ConfigSource): boolean =>
-  originOf(text) !== null && (hasVariables || !isCommitted(path, text));
+  originOf(text) !== null && (hasVariables || !isCommitted(path, text) || hasRevisionCommits(path));
 
 /** While the change can still be undone, the file keeps its revision comment. */
 function remarkUndecided(source: ConfigSource): void {
