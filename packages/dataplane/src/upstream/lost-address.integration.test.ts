@@ -33,11 +33,16 @@ const program = (protocol: string): string => `(async () => {
   process.exit();
 })()`;
 
-test.concurrent.for(['http1', 'h2c'])(
-  '%s: keeps a pooled connection until its local address is gone',
-  async (protocol, context) => {
+test.concurrent.for([
+  ['http1', 0],
+  ['h2c', 0],
+  ['http1', 1],
+] as const)(
+  '%s, ip_nonlocal_bind=%i: keeps a pooled connection until its local address is gone',
+  async ([protocol, nonlocal], context) => {
     skipUnlessRuns(context, 'root and iproute2', ['unshare', '-n', 'ip', 'link', 'set', 'lo', 'up']);
-    const script = `ip link set lo up; ${useSource('10.0.0.1')}; exec "$0" -e "$1"`;
+    const sysctl = `echo ${nonlocal} >/proc/sys/net/ipv4/ip_nonlocal_bind`;
+    const script = `ip link set lo up; ${sysctl}; ${useSource('10.0.0.1')}; exec "$0" -e "$1"`;
     const command = ['-n', 'sh', '-ec', script, process.execPath, program(protocol)];
     const { stdout } = await promisify(execFile)('unshare', command, { timeout: 50_000 });
     expect(stdout).toBe('10.0.0.1 1\n10.0.0.1 1\n10.0.0.2 2\n');

@@ -24,8 +24,12 @@ export function findLostAddresses(
 function probe(address: string): Promise<boolean> {
   const socket = createSocket(isIPv6(address) ? 'udp6' : 'udp4');
   const isLost = new Promise<boolean>((resolve) => {
-    socket.on('error', ({ code }: NodeJS.ErrnoException) => resolve(code === 'EADDRNOTAVAIL'));
-    socket.bind(0, address, () => resolve(false));
+    socket.on('connect', () => resolve(false));
+    socket.on('error', ({ code }: NodeJS.ErrnoException) =>
+      resolve(code === 'EADDRNOTAVAIL' || code === 'ENETUNREACH'),
+    );
+    // With ip_nonlocal_bind, any address can be bound, but a lost IPv4 address has no route. Connecting sends nothing.
+    socket.bind(0, address, () => socket.connect(socket.address().port, address));
   }).finally(() => socket.close());
   probes.set(address, isLost);
   setTimeout(() => probes.delete(address), UPSTREAM_SWEEP_MS / 2).unref();
