@@ -1,10 +1,10 @@
-/** Tests `expose` on a node of which clients can reach only one port, as in a container. */
+/** Tests `expose` on a node of which clients can reach only some ports, as in a container. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { freePorts } from '@flotilla/shared/testing';
+import { CERTIFICATE_ONE, freePorts } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
 import { flotilla } from '../harness/process.ts';
 
-const [web = 0, internal = 0, unused = 0] = await freePorts(3);
+const [web = 0, internal = 0, unused = 0, secure = 0, innerSecure = 0] = await freePorts(5);
 let cluster: Cluster;
 beforeAll(async () => {
   const listeners = Object.entries({ internal, web }).map(([name, port]) => ({
@@ -13,8 +13,11 @@ beforeAll(async () => {
     protocol: 'http',
     routes: [],
   }));
-  const settings = { portOffset: 0, publishedPorts: `8081:${web}` };
-  cluster = await Cluster.start({ nodes: 1, backends: 1, settings, document: { listeners } });
+  const certificates = [{ name: 'one', certPem: CERTIFICATE_ONE.certPem, keyPem: CERTIFICATE_ONE.keyPem }];
+  const inner = { name: 'inner', port: innerSecure, protocol: 'https', tls: { certificates: ['one'] }, routes: [] };
+  const document = { certificates, listeners: [...listeners, inner] };
+  const settings = { portOffset: 0, publishedPorts: `8081:${web},8441:${secure}` };
+  cluster = await Cluster.start({ nodes: 1, backends: 1, settings, document });
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
@@ -34,6 +37,7 @@ it.for([
   ['new.test', '--http-port', '8081'],
   ['new.test', '--http-port', '80'],
   ['new.test', '--acme', '--yes'],
+  ['app.test', '--certificate', 'one', '--https-port', `${innerSecure}`],
 ])('refuses a listener that is not published and leaves nothing behind: %s %s %s', async ([host = '', ...args]) => {
   const before = await config();
   const { code, stderr } = await expose(host, args);
@@ -42,6 +46,15 @@ it.for([
 });
 
 it('does not claim to serve a site on an unpublished listener, or without a working backend', async () => {
-  expect((await expose('inner.test', ['--http-port', `${internal}`])).stdout).toContain('only containers reach it');
+  expect((await expose('inner.test', ['--http-port', `${internal}`])).stdout).toMatch(
+    /only containers reach it.*Set --http-port/s,
+  );
   expect((await expose('dead.test', [], unused)).stdout).toContain('none of its backends has passed');
+});
+
+it('redirects to the port on which HTTPS is published', async () => {
+  const { stdout } = await expose('127.0.0.1', ['--certificate', 'one', '--https-port', `${secure}`]);
+  expect(stdout).toContain('Serving https://127.0.0.1:8441/');
+  const { headers } = await fetch(`http://127.0.0.1:${web}/`, { redirect: 'manual' });
+  expect(headers.get('location')).toBe('https://127.0.0.1:8441/');
 });

@@ -3,7 +3,7 @@ import { EXIT, type NodeStatus } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
 import type { Document } from './document.ts';
 import { siteRoute } from './routes.ts';
-import { DEFAULT_PORTS, type SiteEdit } from './site.ts';
+import { DEFAULT_PORTS, type Site, type SiteEdit } from './site.ts';
 
 export type NodePorts = Pick<NodeStatus['node'], 'id' | 'portOffset' | 'publishedPorts'>;
 
@@ -13,27 +13,39 @@ export function clientPort({ portOffset = 0, publishedPorts = [] }: NodePorts, p
   return publishedPorts.find(({ target }) => target === port + portOffset)?.published ?? null;
 }
 
-/** Prefers port 80, and then a listener that clients can reach. A site that is on port 80 already stays there. */
+/** Prefers port 80, and then a listener that clients can reach. A site that is only on port 80 stays there. */
 export function defaultHttpPort(node: NodePorts, { listeners }: Document, host: string): number {
-  const isOnDefault = listeners.some(({ port, routes }) => port === DEFAULT_PORTS.http && siteRoute(routes, host));
-  if (isOnDefault || clientPort(node, DEFAULT_PORTS.http) !== null) return DEFAULT_PORTS.http;
+  if (clientPort(node, DEFAULT_PORTS.http) !== null) return DEFAULT_PORTS.http;
   const reachable = listeners.filter(({ protocol, port }) => protocol === 'http' && clientPort(node, port) !== null);
-  return (reachable.find(({ routes }) => siteRoute(routes, host)) ?? reachable[0])?.port ?? DEFAULT_PORTS.http;
+  const candidates = [...reachable, ...listeners.filter(({ port }) => port === DEFAULT_PORTS.http)];
+  return (candidates.find(({ routes }) => siteRoute(routes, host)) ?? reachable[0])?.port ?? DEFAULT_PORTS.http;
+}
+
+/** Clients of a published HTTP port must be redirected to a port of the host, not to one of the container. */
+export function redirectPort(node: NodePorts, { httpPort, httpsPort }: Site): number {
+  if (!node.publishedPorts?.length || clientPort(node, httpPort) === null) return httpsPort;
+  return clientPort(node, httpsPort) ?? httpsPort;
 }
 
 /**
  * Refuses a new listener that clients cannot reach. One that exists already is accepted, because other containers may
- * use it.
+ * use it, unless a published port would redirect to it.
  */
-export function refuseUnpublished(node: NodePorts, current: Document, edit: SiteEdit): void {
-  if (clientPort(node, edit.port) !== null || current.listeners.some(({ name }) => name === edit.listener)) return;
-  const { portOffset = 0, publishedPorts = [] } = node;
-  const choices = publishedPorts.map(({ published, target }) => `${target - portOffset} (${published} on the host)`);
-  const option = edit.scheme === 'https' ? 'Add --plain-http, set --https-port' : 'Set --http-port';
+export function refuseUnpublished(node: NodePorts, current: Document, edit: SiteEdit, httpPort: number): void {
+  if (clientPort(node, edit.port) !== null) return;
+  if (clientPort(node, httpPort) === null && current.listeners.some(({ name }) => name === edit.listener)) return;
   throw new CliError(
     EXIT.failure,
-    `port ${edit.port} of ${node.id} is not published, so nothing was changed. Published: ${choices.join(', ')}\n` +
-      `${option} to a published port, or publish ${edit.port} and add it to FLOTILLA_PUBLISHED_PORTS of each node.`,
+    `port ${edit.port} of ${node.id} is not published, so nothing was changed. ${publishingAdvice(node, edit)}`,
+  );
+}
+
+export function publishingAdvice({ portOffset = 0, publishedPorts = [] }: NodePorts, edit: SiteEdit): string {
+  const choices = publishedPorts.map(({ published, target }) => `${target - portOffset} (${published} on the host)`);
+  const option = edit.scheme === 'https' ? 'Add --plain-http, set --https-port' : 'Set --http-port';
+  return (
+    `Published: ${choices.join(', ')}\n` +
+    `${option} to a published port, or publish ${edit.port} and add it to FLOTILLA_PUBLISHED_PORTS of each node.`
   );
 }
 

@@ -13,7 +13,15 @@ import { FIRST_CHECKS_POLL_MS } from '../limits.ts';
 import { renderDiff } from '../output/diff.ts';
 import { colors, remark, show, showDone } from '../output/index.ts';
 import { backendLine, readBackends } from './backend-health.ts';
-import { clientPort, defaultHttpPort, type NodePorts, refuseUnpublished, siteUrl } from './client-ports.ts';
+import {
+  clientPort,
+  defaultHttpPort,
+  type NodePorts,
+  publishingAdvice,
+  redirectPort,
+  refuseUnpublished,
+  siteUrl,
+} from './client-ports.ts';
 import { editConfig } from './edit-config.ts';
 import { readIssued, waitForCertificate } from './order-progress.ts';
 import { exposeSite, redirectSite, type Site, type SiteEdit } from './site.ts';
@@ -24,7 +32,7 @@ const ADDRESS_WAIT_MS = 20_000;
 const BACKEND_WAIT_MS = 10_000;
 const SERVED_WAIT_MS = 5_000;
 
-export interface ExposeOptions extends Omit<Site, 'host' | 'acmeCaPem' | 'issued'>, GuardOptions {
+export interface ExposeOptions extends Omit<Site, 'host' | 'acmeCaPem' | 'issued' | 'redirectPort'>, GuardOptions {
   /** False if `httpPort` is only the default. */
   readonly hasHttpPort: boolean;
   readonly acmeCa?: string;
@@ -56,8 +64,9 @@ export async function runExpose(context: ApiContext, host: string, options: Expo
     client,
     async (current) => {
       if (!options.hasHttpPort) site = { ...site, httpPort: defaultHttpPort(node, current, host) };
+      site = { ...site, redirectPort: redirectPort(node, site) };
       const next = exposeSite(current, { ...site, issued: await readIssued(client, current) }, Date.now());
-      refuseUnpublished(node, current, next);
+      refuseUnpublished(node, current, next, site.httpPort);
       return next;
     },
     review,
@@ -111,7 +120,7 @@ export async function runExpose(context: ApiContext, host: string, options: Expo
   } else if (edit.isRedirectDeferred)
     warn('HTTP does not redirect yet; repeat this command once the certificate is issued');
   const unsolved = problems.filter((problem) => problem !== null);
-  const outcome = outcomeOf(url, { node, port: edit.port, hasBackend, awaitsCertificate: order?.isIssued === false });
+  const outcome = outcomeOf(url, { node, edit, hasBackend, awaitsCertificate: order?.isIssued === false });
   const final = { ...result, ...(guard && { guard }), problems: unsolved };
   if (unsolved.length === 0) return showDone(format, outcome, final);
   if (format !== 'table') showDone(format, '', final);
@@ -121,14 +130,14 @@ export async function runExpose(context: ApiContext, host: string, options: Expo
 
 interface Findings {
   readonly node: NodePorts;
-  readonly port: number;
+  readonly edit: SiteEdit;
   readonly hasBackend: boolean;
   readonly awaitsCertificate: boolean;
 }
 
-function outcomeOf(url: string, { node, port, hasBackend, awaitsCertificate }: Findings): string {
-  if (clientPort(node, port) === null)
-    return `${url} is configured, but only containers reach it, because port ${port} is not published`;
+function outcomeOf(url: string, { node, edit, hasBackend, awaitsCertificate }: Findings): string {
+  if (clientPort(node, edit.port) === null)
+    return `${url} is configured, but only containers reach it, because port ${edit.port} is not published.\n${publishingAdvice(node, edit)}`;
   if (awaitsCertificate) return `${url} is served once its certificate is issued`;
   return hasBackend ? `Serving ${url}` : `${url} is configured, but none of its backends has passed a health check`;
 }

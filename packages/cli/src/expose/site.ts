@@ -26,6 +26,8 @@ export interface Site extends Backends, TlsRequest {
   readonly address?: string;
   readonly httpPort: number;
   readonly httpsPort: number;
+  /** The port on which clients reach `httpsPort`, if it differs. */
+  readonly redirectPort?: number;
   /** The names of the ACME certificates that are valid already. */
   readonly issued?: readonly string[];
 }
@@ -72,7 +74,7 @@ export function exposeSite(current: Document, site: Site, nowMs: number): SiteEd
   const presenting = { ...https, tls: { ...https.tls, certificates: names } };
   const isPending = Boolean(chosen.acme) && site.issued?.includes(chosen.name) !== true;
   const isRedirectDeferred = isPending && servesPlainly(http.routes, host);
-  const redirecting = isRedirectDeferred ? http : withRedirect(http, https, host);
+  const redirecting = isRedirectDeferred ? http : withRedirect(http, https, site);
   const redirected = { ...document, listeners: withItem(document.listeners, redirecting) };
   const edit = serve(redirected, adopt(presenting, http, host), host, site);
   const warnings = [...edit.warnings, ...(isRedirectDeferred ? [] : differences(http, https, host))];
@@ -90,7 +92,7 @@ export function redirectSite(current: Document, site: Site, address: string | nu
   const http = listenerFor(current, 'http', site.httpPort, { host, address });
   const https = listenerFor(current, 'https', site.httpsPort, { host, address });
   if (!isServing(https, host)) throw new CliError(EXIT.failure, `the HTTPS route of ${host} was removed meanwhile`);
-  const listeners = withItem(current.listeners, withRedirect(http, https, host));
+  const listeners = withItem(current.listeners, withRedirect(http, https, site));
   return { document: { ...current, listeners }, warnings: differences(http, https, host) };
 }
 
@@ -136,8 +138,8 @@ function differences(http: Listener, https: Listener, host: string): string[] {
 }
 
 /** The more specific routes that move to HTTPS are removed, because they would still be served without TLS. */
-function withRedirect(http: Listener, https: Listener, host: string): Listener {
-  const httpsPort = https.port;
+function withRedirect(http: Listener, https: Listener, { host, redirectPort }: Site): Listener {
+  const httpsPort = redirectPort ?? https.port;
   const isMoving = (route: Route): boolean =>
     isForHost(route, host) && isServing(http, host) && (!isServing(https, host) || hasCopy(https, route));
   const current = siteRoute(http.routes, host);
