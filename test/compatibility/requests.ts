@@ -100,6 +100,13 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ['GET', '/v1/series', 200],
   ['GET', '/v1/series/own?steps=1', 200],
   ['GET', '/v1/series/ranking', 200],
+  [
+    'PUT',
+    '/v1/applied-commit',
+    200,
+    { body: { id: 'abcdef0', saved: { revision: 1, at: 1 }, base: { revision: 1, at: 1 }, equalsBase: true } },
+  ],
+  ['GET', '/v1/applied-commit', 200],
   ['GET', '/v1/served?revision=1', 200],
   ['GET', '/v1/ports?tcp=1', 200],
   ['GET', '/v1/steering/memory?service=l_none', 200],

@@ -147,28 +147,33 @@ it('restores a saved file whose content an earlier save had too', async () => {
   expect(await current()).toEqual([100, 100]);
 });
 
-it('names commands for standard input that apply the next commit and notice other changes', async () => {
-  const pipe = (input: string, ...args: string[]) =>
-    flotilla([...args, '-'], { input, env: { FLOTILLA_SERVER: cluster.node('n1').api } });
-  const diffPrevious = async () => (await pipe(git('show', 'HEAD~:./cluster.yaml'), 'diff')).code;
-  commitField('b1', 'weight', 1);
-  await apply();
-  commitField('b1', 'weight', 2);
-  expect((await pipe(text(), 'apply', '--yes')).stderr).toContain('git show HEAD~:./FILE');
-  expect(await diffPrevious()).toBe(0);
-  await pipe(text(), 'apply', '--yes', '--overwrite');
-  expect(await current()).toEqual([2, 100]);
-  await patch('b2', { weight: 7 });
-  commitField('b1', 'weight', 3);
-  expect(await diffPrevious()).toBe(1);
-});
+it.each(['standard input', 'shallow clones'])(
+  'applies commits and a revert from %s, and refuses to undo other changes',
+  async (kind) => {
+    const deploy = async (): Promise<unknown> => {
+      const head = git('rev-parse', 'HEAD').trim();
+      const clone = join(cluster.directory, head);
+      git('clone', '--depth', '1', `file://${directory}`, clone);
+      const args = kind === 'standard input' ? ['--commit', head, '-'] : [join(clone, 'cluster.yaml')];
+      const env = { FLOTILLA_SERVER: cluster.node('n1').api };
+      return (await flotilla(['apply', '--yes', ...args], { input: text(), env })).code;
+    };
+    for (const weight of [1, 2, 1, 100]) {
+      commitField('b1', 'weight', weight);
+      expect([await deploy(), await current()]).toEqual([0, [weight, 100]]);
+    }
+    await patch('b2', { weight: 7 });
+    commitField('b1', 'weight', 3);
+    expect([await deploy(), await current()]).toEqual([1, [100, 7]]);
+  },
+);
 
 it('keeps and reports a drain across commits, and reverts a state that a commit has set', async () => {
   await patch('b2', { state: 'draining' });
   expect(await diff()).toBe(1);
   for (const state of ['maintenance', 'enabled']) {
     commitField('b1', 'state', state);
-    await apply();
+    await apply('--merge');
     expect(await current('state')).toEqual([state, 'draining']);
   }
   await patch('b2', { weight: 7 });
@@ -193,12 +198,6 @@ it('changes a secret in successive commits, and keeps one that was rotated elsew
   expect(await diff()).toBe(1);
 });
 
-/** Git records whole seconds, so only a commit in a later second is known to follow a revision. */
-async function nextSecond(): Promise<void> {
-  const nextMs = Math.ceil(Date.now() / 1_000) * 1_000 + 50;
-  await expect.poll(() => Date.now(), { timeout: 30_000 }).toBeGreaterThan(nextMs);
-}
-
 it('updates the revision comment for a pipeline that commits it', async () => {
   commitField('b1', 'weight', 1);
   await apply();
@@ -208,24 +207,25 @@ it('updates the revision comment for a pipeline that commits it', async () => {
   expect(git('diff', '--numstat')).toBe('1\t1\tcluster.yaml\n');
 });
 
-it('reverts a secret, but refuses if that would also end a drain', async () => {
+it('reverts a secret, also beside a drain', async () => {
   const saved = text().replace(/^secrets:.*\n/m, '');
   for (const value of ['one', 'two', 'one']) {
-    await nextSecond();
     commit(`${saved}secrets: [{ name: reverted, value: ${value} }]\n`);
     await apply();
   }
   expect(await diff()).toBe(0);
   await patch('b2', { state: 'draining' });
-  await nextSecond();
   git('revert', '--no-edit', 'HEAD');
-  expect(await expectRefusal()).toContain('would have no effect');
+  await expectRefusal();
+  await apply('--merge');
+  const { stdout } = await run('diff', file, '--output', 'json');
+  expect(JSON.parse(stdout).changes).toMatchObject([{ path: 'pools.api.backends.b2.state' }]);
 });
 
 it('ends a drain that a commit has adopted, and keeps a later one', async () => {
   await patch('b2', { state: 'draining' });
   commitField('b2', 'state', 'draining');
-  await nextSecond();
+  await apply();
   commitField('b2', 'state', 'enabled');
   await apply();
   expect(await current('state')).toEqual(['enabled', 'enabled']);
@@ -258,7 +258,6 @@ it('keeps the change of an operator when an older branch is merged', async () =>
   config.pools[0].backends[0].weight = 7;
   await call('PUT', '/v1/config', config);
   git('checkout', 'older');
-  await nextSecond();
   commitField('b2', 'weight', 2);
   git('checkout', '-');
   git('merge', '--no-edit', 'older');
@@ -287,17 +286,6 @@ it('ignores a commit with errors, and refuses a branch that lacks an applied com
   git('checkout', '-b', 'outdated', 'HEAD~2');
   commitField('b2', 'weight', 3);
   await expectRefusal();
-});
-
-it('names the missing commits as a cause in a shallow clone', async () => {
-  commitField('b1', 'weight', 1);
-  await apply();
-  commitField('b1', 'weight', 2);
-  git('clone', '--depth', '1', `file://${directory}`, 'shallow');
-  file = join(directory, 'shallow', 'cluster.yaml');
-  expect(await expectRefusal()).toContain('git fetch --unshallow');
-  git('-C', 'shallow', 'fetch', '--unshallow');
-  await apply();
 });
 
 it('warns if an unedited file or one from another cluster replaces the configuration', async () => {

@@ -4,13 +4,12 @@ import type { Command } from 'commander';
 export type { Comparison, ConcurrentChanges } from './concurrent-changes.ts';
 export type { ConfigSource, Merge, RefusalCode } from './config-source.ts';
 export * from './document-file.ts';
-export { hasRevisionCommits, isCommitted, isShallowClone } from './git-history.ts';
+export * from './file-base.ts';
 export * from './revision-line.ts';
 
 export const loadCheckFile = () => import('./check-file.ts');
 export const loadConcurrentChanges = () => import('./concurrent-changes.ts');
 export const loadConfigSource = () => import('./config-source.ts');
-export const loadOperationalEdits = () => import('./operational-edits.ts');
 
 /** Adds the argument and the options of a command that reads a configuration. */
 export function withConfigSource(command: Command): Command {

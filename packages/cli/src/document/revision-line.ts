@@ -11,6 +11,8 @@ export interface Origin {
   readonly at: number;
 }
 
+export const isSameOrigin = (a: Origin, b: Origin): boolean => a.revision === b.revision && a.at === b.at;
+
 const LINE = /^# revision (\d{1,16}) of (\d{4}-\d\d-\d\dT[\d:.]+Z)[^\r\n]*/m;
 /** Matches the comments and blank lines at the start of a file. */
 const HEAD = /^(?:[ \t]*(?:#[^\n]*)?\r?\n)*/;

@@ -1,5 +1,6 @@
 /** The pure parts of all features. They have their own list because the simulator must not load the runtime parts. */
 import { acmeState } from './acme/state/index.ts';
+import { commitsState } from './commits/state/index.ts';
 import { configurationState } from './configuration/state/index.ts';
 import { credentialsState } from './credentials/state/index.ts';
 import { discoveryState } from './discovery/state/index.ts';
@@ -30,4 +31,5 @@ export const STATE_FEATURES = [
   credentialsState,
   listenerFailuresState,
   guardsState,
+  commitsState,
 ] as const;

@@ -155,3 +155,13 @@ export type ConfigChange = Static<typeof ChangeSchema>;
 export type ConfigImpact = Static<typeof ImpactSchema>;
 export type ConfigDiff = Static<typeof DiffSchema>;
 export type RevisionSummary = Static<typeof RevisionSchema>;
+
+const originFields = { revision: integer(), at: logTime('When the revision was created.') };
+const AppliedCommitSchema = object({
+  id: string('The Git commit.'),
+  saved: object(originFields, 'The revision in the first line of the file.'),
+  base: object(originFields, 'The latest revision that was equal to a commit of the file.'),
+  equalsBase: boolean('False if this commit was merged with other changes.'),
+});
+export const AppliedCommitResponseSchema = object({ commit: nullable(AppliedCommitSchema) });
+export type AppliedCommit = Static<typeof AppliedCommitSchema>;

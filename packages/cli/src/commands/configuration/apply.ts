@@ -3,7 +3,7 @@
  * only on request.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Command, Option } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { type ConfigDiff, type DryRunResponse, errorText, EXIT, FlotillaError, oneLine } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
 import { type ApiClient, ApiError, joinQueries } from '../../client/index.ts';
@@ -12,16 +12,15 @@ import {
   type Comparison,
   type ConcurrentChanges,
   type ConfigSource,
-  hasRevisionCommits,
-  isCommitted,
-  isShallowClone,
+  type FileBase,
   loadConcurrentChanges,
   loadConfigSource,
-  loadOperationalEdits,
   type Merge,
-  originOf,
+  originAt,
+  readFileBase,
+  recordCommit,
   type RefusalCode,
-  renewOrigin,
+  renewComment,
   withConfigSource,
 } from '../../document/index.ts';
 import {
@@ -34,11 +33,12 @@ import {
   withGuardOptions,
 } from '../../guards/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
-import { FIRST_CHECKS_MS, FIRST_CHECKS_POLL_MS, HISTORY_MAX_COUNT } from '../../limits.ts';
+import { FIRST_CHECKS_MS, FIRST_CHECKS_POLL_MS } from '../../limits.ts';
 import { colors, describePoolsDown, findPoolsDown, remark, renderValue, show, showDone } from '../../output/index.ts';
 
 interface ApplyOptions extends GuardOptions {
   readonly expandEnv?: boolean;
+  readonly commit?: string;
   readonly yes?: boolean;
   readonly dryRun?: boolean;
   readonly merge?: boolean;
@@ -51,6 +51,7 @@ interface ApplyOptions extends GuardOptions {
 /** What `apply` and `diff` send to the cluster. */
 interface Proposal extends Comparison {
   readonly source: ConfigSource;
+  readonly fileBase: FileBase | null;
   readonly merge: Merge | undefined;
   readonly yaml: string;
 }
@@ -65,45 +66,28 @@ async function prepare(
   const source = new ConfigSource(readConfigFiles(file, syntaxCode), { expandEnv: options.expandEnv });
   const own = await source.canonical();
   const { compareWithCluster } = await loadConcurrentChanges();
-  const found = await compareWithCluster(client, source, own);
-  const comparison = options.overwrite === true ? { others: null, base: found.base, history: found.history } : found;
+  const fileBase = await readFileBase(client, source, options.commit);
+  const found: Comparison =
+    fileBase === null
+      ? { others: null, base: null }
+      : await compareWithCluster(client, { ...fileBase, source, document: own });
+  const comparison = options.overwrite === true ? { others: null, base: found.base } : found;
   const merged = comparison.others?.merged ?? null;
   return {
     ...comparison,
     source,
+    fileBase,
     merge: merged === null ? undefined : { merged, own },
     yaml: JSON.stringify(merged ?? own),
   };
 }
 
 /** Returns the query parameters that make the server keep renewed certificates, rotated secrets and backend states. */
-function keepQuery({ others, base }: Proposal): string {
+function keepQuery({ others, base, isMerged = false }: Proposal): string {
   // A merged document has the current values, except where the file changes them. Secrets are the exception,
-  // because only the server can compare their values. Without a base, a certificate may be outdated too.
-  // A value that a commit has edited may have been applied and changed again, which the server also decides.
-  const isMerged = Boolean(others?.merged) && others?.hasOperationalEdits !== true;
-  if (isMerged && base !== null && others?.hasSecretValues !== true) return '';
+  // because only the server can compare their values.
+  if (others?.merged && others.hasSecretValues !== true) return '';
   return `keep=certificates${isMerged ? '' : ',states'}${base === null ? '' : `&base=${base}`}`;
-}
-
-const withoutKeep = (query: string): string => query.replace(/&?keep=.*/, '');
-
-/** The file's values are wanted instead of the `kept` ones if all were edited after the cluster's latest change. */
-async function checkKept({ source, history = [] }: Proposal, kept: readonly string[]) {
-  const [newest] = history;
-  if (kept.length === 0 || newest === undefined) return { isWanted: false, disputed: [] };
-  const times = await (await loadOperationalEdits()).findEditTimes(source);
-  const editedAfter = (atMs: number) => kept.filter((path) => (times.get(path) ?? 0) > atMs);
-  const lastApply = history.find(({ action }) => action === 'config.replace') ?? history.at(-1) ?? newest;
-  return { isWanted: editedAfter(newest.at).length === kept.length, disputed: editedAfter(lastApply.at) };
-}
-
-function rejectIgnoredEdits(paths: readonly string[]): void {
-  if (paths.length === 0) return;
-  throw new FlotillaError('REVISION_MISMATCH', 'some edits in the file would have no effect; nothing was changed', {
-    details: paths.map((path) => ({ path, message: 'edited in the file, but the cluster would keep its value' })),
-    hint: 'Give these the same value in the file and the cluster. To replace all the kept values listed above, add --exact.',
-  });
 }
 
 /** Asks the cluster what the document would change, without applying it. */
@@ -121,16 +105,14 @@ async function dryRun(client: ApiClient, proposal: Proposal, query: string): Pro
     });
   if (body === null) {
     remark('This node runs an older version, which also replaces renewed certificates and backend states.');
-    return dryRun(client, proposal, withoutKeep(query));
+    return dryRun(client, proposal, query.replace(/&?keep=.*/, ''));
   }
   const { kept = [], warnings } = body;
-  const { isWanted, disputed } = await checkKept(proposal, kept);
-  if (isWanted) return dryRun(client, proposal, withoutKeep(query));
   if (kept.length > 0)
     remark(`Keeping the current values (add --exact to replace them):\n${kept.map((path) => `  ${path}`).join('\n')}`);
   source.warn(warnings, merge);
   const { renderDiff } = await import('../../output/diff.ts');
-  return { changes: renderDiff(body.diff), body, revision: String(body.revision), query, disputed };
+  return { changes: renderDiff(body.diff), body, revision: String(body.revision), query };
 }
 
 interface DryRunResult {
@@ -140,9 +122,16 @@ interface DryRunResult {
   readonly revision: string;
   /** The query parameters that the server accepted. */
   readonly query: string;
-  /** The kept values that were edited in the file since the last apply. */
-  readonly disputed: readonly string[];
 }
+
+const commitOption = (): Option =>
+  new Option(
+    '--commit <id>',
+    'the Git commit of the file, if it comes from standard input or git is not installed',
+  ).argParser((id) => {
+    if (!/^[0-9a-f]{7,64}$/.test(id)) throw new InvalidArgumentError('must be the output of git rev-parse HEAD');
+    return id;
+  });
 
 export function applyCommand(): Command {
   const apply = withConfigSource(
@@ -159,6 +148,7 @@ export function applyCommand(): Command {
       '--force',
       'apply even if a node lacks a plug-in or cannot open a port, or steering.bgp names a node that has not joined',
     )
+    .addOption(commitOption())
     .addOption(waitOption());
   return withGuardOptions(apply)
     .action(async (file: string, options: ApplyOptions, command: Command) => {
@@ -173,21 +163,16 @@ export function applyCommand(): Command {
       if (others !== null) await printConcurrentChanges(others, print);
       const forceQuery = options.force === true ? 'force=true' : '';
       const keep = options.exact === true ? '' : keepQuery(proposal);
-      const { changes, body, revision, query, disputed } = await dryRun(
-        client,
-        proposal,
-        joinQueries(forceQuery, keep),
-      );
-      if (changes !== '' && warning !== undefined) remark(colors.yellow(`warning: ${warning}`));
+      const { changes, body, revision, query } = await dryRun(client, proposal, joinQueries(forceQuery, keep));
+      if ((changes !== '' || others !== null) && warning !== undefined) remark(colors.yellow(`warning: ${warning}`));
       // After a merge, or if values were kept, the file differs from the new revision and must not name it.
       const isSame = others === null && (body.kept ?? []).length === 0;
       if (changes !== '' && (format === 'table' || options.yes !== true))
         print(others === null ? changes : `Changes in this file:\n${changes}`);
       if (others !== null) rejectUnconfirmedMerge(file, others, options);
       if (options.dryRun === true) return showDone(format, changes === '' ? 'no changes' : 'nothing was changed', body);
-      rejectIgnoredEdits(disputed);
       if (changes === '') {
-        if (isSame) await updateRevisionComment(client, source);
+        await advanceBase(client, proposal, isSame ? body.revision : null);
         return showDone(format, 'no changes', body);
       }
       const question =
@@ -202,19 +187,20 @@ export function applyCommand(): Command {
       });
       const written = await source.withLocations(whenWritten(client, writing, body.revision), merge);
       const [sentence, result] = [`revision ${written.revision}`, { ...written, diff: body.diff }];
+      const equal = isSame ? written.revision : null;
       if (written.guarded === true && options.wait === 'commit') {
         showDone(format, sentence, result);
         remark(detachedText(written.revision));
-        return remarkUndecided(source);
+        return advanceBase(client, proposal, equal, 'undecided');
       }
       const guard = await showWritten(context, sentence, result);
       // The file keeps its revision comment, so that its corrected version does not conflict with the undo.
       if (isRejected(guard)) return;
-      if (guard?.status === 'unconfirmed') return remarkUndecided(source);
+      if (guard?.status === 'unconfirmed') return advanceBase(client, proposal, equal, 'undecided');
+      await advanceBase(client, proposal, equal);
       if (guard === null && options.wait !== 'commit') await warnOfPoolsDown(client, body.diff);
       // A file without a revision comment was not saved from the cluster, so `get config` must not replace it.
-      if (isSame || originOf(source.text) === null) return updateRevisionComment(client, source, guard?.revision);
-      if (others === null && !needsRevisionComment(source)) return;
+      if (isSame || proposal.fileBase === null) return;
       if (file === '-')
         return remark(`The input is now out of date. Before you edit it again, save it with: ${FLOTILLA} get config`);
       return remark(`${file} is now out of date. Before you edit it again, run: ${FLOTILLA} get config > ${file}`);
@@ -275,51 +261,34 @@ function rejectUnconfirmedMerge(
     changed === null
       ? `${name} is based on revision ${revision}, which is no longer stored, so later changes cannot be merged`
       : `${name} is based on revision ${revision}, but the configuration has changed since then`;
+  const committed = file === '-' ? 'If the file is kept in Git, always add --commit "$(git rev-parse HEAD)". ' : '';
   const merging = changed === null ? '' : 'To keep those changes, add --merge. ';
   throw new FlotillaError('REVISION_MISMATCH', `${message}; nothing was changed`, {
     details: conflicts.map((path) => ({ path, message: 'changed in both the file and the cluster' })),
-    hint: `${missingCommitsHint(file)}${merging}To replace the configuration with the file, add --overwrite. If the file should always win, delete the revision comment on its first line.`,
+    hint: `${committed}${merging}To replace the configuration with the file, add --overwrite. If the file should always win, delete the revision comment on its first line.`,
   });
 }
 
-/** Without the history, the next commit of a file looks the same as another user's edit of the same saved revision. */
-function missingCommitsHint(file: string): string {
-  const condition = 'If those changes are earlier commits of the file,';
-  if (file === '-')
-    return `${condition} check that the cluster has the previous commit, and replace it: "git show HEAD~:./FILE | ${FLOTILLA} diff - && ${FLOTILLA} apply --yes --overwrite - < FILE". `;
-  return isShallowClone(file)
-    ? `${condition} this shallow clone lacks them: run git fetch --unshallow (in GitHub Actions, set fetch-depth: 0). `
-    : '';
-}
-
 /**
- * A committed file is recognized by its content, and rewriting it would make the next `git pull` fail. But a pipeline
- * that commits the new comment fails if there is nothing to commit.
+ * Makes the next `apply` compare from the revision that equals the file, if there is one. While a guard can still undo
+ * the change, the file keeps its revision comment.
  */
-const needsRevisionComment = ({ path, text, hasVariables }: ConfigSource): boolean =>
-  originOf(text) !== null && (hasVariables || !isCommitted(path, text) || hasRevisionCommits(path));
-
-/** While the change can still be undone, the file keeps its revision comment. */
-function remarkUndecided(source: ConfigSource): void {
-  const file = source.path;
-  if (file !== '-' && needsRevisionComment(source))
-    remark(`If the change stays, run this before you edit the file again: ${FLOTILLA} get config > ${file}`);
-}
-
-/**
- * Updates the revision comment in the file, so that the next `apply` compares against the current revision. After a
- * guard it is the `guarded` one, because the file lacks the changes that others made during the watch.
- */
-async function updateRevisionComment(client: ApiClient, source: ConfigSource, guarded?: number): Promise<void> {
-  const { path: file, text } = source;
-  const origin = originOf(text);
-  if (origin === null || file === '-' || !needsRevisionComment(source)) return;
-  const limit = guarded === undefined ? 1 : HISTORY_MAX_COUNT;
-  const { items } = await client.get('GET /v1/config/history', { query: { limit } });
-  const newest = items.find(({ revision }) => revision <= (guarded ?? Infinity));
-  if (newest === undefined || newest.revision === origin.revision) return;
-  const error = renewOrigin(file, text, newest);
-  if (error !== null) remark(`cannot update the revision comment in ${file} to ${newest.revision}: ${error}`);
+async function advanceBase(
+  client: ApiClient,
+  { source, fileBase }: Proposal,
+  revision: number | null,
+  guard?: 'undecided',
+): Promise<void> {
+  if (fileBase === null) return;
+  const equal = revision === null ? null : await originAt(client, revision);
+  const isRecorded = await recordCommit(client, fileBase, equal).catch((error: unknown) => {
+    // The change is already applied, so this must not fail the command.
+    remark(`cannot record the commit, so repeat this command before you apply the next one: ${errorText(error)}`);
+    return false;
+  });
+  if (guard === undefined && equal !== null) renewComment(source, equal, isRecorded);
+  if (guard === 'undecided' && !isRecorded && source.path !== '-')
+    remark(`If the change stays, run this before you edit the file again: ${FLOTILLA} get config > ${source.path}`);
 }
 
 /** Compares without merging or keeping values. Returns null if the file needs a key or secret that is gone. */
@@ -334,7 +303,8 @@ async function exactDiff(client: ApiClient, source: ConfigSource): Promise<Confi
 
 export function diffCommand(): Command {
   return withConfigSource(apiCommand('diff', 'Show what apply would change; exits with 1 if file and cluster differ'))
-    .action(async (file: string, options: Pick<ApplyOptions, 'expandEnv'>, command: Command) => {
+    .addOption(commitOption())
+    .action(async (file: string, options: Pick<ApplyOptions, 'expandEnv' | 'commit'>, command: Command) => {
       const { client, format } = apiContext(command);
       const proposal = await prepare(client, file, options);
       const { others } = proposal;

@@ -8,7 +8,7 @@ import type { ConfigContext } from './submit.ts';
 
 export { findContentErrors } from './content-checks.ts';
 export { guardOf, type GuardParameters, withGuardParameters } from './guard-query.ts';
-export { needGuardLevel } from './submit.ts';
+export { needGuardLevel, needLevel } from './submit.ts';
 
 export const configuration: Feature = ({ api, settings, log, features }) => ({
   routes(app) {
