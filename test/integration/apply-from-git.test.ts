@@ -303,3 +303,38 @@ it('reports a different order of the backends as a difference', async () => {
   await call('PUT', '/v1/config', config);
   expect(await diff()).toBe(1);
 });
+
+it('does not mistake a copy of the file for its next commit', async () => {
+  const copy = join(directory, 'copy.yaml');
+  writeFileSync(copy, text());
+  commitField('b1', 'weight', 1);
+  await apply();
+  file = copy;
+  commitField('b2', 'weight', 2);
+  await expectRefusal();
+  await apply('--merge');
+  expect(await current()).toEqual([1, 2]);
+});
+
+it('leaves a file unchanged whose commit is named', async () => {
+  commitField('b1', 'weight', 1);
+  const content = text();
+  file = join(cluster.directory, 'outside.yaml');
+  writeFileSync(file, content);
+  await apply('--commit', 'abcdef0');
+  expect(text()).toBe(content);
+});
+
+it('refuses a revert that would have no effect after values were kept', async () => {
+  commit(`${text().replace(/^secrets:.*\n/m, '')}secrets: [{ name: ignored, value: one }]\n`);
+  await apply();
+  await patch('b2', { state: 'draining' });
+  commit(text().replace('value: one', 'value: two').replace('state: enabled', 'state: maintenance'));
+  await apply('--overwrite');
+  git('revert', '--no-edit', 'HEAD');
+  const { code, stderr } = await run('apply', '--yes', '--overwrite', file);
+  expect(code).toBe(1);
+  for (const path of ['b1.state', 'secrets.ignored']) expect(stderr.split('no effect')[1]).toContain(path);
+  await apply('--overwrite', '--exact');
+  expect(await diff()).toBe(0);
+});

@@ -71,8 +71,9 @@ async function compare(client: ApiClient, file: SavedFile, all: readonly Revisio
   // Only the file as it was saved is a request to restore. A pipeline that repeats a later commit must discard nothing.
   if (isSameOrigin(origin, saved) && applied?.equalsBase !== false && isSame(yours, stored))
     return { others: null, base, warning: `the file equals revision ${revision}, so it reverts the later changes` };
-  const previous = applied?.equalsBase === false ? await committedConfig(file.source, applied.id, stored) : stored;
-  const before = previous ?? stored;
+  const previous = applied?.equalsBase === false ? await committedConfig(file.source, applied.id) : stored;
+  // Git does not have the earlier certificate files, and only the server can compare secrets.
+  const before = { ...(previous ?? stored), certificates: stored.certificates, secrets: stored.secrets };
   const { value, conflicts } = merge(before, after, yours);
   if (conflicts.length === 0 && isSame(value, yours)) return { others: null, base, isMerged: true };
   const hasSecretValues = value.secrets.some((secret) => secret.value !== KEY_PLACEHOLDER);
@@ -81,22 +82,46 @@ async function compare(client: ApiClient, file: SavedFile, all: readonly Revisio
   return { others, base, isMerged: true, ...(previous === null && { warning }) };
 }
 
+/** The values that the server may keep, by their paths in the `kept` list of a dry run. */
+const keepableValues = ({ pools, certificates, secrets }: Config) =>
+  new Map<string, string | undefined>([
+    ...pools.flatMap(({ name, backends }) =>
+      backends.map(({ id, state }) => [`pools.${name}.backends.${id}.state`, state] as const),
+    ),
+    ...certificates.map(({ name, certPem }) => [`certificates.${name}`, certPem] as const),
+    ...secrets.map(({ name, value }) => [`secrets.${name}`, value] as const),
+  ]);
+
+/** If the base is older than the applied commit, the server mistakes a return to the base's value for no edit. */
+export async function rejectIgnoredEdits(
+  source: ConfigSource,
+  fileBase: FileBase | null,
+  kept: readonly string[],
+): Promise<void> {
+  if (kept.length === 0 || fileBase?.applied?.equalsBase !== false) return;
+  const previous = await committedConfig(source, fileBase.applied.id);
+  const yours = normalize(await source.canonical());
+  if (previous === null || yours === null) return;
+  const [before, after] = [keepableValues(previous), keepableValues(yours)];
+  const ignored = kept.filter((path) => before.get(path) !== after.get(path));
+  if (ignored.length === 0) return;
+  throw new FlotillaError('REVISION_MISMATCH', 'some edits in the file would have no effect; nothing was changed', {
+    details: ignored.map((path) => ({ path, message: 'edited in the file, but the cluster would keep its value' })),
+    hint: 'Give these the same value in the file and the cluster. To replace all the kept values listed above, add --overwrite --exact.',
+  });
+}
+
 const configAt = async (client: ApiClient, revision: number): Promise<Config | null> =>
   normalize((await client.get('GET /v1/config/history/:revision', { params: { revision } })).config);
 
 /**
  * No revision equals a commit that was merged, so only Git can show what the next commit edits. It does not have the
- * earlier values of variables and certificate files, and only the server can compare secrets.
+ * earlier values of variables.
  */
-async function committedConfig(
-  source: ConfigSource,
-  commit: string,
-  { certificates, secrets }: Config,
-): Promise<Config | null> {
+async function committedConfig(source: ConfigSource, commit: string): Promise<Config | null> {
   const text = source.hasVariables ? null : contentAt(source.path, commit);
   try {
-    const config = text === null ? null : normalize(await source.withText(text).canonical());
-    return config && { ...config, certificates, secrets };
+    return text === null ? null : normalize(await source.withText(text).canonical());
   } catch (error) {
     // The commit may name a certificate file that is gone.
     if (error instanceof FlotillaError) return null;

@@ -7,7 +7,14 @@ import { type ApiClient, ApiError } from '../client/index.ts';
 import { HISTORY_MAX_COUNT } from '../limits.ts';
 import { remark } from '../output/index.ts';
 import type { ConfigSource } from './config-source.ts';
-import { hasFullHistory, hasRevisionCommits, headOf, isAncestor, isCommitted } from './git-history.ts';
+import {
+  hasFullHistory,
+  hasRevisionCommits,
+  headOf,
+  isAncestor,
+  isCommitted,
+  pathInRepository,
+} from './git-history.ts';
 import { isSameOrigin, type Origin, originOf, renewOrigin } from './revision-line.ts';
 
 export interface FileBase {
@@ -15,6 +22,8 @@ export interface FileBase {
   readonly saved: Origin;
   /** The commit that has exactly this text, if any. */
   readonly commit: string | null;
+  /** The path in the repository. It is null outside Git, and if the user has named the commit. */
+  readonly gitPath: string | null;
   /** The earlier commit of this file that the cluster had last, if any. */
   readonly applied: AppliedCommit | null;
 }
@@ -34,12 +43,18 @@ export async function readFileBase(
   const saved = originOf(text);
   if (saved === null) return null;
   const head = given ?? headOf(path);
-  if (head === null) return { saved, commit: null, applied: null };
+  if (head === null) return { saved, commit: null, gitPath: null, applied: null };
   const last = (await client.get('GET /v1/applied-commit').catch(nullIfUnsupported))?.commit ?? null;
+  const gitPath = given === undefined ? pathInRepository(path) : null;
+  // Two files that were saved at the same revision have the same comment.
+  const isSameFile = gitPath === null || last?.path === undefined || last.path === gitPath;
   // For a branch that lacks the applied commit, that commit is the change of another user.
   const isOwn =
-    last !== null && isSameOrigin(last.saved, saved) && (!hasFullHistory(path) || isAncestor(path, last.id, head));
-  return { saved, commit: given ?? (isCommitted(path, text) ? head : null), applied: isOwn ? last : null };
+    last !== null &&
+    isSameFile &&
+    isSameOrigin(last.saved, saved) &&
+    (!hasFullHistory(path) || isAncestor(path, last.id, head));
+  return { saved, commit: given ?? (isCommitted(path, text) ? head : null), gitPath, applied: isOwn ? last : null };
 }
 
 /** Returns the revision with its time, or null if it has left the history. */
@@ -52,21 +67,33 @@ export async function originAt(client: ApiClient, revision: number): Promise<Ori
 /** `equal` is the revision that equals the file, or null after a merge. Returns whether the cluster has the record. */
 export async function recordCommit(
   client: ApiClient,
-  { saved, commit, applied }: FileBase,
+  { saved, commit, gitPath, applied }: FileBase,
   equal: Origin | null,
 ): Promise<boolean> {
   if (commit === null) return false;
-  const body = { id: commit, saved, base: equal ?? applied?.base ?? saved, equalsBase: equal !== null };
+  const body = {
+    id: commit,
+    ...(gitPath !== null && { path: gitPath }),
+    saved,
+    base: equal ?? applied?.base ?? saved,
+    equalsBase: equal !== null,
+  };
   return (await client.call('PUT /v1/applied-commit', { body }).catch(nullIfUnsupported)) !== null;
 }
 
 /**
  * A file whose commit is recorded stays as it is, because a change would make the next `git pull` fail. But a pipeline
  * that commits the new comment fails if there is nothing to commit, and without the history, any pipeline may do that.
+ * A file whose commit the user names never changes, because a second run would record the new comment for that commit.
  */
-export function renewComment({ path, text }: ConfigSource, equal: Origin, isRecorded: boolean): void {
+export function renewComment(
+  { path, text }: ConfigSource,
+  { gitPath }: FileBase,
+  equal: Origin,
+  isRecorded: boolean,
+): void {
   if (path === '-' || originOf(text)?.revision === equal.revision) return;
-  if (isRecorded && hasFullHistory(path) && !hasRevisionCommits(path)) return;
+  if (isRecorded && (gitPath === null || (hasFullHistory(path) && !hasRevisionCommits(path)))) return;
   const error = renewOrigin(path, text, equal);
   if (error !== null) remark(`cannot update the revision comment in ${path} to ${equal.revision}: ${error}`);
 }

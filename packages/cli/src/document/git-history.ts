@@ -23,6 +23,11 @@ function git(file: string, ...args: string[]): string | null {
 export const headOf = (file: string): string | null =>
   contentAt(file, 'HEAD') === null ? null : (git(file, 'rev-parse', 'HEAD')?.trim() ?? null);
 
+export function pathInRepository(file: string): string | null {
+  const prefix = git(file, 'rev-parse', '--show-prefix');
+  return prefix === null ? null : prefix.trimEnd() + basename(file);
+}
+
 export const contentAt = (file: string, commit: string): string | null =>
   git(file, 'cat-file', 'blob', '--end-of-options', `${commit}:./${basename(file)}`)?.replace(/^\uFEFF/, '') ?? null;
 

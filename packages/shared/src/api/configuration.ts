@@ -159,6 +159,7 @@ export type RevisionSummary = Static<typeof RevisionSchema>;
 const originFields = { revision: integer(), at: logTime('When the revision was created.') };
 const AppliedCommitSchema = object({
   id: string('The Git commit.'),
+  path: optional(string('The path of the file in its repository, if known.')),
   saved: object(originFields, 'The revision in the first line of the file.'),
   base: object(originFields, 'The latest revision that was equal to a commit of the file.'),
   equalsBase: boolean('False if this commit was merged with other changes.'),

@@ -171,6 +171,8 @@ export function applyCommand(): Command {
         print(others === null ? changes : `Changes in this file:\n${changes}`);
       if (others !== null) rejectUnconfirmedMerge(file, others, options);
       if (options.dryRun === true) return showDone(format, changes === '' ? 'no changes' : 'nothing was changed', body);
+      const { rejectIgnoredEdits } = await loadConcurrentChanges();
+      await rejectIgnoredEdits(source, proposal.fileBase, body.kept ?? []);
       if (changes === '') {
         await advanceBase(client, proposal, isSame ? body.revision : null);
         return showDone(format, 'no changes', body);
@@ -286,7 +288,7 @@ async function advanceBase(
     remark(`cannot record the commit, so repeat this command before you apply the next one: ${errorText(error)}`);
     return false;
   });
-  if (guard === undefined && equal !== null) renewComment(source, equal, isRecorded);
+  if (guard === undefined && equal !== null) renewComment(source, fileBase, equal, isRecorded);
   if (guard === 'undecided' && !isRecorded && source.path !== '-')
     remark(`If the change stays, run this before you edit the file again: ${FLOTILLA} get config > ${source.path}`);
 }

@@ -10,10 +10,12 @@ import { Table } from '../../../state/table.ts';
 
 export const COMMITS_LEVEL = 7;
 export const APPLIED_KEY = 'applied';
+const PATH_MAX_LENGTH = 4_096;
 
 const revision = closed({ revision: countField, at: countField });
 export const AppliedCommitInput = closed({
   id: Type.String({ pattern: '^[0-9a-f]{7,64}$' }),
+  path: Type.Optional(Type.String({ maxLength: PATH_MAX_LENGTH })),
   saved: revision,
   base: revision,
   equalsBase: Type.Boolean(),
