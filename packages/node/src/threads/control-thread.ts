@@ -15,6 +15,7 @@ import type { ControlToSupervisor } from '@flotilla/shared';
 import { createLogger } from '@flotilla/shared/runtime';
 import { NICENESS, setThreadNiceness } from '@flotilla/shared/thread-priority';
 import { kernelChoice, startSteering } from '@flotilla/steering';
+import { shareNameLookups } from './name-lookups.ts';
 import { finishLoading } from './startup-memory.ts';
 import type { ControlThreadData, Inspection, ToControlThread } from './control-thread-data.ts';
 import { toControlSettings } from './control-settings.ts';
@@ -26,6 +27,7 @@ const { settings, memory, proxyPorts, resources } = workerData as ControlThreadD
 threadResources(resources);
 const externalLog = settings.store ? new (await import('./external-log.ts')).ExternalLog(settings.store) : null;
 finishLoading();
+shareNameLookups();
 const log = createLogger({ level: settings.logLevel, nodeId: settings.nodeId, thread: 'control' });
 const send = (message: ControlToSupervisor): void => supervisor.postMessage(message);
 const onEnd = (how: 'restart' | 'stop'): void => send({ type: how });
