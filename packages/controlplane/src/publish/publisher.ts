@@ -15,6 +15,7 @@ import {
   type LimitUsage,
   type LoginReply,
   type LoginRequest,
+  type PendingPinsView,
   type ProxyStats,
   type ProxyToControl,
   type RemovedNames,
@@ -76,6 +77,7 @@ export class Publisher {
   #drain: { readonly deadlineAtMs: number } | null = null;
   /** The pin table, or undefined if it is not known yet. */
   #pins: SharedArrayBuffer | null | undefined = undefined;
+  #pendingPins: PendingPinsView | null = null;
   #quotas: SharedArrayBuffer | null = null;
   #ticketSecrets: readonly TicketSecret[] = [];
   #isDiverting = false;
@@ -100,6 +102,7 @@ export class Publisher {
     });
     this.#links.set(threadId, link);
     if (this.#pins !== undefined) link.post({ type: 'pins', memory: this.#pins });
+    if (this.#pendingPins !== null) link.post({ type: 'pending-pins', view: this.#pendingPins });
     if (this.#quotas !== null) link.post({ type: 'quotas', memory: this.#quotas });
     if (this.#ticketSecrets.length > 0) link.post({ type: 'ticket-secrets', secrets: this.#ticketSecrets });
     if (this.#isDiverting) link.post({ type: 'diversion', isEnabled: true });
@@ -150,6 +153,11 @@ export class Publisher {
     if (memory === this.#pins) return;
     this.#pins = memory;
     this.#post({ type: 'pins', memory });
+  }
+
+  setPendingPins(view: PendingPinsView): void {
+    this.#pendingPins = view;
+    this.#post({ type: 'pending-pins', view });
   }
 
   /** Sets the shared memory for cluster-wide limits, in place of the supervisor's. */

@@ -19,6 +19,9 @@ import { PIN_PARTITIONS_COUNT, PINS_MAX_COUNT } from './limits.ts';
 /** The exclusive upper bound of the 32-bit hash space. */
 const HASHES = 2 ** 32;
 
+/** The average number of pins among which the one to evict is chosen. */
+const EVICTION_SAMPLE_COUNT = 4;
+
 export interface CapturedPins {
   readonly count: number;
   readonly slices: Iterable<Uint8Array>;
@@ -73,6 +76,28 @@ export class PinStore {
     this.#writer.set(key, pin);
     this.#count({ pool: key.pool, words: key.words, ...pin }, 1);
     return true;
+  }
+
+  /**
+   * If the table is full and the pool of `key` has less than an equal share of it, evicts a pin of the largest pool. The
+   * choice depends only on the table's contents, so that all nodes evict the same pin.
+   */
+  makeRoom(key: PinKey): void {
+    if (this.size < this.maxCount) return;
+    const own = this.#counts.get(key.pool) ?? 0;
+    if (own >= Math.floor(this.maxCount / (this.#counts.size + (own === 0 ? 1 : 0)))) return;
+    const [largest, count] = [...this.#counts].reduce((a, b) => ((a[1] - b[1] || a[0] - b[0]) > 0 ? a : b));
+    const width = Math.ceil((HASHES * EVICTION_SAMPLE_COUNT) / count);
+    const sample: StoredPin[] = [];
+    for (let from = key.hash; sample.length === 0; ) {
+      const to = Math.min(from + width, HASHES);
+      this.range(from, to, (pin) => {
+        if (pin.pool === largest) sample.push({ ...pin, words: pin.words.slice() });
+      });
+      from = to % HASHES;
+    }
+    const victim = sample.reduce((a, b) => (expiresBefore(a, b) ? a : b));
+    this.delete({ ...victim, bytes: new Uint8Array(victim.words.buffer), hash: hashWords(victim) });
   }
 
   delete(key: PinKey): boolean {
@@ -145,8 +170,15 @@ export class PinStore {
     hashPin(pin, this.#lanes);
     this.#lo = (this.#lo + sign * this.#lanes.lo) >>> 0;
     this.#hi = (this.#hi + sign * this.#lanes.hi) >>> 0;
-    this.#counts.set(pin.pool, (this.#counts.get(pin.pool) ?? 0) + sign);
+    const count = (this.#counts.get(pin.pool) ?? 0) + sign;
+    if (count === 0) this.#counts.delete(pin.pool);
+    else this.#counts.set(pin.pool, count);
   }
+}
+
+/** Breaks ties by key, because the order of a scan differs between nodes. */
+function expiresBefore(a: StoredPin, b: StoredPin): boolean {
+  return a.expiresS === b.expiresS ? a.words.join() < b.words.join() : a.expiresS < b.expiresS;
 }
 
 /** Computes a pin's 64-bit hash, with the same multipliers as `hashText`. */

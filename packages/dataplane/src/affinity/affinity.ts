@@ -3,12 +3,20 @@
  *
  * A session stays on its backend while that backend can serve it, even during a drain. The pin is dropped if the
  * backend is down, in maintenance or removed. If only this node cannot reach the backend, the request goes to another
- * backend and the pin is kept.
+ * backend and the pin is kept, unless the node has no quorum. The other backend comes from a hash of the session, so it
+ * is the same for every request and on every node.
  */
 import type { AffinitySpec } from '@flotilla/shared';
 import { cookieKey, findCookieKey } from '../routing/parameters.ts';
 import type { Backend, PickContext, Pool, PoolShare } from '../routing/table.ts';
-import { cookieAttributes, type CookieContent, CookieReader, encodeCookie } from './cookie.ts';
+import {
+  cookieAttributes,
+  type CookieContent,
+  CookieReader,
+  displacementKey,
+  encodeCookie,
+  renewed,
+} from './cookie.ts';
 import { MemoryPinTable, type PinTable } from './pin-table.ts';
 import { sessionKey } from './session-key.ts';
 import { positionOf, shareAt } from './split.ts';
@@ -81,6 +89,7 @@ export class Affinity {
    */
   narrowSplit(shares: readonly PoolShare[], client: Client): readonly PoolShare[] {
     let isDisplaced = false;
+    let displacedKey: string | null = null;
     for (const share of shares) {
       const { pool } = share;
       const { affinity } = pool.spec;
@@ -91,12 +100,14 @@ export class Affinity {
       if (pool.hasEligibleBackend() || (pinned !== null && (affinity.strict || pool.servesPinned(pinned))))
         return [share];
       isDisplaced = true;
+      const content = affinity.type === 'cookie' ? this.#liveCookie(pool, affinity, client) : null;
+      if (content !== null) displacedKey ??= displacementKey(content, affinity.ttlMs);
     }
     const serving = isDisplaced ? shares.filter(({ pool }) => pool.hasEligibleBackend()) : shares;
     const candidates = serving.length > 0 ? serving : shares;
     for (const { pool } of candidates) {
       const { affinity } = pool.spec;
-      const key = affinity === null || affinity.type === 'cookie' ? null : sessionKey(affinity, client.pick);
+      const key = affinity === null || affinity.type === 'cookie' ? displacedKey : sessionKey(affinity, client.pick);
       const share = key === null ? undefined : shareAt(candidates, positionOf(key));
       if (share !== undefined) return [share];
     }
@@ -141,15 +152,21 @@ export class Affinity {
     return found;
   }
 
-  /** For cookie-learn: pins the session that the backend created. `setCookies` holds its Set-Cookie values. */
-  learn(pool: Pool, backend: Backend, setCookies: readonly string[]): void {
+  /**
+   * For cookie-learn: pins the session that the backend created. `setCookies` holds its Set-Cookie values, and `sent` is
+   * the request's Cookie field.
+   */
+  learn(pool: Pool, backend: Backend, setCookies: readonly string[], sent?: string): void {
     const { affinity } = pool.spec;
     if (affinity?.type !== 'cookie-learn') return;
     for (const line of setCookies) {
       const end = line.indexOf(';');
       const key = cookieKey(end < 0 ? line : line.slice(0, end), affinity.name);
       if (key === null || key === '') continue;
-      const pin = { pool: pool.spec.name, key, backendId: backend.id, ttlMs: affinity.ttlMs };
+      // Some applications repeat any cookie that they receive, which does not show where the session was created.
+      const replaces = findCookieKey(sent, affinity.name, (value) => value === key) === null;
+      if (!replaces && this.#pins.get(pool.spec.name, key, this.#clock.logNowMs()) !== null) continue;
+      const pin = { pool: pool.spec.name, key, backendId: backend.id, ttlMs: affinity.ttlMs, replaces };
       this.#pins.set(pin, this.#clock.logNowMs());
     }
   }
@@ -162,10 +179,16 @@ export class Affinity {
     const logNowMs = this.#clock.logNowMs();
     const content = this.#liveCookie(pool, affinity, request);
     const pinned = content === null ? null : pool.backend(content.backendId);
-    const { backend, keepsPin } = this.#resolvePin(pool, pinned, { strict: affinity.strict, pick });
-    const isFresh = content !== null && content.expiresMs - logNowMs > affinity.ttlMs * RENEW_RATIO;
-    if (backend === null || (keepsPin && (isFresh || backend !== pinned))) return { backend, setCookie: '' };
-    const fresh = encodeCookie(scope, { backendId: backend.id, expiresMs: logNowMs + affinity.ttlMs });
+    const { strict, ttlMs } = affinity;
+    const another = (): Backend | null =>
+      content === null ? pool.pick(pick) : pool.pickByKey(displacementKey(content, ttlMs), pick);
+    const { backend, keepsPin } = this.#resolvePin(pool, pinned, { strict, pick, another });
+    const kept = keepsPin ? content : null;
+    if (backend === null || (kept !== null && kept.expiresMs - logNowMs > ttlMs * RENEW_RATIO))
+      return { backend, setCookie: '' };
+    const next =
+      kept === null ? { backendId: backend.id, expiresMs: logNowMs + ttlMs } : renewed(kept, ttlMs, logNowMs);
+    const fresh = encodeCookie(scope, next);
     return { backend, setCookie: `Set-Cookie: ${affinity.name}=${fresh}; ${cookieAttributes(affinity, isSecure)}\r\n` };
   }
 
@@ -173,15 +196,17 @@ export class Affinity {
   #byPin(pool: Pool, affinity: AffinitySpec, { key, backendId: id }: Session, pick: PickContext): Backend | null {
     const { unconfirmed } = this.#pins;
     const pinned = id === null ? null : pool.backend(id);
-    const { backend, keepsPin } = this.#resolvePin(pool, pinned, { strict: affinity.strict, pick, key });
-    if (backend !== null && (!keepsPin || backend === pinned)) {
-      // A pin is optional if every node would choose the same backend without it. A pin that is or was committed is
-      // always needed.
-      const isFirst =
-        (id === null && pick.tried.length === 0) || (unconfirmed && pool.pickByKey(key, pick) === backend);
-      const pin = { pool: pool.spec.name, key, backendId: backend.id, ttlMs: affinity.ttlMs, isNeeded: !isFirst };
-      this.#pins.set(pin, this.#clock.logNowMs());
-    }
+    const { strict, ttlMs } = affinity;
+    const another = (): Backend | null => pool.pickByKey(key, pick);
+    const { backend, keepsPin } = this.#resolvePin(pool, pinned, { strict, pick, another });
+    if (backend === null) return null;
+    const home = keepsPin && pinned !== null ? pinned : backend;
+    const replaces = pinned !== null && home !== pinned;
+    // A pin is optional if every node would choose the same backend without it. A pin that is or was committed is
+    // always needed.
+    const isFirst = (id === null && pick.tried.length === 0) || (unconfirmed && another() === home);
+    const pin = { pool: pool.spec.name, key, backendId: home.id, ttlMs, isNeeded: replaces || !isFirst, replaces };
+    this.#pins.set(pin, this.#clock.logNowMs());
     return backend;
   }
 
@@ -189,16 +214,18 @@ export class Affinity {
   #resolvePin(
     pool: Pool,
     pinned: Backend | null,
-    session: { readonly strict: boolean; readonly pick: PickContext; readonly key?: string },
+    session: { readonly strict: boolean; readonly pick: PickContext; readonly another: () => Backend | null },
   ): { backend: Backend | null; keepsPin: boolean } {
-    const { strict, pick, key } = session;
-    const another = (): Backend | null => (key === undefined ? pool.pick(pick) : pool.pickByKey(key, pick));
+    const { strict, pick, another } = session;
     if (pinned === null) return { backend: another(), keepsPin: false };
     if (!pool.servesPinned(pinned)) return { backend: strict ? null : another(), keepsPin: strict };
     const tried = pick.tried.some((backend) => backend.id === pinned.id);
     if (strict) return { backend: tried ? null : pinned, keepsPin: true };
     const isSuspect = pinned.runtime.locallyDown || pinned.runtime.suspectUntilMs > this.#clock.nowMs();
     if (!tried && !isSuspect) return { backend: pinned, keepsPin: true };
-    return { backend: another() ?? (tried ? null : pinned), keepsPin: true };
+    const backend = another() ?? (tried ? null : pinned);
+    const moves =
+      this.#pins.hasQuorum === false && pinned.runtime.locallyDown && backend?.runtime.locallyDown === false;
+    return { backend, keepsPin: !moves };
   }
 }

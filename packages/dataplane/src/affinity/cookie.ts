@@ -14,6 +14,9 @@ const SAME_SITE = { lax: 'Lax', strict: 'Strict', none: 'None' } as const;
 /** Size of the cache of verified cookies, which saves an HMAC on each request of a busy session. */
 const VERIFIED_MAX_COUNT = 8_192;
 
+/** A renewal shortens a cookie's life by at most this fraction of its TTL, to keep the phase of its expiry. */
+const PERIOD_RATIO = 1 / 16;
+
 export interface CookieScope {
   readonly key: string;
   readonly pool: string;
@@ -42,6 +45,24 @@ export function decodeCookie(scope: CookieScope, value: string): CookieContent |
 
 function mac({ key, pool }: CookieScope, backendId: string, expiry: string): Buffer {
   return createHmac('sha256', key).update(`${pool}\0${backendId}\0${expiry}`).digest().subarray(0, MAC_BYTES);
+}
+
+/**
+ * Returns the hash key that selects another backend for a session. The cookie has no session ID, and released versions
+ * reject additional parts. Sessions are therefore told apart by the phase of their expiry, which renewals keep.
+ */
+export function displacementKey({ backendId, expiresMs }: CookieContent, ttlMs: number): string {
+  return `${backendId}.${expiresMs % periodMs(ttlMs)}`;
+}
+
+/** Extends a cookie without changing its {@link displacementKey}. */
+export function renewed({ backendId, expiresMs }: CookieContent, ttlMs: number, nowMs: number): CookieContent {
+  const gainMs = Math.ceil((nowMs + ttlMs) / SECOND_MS) * SECOND_MS - expiresMs;
+  return { backendId, expiresMs: expiresMs + gainMs - (gainMs % periodMs(ttlMs)) };
+}
+
+function periodMs(ttlMs: number): number {
+  return Math.ceil((ttlMs * PERIOD_RATIO) / SECOND_MS) * SECOND_MS;
 }
 
 /** Returns the attributes that follow the value in `Set-Cookie`. `isSecure` is true if the client uses TLS. */

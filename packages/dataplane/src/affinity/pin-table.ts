@@ -9,8 +9,10 @@
 export interface PinTable {
   /** Returns the ID of the pinned backend, or null. `nowMs` is log time. */
   get(pool: string, key: string, nowMs: number): string | null;
-  /** Whether the last result of `get` was a local pin that other threads cannot see yet. */
+  /** Whether the last result of `get` was a pin that other nodes cannot see yet. */
   readonly unconfirmed: boolean;
+  /** False while this node cannot commit anything, so that no verdict will confirm its own health checks. */
+  readonly hasQuorum?: boolean;
   /** Creates, moves or extends a pin. */
   set(pin: Pin, nowMs: number): void;
 }
@@ -22,6 +24,8 @@ export interface Pin {
   readonly ttlMs: number;
   /** False if every node would choose the same backend without the pin. Such pins may be dropped under load. */
   readonly isNeeded?: boolean;
+  /** True if the backend created the session or took it over, so that the pin replaces any other. */
+  readonly replaces?: boolean;
 }
 
 interface Entry {

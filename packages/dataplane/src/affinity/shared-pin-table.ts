@@ -1,12 +1,20 @@
 /**
- * A proxy thread's pin table: the node's committed pins in shared memory, plus local pins that this thread has chosen
- * but has not yet seen committed.
+ * A proxy thread's pin table. It combines the cluster's committed pins and the node's pending pins, both in shared
+ * memory, with local pins that this thread has chosen but has not yet seen committed.
  *
- * Committed pins take precedence. Local pins are proposed to the control thread in batches, and requests do not wait
- * for the commit. Until then, this thread uses its local pin, and other threads make the same deterministic first
- * choice.
+ * They take precedence in that order, except that a learned or moved pin applies at once. Local pins are proposed to the
+ * control thread in batches, and requests do not wait for the commit.
  */
-import { encodeKey, type FoundPin, newPinKey, PIN_NEEDED, PIN_PROPOSAL_WORDS, PinReader } from '@flotilla/shared';
+import {
+  encodeKey,
+  type FoundPin,
+  newPinKey,
+  type PendingPinsView,
+  PIN_NEEDED,
+  PIN_PROPOSAL_WORDS,
+  PIN_REPLACES,
+  PinReader,
+} from '@flotilla/shared';
 import type { PickContext, Pool } from '../routing/table.ts';
 import type { Pin, PinTable } from './pin-table.ts';
 
@@ -34,6 +42,7 @@ interface LocalPin {
   readonly key: string;
   readonly backendId: string;
   readonly isNeeded: boolean;
+  readonly replaces: boolean;
   /** Both times are log time. */
   readonly proposedMs: number;
   readonly expiresMs: number;
@@ -51,6 +60,8 @@ export class SharedPinTable implements PinTable {
   #localKeyChars = 0;
   readonly #key = newPinKey();
   #reader: PinReader | null = null;
+  #pending: PinReader | null = null;
+  #view: PendingPinsView | null = null;
   /** Cache of backend IDs by slot. Entries may be stale. */
   readonly #ids: string[] = [];
   readonly #batch = new Int32Array(BATCH_MAX_COUNT * PIN_PROPOSAL_WORDS);
@@ -71,23 +82,27 @@ export class SharedPinTable implements PinTable {
     this.#reader = memory === null ? null : new PinReader(memory);
   }
 
+  attachPending(view: PendingPinsView): void {
+    this.#view = view;
+    this.#pending = view.memory === null ? null : new PinReader(view.memory);
+  }
+
+  get hasQuorum(): boolean {
+    return this.#view?.hasQuorum ?? true;
+  }
+
   get(pool: string, key: string, nowMs: number): string | null {
-    this.unconfirmed = false;
-    const committed = this.#committed(pool, key, nowMs);
-    if (committed !== null) {
-      const id = this.#idOf(pool, committed.backend);
-      if (id !== null) return id;
-    }
-    if (this.#local.size === 0) return null;
-    const mapKey = mapKeyOf(pool, key);
-    const local = this.#local.get(mapKey);
-    if (local === undefined) return null;
-    if (local.expiresMs <= nowMs) {
-      this.#remove(mapKey, local);
-      return null;
-    }
-    this.unconfirmed = true;
-    return local.backendId;
+    const stored = this.#committed(pool, key, 0);
+    const storedId = stored === null ? null : this.#idOf(pool, stored.backend);
+    const committedId = stored !== null && stored.expiresS * SECOND_MS > nowMs ? storedId : null;
+    const pending = this.#pendingPin(pool, key);
+    const applies = pending !== null && (committedId === null || (pending.revision & PIN_REPLACES) !== 0);
+    let id = (applies ? this.#idOf(pool, pending.backend) : null) ?? committedId;
+    const local = this.#localPin(pool, key, nowMs);
+    if (local !== null && (id === null || isReplacing(local, nowMs))) id = local.backendId;
+    if (this.#view?.isExpiryPaused === true) id ??= storedId;
+    this.unconfirmed = id !== null && id !== storedId;
+    return id;
   }
 
   set(pin: Pin, nowMs: number): void {
@@ -95,22 +110,26 @@ export class SharedPinTable implements PinTable {
     const slot = this.#options.pool(pool)?.backend(backendId)?.slot;
     if (slot === undefined) return;
     const committed = this.#committed(pool, key, nowMs);
-    const isSame = committed?.backend === slot;
+    const isSame = committed?.backend === slot && pin.replaces !== true;
     if (isSame && committed.expiresS * SECOND_MS - nowMs > ttlMs * (1 - REFRESH_RATIO)) return;
     const mapKey = mapKeyOf(pool, key);
     const local = this.#local.get(mapKey);
-    const isKnown = local?.backendId === backendId && (local.isNeeded || !isNeeded);
+    const isRepeated = local?.backendId === backendId;
+    const replaces = pin.replaces === true || (isRepeated && local.replaces && committed === null);
+    const isKnown = isRepeated && (local.isNeeded || !isNeeded) && (local.replaces || !replaces);
     if (isKnown && nowMs - local.proposedMs < PROPOSE_AGAIN_MS) return;
     if (local !== undefined) this.#remove(mapKey, local);
-    this.#local.set(mapKey, { pool, key, backendId, isNeeded, proposedMs: nowMs, expiresMs: nowMs + ttlMs });
+    this.#local.set(mapKey, { pool, key, backendId, isNeeded, replaces, proposedMs: nowMs, expiresMs: nowMs + ttlMs });
     this.#localKeyChars += key.length;
     this.#confirm ??= setInterval(() => this.confirm(), CONFIRM_MS).unref();
     if (this.#local.size > LOCAL_MAX_COUNT || this.#localKeyChars > LOCAL_KEYS_MAX_CHARS) this.#evictOldest();
-    this.#propose(pool, key, isNeeded ? slot | PIN_NEEDED : slot);
+    // A control thread that sends no view may be an older version, which would take the flag for a part of the slot.
+    const flag = replaces && this.#view !== null ? PIN_REPLACES : 0;
+    this.#propose(pool, key, slot | flag | (isNeeded ? PIN_NEEDED : 0));
   }
 
   /**
-   * Removes local pins whose key has a committed pin, to any backend, so that they cannot outlive its deletion. If an
+   * Removes local pins that a committed pin has superseded, so that they cannot outlive its deletion. If an
    * optional pin was dropped under load and the default choice has since changed, proposes it again as needed, before
    * other nodes pin the session elsewhere.
    */
@@ -126,8 +145,7 @@ export class SharedPinTable implements PinTable {
         return;
       }
       const [mapKey, local] = next.value;
-      if (local.expiresMs <= nowMs || this.#committed(local.pool, local.key, nowMs) !== null)
-        this.#remove(mapKey, local);
+      if (local.expiresMs <= nowMs || this.#isSuperseded(local, nowMs)) this.#remove(mapKey, local);
       else if (!local.isNeeded && this.#hasChoiceChanged(local))
         this.set({ ...local, ttlMs: local.expiresMs - nowMs, isNeeded: true }, nowMs);
     }
@@ -141,6 +159,28 @@ export class SharedPinTable implements PinTable {
   /** The number of local pins that have not yet been seen in the committed table. */
   get localCount(): number {
     return this.#local.size;
+  }
+
+  #pendingPin(pool: string, key: string): FoundPin | null {
+    return this.#pending === null || this.#pending.count === 0 ? null : this.#pending.get(pool, key, -1);
+  }
+
+  #localPin(pool: string, key: string, nowMs: number): LocalPin | null {
+    if (this.#local.size === 0) return null;
+    const mapKey = mapKeyOf(pool, key);
+    const local = this.#local.get(mapKey);
+    if (local === undefined) return null;
+    if (local.expiresMs > nowMs) return local;
+    this.#remove(mapKey, local);
+    return null;
+  }
+
+  #isSuperseded(local: LocalPin, nowMs: number): boolean {
+    const committed = this.#committed(local.pool, local.key, nowMs);
+    if (committed === null) return false;
+    if (this.#idOf(local.pool, committed.backend) !== local.backendId) return !isReplacing(local, nowMs);
+    // A local pin that extends a committed one is needed until the extension is committed too.
+    return local.expiresMs - committed.expiresS * SECOND_MS < (local.expiresMs - local.proposedMs) * REFRESH_RATIO;
   }
 
   #stopConfirming(): void {
@@ -201,6 +241,11 @@ export class SharedPinTable implements PinTable {
     this.#batched = 0;
     this.#skipped = 0;
   }
+}
+
+/** A learned or moved pin overrides the shared tables only until the control thread has had time to store it. */
+function isReplacing({ replaces, proposedMs }: LocalPin, nowMs: number): boolean {
+  return replaces && nowMs - proposedMs < PROPOSE_AGAIN_MS;
 }
 
 function mapKeyOf(pool: string, key: string): string {

@@ -129,6 +129,11 @@ function decideByProxy(pool: BackendPool, input: DecisionInput): Decision {
     const choice = pool.pickByKey(session.key, input.context)?.id ?? null;
     return { ...session, choice, deterministic: true, why: 'new session, assigned by rendezvous hash' };
   }
+  if (session.pin !== null && spec.affinity !== null) {
+    const request = { pick: input.context, isSecure: false, affinityKey: input.snapshot.settings.affinityKey };
+    const choice = input.sessions.choose(pool, spec.affinity, request).backend?.id ?? null;
+    return { ...session, choice, deterministic: true, why: 'displaced session, assigned by rendezvous hash' };
+  }
   if (pool.kind.hashes) {
     const choice = pool.pick(input.context)?.id ?? null;
     const bounded = spec.boundedLoadRatio > 0;

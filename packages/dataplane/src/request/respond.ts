@@ -57,12 +57,13 @@ export function finishHead(exchange: Exchange, status: number, framing: BodyFram
   return `${text}\r\n`;
 }
 
-function learnSession({ pool, backend, engine }: Exchange, head: ResponseHead): void {
+function learnSession(exchange: Exchange, head: ResponseHead): void {
+  const { pool, backend, engine } = exchange;
   if (pool === null || backend === null) return;
   const values: string[] = [];
   for (let index = 0; index < head.fieldCount; index++)
     if (head.isNamed(index, 'set-cookie')) values.push(head.value(index));
-  engine.affinity.learn(pool, backend, values);
+  engine.affinity.learn(pool, backend, values, exchange.header('cookie'));
 }
 
 /** Forwards a 1xx response other than 101, unless the client does not expect it. */
@@ -89,7 +90,8 @@ export function sendContinue(exchange: Exchange): void {
 export function switchingFields(exchange: Exchange, head: ResponseHead): string {
   const fields = statusLineAndFields(head, NO_LENGTH_MASK, droppedNames(head, NO_EDITS));
   const id = head.indexOf(FIELD.requestId) < 0 ? exchange.idLine : '';
-  return `${fields}${id}Connection: Upgrade\r\nUpgrade: ${head.field('upgrade') ?? ''}\r\n`;
+  if (exchange.pool?.spec.affinity?.type === 'cookie-learn') learnSession(exchange, head);
+  return `${fields}${exchange.setCookie}${id}Connection: Upgrade\r\nUpgrade: ${head.field('upgrade') ?? ''}\r\n`;
 }
 
 /** Whether another request may follow on the client's connection. */

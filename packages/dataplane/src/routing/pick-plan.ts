@@ -34,7 +34,7 @@ export interface Tier {
 
 export interface PickPlan {
   readonly tiers: readonly Tier[];
-  /** The same backends with a rendezvous chooser, used to place new sticky sessions. */
+  /** The same backends with a rendezvous chooser, used to place new and displaced sticky sessions. */
   readonly sessionTiers: readonly Tier[];
   readonly failingOpen: boolean;
   /** Log time of the next slow start step, or Infinity if no backend is ramping. */
@@ -70,18 +70,13 @@ export function buildPlan(spec: PoolSpec, backends: readonly Backend[], inputs: 
       buildTier(spec, priority, { members: group, weigh, inputs }),
     ),
   );
-  const sessionTiers = isSessionHashed(spec)
-    ? sorted.map(([priority, members]) => buildSessionTier(priority, members))
-    : [];
+  const sessionTiers =
+    spec.affinity !== null ? sorted.map(([priority, members]) => buildSessionTier(priority, members)) : [];
   return { tiers, sessionTiers, failingOpen, validUntilLogMs };
 }
 
 function zonedBackend({ spec: { tags, weight } }: Backend): Zoned {
   return { zone: tags['zone'] ?? '', weight };
-}
-
-function isSessionHashed({ affinity }: PoolSpec): boolean {
-  return affinity !== null && affinity.type !== 'cookie';
 }
 
 /** Uses the committed weights, because slow start must not change where a session is first placed. */

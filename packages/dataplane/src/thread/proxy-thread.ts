@@ -251,6 +251,8 @@ class ProxyThread {
       case 'pins':
         this.#pins.attach(message.memory);
         return;
+      case 'pending-pins':
+        return this.#pins.attachPending(message.view);
       case 'quotas':
         this.#quotas = openQuotas(message.memory);
         return;

@@ -18,7 +18,7 @@ export const BACKEND_SLOTS_MAX = 65_536;
 
 /**
  * Size of a pin proposal: the pool name's hash, four key words, and the backend slot, optionally with {@link
- * PIN_NEEDED}.
+ * PIN_NEEDED} and {@link PIN_REPLACES}.
  */
 export const PIN_PROPOSAL_WORDS = 6;
 /**
@@ -26,6 +26,17 @@ export const PIN_PROPOSAL_WORDS = 6;
  * backend.
  */
 export const PIN_NEEDED = 0x1_0000;
+/** A flag for a pin that replaces any other pin of its session, because the backend created the session or took it over. */
+export const PIN_REPLACES = 0x2_0000;
+
+/** What a node knows about sessions beyond the committed pins. */
+export interface PendingPinsView {
+  /** A table of uncommitted pins, or null before the first. Readers ignore `expiresS`; `revision` has `PIN_REPLACES`. */
+  readonly memory: SharedArrayBuffer | null;
+  readonly hasQuorum: boolean;
+  /** True while expired pins stay valid, because other nodes may have been unable to extend them. */
+  readonly isExpiryPaused: boolean;
+}
 
 /** Shared between all threads of a node; allocated once by the supervisor. */
 export interface SharedMemory {
@@ -120,6 +131,7 @@ export type ControlToProxy =
   | { readonly type: 'overlay'; readonly down: readonly { readonly pool: string; readonly id: string }[] }
   /** Replaces the node's pin table. Null if there are no pins yet. */
   | { readonly type: 'pins'; readonly memory: SharedArrayBuffer | null }
+  | { readonly type: 'pending-pins'; readonly view: PendingPinsView }
   /** Takes the role of `SharedMemory.quotas` if the supervisor is too old to provide it. */
   | { readonly type: 'quotas'; readonly memory: SharedArrayBuffer }
   /** Replaces the secrets for TLS session tickets. The newest comes first. */

@@ -6,36 +6,51 @@ import { PIN_PROPOSAL_WORDS } from '@flotilla/shared';
 import type { Feature } from '../../node/feature.ts';
 import { sessionName } from '../../secrets/session-names.ts';
 import { clusterLevel, commandLevel } from '../../state-machine/index.ts';
-import { pinFamily } from './metrics.ts';
-import { PinBroker } from './pin-broker.ts';
+import { fullTableWarnings, pinFamily, usageFamily } from './metrics.ts';
+import { PENDING_ROUND_MS, PendingPins } from './pending-pins.ts';
 import { sessionRoutes } from './routes.ts';
 
 export const sessions: Feature = ({ api, publisher, metrics }) => {
-  let broker: PinBroker | undefined;
+  let pending: PendingPins | undefined;
   publisher.subscribe({
     onPins(words, skipped) {
-      if (broker === undefined) metrics.pinsSkipped(words.length / PIN_PROPOSAL_WORDS + skipped);
-      else broker.offer(words, skipped);
+      if (pending === undefined) metrics.pinsSkipped(words.length / PIN_PROPOSAL_WORDS + skipped);
+      else pending.offer(words, skipped);
     },
   });
   return {
     routes: (app) => sessionRoutes(app, api),
     metrics: (member) => [
       pinFamily(member?.feed.current() ?? null, (pool) => member?.host.state.pins.countOf(pool) ?? 0),
+      usageFamily(member?.host.state ?? null),
     ],
+    clusterWarnings: fullTableWarnings,
     attach({ host }) {
-      broker = new PinBroker({
+      pending = new PendingPins({
+        state: () => host.state,
+        hasQuorum() {
+          const { leader, quorum } = host.status();
+          return leader !== null && quorum && clusterLevel(host.state) >= commandLevel('pins.put');
+        },
+        nowMs: () => performance.now(),
         propose: (items) => host.propose({ type: 'pins.put', items }),
-        isPaused: () => host.status().leader === null || clusterLevel(host.state) < commandLevel('pins.put'),
+        publish: (view) => publisher.setPendingPins(view),
         onSkipped: (count) => metrics.pinsSkipped(count),
       });
+      let timer: NodeJS.Timeout | undefined;
       return {
+        start() {
+          timer = setInterval(() => pending?.round(), PENDING_ROUND_MS).unref();
+        },
         watchEvents: ({ notices: { unpinned = [] } }) =>
           unpinned.map(({ pool, key }) => ({
             type: 'session',
             data: { pool, key: sessionName(host.state, pool, key), backend: null },
           })),
-        close: () => broker?.close(),
+        close() {
+          clearInterval(timer);
+          pending?.close();
+        },
       };
     },
   };

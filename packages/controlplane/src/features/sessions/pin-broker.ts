@@ -3,7 +3,7 @@
  * most `PIN_COMMANDS_MAX` commands in flight.
  *
  * Requests never wait for a pin. Pins are queued while there is no leader, and failed proposals are retried, which is
- * safe because the first committed pin wins.
+ * safe because a repeated pin only extends its session.
  *
  * Under overload, only needed pins are queued, up to twice `PIN_QUEUE_MAX`. A pin is needed if the session's backend is
  * not its first choice. Other sessions get the same backend on every node without a pin, so their pins are skipped and

@@ -1,10 +1,10 @@
 /** The log commands of session affinity. Their schemas and handlers are listed in `index.ts`. */
 import type { Envelope } from '../../../state/commands.ts';
 
-/** Pins sessions to backends. The first committed pin of a session wins. Encoded by `pin-codec.ts`. */
+/** Pins sessions to backends. Encoded by `pin-codec.ts`. */
 export interface PinsPut extends Envelope {
   readonly type: 'pins.put';
-  /** Six words per pin: the hash of the pool name, four words of the key, and the slot of the backend. */
+  /** Six words per pin: the hash of the pool name, four words of the key, and the slot, since level 7 with `PIN_REPLACES`. */
   readonly items: Int32Array;
 }
 

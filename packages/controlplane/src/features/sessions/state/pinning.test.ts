@@ -17,6 +17,7 @@ function createLog(affinity: object = {}, pool: object = {}): TestLog {
   const health = { observers: 'any' };
   log.run({ type: 'config.replace', document: sampleDocument(3, { affinity: settings, health, ...pool }) });
   log.join('n1', 'n2');
+  log.run({ type: 'tick' });
   return log;
 }
 

@@ -4,10 +4,14 @@
  * The first committed pin wins. A session moves to another backend only if its current one can no longer serve it and
  * the pool is not strict. Pins expire in log time. Readers ignore an expired pin immediately, and a later tick removes
  * it when it sweeps the pin's partition, so that no tick has to scan the whole table.
+ *
+ * From `MERGE_LEVEL` on, a pin with `PIN_REPLACES` wins over an earlier one, sweeping pauses after an outage, and a
+ * full table makes room for the smaller pools.
  */
-import { encodeDisplayKey, hashWords, newPinKey, type StoredPin } from '@flotilla/shared';
+import { encodeDisplayKey, hashWords, newPinKey, PIN_REPLACES, type StoredPin } from '@flotilla/shared';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import type { SlotOwner } from '../../../state/derived.ts';
+import { clusterLevel } from '../../../state/feature-level.ts';
 import { recordAudit } from '../../../state/journal.ts';
 import { PIN_PARTITIONS_COUNT, PIN_SWEEP_PARTITIONS_COUNT } from '../../../state/limits.ts';
 import type { CommandResult } from '../../../state/result.ts';
@@ -17,6 +21,9 @@ import { backendIds } from '../../configuration/state/index.ts';
 import type { PinsClear, PinsDelete, PinsPut } from './commands.ts';
 import { PIN_WORDS } from './pin-codec.ts';
 
+export const MERGE_LEVEL = 7;
+/** How long nodes have after an outage to extend the pins of the sessions that they served during it. */
+export const MERGE_GRACE_MS = 15_000;
 const SECOND_MS = 1_000;
 /** A pin is refreshed once this fraction of its TTL has elapsed. */
 const REFRESH_RATIO = 0.25;
@@ -29,18 +36,20 @@ export function pinSeconds(timeMs: number): number {
 }
 
 export function applyPinsPut(context: Context, { items }: PinsPut): CommandResult {
+  const isMerging = clusterLevel(context.state) >= MERGE_LEVEL;
   let changed = false;
   for (let at = 0; at < items.length; at += PIN_WORDS) {
     key.pool = items[at] ?? 0;
     for (let word = 0; word < 4; word++) key.words[word] = items[at + 1 + word] ?? 0;
     key.hash = hashWords(key);
-    if (pin(context, items[at + 5] ?? -1)) changed = true;
+    if (pin(context, items[at + 5] ?? -1, isMerging)) changed = true;
   }
   return ok(context, changed);
 }
 
-/** Pins the session in the module-level `key` to `slot`. Returns true if the table changed. */
-function pin({ state, timeMs, index }: Context, slot: number): boolean {
+/** Pins the session in the module-level `key` to the slot in `word`. Returns true if the table changed. */
+function pin({ state, timeMs, index }: Context, word: number, isMerging: boolean): boolean {
+  const slot = isMerging ? word & ~PIN_REPLACES : word;
   const owner = ownerOf(state, slot, key.pool);
   const pool = owner === null ? undefined : state.pools.get(owner.pool);
   const ttlMs = pool === undefined ? 0 : pinTtlMs(pool);
@@ -48,12 +57,15 @@ function pin({ state, timeMs, index }: Context, slot: number): boolean {
   const nowS = pinSeconds(timeMs);
   const fresh = { backend: slot, expiresS: pinSeconds(timeMs + ttlMs + SECOND_MS - 1), revision: index };
   const before = state.pins.get(key);
+  if (before === null && isMerging) state.pins.makeRoom(key);
   if (before === null || before.expiresS <= nowS) return state.pins.set(key, fresh);
   if (before.backend === slot) {
     // Most proposals only refresh a pin. Skip the write until enough of the TTL has elapsed.
     if ((before.expiresS - nowS) * SECOND_MS > ttlMs * (1 - REFRESH_RATIO)) return false;
     return state.pins.set(key, { ...fresh, revision: before.revision });
   }
+  // `PIN_REPLACES` wins whatever the verdicts, which may be outdated right after an outage.
+  if (slot !== word) return state.pins.set(key, fresh);
   const holder = ownerOf(state, before.backend, key.pool);
   if (holder !== null && (pool.affinity?.strict === true || mayServe(state, holder, pool))) return false;
   return state.pins.set(key, fresh);
@@ -92,19 +104,32 @@ export function applyPinsClear(context: Context, command: PinsClear): CommandRes
 /**
  * Runs on each tick. Removes dead pins from the next partitions, and frees the slots that no pin references any more.
  */
-export function sweepPins({ state, timeMs }: Context): void {
+export function sweepPins({ state, timeMs }: Context, isAfterGap: boolean): void {
   if (state.pins.size === 0) {
     state.pinSweeps.delete(SWEPT);
     return releaseSlots(state, Infinity);
   }
   const nowS = pinSeconds(timeMs);
   const swept = state.pinSweeps.get(SWEPT)?.count ?? 0;
+  if (isAfterGap && clusterLevel(state) >= MERGE_LEVEL)
+    state.pinSweeps.set(SWEPT, { count: swept, pausedUntilMs: timeMs + MERGE_GRACE_MS });
+  if (isSweepPaused(state)) return;
   const next = swept + PIN_SWEEP_PARTITIONS_COUNT;
   for (let at = swept; at < next; at++) {
     state.pins.sweep(at % PIN_PARTITIONS_COUNT, (stored) => isDead(state, stored, nowS));
   }
   state.pinSweeps.set(SWEPT, { count: next });
   releaseSlots(state, next);
+}
+
+export function isSweepPaused({ pinSweeps, meta }: ReadonlyState): boolean {
+  return meta.logTimeMs < (pinSweeps.get(SWEPT)?.pausedUntilMs ?? 0);
+}
+
+/** Returns the affinity that applies to a pin, or null if its backend was removed or its pool has none. */
+export function pinAffinity(state: ReadonlyState, slot: number, pool: number): PoolRow['affinity'] {
+  const owner = ownerOf(state as State, slot, pool);
+  return owner === null ? null : (state.pools.get(owner.pool)?.affinity ?? null);
 }
 
 /**

@@ -11,6 +11,8 @@ export interface RestingSlotRow {
 export interface PinSweepRow {
   /** Number of partitions swept so far. */
   readonly count: number;
+  /** After an outage: the log time at which sweeping resumes. Since level 7. */
+  readonly pausedUntilMs?: number;
 }
 
 export interface SessionsTables {
