@@ -27,7 +27,8 @@ const ALL: Record<string, Build> = {
   'round-robin': (weights) => smoothRoundRobin(weights, seededRandom(1)),
   'least-connections': (weights) => leastConnections(weights, idle, seededRandom(2)),
   p2c: (weights) => p2c(weights, idle, seededRandom(3)),
-  ewma: (weights) => peakEwma(weights, { loadOf: idle, latencyMsOf: idle, random: seededRandom(4) }),
+  ewma: (weights) =>
+    peakEwma(weights, { loadOf: idle, latencyMsOf: idle, isStale: () => false, random: seededRandom(4) }),
   random: (weights) => weightedRandom(weights, seededRandom(5)),
   ...HASHING,
 };
@@ -175,6 +176,7 @@ describe('load-aware', () => {
   test('ewma avoids the backend with high latency', () => {
     const latencies = [5, 5, 500];
     const chooser = peakEwma([1, 1, 1], {
+      isStale: () => false,
       loadOf: idle,
       latencyMsOf: (index) => latencies[index]!,
       random: seededRandom(6),

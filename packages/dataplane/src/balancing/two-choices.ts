@@ -7,41 +7,43 @@
 import type { Chooser, LoadOf, Skip } from './chooser.ts';
 import { drawUnskipped, weightedRandom } from './weighted-random.ts';
 
+const UNMEASURED_MS = 0.001;
+
 export function p2c(weights: readonly number[], loadOf: LoadOf, random: () => number): Chooser {
-  return twoChoices(weights, (index) => (loadOf(index) + 1) / (weights[index] as number), {
-    random,
-    idle: (first, second) => loadOf(first) === 0 && loadOf(second) === 0,
-  });
+  return peakEwma(weights, { loadOf, latencyMsOf: () => 1, isStale: () => false, random });
 }
 
 export interface EwmaInputs {
   readonly loadOf: LoadOf;
   readonly latencyMsOf: (index: number) => number;
+  /** True if the candidate has not responded recently. */
+  readonly isStale: (index: number) => boolean;
   readonly random: () => number;
 }
 
 /** An unmeasured candidate gets a tiny nonzero latency, so it is tried soon but its load still counts. */
 export function peakEwma(weights: readonly number[], inputs: EwmaInputs): Chooser {
-  const { loadOf, latencyMsOf, random } = inputs;
-  const UNMEASURED_MS = 0.001;
-  return twoChoices(
-    weights,
-    (index) => (Math.max(latencyMsOf(index), UNMEASURED_MS) * (loadOf(index) + 1)) / (weights[index] as number),
-    {
-      random,
-      idle: (first, second) => loadOf(first) + loadOf(second) === 0 && latencyMsOf(first) === latencyMsOf(second),
-    },
-  );
+  const { loadOf, latencyMsOf, isStale, random } = inputs;
+  return twoChoices(weights, random, (first, second) => {
+    const firstLoad = loadOf(first);
+    const secondLoad = loadOf(second);
+    let firstMs = Math.max(latencyMsOf(first), UNMEASURED_MS);
+    let secondMs = Math.max(latencyMsOf(second), UNMEASURED_MS);
+    // The first draw already follows the weights.
+    if (firstLoad + secondLoad === 0 && firstMs === secondMs) return first;
+    // The average of a backend that hangs only decays, so a busier candidate needs a recent response to count as faster.
+    if (firstLoad > secondLoad && firstMs < secondMs && isStale(first)) firstMs = secondMs;
+    else if (secondLoad > firstLoad && secondMs < firstMs && isStale(second)) secondMs = firstMs;
+    const firstCost = (firstMs * (firstLoad + 1)) / (weights[first] as number);
+    return (secondMs * (secondLoad + 1)) / (weights[second] as number) < firstCost ? second : first;
+  });
 }
 
-interface Comparison {
-  readonly random: () => number;
-  /** True if both candidates are idle and equal. The first draw is then used, since it already follows the weights. */
-  readonly idle: (first: number, second: number) => boolean;
-}
-
-function twoChoices(weights: readonly number[], cost: (index: number) => number, comparison: Comparison): Chooser {
-  const { random, idle } = comparison;
+function twoChoices(
+  weights: readonly number[],
+  random: () => number,
+  better: (first: number, second: number) => number,
+): Chooser {
   const draw = weightedRandom(weights, random);
 
   function drawSecond(first: number, skip: Skip | null): number {
@@ -60,8 +62,7 @@ function twoChoices(weights: readonly number[], cost: (index: number) => number,
       const first = draw.choose(keyHash, skip);
       if (first < 0 || weights.length === 1) return first;
       const second = drawSecond(first, skip);
-      if (second < 0 || idle(first, second)) return first;
-      return cost(second) < cost(first) ? second : first;
+      return second < 0 ? first : better(first, second);
     },
   };
 }

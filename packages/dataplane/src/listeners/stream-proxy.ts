@@ -130,18 +130,28 @@ export class StreamProxy implements ClientConnection {
     toUpstream.flush();
     receive(client, fromClient);
     upstream.receiver = this.#forwarder(upstream.socket, toClient, (length) => {
+      if (this.#bytesOut === 0) upstream.backend.runtime.penalty.responded();
       stats.bytesOut += length;
       this.#bytesOut += length;
     });
     if (this.#clientEnded) toUpstream.end();
     else client.on('end', () => toUpstream.end());
-    upstream.socket.on('end', () => toClient.end());
+    upstream.socket.on('end', () => {
+      this.#onBackendEnded(upstream);
+      toClient.end();
+    });
     upstream.socket.on('drain', () => client.resume());
     client.on('drain', () => upstream.socket.resume());
     upstream.socket.once('close', (hadError) => {
+      if (hadError) this.#onBackendEnded(upstream);
       if (hadError) toClient.abort();
       else toClient.end();
     });
+  }
+
+  /** A backend that ends a stream before the client does, without having sent anything, has failed. */
+  #onBackendEnded({ backend }: Upstream): void {
+    if (this.#bytesOut === 0 && !this.#clientEnded) backend.runtime.penalty.failed(this.#accepted.context.nowMs());
   }
 
   #forwarder(from: Wire, to: SocketWriter, count: (length: number) => void): Receiver {

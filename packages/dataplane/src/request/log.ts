@@ -90,6 +90,8 @@ const clientOf = ({ clientIp, client }: Exchange): string => (clientIp === '' ? 
 /** Records the time to the response head, if the pool's algorithm uses latency. */
 export function observeLatency(exchange: Exchange): void {
   if (exchange.pool?.kind.usesLatency !== true) return;
+  // The time that another backend took to fail must not count against the one that took over.
+  if (exchange.tried.length > 0) return;
   const nowMs = exchange.engine.context.nowMs();
   exchange.backend?.runtime.observeLatency(nowMs - exchange.startedMs, nowMs);
 }
@@ -100,13 +102,26 @@ export function recordOutcome(exchange: Exchange, failed: boolean): void {
   if (backend === null || pool === null) return;
   const { runtime } = backend;
   if (!failed) {
+    runtime.penalty.responded();
     if (runtime.consecutiveErrors !== 0) runtime.consecutiveErrors = 0;
     return;
   }
+  runtime.penalty.failed(exchange.engine.context.nowMs(), exchange.responseSent);
   runtime.consecutiveErrors++;
   const { outlier } = pool.spec;
   if (outlier !== null && runtime.consecutiveErrors >= outlier.consecutiveErrors)
     exchange.engine.context.reportOutlier(backend);
+}
+
+/**
+ * Records that the wait for a response head ended with a timeout or the client's disconnect. Neither a client nor the
+ * timeout of a single route may eject a backend, so those only affect the load-aware algorithms.
+ */
+export function recordNoResponse(exchange: Exchange, hasTimedOut: boolean): void {
+  const { backend, engine, route, requestDone, responded } = exchange;
+  if (!requestDone || responded) return;
+  if (hasTimedOut && route?.spec.timeouts?.requestMs === undefined) recordOutcome(exchange, true);
+  else backend?.runtime.penalty.failed(engine.context.nowMs());
 }
 
 const UNTIMED = { assignedMs: 0, sentMs: 0, responseHeadMs: 0 };

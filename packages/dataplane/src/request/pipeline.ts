@@ -24,7 +24,7 @@ import { createChain } from './filters.ts';
 import { requestTrailers } from './forward.ts';
 import { challengeReply } from './http-challenge.ts';
 import { missedBody } from './http10.ts';
-import { log, observeLatency, recordOutcome } from './log.ts';
+import { log, observeLatency, recordNoResponse, recordOutcome } from './log.ts';
 import { matchRoute } from './match-route.ts';
 import { ReplayBuffer } from './replay-buffer.ts';
 import { sendContinue, writeInterim } from './respond.ts';
@@ -148,6 +148,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
   /** Fails the request because its body is malformed or too large, or a timeout has expired. */
   fail(error: HttpError): void {
     if (!this.#active) return;
+    if (error === ERROR.upstreamTimeout && this.#attempt.connection !== null) recordNoResponse(this.exchange, true);
     this.#attempt.cancel();
     this.exchange.pendingAction = null;
     const { responseSent, requestDone, filters } = this.exchange;
@@ -160,6 +161,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
   cancel(isOrderly = this.tunnel?.hasClientEnded === true): void {
     if (!this.#active) return;
     if (this.tunnel !== null && isOrderly) this.#attempt.connection?.finish();
+    if (this.tunnel === null && this.#attempt.connection !== null) recordNoResponse(this.exchange, false);
     this.#attempt.cancel();
     if (this.tunnel === null) this.exchange.reason = 'client-abort';
     this.#finish();

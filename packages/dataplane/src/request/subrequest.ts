@@ -118,6 +118,8 @@ class PendingSubrequest implements UpstreamUser {
 
   responseHead(head: ResponseHead): boolean {
     this.#status = head.status;
+    if (head.status < 500) this.#backend?.runtime.penalty.responded();
+    else this.#backend?.runtime.penalty.failed(this.#context.nowMs());
     const fields = Array.from({ length: head.fieldCount }, (_, at): HeaderField => [head.name(at), head.value(at)]);
     this.#headers = fields.filter(([name]) => !isReservedHeader(name));
     return false;
@@ -171,6 +173,7 @@ class PendingSubrequest implements UpstreamUser {
   }
 
   #fail({ reason }: HttpError): void {
+    this.#backend?.runtime.penalty.failed(this.#context.nowMs(), this.#status !== 0);
     this.#reject(new Error(`the request to pool ${this.#pool.spec.name} failed: ${reason}`));
   }
 

@@ -1,20 +1,18 @@
 /** The table of balancing algorithms: how to create each chooser, and what it needs from the rest of the data plane. */
 import type { Algorithm } from '@flotilla/shared';
-import type { Chooser, LoadOf } from '../balancing/chooser.ts';
+import type { Chooser } from '../balancing/chooser.ts';
+import { avoidingFailures, type PenaltyInputs } from '../balancing/failure-penalty.ts';
 import { leastConnections } from '../balancing/least-connections.ts';
 import { maglev } from '../balancing/maglev.ts';
 import { rendezvous } from '../balancing/rendezvous.ts';
 import { smoothRoundRobin } from '../balancing/smooth-round-robin.ts';
-import { p2c, peakEwma } from '../balancing/two-choices.ts';
+import { type EwmaInputs, p2c, peakEwma } from '../balancing/two-choices.ts';
 import { weightedRandom } from '../balancing/weighted-random.ts';
 
 /** The backends to choose from. All members use the same indexes. */
-export interface Candidates {
+export interface Candidates extends PenaltyInputs, EwmaInputs {
   readonly weights: readonly number[];
   readonly ids: () => readonly string[];
-  readonly loadOf: LoadOf;
-  readonly latencyMsOf: (index: number) => number;
-  readonly random: () => number;
 }
 
 export interface AlgorithmKind {
@@ -34,10 +32,14 @@ export const ALGORITHMS: Readonly<Record<Algorithm, AlgorithmKind>> = {
   'round-robin': { ...nonHashing, chooser: ({ weights, random }) => smoothRoundRobin(weights, random) },
   'least-connections': {
     ...nonHashing,
-    chooser: ({ weights, loadOf, random }) => leastConnections(weights, loadOf, random),
+    chooser: (all) => avoidingFailures(all, (loadOf) => leastConnections(all.weights, loadOf, all.random)),
   },
-  p2c: { ...nonHashing, chooser: ({ weights, loadOf, random }) => p2c(weights, loadOf, random) },
-  ewma: { hashes: false, usesLatency: true, chooser: ({ weights, ...measured }) => peakEwma(weights, measured) },
+  p2c: { ...nonHashing, chooser: (all) => avoidingFailures(all, (loadOf) => p2c(all.weights, loadOf, all.random)) },
+  ewma: {
+    hashes: false,
+    usesLatency: true,
+    chooser: (all) => avoidingFailures(all, (loadOf) => peakEwma(all.weights, { ...all, loadOf })),
+  },
   random: { ...nonHashing, chooser: ({ weights, random }) => weightedRandom(weights, random) },
   rendezvous: { ...hashing, chooser: ({ ids, weights }) => rendezvous(ids(), weights) },
   maglev: { ...hashing, chooser: ({ ids, weights }) => maglev(ids(), weights) },

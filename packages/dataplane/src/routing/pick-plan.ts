@@ -118,6 +118,9 @@ function buildTier(spec: PoolSpec, priority: number, { members, weigh, inputs }:
         weights,
         loadOf,
         latencyMsOf: (index) => (backends[index] as Backend).runtime.latencyMs(inputs.nowMs()),
+        isStale: (index) => (backends[index] as Backend).runtime.isLatencyStale(inputs.nowMs()),
+        penalties: () => backends.map((backend) => backend.runtime.penalty),
+        nowMs: () => inputs.nowMs(),
         random: () => inputs.random(),
       });
       if (!bounded) return chooser.choose(keyHash, skip);

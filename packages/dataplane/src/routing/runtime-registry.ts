@@ -6,10 +6,12 @@
  */
 import { BACKEND_SLOTS_MAX, sharedClockMs } from '@flotilla/shared';
 import type { BackendSpec, Quotas, SharedMemory, UpstreamSpec } from '@flotilla/shared';
+import { FailurePenalty } from '../balancing/failure-penalty.ts';
 import type { BackendRuntime, PoolWaiting } from './table.ts';
 
 /** Time constant of the latency average. Older samples have a weight below 1/e. */
 const LATENCY_DECAY_MS = 10_000;
+const LATENCY_STALE_MS = 1_000;
 
 /** Summarizes whether any backend of a pool is suspect or unreachable, so that picks can avoid checking each one. */
 export interface PoolMark extends PoolWaiting {
@@ -110,6 +112,7 @@ class SharedRuntime implements BackendRuntime {
   readonly key: string;
   upstream: unknown = null;
   consecutiveErrors = 0;
+  readonly penalty = new FailurePenalty();
   readonly #counts: Int32Array;
   readonly #own: Int32Array;
   readonly #quotas: InFlightCounts['quotas'];
@@ -181,6 +184,10 @@ class SharedRuntime implements BackendRuntime {
     const keep = Math.exp(-Math.max(0, nowMs - this.#averageAtMs) / LATENCY_DECAY_MS);
     this.#averageMs = latencyMs > decayed ? latencyMs : this.#averageMs * keep + latencyMs * (1 - keep);
     this.#averageAtMs = nowMs;
+  }
+
+  isLatencyStale(nowMs: number): boolean {
+    return this.#averageMs === 0 || nowMs - this.#averageAtMs > this.#averageMs + LATENCY_STALE_MS;
   }
 
   latencyMs(nowMs: number): number {

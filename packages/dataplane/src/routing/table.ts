@@ -5,6 +5,7 @@
  * that must survive a change (in-flight counts, pooled connections, suspicion) lives in {@link BackendRuntime}.
  */
 import type { BackendSpec, ListenerSpec, PoolSpec, RoutingSnapshot, UpstreamSpec } from '@flotilla/shared';
+import type { FailurePenalty } from '../balancing/failure-penalty.ts';
 import type { CountedRoute } from '../metrics/route-counters.ts';
 import type { AlgorithmKind } from './algorithms.ts';
 import type { Certificates } from './certificate-store.ts';
@@ -136,6 +137,10 @@ export interface BackendRuntime {
   observeLatency(latencyMs: number, nowMs: number): void;
   /** Peak-EWMA of the latency as of `nowMs`. */
   latencyMs(nowMs: number): number;
+  /** Whether the last response is too old to show how fast the backend is now. */
+  isLatencyStale(nowMs: number): boolean;
+  /** Only load-aware algorithms read this. */
+  readonly penalty: FailurePenalty;
   /** The backend's upstream connection pool, or null until it is first used. */
   upstream: unknown;
   consecutiveErrors: number;
