@@ -64,6 +64,8 @@ export const PROBE_BURST_EVERY_MS = 8;
 export const PROBES_OPEN_MAX_COUNT = 16_384;
 export const PROBES_OPEN_PER_POOL_COUNT = 8;
 export const PROBE_JITTER_RATIO = 0.1;
+/** A probe that ends this long after its timeout has spanned a pause of this node, so its result is discarded. */
+export const PROBE_LATE_MS = 2_000;
 export const PROBE_BODY_MAX_BYTES = 65_536;
 export const PROBE_DETAIL_MAX_BYTES = 120;
 /**
@@ -87,6 +89,11 @@ export const PUBLISH_EVERY_MS = 8;
 export const COLLECT_TIMEOUT_MS = 250;
 /** After this long without a quorum, local probe results override the stale verdicts. */
 export const OVERLAY_AFTER_MS = 2_000;
+/** Local probe results still apply for this long after the quorum returns, while the nodes replace their observations. */
+export const OVERLAY_LINGER_MS = 5_000;
+/** The pause after an update of the overlay, as a multiple of its duration, and the longest such pause. */
+export const OVERLAY_REST_RATIO = 20;
+export const OVERLAY_REST_MAX_MS = 1_000;
 /** How long a starting control thread waits for the proxy threads to report their active index. */
 export const THREAD_REPORT_TIMEOUT_MS = 1_000;
 /** The leader considers a member dead after this long without a heartbeat. */
@@ -165,8 +172,6 @@ export const PROMOTION_IDLE_MAX_MS = 1_000;
 export const NODE_TASKS_MS = 500;
 /** Maximum number of reasons for not being ready that are shared between nodes. */
 export const REASONS_MAX_COUNT = 10;
-/** The same backend is proposed for ejection at most this often by one node. */
-export const OUTLIER_REPEAT_MS = 1_000;
 export const SHARE_WINDOW_MS = 60_000;
 /** Delay of the first sample for backend shares. By then the proxy threads are running but have had little traffic. */
 export const SHARE_FIRST_SAMPLE_MS = 250;

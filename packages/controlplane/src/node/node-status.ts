@@ -72,7 +72,7 @@ export class NodeStatusReader implements NodeViews {
         ...publisher.listenerErrors(state.order.get('listeners') ?? []),
         ...conditions.listenerErrors,
       ],
-      unknownBackends: () => unknownBackends(state),
+      unknownBackends: () => (member.service('healthOverlay').replacesVerdicts ? [] : unknownBackends(state)),
       awaitsConfig: state.meta.revision === 0 && settings.seedConfig !== null,
       draining: state.drains.has(nodeId),
       isolated: isIsolated(state, nodeId),

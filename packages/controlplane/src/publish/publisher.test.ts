@@ -7,6 +7,7 @@ import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, describe, expect, it } from 'vitest';
 import { Overlay } from '../features/health/overlay.ts';
 import { Prober } from '../features/health/prober.ts';
+import { TestLog } from '../state-machine/testing/log.ts';
 import { TestProxyThread } from '../testing/proxy-thread.ts';
 import { LocalDrain } from './local-drain.ts';
 import { Publisher } from './publisher.ts';
@@ -111,7 +112,7 @@ describe('publisher', () => {
     subject.addPort(1, proxy.controlPort);
     const prober = new Prober({ onOpinion: () => undefined, onProbe: () => undefined });
     new LocalDrain(subject).follow(undefined, 1);
-    new Overlay(prober, subject).update(true, 1);
+    new Overlay(prober, subject).update(new TestLog().state, true, 1);
     subject.setPins(null);
     await waitFor('the thread to be reset', () => !proxy.draining && proxy.overlay.length === 0 && proxy.pins === null);
     prober.close();
@@ -120,7 +121,7 @@ describe('publisher', () => {
   it('sends the current drain and overlay to a thread that connects late', async () => {
     const subject = (publisher = new Publisher(() => null));
     subject.drain(5_000);
-    subject.setOverlay([{ pool: 'api', id: 'b1' }]);
+    subject.setOverlay({ down: [{ pool: 'api', id: 'b1' }] });
     const late = thread(1);
     subject.addPort(1, late.controlPort);
     await waitFor('both', () => late.draining && late.overlay.length === 1);

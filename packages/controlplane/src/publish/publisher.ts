@@ -11,11 +11,13 @@ import {
   type AccessRecord,
   type BackendDelta,
   type ControlToProxy,
+  type HealthOverlay,
   joinStats,
   type LimitUsage,
   type LoginReply,
   type LoginRequest,
   type PendingPinsView,
+  NO_HEALTH_OVERLAY,
   type ProxyStats,
   type ProxyToControl,
   type RemovedNames,
@@ -26,7 +28,6 @@ import {
   type TicketSecret,
   type TraceSpec,
 } from '@flotilla/shared';
-import type { BackendKey } from '../state-machine/index.ts';
 import { RevisionWaiters } from './revision-waiters.ts';
 import { StatsCollector } from './stats-collector.ts';
 import { type ListenerReport, ThreadLink } from './thread-link.ts';
@@ -73,7 +74,7 @@ export class Publisher {
   readonly #links = new Map<number, ThreadLink>();
   readonly #stats = new StatsCollector(this.#links);
   readonly #waiters = new RevisionWaiters();
-  #overlay: readonly BackendKey[] = [];
+  #overlay = NO_HEALTH_OVERLAY;
   #drain: { readonly deadlineAtMs: number } | null = null;
   /** The pin table, or undefined if it is not known yet. */
   #pins: SharedArrayBuffer | null | undefined = undefined;
@@ -108,7 +109,7 @@ export class Publisher {
     if (this.#isDiverting) link.post({ type: 'diversion', isEnabled: true });
     const snapshot = this.#current();
     if (snapshot !== null) link.postSnapshot(routingUpdate(snapshot));
-    if (this.#overlay.length > 0) link.post({ type: 'overlay', down: this.#overlay });
+    if (this.#overlay !== NO_HEALTH_OVERLAY) link.post({ type: 'overlay', ...this.#overlay });
     if (this.#drain !== null) link.post(drainMessage(this.#drain.deadlineAtMs));
     const traces = this.#traces?.specs() ?? [];
     if (traces.length > 0) link.post({ type: 'traces', traces });
@@ -137,15 +138,13 @@ export class Publisher {
     this.#onActive();
   }
 
-  /** The backends last passed to `setOverlay`. */
-  get overlay(): readonly BackendKey[] {
+  get overlay(): HealthOverlay {
     return this.#overlay;
   }
 
-  /** Marks backends as down based on this node's own probes, while the cluster's verdicts are stale. */
-  setOverlay(down: readonly BackendKey[]): void {
-    this.#overlay = down;
-    this.#post({ type: 'overlay', down });
+  setOverlay(overlay: HealthOverlay): void {
+    this.#overlay = overlay;
+    this.#post({ type: 'overlay', ...overlay });
   }
 
   /** Sets the shared memory from which the threads read pins. */

@@ -32,6 +32,8 @@ export const FLAP_FREE_COUNT = 3;
 /** Each further transition to down extends the hold-down by this much. */
 export const HOLD_DOWN_STEP_MS = 30_000;
 export const HOLD_DOWN_MAX_MS = 300_000;
+/** Observations that take longer than this from their proposal to the log are discarded. */
+export const OBSERVATION_DELAY_MAX_MS = 10_000;
 /** An ejection lasts `baseEjectionMs` times the ejection count, up to this maximum. */
 export const EJECTION_MAX_MS = 300_000;
 /** A backend's ejection count resets after this long without an ejection. */

@@ -71,3 +71,6 @@ export interface FenceRow {
 export function incarnationOf(replica: string): string {
   return replica.slice(replica.indexOf('#') + 1);
 }
+
+/** Why a witness is not ready. Peers and the state machine recognize a witness by this text. */
+export const WITNESS_REASON = 'witness: it votes and carries no traffic';

@@ -4,13 +4,12 @@
  */
 import type { ReadyResponse } from '@flotilla/shared';
 import { steeringOf } from '../features/configuration/state/index.ts';
+import { votersOf } from '../features/health/state/index.ts';
 import type { ReadonlyState } from '../state-machine/index.ts';
+import { WITNESS_REASON } from '../state/members.ts';
 
 export const REMOVED =
   'removed from the cluster: stop this node. To add it again, move its data directory away and start it with FLOTILLA_JOIN=<API address of a member>';
-
-/** Peers also recognize a witness by this text. */
-export const WITNESS_REASON = 'witness: it votes and carries no traffic';
 
 export interface ReadinessFacts {
   /** True once a linearizable read has succeeded since the start. */
@@ -89,11 +88,14 @@ export class Readiness {
   }
 }
 
-/** Backends that are probed but have no verdict, as `pool/backend`. */
+/** Backends that are probed but have no verdict, as `pool/backend`. A tie does not count, because it may never end. */
 export function unknownBackends(state: ReadonlyState): string[] {
   const unknown: string[] = [];
+  const voters = [...votersOf(state)];
   for (const [key, { verdict }] of state.verdicts.entries()) {
     if (verdict !== 'unknown') continue;
+    const results = state.observations.get(key);
+    if (results !== undefined && voters.every((voter) => results.some(({ node }) => node === voter))) continue;
     const pool = state.backends.get(key)?.pool;
     if (pool !== undefined && state.pools.get(pool)?.health.protocol !== 'none') unknown.push(key);
   }

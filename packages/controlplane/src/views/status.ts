@@ -6,7 +6,8 @@ import { finite, nameOf } from '../host/cluster-host.ts';
 import type { PeerView } from '../rpc/peers.ts';
 import { callHooks, type DrainRow, type MemberRow, type ReadonlyState } from '../state-machine/index.ts';
 import { incarnationOf } from '../state/members.ts';
-import { nothingToServe, servicesCount, WITNESS_REASON } from './readiness.ts';
+import { WITNESS_REASON } from '../state/members.ts';
+import { nothingToServe, servicesCount } from './readiness.ts';
 
 export function drainView(row: DrainRow, state: ReadonlyState): DrainStatus {
   const { id, phase, phaseSinceMs, startedMs, propagationMs, deadlineMs, reason, connections } = row;

@@ -184,8 +184,7 @@ export class StreamProxy implements ClientConnection {
   #checkBackend({ backend }: Upstream): void {
     const { context } = this.#accepted;
     const current = context.table().pools.get(backend.pool)?.backend(backend.id);
-    const isUp =
-      current?.runtime === backend.runtime && !current.runtime.locallyDown && current.spec.verdict !== 'down';
+    const isUp = current?.runtime === backend.runtime && current.spec.verdict !== 'down';
     if (!isUp || current.spec.state === 'maintenance') this.#fail('backend-down');
     else if (this.#backendCheck !== null) context.timers.restart(this.#backendCheck, BACKEND_POLL_MS);
   }

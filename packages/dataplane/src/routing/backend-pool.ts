@@ -4,7 +4,7 @@
  * {@link BackendPool.update} only discards the pool's plan, and the next pick rebuilds it. Retries, suspect backends
  * and local reachability are handled here, so that the choosers need not know about them.
  */
-import { type BackendDelta, hash32, type PoolSpec } from '@flotilla/shared';
+import { type BackendDelta, hash32, type PoolSpec, type Verdict } from '@flotilla/shared';
 import type { Skip } from '../balancing/chooser.ts';
 import { hashKey } from './hash-key.ts';
 import { type AlgorithmKind, ALGORITHMS } from './algorithms.ts';
@@ -22,6 +22,8 @@ export class BackendPool implements Pool {
   readonly #inputs: PickInputs;
   readonly #mark: PoolMark;
   #plan: PickPlan | null = null;
+  /** The cluster's verdicts on the backends that have a local one in their spec. */
+  #overridden: Map<string, Verdict> | null = null;
 
   constructor(spec: PoolSpec, backends: readonly Backend[], options: { inputs: PickInputs; mark: PoolMark }) {
     this.spec = spec;
@@ -40,7 +42,32 @@ export class BackendPool implements Pool {
   update({ id, weight, state, verdict, upSinceMs }: BackendDelta): void {
     const backend = this.#byId.get(id);
     if (backend === undefined) return;
-    backend.spec = { ...backend.spec, weight, state, verdict, upSinceMs };
+    const isOverridden = this.#overridden?.has(id) === true;
+    if (isOverridden) this.#overridden?.set(id, verdict);
+    backend.spec = {
+      ...backend.spec,
+      weight,
+      state,
+      verdict: isOverridden ? backend.spec.verdict : verdict,
+      upSinceMs,
+    };
+    this.#plan = null;
+  }
+
+  /**
+   * Replaces the cluster's verdict with this node's, or restores it if `local` is undefined. If the backend comes up,
+   * its slow start begins at `sinceMs`.
+   */
+  override(id: string, local: Verdict | undefined, sinceMs: number): void {
+    const backend = this.#byId.get(id);
+    if (backend === undefined) return;
+    const { spec } = backend;
+    this.#overridden ??= new Map();
+    const committed = this.#overridden.getOrInsert(id, spec.verdict);
+    if (local === undefined) this.#overridden.delete(id);
+    const verdict = local ?? committed;
+    if (verdict === spec.verdict) return;
+    backend.spec = { ...spec, verdict, upSinceMs: Math.max(spec.upSinceMs, verdict === 'up' ? sinceMs : 0) };
     this.#plan = null;
   }
 

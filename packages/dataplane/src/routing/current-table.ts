@@ -1,7 +1,9 @@
-/** Holds a proxy thread's routing table and applies snapshots, deltas and this node's reachability overlay to it. */
+/** Holds a proxy thread's routing table and applies snapshots, deltas and this node's health overlay to it. */
 import {
   type BackendDelta,
-  isSocketPath,
+  type HealthOverlay,
+  NO_HEALTH_OVERLAY,
+  overlayVerdicts,
   type PoolSpec,
   type RoutingSnapshot,
   type RoutingUpdate,
@@ -15,8 +17,6 @@ import type { RuntimeRegistry } from './runtime-registry.ts';
 import type { Backend, BackendRuntime, Pool } from './table.ts';
 
 const RETIRED_POOLS_PER_STEP_COUNT = 256;
-
-type BackendKey = Pick<BackendDelta, 'pool' | 'id'>;
 
 const EMPTY_SNAPSHOT: RoutingSnapshot = {
   index: 0,
@@ -35,9 +35,7 @@ export class CurrentTable {
   readonly #clock: LogClock;
   #table: LiveTable;
   #locallyDown: readonly BackendRuntime[] = [];
-  #unreachable: readonly BackendKey[] = [];
-  /** The Unix sockets that the overlay has marked down. */
-  #downSockets: readonly BackendKey[] = [];
+  #overlay = NO_HEALTH_OVERLAY;
 
   constructor(registry: RuntimeRegistry, inputs: PickInputs, clock: LogClock) {
     this.#registry = registry;
@@ -57,7 +55,7 @@ export class CurrentTable {
     for (const part of update.parts ?? []) yield* builder.add(part);
     this.#clock.set(update.snapshot.logTimeMs);
     this.#table = builder.finish();
-    this.#applyOverlay();
+    this.#applyOverlay(NO_HEALTH_OVERLAY, 0);
     for (const [index, { built }] of builder.replaced.entries()) {
       if ((index + 1) % RETIRED_POOLS_PER_STEP_COUNT === 0) yield;
       if (built !== null) this.#retireBackends(built);
@@ -76,12 +74,12 @@ export class CurrentTable {
     if (head.index <= this.#table.index) return;
     this.#clock.set(head.logTimeMs);
     this.#table = applyDelta(this.#table, head, deltas);
-    for (const key of this.#downSockets) this.#setSocketVerdict(key, 'down');
   }
 
-  overlay(unreachable: readonly BackendKey[]): void {
-    this.#unreachable = unreachable;
-    this.#applyOverlay();
+  overlay(overlay: HealthOverlay): void {
+    const previous = this.#overlay;
+    this.#overlay = overlay;
+    this.#applyOverlay(previous, this.#clock.nowMs());
   }
 
   /** Closes all pooled connections, so that they do not keep the thread alive. */
@@ -89,28 +87,14 @@ export class CurrentTable {
     this.#registry.sweep(new Set());
   }
 
-  #applyOverlay(): void {
+  #applyOverlay(previous: HealthOverlay, upSinceMs: number): void {
     const { pools } = this.#table;
     for (const runtime of this.#locallyDown) runtime.locallyDown = false;
-    this.#locallyDown = this.#unreachable.flatMap(({ pool, id }) => pools.get(pool)?.backend(id)?.runtime ?? []);
+    this.#locallyDown = this.#overlay.down.flatMap(({ pool, id }) => pools.get(pool)?.backend(id)?.runtime ?? []);
     for (const runtime of this.#locallyDown) runtime.locallyDown = true;
-    for (const key of this.#downSockets)
-      if (this.#socket(key)?.runtime.locallyDown === false) this.#setSocketVerdict(key, 'up');
-    this.#downSockets = this.#unreachable.filter((key) => this.#socket(key) !== null);
-    for (const key of this.#downSockets) this.#setSocketVerdict(key, 'down');
-  }
-
-  #socket({ pool, id }: BackendKey): Backend | null {
-    const backend = this.#table.pools.get(pool)?.backend(id) ?? null;
-    return backend !== null && isSocketPath(backend.host) ? backend : null;
-  }
-
-  /** Other backends in the overlay are only avoided. For a Unix socket, the overlay replaces the cluster's verdict. */
-  #setSocketVerdict(key: BackendKey, verdict: 'up' | 'down'): void {
-    const spec = this.#socket(key)?.spec;
-    if (spec === undefined || spec.verdict === verdict) return;
-    const { weight, state } = spec;
-    this.#table.pools.entries.get(key.pool)?.update({ ...key, weight, state, verdict, upSinceMs: this.#clock.nowMs() });
+    const here = overlayVerdicts(this.#overlay);
+    for (const { down, up = [] } of [previous, this.#overlay])
+      for (const { pool, id } of [...down, ...up]) pools.get(pool)?.override(id, here(pool, id), upSinceMs);
   }
 }
 

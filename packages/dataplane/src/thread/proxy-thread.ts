@@ -246,7 +246,7 @@ class ProxyThread {
         else this.#drain.undo();
         return;
       case 'overlay':
-        this.#routing.overlay(message.down);
+        this.#routing.overlay(message);
         return;
       case 'pins':
         this.#pins.attach(message.memory);

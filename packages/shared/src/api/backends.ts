@@ -1,5 +1,5 @@
 /** Responses about backends: health, discovery, load and sticky sessions. */
-import type { Static } from 'typebox';
+import Type, { type Static } from 'typebox';
 import { oneOf } from '../schema/index.ts';
 import { CompleteBackendSchema } from './configuration.ts';
 import { array, boolean, integer, logTime, nullable, number, object, string } from './fields.ts';
@@ -28,7 +28,10 @@ export const BackendHealthSchema = object({
   flapCount: integer(),
   ejectedUntilMs: logTime('An outlier stays ejected until then; otherwise 0.'),
   state: backendState,
-  avoidedHere: boolean('There is no quorum, and this node avoids the backend because its own checks fail.'),
+  avoidedHere: boolean('This node avoids the backend because its own checks or requests fail.'),
+  usedHere: Type.Optional(
+    boolean('This node uses the backend despite the verdict, because its own checks pass or no other is left.'),
+  ),
 });
 
 export const DiscoverySchema = object({

@@ -9,5 +9,6 @@ export * from './route.ts';
 export * from './routing-update.ts';
 export * from './snapshot.ts';
 export * from './steering.ts';
+export * from './health-overlay.ts';
 export * from './threads.ts';
 export * from './ticket-secret.ts';

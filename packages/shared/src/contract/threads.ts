@@ -8,6 +8,7 @@ import type { ThreadPorts } from './ports.ts';
 import type { MessagePort } from 'node:worker_threads';
 import type { AccessRecord } from '../api/index.ts';
 import type { LoginReply, LoginRequest } from '../logins/index.ts';
+import type { HealthOverlay } from './health-overlay.ts';
 import type { LimitUsage } from './limit-usage.ts';
 import type { RoutingUpdate } from './routing-update.ts';
 import type { BackendDelta } from './snapshot.ts';
@@ -127,8 +128,7 @@ export type ControlToProxy =
    * drain.
    */
   | { readonly type: 'drain'; readonly draining: boolean; readonly deadlineMs: number }
-  /** Backends that this node's own health checks found down, for use while the cluster's verdicts are stale. */
-  | { readonly type: 'overlay'; readonly down: readonly { readonly pool: string; readonly id: string }[] }
+  | ({ readonly type: 'overlay' } & HealthOverlay)
   /** Replaces the node's pin table. Null if there are no pins yet. */
   | { readonly type: 'pins'; readonly memory: SharedArrayBuffer | null }
   | { readonly type: 'pending-pins'; readonly view: PendingPinsView }

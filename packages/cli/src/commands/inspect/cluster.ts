@@ -49,7 +49,11 @@ const HEALTH_COLUMNS: readonly Column<MayLack<BackendHealth, 'state'>>[] = [
   { title: 'state', get: ({ state = 'enabled' }) => (state === 'enabled' ? null : state), isOptional: true },
   { title: 'since', get: ({ since }) => new Date(since).toISOString() },
   field('reason'),
-  { title: 'here', get: ({ avoidedHere }) => (avoidedHere ? 'avoided' : null), isOptional: true },
+  {
+    title: 'here',
+    get: ({ avoidedHere, usedHere }) => (avoidedHere ? 'avoided' : usedHere ? 'used' : null),
+    isOptional: true,
+  },
   {
     title: 'observers',
     get: ({ observers }) => observers.map(({ node, ok }) => `${node} ${ok ? '✓' : '✗'}`).join('  '),

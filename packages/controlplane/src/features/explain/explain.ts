@@ -1,5 +1,13 @@
 /** Explains where a request would be sent and why, based on this node's state. */
-import { canonicalIp, type ExplainRequest, type Explanation, FlotillaError } from '@flotilla/shared';
+import {
+  canonicalIp,
+  type ExplainRequest,
+  type Explanation,
+  FlotillaError,
+  type HealthOverlay,
+  overlayVerdicts,
+  type RoutingSnapshot,
+} from '@flotilla/shared';
 import { virtualAddressesOf } from '@flotilla/shared/schema';
 import type { Member } from '../../node/member.ts';
 import type { ControlLinks } from '../../ports.ts';
@@ -17,7 +25,8 @@ export function explainLocally(
   if (explain === undefined || member === null || snapshot === null)
     throw new FlotillaError('NOT_FOUND', 'this node has no proxy threads that could explain the request');
   const pinOf = (pool: string, key: string) => readSession(member.host.state, pool, key)?.backend ?? null;
-  const result = explain(snapshot, { ...request, pinOf });
+  const { overlay } = member.options.publisher;
+  const result = explain(withOverlay(snapshot, overlay), { ...request, pinOf });
   if (result === null) throw new FlotillaError('NOT_FOUND', `there is no listener ${request.listener}`);
   const { state } = member.host;
   // The index is omitted because it advances by itself, and all nodes must give the same response.
@@ -32,7 +41,7 @@ export function explainLocally(
       return outage === undefined || candidate.reason === '' ? candidate : { ...candidate, reason: outage };
     }),
   }));
-  const services = kernelServices(state).filter(({ listener }) => listener === request.listener);
+  const services = kernelServices(state, overlay).filter(({ listener }) => listener === request.listener);
   const clientIp = canonicalIp(request.clientIp);
   const choices = clientIp === null ? [] : services.flatMap((item) => kernelChoice?.(item, clientIp) ?? []);
   // A listener of the kernel engine has one pool.
@@ -46,4 +55,14 @@ export function explainLocally(
   const own = requested === undefined ? [] : virtualAddressesOf(requested, listeners, addresses);
   const reachedBy = own.map(({ name, address, holders }) => ({ name, address, holders }));
   return { resolvedBy, reachedBy, ...route, pools: shown.map((item) => ({ ...item, ...byKernel })) };
+}
+
+function withOverlay(snapshot: RoutingSnapshot, overlay: HealthOverlay): RoutingSnapshot {
+  if (overlay.down.length + (overlay.up?.length ?? 0) === 0) return snapshot;
+  const here = overlayVerdicts(overlay);
+  const pools = snapshot.pools.map((pool) => ({
+    ...pool,
+    backends: pool.backends.map((backend) => ({ ...backend, verdict: here(pool.name, backend.id) ?? backend.verdict })),
+  }));
+  return { ...snapshot, pools };
 }

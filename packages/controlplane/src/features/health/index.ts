@@ -4,16 +4,16 @@
  * @dependsOn configuration
  */
 import { nameOf } from '../../host/cluster-host.ts';
+import { OVERLAY_REST_MAX_MS, OVERLAY_REST_RATIO } from '../../limits.ts';
 import type { Feature } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
-import { LocalSockets } from './local-sockets.ts';
 import { MachineWatch } from './machine-watch.ts';
-import { Observer } from './observer.ts';
-import { OutlierReporter } from './outliers.ts';
+import { observeFields, Observer } from './observer.ts';
+import { shareEjection } from './outliers.ts';
 import { Overlay } from './overlay.ts';
 import { probe } from './probe.ts';
-import { Prober } from './prober.ts';
+import { type Opinion, Prober } from './prober.ts';
 import { healthRoutes } from './routes.ts';
 import { probeTargets } from './target.ts';
 
@@ -27,73 +27,107 @@ declare module '../../node/member-hooks.ts' {
 
 export const health: Feature = ({ api, settings, publisher, metrics, log }) => {
   const isProbing = settings.witness !== true;
-  let observer: Observer | undefined;
+  let onOpinion: ((opinion: Opinion) => void) | undefined;
   let secrets: Readonly<Record<string, string>> = {};
   const secret = (name: string): string | undefined => (Object.hasOwn(secrets, name) ? secrets[name] : undefined);
   const access = { socketDirs: settings.socketDirs, log };
   const prober = new Prober({
     probe: (target, done) => probe(target, done, access),
-    onOpinion: (opinion) => observer?.note(opinion),
+    onOpinion: (opinion) => onOpinion?.(opinion),
     onProbe: (pool, seconds) => metrics.probed(pool, seconds),
     onPoolRemoved: (pool) => metrics.forgetProbes(pool),
   });
-  const avoids = (pool: string, id: string): boolean =>
-    publisher.overlay.some((down) => down.pool === pool && down.id === id);
   return {
-    routes: (app) => healthRoutes(app, { ...api, avoids }),
+    routes: (app) => healthRoutes(app, { ...api, overlay: () => publisher.overlay }),
     clusterWarnings: machineWarnings,
     attach(member) {
       const { host } = member;
       const machines = new MachineWatch(host, log);
-      const overlay = new Overlay(prober, publisher, () => machines.lostHere());
+      const overlay = new Overlay(prober, publisher, () => machines.ownResults());
       member.provide('healthOverlay', overlay);
-      const outliers = new OutlierReporter(host, log);
-      const sockets = new LocalSockets(prober);
+      // A witness must not even send heartbeats, which would give it a vote.
+      if (!isProbing) return {};
+      const updates = overlayUpdates(overlay, member);
       publisher.subscribe({
         onOutlier(pool, id) {
-          if (!sockets.has(pool, id)) outliers.report(pool, id);
-          else if (sockets.eject(host.state, { pool, id }, performance.now()))
-            log.warn({ pool, backend: id }, 'ejected a Unix socket on this node, because requests to it fail');
+          if (!overlay.eject(host.state, { pool, id }, performance.now())) return;
+          log.warn({ pool, backend: id }, 'ejected a backend on this node, because requests to it fail');
+          updates.request();
+          shareEjection(host, prober, { pool, id }, log);
         },
       });
-      observer = new Observer({
+      const observer = new Observer({
         prober,
-        propose: (observations) =>
-          host.proposeOwn({ type: 'observe', node: host.nodeId, incarnation: host.incarnation, observations }),
+        propose: (all) =>
+          host.proposeOwn({
+            type: 'observe',
+            node: host.nodeId,
+            incarnation: host.incarnation,
+            ...observeFields(host.state, all),
+          }),
         isPaused: () => !member.opened || host.status().leader === null || !host.state.members.has(host.nodeId),
       });
+      onOpinion = (opinion) => {
+        observer.note(opinion);
+        updates.request();
+      };
+      const repeatAll = (): void => {
+        observer.repeatAll();
+        machines.recheck();
+      };
       return {
-        start() {
-          if (isProbing) observer?.start();
-        },
+        start: () => observer.start(),
         onRouting({ pools, secrets: changed }, removed) {
           secrets = changed ?? secrets;
           const replaced = removed && [...removed.pools, ...pools.map(({ name }) => name)];
-          if (!isProbing) return;
-          prober.setTargets(probeTargets(pools, member.certificates, secret), replaced);
+          prober.setTargets(probeTargets(pools, member.certificates, secret, host.state), replaced);
           machines.setPools(pools, removed?.pools);
-          sockets.setPools(pools, removed?.pools);
+          updates.request();
         },
         onChange(changes) {
           // The state has no observations from a node that was partitioned, or for a backend that was re-added.
-          if (changes.notices.forgotten?.includes(host.nodeId)) observer?.repeatAll();
-          else if (changes.config) observer?.repeat(changes.backends);
+          if (changes.notices.forgotten?.includes(host.nodeId)) repeatAll();
+          else if (changes.config) observer.repeat(changes.backends);
+          if (changes.verdicts.length > 0 || (changes.backends.length > 0 && !overlay.isIdle)) updates.request();
         },
-        onRestore: () => observer?.repeatAll(),
+        onRestore: repeatAll,
         onNodeRound() {
-          const nowMs = performance.now();
-          overlay.update(canCommitVerdicts(member), nowMs, sockets.down(nowMs));
+          if (!overlay.isIdle || !canCommitVerdicts(member)) updates.request();
           machines.reconcile();
         },
         close() {
+          observer.close();
+          updates.close();
           machines.close();
-          observer?.close();
         },
       };
     },
     close: () => prober.close(),
   };
 };
+
+/** Coalesces updates of the overlay. Each reads all backends, so the longer one takes, the later the next one runs. */
+function overlayUpdates(overlay: Overlay, member: Member): { request(): void; close(): void } {
+  let timer: NodeJS.Timeout | undefined;
+  let restUntilMs = 0;
+  let isClosed = false;
+  const update = (): void => {
+    timer = undefined;
+    const startMs = performance.now();
+    overlay.update(member.host.state, canCommitVerdicts(member), startMs);
+    const endMs = performance.now();
+    restUntilMs = endMs + Math.min((endMs - startMs) * OVERLAY_REST_RATIO, OVERLAY_REST_MAX_MS);
+  };
+  return {
+    request() {
+      if (!isClosed && member.opened) timer ??= setTimeout(update, Math.max(0, restUntilMs - performance.now()));
+    },
+    close() {
+      isClosed = true;
+      clearTimeout(timer);
+    },
+  };
+}
 
 function machineWarnings({ machines }: ReadonlyState): string[] {
   const [first, ...others] = [...machines.entries()].filter(([, { verdict }]) => verdict === 'down');

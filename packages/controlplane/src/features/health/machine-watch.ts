@@ -77,8 +77,22 @@ export class MachineWatch {
     if (hasChanged) this.#prober.setTargets(this.#targets());
   }
 
+  /** Returns a function that gives this node's own result for the machine of a backend, if it has one. */
+  ownResults(): (key: string) => boolean | undefined {
+    const lost = new Set(this.#lostHere().map(({ pool, id }) => backendKey(pool, id)));
+    return (key) => {
+      if (lost.has(key)) return false;
+      return this.#prober.opinion(GROUP, machineOf(this.#host.state, key) ?? '')?.ok === true ? true : undefined;
+    };
+  }
+
+  /** Discards the results from before a possible pause of this node. */
+  recheck(): void {
+    this.#prober.recheck();
+  }
+
   /** The backends that this node would avoid if it had to decide alone. */
-  lostHere(): BackendKey[] {
+  #lostHere(): BackendKey[] {
     const { state } = this.#host;
     const hasBeenUp = (machine: string): boolean => (state.machines.get(machine)?.verdict ?? 'unknown') !== 'unknown';
     const failing = this.#prober.opinions().filter(({ ok, backend }) => !ok && hasBeenUp(backend));
@@ -150,7 +164,7 @@ export class MachineWatch {
     const stored = (machine: string) => state.machines.get(machine)?.observations.find(({ node }) => node === nodeId);
     return this.#prober
       .opinions()
-      .filter(({ backend, ok }) => stored(backend)?.ok !== ok)
+      .filter(({ backend, ok }) => stored(backend)?.ok !== ok && this.#prober.freshOpinion(GROUP, backend) !== null)
       .map(({ backend, ok, detail }) => ({ machine: backend, ok, detail }))
       .take(OBSERVE_BATCH_MAX)
       .toArray();

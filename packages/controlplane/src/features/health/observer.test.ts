@@ -1,14 +1,10 @@
-/** Tests the batching and retrying of observations, and the local overlay that applies without a quorum. */
+/** Tests the batching and retrying of observations. */
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { HealthSpec } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, describe, expect, it } from 'vitest';
-import { OVERLAY_AFTER_MS } from '../../limits.ts';
-import { Publisher } from '../../publish/publisher.ts';
-import { TestProxyThread } from '../../testing/proxy-thread.ts';
 import { Observer } from './observer.ts';
-import { Overlay } from './overlay.ts';
 import { Prober } from './prober.ts';
 import type { ObservationInput } from './state/commands.ts';
 import type { ProbeTarget } from './target.ts';
@@ -129,35 +125,5 @@ describe('observer', () => {
     backend.status = 503;
     shouldFail = false;
     await waitFor('the newest opinion', () => attempts.at(-1)?.includes('b1:false'));
-  });
-});
-
-describe('overlay', () => {
-  it('avoids locally failing backends only while there is no quorum', async () => {
-    const { prober, observer, backend } = await startProbedBackend();
-    backend.status = 503;
-    observer(() => Promise.resolve());
-    await waitFor('opinions', () => [...prober.opinions()].length === 2);
-    const publisher = new Publisher(() => null);
-    const thread = new TestProxyThread(0);
-    closers.push(
-      () => publisher.close(),
-      () => thread.close(),
-    );
-    publisher.addPort(0, thread.controlPort);
-    const overlay = new Overlay(prober, publisher);
-    overlay.update(false, -1);
-    await publisher.collect(5_000);
-    expect(thread.messages.filter(({ type }) => type === 'overlay')).toEqual([]);
-    overlay.update(true, 0);
-    overlay.update(false, 1_000);
-    overlay.update(false, 1_000 + OVERLAY_AFTER_MS - 1);
-    await publisher.collect(5_000);
-    // The empty overlay is sent once, to clear any overlay left by a previous control thread.
-    expect(thread.messages.filter(({ type }) => type === 'overlay')).toEqual([{ type: 'overlay', down: [] }]);
-    overlay.update(false, 1_000 + OVERLAY_AFTER_MS);
-    await waitFor('the overlay', () => thread.overlay.length === 2);
-    overlay.update(true, 10_000);
-    await waitFor('no overlay', () => thread.overlay.length === 0);
   });
 });

@@ -10,9 +10,20 @@ import {
   OBSERVE_RETRY_MS,
   OBSERVE_SOON_MS,
 } from '../../limits.ts';
-import { type BackendKey, backendKey } from '../../state-machine/index.ts';
+import { type BackendKey, backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import type { Opinion, Prober } from './prober.ts';
-import type { ObservationInput } from './state/commands.ts';
+import { checkId, hasStrictObservations } from './state/checks.ts';
+import type { ObservationInput, Observe } from './state/commands.ts';
+
+/** The fields of an `observe` command for the cluster's feature level, without results of checks that have changed. */
+export function observeFields(
+  state: ReadonlyState,
+  all: readonly ObservationInput[],
+): Pick<Observe, 'observations' | 'proposedMs'> {
+  const observations = all.filter(({ pool, backend, check }) => check === checkId(state, backendKey(pool, backend)));
+  if (hasStrictObservations(state)) return { observations, proposedMs: Math.ceil(state.meta.logTimeMs) };
+  return { observations: observations.map(({ check: _check, ...rest }) => rest) };
+}
 
 export interface ObserverOptions {
   readonly prober: Prober;
@@ -47,9 +58,9 @@ export class Observer {
     this.#schedule(wasIdle ? OBSERVE_SOON_MS : OBSERVE_BATCH_MS);
   }
 
-  /** Queues all opinions again, because the cluster has dropped them or never had them. */
+  /** Reports all opinions again after the cluster has dropped them. This node may have been paused, so it checks first. */
   repeatAll(): void {
-    for (const opinion of this.#options.prober.opinions()) this.note(opinion);
+    this.#options.prober.recheck();
     this.#schedule(OBSERVE_BATCH_MS);
   }
 
@@ -113,12 +124,12 @@ export class Observer {
   #observation(key: string): ObservationInput[] {
     const queued = this.#opinions.get(key);
     if (queued === undefined) return [];
-    const opinion = this.#options.prober.opinion(queued.pool, queued.backend);
+    const opinion = this.#options.prober.freshOpinion(queued.pool, queued.backend);
     if (opinion === null) {
       this.#opinions.delete(key);
       return [];
     }
-    const { pool, backend, ok, latencyMs, detail, atMs } = opinion;
-    return [{ pool, backend, ok, latencyMs, detail, atMs }];
+    const { pool, backend, ok, latencyMs, detail, atMs, check } = opinion;
+    return [{ pool, backend, ok, latencyMs, detail, atMs, check }];
   }
 }

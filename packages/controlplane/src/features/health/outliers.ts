@@ -1,28 +1,29 @@
-/** Proposes the ejection of backends that keep failing requests on this node. The state machine decides. */
-import { errorText } from '@flotilla/shared';
+/**
+ * Proposes that all nodes eject a backend which this node has ejected for itself. The requests may have failed because
+ * of this node's own link, so a check on the same port must pass first. The state machine decides.
+ */
+import { errorText, isSocketAddress, parseBackendAddress } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
-import { OUTLIER_REPEAT_MS } from '../../limits.ts';
+import { backendKey, type BackendKey } from '../../state-machine/index.ts';
+import type { Prober } from './prober.ts';
+import { votersOf } from './state/reads.ts';
 
-export class OutlierReporter {
-  readonly #host: ClusterHost;
-  readonly #log: Logger;
-  /** The time of the last proposal, by `pool/backend`. */
-  readonly #proposedMs = new Map<string, number>();
-
-  constructor(host: ClusterHost, log: Logger) {
-    this.#host = host;
-    this.#log = log;
-  }
-
-  report(pool: string, backend: string): void {
-    const key = `${pool}/${backend}`;
-    const nowMs = performance.now();
-    if (nowMs - (this.#proposedMs.get(key) ?? -Infinity) < OUTLIER_REPEAT_MS) return;
-    this.#proposedMs.set(key, nowMs);
-    const host = this.#host;
-    host.proposeOwn({ type: 'outlier.propose', pool, backend, node: host.nodeId }).catch((error: unknown) => {
-      this.#log.debug({ pool, backend, reason: errorText(error) }, 'cannot propose an ejection yet');
+export function shareEjection(
+  host: Pick<ClusterHost, 'state' | 'nodeId' | 'proposeOwn'>,
+  prober: Prober,
+  { pool, id: backend }: BackendKey,
+  log: Pick<Logger, 'debug'>,
+): void {
+  const { state, nodeId: node } = host;
+  const address = state.backends.get(backendKey(pool, backend))?.config.address;
+  if (address === undefined || isSocketAddress(address)) return;
+  const propose = (): void => {
+    host.proposeOwn({ type: 'outlier.propose', pool, backend, node }).catch((error: unknown) => {
+      log.debug({ pool, backend, reason: errorText(error) }, 'cannot propose an ejection');
     });
-  }
+  };
+  const voters = votersOf(state);
+  if (voters.size === 1 && voters.has(node)) propose();
+  else prober.ifReachable(pool, backend, parseBackendAddress(address)?.port ?? 0, propose);
 }

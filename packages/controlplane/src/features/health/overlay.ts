@@ -1,26 +1,44 @@
 /**
- * While the cluster cannot commit verdicts, a node avoids the backends that fail its own probes. This overlay is local,
- * and is removed as soon as there is a quorum again. Unix sockets that are down on this node are always in it.
+ * Publishes the differences between the cluster's verdicts and what this node uses (see local-verdicts.ts), and keeps
+ * the ejections that apply only to this node.
  */
-import { OVERLAY_AFTER_MS } from '../../limits.ts';
+import type { HealthOverlay } from '@flotilla/shared';
+import { OVERLAY_AFTER_MS, OVERLAY_LINGER_MS } from '../../limits.ts';
 import type { Publisher } from '../../publish/publisher.ts';
-import type { BackendKey } from '../../state-machine/index.ts';
+import { backendKey, type BackendKey, type ReadonlyState } from '../../state-machine/index.ts';
+import { EJECTION_FORGET_MS } from '../../state/limits.ts';
+import { isUsable, type LocalFacts, localVerdicts } from './local-verdicts.ts';
 import type { Prober } from './prober.ts';
+import { checkId } from './state/checks.ts';
+import { type Ejection, ejectionCap, nextEjection } from './state/observations.ts';
+import { votersOf } from './state/reads.ts';
+
+const NEVER_EJECTED: Ejection = { ejectionCount: 0, lastEjectedMs: 0, ejectedUntilMs: 0 };
+
+type OverlayTarget = Pick<Publisher, 'overlay' | 'setOverlay'>;
 
 export class Overlay {
   readonly #prober: Prober;
-  readonly #publisher: Publisher;
-  readonly #onDeadMachines: () => readonly BackendKey[];
+  readonly #publisher: OverlayTarget;
+  readonly #machines: () => LocalFacts['reachesMachine'];
+  /** By `pool/id`. */
+  readonly #ejections = new Map<string, Ejection & { readonly check: number }>();
   #noQuorumSinceMs: number | null = null;
+  #aloneUntilMs = -Infinity;
   /**
    * The overlay last sent to the proxy threads. While this is null, they may still have one from a previous control
    * thread.
    */
   #published: string | null = null;
   #isActive = false;
+  #isIdle = false;
 
-  constructor(prober: Prober, publisher: Publisher, onDeadMachines: () => readonly BackendKey[] = () => []) {
-    this.#onDeadMachines = onDeadMachines;
+  constructor(
+    prober: Prober,
+    publisher: OverlayTarget,
+    machines = (): LocalFacts['reachesMachine'] => () => undefined,
+  ) {
+    this.#machines = machines;
     this.#prober = prober;
     this.#publisher = publisher;
   }
@@ -30,24 +48,78 @@ export class Overlay {
     return this.#isActive;
   }
 
-  get down(): readonly BackendKey[] {
+  /** True if this node needs no verdicts, because there is no quorum and it has checked every backend itself. */
+  get replacesVerdicts(): boolean {
+    return this.#isActive && this.#prober.settled;
+  }
+
+  /** True if no update is needed until an opinion, a verdict, the configuration or the quorum changes. */
+  get isIdle(): boolean {
+    return this.#isIdle;
+  }
+
+  get current(): HealthOverlay {
     return this.#publisher.overlay;
   }
 
-  update(quorum: boolean, nowMs: number, downSockets: readonly BackendKey[] = []): void {
-    if (quorum) this.#noQuorumSinceMs = null;
+  update(state: ReadonlyState, canCommit: boolean, nowMs: number): void {
+    if (canCommit) this.#noQuorumSinceMs = null;
     else this.#noQuorumSinceMs ??= nowMs;
-    const stale = this.#noQuorumSinceMs !== null && nowMs - this.#noQuorumSinceMs >= OVERLAY_AFTER_MS;
-    this.#isActive = stale;
-    const opinions = stale ? [...this.#prober.opinions()] : [];
-    const lost = stale ? this.#onDeadMachines() : [];
+    this.#isActive = this.#noQuorumSinceMs !== null && nowMs - this.#noQuorumSinceMs >= OVERLAY_AFTER_MS;
+    // The quorum may be lost again before the verdicts have caught up.
+    if (this.#isActive || (!canCommit && nowMs < this.#aloneUntilMs)) this.#aloneUntilMs = nowMs + OVERLAY_LINGER_MS;
     // After a restart without a quorum, keep the threads' previous overlay until all backends have been probed.
-    if (this.#published === null && !quorum && (opinions.length + lost.length === 0 || !this.#prober.settled)) return;
-    const failing = opinions.flatMap(({ pool, backend, ok }) => (ok ? [] : [{ pool, id: backend }]));
-    const down = [...failing, ...lost, ...downSockets];
-    const serialized = JSON.stringify(down);
+    if (this.#published === null && !canCommit && !this.replacesVerdicts) return;
+    for (const [key, { check, lastEjectedMs }] of this.#ejections)
+      if (check !== checkId(state, key) || nowMs - lastEjectedMs > EJECTION_FORGET_MS) this.#ejections.delete(key);
+    const facts = this.#facts(state, nowMs);
+    const down: HealthOverlay['down'][number][] = [];
+    const up: BackendKey[] = [];
+    let isDisputed = false;
+    for (const [pool, row] of state.pools.entries()) {
+      for (const { id, routed, here } of localVerdicts(facts, row)) {
+        const own = facts.passes(pool, id);
+        isDisputed ||= (own ?? true) !== isUsable(routed);
+        if (here === 'down') {
+          if (routed !== 'down' || (this.#isActive && own === false)) down.push({ pool, id });
+        } else if (isUsable(here) && !isUsable(routed)) up.push({ pool, id });
+        else if (!isUsable(here) && isUsable(routed)) down.push({ pool, id, isEjected: true });
+      }
+    }
+    this.#isIdle = canCommit && !facts.isAlone && !isDisputed && down.length + up.length + this.#ejections.size === 0;
+    const serialized = JSON.stringify([down, up]);
     if (serialized === this.#published) return;
     this.#published = serialized;
-    this.#publisher.setOverlay(down);
+    this.#publisher.setOverlay({ down, up });
+  }
+
+  /** Ejects a backend on this node with the next update, if the pool's limits allow it. Returns true if they do. */
+  eject(state: ReadonlyState, { pool, id }: BackendKey, nowMs: number): boolean {
+    const row = state.pools.get(pool);
+    if (row === undefined || row.outlier === null) return false;
+    const key = backendKey(pool, id);
+    const facts = this.#facts(state, nowMs);
+    if (facts.isEjectedHere(key)) return false;
+    const all = localVerdicts(facts, row);
+    const usable = all.filter(({ here }) => isUsable(here));
+    if (!usable.some((item) => item.id === id) || !usable.some((item) => item.id !== id && item.isEnabled))
+      return false;
+    const ejectedCount = all.filter(({ here }) => here === 'ejected').length;
+    if (ejectedCount >= ejectionCap(all.length, row.outlier.maxEjectedRatio)) return false;
+    const ejection = nextEjection(this.#ejections.get(key) ?? NEVER_EJECTED, row.outlier.baseEjectionMs, nowMs);
+    this.#ejections.set(key, { ...ejection, check: checkId(state, key) });
+    return true;
+  }
+
+  #facts(state: ReadonlyState, nowMs: number): LocalFacts {
+    const isAlone = nowMs < this.#aloneUntilMs;
+    return {
+      state,
+      voters: votersOf(state),
+      isAlone,
+      passes: (pool, id) => this.#prober.opinion(pool, id)?.ok,
+      reachesMachine: isAlone ? this.#machines() : () => undefined,
+      isEjectedHere: (key) => (this.#ejections.get(key)?.ejectedUntilMs ?? -Infinity) > nowMs,
+    };
   }
 }

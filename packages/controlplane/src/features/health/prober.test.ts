@@ -266,6 +266,16 @@ describe('prober', () => {
     expect(reported).toEqual(['status 503', 'status 404']);
   });
 
+  it('waits a full interval between the checks of a recovering backend', async () => {
+    let probes = 0;
+    const port = await listen(createHttp((_, response) => void response.writeHead(probes++ === 0 ? 503 : 200).end()));
+    const { prober, opinions } = startProber();
+    prober.setTargets([target(port, { intervalMs: 100, timeoutMs: 10_000, healthyAfter: 6 })]);
+    await waitFor('up', () => opinions.length === 2);
+    // Load cannot break a lower bound.
+    expect(opinions[1]!.atMs - opinions[0]!.atMs).toBeGreaterThan(500);
+  });
+
   it('ignores a single failed probe between successful ones', async () => {
     let probes = 0;
     const port = await listen(

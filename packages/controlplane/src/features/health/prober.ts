@@ -3,11 +3,11 @@
  * reported through `onOpinion`, and observer.ts turns them into observations.
  *
  * The first probe runs immediately and sets the initial opinion, so that a new node or backend needs only one probe.
- * After that, the pool's thresholds apply. A result that contradicts the opinion is rechecked after a fifth of the
- * interval (a soft state, in Nagios terms), so detection takes about one interval instead of several. Jitter keeps the
- * nodes from probing in lockstep.
+ * After that, the pool's thresholds apply. A failure of a healthy backend is rechecked after a fifth of the interval (a
+ * soft state, in Nagios terms), so detection takes about one interval instead of several. Recovery uses the full
+ * interval, because operators rely on its duration. Jitter keeps the nodes from probing in lockstep.
  */
-import { PROBE_JITTER_RATIO } from '../../limits.ts';
+import { PROBE_JITTER_RATIO, PROBE_LATE_MS } from '../../limits.ts';
 import { type Deadline, Deadlines } from './deadlines.ts';
 import { probe } from './probe.ts';
 import { ProbeQueue } from './probe-queue.ts';
@@ -16,6 +16,7 @@ import type { ProbeResult, ProbeTarget } from './target.ts';
 
 export interface Opinion extends ObservationInput {
   readonly intervalMs: number;
+  readonly check: number;
 }
 
 export interface ProberOptions {
@@ -33,6 +34,8 @@ export interface ProberOptions {
 interface TargetState {
   target: ProbeTarget;
   opinion: Opinion | null;
+  /** True from a pause of this node until new results have confirmed or changed the opinion. */
+  isStale: boolean;
   /** The `detail` last passed to `onOpinion`. */
   reportedDetail: string;
   /** Number of consecutive results that contradict the opinion. */
@@ -41,6 +44,8 @@ interface TargetState {
   next: Deadline<TargetState> | null;
   /** Cancels the running probe, if there is one. */
   cancel: (() => void) | null;
+  /** Cancels the probe that `ifReachable` has started. */
+  cancelExtra: (() => void) | null;
 }
 
 const softIntervalRatio = 0.2;
@@ -64,7 +69,7 @@ export class Prober {
 
   /**
    * Replaces the targets of `pools` (by default, all). Unchanged targets keep their schedule and opinion. Changed
-   * targets are probed immediately, and keep their opinion if the address is the same.
+   * targets are probed immediately, and keep their opinion if the address and the check are the same.
    */
   setTargets(targets: readonly ProbeTarget[], pools: readonly string[] = [...this.#pools.keys()]): void {
     const wanted = new Set(targets.map((target) => this.#watch(target)));
@@ -93,6 +98,29 @@ export class Prober {
     return this.#pools.get(pool)?.get(backend)?.opinion ?? null;
   }
 
+  /** Like `opinion`, but null while the opinion is too old to be reported. */
+  freshOpinion(pool: string, backend: string): Opinion | null {
+    const entry = this.#pools.get(pool)?.get(backend);
+    return entry === undefined || entry.isStale ? null : entry.opinion;
+  }
+
+  /** Probes all targets now, and reports each opinion again once new results support it. */
+  recheck(): void {
+    for (const backends of this.#pools.values()) for (const entry of backends.values()) this.#restart(entry);
+    this.#queue.run();
+  }
+
+  /** Runs an extra probe if the backend's check uses `port`, and calls `onPass` if it passes. It affects no opinion. */
+  ifReachable(pool: string, backend: string, port: number, onPass: () => void): void {
+    const entry = this.#pools.get(pool)?.get(backend);
+    if (entry?.target.port !== port) return;
+    entry.cancelExtra?.();
+    entry.cancelExtra = (this.#options.probe ?? probe)(entry.target, ({ ok }) => {
+      entry.cancelExtra = null;
+      if (ok) onPass();
+    });
+  }
+
   *opinions(): Generator<Opinion> {
     for (const backends of this.#pools.values())
       for (const { opinion } of backends.values()) if (opinion !== null) yield opinion;
@@ -106,13 +134,22 @@ export class Prober {
     const backends = this.#pools.getOrInsertComputed(target.pool, () => new Map());
     let entry = backends.get(target.backend);
     if (entry === undefined) {
-      entry = { target, opinion: null, reportedDetail: '', streak: 0, next: null, cancel: null };
+      entry = {
+        target,
+        opinion: null,
+        isStale: false,
+        reportedDetail: '',
+        streak: 0,
+        next: null,
+        cancel: null,
+        cancelExtra: null,
+      };
       backends.set(target.backend, entry);
       this.#unsettled += 1;
     } else {
       if (JSON.stringify(entry.target) === JSON.stringify(target)) return entry;
       const hasMoved = entry.target.host !== target.host || entry.target.port !== target.port;
-      if (hasMoved && entry.opinion !== null) {
+      if ((hasMoved || entry.target.check !== target.check) && entry.opinion !== null) {
         entry.opinion = null;
         this.#unsettled += 1;
       }
@@ -124,10 +161,20 @@ export class Prober {
     return entry;
   }
 
+  #restart(entry: TargetState): void {
+    this.#stop(entry);
+    entry.isStale = true;
+    // Failures keep counting, so that a node that stalls repeatedly still detects them.
+    if (entry.opinion?.ok === false) entry.streak = 0;
+    this.#queue.add(entry.target.pool, entry);
+  }
+
   #stop(entry: TargetState): void {
     const { pool } = entry.target;
     if (entry.next !== null) this.#intervals.cancel(entry.next);
     this.#queue.remove(pool, entry);
+    entry.cancelExtra?.();
+    entry.cancelExtra = null;
     if (entry.cancel === null) return;
     entry.cancel();
     entry.cancel = null;
@@ -135,28 +182,34 @@ export class Prober {
   }
 
   #start(entry: TargetState): void {
+    const lateMs = performance.now() + entry.target.health.timeoutMs + PROBE_LATE_MS;
     entry.cancel = (this.#options.probe ?? probe)(entry.target, (result) => {
       entry.cancel = null;
       this.#queue.finished(entry.target.pool);
-      this.#recordResult(entry, result);
+      if (performance.now() <= lateMs) return this.#recordResult(entry, result);
+      this.#restart(entry);
+      this.#queue.run();
     });
   }
 
   #recordResult(entry: TargetState, result: ProbeResult): void {
-    const { health, pool, backend } = entry.target;
+    const { health, pool, backend, check = 0 } = entry.target;
     this.#options.onProbe?.(pool, result.latencyMs / 1000);
     const before = entry.opinion;
     const { intervalMs } = health;
     const { ok, latencyMs, detail } = result;
-    const opinion: Opinion = { pool, backend, ok, latencyMs, detail, intervalMs, atMs: Date.now() };
+    const opinion: Opinion = { pool, backend, ok, latencyMs, detail, intervalMs, check, atMs: Date.now() };
     const contradicts = before !== null && before.ok !== result.ok;
     entry.streak = contradicts ? entry.streak + 1 : 0;
     const needed = result.ok ? health.healthyAfter : health.unhealthyAfter;
-    const decided = before === null || (contradicts && entry.streak >= needed);
+    const decided = before === null || (contradicts ? entry.streak >= needed : entry.isStale);
     if (decided || !contradicts) entry.opinion = opinion;
     if (before === null) this.#unsettled -= 1;
-    if (decided) entry.streak = 0;
-    this.#schedule(entry, contradicts && !decided ? intervalMs * softIntervalRatio : intervalMs);
+    if (decided) {
+      entry.streak = 0;
+      entry.isStale = false;
+    }
+    this.#schedule(entry, contradicts && !decided && !ok ? intervalMs * softIntervalRatio : intervalMs);
     // Report a new failure reason only after it occurs twice in a row, so that alternating reasons cause no reports.
     const hasNewReason = !result.ok && before?.detail === result.detail && result.detail !== entry.reportedDetail;
     if (!decided && !hasNewReason) return;

@@ -1,4 +1,5 @@
 /** `GET /v1/health`: the verdict on each backend, with the observations behind it. */
+import { type HealthOverlay, overlayVerdicts } from '@flotilla/shared';
 import { closed, oneOf } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
@@ -8,8 +9,7 @@ import { addRoute } from '../../api/route.ts';
 import { readHealthNow } from './state/current-health.ts';
 
 export interface HealthContext extends ApiContext {
-  /** Whether this node avoids the backend because of its own checks. This happens without a quorum, and for Unix sockets. */
-  avoids(pool: string, backend: string): boolean;
+  overlay(): HealthOverlay;
 }
 
 const HealthQuery = closed({
@@ -38,7 +38,7 @@ export function healthRoutes(app: FastifyInstance, context: HealthContext): void
       schema: {
         tags,
         summary:
-          'Health of all backends, with the result of each node. `state`: whether it is drained. `avoidedHere`: this node avoids the backend while there is no quorum, or because it is a Unix socket that is down here',
+          'Health of all backends, with the result of each node. `state`: whether it is drained. `avoidedHere` and `usedHere`: this node deviates from the verdict',
         querystring: HealthQuery,
       },
     },
@@ -48,10 +48,12 @@ export function healthRoutes(app: FastifyInstance, context: HealthContext): void
       const items = readHealthNow(host.state).filter(
         (item) => (pool === undefined || item.pool === pool) && (backend === undefined || item.backend === backend),
       );
+      const here = overlayVerdicts(context.overlay());
       const results = items.map((item) => ({
         ...item,
         observers: observers === 'failing' ? item.observers.filter(({ ok }) => !ok) : item.observers,
-        avoidedHere: context.avoids(item.pool, item.backend),
+        avoidedHere: (here(item.pool, item.backend) ?? 'up') !== 'up',
+        ...(here(item.pool, item.backend) === 'up' ? { usedHere: true } : {}),
       }));
       return watchedList(host, { request, reply }, results);
     },

@@ -5,6 +5,8 @@
 import type { SecureContext } from 'node:tls';
 import type { CertificateSpec, HealthSpec, PoolSpec, UpstreamSpec } from '@flotilla/shared';
 import { backendTlsContext } from '@flotilla/shared/runtime';
+import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
+import { checkId } from './state/checks.ts';
 
 export interface ProbeTarget {
   readonly pool: string;
@@ -12,6 +14,8 @@ export interface ProbeTarget {
   readonly host: string;
   readonly port: number;
   readonly health: HealthSpec;
+  /** The backend's `checkId`. Machines have none. */
+  readonly check?: number;
   readonly http2: boolean;
   readonly proxyProtocol: UpstreamSpec['proxyProtocol'];
   readonly tls: ProbeTls | null;
@@ -39,15 +43,24 @@ export interface CertificateSource {
   get(name: string | null): CertificateSpec | undefined;
 }
 
+/** `pools` must have been compiled from `state`. */
 export function probeTargets(
   pools: readonly PoolSpec[],
   certificates: CertificateSource,
   secret: SecretSource,
+  state: ReadonlyState,
 ): ProbeTarget[] {
-  return pools.flatMap((pool) => (pool.health.protocol === 'none' ? [] : poolTargets(pool, certificates, secret)));
+  return pools.flatMap((pool) =>
+    pool.health.protocol === 'none' ? [] : poolTargets(pool, certificates, secret, state),
+  );
 }
 
-function poolTargets(pool: PoolSpec, certificates: CertificateSource, secret: SecretSource): ProbeTarget[] {
+function poolTargets(
+  pool: PoolSpec,
+  certificates: CertificateSource,
+  secret: SecretSource,
+  state: ReadonlyState,
+): ProbeTarget[] {
   const { health, upstream } = pool;
   const options = health.tlsOptions ?? (health.tls ? upstream.tls : null);
   const tls = options && {
@@ -63,6 +76,7 @@ function poolTargets(pool: PoolSpec, certificates: CertificateSource, secret: Se
     host: backend.host,
     port: backend.healthPort ?? health.port ?? backend.port,
     health,
+    check: checkId(state, backendKey(pool.name, backend.id)),
     http2,
     proxyProtocol: health.proxyProtocol ? upstream.proxyProtocol : 'none',
     tls,

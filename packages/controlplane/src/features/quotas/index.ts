@@ -9,7 +9,7 @@ import { type Family, sample } from '../../metrics/exposition.ts';
 import type { Feature, NodeServices } from '../../node/feature.ts';
 import type { MemberHooks } from '../../node/member-hooks.ts';
 import type { Member } from '../../node/member.ts';
-import { WITNESS_REASON } from '../../views/readiness.ts';
+import { WITNESS_REASON } from '../../state/members.ts';
 import { ConfiguredLimits } from './configured-limits.ts';
 import { type Report, ReportSchema } from './messages.ts';
 import { REPORT_PATH, REPORT_ROLE } from './peer-calls.ts';

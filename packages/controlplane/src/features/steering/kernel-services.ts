@@ -1,8 +1,14 @@
 /**
  * Derives the services of the kernel engine from the replicated state. The result is the same on all nodes, so any node
- * forwards a connection's packets to the same backend.
+ * forwards a connection's packets to the same backend, except while a node's health overlay deviates from the verdicts.
  */
-import type { KernelBackend, KernelService, StoredListener } from '@flotilla/shared';
+import {
+  type KernelBackend,
+  type KernelService,
+  NO_HEALTH_OVERLAY,
+  overlayVerdicts,
+  type StoredListener,
+} from '@flotilla/shared';
 import {
   DEFAULT_CONNECTIONS_COUNT,
   isIpv6,
@@ -14,12 +20,15 @@ import {
 import { backendKey, type PoolRow, type ReadonlyState } from '../../state-machine/index.ts';
 import { activeSteering, backendIds } from '../configuration/state/index.ts';
 
-export function kernelServices(state: ReadonlyState): KernelService[] {
+type LocalVerdicts = ReturnType<typeof overlayVerdicts>;
+
+export function kernelServices(state: ReadonlyState, overlay = NO_HEALTH_OVERLAY): KernelService[] {
+  const here = overlayVerdicts(overlay);
   const found: KernelService[] = [];
   for (const [, listener] of state.listeners.entries()) {
     // The default engine is not stored.
     const { engine = 'proxy' } = listener;
-    if (engine !== 'proxy') found.push(...servicesOf(state, listener, engine));
+    if (engine !== 'proxy') found.push(...servicesOf(state, listener, engine, here));
   }
   return found;
 }
@@ -28,12 +37,17 @@ export function kernelServices(state: ReadonlyState): KernelService[] {
  * Returns one service for each IP family that has both virtual addresses and backends. Other traffic is left to the
  * proxy, if it serves the listener.
  */
-function servicesOf(state: ReadonlyState, listener: StoredListener, engine: KernelService['engine']): KernelService[] {
+function servicesOf(
+  state: ReadonlyState,
+  listener: StoredListener,
+  engine: KernelService['engine'],
+  here: LocalVerdicts,
+): KernelService[] {
   const { name, protocol, port, timeouts, maxConnections, gateway = null } = listener;
   const pool = state.pools.get(kernelPool(listener) ?? '');
   if (pool === undefined || (protocol !== 'tcp' && protocol !== 'udp') || kernelObstacle(listener, pool) !== null)
     return [];
-  const backends = kernelBackends(state, pool, listener);
+  const backends = kernelBackends(state, pool, listener, here);
   const common = {
     listener: name,
     engine,
@@ -78,13 +92,18 @@ interface Candidate extends KernelBackend {
   readonly isEnabled: boolean;
 }
 
-function kernelBackends(state: ReadonlyState, pool: PoolRow, listener: StoredListener): Candidate[] {
+function kernelBackends(
+  state: ReadonlyState,
+  pool: PoolRow,
+  listener: StoredListener,
+  here: LocalVerdicts,
+): Candidate[] {
   return backendIds(state, pool).flatMap((id) => {
     const row = state.backends.get(backendKey(pool.name, id));
     const endpoint = row === undefined ? null : kernelEndpoint(row.config.address, listener);
     if (row === undefined || endpoint === null) return [];
     const { weight, priority, state: admin } = row.config;
-    const verdict = state.verdicts.get(backendKey(pool.name, id))?.verdict ?? 'unknown';
+    const verdict = here(pool.name, id) ?? state.verdicts.get(backendKey(pool.name, id))?.verdict ?? 'unknown';
     const isEnabled = admin === 'enabled' && weight > 0;
     const takesNew = isEnabled && (verdict === 'up' || verdict === 'unknown');
     return [

@@ -181,7 +181,7 @@ export class Steering {
     }
     this.#reconciledMs = performance.now();
     const isServing = !this.#hasPortOffset && isTrusted(host.state, host.nodeId);
-    this.#services = isServing ? kernelServices(host.state) : [];
+    this.#services = isServing ? kernelServices(host.state, this.#options.publisher.overlay) : [];
     this.#watchHolders(this.#services.length > 0);
     this.#unserved.update(host.state, this.#options);
     this.portFeed.update(this.#port, host.state);

@@ -136,6 +136,7 @@ function commitStructure(context: Context, plan: ConfigPlan): Iterable<string> {
   const { state, changes } = context;
   const toReview = new Set<string>();
   for (const [name, row] of Object.entries(plan.pools)) {
+    callHooks(state, 'beforePoolChanges', context, name, row);
     if (row !== null && !same(state.pools.get(name)?.health, row.health)) {
       for (const id of backendIds(state, row)) toReview.add(backendKey(name, id));
     }

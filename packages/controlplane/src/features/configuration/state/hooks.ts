@@ -2,7 +2,7 @@
 import type { ErrorDetail, StoredCertificate } from '@flotilla/shared';
 import type { GuardSettings } from '@flotilla/shared/schema';
 import type { Context } from '../../../state/context.ts';
-import type { UndoRow } from '../../../state/rows.ts';
+import type { PoolRow, UndoRow } from '../../../state/rows.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
 import type { ConfigPlan, PlannedOk, ResourceCommand } from './plan-result.ts';
 import type { ServedCertificate } from './tables.ts';
@@ -16,6 +16,8 @@ export interface ConfigurationHooks {
   readonly beforeGuardedPlan?: (context: Context, planned: PlannedOk, guard: GuardSettings) => string | null;
   /** Called after the rows of a plan have been written, unless it changes only weights and states. */
   readonly afterPlan?: (context: Context, plan: ConfigPlan, undo: UndoRow) => void;
+  /** Called before the row of a pool is written, or removed if `next` is null. */
+  readonly beforePoolChanges?: (context: Context, name: string, next: PoolRow | null) => void;
   /** Called after a plan has written or removed a pool and its backends. */
   readonly onPoolChanged?: (context: Context, name: string) => void;
   /** Called before the row of a certificate is written, or removed if `next` is null. */

@@ -9,6 +9,8 @@ export interface ObservationInput {
   readonly detail: string;
   /** Time of the probe, by the observer's clock. */
   readonly atMs: number;
+  /** The `checkId` of the check that gave the result. */
+  readonly check?: number;
 }
 
 /**
@@ -21,6 +23,8 @@ export interface Observe extends Envelope {
   /** The part of the node's replica id after `#`. The command is rejected unless it matches the announced replica. */
   readonly incarnation: string;
   readonly observations: readonly ObservationInput[];
+  /** The log time in the node's state when it proposed the command. */
+  readonly proposedMs?: number;
 }
 
 /**

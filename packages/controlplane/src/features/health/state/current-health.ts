@@ -5,14 +5,14 @@
 import type { BackendHealth } from '@flotilla/shared';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
 import { machineOf } from './machines.ts';
-import { type HealthItem, noVoteReason, readHealth } from './reads.ts';
+import { type HealthItem, readHealth, votersOf } from './reads.ts';
 import { reasonFor, tally } from './verdict-rule.ts';
 
-export type HealthNow = Omit<BackendHealth, 'avoidedHere'>;
+export type HealthNow = Omit<BackendHealth, 'avoidedHere' | 'usedHere'>;
 
 /** Returns the health of all backends, in configuration order. */
 export function readHealthNow(state: ReadonlyState): HealthNow[] {
-  const voters = new Set([...state.members.keys()].filter((node) => noVoteReason(state, node) === ''));
+  const voters = votersOf(state);
   return readHealth(state).map((item) => ({
     ...item,
     reason: currentReason(state, item, voters),

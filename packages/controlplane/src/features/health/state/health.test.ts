@@ -4,6 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import { FEATURE_LEVEL } from '../../../limits.ts';
 import { sampleDocument, TestLog } from '../../../state-machine/testing/log.ts';
+import { WITNESS_REASON } from '../../../state/members.ts';
 import { isIsolated, readHealth } from './reads.ts';
 
 function cluster(options: { nodes?: number; backends?: number; pool?: object } = {}): TestLog {
@@ -115,6 +116,25 @@ describe('verdicts', () => {
 });
 
 describe('voting rights', () => {
+  it('lets a single balancer decide next to a witness', () => {
+    const log = allUp(cluster({ nodes: 2 }), 1);
+    log.run({ type: 'member.status', id: 'n2', ready: false, reasons: [WITNESS_REASON] });
+    log.wait(1_000);
+    expect(log.verdict('api/b1')).toBe('up');
+  });
+
+  it('discards observations that were proposed before a pause, and requests new ones', () => {
+    const log = allUp(cluster({ pool: { health: { observers: 'any' } } }));
+    const proposedMs = log.nowMs;
+    log.wait(4_000);
+    log.run({ type: 'member.liveness', items: [{ id: 'n1', alive: false }] });
+    log.run({ type: 'member.liveness', items: [{ id: 'n1', alive: true }] });
+    const observations = [{ pool: 'api', backend: 'b1', ok: false, latencyMs: 1, detail: '', atMs: 1 }];
+    log.run({ type: 'observe', node: 'n1', incarnation: '1', observations, proposedMs });
+    expect(log.applied.at(-1)?.changes.notices.forgotten).toEqual(['n1']);
+    expect(log.verdict('api/b1')).toBe('up');
+  });
+
   it('drops the observations of dead members', () => {
     const log = allUp(cluster());
     log.observe('n1', false, 'api/b1');
@@ -186,6 +206,16 @@ describe('voting rights', () => {
 });
 
 describe('observer isolation', () => {
+  it('ends an isolation when the disputed backends are removed', () => {
+    const log = allUp(cluster());
+    log.observe('n1', false, 'api/b2', 'api/b3');
+    waitWithHeartbeats(log, 10_000, 'n1', 'n2', 'n3');
+    expect(isIsolated(log.state, 'n1')).toBe(true);
+    log.run({ type: 'config.replace', document: sampleDocument(1) });
+    log.wait(1_000);
+    expect(isIsolated(log.state, 'n1')).toBe(false);
+  });
+
   it('isolates the only node that sees most backends down, and restores its vote when it agrees again', () => {
     const log = allUp(cluster({ pool: { health: { observers: 'any' } } }));
     log.observe('n1', false, 'api/b1', 'api/b2');
@@ -240,6 +270,13 @@ describe('flap damping', () => {
   function flap(log: TestLog): void {
     for (const ok of [false, true]) for (const node of ['n1', 'n2', 'n3']) log.observe(node, ok, 'api/b1');
   }
+
+  it('ends a hold-down when the check changes', () => {
+    const log = allUp(cluster());
+    for (let count = 0; count < 4; count++) flap(log);
+    log.run({ type: 'resource.patch', kind: 'pool', name: 'api', patch: { health: { protocol: 'none' } } });
+    expect(log.verdict('api/b1')).toBe('up');
+  });
 
   it('holds a flapping backend down for longer each time, and resets the count once it is stable', () => {
     const log = allUp(cluster());

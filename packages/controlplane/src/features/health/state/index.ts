@@ -1,13 +1,14 @@
 /** Registers the tables and commands of health checking with the replicated state machine. */
-import { closed, id } from '@flotilla/shared/schema';
+import { closed, id, since } from '@flotilla/shared/schema';
 import Type from 'typebox';
 import { commandSchema, countField, nodeIdField, textField } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
 import { OBSERVATIONS_MAX_COUNT } from '../../../state/limits.ts';
 import { Table } from '../../../state/table.ts';
+import { STRICT_OBSERVATIONS_LEVEL } from './checks.ts';
 import type { HealthFeatureCommand } from './commands.ts';
 import { applyObserveMachines } from './machines.ts';
-import { applyObserve, applyOutlier, forgetBackend } from './observations.ts';
+import { applyObserve, applyOutlier, forgetBackend, forgetPreviousCheck } from './observations.ts';
 import type { HealthTables } from './tables.ts';
 import { reviewHealth } from './tick.ts';
 import { reviewBackend } from './verdict-review.ts';
@@ -16,7 +17,7 @@ import { rebuildHealth } from './voting.ts';
 
 export { reviewOutages } from './machines.ts';
 export { dropObservations, forgetObserver, recordHeartbeat } from './observations.ts';
-export { isIsolated } from './reads.ts';
+export { isIsolated, votersOf } from './reads.ts';
 export type { VerdictRow } from './tables.ts';
 export { reviewBackend } from './verdict-review.ts';
 export { reviewAll, reviewVoters } from './voting.ts';
@@ -34,6 +35,7 @@ export const healthState: StateFeature<HealthFeatureCommand, HealthTables> = {
       schema: commandSchema({
         node: nodeIdField,
         incarnation: textField,
+        proposedMs: since(STRICT_OBSERVATIONS_LEVEL, Type.Optional(countField)),
         observations: Type.Array(
           closed({
             pool: id('Pool.'),
@@ -42,6 +44,7 @@ export const healthState: StateFeature<HealthFeatureCommand, HealthTables> = {
             latencyMs: Type.Number({ minimum: 0, maximum: 1e9 }),
             detail: textField,
             atMs: countField,
+            check: since(STRICT_OBSERVATIONS_LEVEL, Type.Optional(countField)),
           }),
           { maxItems: OBSERVATIONS_MAX_COUNT },
         ),
@@ -70,6 +73,7 @@ export const healthState: StateFeature<HealthFeatureCommand, HealthTables> = {
     state.verdicts.set(key, { ...UNKNOWN_VERDICT, sinceMs: timeMs, reason: isNew ? 'new' : 'its address is new' });
     state.derived.timed.delete(key);
   },
+  beforePoolChanges: forgetPreviousCheck,
   reviewBackend,
   onBackendRemoved(state, key) {
     forgetBackend(state, key);

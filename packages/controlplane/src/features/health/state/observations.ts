@@ -1,12 +1,14 @@
 /** Applies the health commands: probe observations, and outlier ejections that nodes propose after failed requests. */
 import { isSocketAddress } from '@flotilla/shared';
 import { type Context, ok, refuse } from '../../../state/context.ts';
-import { EJECTION_FORGET_MS, EJECTION_MAX_MS } from '../../../state/limits.ts';
+import { EJECTION_FORGET_MS, EJECTION_MAX_MS, OBSERVATION_DELAY_MAX_MS } from '../../../state/limits.ts';
 import { incarnationOf } from '../../../state/members.ts';
 import type { CommandResult } from '../../../state/result.ts';
+import type { PoolRow } from '../../../state/rows.ts';
 import { backendKey, type State } from '../../../state/state.ts';
 import { byCodeUnit } from '../../../state/table.ts';
 import { backendIds } from '../../configuration/state/index.ts';
+import { checkId, checkText, hasStrictObservations } from './checks.ts';
 import type { ObservationInput, Observe, OutlierPropose } from './commands.ts';
 import { dropMachineObservations } from './machines.ts';
 import { noVoteReason } from './reads.ts';
@@ -23,6 +25,13 @@ export function applyObserve(context: Context, command: Observe): CommandResult 
     return refuse(context, 'CONFLICT', message);
   }
   recordHeartbeat(context, command.node, command.incarnation);
+  const { proposedMs = context.timeMs } = command;
+  const isLate = proposedMs < Math.max(member.aliveSinceMs, context.timeMs - OBSERVATION_DELAY_MAX_MS);
+  if (isLate && hasStrictObservations(state) && command.observations.length > 0) {
+    // The node was paused or cut off after it proposed these results. The notice makes it check again.
+    context.changes.notify('forgotten', command.node);
+    return ok(context, false);
+  }
   let edges = 0;
   for (const input of command.observations) edges += storeObservation(context, command.node, input) ? 1 : 0;
   if (edges > 0) reviewSuspects(context);
@@ -43,13 +52,13 @@ export function recordHeartbeat(context: Context, node: string, incarnation: str
 
 /**
  * Stores an observation. Returns true if it is the node's first for the backend or if `ok` changed. Unknown backends
- * are ignored.
+ * and results of a previous check are ignored.
  */
 function storeObservation(context: Context, node: string, input: ObservationInput): boolean {
   const { state, timeMs } = context;
   const key = backendKey(input.pool, input.backend);
   const backend = state.backends.get(key);
-  if (backend === undefined) return false;
+  if (backend === undefined || (input.check !== undefined && input.check !== checkId(state, key))) return false;
   const row = state.observations.get(key) ?? [];
   const before = row.find((existing) => existing.node === node);
   const edge = before?.ok !== input.ok;
@@ -101,6 +110,26 @@ export function forgetBackend(state: State, key: string): void {
   replaceRow(state, key, state.observations.get(key) ?? [], []);
 }
 
+/**
+ * Ends the observations and hold-downs of a pool whose check changes. The observers' last decision stands until the new
+ * check has results, so that an edit sends no traffic to a backend that is known to be down.
+ */
+export function forgetPreviousCheck({ state, changes }: Context, name: string, next: PoolRow | null): void {
+  const pool = state.pools.get(name);
+  if (pool === undefined || next === null || !hasStrictObservations(state) || checkText(pool) === checkText(next))
+    return;
+  for (const id of backendIds(state, pool)) {
+    const key = backendKey(name, id);
+    const row = state.verdicts.get(key);
+    if (row === undefined) continue;
+    forgetBackend(state, key);
+    changes.backend(key, name, id);
+    // A hold-down that has expired, unlike one that is cleared, makes the next tick review the verdict.
+    const holdUntilMs = Math.min(row.holdUntilMs, row.lastDownMs);
+    if (row.flapCount > 0) state.verdicts.set(key, { ...row, lastDownMs: 0, holdUntilMs });
+  }
+}
+
 export function applyOutlier(context: Context, command: OutlierPropose): CommandResult {
   const { state, timeMs } = context;
   const key = backendKey(command.pool, command.backend);
@@ -113,6 +142,9 @@ export function applyOutlier(context: Context, command: OutlierPropose): Command
   // Each node ejects Unix sockets for itself.
   if (verdict.verdict !== 'up' || isSocketAddress(state.backends.get(key)?.config.address ?? ''))
     return ok(context, false);
+  const own = state.observations.get(key)?.find(({ node }) => node === command.node);
+  if (own?.ok === false && hasStrictObservations(state))
+    return refuse(context, 'CONFLICT', `${key} fails the checks of ${command.node}, but not those of the cluster`);
   const cap = ejectionCap(backendIds(state, pool).length, pool.outlier.maxEjectedRatio);
   const ejected = countBackends(state, command.pool, (row) => row.verdict === 'ejected');
   if (ejected >= cap) {
@@ -127,7 +159,7 @@ export function applyOutlier(context: Context, command: OutlierPropose): Command
   return ok(context, true);
 }
 
-type Ejection = Pick<VerdictRow, 'ejectionCount' | 'lastEjectedMs' | 'ejectedUntilMs'>;
+export type Ejection = Pick<VerdictRow, 'ejectionCount' | 'lastEjectedMs' | 'ejectedUntilMs'>;
 
 /** Each ejection that closely follows another one lasts longer. */
 export function nextEjection(previous: Ejection, baseMs: number, timeMs: number): Ejection {

@@ -56,6 +56,11 @@ export function noVoteReason(state: ReadonlyState, node: string): string {
   return '';
 }
 
+/** The nodes whose observations count. */
+export function votersOf(state: ReadonlyState): Set<string> {
+  return new Set([...state.members.keys()].filter((node) => noVoteReason(state, node) === ''));
+}
+
 /** Whether the node is an isolated observer. Such a node must take itself out of rotation. */
 export function isIsolated(state: ReadonlyState, node: string): boolean {
   return state.observers.get(node)?.isolated === true;

@@ -1,13 +1,17 @@
 /** Health changes that depend on time alone: observers time out or become isolated, and hold-downs and ejections end. */
 import type { Context } from '../../../state/context.ts';
 import { OBSERVER_FRESH_MS } from '../../../state/limits.ts';
+import { WITNESS_REASON } from '../../../state/members.ts';
 import { byCodeUnit } from '../../../state/table.ts';
+import { hasStrictObservations } from './checks.ts';
 import { dropObservations } from './observations.ts';
 import { reviewBackend } from './verdict-review.ts';
-import { isolateSuspects, reviewVoters } from './voting.ts';
+import { isolateSuspects, reviewSuspects, reviewVoters } from './voting.ts';
 
 export function reviewHealth(context: Context, isAfterGap: boolean): void {
   expireObservers(context, isAfterGap);
+  // The observations that made a node suspect may have ended with their backend or check.
+  if (hasStrictObservations(context.state)) reviewSuspects(context);
   isolateSuspects(context);
   reviewVoters(context);
   for (const key of [...context.state.derived.timed].sort(byCodeUnit)) reviewBackend(context, key);
@@ -18,9 +22,12 @@ function expireObservers(context: Context, isAfterGap: boolean): void {
   for (const node of state.observers.sortedKeys()) {
     const row = state.observers.get(node);
     if (row?.fresh !== true) continue;
-    if (isAfterGap) {
+    // Every member becomes an observer when it announces itself, but a witness checks nothing.
+    const isWitness =
+      hasStrictObservations(state) && state.members.get(node)?.reasons.includes(WITNESS_REASON) === true;
+    if (isAfterGap && !isWitness) {
       state.observers.set(node, { ...row, heardMs: timeMs });
-    } else if (timeMs - row.heardMs > OBSERVER_FRESH_MS) {
+    } else if (isWitness || timeMs - row.heardMs > OBSERVER_FRESH_MS) {
       state.observers.set(node, { ...row, fresh: false });
       dropObservations(context, node);
     }

@@ -48,7 +48,7 @@ export function tally(observations: ObservationsRow, voters: ReadonlySet<string>
 }
 
 /** Applies the policy to the votes. Returns null if there are too few for a decision. */
-function decide(policy: HealthSpec['observers'], votes: Tally): 'up' | 'down' | null {
+export function decide(policy: HealthSpec['observers'], votes: Tally): 'up' | 'down' | null {
   const { up, down, voters } = votes;
   const majority = Math.floor(voters / 2) + 1;
   switch (policy) {

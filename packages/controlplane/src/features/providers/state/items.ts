@@ -116,6 +116,8 @@ function write(context: Context, list: ListName, name: string, row: ListRows[Lis
   const { state, changes } = context;
   if (list === 'certificates')
     callHooks(state, 'beforeCertificateChanges', context, name, (row ?? null) as ListRows[typeof list] | null);
+  if (list === 'pools')
+    callHooks(state, 'beforePoolChanges', context, name, (row ?? null) as ListRows[typeof list] | null);
   const table = state[list] as Table<unknown>;
   if (row === undefined) table.delete(name);
   else table.set(name, row);

@@ -6,10 +6,12 @@ import { backendIds, steeringOf } from '../../configuration/state/index.ts';
 import { isIsolated } from '../../health/state/index.ts';
 import { addressLease } from '../state/address-plan.ts';
 
-/** The nodes and backends that fail this node's own checks while the cluster has no quorum. */
+/** The nodes and backends that this node avoids because of its own checks. */
 export interface DnsOverlay {
   readonly nodes: readonly string[];
   readonly backends: readonly { readonly pool: string; readonly id: string }[];
+  /** The backends that this node uses despite their verdicts. */
+  readonly usedBackends?: DnsOverlay['backends'];
 }
 
 export const NO_OVERLAY: DnsOverlay = { nodes: [], backends: [] };
@@ -23,7 +25,8 @@ export function endpointsOf(
   if (nodes) return failOpen(applyLocalChecks(nodeEndpoints(state), overlay.nodes));
   if (pool !== null) {
     const failing = overlay.backends.flatMap((item) => (item.pool === pool ? [item.id] : []));
-    return failOpen(applyLocalChecks(backendEndpoints(state, pool), failing));
+    const used = new Set(overlay.usedBackends?.flatMap((item) => (item.pool === pool ? [item.id] : [])));
+    return failOpen(applyLocalChecks(backendEndpoints(state, pool, used), failing));
   }
   if (addresses.length > 0) return failOpen(addressEndpoints(state, addresses));
   if (isAlias(record)) return [endpoint({ id: 'alias', hosts: values.map(absolute) })];
@@ -49,7 +52,7 @@ function failOpen(endpoints: readonly DnsEndpoint[]): readonly DnsEndpoint[] {
 }
 
 /**
- * Applies the local checks as the proxy does. Endpoints that pass both the last verdict and the local checks are
+ * Applies the local checks. Endpoints that pass both the last verdict and the local checks are
  * preferred, then those that pass only the local checks. If all fail the local checks, this node itself may be
  * partitioned, so the verdicts stay in force.
  */
@@ -101,7 +104,7 @@ function isRejectedByAllNodes(state: ReadonlyState, name: string): boolean {
   );
 }
 
-function backendEndpoints(state: ReadonlyState, pool: string): DnsEndpoint[] {
+function backendEndpoints(state: ReadonlyState, pool: string, used: ReadonlySet<string>): DnsEndpoint[] {
   const row = state.pools.get(pool);
   return (row === undefined ? [] : backendIds(state, row)).flatMap((id) => {
     const config = state.backends.get(backendKey(pool, id))?.config;
@@ -110,7 +113,7 @@ function backendEndpoints(state: ReadonlyState, pool: string): DnsEndpoint[] {
     const fields = { id, hosts: [address.host], port: address.port, priority: config.priority };
     if (config.state !== 'enabled') return [endpoint({ ...fields, weight: 0 }, config.state)];
     if (config.weight === 0) return [endpoint({ ...fields, weight: 0 }, 'weight 0')];
-    const verdict = state.verdicts.get(backendKey(pool, id))?.verdict ?? 'down';
+    const verdict = used.has(id) ? 'up' : (state.verdicts.get(backendKey(pool, id))?.verdict ?? 'down');
     return [endpoint({ ...fields, weight: config.weight }, verdict === 'up' || verdict === 'unknown' ? '' : verdict)];
   });
 }

@@ -9,7 +9,7 @@ import type { ControlSettings } from '../../../ports.ts';
 import type { Peers } from '../../../rpc/peers.ts';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import type { Overlay } from '../../health/index.ts';
-import { type DnsOverlay, NO_OVERLAY } from './endpoints.ts';
+import type { DnsOverlay } from './endpoints.ts';
 
 type Settings = Pick<ControlSettings, 'bindAddress' | 'publicAddresses'>;
 
@@ -40,9 +40,10 @@ export class LocalDns {
 
   get overlay(): DnsOverlay {
     const { host, overlay, peers, ready } = this.#options;
-    if (!overlay.isActive) return NO_OVERLAY;
+    const { down: backends, up: usedBackends = [] } = overlay.current;
+    if (!overlay.isActive) return { nodes: [], backends, usedBackends };
     const passes = (id: string): boolean => (id === host.nodeId ? ready() : peers.view(id)).ready;
-    return { nodes: host.state.members.sortedKeys().filter((id) => !passes(id)), backends: overlay.down };
+    return { nodes: host.state.members.sortedKeys().filter((id) => !passes(id)), backends, usedBackends };
   }
 
   get isStale(): boolean {

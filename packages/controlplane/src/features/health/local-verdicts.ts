@@ -1,0 +1,75 @@
+/**
+ * Decides which backends this node uses. The cluster's verdict applies while the observers reach a decision and can
+ * commit it. Otherwise, and always for a Unix socket, the node's own check applies in both directions.
+ */
+import { isSocketAddress, type Verdict } from '@flotilla/shared';
+import { backendKey, type PoolRow, type ReadonlyState } from '../../state-machine/index.ts';
+import { backendIds } from '../configuration/state/index.ts';
+import type { VerdictRow } from './state/tables.ts';
+import { decide, tally } from './state/verdict-rule.ts';
+
+export interface LocalFacts {
+  readonly state: ReadonlyState;
+  readonly voters: ReadonlySet<string>;
+  /** True if the verdicts may be outdated, because the cluster cannot commit or has only just recovered. */
+  readonly isAlone: boolean;
+  /** The result of this node's own check, if it has one. */
+  readonly passes: (pool: string, id: string) => boolean | undefined;
+  /** Whether this node reaches the machine of a provided endpoint, if it knows. */
+  readonly reachesMachine: (key: string) => boolean | undefined;
+  readonly isEjectedHere: (key: string) => boolean;
+}
+
+export interface LocalVerdict {
+  readonly id: string;
+  /** The verdict in the routing snapshot. */
+  readonly routed: Verdict;
+  /** `held` is a hold-down of a backend whose checks pass. */
+  readonly here: Verdict | 'held';
+  /** True if the backend's state and weight allow new requests. */
+  readonly isEnabled: boolean;
+}
+
+export const isUsable = (verdict: LocalVerdict['here']): boolean => verdict === 'up' || verdict === 'unknown';
+
+export function localVerdicts(facts: LocalFacts, pool: PoolRow): LocalVerdict[] {
+  const { state } = facts;
+  const verdicts: LocalVerdict[] = [];
+  for (const id of backendIds(state, pool)) {
+    const key = backendKey(pool.name, id);
+    const config = state.backends.get(key)?.config;
+    const row = state.verdicts.get(key);
+    if (config === undefined || row === undefined) continue;
+    const isSocket = isSocketAddress(config.address);
+    const own = facts.passes(pool.name, id);
+    const checked = isSocket ? (own === false ? 'down' : 'up') : checkedVerdict(facts, pool, { key, row, own });
+    verdicts.push({
+      id,
+      routed: isSocket ? 'up' : row.verdict,
+      here: isUsable(checked) && facts.isEjectedHere(key) ? 'ejected' : checked,
+      isEnabled: config.state === 'enabled' && config.weight > 0,
+    });
+  }
+  if (verdicts.some(({ here, isEnabled }) => isEnabled && isUsable(here))) return verdicts;
+  // A backend that is unreliable but passes its checks is better than none.
+  return verdicts.map((item) => (item.isEnabled && item.here !== 'down' ? { ...item, here: 'up' } : item));
+}
+
+function checkedVerdict(
+  { state, voters, isAlone, reachesMachine }: LocalFacts,
+  { health }: PoolRow,
+  { key, row, own }: { key: string; row: VerdictRow; own: boolean | undefined },
+): LocalVerdict['here'] {
+  const isMachineUp = (isAlone ? reachesMachine(key) : undefined) ?? row.outage === undefined;
+  if (!isMachineUp) return 'down';
+  let result = row.probe;
+  if (own !== undefined && result !== (own ? 'up' : 'down')) {
+    const isDecided = !isAlone && decide(health.observers, tally(state.observations.get(key) ?? [], voters)) !== null;
+    if (!isDecided) result = own ? 'up' : 'down';
+  }
+  // Log time stands still without a quorum, so the cluster's hold-downs and ejections would never end.
+  if (result !== 'up' || isAlone) return result;
+  const { logTimeMs } = state.meta;
+  if (row.holdUntilMs > logTimeMs && health.protocol !== 'none') return 'held';
+  return row.ejectedUntilMs > logTimeMs ? 'ejected' : 'up';
+}

@@ -1,0 +1,130 @@
+/** Tests which backends a node uses, with the real prober and state machine and probes that the test completes. */
+import { NO_HEALTH_OVERLAY, overlayVerdicts } from '@flotilla/shared';
+import { expect, it, onTestFinished } from 'vitest';
+import { OVERLAY_AFTER_MS, OVERLAY_LINGER_MS } from '../../limits.ts';
+import { compileRouting } from '../../state-machine/index.ts';
+import { sampleDocument, TestLog } from '../../state-machine/testing/log.ts';
+import { observeFields } from './observer.ts';
+import { shareEjection } from './outliers.ts';
+import { Overlay } from './overlay.ts';
+import { Prober } from './prober.ts';
+import { probeTargets } from './target.ts';
+
+const B1 = { pool: 'api', id: 'b1' };
+
+/** The health code of n1, in a cluster of two nodes with two backends. */
+function startNode(pool: object = {}) {
+  const log = new TestLog();
+  log.run({ type: 'config.replace', document: sampleDocument(2, pool) });
+  log.join('n1', 'n2');
+  const running = new Map<string, (ok: boolean) => void>();
+  const prober = new Prober({
+    onOpinion: () => undefined,
+    probe({ backend }, done) {
+      running.set(backend, (ok) => done({ ok, latencyMs: 1, detail: '' }));
+      return () => void running.delete(backend);
+    },
+  });
+  onTestFinished(() => prober.close());
+  const target = {
+    overlay: NO_HEALTH_OVERLAY,
+    setOverlay: (next: typeof NO_HEALTH_OVERLAY) => void (target.overlay = next),
+  };
+  const overlay = new Overlay(prober, target);
+  const edit = (health: object): void => {
+    log.run({ type: 'resource.patch', kind: 'pool', name: 'api', patch: { health } });
+    prober.setTargets(probeTargets(compileRouting(log.state).pools, new Map(), () => undefined, log.state));
+  };
+  edit({});
+  const finishProbes = (results: Record<string, boolean>): void => {
+    for (const [id, finish] of running) finish(results[id] ?? true);
+    running.clear();
+  };
+  const agree = (ok: boolean, ...keys: string[]): void =>
+    ['n1', 'n2'].forEach((node) => log.observe(node, ok, ...keys));
+  const verdicts = (canCommit = true, nowMs = 1): string => {
+    overlay.update(log.state, canCommit, nowMs);
+    return ['b1', 'b2'].map((id) => overlayVerdicts(target.overlay)('api', id) ?? log.verdict(`api/${id}`)).join();
+  };
+  return { log, prober, overlay, target, edit, finishProbes, agree, verdicts };
+}
+
+it('uses its own checks in both directions without a quorum, and briefly after it returns', () => {
+  const { finishProbes, agree, verdicts, target } = startNode();
+  agree(true, 'api/b1');
+  agree(false, 'api/b2');
+  finishProbes({ b1: false });
+  expect(verdicts(false, 0)).toBe('up,down');
+  // The proxy threads may have an overlay from a previous control thread, which must stay for now.
+  expect(target.overlay).toBe(NO_HEALTH_OVERLAY);
+  expect(verdicts(false, OVERLAY_AFTER_MS)).toBe('down,up');
+  expect(verdicts(true, OVERLAY_AFTER_MS + 1)).toBe('down,up');
+  expect(verdicts(true, OVERLAY_AFTER_MS + OVERLAY_LINGER_MS)).toBe('up,down');
+});
+
+it.each([
+  ['majority', 'down,up'],
+  ['any', 'down,down'],
+  ['all', 'up,up'],
+])('resolves a disagreement of two nodes under the policy %s to %s', (observers, expected) => {
+  const { log, finishProbes, agree, verdicts } = startNode({ health: { observers } });
+  agree(true, 'api/b1');
+  agree(false, 'api/b2');
+  finishProbes({ b1: false });
+  log.observe('n1', false, 'api/b1');
+  log.observe('n1', true, 'api/b2');
+  expect(verdicts()).toBe(expected);
+});
+
+it.each(['ejected', 'ejected here', 'held down'])('uses a backend that is %s only if no other is left', (kind) => {
+  const { log, overlay, agree, verdicts } = startNode({ outlier: {} });
+  agree(true, 'api/b1', 'api/b2');
+  if (kind === 'ejected') log.run({ type: 'outlier.propose', pool: 'api', backend: 'b1', node: 'n2' });
+  else if (kind === 'ejected here') overlay.eject(log.state, B1, 1);
+  else for (let turn = 0; turn < 8; turn++) agree(turn % 2 === 1, 'api/b1');
+  expect(verdicts()).toBe(kind === 'held down' ? 'down,up' : 'ejected,up');
+  agree(false, 'api/b2');
+  expect(verdicts()).toBe('up,down');
+  agree(false, 'api/b1');
+  expect(verdicts()).toBe('down,down');
+});
+
+it.each([
+  [{}, true, 'ejected'],
+  [{}, false, 'up'],
+  [{ port: 9 }, true, 'up'],
+])('shares an ejection only if the traffic port passes a new check (%j, %s)', (health, passes, expected) => {
+  const { log, prober, agree, finishProbes } = startNode({ outlier: {}, health });
+  finishProbes({});
+  agree(true, 'api/b1', 'api/b2');
+  const proposeOwn = (command: unknown) => Promise.resolve(log.run(command as never) as never);
+  shareEjection({ state: log.state, nodeId: 'n1', proposeOwn }, prober, B1, { debug: () => undefined });
+  finishProbes({ b1: passes });
+  expect(log.verdict('api/b1')).toBe(expected);
+});
+
+it('keeps results if the interval changes, and discards them, even in flight, if the path changes', () => {
+  const { log, prober, edit, finishProbes, agree, verdicts } = startNode();
+  finishProbes({ b1: false });
+  agree(false, 'api/b1');
+  const inFlight = observeFields(
+    log.state,
+    [...prober.opinions()].map(({ intervalMs: _interval, ...rest }) => rest),
+  );
+  edit({ intervalMs: 9_000 });
+  expect([prober.settled, log.state.observations.size]).toEqual([true, 1]);
+  edit({ path: '/other' });
+  expect(log.run({ type: 'observe', node: 'n1', incarnation: '1', ...inFlight }).ok).toBe(true);
+  expect([prober.settled, log.state.observations.size]).toEqual([false, 0]);
+  expect(verdicts()).toBe('down,unknown');
+});
+
+it('withholds an opinion after a pause until a new result confirms it', () => {
+  const { prober, finishProbes } = startNode();
+  const fresh = () => ['b1', 'b2'].map((id) => prober.freshOpinion('api', id)?.ok);
+  finishProbes({ b1: false });
+  prober.recheck();
+  expect(fresh()).toEqual([undefined, undefined]);
+  finishProbes({});
+  expect(fresh()).toEqual([undefined, true]);
+});

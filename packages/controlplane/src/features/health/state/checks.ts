@@ -1,0 +1,27 @@
+/** Identifies what a health check examines, so that results of one check never count for another. */
+import { hash32 } from '@flotilla/shared';
+import { clusterLevel } from '../../../state/feature-level.ts';
+import type { PoolRow } from '../../../state/rows.ts';
+import type { ReadonlyState } from '../../../state/state.ts';
+
+/** From this feature level on, the state machine discards results of other checks, late results and witnesses' votes. */
+export const STRICT_OBSERVATIONS_LEVEL = 7;
+
+export const hasStrictObservations = (state: ReadonlyState): boolean =>
+  clusterLevel(state) >= STRICT_OBSERVATIONS_LEVEL;
+
+/** Leaves out timing and thresholds. Certificates and secrets appear only by name, so a renewal changes nothing. */
+export function checkText({ health, upstream }: PoolRow): string {
+  if (health.protocol === 'none') return '';
+  const request = { ...health, intervalMs: 0, timeoutMs: 0, healthyAfter: 0, unhealthyAfter: 0, observers: '' };
+  const tls = health.tls ? upstream.tls : null;
+  return JSON.stringify([request, upstream.protocol, tls, health.proxyProtocol ? upstream.proxyProtocol : 'none']);
+}
+
+/** A hash of a backend's check and address, or 0 if the backend does not exist. */
+export function checkId(state: ReadonlyState, key: string): number {
+  const backend = state.backends.get(key);
+  const pool = state.pools.get(backend?.pool ?? '');
+  if (backend === undefined || pool === undefined) return 0;
+  return hash32(`${backend.config.address} ${backend.config.healthPort ?? ''} ${checkText(pool)}`, 0) >>> 0;
+}
