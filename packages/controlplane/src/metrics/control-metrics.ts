@@ -57,7 +57,7 @@ export class ControlMetrics {
     });
     this.#pinsSkipped = new Counter({
       name: 'flotilla_pins_skipped_total',
-      help: 'Sessions that were not stored because too many started at once; they stay with their backend until the pool changes.',
+      help: 'Sessions that were not stored because too many started at once, or because the table is full.',
       registers,
     });
     const dropped = new Counter({

@@ -16,6 +16,7 @@ class Fixture {
   nowMs = 1_000;
   logNowMs = 1_700_000_000_000;
   table: LiveTable;
+  readonly pins = Object.assign(new MemoryPinTable(100), { hasQuorum: true });
   readonly affinity: Affinity;
   readonly #spec: AffinitySpec;
   #index = 1;
@@ -27,7 +28,7 @@ class Fixture {
     const registry = new RuntimeRegistry(privateCounts(16));
     const pools = [poolSpec('app', { backends, affinity: this.#spec })];
     this.table = buildTable(routingSnapshot({ pools }), registry, inputs);
-    this.affinity = new Affinity({ nowMs: () => this.nowMs, logNowMs: () => this.logNowMs });
+    this.affinity = new Affinity({ nowMs: () => this.nowMs, logNowMs: () => this.logNowMs }, this.pins);
   }
 
   backend(id: string): Backend {
@@ -199,6 +200,56 @@ test("cookie-learn pins the session from the backend's Set-Cookie header", () =>
   fixture.logNowMs += HOUR_MS + 1;
   const [unpinned] = [fixture.choose({ cookie: 'SESSION=abc' }).id];
   expect(unpinned).toBe(new Fixture({ type: 'cookie-learn', name: 'SESSION' }).choose({ cookie: 'SESSION=abc' }).id);
+});
+
+test('sends a displaced cookie to one backend on every node, across renewals and after the verdict', () => {
+  const standIns = Array.from({ length: 20 }, (_, second) => {
+    const nodes = [new Fixture({}), new Fixture({}, ['b3', 'b1', 'b2'])] as const;
+    nodes[0].logNowMs += second * 1_000;
+    let cookie = cookieFrom(nodes[0].choose().setCookie);
+    const seen = new Set<string | null>();
+    for (const node of [...nodes, ...nodes, ...nodes]) {
+      node.backend('b1').runtime.suspectUntilMs = Infinity;
+      node.logNowMs += HOUR_MS * 0.61;
+      const { id, setCookie } = node.choose({ cookie });
+      if (setCookie !== '') cookie = cookieFrom(setCookie);
+      seen.add(id);
+    }
+    expect(cookie).toContain('LB=b1.');
+    nodes[1].set('b1', { verdict: 'down' });
+    return [...seen.add(nodes[1].choose({ cookie }).id)].join();
+  });
+  expect(new Set(standIns)).toEqual(new Set(['b2', 'b3']));
+});
+
+test.each(['cookie', 'cookie-learn', 'header', 'source-ip'] as const)(
+  'moves a %s session away from a locally failed backend only without a quorum',
+  (type) => {
+    for (const hasQuorum of [true, false]) {
+      const fixture = new Fixture({ type, name: 'user' });
+      fixture.pins.hasQuorum = hasQuorum;
+      let cookie = 'user=ada';
+      const visit = (): string => {
+        const { id, setCookie } = fixture.choose({ cookie, headers: { user: 'ada' } });
+        if (setCookie !== '') cookie = cookieFrom(setCookie);
+        return id!;
+      };
+      const home = visit();
+      fixture.backend(home).runtime.locallyDown = true;
+      const other = visit();
+      expect(other).not.toBe(home);
+      fixture.backend(home).runtime.locallyDown = false;
+      expect(visit()).toBe(hasQuorum ? home : other);
+    }
+  },
+);
+
+test('cookie-learn keeps the pin if another backend only repeats the cookie of the request', () => {
+  const fixture = new Fixture({ type: 'cookie-learn', name: 'SID' });
+  const pool = fixture.table.pools.get('app')!;
+  fixture.affinity.learn(pool, fixture.backend('b2'), ['SID=a']);
+  fixture.affinity.learn(pool, fixture.backend('b3'), ['SID=a'], 'SID=a');
+  expect(fixture.choose({ cookie: 'SID=a' }).id).toBe('b2');
 });
 
 test('the pin table evicts the oldest pin when it is full', () => {

@@ -1,5 +1,5 @@
 /** Tests a proxy thread's pin table: committed pins, local pins, batched proposals and size limits. */
-import { encodeKey, newPinKey, PIN_NEEDED, PIN_PROPOSAL_WORDS, PinWriter } from '@flotilla/shared';
+import { encodeKey, newPinKey, PIN_NEEDED, PIN_PROPOSAL_WORDS, PIN_REPLACES, PinWriter } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, describe, expect, it } from 'vitest';
 import { buildTable } from '../routing/build-table.ts';
@@ -146,7 +146,44 @@ describe('local pins', () => {
   });
 });
 
+describe('pending pins', () => {
+  it('prefers a pending pin to a local guess, and to a committed pin only if it replaces that', () => {
+    thread = new ThreadFixture();
+    const pending = new PinWriter(10);
+    thread.pins.attachPending({ memory: pending.memory, hasQuorum: false, isExpiryPaused: false });
+    thread.set('k', 'b1');
+    pending.set(keyOf('k'), { backend: 2, expiresS: 1, revision: 0 });
+    expect(thread.get('k')).toBe('b2');
+    thread.commit('k', 3);
+    expect(thread.get('k')).toBe('b3');
+    pending.set(keyOf('k'), { backend: 2, expiresS: 1, revision: PIN_REPLACES });
+    expect(thread.get('k')).toBe('b2');
+  });
+
+  it('flags a learned pin only for a control thread that has pending pins', async () => {
+    thread = new ThreadFixture();
+    const pin = { pool: 'app', backendId: 'b1', ttlMs: TTL_MS, replaces: true };
+    thread.pins.set({ ...pin, key: 'a' }, NOW_MS);
+    thread.pins.attachPending({ memory: null, hasQuorum: true, isExpiryPaused: false });
+    thread.pins.set({ ...pin, key: 'b' }, NOW_MS);
+    await waitFor('both proposals', () => thread.proposed.length === 2);
+    expect(thread.proposed.map((words) => words[5]! & PIN_REPLACES)).toEqual([0, PIN_REPLACES]);
+  });
+});
+
 describe('committed pins', () => {
+  it('uses an expired pin if this thread has extended it, or while expiry is paused', () => {
+    thread = new ThreadFixture();
+    for (const key of ['active', 'idle']) thread.commit(key, 2);
+    thread.nowMs += TTL_MS / 2;
+    thread.set('active', 'b2', true);
+    thread.pins.confirm();
+    thread.nowMs += TTL_MS / 2;
+    expect([thread.get('active'), thread.get('idle')]).toEqual(['b2', null]);
+    thread.pins.attachPending({ memory: null, hasQuorum: false, isExpiryPaused: true });
+    expect(thread.get('idle')).toBe('b2');
+  });
+
   it('extends a committed pin only after a quarter of its TTL has elapsed', async () => {
     thread = new ThreadFixture();
     thread.commit('k', 2);

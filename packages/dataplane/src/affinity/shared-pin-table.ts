@@ -92,10 +92,11 @@ export class SharedPinTable implements PinTable {
   }
 
   get(pool: string, key: string, nowMs: number): string | null {
+    // A pin leaves the pending table after it was committed, so the opposite order of lookups could miss it.
+    const pending = this.#pendingPin(pool, key);
     const stored = this.#committed(pool, key, 0);
     const storedId = stored === null ? null : this.#idOf(pool, stored.backend);
     const committedId = stored !== null && stored.expiresS * SECOND_MS > nowMs ? storedId : null;
-    const pending = this.#pendingPin(pool, key);
     const applies = pending !== null && (committedId === null || (pending.revision & PIN_REPLACES) !== 0);
     let id = (applies ? this.#idOf(pool, pending.backend) : null) ?? committedId;
     const local = this.#localPin(pool, key, nowMs);

@@ -1,12 +1,15 @@
 /** Tests sticky sessions on real proxy threads: the shared pin table, learned cookies, TCP and UDP. */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
+import { get, type IncomingHttpHeaders, type IncomingMessage } from 'node:http';
 import { connect, createServer } from 'node:net';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import { encodeKey, newPinKey, PIN_NEEDED, PIN_PROPOSAL_WORDS, PinWriter } from '@flotilla/shared';
 import type { AffinitySpec, ListenerSpec } from '@flotilla/shared';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, test } from 'vitest';
+import { acceptValue } from '../http2/websocket-key.ts';
+import { http2Client } from '../testing/http2-peers.ts';
 import { httpGet, startHttpBackend } from '../testing/http-backend.ts';
 import { startProxyThreads } from '../testing/proxy-threads.ts';
 import type { TestProxyThreads } from '../testing/proxy-threads.ts';
@@ -109,6 +112,46 @@ test('learns a session from an application cookie and pins it to the backend tha
     );
     return (await Promise.all(responses)).every((response) => response.body === body);
   });
+});
+
+/** Opens a WebSocket and returns the response's header fields. */
+async function handshake(port: number, version: number): Promise<IncomingHttpHeaders> {
+  if (version === 1) {
+    const headers = { connection: 'Upgrade', upgrade: 'websocket', 'sec-websocket-key': 'dGhlIHNhbXBsZSBub25jZQ==' };
+    const [response, socket] = (await once(get({ host: '127.0.0.1', port, headers }), 'upgrade')) as [
+      IncomingMessage,
+      Socket,
+    ];
+    socket.destroy();
+    return response.headers;
+  }
+  const session = await http2Client(port);
+  const fields = { ':method': 'CONNECT', ':protocol': 'websocket', ':path': '/', ':scheme': 'http' };
+  const [headers] = (await once(session.request(fields, { endStream: false }), 'response')) as [IncomingHttpHeaders];
+  session.destroy();
+  return headers;
+}
+
+test.each([
+  ['cookie', 1],
+  ['cookie', 2],
+  ['cookie-learn', 1],
+  ['cookie-learn', 2],
+] as const)('starts a %s session with a WebSocket handshake over HTTP/%i', async (type, version) => {
+  const backend = await startHttpBackend('one');
+  cleanups.push(() => backend.close());
+  backend.server.on('upgrade', ({ headers }, socket) => {
+    cleanups.push(() => socket.destroy());
+    socket.on('error', () => socket.destroy());
+    const accept = `Sec-WebSocket-Accept: ${acceptValue(headers['sec-websocket-key'] ?? '')}`;
+    socket.write(
+      `HTTP/1.1 101 OK\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n${accept}\r\nSet-Cookie: SID=a\r\n\r\n`,
+    );
+  });
+  const web = await startFixture([backend.port], { type, name: type === 'cookie' ? 'LB' : 'SID' });
+  const headers = await handshake(web.port, version);
+  expect(headers['set-cookie']?.some((line) => line.startsWith('LB=b1.'))).toBe(type === 'cookie');
+  if (type === 'cookie-learn') await waitFor('the learned pin', () => proposed(web).length > 0);
 });
 
 test('fails a session of a strict pool if its backend is unreachable', async () => {
