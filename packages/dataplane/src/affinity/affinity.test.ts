@@ -236,9 +236,11 @@ test.each(['cookie', 'cookie-learn', 'header', 'source-ip'] as const)(
       };
       const home = visit();
       fixture.backend(home).runtime.locallyDown = true;
+      fixture.set(home, { verdict: 'down' });
       const other = visit();
       expect(other).not.toBe(home);
       fixture.backend(home).runtime.locallyDown = false;
+      fixture.set(home, { verdict: 'up' });
       expect(visit()).toBe(hasQuorum ? home : other);
     }
   },

@@ -218,14 +218,15 @@ export class Affinity {
   ): { backend: Backend | null; keepsPin: boolean } {
     const { strict, pick, another } = session;
     if (pinned === null) return { backend: another(), keepsPin: false };
-    if (!pool.servesPinned(pinned)) return { backend: strict ? null : another(), keepsPin: strict };
+    if (!pool.servesPinned(pinned)) {
+      // With a quorum, only the cluster's verdict moves a session, so that one node's bad link does not affect the others.
+      const isLocal = pinned.runtime.locallyDown && pinned.spec.state !== 'maintenance';
+      return { backend: strict ? null : another(), keepsPin: strict || (isLocal && this.#pins.hasQuorum !== false) };
+    }
     const tried = pick.tried.some((backend) => backend.id === pinned.id);
     if (strict) return { backend: tried ? null : pinned, keepsPin: true };
     const isSuspect = pinned.runtime.locallyDown || pinned.runtime.suspectUntilMs > this.#clock.nowMs();
     if (!tried && !isSuspect) return { backend: pinned, keepsPin: true };
-    const backend = another() ?? (tried ? null : pinned);
-    const moves =
-      this.#pins.hasQuorum === false && pinned.runtime.locallyDown && backend?.runtime.locallyDown === false;
-    return { backend, keepsPin: !moves };
+    return { backend: another() ?? (tried ? null : pinned), keepsPin: true };
   }
 }
