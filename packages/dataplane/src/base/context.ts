@@ -72,6 +72,6 @@ export interface DataplaneContext {
   /** The absolute paths below which routes may serve files, and backends may be Unix sockets. Absent means none. */
   readonly fileRoots?: readonly string[];
   readonly socketDirs?: readonly string[];
-  /** Reports a backend whose consecutive errors reached the pool's outlier limit. The cluster decides on ejection. */
+  /** Reports a backend whose consecutive errors reached the pool's outlier limit. The control thread ejects it. */
   reportOutlier(backend: Backend): void;
 }

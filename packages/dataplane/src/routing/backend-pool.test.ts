@@ -46,6 +46,17 @@ describe('eligibility for new requests', () => {
     expect(reachable(table)).toEqual(['unknown', 'up']);
   });
 
+  test('keeps a local verdict across deltas, and then restores the latest verdict of the cluster', () => {
+    const table = tableOf([backendSpec('a'), backendSpec('b')]);
+    const pool = table.pools.get('app')!;
+    pool.override('a', 'down', 0);
+    pool.override('b', 'up', 0);
+    pool.update({ pool: 'app', id: 'b', weight: 1, state: 'enabled', verdict: 'down', upSinceMs: 0 });
+    expect(reachable(table)).toEqual(['b']);
+    for (const id of ['a', 'b']) pool.override(id, undefined, 0);
+    expect(reachable(table)).toEqual(['a']);
+  });
+
   test('uses a backup tier only if no higher tier is available', () => {
     const specs = [backendSpec('main'), backendSpec('backup', { priority: 1 }), backendSpec('last', { priority: 9 })];
     expect(reachable(tableOf(specs))).toEqual(['main']);

@@ -34,6 +34,13 @@ const backendsOf = (log: TestLog): Record<string, string> => {
 };
 
 describe('kernel services', () => {
+  it('applies the health overlay in both directions', () => {
+    const log = cluster();
+    log.observe('n1', false, 'db/b2');
+    const [service] = kernelServices(log.state, { down: [{ pool: 'db', id: 'b1' }], up: [{ pool: 'db', id: 'b2' }] });
+    expect(service?.backends.filter(({ takesNew }) => takesNew).map(({ id }) => id)).toEqual(['b2']);
+  });
+
   it('serves a virtual address with the backends that have an IP address of the same family and the same port', () => {
     const log = cluster();
     expect(kernelServices(log.state)).toMatchObject([

@@ -166,6 +166,14 @@ describe('local checks without a quorum', () => {
     expect(dnsNames(log.state, { nodes: [], backends })[1]?.answers).toEqual(['b2', 'b3']);
   });
 
+  it('returns a backend that this node uses despite its verdict', () => {
+    const log = cluster();
+    for (const node of ['n1', 'n2', 'n3']) log.observe(node, false, 'api/b1');
+    expect(dnsNames(log.state, NO_OVERLAY)[1]?.answers).not.toContain('b1');
+    const usedBackends = [{ pool: 'api', id: 'b1' }];
+    expect(dnsNames(log.state, { ...NO_OVERLAY, usedBackends })[1]?.answers).toContain('b1');
+  });
+
   it('restores an endpoint that the cluster removed only if no other passes the local checks', () => {
     const log = cluster();
     log.run({ type: 'member.liveness', items: [{ id: 'n3', alive: false }] });
