@@ -28,8 +28,8 @@ import { exposeSite, redirectSite, type Site, type SiteEdit } from './site.ts';
 
 /** Time for the steering processes to start and for one node to get the lease. */
 const ADDRESS_WAIT_MS = 20_000;
-/** A container that was started a moment ago may fail its first checks. */
-const BACKEND_WAIT_MS = 10_000;
+/** A container that was started a moment ago may fail its first check, and then needs two intervals of 5 s. */
+const BACKEND_WAIT_MS = 15_000;
 const SERVED_WAIT_MS = 5_000;
 
 export interface ExposeOptions extends Omit<Site, 'host' | 'acmeCaPem' | 'issued' | 'redirectPort'>, GuardOptions {
