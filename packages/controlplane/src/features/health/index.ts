@@ -5,7 +5,7 @@
  */
 import { nameOf } from '../../host/cluster-host.ts';
 import { OVERLAY_REST_MAX_MS, OVERLAY_REST_RATIO } from '../../limits.ts';
-import type { Feature } from '../../node/feature.ts';
+import type { Feature, NodeServices } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { MachineWatch } from './machine-watch.ts';
@@ -25,14 +25,18 @@ declare module '../../node/member-hooks.ts' {
   }
 }
 
-export const health: Feature = ({ api, settings, publisher, metrics, log }) => {
+export const health: Feature = (node) => healthWith(node, probe);
+
+/** Creates the feature with another implementation of the probes, such as a simulated one. */
+export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnType<Feature> {
+  const { api, settings, publisher, metrics, log } = node;
   const isProbing = settings.witness !== true;
   let onOpinion: ((opinion: Opinion) => void) | undefined;
   let secrets: Readonly<Record<string, string>> = {};
   const secret = (name: string): string | undefined => (Object.hasOwn(secrets, name) ? secrets[name] : undefined);
   const access = { socketDirs: settings.socketDirs, log };
   const prober = new Prober({
-    probe: (target, done) => probe(target, done, access),
+    probe: (target, done) => runProbe(target, done, access),
     onOpinion: (opinion) => onOpinion?.(opinion),
     onProbe: (pool, seconds) => metrics.probed(pool, seconds),
     onPoolRemoved: (pool) => metrics.forgetProbes(pool),
@@ -104,7 +108,7 @@ export const health: Feature = ({ api, settings, publisher, metrics, log }) => {
     },
     close: () => prober.close(),
   };
-};
+}
 
 /** Coalesces updates of the overlay. Each reads all backends, so the longer one takes, the later the next one runs. */
 function overlayUpdates(overlay: Overlay, member: Member): { request(): void; close(): void } {

@@ -42,7 +42,7 @@ export interface PendingPinsOptions {
 
 export class PendingPins {
   readonly #options: PendingPinsOptions;
-  readonly #table = new PinStore(PENDING_MAX_COUNT);
+  readonly #table: PinStore;
   readonly #broker: PinBroker;
   readonly #key = newPinKey();
   #partition = 0;
@@ -51,6 +51,7 @@ export class PendingPins {
 
   constructor(options: PendingPinsOptions) {
     this.#options = options;
+    this.#table = new PinStore(Math.min(PENDING_MAX_COUNT, options.state().pins.maxCount));
     this.#broker = new PinBroker({
       propose: (items) => this.#commit(items),
       isPaused: () => !options.hasQuorum(),

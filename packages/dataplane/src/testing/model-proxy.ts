@@ -1,0 +1,83 @@
+/** A proxy thread without sockets, for model tests: the routing table, affinity and pins, with simulated backends. */
+import type { BackendSpec, ControlToProxy, ProxyToControl } from '@flotilla/shared';
+import { Affinity } from '../affinity/affinity.ts';
+import { SharedPinTable } from '../affinity/shared-pin-table.ts';
+import { SUSPECT_MS } from '../limits.ts';
+import { CurrentTable, isOutlier } from '../routing/current-table.ts';
+import { LogClock } from '../routing/log-clock.ts';
+import { privateCounts, RuntimeRegistry } from '../routing/runtime-registry.ts';
+import type { Backend } from '../routing/table.ts';
+
+const SLOTS_COUNT = 1_024;
+
+interface ModelRequest {
+  readonly pool: string;
+  readonly clientIp: string;
+  readonly headers: Readonly<Record<string, string>>;
+  /** Returns the backend's response, or null if the connection fails. */
+  readonly send: (backend: BackendSpec) => { readonly status: number; readonly setCookie: string } | null;
+}
+
+export interface ModelResponse {
+  /** The backend that responded, if any. */
+  readonly backend: string | null;
+  readonly attempts: readonly string[];
+  /** The name and value of the cookie that the response sets, or ''. */
+  readonly cookie: string;
+}
+
+export class ModelProxy {
+  readonly #post: (message: ProxyToControl) => void;
+  readonly #routing: CurrentTable;
+  readonly #pins: SharedPinTable;
+  readonly #affinity: Affinity;
+
+  constructor(post: (message: ProxyToControl) => void) {
+    this.#post = post;
+    const clock = new LogClock(() => performance.now());
+    const inputs = { nowMs: () => performance.now(), logNowMs: () => clock.nowMs(), random: Math.random, zone: '' };
+    this.#routing = new CurrentTable(new RuntimeRegistry(privateCounts(SLOTS_COUNT)), inputs, clock);
+    this.#pins = new SharedPinTable({
+      pool: (name) => this.#routing.table().pools.get(name),
+      logNowMs: inputs.logNowMs,
+      propose: (words, skipped) => post({ type: 'pin-proposals', words, skipped }),
+    });
+    this.#affinity = new Affinity(inputs, this.#pins);
+  }
+
+  receive(message: ControlToProxy): void {
+    if (message.type === 'snapshot') Array.from(this.#routing.update(message));
+    else if (message.type === 'delta') this.#routing.change(message, message.backends);
+    else if (message.type === 'overlay') this.#routing.overlay(message);
+    else if (message.type === 'pins') this.#pins.attach(message.memory);
+    else if (message.type === 'pending-pins') this.#pins.attachPending(message.view);
+    else throw new Error(`the model of the proxy thread does not handle "${message.type}"`);
+  }
+
+  /** Retries failed connections until no backend is left. */
+  request({ pool: name, clientIp, headers, send }: ModelRequest): ModelResponse {
+    const { pools, settings } = this.#routing.table();
+    const pool = pools.get(name);
+    const tried: Backend[] = [];
+    const attempts: string[] = [];
+    const pick = { clientIp, path: '/', query: '', header: (field: string) => headers[field], tried };
+    const session = { pick, isSecure: false, affinityKey: settings.affinityKey };
+    while (pool?.spec.affinity) {
+      const { backend, setCookie } = this.#affinity.choose(pool, pool.spec.affinity, session);
+      if (backend === null) break;
+      const { id, runtime } = backend;
+      attempts.push(id);
+      const response = send(backend.spec);
+      runtime.suspectUntilMs = response === null ? performance.now() + SUSPECT_MS : 0;
+      runtime.consecutiveErrors = response?.status === 200 ? 0 : runtime.consecutiveErrors + 1;
+      if (isOutlier(backend, pool.spec))
+        this.#post({ type: 'outlier', pool: name, backend: id, consecutiveErrors: runtime.consecutiveErrors });
+      if (response !== null) {
+        if (response.setCookie !== '') this.#affinity.learn(pool, backend, [response.setCookie]);
+        return { backend: id, attempts, cookie: /: ([^;]*)/.exec(setCookie)?.[1] ?? response.setCookie };
+      }
+      tried.push(backend);
+    }
+    return { backend: null, attempts, cookie: '' };
+  }
+}

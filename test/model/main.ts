@@ -1,0 +1,47 @@
+/**
+ * Runs the model test: `node test/model/main.ts SEED [SCENARIO]`. It has its own process, because it replaces the
+ * global clocks and timers.
+ */
+import { SeededRandom } from '../harness/random.ts';
+import { CHANGES, FAULTS, REPAIRS } from './events.ts';
+import { Scenario, SITUATIONS } from './scenario.ts';
+import { AFFINITIES, POLICIES, type Setup, SHAPES, World } from './world.ts';
+
+/** After one scenario for each setup, a run continues up to this limit until every situation has occurred. */
+const SCENARIOS_MAX_COUNT = 1_000;
+
+const [seed = 1, only] = process.argv.slice(2).map(Number);
+const shapes = Object.keys(SHAPES) as Setup['shape'][];
+const setups = AFFINITIES.flatMap((affinity) =>
+  shapes.flatMap((shape) => POLICIES.map((observers): Setup => ({ shape, observers, affinity }))),
+);
+const required = [
+  ...Object.keys({ ...FAULTS, ...CHANGES, ...REPAIRS }),
+  ...POLICIES.flatMap((policy) => SITUATIONS.map((situation) => `${policy}: ${situation}`)),
+];
+const counts = new Map(required.map((name) => [name, 0]));
+const count = (name: string): void => void counts.set(name, (counts.get(name) ?? 0) + 1);
+const missing = (): string[] => required.filter((name) => counts.get(name) === 0);
+function fail(text: string): void {
+ console.error(text);
+ process.exitCode = 1;
+}
+const seeds = new SeededRandom(seed);
+
+for (let at = 0; at < SCENARIOS_MAX_COUNT; at++) {
+  const random = seeds.fork();
+  const setup = setups[at % setups.length]!;
+  const isMissing = missing().some((name) => name.startsWith(`${setup.observers}:`) || !name.includes(':'));
+  if (only === undefined ? at >= setups.length && (!isMissing || process.exitCode === 1) : at !== only) continue;
+  const world = new World(setup, random);
+  const scenario = new Scenario(world, count);
+  count('scenarios');
+  await scenario.play().catch((error: unknown) => {
+    const title = `node test/model/main.ts ${seed} ${at} (${Object.values(setup).join(', ')})`;
+    fail([title, ...scenario.history, `${world.time.nowMs / 1_000} s: ${String(error)}`].join('\n  '));
+  });
+}
+
+if (process.exitCode !== 1 && only === undefined) for (const name of missing()) fail(`never occurred: ${name}`);
+for (const [name, times] of counts) console.log(`${String(times).padStart(7)}  ${name}`);
+

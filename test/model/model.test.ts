@@ -1,0 +1,12 @@
+/** Runs the model test of health and sessions, which docs/chaos.md describes, with the seed of this test run. */
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { expect, it } from 'vitest';
+import { TEST_SEED } from '@flotilla/shared/testing';
+
+it('uses only healthy backends and keeps sessions under random faults in every cluster shape', async ({ signal }) => {
+  const args = [join(import.meta.dirname, 'main.ts'), String(TEST_SEED)];
+  const { stdout } = await promisify(execFile)(process.execPath, args, { signal });
+  expect(stdout).toMatch(/\d+ {2}scenarios/);
+});

@@ -1,0 +1,52 @@
+/** What docs/health-checks.md promises, computed from the injected faults and not from the state of the nodes. */
+import { type ModelNode, passes, type Server, type World } from './world.ts';
+
+type Decision = 'up' | 'down' | 'undecided';
+
+export function observersOf(world: World): readonly ModelNode[] {
+  return world.majority.filter(({ isServing }) => isServing);
+}
+
+/** Whether a node alone sees most backends down. If faults overlap, the result can depend on their order. */
+export function isolation(world: World, node: ModelNode): 'yes' | 'no' | 'maybe' {
+  const others = observersOf(world).filter((other) => other !== node);
+  const { backends } = world.config;
+  const disputed = backends.filter(({ server }) => !passes(node, server) && others.some((n) => passes(n, server)));
+  if (disputed.length < 2) return 'no';
+  const isAlone = backends.every(({ server }) => others.every((other) => !server.cutFrom.has(other)));
+  return isAlone && disputed.length * 2 > backends.length ? 'yes' : 'maybe';
+}
+
+/** The decisions that may apply to a node after a quiet period. */
+export function decisions(world: World, node: ModelNode, server: Server): Decision[] {
+  if (node.config.path === null) return ['up'];
+  if (!world.majority.includes(node)) return ['undecided'];
+  let electorates: ModelNode[][] = [[]];
+  for (const observer of observersOf(world)) {
+    const isolated = isolation(world, observer);
+    const including = isolated === 'yes' ? [] : electorates.map((voters) => [...voters, observer]);
+    electorates = isolated === 'no' ? including : [...electorates, ...including];
+  }
+  return electorates.map((voters) => {
+    const up = voters.filter((voter) => passes(voter, server)).length;
+    const down = voters.length - up;
+    if (world.setup.observers === 'any' && down > 0) return 'down';
+    if (world.setup.observers === 'all' && up > 0) return 'up';
+    return up === down ? 'undecided' : up > down ? 'up' : 'down';
+  });
+}
+
+/** The backends that a node may try, those that may respond, and whether one of them must respond. */
+export function expectation(world: World, node: ModelNode) {
+  const [mayTry, mayRespond] = [new Set<string>(), new Set<string>()];
+  let mustRespond = false;
+  for (const { id, server, state } of node.config.backends) {
+    if (state === 'maintenance') continue;
+    const isHealthy = passes(node, server);
+    const usable = decisions(world, node, server).map((each) => (each === 'undecided' ? isHealthy : each === 'up'));
+    if (usable.includes(true)) mayTry.add(id);
+    if (usable.includes(true) && isHealthy) mayRespond.add(id);
+    mustRespond ||= isHealthy && !usable.includes(false);
+  }
+  return { mayTry, mayRespond, mustRespond };
+}
