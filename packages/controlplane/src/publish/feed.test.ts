@@ -67,6 +67,16 @@ it('publishes a weight change immediately if a client is waiting, and otherwise 
   expect(await waiting).toBe(true);
 });
 
+it('publishes log time that has jumped ahead, although nothing else changed', async () => {
+  const { log, feed, thread } = createFixture();
+  log.run({ type: 'config.replace', document: sampleDocument(2) });
+  feed.open();
+  const proxy = thread(1);
+  log.leap(3_600_000);
+  await waitFor('a delta', () => kinds(proxy).includes('delta'));
+  expect(proxy.messages.at(-1)).toMatchObject({ logTimeMs: log.nowMs, backends: [] });
+});
+
 it('sends the current snapshot to a proxy thread that connects late', async () => {
   const { log, publisher, feed, thread, setWeight } = createFixture();
   log.run({ type: 'config.replace', document: sampleDocument(2) });

@@ -16,7 +16,7 @@ import {
   type RoutingSnapshot,
 } from '@flotilla/shared';
 import { readServedList, servedCertificate } from '../features/configuration/state/index.ts';
-import { PUBLISH_DELAY_MS, PUBLISH_EVERY_MS } from '../limits.ts';
+import { PUBLISH_CLOCK_LAG_MS, PUBLISH_DELAY_MS, PUBLISH_EVERY_MS } from '../limits.ts';
 import type { CertificateOpener } from '../secrets/certificate-opener.ts';
 import type { SecretOpener } from '../secrets/secret-opener.ts';
 import {
@@ -48,6 +48,8 @@ export class Feed {
   #timer: NodeJS.Timeout | null = null;
   /** When the last delta was published. */
   #publishedMs = -Infinity;
+  /** Log time minus monotonic time at the last publication. The proxy threads extrapolate from it. */
+  #clockOffsetMs = Infinity;
   /** The items that the next snapshot must contain, or null if no snapshot is due. */
   #due: 'all' | Record<ListName, Set<string>> | null = null;
   /** True if the next snapshot must contain the features' own parts. */
@@ -115,7 +117,7 @@ export class Feed {
 
   changed(changes: Changes): void {
     const needsSnapshot = changes.config || changes.routingPart;
-    if (!needsSnapshot && !changes.revision && changes.backends.length === 0) return;
+    if (!needsSnapshot && !changes.revision && changes.backends.length === 0 && !this.#isClockBehind()) return;
     this.#cached = null;
     this.#arePartsDue ||= changes.routingPart;
     if (needsSnapshot && this.#opened && this.#due !== 'all') {
@@ -134,6 +136,11 @@ export class Feed {
     if (!this.#delayed || this.#due !== null) return;
     this.#delayed = false;
     this.#publishDelta();
+  }
+
+  /** A restarted node begins with the log time on its disk, and would issue cookies that have already expired. */
+  #isClockBehind(): boolean {
+    return this.#options.state().meta.logTimeMs - performance.now() > this.#clockOffsetMs + PUBLISH_CLOCK_LAG_MS;
   }
 
   #delay(): void {
@@ -165,6 +172,7 @@ export class Feed {
     const snapshot = this.#compile(due === 'all' ? undefined : due);
     this.#arePartsDue = false;
     const removed = due === 'all' ? undefined : missingFrom(snapshot, due);
+    this.#clockOffsetMs = snapshot.logTimeMs - performance.now();
     this.#options.publisher.publishSnapshot(snapshot, removed);
     this.#options.onSnapshot(snapshot, removed);
   }
@@ -179,6 +187,7 @@ export class Feed {
     }
     this.#backends.clear();
     const { index, revision, logTimeMs } = state.meta;
+    this.#clockOffsetMs = logTimeMs - performance.now();
     this.#options.publisher.publishDelta({ index, revision, logTimeMs, backends });
   }
 }
