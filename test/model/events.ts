@@ -56,6 +56,12 @@ export const FAULTS: Events = {
     await flap(stage);
     keepOnly(stage, 'dead');
   },
+  'flap a backend, then cut a node from another': async (stage) => {
+    await flap(stage);
+    const [first, ...rest] = stage.world.config.backends.filter((each) => each !== stage.backend);
+    first!.server.cutFrom.add(stage.node);
+    for (const { server } of rest) server.state = 'dead';
+  },
   'fail the requests of a backend, then demote the others': async (stage) => {
     stage.backend.server.state = 'failing';
     await stage.run(8);

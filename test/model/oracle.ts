@@ -1,7 +1,23 @@
-/** What docs/health-checks.md promises, computed from the injected faults and not from the state of the nodes. */
-import { type ModelNode, passes, type Server, type World } from './world.ts';
+/** What docs/health-checks.md promises, computed from the injected faults. */
+import { type Backend, type ModelNode, passes, POOL, type Server, type World } from './world.ts';
 
 type Decision = 'up' | 'down' | 'undecided';
+
+const EJECTION_MAX_MS = 300_000;
+
+/** The model does not predict when ejections and hold-downs start and end, so it reads them from the node. */
+export function penalty({ control }: ModelNode, { id }: Backend): 'ejected' | 'held' | null {
+  const { verdicts, meta } = control.machine.state;
+  const row = verdicts.get(`${POOL}/${id}`);
+  if (row?.verdict === 'ejected') return 'ejected';
+  return (row?.holdUntilMs ?? 0) > meta.logTimeMs ? 'held' : null;
+}
+
+/** Whether a node has ejected a backend for itself. That is accepted only after its own requests have failed. */
+export function ejectsAlone({ control, failedMs }: ModelNode, { id, server }: Backend): boolean {
+  const isEjected = control.publisher.overlay.down.some((each) => each.id === id && each.isEjected === true);
+  return isEjected && Date.now() - (failedMs.get(server) ?? 0) < EJECTION_MAX_MS + 1_000;
+}
 
 export function observersOf(world: World): readonly ModelNode[] {
   return world.majority.filter(({ isServing }) => isServing);
@@ -40,13 +56,16 @@ export function decisions(world: World, node: ModelNode, server: Server): Decisi
 export function expectation(world: World, node: ModelNode) {
   const [mayTry, mayRespond] = [new Set<string>(), new Set<string>()];
   let mustRespond = false;
-  for (const { id, server, state } of node.config.backends) {
+  for (const backend of node.config.backends) {
+ const { id, server, state } = backend;
     if (state === 'maintenance') continue;
     const isHealthy = passes(node, server);
     const usable = decisions(world, node, server).map((each) => (each === 'undecided' ? isHealthy : each === 'up'));
     if (usable.includes(true)) mayTry.add(id);
     if (usable.includes(true) && isHealthy) mayRespond.add(id);
-    mustRespond ||= isHealthy && !usable.includes(false);
+    // Only a check can show that an ejected backend has recovered.
+ const isUnproven = node.config.path === null && (penalty(node, backend) === 'ejected' || ejectsAlone(node, backend));
+    mustRespond ||= isHealthy && !isUnproven && !usable.includes(false);
   }
   return { mayTry, mayRespond, mustRespond };
 }

@@ -1,6 +1,6 @@
 /** Runs random events under traffic. Checks the session of every request, and the routing after each quiet period. */
 import { CHANGES, FAULTS, REPAIRS } from './events.ts';
-import { decisions, expectation, isolation, observersOf } from './oracle.ts';
+import { decisions, ejectsAlone, expectation, isolation, observersOf, penalty } from './oracle.ts';
 import { type Backend, type Client, type ModelNode, passes, POOL, type Server, type World } from './world.ts';
 
 const EVENTS_COUNT = 16;
@@ -96,13 +96,6 @@ export class Scenario {
     return (node?.control.machine ?? this.#world.log).state.verdicts.get(`${POOL}/${id}`);
   }
 
-  /** The model does not predict when ejections and hold-downs start and end, so it reads them from the state. */
-  #penalty(backend: Backend, node: ModelNode): 'ejected' | 'held' | null {
-    const row = this.#verdict(backend, node);
-    if (row?.verdict === 'ejected') return 'ejected';
-    return (row?.holdUntilMs ?? 0) > node.control.machine.state.meta.logTimeMs ? 'held' : null;
-  }
-
   #checkEjections(): void {
     const world = this.#world;
     const isCompared = observersOf(world).length > 1 && world.config.path !== null;
@@ -125,7 +118,8 @@ export class Scenario {
     const isOutvoted = world.setup.observers !== 'any' && server.cutFrom.size === 1 && observersOf(world).length > 2;
     const keeps = (node: ModelNode): boolean =>
       isListed(node.config) &&
-      this.#penalty(backend, node) === null &&
+      penalty(node, backend) === null &&
+ (world.majority.includes(node) || !ejectsAlone(node, backend)) &&
       (server.cutFrom.size === 0 || (isOutvoted && decisions(world, node, server).every((each) => each === 'up')));
     return server.state === 'healthy' && isListed(world.config) && world.serving.every(keeps);
   }
@@ -133,7 +127,7 @@ export class Scenario {
   #releaseIfDisplaced(session: Session): void {
     if (session.home === null) return;
     const { backend, nodes } = session.home;
-    for (const node of nodes) if (!node.isServing || backend.server.cutFrom.has(node)) nodes.delete(node);
+    for (const node of nodes) if (!node.isServing || backend.server.cutFrom.has(node) || ejectsAlone(node, backend)) nodes.delete(node);
     if (nodes.size > 0 && this.#keepsSessions(backend)) return;
     this.#note('a session was displaced', nodes.size > 0);
     session.home = null;
@@ -178,18 +172,21 @@ export class Scenario {
     return node.config.backends.find(({ id }) => used.has(id));
   }
 
-  /** Two nodes with a quorum may differ only if one of them cannot reach the choice of the other. */
+  /** Two nodes with a quorum may differ only if one of them cannot use the choice of the other. */
   #checkAgreement(session: Session, chosen: ReadonlyMap<ModelNode, Backend | undefined>): void {
     const nodes = observersOf(this.#world);
+    const canUse = (node: ModelNode, backend: Backend): boolean => passes(node, backend.server) && !ejectsAlone(node, backend);
     for (const one of nodes)
       for (const other of nodes) {
         const [a, b] = [chosen.get(one), chosen.get(other)];
-        if (a && b && a.id !== b.id && passes(one, b.server) && passes(other, a.server))
+        if (a && b && a.id !== b.id && canUse(one, b) && canUse(other, a))
           throw new Error(`${session.name} goes to ${a.id} on ${one.id}, but to ${b.id} on ${other.id}`);
       }
     const [backend, ...others] = new Set(nodes.map((node) => chosen.get(node)));
-    // Without checks, an unreachable backend keeps its pins, so the backend that responds may be only a substitute.
-    if (backend && others.length === 0 && this.#world.config.path !== null && this.#keepsSessions(backend))
+    // A backend that no node uses keeps its pins unless it is down, so the one that responds may be only a substitute.
+    const { path, backends } = this.#world.config;
+    const hidesPins = (each: Backend): boolean => nodes.every((node) => !canUse(node, each)) && (path === null || nodes.some((node) => ejectsAlone(node, each)));
+    if (backend && others.length === 0 && !backends.some(hidesPins) && this.#keepsSessions(backend))
       session.home = { backend, nodes: new Set(nodes) };
   }
 
@@ -211,8 +208,8 @@ export class Scenario {
       }
       const upCount = observers.filter((observer) => passes(observer, backend.server)).length;
       this.#note('observers in equal numbers disagree', upCount * 2 === observers.length);
-      this.#note('only an ejected backend is left', isLast && this.#penalty(backend, node) === 'ejected');
-      this.#note('only a held-down backend is left', isLast && this.#penalty(backend, node) === 'held');
+      this.#note('only an ejected backend is left', isLast && penalty(node, backend) === 'ejected');
+      this.#note('only a held-down backend is left', isLast && penalty(node, backend) === 'held');
     }
     for (const other of world.nodes) {
       this.#note('a lone balancer with a witness', other.isWitness && other.isLinked && observers.length === 1);

@@ -58,6 +58,8 @@ export class ModelNode {
   control!: ModelControl;
   threads: ModelProxy[] = [];
   appliedCount = 0;
+  /** When a request of this node to each server last failed. */
+  readonly failedMs = new Map<Server, number>();
   /** The last configuration that this node has received. */
   config: Config = { path: null, backends: [] };
 
@@ -75,7 +77,7 @@ export class ModelNode {
   }
 }
 
-export function reaches(node: ModelNode, { state, cutFrom }: Server): boolean {
+function reaches(node: ModelNode, { state, cutFrom }: Server): boolean {
   return state !== 'dead' && state !== 'hung' && !cutFrom.has(node);
 }
 
@@ -184,6 +186,7 @@ export class World {
     const setCookie = this.setup.affinity === 'cookie-learn' && cookie === '' ? `sid=${name}` : '';
     const send = ({ port }: { readonly port: number }) => {
       const server = this.servers[port - 1]!;
+      if (!reaches(node, server) || server.state === 'failing') node.failedMs.set(server, Date.now());
       return reaches(node, server) ? { status: server.state === 'failing' ? 500 : 200, setCookie } : null;
     };
     const request = { pool: POOL, clientIp, headers: { sid: name, cookie }, send };
