@@ -50,7 +50,9 @@ export function localVerdicts(facts: LocalFacts, pool: PoolRow): LocalVerdict[] 
       isEnabled: config.state === 'enabled' && config.weight > 0,
     });
   }
-  if (verdicts.some(({ here, isEnabled }) => isEnabled && isUsable(here))) return verdicts;
+  const works = ({ id, here, isEnabled }: LocalVerdict): boolean =>
+    isEnabled && isUsable(here) && facts.passes(pool.name, id) !== false;
+  if (verdicts.some(works)) return verdicts;
   // A backend that is unreliable but passes its checks is better than none.
   return verdicts.map((item) => (item.isEnabled && item.here !== 'down' ? { ...item, here: 'up' } : item));
 }
