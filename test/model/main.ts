@@ -23,8 +23,8 @@ const counts = new Map(required.map((name) => [name, 0]));
 const count = (name: string): void => void counts.set(name, (counts.get(name) ?? 0) + 1);
 const missing = (): string[] => required.filter((name) => counts.get(name) === 0);
 function fail(text: string): void {
- console.error(text);
- process.exitCode = 1;
+  console.error(text);
+  process.exitCode = 1;
 }
 const seeds = new SeededRandom(seed);
 
@@ -44,4 +44,3 @@ for (let at = 0; at < SCENARIOS_MAX_COUNT; at++) {
 
 if (process.exitCode !== 1 && only === undefined) for (const name of missing()) fail(`never occurred: ${name}`);
 for (const [name, times] of counts) console.log(`${String(times).padStart(7)}  ${name}`);
-

@@ -57,14 +57,15 @@ export function expectation(world: World, node: ModelNode) {
   const [mayTry, mayRespond] = [new Set<string>(), new Set<string>()];
   let mustRespond = false;
   for (const backend of node.config.backends) {
- const { id, server, state } = backend;
+    const { id, server, state } = backend;
     if (state === 'maintenance') continue;
     const isHealthy = passes(node, server);
     const usable = decisions(world, node, server).map((each) => (each === 'undecided' ? isHealthy : each === 'up'));
     if (usable.includes(true)) mayTry.add(id);
     if (usable.includes(true) && isHealthy) mayRespond.add(id);
     // Only a check can show that an ejected backend has recovered.
- const isUnproven = node.config.path === null && (penalty(node, backend) === 'ejected' || ejectsAlone(node, backend));
+    const isUnproven =
+      node.config.path === null && (penalty(node, backend) === 'ejected' || ejectsAlone(node, backend));
     mustRespond ||= isHealthy && !isUnproven && !usable.includes(false);
   }
   return { mayTry, mayRespond, mustRespond };

@@ -119,7 +119,7 @@ export class Scenario {
     const keeps = (node: ModelNode): boolean =>
       isListed(node.config) &&
       penalty(node, backend) === null &&
- (world.majority.includes(node) || !ejectsAlone(node, backend)) &&
+      (world.majority.includes(node) || !ejectsAlone(node, backend)) &&
       (server.cutFrom.size === 0 || (isOutvoted && decisions(world, node, server).every((each) => each === 'up')));
     return server.state === 'healthy' && isListed(world.config) && world.serving.every(keeps);
   }
@@ -127,7 +127,8 @@ export class Scenario {
   #releaseIfDisplaced(session: Session): void {
     if (session.home === null) return;
     const { backend, nodes } = session.home;
-    for (const node of nodes) if (!node.isServing || backend.server.cutFrom.has(node) || ejectsAlone(node, backend)) nodes.delete(node);
+    for (const node of nodes)
+      if (!node.isServing || backend.server.cutFrom.has(node) || ejectsAlone(node, backend)) nodes.delete(node);
     if (nodes.size > 0 && this.#keepsSessions(backend)) return;
     this.#note('a session was displaced', nodes.size > 0);
     session.home = null;
@@ -175,7 +176,8 @@ export class Scenario {
   /** Two nodes with a quorum may differ only if one of them cannot use the choice of the other. */
   #checkAgreement(session: Session, chosen: ReadonlyMap<ModelNode, Backend | undefined>): void {
     const nodes = observersOf(this.#world);
-    const canUse = (node: ModelNode, backend: Backend): boolean => passes(node, backend.server) && !ejectsAlone(node, backend);
+    const canUse = (node: ModelNode, backend: Backend): boolean =>
+      passes(node, backend.server) && !ejectsAlone(node, backend);
     for (const one of nodes)
       for (const other of nodes) {
         const [a, b] = [chosen.get(one), chosen.get(other)];
@@ -185,7 +187,8 @@ export class Scenario {
     const [backend, ...others] = new Set(nodes.map((node) => chosen.get(node)));
     // A backend that no node uses keeps its pins unless it is down, so the one that responds may be only a substitute.
     const { path, backends } = this.#world.config;
-    const hidesPins = (each: Backend): boolean => nodes.every((node) => !canUse(node, each)) && (path === null || nodes.some((node) => ejectsAlone(node, each)));
+    const hidesPins = (each: Backend): boolean =>
+      nodes.every((node) => !canUse(node, each)) && (path === null || nodes.some((node) => ejectsAlone(node, each)));
     if (backend && others.length === 0 && !backends.some(hidesPins) && this.#keepsSessions(backend))
       session.home = { backend, nodes: new Set(nodes) };
   }

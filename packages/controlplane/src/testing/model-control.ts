@@ -62,7 +62,9 @@ export function startModelControl(options: ModelControlOptions): ModelControl {
     service: (name: string) => provided.get(name),
   } as unknown as Member;
   const services = { ...shared, settings: { nodeId, witness }, publisher } as NodeServices;
-  const hooks = [healthWith(services, options.probe), sessions(services)].flatMap((feature) => feature.attach?.(member) ?? []);
+  const hooks = [healthWith(services, options.probe), sessions(services)].flatMap(
+    (feature) => feature.attach?.(member) ?? [],
+  );
   machine.onApplied(({ changes }) => {
     feed.changed(changes);
     publisher.setPins(machine.state.pins.memory);
