@@ -1,6 +1,6 @@
 /**
- * Runs the model test: `node test/model/main.ts SEED [SCENARIO]`. It has its own process, because it replaces the
- * global clocks and timers.
+ * Runs the model test: `./scripts/with-node node test/model/main.ts SEED [SCENARIO]`. It has its own process,
+ * because it replaces the global clocks and timers.
  */
 import { SeededRandom } from '../harness/random.ts';
 import { CHANGES, FAULTS, REPAIRS } from './events.ts';
@@ -37,7 +37,7 @@ for (let at = 0; at < SCENARIOS_MAX_COUNT; at++) {
   const scenario = new Scenario(world, count);
   count('scenarios');
   await scenario.play().catch((error: unknown) => {
-    const title = `node test/model/main.ts ${seed} ${at} (${Object.values(setup).join(', ')})`;
+    const title = `./scripts/with-node node test/model/main.ts ${seed} ${at} (${Object.values(setup).join(', ')})`;
     fail([title, ...scenario.history, `${world.time.nowMs / 1_000} s: ${String(error)}`].join('\n  '));
   });
 }

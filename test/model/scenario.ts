@@ -27,6 +27,8 @@ export const SITUATIONS = [
 interface Session extends Client {
   /** The backend that the session must stay on, and the nodes that have served it from there without interruption. */
   home: { readonly backend: Backend; readonly nodes: Set<ModelNode> } | null;
+  /** The backends that nodes have used without a quorum. Such a move replaces the cluster's pin when they return. */
+  readonly unmerged: Map<ModelNode, Set<string>>;
 }
 
 export class Scenario {
@@ -69,7 +71,7 @@ export class Scenario {
 
   #newSession(): Session {
     const number = ++this.#clientsCount;
-    return { name: `client${number}`, clientIp: `10.0.0.${number}`, cookie: '', home: null };
+    return { name: `client${number}`, clientIp: `10.0.0.${number}`, cookie: '', home: null, unmerged: new Map() };
   }
 
   #note(situation: (typeof SITUATIONS)[number], hasOccurred = true): void {
@@ -136,7 +138,9 @@ export class Scenario {
 
   #request(session: Session, node: ModelNode, thread: number) {
     const response = this.#world.request(node, node.threads[thread]!, session);
-    const { home, name } = session;
+    const { home, name, unmerged } = session;
+    if (!this.#world.majority.includes(node))
+      for (const id of response.attempts) unmerged.set(node, (unmerged.get(node) ?? new Set<string>()).add(id));
     if (home?.nodes.has(node) !== true) return response;
     if (response.backend !== home.backend.id)
       throw new Error(`${node.id} moved ${name} from ${home.backend.id} to ${response.backend} without a reason`);
@@ -185,6 +189,8 @@ export class Scenario {
           throw new Error(`${session.name} goes to ${a.id} on ${one.id}, but to ${b.id} on ${other.id}`);
       }
     const [backend, ...others] = new Set(nodes.map((node) => chosen.get(node)));
+    for (const node of this.#world.majority) session.unmerged.delete(node);
+    if (session.unmerged.values().some((ids) => ids.values().some((id) => id !== backend?.id))) return;
     // A backend that no node uses keeps its pins unless it is down, so the one that responds may be only a substitute.
     const { path, backends } = this.#world.config;
     const hidesPins = (each: Backend): boolean =>
