@@ -15,6 +15,8 @@ export interface LocalFacts {
   readonly isAlone: boolean;
   /** The result of this node's own check, if it has one. */
   readonly passes: (pool: string, id: string) => boolean | undefined;
+  /** True if this node's check got no response at all. */
+  readonly isUnreachable: (pool: string, id: string) => boolean;
   /** Whether this node reaches the machine of a provided endpoint, if it knows. */
   readonly reachesMachine: (key: string) => boolean | undefined;
   readonly isEjectedHere: (key: string) => boolean;
@@ -53,6 +55,12 @@ export function localVerdicts(facts: LocalFacts, pool: PoolRow): LocalVerdict[] 
   const works = ({ id, here, isEnabled }: LocalVerdict): boolean =>
     isEnabled && isUsable(here) && facts.passes(pool.name, id) !== false;
   if (verdicts.some(works)) return verdicts;
+  // A node that reaches neither its peers nor any backend has probably lost its own network. It keeps the cluster's
+  // verdicts, so that it serves as soon as the network returns. A backend that has responded with a failure stays down.
+  if (facts.isAlone && verdicts.every(({ here, isEnabled }) => !isEnabled || here === 'down'))
+    return verdicts.map((item) =>
+      isUsable(item.routed) && facts.isUnreachable(pool.name, item.id) ? { ...item, here: item.routed } : item,
+    );
   // A backend that is unreliable but passes its checks is better than none.
   return verdicts.map((item) => (item.isEnabled && item.here !== 'down' ? { ...item, here: 'up' } : item));
 }

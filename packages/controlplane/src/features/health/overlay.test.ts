@@ -17,11 +17,13 @@ function startNode(pool: object = {}) {
   const log = new TestLog();
   log.run({ type: 'config.replace', document: sampleDocument(2, pool) });
   log.join('n1', 'n2');
-  const running = new Map<string, (ok: boolean) => void>();
+  const running = new Map<string, (result: boolean | string) => void>();
   const prober = new Prober({
     onOpinion: () => undefined,
     probe({ backend }, done) {
-      running.set(backend, (ok) => done({ ok, latencyMs: 1, detail: '' }));
+      running.set(backend, (result) =>
+        done({ ok: result === true, latencyMs: 1, detail: '' }, typeof result === 'string' ? result : undefined),
+      );
       return () => void running.delete(backend);
     },
   });
@@ -36,7 +38,8 @@ function startNode(pool: object = {}) {
     prober.setTargets(probeTargets(compileRouting(log.state).pools, new Map(), () => undefined, log.state));
   };
   edit({});
-  const finishProbes = (results: Record<string, boolean>): void => {
+  /** A string is the code of a system error. */
+  const finishProbes = (results: Record<string, boolean | string>): void => {
     for (const [id, finish] of running) finish(results[id] ?? true);
     running.clear();
   };
@@ -127,4 +130,18 @@ it('withholds an opinion after a pause until a new result confirms it', () => {
   expect(fresh()).toEqual([undefined, undefined]);
   finishProbes({});
   expect(fresh()).toEqual([undefined, true]);
+});
+
+it.each([
+  ['ENETUNREACH', 'up,up'],
+  ['ECONNREFUSED', 'up,down'],
+  [false, 'up,down'],
+  [true, 'down,up'],
+])('keeps the verdict of an unreachable backend without a quorum only if no other works: %s', (b2, expected) => {
+  const { finishProbes, agree, verdicts } = startNode();
+  agree(true, 'api/b1', 'api/b2');
+  finishProbes({ b1: 'ETIMEDOUT', b2 });
+  verdicts(false, 0);
+  expect(verdicts(false, OVERLAY_AFTER_MS)).toBe(expected);
+  expect(verdicts(true, OVERLAY_AFTER_MS + 1)).toBe(expected);
 });

@@ -118,6 +118,7 @@ export class Overlay {
       voters: votersOf(state),
       isAlone,
       passes: (pool, id) => this.#prober.opinion(pool, id)?.ok,
+      isUnreachable: (pool, id) => this.#prober.opinion(pool, id)?.isUnreachable === true,
       reachesMachine: isAlone ? this.#machines() : () => undefined,
       isEjectedHere: (key) => (this.#ejections.get(key)?.ejectedUntilMs ?? -Infinity) > nowMs,
     };

@@ -17,6 +17,8 @@ import type { ProbeResult, ProbeTarget } from './target.ts';
 export interface Opinion extends ObservationInput {
   readonly intervalMs: number;
   readonly check: number;
+  /** Set if the probe got no response at all, which may be the fault of this node's own network. */
+  readonly isUnreachable?: true;
 }
 
 export interface ProberOptions {
@@ -48,6 +50,15 @@ interface TargetState {
   cancelExtra: (() => void) | null;
 }
 
+const UNREACHABLE_CODES = new Set([
+  'ETIMEDOUT',
+  'ENETUNREACH',
+  'ENETDOWN',
+  'EHOSTUNREACH',
+  'EADDRNOTAVAIL',
+  'EAI_AGAIN',
+  'ENOTFOUND',
+]);
 const softIntervalRatio = 0.2;
 
 export class Prober {
@@ -183,22 +194,32 @@ export class Prober {
 
   #start(entry: TargetState): void {
     const lateMs = performance.now() + entry.target.health.timeoutMs + PROBE_LATE_MS;
-    entry.cancel = (this.#options.probe ?? probe)(entry.target, (result) => {
+    entry.cancel = (this.#options.probe ?? probe)(entry.target, (result, code) => {
       entry.cancel = null;
       this.#queue.finished(entry.target.pool);
-      if (performance.now() <= lateMs) return this.#recordResult(entry, result);
+      if (performance.now() <= lateMs) return this.#recordResult(entry, result, code);
       this.#restart(entry);
       this.#queue.run();
     });
   }
 
-  #recordResult(entry: TargetState, result: ProbeResult): void {
+  #recordResult(entry: TargetState, result: ProbeResult, code = ''): void {
     const { health, pool, backend, check = 0 } = entry.target;
     this.#options.onProbe?.(pool, result.latencyMs / 1000);
     const before = entry.opinion;
     const { intervalMs } = health;
     const { ok, latencyMs, detail } = result;
-    const opinion: Opinion = { pool, backend, ok, latencyMs, detail, intervalMs, check, atMs: Date.now() };
+    const opinion: Opinion = {
+      pool,
+      backend,
+      ok,
+      latencyMs,
+      detail,
+      intervalMs,
+      check,
+      atMs: Date.now(),
+      ...(UNREACHABLE_CODES.has(code) && { isUnreachable: true }),
+    };
     const contradicts = before !== null && before.ok !== result.ok;
     entry.streak = contradicts ? entry.streak + 1 : 0;
     const needed = result.ok ? health.healthyAfter : health.unhealthyAfter;
