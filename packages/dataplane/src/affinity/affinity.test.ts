@@ -261,3 +261,11 @@ test('the pin table evicts the oldest pin when it is full', () => {
   expect(pins.get('app', 'c', 100)).toBeNull();
   expect(pins.size).toBe(2);
 });
+
+test.each([true, false])('replaces the cookie of an unknown backend only with a quorum: %s', (hasQuorum) => {
+  const cookie = cookieFrom(new Fixture({ type: 'cookie' }, ['added']).choose({}).setCookie);
+  const outdated = new Fixture({ type: 'cookie' });
+  outdated.pins.hasQuorum = hasQuorum;
+  const { id, setCookie } = outdated.choose({ cookie });
+  expect([id, setCookie !== '']).toEqual([expect.stringMatching(/^b\d$/), hasQuorum]);
+});

@@ -183,7 +183,9 @@ export class Affinity {
     const another = (): Backend | null =>
       content === null ? pool.pick(pick) : pool.pickByKey(displacementKey(content, ttlMs), pick);
     const { backend, keepsPin } = this.#resolvePin(pool, pinned, { strict, pick, another });
-    const kept = keepsPin ? content : null;
+    // A node without a quorum may not know a backend that was added since, and must not move that backend's sessions.
+    const mayBeNew = pinned === null && this.#pins.hasQuorum === false;
+    const kept = keepsPin || mayBeNew ? content : null;
     if (backend === null || (kept !== null && kept.expiresMs - logNowMs > ttlMs * RENEW_RATIO))
       return { backend, setCookie: '' };
     const next =
