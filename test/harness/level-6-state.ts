@@ -15,7 +15,7 @@ import type { Cluster, ClusterNode } from './cluster.ts';
 import { HOST, POLL, securePort, send } from './level-5-state.ts';
 import { flotilla } from './process.ts';
 
-/** Long enough that no guard ends by itself during a test. */
+/** The guards of this fixture last longer than any test, so that they are still active during the upgrade. */
 const GUARD_MS = 1_800_000;
 
 export class Level6State {

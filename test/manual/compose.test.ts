@@ -14,7 +14,7 @@ const PROJECT = 'flotilla-manual';
 const DIRECTORY = 'Flotilla-.Manual';
 const PROGRAMS = 'docker curl cat grep sed stat';
 const PAGE_TIMEOUT_MS = 900_000;
-/** On a shared machine, a node can be right to report that it got no CPU time. */
+/** This warning is allowed at a first start, because other load on the test machine can cause it. */
 const BUSY_MACHINE = /the event loop stalled/;
 
 /** Also removes the containers that a page has added to the project's network. */

@@ -93,7 +93,7 @@ export const COLLECT_TIMEOUT_MS = 250;
 export const OVERLAY_AFTER_MS = 2_000;
 /** Local probe results still apply for this long after the quorum returns, while the nodes replace their observations. */
 export const OVERLAY_LINGER_MS = 5_000;
-/** The pause after an update of the overlay, as a multiple of its duration, and the longest such pause. */
+/** To limit CPU use, the next update of the health overlay waits a multiple of the last one's duration, up to a maximum. */
 export const OVERLAY_REST_RATIO = 20;
 export const OVERLAY_REST_MAX_MS = 1_000;
 /** How long a starting control thread waits for the proxy threads to report their active index. */

@@ -43,6 +43,6 @@ export function hasRevisionCommits(file: string): boolean {
   return /^1\t1\t/m.test(git(file, 'log', '--follow', '--format=', '--numstat', ...filter, '--', basename(file)) ?? '');
 }
 
-/** A checkout may have converted the line ends. */
+/** Whether `text` equals the file in HEAD. Line endings are ignored, because Git may convert them in a checkout. */
 export const isCommitted = (file: string, text: string): boolean =>
   contentAt(file, 'HEAD')?.replaceAll('\r\n', '\n') === text.replaceAll('\r\n', '\n');

@@ -42,7 +42,7 @@ export function shareNameLookups(): void {
         if (lookups.length === 0) running.delete(key);
         for (const done of own.callbacks) process.nextTick(done, ...result);
       };
-      // Invalid arguments throw, so the lookup is listed only after it has started.
+      // `dns.lookup` throws on invalid arguments. It runs first, so that no caller waits for a lookup that never started.
       Reflect.apply(system, dns, [...query, finish]);
       lookups.push(own);
       running.set(key, lookups);

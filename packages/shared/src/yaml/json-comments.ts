@@ -4,8 +4,8 @@ const COMMENT = String.raw`//[^\r\n]*|/\*[^]*?\*/`;
 const JSON_TOKEN = String.raw`[\s{}[\],:]+|"[^"\\\n]*(?:\\.[^"\\\n]*)*"|-?\d[\d.eE+-]*|true|false|null`;
 
 /**
- * Replaces the comments of a JSON object with spaces, so that lines and columns stay the same. A text with anything but
- * JSON tokens is returned unchanged, because in YAML, these characters occur in unquoted URLs and paths.
+ * Replaces the comments of a JSON object with spaces, so that lines and columns stay the same. Input that contains
+ * non-JSON tokens is returned unchanged, because in YAML, comment markers occur in unquoted URLs and paths.
  */
 export function blankJsonComments(text: string): string {
   if (!/^\s*[{/]/.test(text) || !/\/[/*]/.test(text)) return text;

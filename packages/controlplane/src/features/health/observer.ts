@@ -58,7 +58,7 @@ export class Observer {
     this.#schedule(wasIdle ? OBSERVE_SOON_MS : OBSERVE_BATCH_MS);
   }
 
-  /** Reports all opinions again after the cluster has dropped them. This node may have been paused, so it checks first. */
+  /** Probes and reports all backends again. Earlier results are not resent, because this node may have been paused. */
   repeatAll(): void {
     this.#options.prober.recheck();
     this.#schedule(OBSERVE_BATCH_MS);
