@@ -10,8 +10,8 @@ export interface State {
 
 export const backendKey = (pool: string, backend: string): string => `${pool}/${backend}`;
 
-export const isDown = ({ verdict, avoidedHere }: Pick<BackendHealth, 'verdict' | 'avoidedHere'>): boolean =>
-  (verdict !== 'up' && verdict !== 'unknown') || avoidedHere;
+export const isDown = (health: Pick<BackendHealth, 'verdict' | 'avoidedHere' | 'usedHere'>): boolean =>
+  health.avoidedHere || (health.verdict !== 'up' && health.verdict !== 'unknown' && health.usedHere !== true);
 
 /** Returns the state of a backend. `health` is undefined if the backend was added after the last poll. */
 export function backendState(health: BackendHealth | undefined): State {
@@ -19,6 +19,7 @@ export function backendState(health: BackendHealth | undefined): State {
   if (health.state === 'maintenance') return { tone: 'quiet', word: 'maintenance' };
   if (isDown(health)) return { tone: 'bad', word: health.avoidedHere ? 'avoided' : health.verdict };
   if (health.state === 'draining') return { tone: 'warn', word: 'draining' };
+  if (health.usedHere) return { tone: 'warn', word: 'used' };
   return health.verdict === 'up' ? { tone: 'good', word: 'up' } : { tone: 'quiet', word: 'unknown' };
 }
 

@@ -136,7 +136,7 @@ function backendProblems(health: readonly BackendHealth[], pools: readonly Pool[
       (rest) => `${count(rest, 'more pool')} down`,
     ),
     ...firstOf(
-      health.filter((item) => isDown(item) && !dead.has(item.pool)),
+      health.filter((item) => (isDown(item) || item.usedHere === true) && !dead.has(item.pool)),
       BACKENDS_NAMED_COUNT,
       describe,
       (rest) => `${count(rest, 'more backend')} down`,

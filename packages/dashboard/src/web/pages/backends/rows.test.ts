@@ -39,6 +39,7 @@ it.each<[Backend[], string]>([
   [[], 'bad: no backends'],
   [[{}, { verdict: 'unknown' }], 'good: 2 of 2 available'],
   [[{}, { verdict: 'ejected' }, { avoidedHere: true }], 'warn: 1 of 3 available'],
+  [[{ verdict: 'down', usedHere: true }, { avoidedHere: true }], 'warn: 1 of 2 available'],
   [[{ weight: 0 }, { state: 'draining' }, { state: 'maintenance' }], 'bad: 0 of 3 available'],
 ])('counts the backends of %j that get new requests', (backends, expected) => {
   const { tone, word } = poolState(poolOf(...backends));
@@ -53,6 +54,7 @@ it.each<[Backend, string, string[]]>([
   [{ verdict: 'ejected', observers: [seen('n1', true)] }, 'why', ['down']],
   [{ verdict: 'down', observers: [seen('n1', false), seen('n2', true)] }, 'refused', ['down', 'differing']],
   [{ avoidedHere: true }, 'by this node; last verdict: up', ['down']],
+  [{ verdict: 'down', usedHere: true }, 'by this node; last verdict: down', []],
   [{ weight: 0 }, '', ['out']],
 ])('explains and selects the backend %j', (backend, reason, selections) => {
   const row = poolOf(backend).backends[0]!;

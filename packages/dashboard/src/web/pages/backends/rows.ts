@@ -65,7 +65,7 @@ function dissenters({ health }: BackendRow): string[] {
 export function healthReason(row: BackendRow): string {
   const { health } = row;
   if (health === undefined) return '';
-  if (health.avoidedHere) return `by this node; last verdict: ${health.verdict}`;
+  if (health.avoidedHere || health.usedHere) return `by this node; last verdict: ${health.verdict}`;
   // The reason of a verdict begins with the count of the votes, which would leave no room for the error.
   const error = health.verdict === 'down' ? health.observers.find(({ ok, counts }) => counts && !ok) : undefined;
   if (health.verdict !== 'up') return error?.detail ?? health.reason;

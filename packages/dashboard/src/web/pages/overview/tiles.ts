@@ -10,7 +10,7 @@ export interface Facts {
     readonly node: Pick<NodeStatus['node'], 'id'>;
   };
   readonly members: readonly MemberStatus[];
-  readonly health: readonly Pick<BackendHealth, 'pool' | 'verdict' | 'avoidedHere'>[];
+  readonly health: readonly Pick<BackendHealth, 'pool' | 'verdict' | 'avoidedHere' | 'usedHere'>[];
 }
 
 export interface Tile {
