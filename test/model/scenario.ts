@@ -26,8 +26,8 @@ export const SITUATIONS = [
 
 interface Session extends Client {
   /** The backend that the session must stay on, and the nodes that have served it from there without interruption. */
-  home: { readonly backend: Backend; readonly nodes: Set<ModelNode> } | null;
-  /** The backends that nodes have used without a quorum. Such a move replaces the cluster's pin when they return. */
+  home: { readonly backend: Backend; readonly nodes: Set<ModelNode>; readonly isContested: boolean } | null;
+  /** The backends that nodes have used without a quorum. Such a move may replace the cluster's pin when they return. */
   readonly unmerged: Map<ModelNode, Set<string>>;
 }
 
@@ -39,6 +39,7 @@ export class Scenario {
   /** When each server last had a fault, other than the bad link of one among several observers. */
   readonly #faultMs = new Map<Server, number>();
   #clientsCount = 0;
+  #hadOutage = false;
 
   constructor(world: World, count: (name: string) => void) {
     this.#world = world;
@@ -81,6 +82,7 @@ export class Scenario {
   async #run(seconds: number): Promise<void> {
     const world = this.#world;
     for (let second = 0; second < seconds; second++) {
+      this.#hadOutage ||= world.majority.length === 0;
       world.tick();
       await world.time.advance(500);
       this.#checkEjections();
@@ -126,12 +128,19 @@ export class Scenario {
     return server.state === 'healthy' && isListed(world.config) && world.serving.every(keeps);
   }
 
+  /** A returning node wins only with a cookie that it set or learned, or if the cluster cannot vouch for the backend. */
+  #mayLoseMerge(backend: Backend): boolean {
+    const row = this.#verdict(backend);
+    const hasFailed = row === undefined || row.lastDownMs > 0 || row.lastEjectedMs > 0;
+    return this.#world.setup.affinity.startsWith('cookie') || this.#hadOutage || hasFailed;
+  }
+
   #releaseIfDisplaced(session: Session): void {
     if (session.home === null) return;
-    const { backend, nodes } = session.home;
+    const { backend, nodes, isContested } = session.home;
     for (const node of nodes)
       if (!node.isServing || backend.server.cutFrom.has(node) || ejectsAlone(node, backend)) nodes.delete(node);
-    if (nodes.size > 0 && this.#keepsSessions(backend)) return;
+    if (nodes.size > 0 && this.#keepsSessions(backend) && !(isContested && this.#mayLoseMerge(backend))) return;
     this.#note('a session was displaced', nodes.size > 0);
     session.home = null;
   }
@@ -190,13 +199,14 @@ export class Scenario {
       }
     const [backend, ...others] = new Set(nodes.map((node) => chosen.get(node)));
     for (const node of this.#world.majority) session.unmerged.delete(node);
-    if (session.unmerged.values().some((ids) => ids.values().some((id) => id !== backend?.id))) return;
+    const isContested = session.unmerged.values().some((ids) => ids.values().some((id) => id !== backend?.id));
+    if (backend && isContested && this.#mayLoseMerge(backend)) return;
     // A backend that no node uses keeps its pins unless it is down, so the one that responds may be only a substitute.
     const { path, backends } = this.#world.config;
     const hidesPins = (each: Backend): boolean =>
       nodes.every((node) => !canUse(node, each)) && (path === null || nodes.some((node) => ejectsAlone(node, each)));
     if (backend && others.length === 0 && !backends.some(hidesPins) && this.#keepsSessions(backend))
-      session.home = { backend, nodes: new Set(nodes) };
+      session.home = { backend, nodes: new Set(nodes), isContested };
   }
 
   #noteSituations(node: ModelNode): void {

@@ -5,7 +5,7 @@
 import type { Entry, RaftStatus, ReplicatedLog } from '@flotilla/raft';
 import { createLogger } from '@flotilla/shared/runtime';
 import { healthWith } from '../features/health/index.ts';
-import { sessions } from '../features/sessions/index.ts';
+import { sessionsWith } from '../features/sessions/index.ts';
 import { ClusterHost } from '../host/cluster-host.ts';
 import { NODE_TASKS_MS } from '../limits.ts';
 import { ControlMetrics } from '../metrics/control-metrics.ts';
@@ -32,6 +32,11 @@ export interface ModelControl {
 }
 
 let shared: Pick<NodeServices, 'log' | 'metrics'> | undefined;
+
+function every(everyMs: number, run: () => void): () => void {
+  const timer = setInterval(run, everyMs);
+  return () => clearInterval(timer);
+}
 
 /** The timers are never cancelled, so this needs virtual time. */
 export function startModelControl(options: ModelControlOptions): ModelControl {
@@ -62,7 +67,7 @@ export function startModelControl(options: ModelControlOptions): ModelControl {
     service: (name: string) => provided.get(name),
   } as unknown as Member;
   const services = { ...shared, settings: { nodeId, witness }, publisher } as NodeServices;
-  const hooks = [healthWith(services, options.probe), sessions(services)].flatMap(
+  const hooks = [healthWith(services, options.probe), sessionsWith(services, every)].flatMap(
     (feature) => feature.attach?.(member) ?? [],
   );
   machine.onApplied(({ changes }) => {

@@ -269,3 +269,11 @@ test.each([true, false])('replaces the cookie of an unknown backend only with a 
   const { id, setCookie } = outdated.choose({ cookie });
   expect([id, setCookie !== '']).toEqual([expect.stringMatching(/^b\d$/), hasQuorum]);
 });
+
+test('spreads displaced cookie sessions that began in the same second', () => {
+  const fixture = new Fixture({ type: 'cookie' });
+  const sessions = Array.from({ length: 90 }, () => fixture.choose()).filter(({ id }) => id === 'b1');
+  fixture.set('b1', { verdict: 'down' });
+  const homes = sessions.map(({ setCookie }) => fixture.choose({ cookie: cookieFrom(setCookie) }).id);
+  expect(new Set(homes)).toEqual(new Set(['b2', 'b3']));
+});

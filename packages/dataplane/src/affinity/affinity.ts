@@ -15,6 +15,7 @@ import {
   CookieReader,
   displacementKey,
   encodeCookie,
+  firstExpiryMs,
   renewed,
 } from './cookie.ts';
 import { MemoryPinTable, type PinTable } from './pin-table.ts';
@@ -60,6 +61,7 @@ export class Affinity {
   readonly #clock: SessionClock;
   readonly #cookies = new CookieReader();
   readonly #pins: PinTable;
+  #issuedCount = 0;
 
   constructor(clock: SessionClock, pins: PinTable = new MemoryPinTable(PINS_MAX_COUNT)) {
     this.#clock = clock;
@@ -189,7 +191,9 @@ export class Affinity {
     if (backend === null || (kept !== null && kept.expiresMs - logNowMs > ttlMs * RENEW_RATIO))
       return { backend, setCookie: '' };
     const next =
-      kept === null ? { backendId: backend.id, expiresMs: logNowMs + ttlMs } : renewed(kept, ttlMs, logNowMs);
+      kept === null
+        ? { backendId: backend.id, expiresMs: firstExpiryMs(this.#issuedCount++, ttlMs, logNowMs) }
+        : renewed(kept, ttlMs, logNowMs);
     const fresh = encodeCookie(scope, next);
     return { backend, setCookie: `Set-Cookie: ${affinity.name}=${fresh}; ${cookieAttributes(affinity, isSecure)}\r\n` };
   }
@@ -207,7 +211,15 @@ export class Affinity {
     // A pin is optional if every node would choose the same backend without it. A pin that is or was committed is
     // always needed.
     const isFirst = (id === null && pick.tried.length === 0) || (unconfirmed && another() === home);
-    const pin = { pool: pool.spec.name, key, backendId: home.id, ttlMs, isNeeded: replaces || !isFirst, replaces };
+    const pin = {
+      pool: pool.spec.name,
+      key,
+      backendId: home.id,
+      ttlMs,
+      isNeeded: replaces || !isFirst,
+      replaces,
+      isMoved: replaces,
+    };
     this.#pins.set(pin, this.#clock.logNowMs());
     return backend;
   }

@@ -14,7 +14,7 @@ const SAME_SITE = { lax: 'Lax', strict: 'Strict', none: 'None' } as const;
 /** Size of the cache of verified cookies, which saves an HMAC on each request of a busy session. */
 const VERIFIED_MAX_COUNT = 8_192;
 
-/** A renewal shortens a cookie's life by at most this fraction of its TTL, to keep the phase of its expiry. */
+/** A cookie's life is shortened by at most this fraction of its TTL, to set or keep the phase of its expiry. */
 const PERIOD_RATIO = 1 / 16;
 
 export interface CookieScope {
@@ -53,6 +53,11 @@ function mac({ key, pool }: CookieScope, backendId: string, expiry: string): Buf
  */
 export function displacementKey({ backendId, expiresMs }: CookieContent, ttlMs: number): string {
   return `${backendId}.${expiresMs % periodMs(ttlMs)}`;
+}
+
+/** Staggers the expiry of consecutive cookies, so that a burst of sessions is not displaced to a single backend. */
+export function firstExpiryMs(serial: number, ttlMs: number, nowMs: number): number {
+  return nowMs + ttlMs - ((serial * SECOND_MS) % periodMs(ttlMs));
 }
 
 /** Extends a cookie without changing its {@link displacementKey}. */

@@ -160,6 +160,15 @@ describe('pending pins', () => {
     expect(thread.get('k')).toBe('b2');
   });
 
+  it('hands the pending pins to a restarted control thread', () => {
+    thread = new ThreadFixture();
+    const [pending, key] = [new PinWriter(10), keyOf('k')];
+    pending.set(key, { backend: 2, expiresS: 1, revision: PIN_REPLACES | 1 });
+    for (const memory of [pending.memory, pending.memory, null, null])
+      thread.pins.attachPending({ memory, hasQuorum: false, isExpiryPaused: false });
+    expect(thread.proposed).toEqual([[key.pool, ...key.words, 2 | PIN_NEEDED | PIN_REPLACES]]);
+  });
+
   it('flags a learned pin only for a control thread that has pending pins', async () => {
     thread = new ThreadFixture();
     const pin = { pool: 'app', backendId: 'b1', ttlMs: TTL_MS, replaces: true };

@@ -10,6 +10,8 @@ import {
   type FoundPin,
   newPinKey,
   type PendingPinsView,
+  PIN_MERGE_FLAGS,
+  PIN_MOVED,
   PIN_NEEDED,
   PIN_PROPOSAL_WORDS,
   PIN_REPLACES,
@@ -43,6 +45,7 @@ interface LocalPin {
   readonly backendId: string;
   readonly isNeeded: boolean;
   readonly replaces: boolean;
+  readonly isMoved: boolean;
   /** Both times are log time. */
   readonly proposedMs: number;
   readonly expiresMs: number;
@@ -83,6 +86,12 @@ export class SharedPinTable implements PinTable {
   }
 
   attachPending(view: PendingPinsView): void {
+    // A restarted control thread has no table, and only the proxy threads still hold that of its predecessor.
+    if (view.memory === null && this.#pending !== null && this.#pending.count > 0) {
+      const words: number[] = [];
+      this.#pending.salvage((key, slot, flags) => words.push(...key, slot | PIN_NEEDED | (flags & PIN_MERGE_FLAGS)));
+      this.#options.propose(Int32Array.from(words), 0);
+    }
     this.#view = view;
     this.#pending = view.memory === null ? null : new PinReader(view.memory);
   }
@@ -117,16 +126,30 @@ export class SharedPinTable implements PinTable {
     const local = this.#local.get(mapKey);
     const isRepeated = local?.backendId === backendId;
     const replaces = pin.replaces === true || (isRepeated && local.replaces && committed === null);
+    const isMoved = (pin.replaces === true ? pin : local)?.isMoved === true;
     const isKnown = isRepeated && (local.isNeeded || !isNeeded) && (local.replaces || !replaces);
     if (isKnown && nowMs - local.proposedMs < PROPOSE_AGAIN_MS) return;
     if (local !== undefined) this.#remove(mapKey, local);
-    this.#local.set(mapKey, { pool, key, backendId, isNeeded, replaces, proposedMs: nowMs, expiresMs: nowMs + ttlMs });
+    this.#local.set(mapKey, {
+      pool,
+      key,
+      backendId,
+      isNeeded,
+      replaces,
+      isMoved,
+      proposedMs: nowMs,
+      expiresMs: nowMs + ttlMs,
+    });
     this.#localKeyChars += key.length;
     this.#confirm ??= setInterval(() => this.confirm(), CONFIRM_MS).unref();
     if (this.#local.size > LOCAL_MAX_COUNT || this.#localKeyChars > LOCAL_KEYS_MAX_CHARS) this.#evictOldest();
-    // A control thread that sends no view may be an older version, which would take the flag for a part of the slot.
-    const flag = replaces && this.#view !== null ? PIN_REPLACES : 0;
-    this.#propose(pool, key, slot | flag | (isNeeded ? PIN_NEEDED : 0));
+    this.#propose(pool, key, slot | this.#mergeFlags(replaces, isMoved) | (isNeeded ? PIN_NEEDED : 0));
+  }
+
+  #mergeFlags(replaces: boolean, isMoved: boolean): number {
+    // A control thread that sends no view may be an older version, which would take the flags for a part of the slot.
+    if (!replaces || this.#view === null) return 0;
+    return isMoved ? PIN_REPLACES | PIN_MOVED : PIN_REPLACES;
   }
 
   /**

@@ -19,7 +19,7 @@ export const BACKEND_SLOTS_MAX = 65_536;
 
 /**
  * Size of a pin proposal: the pool name's hash, four key words, and the backend slot, optionally with {@link
- * PIN_NEEDED} and {@link PIN_REPLACES}.
+ * PIN_NEEDED}, {@link PIN_REPLACES} and {@link PIN_MOVED}.
  */
 export const PIN_PROPOSAL_WORDS = 6;
 /**
@@ -29,10 +29,14 @@ export const PIN_PROPOSAL_WORDS = 6;
 export const PIN_NEEDED = 0x1_0000;
 /** A flag for a pin that replaces any other pin of its session, because the backend created the session or took it over. */
 export const PIN_REPLACES = 0x2_0000;
+/** Accompanies `PIN_REPLACES` if one node found the previous backend unusable, which the cluster may know to be wrong. */
+export const PIN_MOVED = 0x4_0000;
+/** The flags that decide conflicts, and stay with a pin until it is committed. */
+export const PIN_MERGE_FLAGS = PIN_REPLACES | PIN_MOVED;
 
 /** What a node knows about sessions beyond the committed pins. */
 export interface PendingPinsView {
-  /** A table of uncommitted pins, or null before the first. Readers ignore `expiresS`; `revision` has `PIN_REPLACES`. */
+  /** A table of uncommitted pins, or null before the first. Readers ignore `expiresS`; `revision` has the flags. */
   readonly memory: SharedArrayBuffer | null;
   readonly hasQuorum: boolean;
   /** True while expired pins stay valid, because other nodes may have been unable to extend them. */

@@ -71,6 +71,18 @@ export class PinReader {
     return this.#findWithoutWaiting(key, nowS);
   }
 
+  /** Visits every intact pin of a table that nobody writes any more. `key` holds the pool's hash and four key words. */
+  salvage(visit: (key: readonly number[], backend: number, revision: number) => void): void {
+    const words = this.#words;
+    for (let cell = 0; cell < this.#cells; cell += 1) {
+      const at = HEADER.words + cell * CELL.words;
+      const state = words[at + CELL.state] ?? 0;
+      if (seqOf(state) === 0 || seqOf(state) % 2 !== 0) continue;
+      const key = [words[at + CELL.pool] ?? 0, ...words.subarray(at + CELL.key, at + CELL.key + 4)];
+      visit(key, backendOf(state), words[at + CELL.revision] ?? 0);
+    }
+  }
+
   /** Looks up a key without waiting for the writer, which is presumed dead. Cells that are not torn are still valid. */
   #findWithoutWaiting(key: PinKey, nowS: number): FoundPin | null {
     for (let tries = 0; tries < SPINS_DEAD_MAX; tries += 1) {

@@ -3,14 +3,21 @@
  * @dependsOn configuration, health
  */
 import { PIN_PROPOSAL_WORDS } from '@flotilla/shared';
-import type { Feature } from '../../node/feature.ts';
+import { alignedInterval } from '@flotilla/shared/runtime';
+import type { Feature, NodeServices } from '../../node/feature.ts';
 import { sessionName } from '../../secrets/session-names.ts';
 import { clusterLevel, commandLevel } from '../../state-machine/index.ts';
 import { fullTableWarnings, pinFamily, usageFamily } from './metrics.ts';
 import { PENDING_ROUND_MS, PendingPins } from './pending-pins.ts';
 import { sessionRoutes } from './routes.ts';
 
-export const sessions: Feature = ({ api, publisher, metrics }) => {
+export const sessions: Feature = (services) => sessionsWith(services, alignedInterval);
+
+/** The model test supplies the timer, because its nodes share a thread but must be paused separately. */
+export function sessionsWith(
+  { api, publisher, metrics }: NodeServices,
+  every: typeof alignedInterval,
+): ReturnType<Feature> {
   let pending: PendingPins | undefined;
   publisher.subscribe({
     onPins(words, skipped) {
@@ -37,10 +44,10 @@ export const sessions: Feature = ({ api, publisher, metrics }) => {
         publish: (view) => publisher.setPendingPins(view),
         onSkipped: (count) => metrics.pinsSkipped(count),
       });
-      let timer: NodeJS.Timeout | undefined;
+      let stopTimer: (() => void) | undefined;
       return {
         start() {
-          timer = setInterval(() => pending?.round(), PENDING_ROUND_MS).unref();
+          stopTimer = every(PENDING_ROUND_MS, () => pending?.round());
         },
         watchEvents: ({ notices: { unpinned = [] } }) =>
           unpinned.map(({ pool, key }) => ({
@@ -48,10 +55,10 @@ export const sessions: Feature = ({ api, publisher, metrics }) => {
             data: { pool, key: sessionName(host.state, pool, key), backend: null },
           })),
         close() {
-          clearInterval(timer);
+          stopTimer?.();
           pending?.close();
         },
       };
     },
   };
-};
+}

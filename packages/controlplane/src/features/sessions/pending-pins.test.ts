@@ -1,5 +1,5 @@
 /** Tests pending pins against the real state machine: outages, conflicts and a full table, at both feature levels. */
-import { type PendingPinsView, PIN_REPLACES, PinReader } from '@flotilla/shared';
+import { type PendingPinsView, PIN_MOVED, PIN_REPLACES, PinReader } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { pinsPut } from '../../state-machine/testing/arbitrary.ts';
@@ -42,7 +42,7 @@ function startNode(log: TestLog) {
   onTestFinished(() => pins.close());
   const reader = () => new PinReader(node.view!.memory!);
   const pass = (): void => {
-    for (let round = 0; round < 8; round++) pins.round();
+    for (let round = 0; round < 4; round++) pins.round();
   };
   const offer = (backend: string, client: number, flags = 0) => pins.offer(put(log, backend, [client], flags).items, 0);
   const merge = () => {
@@ -129,4 +129,19 @@ it('evicts the same pins from tables that were filled in a different order', () 
     return log.machine.digest();
   });
   expect(digests[0]).toBe(digests[1]);
+});
+
+it.each([
+  ['kept running', 'b1', (log: TestLog) => log.wait(10_000)],
+  ['was down', 'b2', (log: TestLog) => log.pass(10_000)],
+  ['has just returned', 'b2', (log: TestLog) => [log.pass(10_000), log.wait(2_000)]],
+])('merges a move from b1 to b2 into a cluster that %s as %s', async (_, home, meanwhile) => {
+  const log = createLog(7);
+  log.wait(MERGE_GRACE_MS);
+  log.run(put(log, 'api/b1', [1]));
+  const node = startNode(log);
+  node.offer('api/b2', 1, PIN_REPLACES | PIN_MOVED);
+  meanwhile(log);
+  await node.merge();
+  expect(homeOf(log, 1)).toBe(home);
 });

@@ -3,16 +3,16 @@
  * table in shared memory, so that sessions begin, continue and move on all threads without a quorum. Each pin is
  * proposed until the log has accepted or rejected it, which merges the table into the cluster's after an outage.
  *
- * In this table, `expiresS` is monotonic time, and `revision` holds `PIN_REPLACES` and a countdown: the number of passes
+ * In this table, `expiresS` is monotonic time, and `revision` holds the merge flags and a countdown: the number of passes
  * with a quorum before the pin is proposed again.
  */
 import {
   backendOf,
   hashWords,
   newPinKey,
+  PIN_MERGE_FLAGS,
   PIN_NEEDED,
   PIN_PROPOSAL_WORDS,
-  PIN_REPLACES,
   type PendingPinsView,
 } from '@flotilla/shared';
 import { clusterLevel, PIN_PARTITIONS_COUNT, type ReadonlyState } from '../../state-machine/index.ts';
@@ -21,12 +21,12 @@ import { PinBroker } from './pin-broker.ts';
 import { isSweepPaused, MERGE_GRACE_MS, MERGE_LEVEL, pinAffinity, pinSeconds } from './state/pinning.ts';
 
 /** The interval at which the owner must call `round`. */
-export const PENDING_ROUND_MS = 100;
+export const PENDING_ROUND_MS = 250;
 const PENDING_MAX_COUNT = 262_144;
-/** A pass over the whole table takes eight rounds. */
-const ROUND_PARTITIONS_COUNT = PIN_PARTITIONS_COUNT / 8;
+/** A pass over the whole table takes four rounds. */
+const ROUND_PARTITIONS_COUNT = PIN_PARTITIONS_COUNT / 4;
 /** Below `MERGE_LEVEL` the first committed pin wins, so a guess waits this long for the pin that another node learned. */
-const GUESS_PASSES = 5;
+const GUESS_PASSES = 4;
 const SLOT = PIN_PROPOSAL_WORDS - 1;
 
 export interface PendingPinsOptions {
@@ -62,6 +62,8 @@ export class PendingPins {
   /** Takes the proposals of a proxy thread. `skipped` is the number of pins that the thread has already dropped. */
   offer(words: Int32Array, skipped: number): void {
     const hasQuorum = this.#options.hasQuorum();
+    // The first view has no table, which tells the threads to hand over the pins of a previous control thread.
+    if (this.#view === null) this.#publish(hasQuorum);
     const isShedding = hasQuorum && this.#broker.flooded;
     const due = new Int32Array(words.length);
     let used = 0;
@@ -112,7 +114,7 @@ export class PendingPins {
     const affinity = pinAffinity(state, backend, key.pool);
     // After a restart of the control thread, the state can be older than the proxy threads' table.
     if (affinity === null) return true;
-    const replaces = word & PIN_REPLACES;
+    const replaces = word & PIN_MERGE_FLAGS;
     const expiresS = pinSeconds(this.#options.nowMs() + affinity.ttlMs);
     const before = this.#table.get(key);
     if (before !== null && replaces === 0 && pinAffinity(state, before.backend, key.pool) !== null) {
@@ -134,7 +136,7 @@ export class PendingPins {
       const pin = this.#table.get(this.#key);
       if (pin === null) continue;
       const { backend, expiresS, revision } = pin;
-      if ((revision & ~PIN_REPLACES) > 0) this.#table.set(this.#key, { backend, expiresS, revision: revision - 1 });
+      if ((revision & ~PIN_MERGE_FLAGS) > 0) this.#table.set(this.#key, { backend, expiresS, revision: revision - 1 });
       else due.push(pin.pool, ...pin.words, backend | revision | PIN_NEEDED);
     }
     this.#broker.offer(Int32Array.from(due), 0);
@@ -153,7 +155,7 @@ export class PendingPins {
       if (pins.size >= pins.maxCount && pins.get(this.#key) === null) rejected += 1;
       const pin = this.#table.get(this.#key);
       // A pin that was moved or learned while the command was in flight is still pending.
-      if (pin?.backend === backendOf(word) && (pin.revision & ~word & PIN_REPLACES) === 0)
+      if (pin?.backend === backendOf(word) && ((pin.revision ^ word) & PIN_MERGE_FLAGS) === 0)
         this.#table.delete(this.#key);
     }
     if (rejected > 0) onSkipped(rejected);

@@ -4,7 +4,7 @@ import type { Envelope } from '../../../state/commands.ts';
 /** Pins sessions to backends. Encoded by `pin-codec.ts`. */
 export interface PinsPut extends Envelope {
   readonly type: 'pins.put';
-  /** Six words per pin: the hash of the pool name, four words of the key, and the slot, since level 7 with `PIN_REPLACES`. */
+  /** Six words per pin: the hash of the pool name, four words of the key, and the slot, since level 7 with its flags. */
   readonly items: Int32Array;
 }
 

@@ -5,15 +5,15 @@
  * the pool is not strict. Pins expire in log time. Readers ignore an expired pin immediately, and a later tick removes
  * it when it sweeps the pin's partition, so that no tick has to scan the whole table.
  *
- * From `MERGE_LEVEL` on, a pin with `PIN_REPLACES` wins over an earlier one, sweeping pauses after an outage, and a
- * full table makes room for the smaller pools.
+ * From `MERGE_LEVEL` on, a learned pin wins over an earlier one, as does a moved pin unless the cluster knows better.
+ * Sweeping pauses after an outage, and a full table makes room for the smaller pools.
  */
-import { encodeDisplayKey, hashWords, newPinKey, PIN_REPLACES, type StoredPin } from '@flotilla/shared';
+import { encodeDisplayKey, hashWords, newPinKey, PIN_MERGE_FLAGS, PIN_MOVED, type StoredPin } from '@flotilla/shared';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import type { SlotOwner } from '../../../state/derived.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import { recordAudit } from '../../../state/journal.ts';
-import { PIN_PARTITIONS_COUNT, PIN_SWEEP_PARTITIONS_COUNT } from '../../../state/limits.ts';
+import { PIN_PARTITIONS_COUNT, PIN_SWEEP_PARTITIONS_COUNT, TICK_GAP_MS } from '../../../state/limits.ts';
 import type { CommandResult } from '../../../state/result.ts';
 import type { PoolRow } from '../../../state/rows.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
@@ -49,7 +49,7 @@ export function applyPinsPut(context: Context, { items }: PinsPut): CommandResul
 
 /** Pins the session in the module-level `key` to the slot in `word`. Returns true if the table changed. */
 function pin({ state, timeMs, index }: Context, word: number, isMerging: boolean): boolean {
-  const slot = isMerging ? word & ~PIN_REPLACES : word;
+  const slot = isMerging ? word & ~PIN_MERGE_FLAGS : word;
   const owner = ownerOf(state, slot, key.pool);
   const pool = owner === null ? undefined : state.pools.get(owner.pool);
   const ttlMs = pool === undefined ? 0 : pinTtlMs(pool);
@@ -64,11 +64,25 @@ function pin({ state, timeMs, index }: Context, word: number, isMerging: boolean
     if ((before.expiresS - nowS) * SECOND_MS > ttlMs * (1 - REFRESH_RATIO)) return false;
     return state.pins.set(key, { ...fresh, revision: before.revision });
   }
-  // `PIN_REPLACES` wins whatever the verdicts, which may be outdated right after an outage.
-  if (slot !== word) return state.pins.set(key, fresh);
   const holder = ownerOf(state, before.backend, key.pool);
-  if (holder !== null && (pool.affinity?.strict === true || mayServe(state, holder, pool))) return false;
-  return state.pins.set(key, fresh);
+  if (holder === null) return state.pins.set(key, fresh);
+  const writtenMs = (before.expiresS - 1) * SECOND_MS - ttlMs;
+  const replaces = slot !== word && ((word & PIN_MOVED) === 0 || mayHaveFailed(state, holder, writtenMs, timeMs));
+  return (replaces || isDisplaced(state, holder, pool)) && state.pins.set(key, fresh);
+}
+
+function isDisplaced(state: ReadonlyState, holder: SlotOwner, pool: PoolRow): boolean {
+  return pool.affinity?.strict !== true && !mayServe(state, holder, pool);
+}
+
+/**
+ * True if the cluster has seen the backend fail since `sinceMs`, or has just had an outage and cannot tell. Otherwise
+ * the node that moved a session was cut off, and the others may have kept serving the session from this backend.
+ */
+function mayHaveFailed(state: ReadonlyState, holder: SlotOwner, sinceMs: number, nowMs: number): boolean {
+  if (isSweepPaused(state) || nowMs - state.meta.tickMs > TICK_GAP_MS) return true;
+  const row = state.verdicts.get(holder.key);
+  return row !== undefined && Math.max(row.lastDownMs, row.lastEjectedMs) > sinceMs;
 }
 
 /** Deletes one session, identified by its key or by the hashed form of a long key. */
