@@ -1,10 +1,20 @@
 /** Tests a proxy thread's pin table: committed pins, local pins, batched proposals and size limits. */
-import { encodeKey, newPinKey, PIN_NEEDED, PIN_PROPOSAL_WORDS, PIN_REPLACES, PinWriter } from '@flotilla/shared';
+import {
+  encodeKey,
+  newPinKey,
+  PIN_MOVED,
+  PIN_NEEDED,
+  PIN_PROPOSAL_WORDS,
+  PIN_REPLACES,
+  PinWriter,
+} from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, describe, expect, it } from 'vitest';
+import { applyDelta } from '../routing/apply-delta.ts';
 import { buildTable } from '../routing/build-table.ts';
 import { privateCounts, RuntimeRegistry } from '../routing/runtime-registry.ts';
 import { affinitySpec, backendSpec, poolSpec, routingSnapshot } from '../testing/snapshots.ts';
+import { Affinity } from './affinity.ts';
 import { SharedPinTable } from './shared-pin-table.ts';
 
 const NOW_MS = 1_700_000_000_000;
@@ -167,6 +177,20 @@ describe('pending pins', () => {
     for (const memory of [pending.memory, pending.memory, null, null])
       thread.pins.attachPending({ memory, hasQuorum: false, isExpiryPaused: false });
     expect(thread.proposed).toEqual([[key.pool, ...key.words, 2 | PIN_NEEDED | PIN_REPLACES]]);
+  });
+
+  it('flags the pin of a displaced session as moved', async () => {
+    thread = new ThreadFixture();
+    thread.pins.attachPending({ memory: null, hasQuorum: false, isExpiryPaused: false });
+    thread.commit('k', 1);
+    const down = { pool: 'app', id: 'b1', weight: 1, state: 'enabled', verdict: 'down', upSinceMs: 0 } as const;
+    thread.table = applyDelta(thread.table, { index: 2, revision: 1, logTimeMs: NOW_MS }, [down]);
+    const pool = thread.table.pools.get('app')!;
+    const pick = { clientIp: '', path: '', query: '', header: () => 'k', tried: [] };
+    const affinity = new Affinity({ nowMs: () => 0, logNowMs: () => NOW_MS }, thread.pins);
+    const { backend } = affinity.choose(pool, pool.spec.affinity!, { pick, isSecure: false, affinityKey: '' });
+    await waitFor('the proposal', () => thread.proposed.length > 0);
+    expect(thread.proposed[0]?.[5]).toBe(backend!.slot | PIN_NEEDED | PIN_REPLACES | PIN_MOVED);
   });
 
   it('flags a learned pin only for a control thread that has pending pins', async () => {
