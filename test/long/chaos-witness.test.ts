@@ -51,6 +51,9 @@ it('fails no request while backends change with only a witness left, and then wi
   await untilUsed(b2.id);
   await b1.kill();
   await untilHealth(survivor, b1.id, 'avoidedHere', true);
+  await untilHealth(survivor, b2.id, 'usedHere', true);
+  const { body } = await survivor.call('GET', '/v1/explain?listener=web&consistency=local');
+  expect(body.pools[0].candidates).toMatchObject([{ shareRatio: 0 }, { shareRatio: 1 }]);
 
   for (const node of [other, witness]) node.process.start();
   await untilHealth(other, b2.id, 'verdict', 'up');

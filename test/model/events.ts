@@ -86,6 +86,12 @@ export const CHANGES: Events = {
     changeBackend(stage, { state: stage.backend.state === 'enabled' ? 'maintenance' : 'enabled' }),
   'change the check': (stage) => change(stage, { path: stage.world.config.path === '/ready' ? '/live' : '/ready' }),
   'turn the checks off': (stage) => change(stage, { path: null }),
+  'eject a backend without checks, then kill the others': async (stage) => {
+    change(stage, { path: null });
+    stage.backend.server.state = 'failing';
+    await stage.run(8);
+    keepOnly(stage, 'dead');
+  },
   'recreate the pool': async (stage) => {
     const { backends } = stage.world.config;
     change(stage, { backends: [] });

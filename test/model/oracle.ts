@@ -63,10 +63,7 @@ export function expectation(world: World, node: ModelNode) {
     const usable = decisions(world, node, server).map((each) => (each === 'undecided' ? isHealthy : each === 'up'));
     if (usable.includes(true)) mayTry.add(id);
     if (usable.includes(true) && isHealthy) mayRespond.add(id);
-    // Only a check can show that an ejected backend has recovered.
-    const isUnproven =
-      node.config.path === null && (penalty(node, backend) === 'ejected' || ejectsAlone(node, backend));
-    mustRespond ||= isHealthy && !isUnproven && !usable.includes(false);
+    mustRespond ||= isHealthy && !usable.includes(false);
   }
   return { mayTry, mayRespond, mustRespond };
 }

@@ -159,7 +159,7 @@ class Connector implements QueuedRequest {
     socket.once(spec.upstream.tls === null ? 'connect' : 'secureConnect', () => {
       timer.cancel();
       socket.off('close', failed);
-      backend.runtime.consecutiveErrors = 0;
+      backend.runtime.countSuccess();
       socket.once('close', () => release(backend.runtime));
       this.#done(upstream);
     });
@@ -173,7 +173,7 @@ class Connector implements QueuedRequest {
     if (port === backend.port) {
       backend.runtime.suspectUntilMs = context.nowMs() + SUSPECT_MS;
       // The repeated attempts of one stream must not eject the backend that it is waiting for.
-      if (this.#reconnectUntilMs === null) backend.runtime.consecutiveErrors++;
+      if (this.#reconnectUntilMs === null) backend.runtime.countError(false);
       context.reportOutlier(backend);
     } else if (spec.affinity !== null) return this.#done(null);
     if (this.#hasAttemptsLeft) context.stats.retry(spec.name, 'connect-failure');

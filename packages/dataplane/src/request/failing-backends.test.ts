@@ -54,7 +54,8 @@ test.each([
   ['resets', true],
   ['exceeds the timeout of the pool', true],
   ['exceeds the timeout of the listener', true],
-  ['breaks off its responses', false],
+  ['breaks off its responses', true],
+  ['sends a malformed body', true],
   ['hangs until clients give up', false],
   ['hangs while clients wait', false],
 ] as const)('only load-aware algorithms take traffic from an HTTP backend that %s', async (kind, isOutlier) => {
@@ -70,6 +71,8 @@ test.each([
         'exceeds the timeout of the pool': () => skipTime(proxy, 21_000),
         'exceeds the timeout of the listener': () => skipTime(proxy, 120_000),
         'breaks off its responses': (backend) => backend.socket.end(OK_RESPONSE.slice(0, -1)),
+        'sends a malformed body': (backend) =>
+          backend.send('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nx\r\n'),
         'hangs until clients give up': (_, client) => client.socket.resetAndDestroy(),
         'hangs while clients wait': () => 'open',
       };
@@ -122,7 +125,7 @@ test('load-aware algorithms avoid a TCP backend that resets, closes or hangs, an
   );
   const pools = cases.map(({ name, algorithm }, at) => {
     const backends = pairs[at]!.ports.map((port, index) => backendSpec(`b${index}`, { port, slot: 2 * at + index }));
-    return poolSpec(name, { algorithm, backends });
+    return poolSpec(name, { algorithm, backends, outlier });
   });
   await threads.apply(routingSnapshot({ listeners, pools }));
   await Promise.all(
@@ -132,4 +135,22 @@ test('load-aware algorithms avoid a TCP backend that resets, closes or hangs, an
       if (fail === reset) await waitFor('its share', async () => (await send(ports[at]!, work, 6)).length >= 3);
     }),
   );
+  const reported = () => new Set(threads.threads[0]!.of('outlier').map(({ pool }) => pool));
+  await waitFor('the outliers', () => reported().size >= LOAD_AWARE.length);
+  expect(reported()).toEqual(new Set(cases.filter(({ fail }) => fail === reset).map(({ name }) => name)));
+});
+
+test.each(ALL)('%s uses an ejected backend only if the others refuse connections', async (algorithm) => {
+  const { ports, send } = await startPair();
+  for (const [other, expected] of [
+    [ports[1]!, 0],
+    [(await freePorts(1))[0]!, 5],
+  ] as const) {
+    const backends = [
+      backendSpec('b1', { port: ports[0]!, slot: 0, verdict: 'ejected' }),
+      backendSpec('b2', { port: other, slot: 1 }),
+    ];
+    const proxy = await startProxy([], { pool: { ...options(algorithm).pool, backends } });
+    expect(await send(proxy.port, work, 5)).toHaveLength(expected);
+  }
 });

@@ -97,17 +97,17 @@ export function observeLatency(exchange: Exchange): void {
 }
 
 /** Updates the backend's count of consecutive errors, and reports the backend if it reaches the outlier limit. */
-export function recordOutcome(exchange: Exchange, failed: boolean): void {
+export function recordOutcome(exchange: Exchange, failed: boolean, hadResponded = false): void {
   const { backend, pool } = exchange;
   if (backend === null || pool === null) return;
   const { runtime } = backend;
   if (!failed) {
     runtime.penalty.responded();
-    if (runtime.consecutiveErrors !== 0) runtime.consecutiveErrors = 0;
+    runtime.countSuccess();
     return;
   }
-  runtime.penalty.failed(exchange.engine.context.nowMs(), exchange.responseSent);
-  runtime.consecutiveErrors++;
+  runtime.penalty.failed(exchange.engine.context.nowMs(), hadResponded);
+  runtime.countError(hadResponded);
   const { outlier } = pool.spec;
   if (outlier !== null && runtime.consecutiveErrors >= outlier.consecutiveErrors)
     exchange.engine.context.reportOutlier(backend);

@@ -252,8 +252,11 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
       else this.#client.abort();
       return;
     }
+    const isStale =
+      !exchange.responseSent && connection !== null && !headSeen && afterStale(exchange, connection, this.#replay);
+    // Any client can request a response that exceeds the limit, so that must not eject the backend.
+    if (!isStale && error !== ERROR.responseTooLarge) recordOutcome(exchange, true, exchange.responded);
     if (exchange.responseSent) {
-      recordOutcome(exchange, true);
       if (error === ERROR.responseTooLarge) this.#abort(error.reason);
       else this.#sender.afterBacklog(this.#abort.bind(this, error.reason));
       return;
@@ -261,7 +264,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
     this.#client.out.discard();
     this.#sender.stop();
     exchange.responded = false;
-    if (connection !== null && !headSeen && afterStale(exchange, connection, this.#replay)) this.#retry(true);
+    if (isStale) this.#retry(true);
     else this.#tryAnother('reset', error);
   }
 
@@ -370,12 +373,12 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
     if (!this.#active || this.exchange.responded) return;
     if (this.#attempt.routeTimeLeftMs() <= 0) return this.fail(ERROR.upstreamTimeout);
     this.#attempt.cancel();
+    recordOutcome(this.exchange, true);
     this.#tryAnother('timeout', ERROR.upstreamTimeout);
   }
 
   #tryAnother(on: 'reset' | 'timeout', error: HttpError): void {
     const { exchange } = this;
-    recordOutcome(exchange, true);
     if (afterFailure(exchange, on, this.#replay) && chooseBackend(exchange) === null) this.#retry(false);
     else this.#sender.reply(errorReply(error));
   }

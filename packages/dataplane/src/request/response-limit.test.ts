@@ -20,6 +20,7 @@ describe('oversized responses', () => {
     const got = await rawRequest(port, get());
     expect(got).toMatch(/^HTTP\/1\.1 502 [^]*X-Flotilla-Error: response-too-large\r\n/);
     expect(got).not.toContain('xxx');
+    expect(proxy.backend('app', 'b1').runtime.consecutiveErrors).toBe(0);
     expect(proxy.backend('app', 'b1').runtime.inFlight()).toBe(0);
   });
 

@@ -8,7 +8,7 @@ import { type BackendDelta, hash32, type PoolSpec, type Verdict } from '@flotill
 import type { Skip } from '../balancing/chooser.ts';
 import { hashKey } from './hash-key.ts';
 import { type AlgorithmKind, ALGORITHMS } from './algorithms.ts';
-import { buildPlan, type PickInputs, type PickPlan, type Tier } from './pick-plan.ts';
+import { buildPlan, type PickInputs, type PickPlan, type Tier, type TierKind } from './pick-plan.ts';
 import type { PoolMark } from './runtime-registry.ts';
 import type { Backend, PickContext, Pool, PoolWaiting } from './table.ts';
 
@@ -83,7 +83,7 @@ export class BackendPool implements Pool {
 
   pick(request: PickContext): Backend | null {
     const keyHash = this.kind.hashes ? hash32(hashKey(this.spec.hash, request), KEY_SEED) : 0;
-    const backend = this.#pickFrom(this.plan().tiers, keyHash, request);
+    const backend = this.#pickFrom('tiers', keyHash, request);
     if (backend === null || this.kind.hashes || !this.isFull(backend)) return backend;
     const other = this.#pickWithCapacity(backend, request);
     if (other === null) request.waitsForPool = true;
@@ -114,10 +114,12 @@ export class BackendPool implements Pool {
   }
 
   pickByKey(key: string, request: PickContext): Backend | null {
-    return this.#pickFrom(this.plan().sessionTiers, hash32(key, KEY_SEED), request);
+    return this.#pickFrom('sessionTiers', hash32(key, KEY_SEED), request);
   }
 
-  #pickFrom(tiers: readonly Tier[], keyHash: number, request: PickContext): Backend | null {
+  #pickFrom(kind: TierKind, keyHash: number, request: PickContext): Backend | null {
+    const plan = this.plan();
+    const tiers = kind === 'tiers' ? plan.tiers : plan.sessionTiers;
     const [first] = tiers;
     if (first === undefined) return null;
     const nowMs = this.#inputs.nowMs();
@@ -131,6 +133,12 @@ export class BackendPool implements Pool {
     if (anySuspect) {
       const healthy = pickFrom(tiers, keyHash, (backend) => wasTried(backend) || isSuspect(backend, nowMs));
       if (healthy !== null) return healthy;
+    }
+    // If no health check covers the traffic port, failed connections are the only sign that no other backend is left.
+    if (this.#mark.suspectUntilMs > nowMs) {
+      const hasFailed = (backend: Backend): boolean => wasTried(backend) || backend.runtime.suspectUntilMs > nowMs;
+      const ejected = pickFrom(plan.lastResort[kind], keyHash, hasFailed);
+      if (ejected !== null) return ejected;
     }
     return pickFrom(tiers, keyHash, wasTried);
   }

@@ -32,10 +32,14 @@ export interface Tier {
   choose(keyHash: number, skip: Skip | null): number;
 }
 
+export type TierKind = 'tiers' | 'sessionTiers';
+
 export interface PickPlan {
   readonly tiers: readonly Tier[];
   /** The same backends with a rendezvous chooser, used to place new and displaced sticky sessions. */
   readonly sessionTiers: readonly Tier[];
+  /** The ejected backends, for requests that cannot connect to any eligible one. */
+  readonly lastResort: Pick<PickPlan, TierKind>;
   readonly failingOpen: boolean;
   /** Log time of the next slow start step, or Infinity if no backend is ramping. */
   readonly validUntilLogMs: number;
@@ -63,16 +67,21 @@ export function buildPlan(spec: PoolSpec, backends: readonly Backend[], inputs: 
   }
   const weigh = ({ spec: { weight, upSinceMs } }: Backend): number =>
     slowStartMs > 0 ? rampedWeight(weight, { slowStartMs, upSinceMs, logNowMs }) : weight;
-  const sorted = [...Map.groupBy(usable, (backend) => backend.spec.priority)].toSorted(([a], [b]) => a - b);
   const localZone = hashes ? '' : (inputs.zone ?? '');
-  const tiers = sorted.flatMap(([priority, members]) =>
-    splitByZone(members, localZone, zonedBackend).map((group) =>
-      buildTier(spec, priority, { members: group, weigh, inputs }),
-    ),
-  );
-  const sessionTiers =
-    spec.affinity !== null ? sorted.map(([priority, members]) => buildSessionTier(priority, members)) : [];
-  return { tiers, sessionTiers, failingOpen, validUntilLogMs };
+  const tiersOf = (all: readonly Backend[]): Pick<PickPlan, TierKind> => {
+    const sorted = [...Map.groupBy(all, (backend) => backend.spec.priority)].toSorted(([a], [b]) => a - b);
+    const tiers = sorted.flatMap(([priority, members]) =>
+      splitByZone(members, localZone, zonedBackend).map((group) =>
+        buildTier(spec, priority, { members: group, weigh, inputs }),
+      ),
+    );
+    const sessionTiers =
+      spec.affinity !== null ? sorted.map(([priority, members]) => buildSessionTier(priority, members)) : [];
+    return { tiers, sessionTiers };
+  };
+  const { tiers, sessionTiers } = tiersOf(usable);
+  const lastResort = tiersOf(backends.filter((backend) => ineligibleReason(backend, failingOpen) === 'ejected'));
+  return { tiers, sessionTiers, lastResort, failingOpen, validUntilLogMs };
 }
 
 function zonedBackend({ spec: { tags, weight } }: Backend): Zoned {

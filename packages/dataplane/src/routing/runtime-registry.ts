@@ -118,6 +118,7 @@ class SharedRuntime implements BackendRuntime {
   readonly #quotas: InFlightCounts['quotas'];
   readonly #slot: number;
   readonly #mark: PoolMark;
+  #errorsBeforeSuccess = 0;
   #suspectUntilMs = 0;
   #locallyDown = false;
   #averageMs = 0;
@@ -153,6 +154,16 @@ class SharedRuntime implements BackendRuntime {
     if (down === this.#locallyDown) return;
     this.#locallyDown = down;
     this.#mark.locallyDownCount += down ? 1 : -1;
+  }
+
+  countSuccess(): void {
+    this.#errorsBeforeSuccess = this.consecutiveErrors;
+    this.consecutiveErrors = 0;
+  }
+
+  countError(hadSucceeded: boolean): void {
+    if (hadSucceeded) this.consecutiveErrors ||= this.#errorsBeforeSuccess;
+    this.consecutiveErrors++;
   }
 
   inFlight(): number {

@@ -144,4 +144,8 @@ export interface BackendRuntime {
   /** The backend's upstream connection pool, or null until it is first used. */
   upstream: unknown;
   consecutiveErrors: number;
+  /** Resets `consecutiveErrors` after a response head or an established stream. */
+  countSuccess(): void;
+  /** `hadSucceeded` takes back the last success, for a response or stream that broke off. */
+  countError(hadSucceeded: boolean): void;
 }

@@ -7,7 +7,7 @@ import { nameOf } from '../../host/cluster-host.ts';
 import { OVERLAY_REST_MAX_MS, OVERLAY_REST_RATIO } from '../../limits.ts';
 import type { Feature, NodeServices } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
-import type { ReadonlyState } from '../../state-machine/index.ts';
+import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import { MachineWatch } from './machine-watch.ts';
 import { observeFields, Observer } from './observer.ts';
 import { shareEjection } from './outliers.ts';
@@ -32,12 +32,14 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
   const { api, settings, publisher, metrics, log } = node;
   const isProbing = settings.witness !== true;
   let onOpinion: ((opinion: Opinion) => void) | undefined;
+  let isKnownDown: ((key: string) => boolean) | undefined;
   let secrets: Readonly<Record<string, string>> = {};
   const secret = (name: string): string | undefined => (Object.hasOwn(secrets, name) ? secrets[name] : undefined);
   const access = { socketDirs: settings.socketDirs, log };
   const prober = new Prober({
     probe: (target, done) => runProbe(target, done, access),
     onOpinion: (opinion) => onOpinion?.(opinion),
+    isKnownDown: (pool, id) => isKnownDown?.(backendKey(pool, id)) === true,
     onProbe: (pool, seconds) => metrics.probed(pool, seconds),
     onPoolRemoved: (pool) => metrics.forgetProbes(pool),
   });
@@ -47,10 +49,12 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
     attach(member) {
       const { host } = member;
       const machines = new MachineWatch(host, log);
-      const overlay = new Overlay(prober, publisher, () => machines.ownResults());
+      const overlay = new Overlay(prober, publisher, (machine) => machines.reaches(machine));
       member.provide('healthOverlay', overlay);
       // A witness must not even send heartbeats, which would give it a vote.
       if (!isProbing) return {};
+      // Without a quorum, the stored verdict may be long outdated, and the node needs its own results at once.
+      isKnownDown = (key) => !overlay.isActive && host.state.verdicts.get(key)?.probe === 'down';
       const updates = overlayUpdates(overlay, member);
       publisher.subscribe({
         onOutlier(pool, id) {
@@ -96,7 +100,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
         },
         onRestore: repeatAll,
         onNodeRound() {
-          if (!overlay.isIdle || !canCommitVerdicts(member)) updates.request();
+          if (!overlay.isIdle || machines.isDisputed || !canCommitVerdicts(member)) updates.request();
           machines.reconcile();
         },
         close() {

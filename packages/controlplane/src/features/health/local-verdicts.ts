@@ -5,6 +5,7 @@
 import { isSocketAddress, type Verdict } from '@flotilla/shared';
 import { backendKey, type PoolRow, type ReadonlyState } from '../../state-machine/index.ts';
 import { backendIds } from '../configuration/state/index.ts';
+import { lostBackends } from './state/machines.ts';
 import type { VerdictRow } from './state/tables.ts';
 import { decide, tally } from './state/verdict-rule.ts';
 
@@ -18,7 +19,7 @@ export interface LocalFacts {
   /** True if this node's check got no response at all. */
   readonly isUnreachable: (pool: string, id: string) => boolean;
   /** Whether this node reaches the machine of a provided endpoint, if it knows. */
-  readonly reachesMachine: (key: string) => boolean | undefined;
+  readonly reachesMachine: (machine: string) => boolean | undefined;
   readonly isEjectedHere: (key: string) => boolean;
 }
 
@@ -37,6 +38,7 @@ export const isUsable = (verdict: LocalVerdict['here']): boolean => verdict === 
 export function localVerdicts(facts: LocalFacts, pool: PoolRow): LocalVerdict[] {
   const { state } = facts;
   const verdicts: LocalVerdict[] = [];
+  const lost = new Set(state.machines.size === 0 ? [] : lostBackends(state, pool.name, (name) => isDead(facts, name)));
   for (const id of backendIds(state, pool)) {
     const key = backendKey(pool.name, id);
     const config = state.backends.get(key)?.config;
@@ -44,7 +46,11 @@ export function localVerdicts(facts: LocalFacts, pool: PoolRow): LocalVerdict[] 
     if (config === undefined || row === undefined) continue;
     const isSocket = isSocketAddress(config.address);
     const own = facts.passes(pool.name, id);
-    const checked = isSocket ? (own === false ? 'down' : 'up') : checkedVerdict(facts, pool, { key, row, own });
+    const checked = isSocket
+      ? own === false
+        ? 'down'
+        : 'up'
+      : checkedVerdict(facts, pool, { key, row, own, isLost: lost.has(id) });
     verdicts.push({
       id,
       routed: isSocket ? 'up' : row.verdict,
@@ -65,13 +71,22 @@ export function localVerdicts(facts: LocalFacts, pool: PoolRow): LocalVerdict[] 
   return verdicts.map((item) => (item.isEnabled && item.here !== 'down' ? { ...item, here: 'up' } : item));
 }
 
+/** A machine that has never been up does not count as dead, because a firewall may be dropping the probes. */
+function isDead({ state, voters, isAlone, reachesMachine }: LocalFacts, machine: string): boolean {
+  const row = state.machines.get(machine);
+  if (row === undefined || row.verdict === 'unknown') return false;
+  const isUp = row.verdict === 'up';
+  const support = row.observations.filter(({ node, ok }) => voters.has(node) && ok === isUp);
+  const isDecided = !isAlone && 2 * support.length > voters.size;
+  return !(isDecided ? isUp : (reachesMachine(machine) ?? isUp));
+}
+
 function checkedVerdict(
-  { state, voters, isAlone, reachesMachine }: LocalFacts,
+  { state, voters, isAlone }: LocalFacts,
   { health }: PoolRow,
-  { key, row, own }: { key: string; row: VerdictRow; own: boolean | undefined },
+  { key, row, own, isLost }: { key: string; row: VerdictRow; own: boolean | undefined; isLost: boolean },
 ): LocalVerdict['here'] {
-  const isMachineUp = (isAlone ? reachesMachine(key) : undefined) ?? row.outage === undefined;
-  if (!isMachineUp) return 'down';
+  if (isLost) return 'down';
   let result = row.probe;
   if (own !== undefined && result !== (own ? 'up' : 'down')) {
     const isDecided = !isAlone && decide(health.observers, tally(state.observations.get(key) ?? [], voters)) !== null;

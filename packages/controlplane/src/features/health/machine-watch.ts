@@ -4,12 +4,12 @@ import type { Logger } from '@flotilla/shared/runtime';
 import { parseAddress } from '@flotilla/shared/schema';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { OBSERVE_BATCH_MAX, OBSERVE_BATCH_MS } from '../../limits.ts';
-import { backendKey, type BackendKey, clusterLevel, commandLevel } from '../../state-machine/index.ts';
+import { backendKey, clusterLevel, commandLevel } from '../../state-machine/index.ts';
 import { Prober } from './prober.ts';
 import { probe } from './probe.ts';
 import type { MachineObservationInput } from './state/commands.ts';
 import { MACHINE_TAG } from './state/machine-tag.ts';
-import { lostBackends, machineAddress, machineOf } from './state/machines.ts';
+import { machineAddress, machineOf } from './state/machines.ts';
 import type { ProbeTarget } from './target.ts';
 
 /** Notices a dead machine after 1.1 to 1.6 s: up to one interval, then three timeouts with short pauses between them. */
@@ -77,30 +77,20 @@ export class MachineWatch {
     if (hasChanged) this.#prober.setTargets(this.#targets());
   }
 
-  /** Returns a function that gives this node's own result for the machine of a backend, if it has one. */
-  ownResults(): (key: string) => boolean | undefined {
-    const lost = new Set(this.#lostHere().map(({ pool, id }) => backendKey(pool, id)));
-    return (key) => {
-      if (lost.has(key)) return false;
-      return this.#prober.opinion(GROUP, machineOf(this.#host.state, key) ?? '')?.ok === true ? true : undefined;
-    };
+  /** This node's own result for a machine, if it has one. */
+  reaches(machine: string): boolean | undefined {
+    return this.#prober.opinion(GROUP, machine)?.ok;
+  }
+
+  /** True if one of this node's results contradicts the cluster's verdict. */
+  get isDisputed(): boolean {
+    const { machines } = this.#host.state;
+    return this.#prober.opinions().some(({ backend, ok }) => machines.get(backend)?.verdict === (ok ? 'down' : 'up'));
   }
 
   /** Discards the results from before a possible pause of this node. */
   recheck(): void {
     this.#prober.recheck();
-  }
-
-  /** The backends that this node would avoid if it had to decide alone. */
-  #lostHere(): BackendKey[] {
-    const { state } = this.#host;
-    const hasBeenUp = (machine: string): boolean => (state.machines.get(machine)?.verdict ?? 'unknown') !== 'unknown';
-    const failing = this.#prober.opinions().filter(({ ok, backend }) => !ok && hasBeenUp(backend));
-    const dead = new Set(failing.map(({ backend }) => backend));
-    if (dead.size === 0) return [];
-    return [...this.#byPool]
-      .filter(([, machines]) => machines.some((machine) => dead.has(machine)))
-      .flatMap(([pool]) => lostBackends(state, pool, (machine) => dead.has(machine)).map((id) => ({ pool, id })));
   }
 
   /** Proposes the opinions that the state lacks. Call it periodically, because the state drops those of an absent node. */

@@ -1,5 +1,6 @@
 /** Tests which backends a node uses, with the real prober and state machine and probes that the test completes. */
 import { NO_HEALTH_OVERLAY, overlayVerdicts } from '@flotilla/shared';
+import { waitFor } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { OVERLAY_AFTER_MS, OVERLAY_LINGER_MS } from '../../limits.ts';
 import { compileRouting } from '../../state-machine/index.ts';
@@ -8,6 +9,7 @@ import { observeFields } from './observer.ts';
 import { shareEjection } from './outliers.ts';
 import { Overlay } from './overlay.ts';
 import { Prober } from './prober.ts';
+import { MACHINE_TAG, machineTag } from './state/machine-tag.ts';
 import { probeTargets } from './target.ts';
 
 const B1 = { pool: 'api', id: 'b1' };
@@ -144,4 +146,50 @@ it.each([
   verdicts(false, 0);
   expect(verdicts(false, OVERLAY_AFTER_MS)).toBe(expected);
   expect(verdicts(true, OVERLAY_AFTER_MS + 1)).toBe(expected);
+});
+
+it('uses its own result for a machine in a tie, and the verdict of a majority otherwise', () => {
+  const { log, prober, target, agree } = startNode();
+  agree(true, 'api/b1', 'api/b2');
+  const machines = [1, 2].map((at) => machineTag(`m${at}`, `127.0.0.${at}:9`));
+  const value = machines.map((tag, at) => ({
+    address: `127.1.0.${at + 1}:80`,
+    state: 'ready',
+    tags: { [MACHINE_TAG]: tag },
+  }));
+  const common = { name: 'pods', object: 'pods', fingerprint: '1' };
+  const put = [
+    { ...common, kind: 'pool', value: { health: { protocol: 'none' } } },
+    { ...common, kind: 'endpoints', value },
+  ] as const;
+  log.run({ type: 'provider.update', provider: 'test', put, remove: [] });
+  const deviation = (own: boolean, votes: Record<string, boolean>): string => {
+    for (const [node, ok] of Object.entries(votes))
+      log.run({ type: 'observe.machines', node, observations: [{ machine: machines[0]!, ok, detail: '' }] });
+    new Overlay(prober, target, () => own).update(log.state, true, 1);
+    return `avoids ${target.overlay.down.length}, uses ${target.overlay.up?.length}`;
+  };
+  expect(deviation(false, { n1: true, n2: true })).toBe('avoids 0, uses 0');
+  expect(deviation(false, { n1: false })).toBe('avoids 1, uses 0');
+  expect(deviation(true, { n2: false })).toBe('avoids 0, uses 0');
+  expect(deviation(true, { n1: true })).toBe('avoids 0, uses 1');
+});
+
+it('requires healthyAfter passes for the first opinion only if the backend is known to be down', async () => {
+  const { log } = startNode({ health: { intervalMs: 100, timeoutMs: 100, healthyAfter: 3 } });
+  const probed: string[] = [];
+  const needed = new Map<string, number>();
+  const prober = new Prober({
+    isKnownDown: (_, backend) => backend === 'b1',
+    onOpinion: ({ backend }) => needed.getOrInsert(backend, probed.filter((id) => id === backend).length),
+    probe({ backend }, done) {
+      probed.push(backend);
+      queueMicrotask(() => done({ ok: true, latencyMs: 1, detail: '' }));
+      return () => undefined;
+    },
+  });
+  onTestFinished(() => prober.close());
+  prober.setTargets(probeTargets(compileRouting(log.state).pools, new Map(), () => undefined, log.state));
+  await waitFor('both opinions', () => prober.settled);
+  expect(Object.fromEntries(needed)).toEqual({ b1: 3, b2: 1 });
 });

@@ -20,7 +20,7 @@ type OverlayTarget = Pick<Publisher, 'overlay' | 'setOverlay'>;
 export class Overlay {
   readonly #prober: Prober;
   readonly #publisher: OverlayTarget;
-  readonly #machines: () => LocalFacts['reachesMachine'];
+  readonly #reachesMachine: LocalFacts['reachesMachine'];
   /** By `pool/id`. */
   readonly #ejections = new Map<string, Ejection & { readonly check: number }>();
   #noQuorumSinceMs: number | null = null;
@@ -36,9 +36,9 @@ export class Overlay {
   constructor(
     prober: Prober,
     publisher: OverlayTarget,
-    machines = (): LocalFacts['reachesMachine'] => () => undefined,
+    reachesMachine: LocalFacts['reachesMachine'] = () => undefined,
   ) {
-    this.#machines = machines;
+    this.#reachesMachine = reachesMachine;
     this.#prober = prober;
     this.#publisher = publisher;
   }
@@ -119,7 +119,7 @@ export class Overlay {
       isAlone,
       passes: (pool, id) => this.#prober.opinion(pool, id)?.ok,
       isUnreachable: (pool, id) => this.#prober.opinion(pool, id)?.isUnreachable === true,
-      reachesMachine: isAlone ? this.#machines() : () => undefined,
+      reachesMachine: this.#reachesMachine,
       isEjectedHere: (key) => (this.#ejections.get(key)?.ejectedUntilMs ?? -Infinity) > nowMs,
     };
   }

@@ -3,7 +3,9 @@
  * reported through `onOpinion`, and observer.ts turns them into observations.
  *
  * The first probe runs immediately and sets the initial opinion, so that a new node or backend needs only one probe.
- * After that, the pool's thresholds apply. A failure of a healthy backend is rechecked after a fifth of the interval (a
+ * After that, and for a backend that the cluster has found down, the pool's thresholds apply.
+ *
+ * A failure of a healthy backend is rechecked after a fifth of the interval (a
  * soft state, in Nagios terms), so detection takes about one interval instead of several. Recovery uses the full
  * interval, because operators rely on its duration. Jitter keeps the nodes from probing in lockstep.
  */
@@ -27,6 +29,8 @@ export interface ProberOptions {
   readonly onProbe?: (pool: string, seconds: number) => void;
   /** Called when a pool has no backends left to probe. */
   readonly onPoolRemoved?: (pool: string) => void;
+  /** True if a backend needs `healthyAfter` passes even for its first opinion. */
+  readonly isKnownDown?: (pool: string, backend: string) => boolean;
   /** Replaces the function that runs one probe. */
   readonly probe?: typeof probe;
   /** Uniform in [0, 1). */
@@ -100,7 +104,7 @@ export class Prober {
     this.#queue.run();
   }
 
-  /** True once every target has been probed at least once. */
+  /** True once every target has an opinion. */
   get settled(): boolean {
     return this.#unsettled === 0;
   }
@@ -176,7 +180,7 @@ export class Prober {
     this.#stop(entry);
     entry.isStale = true;
     // Failures keep counting, so that a node that stalls repeatedly still detects them.
-    if (entry.opinion?.ok === false) entry.streak = 0;
+    if (entry.opinion?.ok !== true) entry.streak = 0;
     this.#queue.add(entry.target.pool, entry);
   }
 
@@ -209,6 +213,8 @@ export class Prober {
     const before = entry.opinion;
     const { intervalMs } = health;
     const { ok, latencyMs, detail } = result;
+    const isRecovering = before === null && ok && this.#options.isKnownDown?.(pool, backend) === true;
+    if (isRecovering && ++entry.streak < health.healthyAfter) return this.#schedule(entry, intervalMs);
     const opinion: Opinion = {
       pool,
       backend,
