@@ -250,7 +250,7 @@ test('cookie-learn keeps the pin if another backend only repeats the cookie of t
   const fixture = new Fixture({ type: 'cookie-learn', name: 'SID' });
   const pool = fixture.table.pools.get('app')!;
   fixture.affinity.learn(pool, fixture.backend('b2'), ['SID=a']);
-  fixture.affinity.learn(pool, fixture.backend('b3'), ['SID=a'], 'SID=a');
+  fixture.affinity.learn(pool, fixture.backend('b3'), ['SID=a'], { sent: 'SID=a' });
   expect(fixture.choose({ cookie: 'SID=a' }).id).toBe('b2');
 });
 
@@ -276,4 +276,22 @@ test('spreads displaced cookie sessions that began in the same second', () => {
   fixture.set('b1', { verdict: 'down' });
   const homes = sessions.map(({ setCookie }) => fixture.choose({ cookie: cookieFrom(setCookie) }).id);
   expect(new Set(homes)).toEqual(new Set(['b2', 'b3']));
+});
+
+test.each(['b1', 'b2', 'b3'])('cookie-learn finds %s on a node that lacks the pin, for that session only', (id) => {
+  const node = (): Fixture => new Fixture({ type: 'cookie-learn', name: 'SID' });
+  const first = node();
+  const setCookie = 'SID=a; Domain=shop.test; Max-Age=900; secure';
+  const line = first.affinity.learn(first.table.pools.get('app')!, first.backend(id), [setCookie], {
+    affinityKey: 'key',
+  });
+  expect(line).toMatch(/^Set-Cookie: FLOTILLA_PIN=[^;]+; Domain=shop.test; secure; Max-Age=30; HttpOnly\r\n$/);
+  const hint = cookieFrom(line);
+  const second = node();
+  expect(second.choose({ cookie: `SID=a; FLOTILLA_PIN=other; ${hint}` }).id).toBe(id);
+  expect(second.choose({ cookie: 'SID=a' }).id).toBe(id);
+  expect(node().choose({ cookie: `SID=b; ${hint}` })).toEqual(node().choose({ cookie: 'SID=b' }));
+  const late = node();
+  late.logNowMs += 31_000;
+  expect(late.choose({ cookie: `SID=a; ${hint}` })).toEqual(node().choose({ cookie: 'SID=a' }));
 });

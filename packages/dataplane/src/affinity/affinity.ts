@@ -18,6 +18,7 @@ import {
   firstExpiryMs,
   renewed,
 } from './cookie.ts';
+import { hintedBackend, hintLine } from './pin-hint.ts';
 import { MemoryPinTable, type PinTable } from './pin-table.ts';
 import { sessionKey } from './session-key.ts';
 import { positionOf, shareAt } from './split.ts';
@@ -51,6 +52,12 @@ export interface SessionRequest {
 /** What identifies a session. */
 type Client = Pick<SessionRequest, 'pick' | 'affinityKey'>;
 
+/** The request to which a backend has responded. `sent` is its Cookie field. */
+interface Login {
+  readonly sent?: string | undefined;
+  readonly affinityKey?: string;
+}
+
 interface Session {
   readonly key: string;
   /** Null if the session is not pinned. */
@@ -72,7 +79,7 @@ export class Affinity {
     if (affinity.type === 'cookie') return this.#byCookie(pool, affinity, request);
     const { pick } = request;
     if (affinity.type === 'cookie-learn') {
-      const learned = this.#learnedPin(pool, affinity, pick);
+      const learned = this.#learnedPin(pool, affinity, request);
       if (learned !== null) return { backend: this.#byPin(pool, affinity, learned, pick), setCookie: '' };
     }
     const key = sessionKey(affinity, pick);
@@ -122,17 +129,19 @@ export class Affinity {
       return { key: '', backendId: this.#liveCookie(pool, affinity, client)?.backendId ?? null };
     const key = sessionKey(affinity, client.pick);
     if (key === null) return { key: '', backendId: null };
-    if (affinity.type === 'cookie-learn')
-      return this.#learnedPin(pool, affinity, client.pick) ?? { key, backendId: null };
+    if (affinity.type === 'cookie-learn') return this.#learnedPin(pool, affinity, client) ?? { key, backendId: null };
     return { key, backendId: this.#pins.get(pool.spec.name, key, this.#clock.logNowMs()) };
   }
 
-  /** Returns the first application cookie that has a pin in this pool. */
-  #learnedPin(pool: Pool, { name }: AffinitySpec, pick: PickContext): Session | null {
+  /** Returns the first application cookie that has a pin in this pool, or a hint for a pin that is on its way. */
+  #learnedPin(pool: Pool, { name }: AffinitySpec, { pick, affinityKey }: Client): Session | null {
     const logNowMs = this.#clock.logNowMs();
     let backendId: string | null = null;
-    const key = findCookieKey(pick.header('cookie'), name, (value) => {
-      backendId = this.#pins.get(pool.spec.name, value, logNowMs);
+    const sent = pick.header('cookie');
+    const key = findCookieKey(sent, name, (value) => {
+      backendId =
+        this.#pins.get(pool.spec.name, value, logNowMs) ??
+        hintedBackend({ affinityKey, pool: pool.spec.name, key: value, logNowMs }, sent);
       return backendId !== null;
     });
     return key === null ? null : { key, backendId };
@@ -155,22 +164,26 @@ export class Affinity {
   }
 
   /**
-   * For cookie-learn: pins the session that the backend created. `setCookies` holds its Set-Cookie values, and `sent` is
-   * the request's Cookie field.
+   * For cookie-learn: pins the session that the backend created. `setCookies` holds its Set-Cookie values. Returns a
+   * header line to add to the response, or ''.
    */
-  learn(pool: Pool, backend: Backend, setCookies: readonly string[], sent?: string): void {
+  learn(pool: Pool, backend: Backend, setCookies: readonly string[], { sent, affinityKey = '' }: Login = {}): string {
     const { affinity } = pool.spec;
-    if (affinity?.type !== 'cookie-learn') return;
+    if (affinity?.type !== 'cookie-learn') return '';
+    const logNowMs = this.#clock.logNowMs();
+    let hint = '';
     for (const line of setCookies) {
       const end = line.indexOf(';');
       const key = cookieKey(end < 0 ? line : line.slice(0, end), affinity.name);
       if (key === null || key === '') continue;
       // Some applications repeat any cookie that they receive, which does not show where the session was created.
       const replaces = findCookieKey(sent, affinity.name, (value) => value === key) === null;
-      if (!replaces && this.#pins.get(pool.spec.name, key, this.#clock.logNowMs()) !== null) continue;
+      if (!replaces && this.#pins.get(pool.spec.name, key, logNowMs) !== null) continue;
       const pin = { pool: pool.spec.name, key, backendId: backend.id, ttlMs: affinity.ttlMs, replaces };
-      this.#pins.set(pin, this.#clock.logNowMs());
+      this.#pins.set(pin, logNowMs);
+      if (replaces) hint = hintLine({ affinityKey, pool: pool.spec.name, key, logNowMs }, backend.id, line);
     }
+    return hint;
   }
 
   #byCookie(pool: Pool, affinity: AffinitySpec, request: SessionRequest): SessionChoice {

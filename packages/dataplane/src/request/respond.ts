@@ -27,7 +27,7 @@ export function responseFields(exchange: Exchange, head: ResponseHead): string {
   let text = statusLineAndFields(head, head.status === 204 ? NO_LENGTH_MASK : MASK, names);
   if (edits !== null && edits.add !== '') text += edits.add;
   if (exchange.setCookie !== '') text += exchange.setCookie;
-  if (exchange.pool?.spec.affinity?.type === 'cookie-learn') learnSession(exchange, head);
+  if (exchange.pool?.spec.affinity?.type === 'cookie-learn') text += learnSession(exchange, head);
   if (head.indexOf(FIELD.date) < 0) text += engine.dateLine();
   // Keep a request ID that the backend set, because clients use it to refer to the request.
   if (edits?.hidesRequestId !== true && head.indexOf(FIELD.requestId) < 0) text += exchange.idLine;
@@ -57,13 +57,14 @@ export function finishHead(exchange: Exchange, status: number, framing: BodyFram
   return `${text}\r\n`;
 }
 
-function learnSession(exchange: Exchange, head: ResponseHead): void {
+function learnSession(exchange: Exchange, head: ResponseHead): string {
   const { pool, backend, engine } = exchange;
-  if (pool === null || backend === null) return;
+  if (pool === null || backend === null) return '';
   const values: string[] = [];
   for (let index = 0; index < head.fieldCount; index++)
     if (head.isNamed(index, 'set-cookie')) values.push(head.value(index));
-  engine.affinity.learn(pool, backend, values, exchange.header('cookie'));
+  const login = { sent: exchange.header('cookie'), affinityKey: engine.context.affinityKey() };
+  return engine.affinity.learn(pool, backend, values, login);
 }
 
 /** Forwards a 1xx response other than 101, unless the client does not expect it. */
@@ -90,8 +91,9 @@ export function sendContinue(exchange: Exchange): void {
 export function switchingFields(exchange: Exchange, head: ResponseHead): string {
   const fields = statusLineAndFields(head, NO_LENGTH_MASK, droppedNames(head, NO_EDITS));
   const id = head.indexOf(FIELD.requestId) < 0 ? exchange.idLine : '';
-  if (exchange.pool?.spec.affinity?.type === 'cookie-learn') learnSession(exchange, head);
-  return `${fields}${exchange.setCookie}${id}Connection: Upgrade\r\nUpgrade: ${head.field('upgrade') ?? ''}\r\n`;
+  const isLearning = exchange.pool?.spec.affinity?.type === 'cookie-learn';
+  const cookie = isLearning ? learnSession(exchange, head) : exchange.setCookie;
+  return `${fields}${cookie}${id}Connection: Upgrade\r\nUpgrade: ${head.field('upgrade') ?? ''}\r\n`;
 }
 
 /** Whether another request may follow on the client's connection. */

@@ -114,6 +114,26 @@ test('learns a session from an application cookie and pins it to the backend tha
   });
 });
 
+test('sends the requests after a login to its backend on all threads, although no pin is committed', async () => {
+  let logins = 0;
+  const backends = await Promise.all(
+    NAMES.map((name) =>
+      startHttpBackend(name, ({ headers }, response) => {
+        if (headers.cookie === undefined) response.setHeader('set-cookie', `SID=${logins++}`);
+        response.end(name);
+      }),
+    ),
+  );
+  for (const backend of backends) cleanups.push(() => backend.close());
+  const ports = backends.map(({ port }) => port);
+  const web = await startFixture(ports, { type: 'cookie-learn', name: 'SID' });
+  for (let turn = 0; turn < REQUEST_COUNT; turn++) {
+    const { body, headers } = await httpGet(web.port);
+    const cookie = headers['set-cookie']!.map((line) => line.split(';')[0]).join('; ');
+    expect((await httpGet(web.port, { headers: { cookie } })).body).toBe(body);
+  }
+});
+
 /** Opens a WebSocket and returns the response's header fields. */
 async function handshake(port: number, version: number): Promise<IncomingHttpHeaders> {
   if (version === 1) {
