@@ -1,5 +1,5 @@
 /** Tests the pin table in log time: conflicts, failover, expiry, limits, slot reuse and pagination. */
-import { encodeKey, newPinKey, PinReader, type StickySession } from '@flotilla/shared';
+import { encodeKey, newPinKey, PIN_MOVED, PIN_REPLACES, PinReader, type StickySession } from '@flotilla/shared';
 import { describe, expect, it } from 'vitest';
 import { ClusterStateMachine } from '../../../state-machine/machine.ts';
 import { checkState } from '../../../state-machine/check-state.ts';
@@ -58,6 +58,22 @@ describe('pinning', () => {
     expect(session(log, 1)?.backend).toBe('b2');
     log.observe('n1', false, 'api/b2');
     expect(pin(log, 1, 'b3')).toBe(true);
+  });
+
+  it.each(['down', 'ejected'])('accepts a late move only of pins from before the backend was %s', (verdict) => {
+    const log = createLog({ ttlMs: 60 * MINUTE_MS }, { outlier: { baseEjectionMs: 1_000, maxEjectedRatio: 0.5 } });
+    for (const node of ['n1', 'n2']) log.observe(node, true, 'api/b1', 'api/b2', 'api/b3');
+    pin(log, 1, 'b1');
+    log.wait(2_000);
+    if (verdict === 'down') log.observe('n1', false, 'api/b1');
+    else log.run({ type: 'outlier.propose', node: 'n1', pool: 'api', backend: 'b1' });
+    expect(log.verdict('api/b1')).toBe(verdict);
+    log.observe('n1', true, 'api/b1');
+    log.wait(3_000);
+    expect(log.verdict('api/b1')).toBe('up');
+    pin(log, 2, 'b1');
+    log.run(pinsPut([1, 2].map((client) => ['api', client, slotOf(log, 'b2') | PIN_REPLACES | PIN_MOVED])));
+    expect([session(log, 1)?.backend, session(log, 2)?.backend]).toEqual(['b2', 'b1']);
   });
 
   it('keeps a session of a strict pool on its backend until the backend is removed', () => {
