@@ -114,7 +114,7 @@ test('learns a session from an application cookie and pins it to the backend tha
   });
 });
 
-test('sends the requests after a login to its backend on all threads, although no pin is committed', async () => {
+test('sends the requests after a login to its backend on a node that lacks the pin', async () => {
   let logins = 0;
   const backends = await Promise.all(
     NAMES.map((name) =>
@@ -127,10 +127,11 @@ test('sends the requests after a login to its backend on all threads, although n
   for (const backend of backends) cleanups.push(() => backend.close());
   const ports = backends.map(({ port }) => port);
   const web = await startFixture(ports, { type: 'cookie-learn', name: 'SID' });
+  const other = await startFixture(ports, { type: 'cookie-learn', name: 'SID' });
   for (let turn = 0; turn < REQUEST_COUNT; turn++) {
     const { body, headers } = await httpGet(web.port);
     const cookie = headers['set-cookie']!.map((line) => line.split(';')[0]).join('; ');
-    expect((await httpGet(web.port, { headers: { cookie } })).body).toBe(body);
+    expect((await httpGet(other.port, { headers: { cookie } })).body).toBe(body);
   }
 });
 
