@@ -137,27 +137,24 @@ export class StreamProxy implements ClientConnection {
     if (this.#clientEnded) toUpstream.end();
     else client.on('end', () => toUpstream.end());
     upstream.socket.on('end', () => {
-      this.#onBackendEnded(upstream, false);
+      this.#onBackendEnded(upstream);
       toClient.end();
     });
     upstream.socket.on('drain', () => client.resume());
     client.on('drain', () => upstream.socket.resume());
     upstream.socket.once('close', (hadError) => {
-      if (hadError) this.#onBackendEnded(upstream, true);
+      if (hadError) this.#onBackendEnded(upstream);
       if (hadError) toClient.abort();
       else toClient.end();
     });
   }
 
-  /** A backend that ends a stream before the client does, without having sent anything, has failed. */
-  #onBackendEnded({ backend }: Upstream, isReset: boolean): void {
-    if (this.#bytesOut > 0 || this.#clientEnded) return;
-    const { context, socket: client } = this.#accepted;
-    backend.runtime.penalty.failed(context.nowMs());
-    // An orderly close must not eject the backend, because it is normal for one-way protocols and idle clients.
-    if (!isReset || client.destroyed) return;
-    backend.runtime.countError(true);
-    context.reportOutlier(backend);
+  /**
+   * A backend that ends a stream before the client does, without having sent anything, has failed. That must not eject
+   * it, because any client can cause a close or a reset by sending invalid data.
+   */
+  #onBackendEnded({ backend }: Upstream): void {
+    if (this.#bytesOut === 0 && !this.#clientEnded) backend.runtime.penalty.failed(this.#accepted.context.nowMs());
   }
 
   #forwarder(from: Wire, to: SocketWriter, count: (length: number) => void): Receiver {

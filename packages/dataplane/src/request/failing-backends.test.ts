@@ -1,4 +1,6 @@
 /** Tests how much traffic each algorithm sends to a backend that is up but fails, over HTTP and TCP. */
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
 import type { Algorithm } from '@flotilla/shared';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { expect, onTestFinished, test } from 'vitest';
@@ -135,9 +137,22 @@ test('load-aware algorithms avoid a TCP backend that resets, closes or hangs, an
       if (fail === reset) await waitFor('its share', async () => (await send(ports[at]!, work, 6)).length >= 3);
     }),
   );
-  const reported = () => new Set(threads.threads[0]!.of('outlier').map(({ pool }) => pool));
-  await waitFor('the outliers', () => reported().size >= LOAD_AWARE.length);
-  expect(reported()).toEqual(new Set(cases.filter(({ fail }) => fail === reset).map(({ name }) => name)));
+  expect(threads.threads[0]!.of('outlier')).toEqual([]);
+});
+
+test.each([
+  ['a', 0],
+  ['ab', 1],
+])('counts a closed connection for ejection only if the upload was complete: %s', async (body, errorCount) => {
+  const server = createServer((socket) => socket.on('error', () => {}).once('data', () => socket.end()));
+  onTestFinished(() => void server.close());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const proxy = await startProxy([(server.address() as AddressInfo).port], options('round-robin'));
+  const client = await rawClient(proxy.port);
+  onTestFinished(() => void client.socket.destroy());
+  client.send(`POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n${body}`);
+  await waitFor('the error', () => client.received.startsWith('HTTP/1.1 502'));
+  expect(proxy.backend('app', 'b1').runtime.consecutiveErrors).toBe(errorCount);
 });
 
 test.each(ALL)('%s uses an ejected backend only if the others refuse connections', async (algorithm) => {

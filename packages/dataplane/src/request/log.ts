@@ -124,6 +124,16 @@ export function recordNoResponse(exchange: Exchange, hasTimedOut: boolean): void
   else backend?.runtime.penalty.failed(engine.context.nowMs());
 }
 
+/**
+ * Records a response that was invalid or ended early. A healthy backend also closes the connection if a client stalls
+ * or sends too much, so a failure during an upload only affects the load-aware algorithms.
+ */
+export function recordBrokenResponse(exchange: Exchange): void {
+  const { backend, engine, requestDone, responded } = exchange;
+  if (requestDone) recordOutcome(exchange, true, responded);
+  else backend?.runtime.penalty.failed(engine.context.nowMs(), responded);
+}
+
 const UNTIMED = { assignedMs: 0, sentMs: 0, responseHeadMs: 0 };
 
 function accessLine(exchange: Exchange, durationMs: number, bytesOut: number): AccessRecord {

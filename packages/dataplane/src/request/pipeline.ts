@@ -24,7 +24,7 @@ import { createChain } from './filters.ts';
 import { requestTrailers } from './forward.ts';
 import { challengeReply } from './http-challenge.ts';
 import { missedBody } from './http10.ts';
-import { log, observeLatency, recordNoResponse, recordOutcome } from './log.ts';
+import { log, observeLatency, recordBrokenResponse, recordNoResponse, recordOutcome } from './log.ts';
 import { matchRoute } from './match-route.ts';
 import { ReplayBuffer } from './replay-buffer.ts';
 import { sendContinue, writeInterim } from './respond.ts';
@@ -255,7 +255,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
     const isStale =
       !exchange.responseSent && connection !== null && !headSeen && afterStale(exchange, connection, this.#replay);
     // Any client can request a response that exceeds the limit, so that must not eject the backend.
-    if (!isStale && error !== ERROR.responseTooLarge) recordOutcome(exchange, true, exchange.responded);
+    if (!isStale && error !== ERROR.responseTooLarge) recordBrokenResponse(exchange);
     if (exchange.responseSent) {
       if (error === ERROR.responseTooLarge) this.#abort(error.reason);
       else this.#sender.afterBacklog(this.#abort.bind(this, error.reason));

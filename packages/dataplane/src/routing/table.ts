@@ -146,6 +146,6 @@ export interface BackendRuntime {
   consecutiveErrors: number;
   /** Resets `consecutiveErrors` after a response head or an established stream. */
   countSuccess(): void;
-  /** `hadSucceeded` takes back the last success, for a response or stream that broke off. */
+  /** `hadSucceeded` takes back the last success, for a response that broke off. */
   countError(hadSucceeded: boolean): void;
 }

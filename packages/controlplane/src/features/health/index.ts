@@ -53,8 +53,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
       member.provide('healthOverlay', overlay);
       // A witness must not even send heartbeats, which would give it a vote.
       if (!isProbing) return {};
-      // Without a quorum, the stored verdict may be long outdated, and the node needs its own results at once.
-      isKnownDown = (key) => !overlay.isActive && host.state.verdicts.get(key)?.probe === 'down';
+      isKnownDown = (key) => host.state.verdicts.get(key)?.probe === 'down';
       const updates = overlayUpdates(overlay, member);
       publisher.subscribe({
         onOutlier(pool, id) {

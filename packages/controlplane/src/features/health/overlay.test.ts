@@ -178,18 +178,22 @@ it('uses its own result for a machine in a tie, and the verdict of a majority ot
 it('requires healthyAfter passes for the first opinion only if the backend is known to be down', async () => {
   const { log } = startNode({ health: { intervalMs: 100, timeoutMs: 100, healthyAfter: 3 } });
   const probed: string[] = [];
+  let wasSettled = false;
   const needed = new Map<string, number>();
   const prober = new Prober({
     isKnownDown: (_, backend) => backend === 'b1',
     onOpinion: ({ backend }) => needed.getOrInsert(backend, probed.filter((id) => id === backend).length),
     probe({ backend }, done) {
       probed.push(backend);
+      if (!needed.has('b1')) wasSettled = prober.settled;
       queueMicrotask(() => done({ ok: true, latencyMs: 1, detail: '' }));
       return () => undefined;
     },
   });
   onTestFinished(() => prober.close());
   prober.setTargets(probeTargets(compileRouting(log.state).pools, new Map(), () => undefined, log.state));
-  await waitFor('both opinions', () => prober.settled);
+  await waitFor('both opinions', () => needed.size === 2);
+  // A recovery must not delay the use of the other results.
+  expect(wasSettled).toBe(true);
   expect(Object.fromEntries(needed)).toEqual({ b1: 3, b2: 1 });
 });

@@ -75,7 +75,7 @@ export class Prober {
     for (const entry of due) this.#queue.add(entry.target.pool, entry);
     this.#queue.run();
   });
-  #unsettled = 0;
+  readonly #unprobed = new Set<TargetState>();
 
   constructor(options: ProberOptions) {
     this.#options = options;
@@ -94,7 +94,7 @@ export class Prober {
         if (wanted.has(entry)) continue;
         backends?.delete(id);
         this.#stop(entry);
-        if (entry.opinion === null) this.#unsettled -= 1;
+        this.#unprobed.delete(entry);
       }
       if (backends?.size !== 0) continue;
       this.#pools.delete(pool);
@@ -104,9 +104,9 @@ export class Prober {
     this.#queue.run();
   }
 
-  /** True once every target has an opinion. */
+  /** True once every target has a result. A recovering backend may not have an opinion yet. */
   get settled(): boolean {
-    return this.#unsettled === 0;
+    return this.#unprobed.size === 0;
   }
 
   opinion(pool: string, backend: string): Opinion | null {
@@ -160,13 +160,13 @@ export class Prober {
         cancelExtra: null,
       };
       backends.set(target.backend, entry);
-      this.#unsettled += 1;
+      this.#unprobed.add(entry);
     } else {
       if (JSON.stringify(entry.target) === JSON.stringify(target)) return entry;
       const hasMoved = entry.target.host !== target.host || entry.target.port !== target.port;
-      if ((hasMoved || entry.target.check !== target.check) && entry.opinion !== null) {
+      if (hasMoved || entry.target.check !== target.check) {
         entry.opinion = null;
-        this.#unsettled += 1;
+        this.#unprobed.add(entry);
       }
       this.#stop(entry);
       entry.target = target;
@@ -210,6 +210,7 @@ export class Prober {
   #recordResult(entry: TargetState, result: ProbeResult, code = ''): void {
     const { health, pool, backend, check = 0 } = entry.target;
     this.#options.onProbe?.(pool, result.latencyMs / 1000);
+    this.#unprobed.delete(entry);
     const before = entry.opinion;
     const { intervalMs } = health;
     const { ok, latencyMs, detail } = result;
@@ -231,7 +232,6 @@ export class Prober {
     const needed = result.ok ? health.healthyAfter : health.unhealthyAfter;
     const decided = before === null || (contradicts ? entry.streak >= needed : entry.isStale);
     if (decided || !contradicts) entry.opinion = opinion;
-    if (before === null) this.#unsettled -= 1;
     if (decided) {
       entry.streak = 0;
       entry.isStale = false;
