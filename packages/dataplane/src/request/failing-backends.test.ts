@@ -1,6 +1,7 @@
 /** Tests how much traffic each algorithm sends to a backend that is up but fails, over HTTP and TCP. */
 import { once } from 'node:events';
-import { type AddressInfo, createServer } from 'node:net';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Algorithm } from '@flotilla/shared';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { expect, onTestFinished, test } from 'vitest';
@@ -168,4 +169,32 @@ test.each(ALL)('%s uses an ejected backend only if the others refuse connections
     const proxy = await startProxy([], { pool: { ...options(algorithm).pool, backends } });
     expect(await send(proxy.port, work, 5)).toHaveLength(expected);
   }
+});
+
+test('does not count a broken body for ejection if the client had stopped reading', async () => {
+  let upstream: RawPeer | undefined;
+  const backend = await startBackend((_, peer) => {
+    upstream = peer;
+    return null;
+  });
+  const proxy = await startProxy([backend.port], options('round-robin'));
+  const client = connect(proxy.port, '127.0.0.1').on('error', () => {});
+  onTestFinished(() => void client.destroy());
+  client.write(get());
+  await waitFor('the request', () => upstream !== undefined);
+  const { socket } = upstream!;
+  socket.write('HTTP/1.1 200 OK\r\nContent-Length: 9000000000\r\n\r\n');
+  const chunk = Buffer.alloc(2 ** 20);
+  // The backend gives up once the proxy has taken nothing for many turns of the event loop.
+  for (let idleTurns = 0; idleTurns < 100; idleTurns++) {
+    if (socket.writableLength === 0) {
+      socket.write(chunk);
+      idleTurns = 0;
+    }
+    await sleep(1);
+  }
+  socket.destroy();
+  client.resume();
+  await waitFor('the end of the response', () => client.closed);
+  expect(proxy.backend('app', 'b1').runtime.consecutiveErrors).toBe(0);
 });

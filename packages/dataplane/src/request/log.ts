@@ -126,11 +126,11 @@ export function recordNoResponse(exchange: Exchange, hasTimedOut: boolean): void
 
 /**
  * Records a response that was invalid or ended early. A healthy backend also closes the connection if a client stalls
- * or sends too much, so a failure during an upload only affects the load-aware algorithms.
+ * or sends too much, so a failure during an upload or a slow download only affects the load-aware algorithms.
  */
-export function recordBrokenResponse(exchange: Exchange): void {
+export function recordBrokenResponse(exchange: Exchange, isClientSlow: boolean): void {
   const { backend, engine, requestDone, responded } = exchange;
-  if (requestDone) recordOutcome(exchange, true, responded);
+  if (requestDone && !isClientSlow) recordOutcome(exchange, true, responded);
   else backend?.runtime.penalty.failed(engine.context.nowMs(), responded);
 }
 

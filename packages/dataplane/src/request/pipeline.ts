@@ -255,7 +255,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
     const isStale =
       !exchange.responseSent && connection !== null && !headSeen && afterStale(exchange, connection, this.#replay);
     // Any client can request a response that exceeds the limit, so that must not eject the backend.
-    if (!isStale && error !== ERROR.responseTooLarge) recordBrokenResponse(exchange);
+    if (!isStale && error !== ERROR.responseTooLarge) recordBrokenResponse(exchange, this.#sender.wasCongested);
     if (exchange.responseSent) {
       if (error === ERROR.responseTooLarge) this.#abort(error.reason);
       else this.#sender.afterBacklog(this.#abort.bind(this, error.reason));

@@ -38,6 +38,8 @@ export interface SenderHost {
 export class ResponseSender {
   /** Coarse time of the last byte from the source, used for idle timeouts. */
   lastByteMs = 0;
+  /** True if the client has read this response more slowly than it arrived. */
+  wasCongested = false;
   readonly #exchange: Exchange;
   readonly #backend: ResponseSource;
   /** The backend, except while a local body is streamed. */
@@ -96,7 +98,9 @@ export class ResponseSender {
     const { client, engine } = this.#exchange;
     client.out.spliced?.(length);
     this.lastByteMs = engine.context.timers.nowMs;
-    if (client.out.isCongested) this.#source.pause();
+    if (!client.out.isCongested) return;
+    this.wasCongested = true;
+    this.#source.pause();
   }
 
   // ---- bodies of any source ----
@@ -150,6 +154,7 @@ export class ResponseSender {
 
   /** Discards the local source and the transforms of a response that will not be completed. */
   stop(): void {
+    this.wasCongested = false;
     if (this.isStreamingLocally) this.#source.cancel();
     this.#source = this.#backend;
     this.#body?.destroy();
@@ -261,6 +266,7 @@ export class ResponseSender {
     if (exchange.responded) exchange.responseSent = true;
     out.flush();
     if (!out.isCongested) return;
+    this.wasCongested = true;
     if (!this.#mayBuffer) this.#pauseSource();
     else if (this.#backlog === null) this.#startBacklog();
   }
