@@ -198,3 +198,11 @@ test('does not count a broken body for ejection if the client had stopped readin
   await waitFor('the end of the response', () => client.closed);
   expect(proxy.backend('app', 'b1').runtime.consecutiveErrors).toBe(0);
 });
+
+test('counts a 5xx response with a broken body as one error', async () => {
+  const { ports, send } = await startPair();
+  const proxy = await startProxy([ports[0]!], options('round-robin'));
+  await send(proxy.port, (backend) => backend.socket.end('HTTP/1.1 500 No\r\nContent-Length: 2\r\n\r\na'), 1);
+  const { consecutiveErrors, penalty } = proxy.backend('app', 'b1').runtime;
+  expect([consecutiveErrors, penalty.isActive]).toEqual([1, false]);
+});

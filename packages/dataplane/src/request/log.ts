@@ -130,6 +130,8 @@ export function recordNoResponse(exchange: Exchange, hasTimedOut: boolean): void
  */
 export function recordBrokenResponse(exchange: Exchange, isClientSlow: boolean): void {
   const { backend, engine, requestDone, responded } = exchange;
+  // The head of a 5xx response has already been counted as a failure.
+  if (responded && exchange.status >= 500) return;
   if (requestDone && !isClientSlow) recordOutcome(exchange, true, responded);
   else backend?.runtime.penalty.failed(engine.context.nowMs(), responded);
 }
