@@ -8,6 +8,7 @@ import { OVERLAY_REST_MAX_MS, OVERLAY_REST_RATIO } from '../../limits.ts';
 import type { Feature, NodeServices } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
 import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
+import { wasDown } from './local-verdicts.ts';
 import { MachineWatch } from './machine-watch.ts';
 import { observeFields, Observer } from './observer.ts';
 import { shareEjection } from './outliers.ts';
@@ -32,14 +33,14 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
   const { api, settings, publisher, metrics, log } = node;
   const isProbing = settings.witness !== true;
   let onOpinion: ((opinion: Opinion) => void) | undefined;
-  let isKnownDown: ((key: string) => boolean) | undefined;
+  let isKnownDown: ((key: string, hadFailed: boolean) => boolean) | undefined;
   let secrets: Readonly<Record<string, string>> = {};
   const secret = (name: string): string | undefined => (Object.hasOwn(secrets, name) ? secrets[name] : undefined);
   const access = { socketDirs: settings.socketDirs, log };
   const prober = new Prober({
     probe: (target, done) => runProbe(target, done, access),
     onOpinion: (opinion) => onOpinion?.(opinion),
-    isKnownDown: (pool, id) => isKnownDown?.(backendKey(pool, id)) === true,
+    isKnownDown: (pool, id, hadFailed) => isKnownDown?.(backendKey(pool, id), hadFailed) === true,
     onProbe: (pool, seconds) => metrics.probed(pool, seconds),
     onPoolRemoved: (pool) => metrics.forgetProbes(pool),
   });
@@ -53,7 +54,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
       member.provide('healthOverlay', overlay);
       // A witness must not even send heartbeats, which would give it a vote.
       if (!isProbing) return {};
-      isKnownDown = (key) => host.state.verdicts.get(key)?.probe === 'down';
+      isKnownDown = (key, hadFailed) => wasDown(host.state, key, host.nodeId, hadFailed);
       const updates = overlayUpdates(overlay, member);
       publisher.subscribe({
         onOutlier(pool, id) {

@@ -89,3 +89,30 @@ it('rejects invalid paths, and sockets in pools that need IP addresses', async (
     expect((await put('pools/dns', { backends: [{ id: 'a', ...backend }] })).text).toContain(message);
   }
 });
+
+it.each(['edit', 'restart'])('keeps a socket out of service until healthyAfter is reached: %s', async (name) => {
+  const path = `${inner}/${name}.sock`;
+  const target = `${directory}/${name}.sock`;
+  await using outside = createServer((_, response) => response.end());
+  await once(outside.listen(target), 'listening');
+  // A slow restart drops the node's results, so in that case the socket is down on both nodes.
+  symlinkSync(name === 'edit' ? target : `${inner}/missing.sock`, path);
+  const backends = [{ id: name, address: `unix:${path}` }];
+  const check = { ...CHECK, healthyAfter: 5 };
+  await put(`pools/${name}`, { health: check, backends });
+  const results = async () => (await health(name))[0]?.observers.map(({ ok }) => ok).join();
+  await waitFor('both results', async () => (await results()) === `${name === 'edit'},false`);
+
+  rmSync(path);
+  let passCount = 0;
+  await using inside = createServer((_, response) => response.end(() => passCount++));
+  await once(inside.listen(path), 'listening');
+  if (name === 'edit') await put(`pools/${name}`, { health: { ...check, path: '/other' }, backends });
+  else second = await cluster.restart(second);
+  await waitFor('a pass', () => passCount >= (name === 'edit' ? 2 : 1));
+  // An overlay that names this missing socket was computed after the pass.
+  const marker = { id: `${name}-marker`, address: `unix:${inner}/missing.sock` };
+  await waitFor('the write', async () => (await put(`pools/${name}/backends/${marker.id}`, marker)).status === 200);
+  await waitFor('a new overlay', () => avoided(second).includes(marker.id));
+  expect(avoided(second).split(',')).toContain(name);
+});

@@ -16,6 +16,8 @@ export interface LocalFacts {
   readonly isAlone: boolean;
   /** The result of this node's own check, if it has one. */
   readonly passes: (pool: string, id: string) => boolean | undefined;
+  /** True if the backend was down before this node started or its check changed. */
+  readonly isKnownDown: (pool: string, id: string) => boolean;
   /** True if this node's check got no response at all. */
   readonly isUnreachable: (pool: string, id: string) => boolean;
   /** Whether this node reaches the machine of a provided endpoint, if it knows. */
@@ -47,9 +49,7 @@ export function localVerdicts(facts: LocalFacts, pool: PoolRow): LocalVerdict[] 
     const isSocket = isSocketAddress(config.address);
     const own = facts.passes(pool.name, id);
     const checked = isSocket
-      ? own === false
-        ? 'down'
-        : 'up'
+      ? socketVerdict(facts, pool.name, id)
       : checkedVerdict(facts, pool, { key, row, own, isLost: lost.has(id) });
     verdicts.push({
       id,
@@ -69,6 +69,17 @@ export function localVerdicts(facts: LocalFacts, pool: PoolRow): LocalVerdict[] 
     );
   // A backend that is unreliable but passes its checks is better than none.
   return verdicts.map((item) => (item.isEnabled && item.here !== 'down' ? { ...item, here: 'up' } : item));
+}
+
+/** Whether a backend was last known to be down. For a Unix socket, the node's own earlier result also counts. */
+export function wasDown(state: ReadonlyState, key: string, nodeId: string, hadFailed: boolean): boolean {
+  if (state.verdicts.get(key)?.probe === 'down') return true;
+  if (!isSocketAddress(state.backends.get(key)?.config.address ?? '')) return false;
+  return hadFailed || (state.observations.get(key) ?? []).some(({ node, ok }) => node === nodeId && !ok);
+}
+
+function socketVerdict({ passes, isKnownDown }: LocalFacts, pool: string, id: string): LocalVerdict['here'] {
+  return (passes(pool, id) ?? !isKnownDown(pool, id)) ? 'up' : 'down';
 }
 
 /** A machine that has never been up does not count as dead, because a firewall may be dropping the probes. */

@@ -118,6 +118,7 @@ export class Overlay {
       voters: votersOf(state),
       isAlone,
       passes: (pool, id) => this.#prober.opinion(pool, id)?.ok,
+      isKnownDown: (pool, id) => this.#prober.isKnownDown(pool, id),
       isUnreachable: (pool, id) => this.#prober.opinion(pool, id)?.isUnreachable === true,
       reachesMachine: this.#reachesMachine,
       isEjectedHere: (key) => (this.#ejections.get(key)?.ejectedUntilMs ?? -Infinity) > nowMs,

@@ -29,8 +29,8 @@ export interface ProberOptions {
   readonly onProbe?: (pool: string, seconds: number) => void;
   /** Called when a pool has no backends left to probe. */
   readonly onPoolRemoved?: (pool: string) => void;
-  /** True if a backend needs `healthyAfter` passes even for its first opinion. */
-  readonly isKnownDown?: (pool: string, backend: string) => boolean;
+  /** True if a backend needs `healthyAfter` passes even for its first opinion. `hadFailed` refers to its previous check. */
+  readonly isKnownDown?: (pool: string, backend: string, hadFailed: boolean) => boolean;
   /** Replaces the function that runs one probe. */
   readonly probe?: typeof probe;
   /** Uniform in [0, 1). */
@@ -38,6 +38,8 @@ export interface ProberOptions {
 }
 
 interface TargetState {
+  /** True if the last opinion from a previous check of the same address was a failure. */
+  hadFailed: boolean;
   target: ProbeTarget;
   opinion: Opinion | null;
   /** True from a pause of this node until new results have confirmed or changed the opinion. */
@@ -113,6 +115,12 @@ export class Prober {
     return this.#pools.get(pool)?.get(backend)?.opinion ?? null;
   }
 
+  /** True if a target counts as down until it has an opinion. */
+  isKnownDown(pool: string, backend: string): boolean {
+    const entry = this.#pools.get(pool)?.get(backend);
+    return entry !== undefined && this.#options.isKnownDown?.(pool, backend, entry.hadFailed) === true;
+  }
+
   /** Like `opinion`, but null while the opinion is too old to be reported. */
   freshOpinion(pool: string, backend: string): Opinion | null {
     const entry = this.#pools.get(pool)?.get(backend);
@@ -152,6 +160,7 @@ export class Prober {
       entry = {
         target,
         opinion: null,
+        hadFailed: false,
         isStale: false,
         reportedDetail: '',
         streak: 0,
@@ -165,6 +174,7 @@ export class Prober {
       if (JSON.stringify(entry.target) === JSON.stringify(target)) return entry;
       const hasMoved = entry.target.host !== target.host || entry.target.port !== target.port;
       if (hasMoved || entry.target.check !== target.check) {
+        entry.hadFailed = !hasMoved && (entry.opinion === null ? entry.hadFailed : !entry.opinion.ok);
         entry.opinion = null;
         this.#unprobed.add(entry);
       }
@@ -214,7 +224,7 @@ export class Prober {
     const before = entry.opinion;
     const { intervalMs } = health;
     const { ok, latencyMs, detail } = result;
-    const isRecovering = before === null && ok && this.#options.isKnownDown?.(pool, backend) === true;
+    const isRecovering = before === null && ok && this.isKnownDown(pool, backend);
     if (isRecovering && ++entry.streak < health.healthyAfter) return this.#schedule(entry, intervalMs);
     const opinion: Opinion = {
       pool,
