@@ -2,21 +2,24 @@
 import { ERROR } from '../http1/errors.ts';
 import { trimBlanks } from '../http1/field-lists.ts';
 import type { RequestHead } from '../http1/head.ts';
-import { withoutPort } from '../http1/host.ts';
 import { FIELD } from '../http1/known-fields.ts';
 import { errorReply, type Reply } from '../http1/reply.ts';
+import { dropUnderscoreFields } from '../http1/underscore-fields.ts';
 import { mayUpgrade } from '../http1/upgrade.ts';
 import { LOOP_MAX_HOPS } from '../limits.ts';
-import { canonicalAddress } from '../routing/address.ts';
 import type { Exchange } from './exchange.ts';
+import { addressOf, forwardedFor } from './forwarded.ts';
 import { traceLine } from './trace-context.ts';
 
 const ALLOW = 'Allow: GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS, TRACE\r\n';
 /** Headers that are left out of a TRACE response (RFC 9110 §9.3.8). */
 const PRIVATE_FIELDS = ['authorization', 'cookie', 'proxy-authorization'];
+/** Stands for a client that a proxy did not identify. The proxy's own address could pass rules for internal clients. */
+const UNKNOWN_CLIENT = '0.0.0.0';
 
 export function accept(exchange: Exchange): Reply | null {
   const { head, listener, client, engine } = exchange;
+  if (listener.spec.dropUnderscoreHeaders === true) dropUnderscoreFields(head);
   exchange.trusted = listener.trustsProxy(client.remoteAddress);
   exchange.clientIp = client.remoteAddress;
   if (exchange.trusted) resolveClientIp(exchange);
@@ -31,21 +34,11 @@ export function accept(exchange: Exchange): Reply | null {
 
 /** Sets the client IP to the last address in X-Forwarded-For that is not a trusted proxy. */
 function resolveClientIp(exchange: Exchange): void {
-  const forwardedFor = exchange.head.field('x-forwarded-for');
-  if (forwardedFor === undefined) return;
-  const addresses = forwardedFor.split(',');
-  for (let at = addresses.length - 1; at >= 0; at--) {
-    const address = canonicalAddress(addressOf(trimBlanks(addresses[at] as string)));
-    if (address === '') continue;
-    exchange.clientIp = address;
-    if (!exchange.listener.trustsProxy(address)) return;
+  for (const entry of forwardedFor(exchange.head).toReversed()) {
+    const address = addressOf(entry);
+    exchange.clientIp = address ?? UNKNOWN_CLIENT;
+    if (address === null || !exchange.listener.trustsProxy(address)) return;
   }
-}
-
-/** Strips the port and brackets. Some proxies write entries such as `192.0.2.1:4711` or `[2001:db8::1]:4711`. */
-function addressOf(entry: string): string {
-  const host = withoutPort(entry);
-  return host.startsWith('[') && host.endsWith(']') ? host.slice(1, -1) : host;
 }
 
 /** Responds to an OPTIONS or TRACE request whose Max-Forwards is 0 (RFC 9110 §7.6.2). */

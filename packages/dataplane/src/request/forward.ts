@@ -5,9 +5,11 @@ import { copyFields, droppedNames, fieldMask, HOP_BY_HOP } from '../http1/copy-f
 import type { RequestHead } from '../http1/head.ts';
 import { FIELD } from '../http1/known-fields.ts';
 import { forwardableTrailers } from '../http1/trailers.ts';
+import { withoutUnderscoreFields } from '../http1/underscore-fields.ts';
 import type { ClientSide } from './client.ts';
 import type { Exchange } from './exchange.ts';
 import { flat } from './flat.ts';
+import { forwardedLine } from './forwarded.ts';
 import { idLine, requestIdLine } from './request-id.ts';
 import { rewriteTarget, routeEdits } from './route-edits.ts';
 import { replacedTraceFields } from './trace-context.ts';
@@ -37,6 +39,8 @@ export function requestHeadText(exchange: Exchange): string {
   if (exchange.traceLine !== '') names = [...names, ...replacedTraceFields(exchange)];
   if (exchange.dropsExpect) names = [...names, 'expect'];
   if (exchange.trusted && !keepsRealIp(head)) names = [...names, 'x-real-ip'];
+  const addsForwarded = exchange.listener.spec.forwardedHeader === true && !edits.request.drop.includes('forwarded');
+  if (addsForwarded) names = [...names, 'forwarded'];
   let text: string;
   if (edits.host === null && edits.base === null && view === null && isPlain(exchange)) {
     text = copyFields(head, head.startLine, mask, names);
@@ -44,6 +48,7 @@ export function requestHeadText(exchange: Exchange): string {
   if (exchange.forwardingLines === '') exchange.forwardingLines = forwardingLines(exchange);
   const { add, replaced } = edits.request;
   text += withoutFields(exchange.forwardingLines, replaced);
+  if (addsForwarded) text += forwardedLine(exchange);
   if (exchange.traceLine !== '' && !edits.request.drop.includes('traceparent')) text += exchange.traceLine;
   if (view === null) text += add;
   if (head.chunked) text += 'Transfer-Encoding: chunked\r\n';
@@ -69,10 +74,11 @@ function keepsRealIp(head: RequestHead): boolean {
 /**
  * Returns the request trailers to forward, without fields that were removed from the head. Null if they are malformed.
  */
-export function requestTrailers({ head, route, view }: Exchange, trailers: string): string | null {
+export function requestTrailers({ head, listener, route, view }: Exchange, trailers: string): string | null {
   if (trailers === '') return forwardableTrailers('', NO_NAMES);
   const dropped = route === null ? NO_NAMES : routeEdits(route.spec).request.drop;
-  return forwardableTrailers(trailers, droppedNames(head, [...dropped, ...(view?.headers.dropped ?? [])]));
+  const kept = forwardableTrailers(trailers, droppedNames(head, [...dropped, ...(view?.headers.dropped ?? [])]));
+  return kept !== null && listener.spec.dropUnderscoreHeaders === true ? withoutUnderscoreFields(kept) : kept;
 }
 
 /** Returns whether the request line and Host can be forwarded unchanged. */

@@ -1,6 +1,8 @@
 /** Tests the forwarding headers sent to a backend for trusted and untrusted clients. */
+import { once } from 'node:events';
 import { describe, expect, test } from 'vitest';
 import { startFixture, get, proxyRequest } from '../testing/http-fixture.ts';
+import { http2Client } from '../testing/http2-peers.ts';
 import { OK_RESPONSE, rawRequest } from '../testing/raw-tcp.ts';
 import { affinitySpec } from '../testing/snapshots.ts';
 
@@ -37,7 +39,10 @@ describe('forwarding fields', () => {
     ['[2001:DB8::1]:4711,10.0.0.1', '2001:db8::1'],
     ['2001:db8:0::1, ::ffff:10.0.0.1', '2001:db8::1'],
     ['198.51.100.1, ::ffff:192.0.2.1', '192.0.2.1'],
-    ['198.51.100.1, [192.0.2.1', '[192.0.2.1'],
+    ['198.51.100.1, [192.0.2.1', '0.0.0.0'],
+    ['unknown, 10.0.0.1', '0.0.0.0'],
+    ['10.9.9.9 - carol "POST /login"', '0.0.0.0'],
+    ['fe80::1%eth0', 'fe80::1'],
   ])('resolves X-Forwarded-For %j from a trusted proxy to the client %s', async (forwardedFor, client) => {
     const listener = { trustedProxies: ['127.0.0.0/8', '10.0.0.0/8'], accessLog: { sampleRatio: 1 } };
     const { proxy, port, backend } = await startFixture(() => OK_RESPONSE, { listener });
@@ -89,5 +94,44 @@ describe('forwarding fields', () => {
     );
     expect(backend.received).toContain('X-Request-Id: mine\r\n');
     expect(backend.received.match(/X-Request-Id/g)).toHaveLength(1);
+  });
+});
+
+test.each([
+  [false, 'Forwarded: for=6.6.6.6\r\nX-Forwarded-For: 6.6.6.6\r\n', ''],
+  [true, '', ''],
+  [true, 'Forwarded: for=_a\r\nForwarded: for="[::2]"\r\nConnection: forwarded\r\n', 'for=_a, for="[::2]", '],
+  [true, 'Forwarded: for="6.6.6.6\r\n', ''],
+  [
+    true,
+    'Forwarded: for=6.6.6.6\r\nX-Forwarded-For: ::2, a;b\r\nX-Forwarded-Proto: https\r\nX-Forwarded-Host: b";for=c\r\n',
+    'for="[::2]";proto=https;host="b\\";for=c", for=unknown, ',
+  ],
+])('generates Forwarded if trust is %s and the request has %j', async (isTrusted, fields, earlier) => {
+  const listener = { forwardedHeader: true, trustedProxies: isTrusted ? ['127.0.0.0/8'] : [] };
+  const { port, backend } = await startFixture(() => OK_RESPONSE, { listener });
+  await rawRequest(port, get(fields));
+  expect(backend.received.match(/^Forwarded: .*/gm)).toEqual([`Forwarded: ${earlier}for=127.0.0.1;proto=http;host=a`]);
+});
+
+describe('dropUnderscoreHeaders', () => {
+  const listener = { dropUnderscoreHeaders: true };
+
+  test('drops such headers and trailers, and keeps the body and the next request intact', async () => {
+    const { port, backend } = await startFixture(() => OK_RESPONSE, { listener });
+    const fields = 'SCRIPT_NAME: forged\r\nA-B: c_d\r\nA.B: forged\r\n_: forged\r\n';
+    const post = `POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n${fields}\r\n3\r\na_b\r\n0\r\n${fields}\r\n`;
+    await rawRequest(port, post + get(fields));
+    await expect.poll(() => backend.received.match(/A-B: c_d/g)).toHaveLength(3);
+    expect(backend.received).toContain('3\r\na_b\r\n0\r\n');
+    expect(backend.received).not.toContain('forged');
+  });
+
+  test('drops them in HTTP/2', async () => {
+    const { port, backend } = await startFixture(() => OK_RESPONSE, { listener });
+    const session = await http2Client(port);
+    await once(session.request({ ':path': '/', script_name: 'forged', 'a-b': 'kept' }), 'response');
+    session.destroy();
+    expect(backend.received.match(/forged|kept/g)).toEqual(['kept']);
   });
 });

@@ -71,6 +71,8 @@ export interface ListenerSpec {
   readonly deny?: readonly string[];
   /** CIDRs whose X-Forwarded-* headers are trusted. */
   readonly trustedProxies: readonly string[];
+  readonly forwardedHeader?: boolean;
+  readonly dropUnderscoreHeaders?: boolean;
   readonly maxConnections: number;
   readonly maxConnectionsPerClient: number;
   /** 0: no limit. */

@@ -162,6 +162,17 @@ export const ListenerSchema = closed(
       cidrs('Clients in these networks may not connect, even if `allow` includes them.', CLIENT_NETWORKS_MAX_COUNT),
     ),
     trustedProxies: withDefault(cidrs('The networks whose X-Forwarded-* headers are trusted.'), []),
+    forwardedHeader: sparse(
+      7,
+      Type.Boolean({ description: 'If true, backends also get the Forwarded header of RFC 7239.' }),
+    ),
+    dropUnderscoreHeaders: sparse(
+      7,
+      Type.Boolean({
+        description:
+          'If true, request headers are dropped on arrival unless their names have only letters, digits and hyphens.',
+      }),
+    ),
     maxConnections: withDefault(
       Type.Integer({
         minimum: 1,
