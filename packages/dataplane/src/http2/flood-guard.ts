@@ -7,6 +7,7 @@ import {
   CANCEL_BURST_COUNT,
   CANCEL_PER_SECOND_COUNT,
   CONTROL_BURST_COUNT,
+  CONTROL_EARNED_MAX_COUNT,
   CONTROL_PER_MESSAGE_COUNT,
   CONTROL_PER_SECOND_COUNT,
   RESET_BURST_COUNT,
@@ -63,16 +64,17 @@ export class FloodGuard {
     return --this.#unstarted >= 0;
   }
 
-  /** Grants control frame credit for a header block, a non-empty DATA frame or a request that we cancel. */
+  /** Grants control frame credit for a received header block, data in either direction, or a stream that we cancel. */
   message(): void {
-    this.#control = Math.min(CONTROL_BURST_COUNT, this.#control + CONTROL_PER_MESSAGE_COUNT);
+    this.#control = Math.min(CONTROL_EARNED_MAX_COUNT, this.#control + CONTROL_PER_MESSAGE_COUNT);
   }
 
   #refill(): void {
     const nowMs = this.#now();
     const seconds = (nowMs - this.#sinceMs) / SECOND_MS;
     this.#sinceMs = nowMs;
-    this.#control = Math.min(CONTROL_BURST_COUNT, this.#control + seconds * CONTROL_PER_SECOND_COUNT);
+    if (this.#control < CONTROL_BURST_COUNT)
+      this.#control = Math.min(CONTROL_BURST_COUNT, this.#control + seconds * CONTROL_PER_SECOND_COUNT);
     this.#cancels = Math.min(CANCEL_BURST_COUNT, this.#cancels + seconds * CANCEL_PER_SECOND_COUNT);
     this.#unstarted = Math.min(UNSTARTED_BURST_COUNT, this.#unstarted + seconds * UNSTARTED_PER_SECOND_COUNT);
     this.#resets = Math.min(RESET_BURST_COUNT, this.#resets + seconds * RESET_PER_SECOND_COUNT);

@@ -212,6 +212,8 @@ export class Inbound implements FrameSink {
     if (session.role === 'client' || (streamId & 1) === 0) return CODE.protocolError;
     const stream = session.accept(streamId);
     if (stream !== null) return stream;
+    // The client may end or cancel the stream before it sees the refusal.
+    session.guard.message();
     return session.guard.unstarted() ? OK : CODE.enhanceYourCalm;
   }
 

@@ -31,6 +31,11 @@ export const CONTROL_BURST_COUNT = 1_000;
 export const CONTROL_PER_SECOND_COUNT = 100;
 export const CONTROL_PER_MESSAGE_COUNT = 10;
 /**
+ * Messages can raise the budget to this. If thousands of streams are refused or cancelled at once, the late frames of
+ * all of them arrive together.
+ */
+export const CONTROL_EARNED_MAX_COUNT = 20_000;
+/**
  * Limits for requests that a client cancels after they were started and before their response (CVE-2023-44487). Beyond
  * them, the connection's new requests wait.
  */

@@ -275,6 +275,8 @@ export class Http2Session implements FrameHost, StreamHost {
   }
 
   sendData(streamId: number, span: { buffer: Buffer; start: number; end: number }, endStream: boolean): void {
+    // The gRPC libraries for Go, Java and C measure the bandwidth by responding to data with PING and SETTINGS.
+    this.guard.message();
     this.out.data(streamId, span, endStream);
   }
 
