@@ -58,14 +58,25 @@ const REWRITES: readonly (readonly [Route, Mount, Condition])[] = ['', '/inner']
   ] as const,
 ]);
 
-export function randomRules(random: SeededRandom) {
+/** Conditions that distinguish a chosen file from the path that leads to it. */
+export const FILE_CONDITIONS: readonly Condition[] = [
+  ...['/admin', '/app/public'].map(prefixed),
+  ...['/admin/.+', '^/app/index', '^/index'].map(
+    (pathRegex): Condition => ({ config: { pathRegex }, holds: ({ path }) => new RegExp(pathRegex).test(path) }),
+  ),
+  ...['.html', '.gz'].map(
+    (end): Condition => ({ config: { pathSuffix: [end] }, holds: ({ path }) => path.endsWith(end) }),
+  ),
+];
+
+export function randomRules(random: SeededRandom, pathConditions = PATH_CONDITIONS) {
   const pathRatio = random.pick([1, 1, 0.5, 0]);
   const maybeNegated = (plain: Condition): Condition =>
     random.chance(0.3) ? { config: { not: [plain.config] }, holds: (reading) => !plain.holds(reading) } : plain;
   const condition = (): Condition =>
-    maybeNegated(random.pick(random.chance(pathRatio) ? PATH_CONDITIONS : OTHER_CONDITIONS));
+    maybeNegated(random.pick(random.chance(pathRatio) ? pathConditions : OTHER_CONDITIONS));
   /** What the authentication server refuses. */
-  const forbidden = maybeNegated(random.pick(PATH_CONDITIONS));
+  const forbidden = maybeNegated(random.pick(pathConditions));
   function rule(when: Condition): Rule {
     const scope = when === ANY ? {} : { when: when.config };
     const type = random.pick(['deny', 'jwt', 'forward-auth'] as const);
@@ -115,7 +126,19 @@ export function randomRules(random: SeededRandom) {
     return route !== undefined && !route.responds && ![...shared, ...route.own].some((each) => each.refuses(reading));
   }
 
-  return { listener, forbidden, mounts: routes.map(({ mount }) => mount), mirrorMount, allows };
+  const routeOf = (reading: Reading) => routes.find(({ match }) => match.holds(reading));
+
+  /** Returns the kinds of rules that refuse a request the file which clients know as `path`. */
+  function fileRefusals(request: Reading, path: string): string[] {
+    const file = { ...request, path };
+    const other = routeOf(file)?.match.holds(request) === false ? routeOf(file) : undefined;
+    const refusing = [...shared, ...(routeOf(request)?.own ?? []), ...(other?.own ?? [])].filter((each) =>
+      each.refuses(file),
+    );
+    return [...refusing.map(({ config }) => config.type), ...(other?.responds === true ? ['route'] : [])];
+  }
+
+  return { routeOf, fileRefusals, listener, forbidden, mounts: routes.map(({ mount }) => mount), mirrorMount, allows };
 }
 
 const NAMES = ['admin', 'admin', 'public', 'x', 'a.css'];

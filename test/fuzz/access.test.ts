@@ -4,15 +4,18 @@
  */
 import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { explain } from '@flotilla/dataplane/table';
-import { configuredSnapshot, InProcessProxy, startApp } from '@flotilla/dataplane/testing';
+import { configuredSnapshot, InProcessProxy, send, startApp } from '@flotilla/dataplane/testing';
 import { rounds, waitFor } from '@flotilla/shared/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { SeededRandom } from '../harness/random.ts';
 import { has, PYTHON } from '../interop/tools.ts';
-import { type Mount, randomRequest, randomRules } from './access-model.ts';
+import { FILE_CONDITIONS, type Mount, randomRequest, randomRules } from './access-model.ts';
 import { type Forwarded, startReaders } from './real-readers.ts';
 
 const CONFIGURATIONS_COUNT = rounds(100, 1_500);
@@ -51,6 +54,65 @@ async function reasonFor(port: number, { method, target, fields }: Forwarded): P
   return /^X-Flotilla-Error: (.*)\r$/m.exec(await text(socket))?.[1] ?? '';
 }
 
+const key = generateKeyPairSync('ed25519').publicKey.export({ type: 'spki', format: 'pem' }).toString();
+const readingOf = (path: string) => ({ reader: '', path, host: '', method: '', mode: '', role: '', header: '' });
+
+const startAuth = (rules: () => ReturnType<typeof randomRules>) =>
+  startApp(({ headers }, response) => {
+    const path = decodeURI(String(headers['x-forwarded-uri']).split('?', 1)[0] ?? '');
+    response.writeHead(rules().forbidden.holds(readingOf(path)) ? 403 : 200).end();
+  });
+
+test('serves an index file, fallback or precompressed file exactly if the rules allow its own path too', async () => {
+  const root = realpathSync(mkdtempSync(join(tmpdir(), 'flotilla-access-')));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const directoriesOf = (bases: string[]) => bases.flatMap((base) => [`${base}/`, `${base}/admin/`, `${base}/public/`]);
+  for (const directory of directoriesOf(['', '/app', '/inner'])) {
+    mkdirSync(root + directory, { recursive: true });
+    for (const name of ['index.html', 'index.html.gz']) writeFileSync(root + directory + name, directory + name);
+  }
+  const random = new SeededRandom();
+  let rules = randomRules(random, FILE_CONDITIONS);
+  const [auth, app] = [await startAuth(() => rules), await startApp()];
+  const options = { pools: { app: app.port, mirror: app.port, auth: auth.port }, secrets: { key } };
+  const proxy = new InProcessProxy(configuredSnapshot(rules.listener, options));
+  proxy.overrides = { fileRoots: [root] };
+  await proxy.listen();
+  onTestFinished(() => proxy.close());
+  const names = { index: '', fallback: 'none', original: 'index.html.gz' };
+  const seen = new Set<string>();
+
+  for (let round = 0; round < 3 * CONFIGURATIONS_COUNT; round++) {
+    rules = randomRules(random, FILE_CONDITIONS);
+    for (const [at, route] of rules.listener.routes!.entries())
+      if (route.pool !== undefined)
+        Object.assign(route, {
+          files: { root, precompressed: true, fallback: `${rules.mounts[at]!.to}/admin/index.html` },
+        });
+    proxy.replace(configuredSnapshot(rules.listener, options));
+    for (const directory of directoriesOf(['', '/app']))
+      for (const [kind, name] of Object.entries(names)) {
+        const request = readingOf(directory + name);
+        if (!rules.allows(request, { from: '', to: '' })) continue;
+        const { from, to } = rules.routeOf(request)!.mount;
+        const file = `${kind === 'fallback' ? `${from}/admin/` : directory}index.html`;
+        const refusals = rules.fileRefusals(request, file);
+        // The authentication server need not be asked about a copy of a file that it has allowed.
+        const ofVariant = rules.fileRefusals(request, `${file}.gz`);
+        if (refusals.length + ofVariant.length === 0 && random.chance(0.9)) continue;
+        const target = random.chance(0.3) ? request.path.replace('admin', '%61dmin') : request.path;
+        const response = await send(proxy.port, target, { headers: { 'accept-encoding': 'gzip' } });
+        const context = JSON.stringify({ listener: rules.listener, target, text: response.text });
+        expect(refusals.length === 0 ? [200] : [401, 403, 404], context).toContain(response.status);
+        for (const refusal of refusals) seen.add(refusal).add(kind);
+        if (refusals.length > 0 || ofVariant.includes('forward-auth')) continue;
+        seen.add(ofVariant.length > 0 ? 'plain' : 'compressed');
+        expect(response.text, context).toBe(to + file.slice(from.length) + (ofVariant.length > 0 ? '' : '.gz'));
+      }
+  }
+  expect(seen).toEqual(new Set([...Object.keys(names), 'deny', 'jwt', 'forward-auth', 'route', 'plain', 'compressed']));
+});
+
 test.skipIf(!has('nginx') || !has(PYTHON))(
   'forwards nothing that a real parser reads as a forbidden request',
   async () => {
@@ -63,12 +125,7 @@ test.skipIf(!has('nginx') || !has(PYTHON))(
       startRecorder((request) => void received.push([request, mountOf(request)]));
     const app = await recording(({ fields }) => rules.mounts[Number(fields.find(([name]) => name === 'x-route')?.[1])]);
     const mirror = await recording(() => rules.mirrorMount);
-    const auth = await startApp(({ headers }, response) => {
-      const path = decodeURI(String(headers['x-forwarded-uri']).split('?', 1)[0] ?? '');
-      const reading = { reader: 'auth', path, host: '', method: '', mode: '', role: '', header: '' };
-      response.writeHead(rules.forbidden.holds(reading) ? 403 : 200).end();
-    });
-    const key = generateKeyPairSync('ed25519').publicKey.export({ type: 'spki', format: 'pem' }).toString();
+    const auth = await startAuth(() => rules);
     const options = { pools: { app, mirror, auth: auth.port }, secrets: { key } };
     const proxy = await new InProcessProxy(configuredSnapshot(rules.listener, options)).listen();
     onTestFinished(() => proxy.close());

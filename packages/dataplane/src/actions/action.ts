@@ -32,6 +32,16 @@ export interface ActionRequest {
    * names only the prefix that the route removes.
    */
   rewrittenPath(): string | null;
+  /** Returns the response of the access rule that refuses a file, or null. It may also be called after a wait. */
+  readonly checkFile: (file: ChosenFile) => ReturnType<ActionHandler>;
+}
+
+/** A file other than the one that the request names. */
+export interface ChosenFile {
+  /** The key of the path with which a client would request the file. */
+  readonly key: string;
+  /** True for a precompressed copy of a file that the client may read. */
+  readonly isVariant: boolean;
 }
 
 /** The route's `headers.response`. The action decides whether they apply to its own responses. */

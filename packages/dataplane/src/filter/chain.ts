@@ -4,10 +4,11 @@
  * A filter that throws, rejects or returns something invalid ends the request with a 500. It is then skipped, so that
  * the other filters can still edit that response.
  */
-import type { FilterResult } from '@flotilla/shared';
+import { isDeepStrictEqual } from 'node:util';
+import type { FilterConfig, FilterResult } from '@flotilla/shared';
 import { ERROR } from '../http1/errors.ts';
 import { errorReply, type Reply } from '../http1/reply.ts';
-import type { RouteQuery } from '../routing/readings.ts';
+import { isAccessRule, type RouteQuery } from '../routing/readings.ts';
 import type { BodyReader } from './body-reader.ts';
 import { clearIdentity, consumeSessionCookies, presentedAuthorization, presentedHeader } from './identity.ts';
 import type { FilterInstance, FilterInstances, FilterStep } from './instances.ts';
@@ -51,6 +52,7 @@ export class FilterChain {
   #isStopped = false;
   #isWaiting = false;
   #readers: BodyReader[] | null = null;
+  #branches: FilterChain[] | null = null;
 
   constructor(options: ChainOptions) {
     this.#options = options;
@@ -94,6 +96,26 @@ export class FilterChain {
     this.#done(null);
   }
 
+  /** Whether a filter with this configuration has been applied, here or in a branch. */
+  hasApplied(config: FilterConfig): boolean {
+    return includes(this.#withBranches(), config);
+  }
+
+  /** Runs the chain of another path that the request leads to. It stops and completes with this one. */
+  runBranch(branch: FilterChain): void {
+    (this.#branches ??= []).push(branch);
+    branch.run();
+  }
+
+  /** Adds the access rules that only a branch has applied, because they may have to set a cookie in the response. */
+  #withBranches(): readonly Active[] {
+    if (this.#branches === null) return this.#active;
+    const all = [...this.#active];
+    for (const active of this.#branches.flatMap((branch) => branch.#active))
+      if (isAccessRule(active.step.config) && !includes(all, active.step.config)) all.push(active);
+    return all;
+  }
+
   bodyBytes(buffer: Buffer, start: number, end: number): void {
     if (this.#readers !== null) for (const reader of this.#readers) reader.feed(buffer, start, end);
   }
@@ -108,8 +130,9 @@ export class FilterChain {
     // Filters that the request did not reach still see the response, so that an early 429 gets its CORS headers.
     while (this.#next < this.#options.steps.length) this.#activateNext();
     let response: ResponseView | null = null;
-    for (let at = this.#active.length - 1; at >= 0; at--) {
-      const active = this.#active[at] as Active;
+    const applied = this.#withBranches();
+    for (let at = applied.length - 1; at >= 0; at--) {
+      const active = applied[at] as Active;
       const { filter } = active.instance;
       if (active.hasFailed || filter.onResponse === undefined) continue;
       response ??= new ResponseView(input, this.request.method);
@@ -125,6 +148,7 @@ export class FilterChain {
 
   /** Ignores the result of a filter that is still waiting. */
   stop(): void {
+    if (this.#branches !== null) for (const branch of this.#branches) branch.stop();
     this.#isStopped = true;
     this.#isWaiting = false;
   }
@@ -132,6 +156,7 @@ export class FilterChain {
   complete(): void {
     this.stop();
     if (this.#readers !== null) for (const reader of this.#readers) reader.cancel();
+    if (this.#branches !== null) for (const branch of this.#branches) branch.complete();
     this.request.end();
     for (const active of this.#active) {
       active.instance.activeCount--;
@@ -222,6 +247,9 @@ export class FilterChain {
     return reader.result;
   }
 }
+
+const includes = (applied: readonly Active[], config: FilterConfig): boolean =>
+  applied.some(({ step }) => step.config.type === config.type && isDeepStrictEqual(step.config, config));
 
 function reportFailure({ services }: FilterStep, error: unknown): Reply {
   services.count('failed');

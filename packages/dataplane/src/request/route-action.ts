@@ -9,6 +9,7 @@ import { errorReply, type Reply } from '../http1/reply.ts';
 import { forwardableTarget } from '../routing/path-normalization.ts';
 import { chooseBackend } from './choose-backend.ts';
 import type { Exchange } from './exchange.ts';
+import { checkFile } from './file-access.ts';
 import { requestView } from './filters.ts';
 import { warn } from './log.ts';
 import { rewriteTarget, routeEdits } from './route-edits.ts';
@@ -35,13 +36,20 @@ function runHandler(exchange: Exchange, spec: RouteSpec, action: Action<ActionSp
   const handler = handlers.getOrInsertComputed(spec, () =>
     action(spec.action, routeEdits(spec).response, engine.context),
   );
-  return handler({
+  let result: ReturnType<ActionHandler> = null;
+  result = handler({
     head,
     client,
     view: () => requestView(exchange),
     header: (name) => (exchange.view === null ? head.field(name) : exchange.view.headers.get(name)),
     rewrittenPath: () => rewrittenPath(exchange, spec),
+    // After a wait, the exchange may belong to another request. The response is then discarded.
+    checkFile: (file) =>
+      result === null || exchange.pendingAction === result
+        ? checkFile(exchange, file, runAction)
+        : errorReply(ERROR.fileForbidden),
   });
+  return result;
 }
 
 function rewrittenPath(exchange: Exchange, spec: RouteSpec): string | null {

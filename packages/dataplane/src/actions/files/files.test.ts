@@ -154,9 +154,42 @@ test('leaves missing files to the fallback or to the pool', async () => {
   );
   expect(await send(port, '/spa/users/1')).toMatchObject({ status: 200, text: 'index.html' });
   expect((await send(port, '/x/app.js')).text).toBe('app.js');
-  for (const target of ['/x/none?a', '/x/b/']) await send(port, target);
+  for (const target of ['/x/none?a', '/x/b/', '/x/b', '/x/a']) await send(port, target);
   await send(port, '/x/app.js', { method: 'POST', body: 'a' });
-  expect(app.seen.map(({ url }) => url)).toEqual(['/none?a', '/b/', '/app.js']);
+  expect(app.seen.map(({ url }) => url)).toEqual(['/none?a', '/b/', '/b', '/app.js']);
+});
+
+test.each(PROTOCOLS)('asks for the password of an index file or fallback over %s', async (protocol) => {
+  const files = { root, fallback: '/a/index.html' };
+  const filters: ListenerInput['filters'] = [
+    { type: 'basic-auth', users: 'users', userHeader: 'X-User' },
+    { type: 'deny', when: { not: [{ header: { 'x-user': 'alice' } }] } },
+  ];
+  const users = ['alice', 'bob'].map((user) => `${user}:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=`).join('\n');
+  const { port } = await startConfiguredProxy(
+    { routes: [{ match: { pathRegex: '^/a/.+' }, files, filters }, { files }] },
+    { secrets: { users }, context: { fileRoots: [root] } },
+  );
+  for (const target of ['/a/', '/none'])
+    for (const [user, status] of Object.entries({ alice: 200, bob: 403, eve: 401 })) {
+      const headers = { authorization: `Basic ${btoa(`${user}:password`)}`, 'x-user': 'alice' };
+      expect((await send(port, target, { protocol, headers })).status, `${user} ${target}`).toBe(status);
+    }
+});
+
+test('serves an index file despite a catch-all route or a redirect to its directory, but not to a login', async () => {
+  const redirect = (Location: string) => ({
+    match: { path: '/a/index.html' },
+    respond: { status: 302, headers: { Location } },
+  });
+  for (const [other, status] of [
+    [{ respond: { status: 404 } }, 200],
+    [redirect('/a/'), 200],
+    [redirect('/login'), 302],
+  ] as const) {
+    const { port } = await serve([{ match: { path: '/a/' }, files: { root } }, other]);
+    expect((await send(port, '/a/')).status, JSON.stringify(other)).toBe(status);
+  }
 });
 
 test('follows a root that is switched, but only within fileRoots', async () => {

@@ -8,11 +8,11 @@ import { withoutLeadingHost } from '../../routing/path-normalization.ts';
 import type { Action, ActionRequest, ResponseEdits } from '../action.ts';
 import { closeLater, readRange } from './body.ts';
 import { comparesTags, type Conditions, readConditions } from './conditions.ts';
-import { Directory, type Found } from './directory.ts';
+import { Directory } from './directory.ts';
 import { DiskOverloaded } from './disk.ts';
 import type { NoFile } from './open.ts';
 import { fromMemory, Replies } from './replies.ts';
-import { filePath, isAbsent, select, type Selected, type Selection } from './select.ts';
+import { clientKey, filePath, isAbsent, select, type Selected, type Selection, type Steps } from './select.ts';
 
 const WARNING_INTERVAL_MS = 10_000;
 
@@ -20,7 +20,7 @@ type Result = Reply | null | Promise<Reply | null>;
 
 /** What is needed of a request after a wait. */
 interface Pending {
-  readonly steps: Generator<string, Selection, Found>;
+  readonly steps: Steps<Selection>;
   readonly conditions: Conditions;
   readonly path: string;
   readonly target: string;
@@ -56,24 +56,25 @@ class FilesRoute {
       path: filePath(rewritten),
       redirects: trailingSlash && !path.endsWith('/') && !rewritten.endsWith('/'),
       acceptEncoding: precompressed ? request.header('accept-encoding') : undefined,
+      find: (file) => this.#directory.find(file),
+      check(file, isVariant) {
+        const key = clientKey(file, path, rewritten);
+        return key === null ? null : request.checkFile({ key, isVariant });
+      },
     });
     const pending = { steps, conditions: readConditions(request.header, method), path, target };
     const result = this.#advance(pending, steps.next());
     return result instanceof Promise ? result.catch((error: unknown) => this.#failed(error)) : result;
   }
 
-  #advance(pending: Pending, first: IteratorResult<string, Selection>): Result {
-    let step = first;
-    while (step.done !== true) {
-      const found = this.#directory.find(step.value);
-      if (found instanceof Promise) return found.then((value) => this.#advance(pending, pending.steps.next(value)));
-      step = pending.steps.next(found);
-    }
+  #advance(pending: Pending, step: IteratorResult<Promise<unknown>, Selection>): Result {
+    if (step.done !== true) return step.value.then((value) => this.#advance(pending, pending.steps.next(value)));
     const selected = step.value;
     const { conditions, path, target } = pending;
     if (selected === 'redirect')
       return this.#replies.empty(301, `Location: ${withoutLeadingHost(`${path}/`)}${target.slice(path.length)}\r\n`);
     if (typeof selected === 'string') return this.#withoutFile(selected);
+    if ('status' in selected) return selected;
     const { content } = selected.version;
     if (content === null) return this.#fromDisk(selected, conditions);
     return this.#replies.file(selected, conditions, (range) => fromMemory(content, range));

@@ -2,6 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { ActionSpecOf } from '@flotilla/shared';
 import { type Encoding, negotiate } from '../../http1/negotiate.ts';
+import type { Reply } from '../../http1/reply.ts';
 import { normalizedPath } from '../../routing/path-normalization.ts';
 import type { Found } from './directory.ts';
 import type { NoFile } from './open.ts';
@@ -18,6 +19,9 @@ interface Wanted {
   /** True if a directory at the path needs a redirect. */
   readonly redirects: boolean;
   readonly acceptEncoding: string | undefined;
+  readonly find: (path: string) => Found | Promise<Found>;
+  /** Returns the response of the access rule that refuses a file, or null. */
+  readonly check: (path: string, isVariant: boolean) => Reply | null | Promise<Reply | null>;
 }
 
 export interface Selected {
@@ -28,7 +32,14 @@ export interface Selected {
   readonly encoding: Encoding | null;
 }
 
-export type Selection = Selected | NoFile | 'redirect';
+export type Selection = Selected | NoFile | 'redirect' | Reply;
+
+/** Yields each promise that it needs the value of, so that the same code runs with and without waiting. */
+export type Steps<T> = Generator<Promise<unknown>, T, unknown>;
+
+function* valueOf<T>(result: T | Promise<T>): Steps<T> {
+  return result instanceof Promise ? ((yield result) as T) : result;
+}
 
 /** Decodes a path exactly as the conditions of routes do. Returns null if it is hidden or cannot name a file. */
 export function filePath(requested: string): string | null {
@@ -39,28 +50,63 @@ export function filePath(requested: string): string | null {
   return isUtf8(bytes) ? bytes.toString() : null;
 }
 
-/** Yields each path that it needs to look up, so that the same code runs with and without waiting for the disk. */
-export function* select(settings: ActionSpecOf<'files'>, wanted: Wanted): Generator<string, Selection, Found> {
+/**
+ * Returns the key of the path with which a client would request a file, or null if the route's rewrite leads elsewhere.
+ * The rewrite is undone by exchanging the leading segments in which the requested and the rewritten path differ.
+ */
+export function clientKey(file: string, requested: string, rewritten: string): string | null {
+  const key = Buffer.from(file).toString('latin1').replaceAll('%', '%25').replaceAll('\\', '%5C');
+  if (requested === rewritten) return key;
+  const [from, to] = [segmentsOf(requested), segmentsOf(rewritten)];
+  while (to.length > 0 && from.at(-1) === to.at(-1)) {
+    from.pop();
+    to.pop();
+  }
+  const base = to.join('');
+  return key.startsWith(`${base}/`) ? from.join('') + key.slice(base.length) : null;
+}
+
+const segmentsOf = (path: string): string[] =>
+  normalizedPath(path)
+    .replaceAll('\\', '%5C')
+    .match(/\/[^/]+/g) ?? [];
+
+export function* select(settings: ActionSpecOf<'files'>, wanted: Wanted): Steps<Selection> {
+  const { find, check } = wanted;
   let name = wanted.path ?? '';
-  let found: Found = wanted.path === null ? 'missing' : yield name;
+  let found: Found = wanted.path === null ? 'missing' : yield* valueOf(find(name));
   if (found === 'directory') {
-    if (wanted.redirects) return 'redirect';
     const directory = name.endsWith('/') ? name : `${name}/`;
     for (const index of settings.index) {
-      const candidate: Found = yield directory + index;
+      const candidate = yield* valueOf(find(directory + index));
       if (isAbsent(candidate)) continue;
       [name, found] = [directory + index, candidate];
       break;
     }
+    // An application that removes final slashes would redirect the client back.
+    const isForwarded = found === 'directory' && settings.split !== undefined && settings.fallback === undefined;
+    if (wanted.redirects && !isForwarded) return 'redirect';
   }
-  if (isAbsent(found) && settings.fallback !== undefined) found = yield (name = settings.fallback);
+  if (isAbsent(found) && settings.fallback !== undefined) found = yield* valueOf(find((name = settings.fallback)));
   if (typeof found === 'string') return found;
+  let refusal = name === wanted.path ? null : yield* valueOf(check(name, false));
+  // A precompressed file that is requested by its own name reveals the content of the original.
+  const suffix = settings.precompressed ? Object.values(SUFFIXES).find((it) => name.endsWith(it)) : undefined;
+  if (refusal === null && suffix !== undefined) {
+    const original = name.slice(0, -suffix.length);
+    if (!isAbsent(yield* valueOf(find(original)))) refusal = yield* valueOf(check(original, false));
+  }
+  if (refusal !== null) return refusal;
   for (let offered = ENCODINGS; ; ) {
     const encoding = negotiate(wanted.acceptEncoding, offered);
     if (encoding === null) return { name, path: name, version: found, encoding };
     const path = name + SUFFIXES[encoding];
-    const version: Found = yield path;
-    if (typeof version !== 'string') return { name, path, version, encoding };
+    const version = yield* valueOf(find(path));
+    if (typeof version !== 'string') {
+      refusal = yield* valueOf(check(path, true));
+      if (refusal === null) return { name, path, version, encoding };
+      refusal.stream?.cancel();
+    }
     offered = offered.filter((other) => other !== encoding);
   }
 }

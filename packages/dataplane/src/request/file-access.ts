@@ -1,0 +1,89 @@
+/**
+ * Applies the access rules to a file that a route has chosen itself, such as an index file. The rules see a second
+ * request, which has the client's original headers and the path of that file.
+ */
+import type { ActionHandler, ChosenFile } from '../actions/action.ts';
+import { BodyReader } from '../filter/body-reader.ts';
+import { type ChainHost, FilterChain } from '../filter/chain.ts';
+import type { FilterStep } from '../filter/instances.ts';
+import { encodePathKey } from '../filter/template.ts';
+import { RequestHead } from '../http1/head.ts';
+import type { Reply } from '../http1/reply.ts';
+import { normalizedPath } from '../routing/path-normalization.ts';
+import { isAccessRule } from '../routing/readings.ts';
+import type { RouteTable } from '../routing/table.ts';
+import { Exchange } from './exchange.ts';
+import { requestView } from './filters.ts';
+
+type Result = ReturnType<ActionHandler>;
+
+/** Returns the response of the rule that refuses the file, or null. `runAction` runs the action of a request's route. */
+export function checkFile(exchange: Exchange, file: ChosenFile, runAction: (request: Exchange) => Result): Result {
+  const { client, engine, listener, route, head, trusted, method, host, clientIp, query } = exchange;
+  const second = new Exchange(client, engine);
+  Object.assign(second, { listener, head, trusted, method, host, clientIp, query, path: file.key });
+  const found = listener.matchHttp(second);
+  // If the other route matches the requested path too, the request's route was put before it as an exception.
+  const other = found === route || found?.match.accepts(second, normalizedPath(head.path), null) ? null : found;
+  second.route = other ?? route;
+  second.path = encodePathKey(file.key);
+  const steps = stepsFor(exchange, other);
+  const responds = other !== null && other.spec.action.type !== 'files' && other.spec.action.type !== 'pool';
+  const dependsOnPath = other !== null || steps.some(({ when }) => when?.readsPath === true);
+  const mayRefuse = ({ config, when }: FilterStep): boolean => {
+    if (!isAccessRule(config)) return false;
+    // An authentication server has its own rules for paths.
+    if (exchange.filters?.hasApplied(config) === true) return config.type === 'forward-auth' && !file.isVariant;
+    // Earlier filters can change the headers, so only the chain can evaluate a condition on them.
+    return dependsOnPath && (when === null || when.conditions.readsHeaders || when.evaluate(second, null) !== false);
+  };
+  if (!responds && !steps.some(mayRefuse)) return null;
+
+  const requested = requestView(exchange).path;
+  const target = second.path + head.target.slice(head.path.length);
+  second.head = Object.assign(new RequestHead(), head, { path: second.path, target, targetAsSent: false });
+  second.requestId = exchange.requestId;
+  second.idLine = exchange.idLine;
+  return runFilters(exchange, second, steps).then(async (refusal) => {
+    if (refusal !== null || !responds) return refusal;
+    const reply = await runAction(second);
+    return reply === null || redirectsToSamePage(reply, second, requested) ? null : reply;
+  });
+}
+
+function stepsFor({ engine, listener, route, filters }: Exchange, other: RouteTable | null): FilterStep[] {
+  const { name, filters: shared } = listener.spec;
+  const steps = shared === undefined ? [] : [...engine.filters.steps(shared, name, null)];
+  for (const each of [route, other])
+    if (each?.spec.filters !== undefined) steps.push(...engine.filters.steps(each.spec.filters, name, each.spec.match));
+  // No request may be copied, counted or sampled twice. Filters that set headers run again, because rules read those.
+  return steps.filter(({ config }) => {
+    if (config.type === 'rate-limit' || config.type === 'deny') return filters?.hasApplied(config) !== true;
+    return config.type === 'headers' || isAccessRule(config);
+  });
+}
+
+/** The promise stays pending if the request ends first. */
+function runFilters(exchange: Exchange, second: Exchange, steps: readonly FilterStep[]): Promise<Reply | null> {
+  const { promise, resolve } = Promise.withResolvers<Reply | null>();
+  const host: ChainHost = { filtersDone: resolve, createBodyReader: emptyBody, requestBody() {} };
+  const chainOf = (query: Exchange, own: readonly FilterStep[]): FilterChain =>
+    new FilterChain({ steps: own, instances: query.engine.filters, request: requestView(query), query, host });
+  (exchange.filters ??= chainOf(exchange, [])).runBranch(chainOf(second, steps));
+  return promise;
+}
+
+function emptyBody(maxBytes: number): BodyReader {
+  const reader = new BodyReader(maxBytes, false);
+  reader.end();
+  return reader;
+}
+
+/** A redirect from `/a/index.html` to `/a/`, `/a` or `/a/index` refuses nothing, and sending it could cause a loop. */
+function redirectsToSamePage({ fields }: Reply, { host, path }: Exchange, requested: string): boolean {
+  const location = /^location: *(.*)\r$/im.exec(fields)?.[1];
+  const url = location === undefined ? null : URL.parse(location, `http://${host}${path}`);
+  if (url?.hostname !== host) return false;
+  const shorter = [/[^/]*$/, /\/[^/]*$/, /\.[^./]*$/].map((end) => normalizedPath(path).replace(end, ''));
+  return [requested, ...shorter].includes(normalizedPath(url.pathname));
+}
