@@ -169,7 +169,7 @@ async function importConfiguration(): Promise<void> {
     writeFileSync(keepalived!, `virtual_server 127.0.0.1 ${unused} { real_server 127.0.0.1 ${second} { ${checker} } }`);
   writeFileSync(haproxy!, `listen Shop\n  bind :${web}\n  mode http\n  server a 127.0.0.1:${first}\n`);
   writeService('TCP_CHECK { }');
-  const imported = await cli('import', haproxy!, keepalived!);
+  const imported = await cli('import', '--all', haproxy!, keepalived!);
   expect([imported.code, imported.stderr]).toEqual([0, expect.stringContaining(`${haproxy}:3: mode http`)]);
   writeFileSync(result!, imported.stdout);
   expect(await cli('apply', '--yes', result!)).toMatchObject({ code: 0 });

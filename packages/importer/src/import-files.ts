@@ -8,7 +8,7 @@ import { translateKeepalived } from './keepalived/index.ts';
 import { mergeMachine, nameAddresses, splitByMachine } from './translation/machines.ts';
 import { translateNginx } from './nginx/index.ts';
 import { type ImportedDocument, renderYaml, shortDocument } from './result/render.ts';
-import { closedItems, missingItems, nodeSettingLines } from './result/requirements.ts';
+import { closedItems, directoryWarnings, missingItems, nodeSettingLines } from './result/requirements.ts';
 import { type Finding, Report } from './translation/report.ts';
 import { readSources } from './input/sources.ts';
 import { validateImport, type Validation } from './result/validate.ts';
@@ -26,6 +26,8 @@ export interface ImportResult extends Validation {
   readonly yaml: string;
   readonly draft: Draft;
   readonly findings: readonly Finding[];
+  /** The messages among the findings that describe the two programs rather than these files. */
+  readonly generalRemarks: readonly string[];
   /** Remarks that do not concern a single directive. */
   readonly notes: readonly string[];
   /** Describes the items that serve no clients until they are edited. */
@@ -54,6 +56,7 @@ export async function importFiles(paths: readonly string[], options: ImportOptio
   if (draft.listeners.length === 0)
     notes.push('The configuration has no listeners, so applying it stops all traffic. Import all files of the site.');
   if (draft.secrets.length > 0) notes.push(SECRETS_WARNING);
+  notes.push(...directoryWarnings(draft));
   const yaml = renderYaml(draft, [
     `Imported from ${paths.map((path) => (path === '-' ? 'standard input' : path)).join(', ')}.`,
     'Review it together with the report of the import, then run: flotilla apply FILE',
@@ -67,5 +70,6 @@ export async function importFiles(paths: readonly string[], options: ImportOptio
   }));
   const closed = [...closedItems(draft), ...missingItems(draft, findings, report.omissions)];
   const needs = { closed, nodeSettings: nodeSettingLines(draft, findings) };
-  return { ...validation, ...needs, document: shortDocument(draft), yaml, draft, findings, notes };
+  const generalRemarks = [...report.generalRemarks];
+  return { ...validation, ...needs, document: shortDocument(draft), yaml, draft, findings, generalRemarks, notes };
 }

@@ -22,11 +22,6 @@ it.each<[string, object, object]>([
     { retry: { attempts: 0 } },
   ],
   [site('', 'client_body_timeout 5s;'), { routes: [{ timeouts: { uploadMs: 5000 } }] }, {}],
-  [
-    site('proxy_buffering on;', 'proxy_request_buffering on;'),
-    { routes: [{ buffering: { request: true, response: true } }] },
-    {},
-  ],
   [site('proxy_buffer_size 96k;', 'large_client_header_buffers 4 16k;'), { maxHeaderBytes: 98_304 }, {}],
   [site('', 'large_client_header_buffers 8 64k;'), { maxHeaderBytes: 262_144 }, {}],
   ['stream { server { listen 514 udp; proxy_responses 0; proxy_pass 127.0.0.1:1; } }', { udp: { responses: 0 } }, {}],
@@ -37,7 +32,6 @@ it.each<[string, object, object]>([
 });
 
 it.each([
-  ['buffering', site('proxy_buffering off;', 'proxy_buffering on;')],
   ['maxHeaderBytes', site('proxy_buffer_size 32k;', 'large_client_header_buffers 4 8k;')],
   ['rotateAddresses', site('', 'upstream app { ip_hash; server a; }')],
   ['responseTimeoutMs', site('', 'upstream app { server a max_conns=1; server b max_conns=1; }')],

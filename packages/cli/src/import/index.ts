@@ -16,7 +16,8 @@ export function registerImport(program: Command): void {
       '--replay <log>',
       'instead of the configuration, list the requests of an HAProxy log that would be handled differently',
     )
-    .option('-q, --quiet', 'report only the directives that need attention')
+    .option('--all', 'also report the directives that need no attention, and general differences from the original')
+    .option('-q, --quiet', 'omit the directives that need no attention from --all, JSON and YAML')
     .addOption(new Option('-o, --output <format>', 'format of the report').choices(OUTPUT_FORMATS).default('table'))
     .action(async (paths: string[], options: CommandOptions) => {
       const { runImport } = await import('./run-import.ts');
@@ -28,9 +29,9 @@ export function registerImport(program: Command): void {
         'import /etc/haproxy/haproxy.cfg > cluster.yaml',
         'import haproxy.cfg lb1/keepalived.conf lb2/keepalived.conf > cluster.yaml',
         'import --root copy copy/etc/nginx/nginx.conf > cluster.yaml',
-        'import haproxy.cfg --quiet --replay /var/log/haproxy.log',
+        'import haproxy.cfg --replay /var/log/haproxy.log',
       )}
-The configuration goes to standard output, and a report on every directive to standard error. Nothing is applied.
+The configuration goes to standard output, and a report on what needs attention to standard error. Nothing is applied.
 Exit codes: 0 ready to review, 1 routes or servers are closed or missing, or replayed requests differ, 78 the result is invalid.
 `,
     );

@@ -1,4 +1,4 @@
-/** Formats the result of an import for standard error. The most important lines come last, where they stay visible. */
+/** Formats the result of an import for standard error. What needs action comes first. */
 import { type Finding, type ImportResult, type Outcome, OUTCOMES, type Problem } from '@flotilla/importer';
 import { oneLine } from '@flotilla/shared';
 import { colors } from '../output/index.ts';
@@ -23,26 +23,38 @@ export function needsAttention({ outcome }: Finding): boolean {
   return !ROUTINE.includes(outcome);
 }
 
-/** `listed` are the findings to print. The summary counts all of them. */
-export function reportText(result: ImportResult, listed: readonly Finding[]): string {
-  const { notes, warnings, errors, findings, unreadableFiles, closed, nodeSettings } = result;
-  const sections = OUTCOMES.map((name) => {
-    const own = listed.filter(({ outcome }) => outcome === name);
-    const paint = name === 'unsafe' ? colors.red : ROUTINE.includes(name) ? colors.bold : colors.yellow;
-    return section(paint(`${HEADINGS[name]}:`), findingLines(own));
-  });
+/** Returns the findings that need attention, without their general remarks. */
+function specificFindings({ findings, generalRemarks }: ImportResult): Finding[] {
+  return findings
+    .filter(needsAttention)
+    .map((finding) => ({ ...finding, messages: finding.messages.filter((text) => !generalRemarks.includes(text)) }))
+    .filter(({ messages }) => messages.length > 0);
+}
+
+/** `listed` are the findings to print, by default only those specific to the files. The summary counts all of them. */
+export function reportText(result: ImportResult, listed?: readonly Finding[]): string {
+  const { notes, warnings, errors, findings, generalRemarks, unreadableFiles, closed, nodeSettings } = result;
+  const byOutcome = Map.groupBy(listed ?? specificFindings(result), ({ outcome }) => outcome);
+  const directives = (name: Outcome, paint: (text: string) => string): string =>
+    section(paint(`${HEADINGS[name]}:`), findingLines(byOutcome.get(name) ?? []));
   const counts = Object.entries(countOutcomes(findings)).filter(([, count]) => count > 0);
   const summary = counts.map(([name, count]) => `${count} ${name.replace('-', ' ')}`).join(', ');
   return [
-    ...sections.slice(0, -1),
+    section(colors.red('Errors in the result:'), errors.map(problemText)),
+    directives('unsafe', colors.red),
+    section(colors.red('Items that serve no clients:'), closed),
+    directives('unsupported', colors.yellow),
     section(colors.yellow('Warnings:'), [...notes, ...warnings.map(problemText)]),
     section(colors.yellow('Files that must be readable when you apply the configuration:'), unreadableFiles),
     // Without indentation, so that the lines can be pasted.
     section(colors.yellow('Add these settings to the flotilla.yaml of each node, and restart it:'), nodeSettings, ''),
-    sections.at(-1),
-    section(colors.red('Items that serve no clients:'), closed),
-    section(colors.red('Errors in the result:'), errors.map(problemText)),
+    directives('different', colors.yellow),
+    directives('translated', colors.bold),
+    directives('not-needed', colors.bold),
     `${findings.length} directive${findings.length === 1 ? '' : 's'}: ${summary || 'nothing to translate'}.`,
+    listed === undefined && generalRemarks.length > 0
+      ? `\nAdd --all to see every directive and ${generalRemarks.length} general differences from the original.`
+      : '',
   ].join('');
 }
 

@@ -9,6 +9,7 @@ import { countOutcomes, needsAttention, reportText } from './report-text.ts';
 export interface CommandOptions extends Pick<ImportOptions, 'root'> {
   readonly from?: ImportOptions['format'];
   readonly output: OutputFormat;
+  readonly all?: boolean;
   readonly quiet?: boolean;
   /** The path of an HAProxy log. */
   readonly replay?: string;
@@ -46,7 +47,11 @@ async function importAndPrint(paths: readonly string[], options: CommandOptions)
     closed,
     nodeSettings,
   };
-  remark(options.output === 'table' ? reportText(result, listed) : renderValue(options.output, report));
+  remark(
+    options.output === 'table'
+      ? reportText(result, options.all === true ? listed : undefined)
+      : renderValue(options.output, report),
+  );
   const fail = (exitCode: number, message: string): void => {
     // A message would make the report unreadable for tools.
     if (options.output === 'table') throw new CliError(exitCode, message);

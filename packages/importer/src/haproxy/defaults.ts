@@ -28,7 +28,7 @@ export function reportDefaults(header: Statement, { draft, report }: ImportConte
   const hasChecks = draft.pools.some(({ health }) => health?.protocol !== 'none');
   const hasHttp = draft.listeners.some(({ protocol }) => protocol === 'http' || protocol === 'https');
   for (const difference of [...ALWAYS, ...(hasChecks ? [CHECKS] : []), ...(hasHttp ? HTTP : [])])
-    report.different(header, `In all sections: ${difference}`);
+    report.general(header, `In all sections: ${difference}`);
   if (draft.listeners.some(({ routes = [] }) => routes.some(({ match }) => match?.sni)))
-    report.different(header, `In all sections: ${SERVER_NAMES}`);
+    report.general(header, `In all sections: ${SERVER_NAMES}`);
 }

@@ -4,6 +4,7 @@ import type { Route } from '../translation/draft.ts';
 import { accessOf } from './access.ts';
 import { restrictionAdvice } from './catalog.ts';
 import { fileRoutes } from './files.ts';
+import { returnedType } from './media-types.ts';
 import type { Statement } from './parse.ts';
 import { passOf, proxyRoute } from './proxy.ts';
 import { responseFilters } from './responses.ts';
@@ -74,9 +75,7 @@ export function returnAction(statement: Statement, branch: Branch, site: Site): 
     return { respond: { status } };
   }
   if (value === '' || [204, 205, 304].includes(status)) return { respond: { status } };
-  const type = branch.scope.value('default_type');
-  if (/\.(?!txt)\w+\$?$/.test(branch.match.path ?? branch.match.pathRegex ?? ''))
-    site.report.different(statement, 'The ending of the path does not set the media type. Only default_type does.');
+  const type = returnedType(statement, branch, site);
   const body = value.replaceAll('%%{', '%{');
   return { respond: { status, body, ...(type !== undefined && { headers: { 'Content-Type': type } }) } };
 }

@@ -9,19 +9,20 @@ export const RESPONSE_VARIABLES =
 const AVOIDED = 'A server that refuses a connection is avoided for two seconds, even with max_fails=0.';
 const GENERAL = {
   http: [
-    'Backends also get X-Forwarded-*, X-Real-IP, X-Request-Id, Via, and headers with underscores.',
+    'Backends also get X-Forwarded-*, X-Real-IP, X-Request-Id and Via.',
     "A client's own X-Forwarded-For and X-Forwarded-Proto are replaced, unless it is in trustedProxies.",
     "The same holds for X-Forwarded-Host, X-Real-IP and X-Request-Id. A client's Forwarded, Proxy, X-Forwarded-Port and the like are removed.",
     "On ports 80 and 443, Host $host sends the client's Host unchanged: with its port, final dot and upper case.",
     'For HTTP/1.0 without Host, $host is empty instead of the first server_name, so redirects and headers that use it lack the name.',
     "Clients get the backend's Server, Date and X-Accel-* headers. X-Accel-* has no effect.",
     'Backends get HTTP/1.1 with keep-alive. All routes accept upgrades, and https listeners offer HTTP/2.',
-    'Bodies are buffered only if the file switches that on. One timeout limits pauses on both sides of a response.',
-    'Even a single server gets a repeatable request again after a reset. Bodies above 64 KiB are not repeatable.',
+    'Buffered bodies share the bufferMaxBytes of their node. One timeout limits pauses on both sides of a response.',
+    'Even a single server gets a repeatable request again after a reset. Unbuffered bodies above 64 KiB are not repeatable.',
     'If routes test the path, dot segments are normalized and ambiguous paths get 400.',
     '$uri and the groups of expressions keep their percent-encoding and repeated slashes.',
     'So does $request_uri in a rewrite. Headers that Connection names are removed, and a login prompt has a charset.',
     'proxy_redirect ignores the case of scheme and host.',
+    'The text of a return has one media type for its whole location.',
     AVOIDED,
     'A request with an Idempotency-Key header is repeatable, even a POST.',
     'The names in the certificates, not server_name, decide which one a client gets.',
@@ -47,8 +48,8 @@ const BY_VALUE: readonly (readonly [RegExp, string])[] = [
   ],
   [/^http2 off/, 'Every https listener offers HTTP/2.'],
   [/^chunked_transfer_encoding off/, 'Responses of unknown length are chunked.'],
-  [/^underscores_in_headers off/, 'Headers with underscores are forwarded.'],
-  [/^ignore_invalid_headers /, 'All header names that HTTP allows are forwarded. Requests with others get 400.'],
+  [/^underscores_in_headers on/, 'Headers with other punctuation in their names, such as dots, are forwarded too.'],
+  [/^ignore_invalid_headers off/, 'All header names that HTTP allows are forwarded. Requests with others get 400.'],
   [/^(?:absolute_redirect|server_name_in_redirect|port_in_redirect) on/, 'Redirects to a path stay relative.'],
   [/^proxy_half_close off/, 'Connections can be half-closed.'],
   [/^proxy_ignore_client_abort on/, 'A request can be cancelled if its client disconnects.'],
@@ -119,5 +120,5 @@ export function reportValue(statement: Statement, report: Report): void {
 /** These differences come from defaults, so they have an entry of their own at the start of the section. */
 export function reportDefaults(section: keyof typeof GENERAL, { file, line }: Statement, report: Report): void {
   const directive = { file, line, text: `(defaults of ${section})` };
-  for (const message of GENERAL[section]) report.different(directive, message);
+  for (const message of GENERAL[section]) report.general(directive, message);
 }

@@ -121,7 +121,7 @@ function directoryRoutes(route: Route, branch: Branch, { names, exceptions }: In
 
 function describe(source: Statement, root: string, { scope, match }: Branch, { report, added }: Site): void {
   report.different(source, `Each node needs ${root}, and must allow it in FLOTILLA_FILE_ROOTS.`);
-  if (!added.has(DIFFERENCES)) for (const text of [DIFFERENCES, RESPONSE_DIFFERENCES]) report.different(source, text);
+  if (!added.has(DIFFERENCES)) for (const text of [DIFFERENCES, RESPONSE_DIFFERENCES]) report.general(source, text);
   added.set(DIFFERENCES, '');
   if (/acme-challenge|well-known\/?$/.test(match.pathPrefix ?? match.pathRegex ?? ''))
     report.different(source, 'Flotilla does not load the certificates that certbot renews. Set up docs/acme.md.');

@@ -60,6 +60,7 @@ export function translateHttp(section: Section): void {
     );
     limitConnections(listener, socket, section);
     limitHeaders(listener, socket, section);
+    if (dropsUnderscores(socket, section)) listener.dropUnderscoreHeaders = true;
     hoist(listener);
     const trace: Filter = { type: 'deny', status: 405, when: { methods: ['TRACE'] } };
     listener.filters = [section.draft.comment(trace, 'nginx refuses TRACE.'), ...(listener.filters ?? [])];
@@ -98,6 +99,26 @@ function limitHeaders(listener: Listener, { servers }: Socket, { report }: Secti
   };
   for (const server of servers)
     for (const statement of [server.statement, ...HEADER_BUFFERS.flatMap((name) => server.all(name))]) visit(statement);
+}
+
+const hasBackend = ({ name, children }: Statement): boolean =>
+  name === 'proxy_pass' || name === 'grpc_pass' || (children ?? []).some(hasBackend);
+
+/** A header such as SCRIPT_NAME can avoid an access rule, so the stricter server decides if those of a port disagree. */
+function dropsUnderscores({ servers }: Socket, { report }: Section): boolean {
+  const exceptionsOf = (server: Scope): Statement[] =>
+    Object.entries({ underscores_in_headers: 'on', ignore_invalid_headers: 'off' }).flatMap(([name, value]) =>
+      server.value(name) === value ? (server.one(name) ?? []) : [],
+    );
+  const exceptions = [...servers].flatMap(exceptionsOf);
+  const isNeeded = [...servers].some((server) => hasBackend(server.statement) && exceptionsOf(server).length === 0);
+  if (!isNeeded) return exceptions.length === 0;
+  for (const exception of exceptions)
+    report.unsupported(
+      exception,
+      "Another server on this port drops headers with underscores, so all do. To forward them to all, remove the listener's dropUnderscoreHeaders.",
+    );
+  return true;
 }
 
 function idleMs(server: Scope, { report }: Section): number | undefined {

@@ -4,6 +4,7 @@ import { basename, dirname, isAbsolute, join, matchesGlob, relative } from 'node
 import { ImportError } from '../import-error.ts';
 import type { ImportContext } from '../translation/context.ts';
 import type { SourceFile } from '../input/files.ts';
+import { STOCK_TYPES } from './media-types.ts';
 import { type Origin, parse, ParseError, type Statement } from './parse.ts';
 
 interface Part extends Omit<Origin, 'base'> {
@@ -26,7 +27,8 @@ const MODULE_LISTS = /(?:modules-enabled|^\/usr\/share\/nginx\/modules)\/\*/;
 const USUAL_DIRECTORY = '/etc/nginx';
 /** Files that come with nginx or certbot, reduced to the directives that matter here. */
 const STOCK_FILES: readonly (readonly [RegExp, string])[] = [
-  [/^(mime\.types|koi-utf|koi-win|win-utf|(fastcgi|uwsgi|scgi)_params|fastcgi(-php)?\.conf)$/, ''],
+  [/^mime\.types$/, STOCK_TYPES],
+  [/^(koi-utf|koi-win|win-utf|(fastcgi|uwsgi|scgi)_params|fastcgi(-php)?\.conf)$/, ''],
   [/^options-ssl-nginx\.conf$/, 'ssl_protocols TLSv1.2 TLSv1.3;'],
   [
     /^proxy_params$/,
@@ -123,7 +125,7 @@ class Loader {
       const [, text] = STOCK_FILES.find(([name]) => name.test(basename(pattern))) ?? [];
       if (text === '' || MODULE_LISTS.test(pattern)) return [];
       if (text === undefined) return null;
-      this.#stock.add(statement);
+      if (text !== STOCK_TYPES) this.#stock.add(statement);
       // All directives are reported at the line of the include.
       return parse(text.replaceAll('\n', ' '), { ...statement, firstLine: statement.line });
     }

@@ -20,6 +20,8 @@ export interface Destination extends Target {
 /** How long nginx allows a body to pause by default. */
 export const BODY_PAUSE_MS = 60_000;
 const BODY_DEFAULT_BYTES = 1_048_576;
+/** A few uploads of this size use up the default of the node setting `bufferMaxBytes`. */
+const LARGE_BODY_BYTES = 256 * 1_048_576;
 /** The values that Flotilla sends by itself, by header. The exceptions are behind trusted proxies. */
 const AUTOMATIC: Readonly<Record<string, readonly string[]>> = {
   'x-real-ip': ['$remote_addr'],
@@ -85,8 +87,7 @@ export function proxyRoute(statement: Statement, prefix: string | null, branch: 
   if (totalMs > 0) route.timeouts = { ...route.timeouts, requestMs: Math.min(totalMs, DAY_MS) };
   const uploadMs = scope.timeoutMs('client_body_timeout') ?? (readMs === undefined ? undefined : BODY_PAUSE_MS);
   if (uploadMs !== undefined) route.timeouts = { ...route.timeouts, uploadMs };
-  if (scope.value(`${module}_request_buffering`) === 'on') route.buffering = { request: true };
-  if (scope.value(`${module}_buffering`) === 'on') route.buffering = { ...route.buffering, response: true };
+  if (module === 'proxy') Object.assign(route, bufferingOf(scope, site));
   route.maxRequestBodyBytes = scope.number('client_max_body_size', sizeBytes) ?? BODY_DEFAULT_BYTES;
   const body = scope.use('proxy_pass_request_body');
   if (body?.args[0] !== 'off') return route;
@@ -105,6 +106,18 @@ function isNormalized({ statement, uri }: Destination, prefix: string | null, { 
 function mayStartWithTwoSlashes(path: string, { args }: Statement, prefix: string | null): boolean {
   if (/^\/(?:\/|%\{(?:path|target)\})/.test(path)) return true;
   return /^\/%\{\d\}/.test(path) && (prefix?.endsWith('/') !== true || args[0]?.includes('$') === true);
+}
+
+/** nginx buffers in both directions by default, and servers with few workers rely on that. */
+function bufferingOf(scope: Scope, { report }: Site): Pick<Route, 'buffering'> {
+  const request = scope.value('proxy_request_buffering') !== 'off';
+  // Without a temporary file, nginx reads only a few buffers ahead of the client.
+  const response = scope.value('proxy_buffering') !== 'off' && scope.one('proxy_max_temp_file_size')?.args[0] !== '0';
+  const limit = scope.one('client_max_body_size');
+  const bytes = sizeBytes(limit?.args[0] ?? '') ?? BODY_DEFAULT_BYTES;
+  if (request && limit !== undefined && (bytes === 0 || bytes >= LARGE_BODY_BYTES))
+    report.different(limit, "Uploads are buffered, so together they must fit into each node's bufferMaxBytes.");
+  return request || response ? { buffering: { ...(request && { request }), ...(response && { response }) } } : {};
 }
 
 function rewriteOf({ statement, uri }: Destination, prefix: string | null, { match, path }: Branch): Partial<Route> {

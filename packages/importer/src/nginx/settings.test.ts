@@ -117,7 +117,10 @@ describe('nginx settings', () => {
       )}`);
     expect(directives('unsupported', 'unsafe')).toEqual([]);
     expect(document.listeners?.[0]?.maxRequestBodyBytes).toBe(1_048_576);
-    expect(document.listeners?.[0]?.routes?.at(-1)).toEqual({ pool: 'app' });
+    expect(document.listeners?.[0]?.routes?.at(-1)).toEqual({
+      pool: 'app',
+      buffering: { request: true, response: true },
+    });
   });
 
   it.each([
@@ -170,7 +173,8 @@ describe('nginx settings', () => {
     ['upstream', site('', '', 'upstream app { server a; server b backup; }'), 'different: .*5xx'],
     ['listen [', site('', 'listen 80; listen [::]:80;'), 'different: .*bindAddress'],
     ['listen 80', `${site('', 'listen 80;')} server { listen [::]:80; }`, 'different: IPv4 and IPv6'],
-    ['(defaults of http)', site(''), 'different: .*underscores'],
+    ['(defaults of http)', site(''), 'different: .*X-Request-Id'],
+    ['client_max_body_size', site('client_max_body_size 0;'), 'different: .*bufferMaxBytes'],
     ['(server)', 'upstream a { server b; } location / { proxy_pass http://a; }', 'different'],
     ['proxy_http_version', site('proxy_http_version 1.0;'), 'different'],
     ['proxy_http_version', site('proxy_http_version 1.1;'), 'not-needed'],

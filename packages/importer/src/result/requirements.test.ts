@@ -1,5 +1,6 @@
 /** Tests which edits and node settings a result is found to need. */
 import { expect, it } from 'vitest';
+import { importText } from '../testing.ts';
 import { Draft } from '../translation/draft.ts';
 import { closedItems, nodeSettingLines } from './requirements.ts';
 
@@ -24,4 +25,15 @@ it('derives the node settings from roots, sockets, log formats and IPv6 wildcard
     'accessLog: /var/log/flotilla/access.log',
     'bindAddress: "::"',
   ]);
+});
+
+it.each([
+  ['proxy_pass http://unix:/run/a.sock;', /^With \/run in socketDirs.*every socket/],
+  ['proxy_pass http://unix:/run/app/a.sock;', /^$/],
+  ['root /etc/nginx/;', /^With \/etc\/nginx in fileRoots.*every file/],
+  ['alias /srv/app/a.txt;', /^With \/srv\/app in fileRoots.*every file/],
+  ['alias /srv/www/a.txt;', /^$/],
+])('warns only of node settings that allow too much: %s', async (location, warning) => {
+  const text = `server { root /srv/www; location = /a { ${location} } }`;
+  expect((await importText({ 'nginx.conf': text })).notes.join()).toMatch(warning);
 });

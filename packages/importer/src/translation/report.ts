@@ -28,6 +28,8 @@ export class Report {
   readonly #findings = new Map<Directive, { outcome: Outcome | null; messages: Set<string> }>();
   /** The servers, addresses and index files that the result lacks. They make the command fail. */
   readonly omissions = new Set<Directive>();
+  /** The messages that were recorded with `general`. */
+  readonly generalRemarks = new Set<string>();
 
   /** Registers a parsed directive, so that it is listed even if no translator handles it. */
   expect(directive: Directive): void {
@@ -40,6 +42,12 @@ export class Report {
 
   different(directive: Directive, difference: string): void {
     this.#record(directive, 'different', difference);
+  }
+
+  /** Like `different`, for a difference between the two programs that does not depend on the directive's values. */
+  general(directive: Directive, difference: string): void {
+    this.generalRemarks.add(difference);
+    this.different(directive, difference);
   }
 
   notNeeded(directive: Directive, reason: string): void {
