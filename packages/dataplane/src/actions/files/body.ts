@@ -1,6 +1,8 @@
 /** Reads a part of an open file as a response body. */
+import { crc32 } from 'node:zlib';
 import type { Disk } from './disk.ts';
 import type { OpenFile } from './open.ts';
+import { finishTag, startTag, type Version } from './versions.ts';
 
 const CHUNK_BYTES = 131_072;
 
@@ -14,32 +16,71 @@ export function closeLater(disk: Disk, { handle }: OpenFile): void {
   disk.run(() => handle.close()).catch(() => {});
 }
 
-/**
- * Owns the file, and closes it in `return`. This is no generator, because one that has not started runs no `finally`.
- * Each chunk is valid until the next one is requested. With `mustNotChange`, a write to the file fails the body.
- */
-export function readRange(
-  disk: Disk,
-  file: OpenFile,
-  { start, length }: ByteRange,
-  mustNotChange: boolean,
-): AsyncIterableIterator<Buffer> {
-  const { handle, stats } = file;
-  let buffer: Buffer | undefined;
-  let doneBytes = 0;
-  const read = async (): Promise<IteratorResult<Buffer>> => {
-    buffer ??= Buffer.allocUnsafeSlow(Math.min(length, CHUNK_BYTES));
-    const { bytesRead } = await handle.read(buffer, 0, Math.min(buffer.length, length - doneBytes), start + doneBytes);
+/** Each chunk is valid until the next one is requested. */
+async function* chunksOf(disk: Disk, { handle }: OpenFile, { start, length }: ByteRange): AsyncGenerator<Buffer> {
+  const buffer = Buffer.allocUnsafeSlow(Math.min(length, CHUNK_BYTES));
+  for (let doneBytes = 0; doneBytes < length; ) {
+    const part = { length: Math.min(buffer.length, length - doneBytes), position: start + doneBytes };
+    const { bytesRead } = await disk.run(() => handle.read(buffer, part));
     if (bytesRead === 0) throw new Error('the file shrank while it was read');
     doneBytes += bytesRead;
-    if (doneBytes === length && mustNotChange && (await handle.stat({ bigint: true })).mtimeNs !== stats.mtimeNs)
+    yield buffer.subarray(0, bytesRead);
+  }
+}
+
+/** Computes the tag of as many bytes as the file had when it was opened. */
+export async function readTag(disk: Disk, file: OpenFile): Promise<string> {
+  const hash = startTag();
+  for await (const chunk of chunksOf(disk, file, { start: 0, length: Number(file.stats.size) })) hash.update(chunk);
+  return finishTag(hash);
+}
+
+/** A writer can restore mtime, so ctime counts too, unless the replacement or removal of the file explains it. */
+export async function mayHaveChanged(disk: Disk, { handle, stats }: OpenFile): Promise<boolean> {
+  const { size, mtimeNs, ctimeNs, nlink } = await disk.run(() => handle.stat({ bigint: true }));
+  return size !== stats.size || mtimeNs !== stats.mtimeNs || (ctimeNs !== stats.ctimeNs && nlink === stats.nlink);
+}
+
+interface Download {
+  readonly file: OpenFile;
+  readonly version: Version;
+  readonly range: ByteRange;
+  /** True if the client relies on the range being of the same version as the parts that it already has. */
+  readonly isResumed: boolean;
+}
+
+/** Timestamps cannot distinguish an overwrite from an append or a touch, so the content is read again. */
+async function isIntact(disk: Disk, { file, version, range, isResumed }: Download, sentSum: number): Promise<boolean> {
+  if (!(await mayHaveChanged(disk, file))) return true;
+  let sum = 0;
+  for await (const chunk of chunksOf(disk, file, range)) sum = crc32(chunk, sum);
+  if (sum !== sentSum) return false;
+  return version.tag === null ? !isResumed : version.tag === (await readTag(disk, file));
+}
+
+/** Withholds the last chunk of a file that was overwritten, so that the client cannot take the body for complete. */
+async function* checkedChunks(disk: Disk, download: Download): AsyncGenerator<Buffer> {
+  let leftBytes = download.range.length;
+  let sum = 0;
+  for await (const chunk of chunksOf(disk, download.file, download.range)) {
+    sum = crc32(chunk, sum);
+    leftBytes -= chunk.length;
+    if (leftBytes === 0 && !(await isIntact(disk, download, sum)))
       throw new Error('the file changed while it was read');
-    return { done: false, value: buffer.subarray(0, bytesRead) };
-  };
+    yield chunk;
+  }
+}
+
+/**
+ * Owns the file, and closes it in `return`. This is no generator, because one that has not started runs no `finally`.
+ * Each chunk is valid until the next one is requested.
+ */
+export function readRange(disk: Disk, download: Download): AsyncIterableIterator<Buffer> {
+  const chunks = checkedChunks(disk, download);
   return {
-    next: () => (doneBytes < length ? disk.run(read) : Promise.resolve({ done: true, value: undefined })),
+    next: () => chunks.next(),
     return() {
-      closeLater(disk, file);
+      closeLater(disk, download.file);
       return Promise.resolve({ done: true, value: undefined });
     },
     [Symbol.asyncIterator]() {

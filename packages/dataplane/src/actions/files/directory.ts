@@ -2,10 +2,10 @@
 import { resolve } from 'node:path';
 import { isWithin } from '@flotilla/shared/runtime';
 import type { DataplaneContext } from '../../base/context.ts';
-import { closeLater, readRange } from './body.ts';
+import { closeLater, mayHaveChanged, readTag } from './body.ts';
 import { Disk } from './disk.ts';
 import { type NoFile, openBelow, type OpenFile } from './open.ts';
-import { finishTag, identityOf, startTag, type Version, Versions } from './versions.ts';
+import { identityOf, type Version, Versions } from './versions.ts';
 
 /** How long the result for a path is used without asking the disk again. */
 const FRESH_MS = 1_000;
@@ -14,6 +14,8 @@ const LOOKUPS_MAX_COUNT = 8_192;
 const PATH_MAX_CHARS = 4_096;
 /** The first response waits for the tag of a file up to this size. Larger files are sent without one meanwhile. */
 const AWAITED_TAG_MAX_BYTES = 16 * 2 ** 20;
+/** While a disk reads this many files for their tags, another is started only if a request waits for it. */
+const TAGGINGS_MAX_COUNT = 4;
 
 export type Found = Version | NoFile;
 
@@ -28,8 +30,8 @@ interface ThreadFiles {
   /** By root and path, the oldest first. */
   readonly lookups: Map<string, Lookup>;
   readonly disks: Map<string, Disk>;
-  /** The last large file whose tag is computed. They are read one at a time, to leave the disk to requests. */
-  readonly lastTagging: Map<Disk, Promise<void>>;
+  /** The versions whose tags are being computed. They take turns on their disk, chunk by chunk. */
+  readonly taggings: Map<Disk, Set<Version>>;
 }
 
 const threads = new WeakMap<DataplaneContext, ThreadFiles>();
@@ -49,7 +51,7 @@ export class Directory {
       versions: new Versions(),
       lookups: new Map(),
       disks: new Map(),
-      lastTagging: new Map(),
+      taggings: new Map(),
     }));
     const [own = ''] = fileRoots.filter((other) => isWithin(this.#root, other)).toSorted((a, b) => b.length - a.length);
     this.#isAllowed = own !== '';
@@ -83,9 +85,9 @@ export class Directory {
     if (typeof file === 'string') return file;
     const version = this.#shared.versions.of(file.stats);
     if (version.tag === null) {
-      const isLarge = version.sizeBytes > AWAITED_TAG_MAX_BYTES;
-      version.tagging ??= this.#scheduleTag(path, version, identityOf(file.stats), isLarge);
-      if (needsTag || !isLarge) await version.tagging;
+      const isAwaited = needsTag || version.sizeBytes <= AWAITED_TAG_MAX_BYTES;
+      version.tagging ??= this.#startTagging(path, version, identityOf(file.stats), isAwaited);
+      if (isAwaited) await version.tagging;
     }
     return { file, version };
   }
@@ -106,15 +108,16 @@ export class Directory {
     }
   }
 
-  #scheduleTag(path: string, version: Version, identity: string, isLarge: boolean): Promise<void> {
-    const { lastTagging } = this.#shared;
-    const tagging = Promise.resolve(isLarge ? lastTagging.get(this.disk) : undefined)
-      .then(() => this.#computeTag(path, version, identity))
-      // The file is sent without a tag. If it cannot be read, its response reports that.
-      .catch(() => {})
-      .finally(() => void (version.tagging = null));
-    if (isLarge) lastTagging.set(this.disk, tagging);
-    return tagging;
+  #startTagging(path: string, version: Version, identity: string, isAwaited: boolean): Promise<void> | null {
+    const running = this.#shared.taggings.getOrInsertComputed(this.disk, () => new Set());
+    if (!isAwaited && running.size >= TAGGINGS_MAX_COUNT) return null;
+    running.add(version);
+    const finish = (): void => {
+      running.delete(version);
+      version.tagging = null;
+    };
+    // After a failure, the file is sent without a tag. If it cannot be read, its response reports that.
+    return this.#computeTag(path, version, identity).then(finish, finish);
   }
 
   /** Has its own descriptor, because it can outlast the request. */
@@ -123,10 +126,8 @@ export class Directory {
     if (typeof file === 'string') return;
     try {
       if (identityOf(file.stats) !== identity) return;
-      const hash = startTag();
-      for await (const chunk of readRange(this.disk, file, { start: 0, length: version.sizeBytes }, true))
-        hash.update(chunk);
-      version.tag = finishTag(hash);
+      const tag = await readTag(this.disk, file);
+      if (!(await mayHaveChanged(this.disk, file))) version.tag = tag;
     } finally {
       closeLater(this.disk, file);
     }

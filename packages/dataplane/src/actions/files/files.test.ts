@@ -9,7 +9,7 @@ import { buffer } from 'node:stream/consumers';
 import type { ListenerInput } from '@flotilla/shared';
 import { TEST_SEED, waitFor } from '@flotilla/shared/testing';
 import fc from 'fast-check';
-import { afterAll, expect, test } from 'vitest';
+import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { PROTOCOLS, send, startApp, startConfiguredProxy } from '../../testing/configured-proxy.ts';
 import { Disk, DiskOverloaded } from './disk.ts';
 import { openBelow } from './open.ts';
@@ -270,6 +270,55 @@ test('aborts the response for a file that shrinks, and closes files when clients
   const isOpen = (fd: string) =>
     fs.existsSync(`/proc/self/fd/${fd}`) && fs.readlinkSync(`/proc/self/fd/${fd}`) === file;
   await waitFor('the file to be closed', () => !fs.readdirSync('/proc/self/fd').some(isOpen));
+});
+
+const DEPLOYED_BYTES = 24 * MIB;
+const overwrite = (file: string): void => fs.writeFileSync(file, Buffer.alloc(DEPLOYED_BYTES, 'b'), { flag: 'r+' });
+
+test.each<[string, string, (file: string) => void]>([
+  ['completes', 'appended to', (file) => fs.appendFileSync(file, 'b')],
+  ['completes', 'touched', (file) => fs.utimesSync(file, 2, 2)],
+  ['completes', 'replaced', (file) => fs.renameSync(write('deployed/new', 'b'), file)],
+  [
+    'completes',
+    'no longer the target of its link',
+    (file) => (fs.rmSync(`${file}.link`), fs.symlinkSync('../app.js', `${file}.link`)),
+  ],
+  ['aborts', 'overwritten', overwrite],
+  ['aborts', 'overwritten and extended', (file) => (overwrite(file), fs.appendFileSync(file, 'b'))],
+  ['aborts', 'overwritten with the same time', (file) => (overwrite(file), fs.utimesSync(file, 1, 1))],
+])('%s a download, with or without a tag, whose file is %s', async (expected, _, deploy) => {
+  const content = Buffer.alloc(DEPLOYED_BYTES, 'a');
+  for (const headers of [{}, { 'if-none-match': '"x"' }]) {
+    const { port } = await serve([{ files: { root } }]);
+    fs.rmSync(join(root, 'deployed'), { recursive: true, force: true });
+    const file = write('deployed/file', content);
+    fs.utimesSync(file, 1, 1);
+    fs.symlinkSync(file, `${file}.link`);
+    const request = get({ host: '127.0.0.1', port, path: '/deployed/file.link', headers, agent: false });
+    const [response] = await once(
+      request.on('error', () => {}),
+      'response',
+    );
+    await once(response, 'readable');
+    deploy(file);
+    const result = await buffer(response).then(
+      (body) => (body.equals(content) ? 'completes' : 'mixes'),
+      () => 'aborts',
+    );
+    expect(result, JSON.stringify(headers)).toBe(expected);
+  }
+});
+
+test('computes the tag of a large file while a huge one is still being read', async () => {
+  const { port } = await serve([{ files: { root } }]);
+  const huge = write('huge', '');
+  fs.truncateSync(huge, 500_000 * MIB);
+  onTestFinished(() => fs.truncateSync(huge, 0));
+  fs.truncateSync(write('video', ''), 17 * MIB);
+  await send(port, '/huge', { method: 'HEAD' });
+  const { headers } = await send(port, '/video', { method: 'HEAD', headers: { 'if-none-match': '"x"' } });
+  expect(headers.etag).toBeDefined();
 });
 
 test('limits the jobs of a disk that hangs across its users, and still runs those of another disk', async () => {

@@ -86,11 +86,11 @@ class FilesRoute {
     const opened = await this.#directory.open(selected.path, comparesTags(conditions));
     if (typeof opened === 'string') return this.#withoutFile(opened);
     const { file, version } = opened;
-    const reply = this.#replies.file(
-      { ...selected, version },
-      conditions,
-      (range) => new LocalSource(readRange(disk, file, range, version.tag !== null), range.length),
-    );
+    const reply = this.#replies.file({ ...selected, version }, conditions, (range) => {
+      const isResumed =
+        range.length < version.sizeBytes && (conditions.ifRange ?? conditions.ifUnmodifiedSince) !== undefined;
+      return new LocalSource(readRange(disk, { file, version, range, isResumed }), range.length);
+    });
     if (reply.stream === undefined) closeLater(disk, file);
     return reply;
   }
