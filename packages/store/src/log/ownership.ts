@@ -21,7 +21,7 @@ interface OwnerRecord {
 export class Ownership {
   readonly #store: Store;
   readonly #secrets: () => readonly [string, ...string[]];
-  readonly #proofs = new Map<string, Promise<string>>();
+  readonly #proofs = new Map<string, string>();
   /** The secret that the latest update found or wrote. */
   #recorded: string | null = null;
 
@@ -71,10 +71,9 @@ export class Ownership {
     return { key: ownerKey(cluster), value: Buffer.from(JSON.stringify(record)) };
   }
 
-  #proof(cluster: string, secret = this.#secrets()[0]): Promise<string> {
+  async #proof(cluster: string, secret = this.#secrets()[0]): Promise<string> {
     const derive = promisify<string, string, number, Buffer>(scrypt);
-    const proof =
-      this.#proofs.get(cluster + secret) ?? derive(secret, cluster, PROOF_BYTES).then((key) => key.toString('hex'));
+    const proof = this.#proofs.get(cluster + secret) ?? (await derive(secret, cluster, PROOF_BYTES)).toString('hex');
     this.#proofs.clear();
     this.#proofs.set(cluster + secret, proof);
     return proof;

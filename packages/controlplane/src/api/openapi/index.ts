@@ -25,6 +25,10 @@ export function addOpenApi(app: FastifyInstance, { version, pages, host }: OpenA
     try {
       const { buildPages } = await import('./pages.ts');
       return await buildPages(routes, version, pages, () => host()?.announceBusy());
+    } catch (error) {
+      // The cause may be temporary, such as a lack of file descriptors.
+      documents = undefined;
+      throw error;
     } finally {
       end?.();
     }

@@ -26,7 +26,7 @@ export const acme: Feature = (node) => {
       const { host } = member;
       const { api, log } = node;
       const isLeader = (): boolean => host.status().role === 'leader';
-      let x509: ReturnType<JobServices['x509']> | undefined;
+      let x509: Awaited<ReturnType<JobServices['x509']>> | undefined;
       const issuer = new Issuer({
         state: () => host.state,
         propose: (draft) => host.proposeOwn(draft),
@@ -35,7 +35,7 @@ export const acme: Feature = (node) => {
         whenServed: (index, signal) => whenServedEverywhere({ member, api }, index, signal),
         requireSharedKey: () => requireSharedKey({ member, api }),
         // On a slow machine, loading the library blocks this thread for longer than an election timeout.
-        x509: () => (x509 ??= import('./x509.ts').finally(host.announceBusy())),
+        x509: async () => (x509 ??= await import('./x509.ts').finally(host.announceBusy())),
         isLeader,
         version: api.version,
         log,

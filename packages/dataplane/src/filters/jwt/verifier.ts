@@ -27,7 +27,7 @@ const MALFORMED = invalid('the token is malformed');
 const UNKNOWN_KEY = invalid('the token is not signed by a known key');
 const BAD_SIGNATURE = invalid('the signature is invalid');
 
-let library: Promise<typeof Jose> | null = null;
+let library: typeof Jose | null = null;
 
 export class Verifier {
   readonly #config: FilterConfigOf<'jwt'>;
@@ -61,7 +61,7 @@ export class Verifier {
   }
 
   async #verifyUncached(token: string, known: KeySet | null): Promise<Outcome> {
-    const jose = await (library ??= import('jose'));
+    const jose = (library ??= await import('jose'));
     let header: Jose.ProtectedHeaderParameters;
     try {
       header = jose.decodeProtectedHeader(token);
