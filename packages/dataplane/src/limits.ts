@@ -66,6 +66,10 @@ export const PENDING_DEFAULT_MAX_COUNT = 1_024;
 export const SUSPECT_MS = 2_000;
 /** After an HTTP/1.0 response, HTTP/1.1 features are not used with that backend for this long. */
 export const HTTP10_REMEMBERED_MS = 60_000;
+/** After this time, WebSockets try HTTP/2 again with a backend that lacked RFC 8441, since it may have been replaced. */
+export const NO_WEBSOCKETS_REMEMBERED_MS = 10_000;
+/** For this long, no TLS session is offered to a backend that has failed a handshake with one. */
+export const RESUMPTION_PAUSE_MS = 60_000;
 /** Rate limit for logging proxy errors to the access log on listeners that have access logging off. */
 export const ERRORS_LOGGED_PER_SECOND_COUNT = 10;
 /** Rate limit per thread for reporting failed requests to `flotilla failures`. */

@@ -76,7 +76,10 @@ export interface Accepted {
   readonly context: DataplaneContext;
   /** Applies only to raw streams. By default, the port is not changed. */
   readonly backendPort?: PortMapping;
-  /** Set when the local address has moved to another node. As in a drain, the next HTTP response is the last. */
+  /**
+   * Set when the local address has moved to another node, or the connection was set up with settings that have changed.
+   * As in a drain, the next HTTP response is the last.
+   */
   hasMoved?: boolean;
   /** Set when the first HTTP request begins, even if it is malformed. */
   isUsed?: boolean;
@@ -92,6 +95,8 @@ export interface ClientConnection {
   close(): void;
   /** If defined, called instead of `close` when the connection reaches maxConnectionAgeMs. */
   expire?(): void;
+  /** Called after each configuration change. */
+  reconfigure?(): void;
   /** Counts the requests that began in this period, and still wait for their response, as stalled. */
   countStalled?(afterMs: number, untilMs: number): void;
   /** Closes the connection immediately. The caller counts `reason`; a handler may log it. */

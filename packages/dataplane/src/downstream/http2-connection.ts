@@ -79,6 +79,7 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
       return null;
     }
     this.accepted.isUsed = true;
+    if (this.accepted.hasMoved === true) this.#session.goaway();
     if (this.#defers()) return new DeferredStream(stream);
     return this.#spare.pop()?.reuse(stream) ?? new ServerStream(stream, this);
   }

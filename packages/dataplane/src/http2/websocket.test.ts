@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { afterEach, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
+import { NO_WEBSOCKETS_REMEMBERED_MS } from '../limits.ts';
 import { TestAuthority } from '../testing/certificates.ts';
 import { startFixture, get, startProxy } from '../testing/http-fixture.ts';
 import { readHttp2Response, Http2Backend, http2Client } from '../testing/http2-peers.ts';
@@ -149,8 +150,14 @@ it('a WebSocket uses HTTP/1.1 if the HTTP/2 backend does not support RFC 8441', 
   await once(server.listen(0, '127.0.0.1'), 'listening');
   closers.push(() => server.close());
   const tls = { verify: false, ca: null, serverName: null, clientCertificate: null };
-  const { port } = await startProxy([(server.address() as AddressInfo).port], { upstream: { protocol: 'h2', tls } });
-  for (const message of ['first', 'second']) {
+  const proxy = await startProxy([(server.address() as AddressInfo).port], { upstream: { protocol: 'h2', tls } });
+  const { port } = proxy;
+  for (const message of ['first', 'second', 'after the fallback has expired']) {
+    if (message.startsWith('after')) {
+      proxy.aheadMs += NO_WEBSOCKETS_REMEMBERED_MS;
+      const dueMs = proxy.nowMs() + proxy.aheadMs;
+      await expect.poll(() => proxy.timers.nowMs, { timeout: 45_000 }).toBeGreaterThanOrEqual(dueMs);
+    }
     const client = await rawClient(port);
     client.send(
       'GET / HTTP/1.1\r\nHost: a\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n',

@@ -42,6 +42,9 @@ interface Tracked extends RosterItem {
   /** Null while waiting for a PROXY header or the TLS handshake. */
   accepted: Accepted | null;
   connection: ClientConnection | null;
+  /** The listener's setup key when the connection was accepted. */
+  readonly setupKey: string;
+  startedMs: number;
   age: Timer | null;
   /** The address or network that counts toward the per-client limit. Null until the client is identified. */
   client: string | null;
@@ -56,6 +59,8 @@ export class StreamListener implements ListenerHandle {
   readonly #access = new AccessList();
   readonly #queue: ClientQueue;
   #table: ListenerTable;
+  /** The serialized settings that take effect only while a connection is being set up. */
+  #setupKey = '';
   #removed = false;
 
   constructor(table: ListenerTable, environment: ListenerEnvironment) {
@@ -70,11 +75,30 @@ export class StreamListener implements ListenerHandle {
     });
   }
 
-  /** Applies the table to new connections and requests. Returns '' or the error in its TLS settings. */
+  /** Applies the table to new and open connections. Returns '' or the error in its TLS settings. */
   update(table: ListenerTable): string {
+    const previous = this.#table;
     this.#table = table;
     if (this.#access.update(table.spec)) this.#closeDenied();
-    return this.#configureTls();
+    const error = this.#configureTls();
+    const { protocol, proxyProtocol, maxHeaderBytes, maxConnectionAgeMs } = table.spec;
+    const key = JSON.stringify([protocol, proxyProtocol, maxHeaderBytes]) + this.#tls.settingsKey;
+    // Connections share one string for as long as it is unchanged, because it can contain a large CA bundle.
+    if (key !== this.#setupKey) this.#setupKey = key;
+    for (const tracked of this.#connections.all()) {
+      this.#endIfOutdated(tracked);
+      if (maxConnectionAgeMs !== previous.spec.maxConnectionAgeMs) this.#limitAge(tracked);
+      tracked.connection?.reconfigure?.();
+    }
+    return error;
+  }
+
+  /** Raw streams and tunnels continue, because they cannot end without a loss. */
+  #endIfOutdated({ accepted, setupKey }: Tracked): void {
+    if (accepted === null) return;
+    const { tls } = accepted;
+    const wouldPassThrough = this.#table.passesThrough && tls !== null && this.#table.matchSni(tls.serverName) !== null;
+    if (setupKey !== this.#setupKey || wouldPassThrough) accepted.hasMoved = true;
   }
 
   table(): ListenerTable {
@@ -164,6 +188,8 @@ export class StreamListener implements ListenerHandle {
       clientIp: null,
       accepted: null,
       connection: null,
+      setupKey: this.#setupKey,
+      startedMs: 0,
       age: null,
       client: null,
       position: -1,
@@ -286,11 +312,23 @@ export class StreamListener implements ListenerHandle {
       hasMoved: false,
       isUsed: false,
     };
-    const connection = protocols[isPassedThrough ? 'tls' : spec.protocol](tracked.accepted);
-    tracked.connection = connection;
-    if (spec.maxConnectionAgeMs <= 0) return;
+    tracked.connection = protocols[isPassedThrough ? 'tls' : spec.protocol](tracked.accepted);
+    tracked.startedMs = context.timers.nowMs;
+    this.#endIfOutdated(tracked);
+    this.#limitAge(tracked);
+  }
+
+  #limitAge(tracked: Tracked): void {
+    const { context } = this.#environment;
+    const { maxConnectionAgeMs } = this.#table.spec;
+    const { connection } = tracked;
+    tracked.age?.cancel();
+    if (connection === null || maxConnectionAgeMs <= 0) return;
     const jitter = 1 + (context.random() * 2 - 1) * CONNECTION_AGE_JITTER_RATIO;
-    tracked.age = context.timers.after(spec.maxConnectionAgeMs * jitter, () => {
+    const leftMs = tracked.startedMs + maxConnectionAgeMs * jitter - context.timers.nowMs;
+    // Connections that are already older than a new limit must not all end at the same moment.
+    const delayMs = leftMs > 0 ? leftMs : maxConnectionAgeMs * CONNECTION_AGE_JITTER_RATIO * context.random();
+    tracked.age = context.timers.after(delayMs, () => {
       if (connection.expire === undefined) connection.close();
       else connection.expire();
     });

@@ -60,6 +60,22 @@ export class StreamProxy implements ClientConnection {
     this.#fail('connection-age');
   }
 
+  reconfigure(): void {
+    const { context, listener } = this.#accepted;
+    const upstream = this.#upstream;
+    if (upstream === null || this.#idle === null || this.#idle.deadlineMs === Infinity) return;
+    const { tunnelMs } = listener.table().spec.timeouts;
+    if (tunnelMs !== this.#idleMs) context.timers.restart(this.#idle, 0);
+    this.#idleMs = tunnelMs;
+    // The streams of a removed pool keep its last setting.
+    const closeWhenDown = context.table().pools.get(upstream.backend.pool)?.spec.closeWhenDown;
+    if (closeWhenDown === true)
+      this.#backendCheck ??= context.timers.after(BACKEND_POLL_MS, () => this.#checkBackend(upstream));
+    if (closeWhenDown !== false) return;
+    this.#backendCheck?.cancel();
+    this.#backendCheck = null;
+  }
+
   destroy(reason = 'drain-deadline'): void {
     if (this.#reason === '') this.#reason = reason;
     this.#accepted.socket.destroy();

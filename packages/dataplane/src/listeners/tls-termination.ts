@@ -99,6 +99,11 @@ export class TlsTermination {
     return '';
   }
 
+  /** Changes with every handshake setting except the server certificates. */
+  get settingsKey(): string {
+    return this.#current?.settingsKey ?? '';
+  }
+
   /** Frees OpenSSL's memory. Connections that were already accepted can still complete their handshakes. */
   close(): void {
     this.#isClosed = true;

@@ -43,6 +43,8 @@ export class UpstreamConnection implements UpstreamHandle {
   openedMs = 0;
   /** The `DnsWatch` generation at which this connection's address was last checked. */
   generation = 0;
+  /** Identifies the settings with which the connection was opened. */
+  dialer: object | null = null;
   /** Number of earlier requests on this connection. */
   requestCount = 0;
   /** True after connection-based authentication. The connection must then never serve another client. */

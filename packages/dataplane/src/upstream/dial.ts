@@ -4,12 +4,13 @@ import { backendHostName, type BackendTls, type UpstreamSpec } from '@flotilla/s
 import type { BackendCredentials } from '@flotilla/shared/runtime';
 import type { ProxiedAddresses } from '../base/connection.ts';
 import { ERROR, type HttpError } from '../http1/errors.ts';
+import { RESUMPTION_PAUSE_MS } from '../limits.ts';
 import type { Certificates } from '../routing/certificate-store.ts';
 import { type DialTarget, rotatingLookup } from '../wire/dial-lookup.ts';
 import { dialPlain } from '../wire/dial-plain.ts';
 import { dialTls } from '../wire/dial-tls.ts';
 import { currentLoop } from '../wire/io-loop.ts';
-import type { Receiver, Wire } from '../wire/wire.ts';
+import type { DialedWire, Receiver, Wire } from '../wire/wire.ts';
 import { proxyHeader } from './proxy-header-out.ts';
 
 export interface DialEvents extends Receiver {
@@ -22,13 +23,18 @@ export interface DialEvents extends Receiver {
   connected(): void;
 }
 
+interface Resumption {
+  session?: Buffer | undefined;
+}
+
 /** Opens connections with a pool's upstream settings. Created once per configuration, not per connection. */
 export class Dialer {
   readonly spec: UpstreamSpec;
   readonly context: BackendCredentials | null;
   readonly #lookup: LookupFunction | undefined;
   /** The backend's most recent TLS session. Node.js and native wires store it in different formats. */
-  readonly #resumption = { node: {}, native: {} };
+  readonly #resumption: Record<'node' | 'native', Resumption> = { node: {}, native: {} };
+  #resumesFromMs = 0;
 
   constructor(spec: UpstreamSpec, context: BackendCredentials | null) {
     this.spec = spec;
@@ -49,17 +55,39 @@ export class Dialer {
       const addresses = events.addresses();
       return proxyProtocol === 'none' || addresses === null ? '' : proxyHeader(proxyProtocol, addresses);
     };
+    const resumption: Resumption =
+      performance.now() < this.#resumesFromMs ? {} : this.#resumption[currentLoop() === null ? 'node' : 'native'];
     const options = {
       credentials: this.context,
       name: tls.serverName || backendHostName(host),
       verify: tls.verify,
       alpn: alpnOf(this.spec.protocol),
-      resumption: this.#resumption[currentLoop() === null ? 'node' : 'native'],
+      resumption,
       preface: proxyProtocol === 'none' ? null : header,
     };
     const socket = dialTls(target, options, events);
+    if (resumption.session !== undefined) this.#forgetOnFailure(socket, resumption);
     socket.once('secureConnect', () => events.connected());
     return socket;
+  }
+
+  /**
+   * Some backends issue sessions but fail each handshake that offers one, such as OpenSSL with client certificates and
+   * no session ID context. Without a pause, every second connection to them would still fail.
+   */
+  #forgetOnFailure(socket: DialedWire, resumption: Resumption): void {
+    let isSecured = false;
+    const forget = (): void => {
+      if (!isSecured) resumption.session = undefined;
+    };
+    socket.once('secureConnect', () => (isSecured = true));
+    // A retry can begin before `close`.
+    socket.once('end', forget);
+    socket.once('close', forget);
+    socket.once('error', (error: NodeJS.ErrnoException) => {
+      if (!isSecured && connectError(error, this.spec) === ERROR.tlsFailure)
+        this.#resumesFromMs = performance.now() + RESUMPTION_PAUSE_MS;
+    });
   }
 }
 

@@ -54,6 +54,7 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
   /** Applies the current settings, and closes idle connections if they have changed. Called for every request. */
   configure(spec: UpstreamSpec, context: BackendCredentials | null): void {
     if (!this.#settings.update(spec, context)) return;
+    this.speaksHttp10 = false;
     this.#closeIdle();
     this.#closePrivate();
   }
@@ -116,8 +117,9 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
     this.#queue.serve();
   }
 
-  /** Whether the connection exceeds its maximum age or goes to an address that the host name no longer resolves to. */
+  /** Whether the connection has previous settings, is too old, or goes to an address that its host no longer has. */
   #isOutdated(connection: UpstreamConnection): boolean {
+    if (connection.dialer !== this.#settings.dialer) return true;
     const { maxConnectionAgeMs } = this.#settings.spec;
     if (maxConnectionAgeMs !== 0 && this.#options.timers.nowMs - connection.openedMs >= maxConnectionAgeMs) return true;
     const { generation } = this.#dns;
@@ -189,6 +191,7 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
       connection.connectFailed(failure);
     });
     const connection = new UpstreamConnection(this, socket, user);
+    connection.dialer = dialer;
     connection.openedMs = timers.nowMs;
     // A new connection resolves the host name itself, so its address is at least as recent as the last lookup.
     connection.generation = this.#dns.generation;

@@ -5,7 +5,7 @@
 import type { UpstreamSpec } from '@flotilla/shared';
 import type { BackendCredentials } from '@flotilla/shared/runtime';
 import type { Timers } from '../base/timers.ts';
-import { UPSTREAM_SWEEP_MS } from '../limits.ts';
+import { NO_WEBSOCKETS_REMEMBERED_MS, UPSTREAM_SWEEP_MS } from '../limits.ts';
 import { Http1Pool } from './http1-pool.ts';
 import { DnsWatch } from './dns-watch.ts';
 import { findLostAddresses } from './lost-address.ts';
@@ -26,6 +26,7 @@ export class Http2Pool implements Upstreams, SessionPool, StreamPool {
   #sessions: UpstreamSession[] = [];
   /** The HTTP/1.1 pool for WebSockets, created if the backend does not support them over HTTP/2 (RFC 8441). */
   #http1: Http1Pool | null = null;
+  #lacksWebSocketsUntilMs = 0;
 
   constructor(options: UpstreamPoolOptions, spec: UpstreamSpec, context: BackendCredentials | null) {
     this.#options = options;
@@ -46,7 +47,8 @@ export class Http2Pool implements Upstreams, SessionPool, StreamPool {
   }
 
   acquire(user: UpstreamUser, fresh: boolean): UpstreamHandle | null {
-    if (this.#http1 !== null && isWebSocket(user)) return this.#http1.acquire(user, fresh);
+    if (this.#http1 !== null && isWebSocket(user) && this.timers.nowMs < this.#lacksWebSocketsUntilMs)
+      return this.#http1.acquire(user, fresh);
     return this.#queue.admits(user) ? this.#take(user) : null;
   }
 
@@ -57,6 +59,7 @@ export class Http2Pool implements Upstreams, SessionPool, StreamPool {
 
   lacksWebSockets(): void {
     const { spec, dialer } = this.#settings;
+    this.#lacksWebSocketsUntilMs = this.timers.nowMs + NO_WEBSOCKETS_REMEMBERED_MS;
     this.#http1 ??= new Http1Pool(this.#options, { ...spec, protocol: 'http1' }, dialer.context);
   }
 
@@ -90,7 +93,10 @@ export class Http2Pool implements Upstreams, SessionPool, StreamPool {
   }
 
   streamEnded(stream: UpstreamStream): void {
-    stream.session?.remove(stream);
+    const { session } = stream;
+    session?.remove(stream);
+    // A connection that was still being established when it left the pool has not been retired yet.
+    if (session?.isIdle === true && !this.#sessions.includes(session)) session.retire();
     this.#options.runtime.end();
     this.#queue.serve();
   }

@@ -12,8 +12,12 @@ import { PoolQueue } from './pool-queue.ts';
 
 export function upstreamPoolOf(backend: Backend, pool: Pool, context: DataplaneContext): Http1Pool | Http2Pool {
   const { runtime } = backend;
-  const { upstream: spec } = pool.spec;
-  const tls = spec.tls === null ? null : credentialsOf(spec.tls, context.table().certificates);
+  const { pools, certificates } = context.table();
+  // A request that began before a change, such as a retried one, must not bring the previous settings back.
+  const current = pools.get(pool.spec.name);
+  const { upstream: spec } = (current !== pool && current?.backend(backend.id)?.runtime === runtime ? current : pool)
+    .spec;
+  const tls = spec.tls === null ? null : credentialsOf(spec.tls, certificates);
   const PoolClass = poolFor(spec.protocol);
   if (runtime.upstream instanceof PoolClass) {
     runtime.upstream.configure(spec, tls);

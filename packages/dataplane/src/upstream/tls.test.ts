@@ -69,6 +69,23 @@ async function request(server: Server, settings: Settings = {}): Promise<string 
   return outcome((await startProxy([], fixture(await listen(server), settings))).port);
 }
 
+test('stops offering sessions to a backend that fails every resumption', async () => {
+  const options = { maxVersion: 'TLSv1.2', secureOptions: constants.SSL_OP_NO_TICKET } as const;
+  const issued = new Set<string>();
+  let offers = 0;
+  const server = tlsServer(app, options).on('newSession', (id, _data, done) => {
+    issued.add(id.toString('hex'));
+    done();
+  });
+  server.on('resumeSession', (id, done) =>
+    issued.has(id.toString('hex')) ? done(new Error(`offer ${++offers}`), null) : done(null, null),
+  );
+  const { port } = await startProxy([], fixture(await listen(server), {}));
+  const outcomes = [];
+  for (let count = 0; count < 6; count++) outcomes.push(await outcome(port));
+  expect([offers, ...outcomes.slice(2)]).toEqual([1, 'ok', 'ok', 'ok', 'ok']);
+});
+
 test.each([
   ['a.test', ['a.test'], 'A.test.', 'ok'],
   ['a.test', ['b.test'], 'a.test', REFUSED],

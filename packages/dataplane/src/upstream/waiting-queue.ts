@@ -84,7 +84,8 @@ export class WaitingQueue implements CountedQueue {
   }
 
   #hasRoom(): boolean {
-    return !this.#reconnectProbe.isWaiting && this.#options.runtime.hasRoom(this.#settings.spec);
+    const { spec } = this.#settings;
+    return (spec.reconnectMs === 0 || !this.#reconnectProbe.isWaiting) && this.#options.runtime.hasRoom(spec);
   }
 
   #sweepSoon(): void {
