@@ -37,6 +37,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
   readonly #pipeline: RequestPipeline;
   readonly #watch: Timer;
   #state: number = STATE.head;
+  /** Held until the request has been logged, which for a tunnel is when it closes. */
   #head: RequestHead | null = null;
   #bodyLeft = 0;
   #chunked: ChunkedDecoder | null = null;
@@ -144,7 +145,6 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     keepReadingOnWriteError(this.#socket);
     // The client switches protocols only after its body (RFC 9110 §7.8).
     if (this.#state === STATE.body) return;
-    this.#releaseHead();
     this.#state = STATE.tunnel;
     this.#sinceMs = this.#context.timers.nowMs;
     this.resumeReading();
@@ -322,7 +322,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     this.#state = STATE.closing;
     this.#sinceMs = this.#context.timers.nowMs;
     this.#rest = null;
-    this.#releaseHead();
+    if (!this.#pipeline.isActive) this.#releaseHead();
     this.out.end();
     if (this.#clientEnded) this.#socket.destroySoon();
     else {

@@ -257,7 +257,6 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
   }
 
   startTunnel(): void {
-    this.#releaseHead();
     this.#isTunnel = true;
     this.#isReusable = false;
     this.#stream.deliversAfterReset = true;

@@ -70,7 +70,8 @@ export class ChunkedDecoder {
   reset(raw: boolean): void {
     this.#state = STATE.sizeFirst;
     this.#raw = raw;
-    this.#tail = 0;
+    this.#size = this.#digits = this.#left = this.#tail = 0;
+    this.#extension = EXTENSION_START;
     this.#extensionBytes = 0;
     this.contentBytes = 0;
     this.error = null;

@@ -56,10 +56,11 @@ export class MessageHead {
 
   reset(): void {
     this.raw = '';
-    this.position = 0;
+    this.bytes = NO_BYTES;
+    this.base = this.position = 0;
     this.startLineDone = false;
     this.error = null;
-    this.startLine = 0;
+    this.startLine = this.fieldsStart = this.fieldsEnd = this.end = 0;
     this.fieldCount = 0;
     this.foldCount = 0;
     this.minorVersion = 1;
@@ -142,6 +143,7 @@ export class RequestHead extends MessageHead {
 
   override reset(): void {
     super.reset();
+    this.method = this.target = this.path = this.query = this.host = '';
     this.targetAsSent = true;
     this.hostAsSent = true;
     this.expectContinue = false;
@@ -152,6 +154,11 @@ export class RequestHead extends MessageHead {
 
 export class ResponseHead extends MessageHead {
   status = 0;
+
+  override reset(): void {
+    super.reset();
+    this.status = 0;
+  }
 }
 
 const FREE_MAX_COUNT = 1_024;

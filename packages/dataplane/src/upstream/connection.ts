@@ -205,6 +205,7 @@ export class UpstreamConnection implements UpstreamHandle {
     if (socket instanceof NativeWire) this.#wireBytesBefore = socket.tls?.sentBytes ?? this.#bytesBefore;
     else this.#wireBytesBefore = socket instanceof TLSSocket ? bytesWritten(socket) : this.#bytesBefore;
     this.#reusable = false;
+    this.#framing = 'none';
     this.#interims = 0;
   }
 
