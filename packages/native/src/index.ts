@@ -22,7 +22,7 @@ export { allocateResources, releaseResources, Resources, threadResources } from 
 export * from './ring.ts';
 export * from './socket-state.ts';
 export * from './splice-pipe.ts';
-export { type IpEndpoint, TcpSocket, TRANSFER_BYTES, transferBuffers } from './tcp-socket.ts';
+export { acceptDescriptor, type IpEndpoint, TcpSocket, TRANSFER_BYTES, transferBuffers } from './tcp-socket.ts';
 export { TlsClientContext, type TlsClientOptions } from './tls-client.ts';
 export type { KeyPair } from './tls-context.ts';
 export * from './tls-server.ts';

@@ -1,6 +1,6 @@
 /** Uses private fields of the sockets and servers of Node.js, for what has no public API. */
 import type { Socket as DatagramSocket } from 'node:dgram';
-import type { Socket } from 'node:net';
+import type { Server as TcpServer, Socket } from 'node:net';
 import type { SecureContext, Server } from 'node:tls';
 import { hasKnownSocketHandles } from './nodejs.ts';
 
@@ -13,13 +13,13 @@ interface Handle {
 
 const isKnown = hasKnownSocketHandles();
 
-function tcpHandleOf(socket: Socket): Handle | null {
+function tcpHandleOf(socket: Socket | TcpServer): Handle | null {
   const handle = isKnown ? ((socket as { _handle?: Handle | null })._handle ?? null) : null;
   return handle?._parent ?? handle;
 }
 
 /** Returns -1 if the socket is closed, or this version of Node.js is not known. */
-export const descriptorOf = (socket: Socket): number => tcpHandleOf(socket)?.fd ?? -1;
+export const descriptorOf = (socket: Socket | TcpServer): number => tcpHandleOf(socket)?.fd ?? -1;
 
 /** Returns the number of bytes written to the TCP connection, including TLS overhead, or -1 if it is unknown. */
 export const bytesWritten = (socket: Socket): number => tcpHandleOf(socket)?.bytesWritten ?? -1;

@@ -75,6 +75,13 @@ export function checked(result: number, syscall: string): number {
   return result;
 }
 
+/** Accepts a connection of a non-blocking socket. Returns a descriptor that the caller owns, or the negated errno. */
+export function acceptDescriptor(listeningFd: number): number {
+  const { accept4, name, nameAt, lengthAt } = libc();
+  name[NAME_BYTES] = NAME_BYTES;
+  return resultOf(accept4(listeningFd, nameAt, lengthAt, NONBLOCK_CLOEXEC));
+}
+
 export class TcpSocket {
   /** Identifies the socket among the open ones of its thread. */
   readonly slot: number;
@@ -134,12 +141,10 @@ export class TcpSocket {
   }
 
   accept(): TcpSocket | number {
-    const { accept4, name, nameAt, lengthAt } = libc();
-    name[NAME_BYTES] = NAME_BYTES;
-    const fd = resultOf(accept4(this.#fd, nameAt, lengthAt, NONBLOCK_CLOEXEC));
+    const fd = acceptDescriptor(this.#fd);
     if (fd < 0) return fd;
     const socket = new TcpSocket(fd, this.#resources);
-    socket.peer = endpointOf(name);
+    socket.peer = endpointOf(libc().name);
     return socket;
   }
 

@@ -19,6 +19,8 @@ export interface Endpoint<L> {
   readonly isOpen: boolean;
   /** The actual port, which the kernel chooses if port 0 was requested. */
   readonly boundPort: number;
+  /** Passes the connections in a TCP socket's accept queue to the current target. */
+  acceptQueued?(): void;
   /** Closes the socket as soon as no session needs it. */
   close(): void;
   /** Cancels a pending `close`. */

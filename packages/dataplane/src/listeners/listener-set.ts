@@ -51,6 +51,16 @@ function continues(current: ListenerSpec, next: ListenerSpec | undefined): boole
   return (next.protocol === 'udp') === (current.protocol === 'udp') && commonPortCount(current, next) > 0;
 }
 
+/** Whether a listener keeps all of its addresses and ports. */
+function staysInPlace(current: ListenerSpec, next: ListenerSpec | undefined): boolean {
+  if (next === undefined || !continues(current, next)) return false;
+  return (
+    current.port === next.port &&
+    current.lastPort === next.lastPort &&
+    String(current.addresses) === String(next.addresses)
+  );
+}
+
 export class ListenerSet {
   readonly #environment: ListenerEnvironment;
   readonly #binding: Binding;
@@ -98,6 +108,11 @@ export class ListenerSet {
 
   /** Resolves when every listener in the table is bound or has reported an error. Calls must not overlap. */
   async reconcile(table: RoutingTable): Promise<void> {
+    // Clients in an accept queue connected before this change, after which their address may have no listener.
+    if (
+      this.#active.entries().some(([name, item]) => !staysInPlace(item.table().spec, table.listeners.get(name)?.spec))
+    )
+      for (const owner of [this.#diversion, ...this.#ports.values()]) owner.acceptQueued();
     for (const [name, listener] of this.#active)
       if (!continues(listener.table().spec, table.listeners.get(name)?.spec)) this.#remove(name, listener);
     for (const name of this.#states.keys()) if (!table.listeners.has(name)) this.#states.delete(name);

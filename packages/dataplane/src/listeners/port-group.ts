@@ -92,6 +92,10 @@ export class PortGroup<L> {
     );
   }
 
+  acceptQueued(): void {
+    for (const endpoint of this.#endpoints.values()) endpoint.acceptQueued?.();
+  }
+
   close(): void {
     for (const timer of this.#lingering.values()) timer.cancel();
     for (const endpoint of this.#endpoints.values()) endpoint.close();

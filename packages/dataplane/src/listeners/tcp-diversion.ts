@@ -31,7 +31,10 @@ export class TcpDiversion {
     this.#planned = planned;
     // The kernel may have chosen a port that a listener needs now.
     for (const [host, server] of this.#servers)
-      if (planned.has(server.port) && this.#servers.delete(host)) server.close();
+      if (planned.has(server.port) && this.#servers.delete(host)) {
+        server.acceptQueued();
+        server.close();
+      }
     const errors = new Map<string, string>();
     for (const plan of new Set(planned.values().map((port) => port.plan)))
       for (const ip of plan.divertedTcp) {
@@ -49,7 +52,12 @@ export class TcpDiversion {
       }
   }
 
+  acceptQueued(): void {
+    for (const server of this.#servers.values()) server.acceptQueued();
+  }
+
   close(): void {
+    this.acceptQueued();
     this.#isClosed = true;
     for (const server of this.#servers.values()) server.close();
     this.#servers.clear();

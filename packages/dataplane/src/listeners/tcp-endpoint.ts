@@ -42,9 +42,14 @@ export class TcpEndpoint implements Endpoint<StreamListener> {
     return this.#server?.port ?? 0;
   }
 
+  acceptQueued(): void {
+    this.#server?.acceptQueued();
+  }
+
   /** Closes immediately, because accepted connections do not depend on the listening socket. */
   close(): void {
     this.#isClosed = true;
+    this.acceptQueued();
     this.#server?.close();
     this.#server = null;
   }

@@ -37,6 +37,11 @@ function stall({ turns, ms }: Stall): void {
   });
 }
 
+function block(gate: Int32Array): void {
+  Atomics.store(gate, 0, 1);
+  Atomics.wait(gate, 0, 1);
+}
+
 function start({ data, supervisor, stalls, shed, names, isReused }: ThreadStart): void {
   forgetNames();
   process.removeAllListeners('uncaughtException');
@@ -46,7 +51,7 @@ function start({ data, supervisor, stalls, shed, names, isReused }: ThreadStart)
   process.on('uncaughtException', ({ stack }) =>
     stalls.postMessage(`unexpected error in the request path: ${stack}\n`),
   );
-  stalls.on('message', stall).unref();
+  stalls.on('message', (message: Stall | Int32Array) => ('turns' in message ? stall(message) : block(message))).unref();
   if (isReused) parentPort?.once('message', start);
 }
 

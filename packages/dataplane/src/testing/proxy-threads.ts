@@ -41,6 +41,7 @@ export class TestProxyThread {
   #collectId = 0;
   readonly #supervisor: MessagePort;
   readonly #stalls: MessagePort;
+  readonly #gate = new Int32Array(new SharedArrayBuffer(INT32_BYTES));
   readonly #stopped: Promise<void>;
 
   constructor(worker: Worker, supervisor: MessagePort, stalls: MessagePort) {
@@ -73,6 +74,17 @@ export class TestProxyThread {
   /** Blocks the thread's event loop repeatedly to simulate overload. */
   stall(stall: Stall): void {
     this.#stalls.postMessage(stall);
+  }
+
+  /** Resolves once the thread is blocked, which it stays until `unblock`. */
+  async block(): Promise<void> {
+    this.#stalls.postMessage(this.#gate);
+    await waitFor('the thread to block', () => Atomics.load(this.#gate, 0) === 1);
+  }
+
+  unblock(): void {
+    Atomics.store(this.#gate, 0, 0);
+    Atomics.notify(this.#gate, 0);
   }
 
   disconnectControl(): void {

@@ -47,6 +47,7 @@ export async function listenOnLoopback(
   );
   return {
     port: server.port,
+    acceptQueued: () => server.acceptQueued(),
     close() {
       server.close();
       acceptor?.close();

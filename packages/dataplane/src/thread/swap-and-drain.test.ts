@@ -233,7 +233,6 @@ describe('drain', () => {
     const connectionsCount = () => new Int32Array(threads.memory.connections)[0];
     await waitFor('the first connection to close', () => connectionsCount() === 0);
     connect(port, '127.0.0.1').resume();
-    // The kernel resets a connection that is still in the accept queue when the listener closes.
     await waitFor('the idle connection to be accepted', () => connectionsCount() === 1);
     const thread = threads.threads[0]!;
     const exited = once(thread.worker, 'exit');

@@ -1,12 +1,13 @@
 /** A listening TCP socket that accepts connections as wires, in the thread's own I/O loop if it has one. */
 import { once } from 'node:events';
-import { type AddressInfo, createServer, isIP } from 'node:net';
+import { type AddressInfo, createServer, isIP, type Server, Socket } from 'node:net';
 import { constants } from 'node:os';
-import { POLL, systemError, TcpSocket } from '@flotilla/native';
+import { acceptDescriptor, descriptorOf, hasFfi, POLL, systemError, TcpSocket } from '@flotilla/native';
 import { bindListeningSocket, canBindNatively, type ListeningAddress, reusePort } from '@flotilla/shared/runtime';
 import { currentLoop, type IoHandler, type IoLoop } from './io-loop.ts';
 import { NativeWire } from './native-wire.ts';
 import type { Wire } from './wire.ts';
+import { reportLater } from './write-turn.ts';
 
 /** How many connections the kernel queues while this thread is busy. */
 const BACKLOG_COUNT = 4_096;
@@ -26,7 +27,9 @@ export interface WireServerEvents {
 export interface WireServer {
   /** The actual port, which the kernel chooses if port 0 was requested. */
   readonly port: number;
-  /** Accepted connections stay open. */
+  /** Accepts all connections in the kernel's queue at once. Does nothing without `node:ffi`. */
+  acceptQueued(): void;
+  /** Accepted connections stay open. The kernel resets queued ones, even if other sockets share the port. */
   close(): void;
 }
 
@@ -49,7 +52,35 @@ export async function listenForWires(address: ListeningAddress, events: WireServ
   }
   await once(server, 'listening');
   server.on('error', (error) => events.failed(error));
-  return { port: (server.address() as AddressInfo).port, close: () => void server.close() };
+  return {
+    port: (server.address() as AddressInfo).port,
+    acceptQueued: () => acceptQueuedSockets(server),
+    close: () => void server.close(),
+  };
+}
+
+/** `accept` returns a connection or the negated errno. The loop ends even if clients keep connecting. */
+function emptyQueue<T extends object>(accept: () => T | number, accepted: (connection: T) => void): void {
+  for (let count = 0; count < 2 * BACKLOG_COUNT; count++) {
+    try {
+      const result = accept();
+      if (typeof result !== 'number') accepted(result);
+      else if (result === -EAGAIN || LASTING_ERRORS.has(-result)) return;
+    } catch (error) {
+      // One connection must not interrupt a shutdown or a configuration change.
+      reportLater(error);
+    }
+  }
+}
+
+/** Node.js accepts one connection per turn of its event loop, and has no call to accept more. */
+function acceptQueuedSockets(server: Server): void {
+  if (!hasFfi() || descriptorOf(server) < 0) return;
+  const accept = (): Socket | number => {
+    const fd = acceptDescriptor(descriptorOf(server));
+    return fd < 0 ? fd : new Socket({ fd, allowHalfOpen: true, readable: true, writable: true }).setNoDelay();
+  };
+  emptyQueue(accept, (socket) => server.emit('connection', socket));
 }
 
 class NativeServer implements WireServer, IoHandler {
@@ -75,6 +106,13 @@ class NativeServer implements WireServer, IoHandler {
     this.port = socket.local()?.port ?? 0;
     loop.countUsers(1);
     this.#watch();
+  }
+
+  acceptQueued(): void {
+    emptyQueue(
+      () => (this.#socket.isReadable() ? this.#socket.accept() : -EAGAIN),
+      (socket) => this.#accept(socket),
+    );
   }
 
   close(): void {
