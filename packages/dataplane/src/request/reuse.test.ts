@@ -196,7 +196,7 @@ test.each([1, 2].flatMap((version) => HISTORIES.map(([name, history]) => [versio
     await waitFor('the first response', () => proxy.accessLines.length === 1);
     expect(await hold(send, 2)).toEqual(fresh);
     // An HTTP/2 handler is not reused if its stream still has data to send.
-    if (version === 1 || !isSlow) expect(exchanges[2] === exchanges[1]).toBe(true);
+    expect(exchanges[2] === exchanges[1] || (version === 2 && isSlow)).toBe(true);
     await proxy.close();
     expect(proxy.accessLines.map(({ target }) => target)).toEqual(['/first?a=b', '/held', '/held']);
     expect(uses).toEqual([]);
