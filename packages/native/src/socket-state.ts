@@ -48,6 +48,11 @@ export function isSending(fd: number): boolean {
   return value.readUInt32LE(INFO.unacked) > 0 || value.readUInt32LE(INFO.notSentBytes) > 0;
 }
 
+/** The bytes that the kernel has accepted and not yet transmitted, or 0 if that is unknown. */
+export function unsentBytes(fd: number): number {
+  return readInfo(fd) && value[INFO.state] !== TCP_CLOSE ? value.readUInt32LE(INFO.notSentBytes) : 0;
+}
+
 /** Clears the pending error, and returns whether there was one. EPIPE does not count: it means that a FIN came first. */
 export function takeAbort(fd: number): boolean {
   const errno = readOption(fd, SOL_SOCKET, SO_ERROR, 4) ? value.readInt32LE() : 0;

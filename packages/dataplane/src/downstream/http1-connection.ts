@@ -19,7 +19,7 @@ import type { ClientSide } from '../request/client.ts';
 import { engineOf } from '../request/engine.ts';
 import { RequestPipeline } from '../request/pipeline.ts';
 import { refuse } from '../request/refuse.ts';
-import { resetNow } from '../wire/delivery.ts';
+import { backlogBytes, resetNow } from '../wire/delivery.ts';
 import { keepReadingOnWriteError } from '../wire/keep-reading.ts';
 import { receive } from '../wire/receive.ts';
 import type { Wire } from '../wire/wire.ts';
@@ -378,8 +378,8 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
         if (nowMs - Math.max(this.#sinceMs, this.#pipeline.lastByteMs) >= tunnelMs) this.destroy();
         break;
       default:
-        // The linger period starts only after the whole response has been written.
-        if (this.out.isDelivered ? this.#lingering().isOver(nowMs) : waitedMs >= idleMs) this.destroy();
+        // The linger period starts only after the whole response has left the kernel.
+        if (backlogBytes(this.#socket) === 0 ? this.#lingering().isOver(nowMs) : waitedMs >= idleMs) this.destroy();
     }
     if (this.#state !== STATE.closed) this.#context.timers.restart(this.#watch, watchMs(timeouts));
   }

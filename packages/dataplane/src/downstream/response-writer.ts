@@ -27,6 +27,8 @@ interface Span {
 /** The properties of the request that affect how its response is written. */
 export interface RequestTraits {
   readonly isHead: boolean;
+  /** True if trailers can follow a body of known length, so that its last byte must not end the stream. */
+  readonly hasHttp2Backend: boolean;
   /** The Sec-WebSocket-Key generated for this request, or '' if it is not a WebSocket request. */
   readonly tunnelKey: string;
   /** The Sec-WebSocket-Key that the client sent, or ''. */
@@ -164,11 +166,14 @@ export class ResponseWriter implements MessageWriter {
       this.#rejectResponse();
       return;
     }
-    const isBodiless = this.#request.isHead || status === 204 || status === 304 || head.contentLength === 0;
+    // A gRPC response that has its status in the head must end with that head.
+    const awaitsTrailers = this.#trailers !== '\r\n' && this.#request.hasHttp2Backend;
+    const isEmpty = head.contentLength === 0 && !awaitsTrailers;
+    const isBodiless = this.#request.isHead || status === 204 || status === 304 || isEmpty;
     if (head.contentLength < 0) this.#streamedType = head.field('content-type') ?? '';
     this.#stream.headers([':status', String(status)], isBodiless, responseLines(head));
     this.#state = isBodiless ? STATE.ended : STATE.body;
-    this.#remainingBytes = head.contentLength >= 0 ? head.contentLength : UNKNOWN;
+    this.#remainingBytes = head.contentLength >= 0 && !awaitsTrailers ? head.contentLength : UNKNOWN;
   }
 
   /** Verifies Sec-WebSocket-Accept, removes it, and converts the 101 to a 200 (RFC 8441 §5). */

@@ -19,6 +19,7 @@ import { newKey } from '../http2/websocket-key.ts';
 import type { ListenerStats } from '../metrics/stats-recorder.ts';
 import type { ClientSide } from '../request/client.ts';
 import type { HttpEngine } from '../request/engine.ts';
+import { requestTrailers } from '../request/forward.ts';
 import { RequestPipeline } from '../request/pipeline.ts';
 import { refuse } from '../request/refuse.ts';
 import type { ListenerTable } from '../routing/table.ts';
@@ -60,6 +61,7 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
   /** Bytes of the declared Content-Length that have not arrived yet. */
   #bodyLeft = 0;
   #bodyBytes = 0;
+  #trailersAfterLength = '';
   #isTunnel = false;
   #isPaused = false;
   /** True if a 408 was sent before the headers were complete. */
@@ -89,6 +91,7 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
     this.out = new ResponseWriter(stream, this);
     this.isHead = this.#isPaused = false;
     this.#bodyBytes = 0;
+    this.#trailersAfterLength = '';
     this.#sinceMs = this.#client.engine.context.timers.nowMs;
     return this;
   }
@@ -103,6 +106,16 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
 
   addresses(): ProxiedAddresses {
     return this.#client.addresses();
+  }
+
+  get hasHttp2Backend(): boolean {
+    const { isActive, exchange } = this.#pipeline;
+    return isActive && exchange.pool !== null && exchange.pool.spec.upstream.protocol !== 'http1';
+  }
+
+  trailersAfterLength(): string | null {
+    const { exchange } = this.#pipeline;
+    return exchange.requestDone ? (requestTrailers(exchange, this.#trailersAfterLength) ?? '') : null;
   }
 
   // ---- stream events ----
@@ -191,7 +204,10 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
     if (head.chunked) {
       this.#pipeline.requestBytes(LAST_CHUNK, 0, LAST_CHUNK.length);
       if (!this.#pipeline.requestEnd(trailers)) this.#rejectMalformed();
-    } else if (this.#bodyLeft <= 0) this.#pipeline.requestEnd('');
+    } else if (this.#bodyLeft <= 0) {
+      this.#trailersAfterLength = trailers;
+      this.#pipeline.requestEnd('');
+    }
     // curl ends its upload as soon as it sees a redirect or an error, and still expects the rest of that response.
     else if (!exchange.responseSent || exchange.status < 300) this.#rejectMalformed();
   }

@@ -14,7 +14,7 @@ export interface MessageWriter {
   bytes(buffer: Buffer, start: number, end: number): void;
   /** Like {@link bytes}, for a buffer that will be reused after the current event. */
   copy(buffer: Buffer, start: number, end: number): void;
-  /** Ends a body of unknown length. `lines` holds any trailers and the final empty line. */
+  /** Ends a chunked or HTTP/2 body. `lines` holds any trailers and the final empty line. */
   trailers(lines: string): void;
   flush(): void;
   /** Flushes the buffered data and closes the sending side. */

@@ -9,6 +9,7 @@ import { HEAD_MAX_BYTES } from '../limits.ts';
 import { ClosedStreams, ENDING } from './closed-streams.ts';
 import { FloodGuard } from './flood-guard.ts';
 import { FrameReader } from './frame-reader.ts';
+import { GracefulClose } from './graceful-close.ts';
 import { type FrameHost, Inbound } from './inbound.ts';
 import { CONNECTION_WINDOW_BYTES, GOAWAY_NOTICE_MS, OUTPUT_MAX_BYTES } from './limits.ts';
 import type { HeadLines } from './message-fields.ts';
@@ -19,10 +20,8 @@ import { PeerSettings, type Role } from './settings.ts';
 import { Http2Stream, type StreamHost, type StreamUser } from './stream.ts';
 import type { Wire } from '../wire/wire.ts';
 
-/** How long a peer has to read the final GOAWAY before the socket is destroyed. */
+/** How long a peer has to read a GOAWAY with an error before the socket is destroyed. */
 const LINGER_MS = 1_000;
-/** How long a peer has to read the remaining output after a graceful close. */
-const FLUSH_MAX_MS = 75_000;
 
 export interface SessionOwner {
   /** Called on a server when the client opens a stream. Return null to refuse it. */
@@ -62,11 +61,14 @@ export class Http2Session implements FrameHost, StreamHost {
   #sentGoaway = false;
   #receivedGoaway = false;
   #isEnded = false;
+  #closing: GracefulClose | null = null;
+  readonly #nowMs: () => number;
 
   constructor(socket: Wire, role: Role, options: { readonly owner: SessionOwner; readonly nowMs: () => number }) {
     this.role = role;
     this.socket = socket;
     this.#owner = options.owner;
+    this.#nowMs = options.nowMs;
     this.guard = new FloodGuard(options.nowMs);
     this.out = new Outbound(socket);
     this.#prefaceLeft = role === 'server' ? PREFACE : '';
@@ -182,14 +184,8 @@ export class Http2Session implements FrameHost, StreamHost {
     this.out.flush();
     if (this.socket.destroyed) return;
     this.socket.end();
-    this.#destroyLater(code === CODE.noError ? FLUSH_MAX_MS : LINGER_MS);
-  }
-
-  #destroyLater(leftMs: number): void {
-    setTimeout(() => {
-      if (leftMs <= LINGER_MS || this.socket.writableLength === 0) this.socket.destroy();
-      else if (!this.socket.destroyed) this.#destroyLater(leftMs - LINGER_MS);
-    }, LINGER_MS).unref();
+    if (code === CODE.noError) this.#closing = new GracefulClose(this.socket, this.#nowMs);
+    else setTimeout(() => this.socket.destroy(), LINGER_MS).unref();
   }
 
   #end(code: number): void {
@@ -205,7 +201,7 @@ export class Http2Session implements FrameHost, StreamHost {
 
   /** Processes bytes from the peer. `chunk` is not retained after the call. */
   receive(chunk: Buffer): void {
-    if (this.#isEnded) return;
+    if (this.#isEnded) return this.#closing?.received();
     const frames = this.#prefaceLeft === '' ? chunk : this.#readPreface(chunk);
     if (frames === null) return;
     this.#reader.read(frames);

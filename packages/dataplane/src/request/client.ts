@@ -15,6 +15,8 @@ export interface ClientSide {
   addresses(): ProxiedAddresses;
   /** True if the connection will close after the current request because of a drain, its age or a half-close. */
   readonly isEnding: boolean;
+  /** With HTTP/2, returns the trailers to forward after a body of known length, or null until the request has ended. */
+  trailersAfterLength?(): string | null;
   pauseReading(): void;
   resumeReading(): void;
   /** Called when the response is complete. `keepAlive` says whether another request may follow. */

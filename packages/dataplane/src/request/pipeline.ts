@@ -11,7 +11,7 @@ import { ERROR, type HttpError } from '../http1/errors.ts';
 import type { RequestHead, ResponseHead } from '../http1/head.ts';
 import { errorReply, type Reply } from '../http1/reply.ts';
 import type { QueuedRequest } from '../upstream/pool-queue.ts';
-import type { BodyFraming, ReuseCheck, UpstreamHandle, UpstreamUser } from '../upstream/user.ts';
+import type { BodyFraming, Refusal, ReuseCheck, UpstreamHandle, UpstreamUser } from '../upstream/user.ts';
 import type { Wire } from '../wire/wire.ts';
 import { accept } from './accept.ts';
 import { Attempt } from './attempt.ts';
@@ -233,11 +233,11 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
     else this.#sender.reply(errorReply(error));
   }
 
-  requestRefused(error: HttpError, goingAway: boolean): void {
+  requestRefused(error: HttpError, refusal: Refusal): void {
     this.#attempt.connection = null;
     this.#attempt.cancelTimer();
     const { exchange } = this;
-    const step = afterRefusal(exchange, goingAway, this.#replay);
+    const step = afterRefusal(exchange, refusal, this.#replay);
     if (step === 'same' || (step === 'another' && chooseBackend(exchange) === null)) this.#retry(true);
     else this.#sender.reply(errorReply(error));
   }

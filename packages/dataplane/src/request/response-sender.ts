@@ -322,6 +322,7 @@ export class ResponseSender {
     exchange.responseBytes = head.method !== 'HEAD' && hasContent(reply.status) ? reply.body.length : 0;
     const keepAlive = mayPersist(exchange) && head.minorVersion === 1;
     client.out.text(replyText(reply, keepAlive, head.method !== 'HEAD'));
+    if (client.out.framesBodies) client.out.trailers('\r\n');
     client.out.flush();
     this.#host.responseDone(keepAlive);
   }

@@ -14,13 +14,13 @@ import type { RetrySpec } from '@flotilla/shared';
 import { REPLAY_MAX_BYTES, SUSPECT_MS } from '../limits.ts';
 import { ERROR, type HttpError } from '../http1/errors.ts';
 import type { RequestHead } from '../http1/head.ts';
-import { REUSE_CHECK, type ReuseCheck, type UpstreamHandle } from '../upstream/user.ts';
+import { type Refusal, REUSE_CHECK, type ReuseCheck, type UpstreamHandle } from '../upstream/user.ts';
 import { chooseAnotherBackend } from './choose-backend.ts';
 import type { Exchange } from './exchange.ts';
 import type { ReplayBuffer } from './replay-buffer.ts';
 
 const IDEMPOTENT = new Set(['GET', 'HEAD', 'OPTIONS', 'TRACE', 'PUT', 'DELETE']);
-/** On a busy backend that limits the requests per connection, one request can meet several GOAWAYs in a row. */
+/** Limits the retries after connections that closed without accepting any request. */
 const GOAWAY_RETRIES_MAX_COUNT = 5;
 
 type RetryOn = RetrySpec['on'][number];
@@ -67,16 +67,16 @@ export function afterStale(exchange: Exchange, connection: UpstreamHandle, repla
 
 /**
  * Decides how to retry a request that the backend did not process, which is safe for any method (RFC 9113 §8.7). If
- * only the connection is going away, the same backend is tried again.
+ * only the connection is going away, the same backend is tried again. A full connection needs no limit other than the
+ * request timeout, because each one has taken at least one of the requests ahead.
  */
-export function afterRefusal(
-  exchange: Exchange,
-  goingAway: boolean,
-  replay: ReplayBuffer,
-): 'same' | 'another' | 'none' {
+export function afterRefusal(exchange: Exchange, refusal: Refusal, replay: ReplayBuffer): 'same' | 'another' | 'none' {
   const { backend, pool, engine } = exchange;
   if (backend === null || pool === null || exchange.responseSent || !replay.isComplete) return 'none';
-  if (goingAway && ++exchange.goawayCount <= GOAWAY_RETRIES_MAX_COUNT) {
+  if (
+    refusal === 'connection-full' ||
+    (refusal === 'going-away' && ++exchange.goawayCount <= GOAWAY_RETRIES_MAX_COUNT)
+  ) {
     engine.context.stats.retry(pool.spec.name, 'stale-connection');
     return 'same';
   }

@@ -13,7 +13,7 @@ import type { ResponseHead } from '../http1/head.ts';
 import { SUSPECT_MS } from '../limits.ts';
 import type { Backend, Pool } from '../routing/table.ts';
 import { upstreamPoolOf } from '../upstream/pool-factory.ts';
-import { REUSE_CHECK, type UpstreamHandle, type Upstreams, type UpstreamUser } from '../upstream/user.ts';
+import { type Refusal, REUSE_CHECK, type UpstreamHandle, type Upstreams, type UpstreamUser } from '../upstream/user.ts';
 
 const METHOD = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS']);
@@ -103,9 +103,10 @@ class PendingSubrequest implements UpstreamUser {
     this.#tryNextBackend(error);
   }
 
-  requestRefused(error: HttpError): void {
+  requestRefused(error: HttpError, refusal: Refusal): void {
     this.#connection = null;
-    this.#reconnect(error);
+    if (refusal === 'connection-full' && this.#backend !== null) this.#acquire(this.#backend, true);
+    else this.#reconnect(error);
   }
 
   responseFailed(error: HttpError): void {

@@ -13,13 +13,15 @@ import { trailerFields } from '../http2/message-fields.ts';
 import type { Http2Stream } from '../http2/stream.ts';
 import { HEAD_CEILING_BYTES } from '../limits.ts';
 
-const STATE = { head: 0, body: 1, tunnel: 2, ended: 3 } as const;
+const STATE = { head: 0, body: 1, tunnel: 2, trailers: 3, ended: 4 } as const;
 
 /** Opens the stream for a request. `open` returns null if that fails, after notifying the user. */
 export interface StreamOpener {
   open(head: RequestHead, endStream: boolean): { readonly stream: Http2Stream; readonly isTunnel: boolean } | null;
   /** Called if the request head cannot be parsed, for example because it has grown too large. */
   invalidHead(): void;
+  /** Returns the trailer lines that follow a body of known length, or null if they may still arrive. */
+  trailersAfterLength(): string | null;
 }
 
 export class RequestWriter implements MessageWriter, BodySink {
@@ -63,7 +65,7 @@ export class RequestWriter implements MessageWriter, BodySink {
   }
 
   flush(): void {
-    if (this.#items.length === 0) return;
+    if (this.#items.length === 0 && this.#state !== STATE.trailers) return;
     const items = this.#items;
     this.#items = [];
     for (const item of items) {
@@ -71,6 +73,8 @@ export class RequestWriter implements MessageWriter, BodySink {
       if (this.#state === STATE.head) this.#head(String(item));
       else this.#content(typeof item === 'string' ? Buffer.from(item, 'latin1') : item);
     }
+    const trailers = this.#state === STATE.trailers ? this.#opener.trailersAfterLength() : null;
+    if (trailers !== null) this.#end(trailers.length > 2 ? trailerFields(trailers) : []);
     this.#stream?.pump();
   }
 
@@ -132,7 +136,7 @@ export class RequestWriter implements MessageWriter, BodySink {
     this.bodyBytes(buffer, 0, buffer.length);
     if (this.#state === STATE.tunnel) return;
     this.#remainingBytes -= buffer.length;
-    if (this.#remainingBytes <= 0) this.#end([]);
+    if (this.#remainingBytes <= 0) this.#state = STATE.trailers;
   }
 
   /** Receives body data without chunk framing. */

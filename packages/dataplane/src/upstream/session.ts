@@ -18,6 +18,7 @@ import { connectError, type Dialer } from './dial.ts';
 import type { DnsWatch } from './dns-watch.ts';
 import { proxyHeader } from './proxy-header-out.ts';
 import type { StreamCarrier, UpstreamStream } from './stream.ts';
+import type { Refusal } from './user.ts';
 
 export interface SessionPool {
   readonly timers: Timers;
@@ -49,6 +50,7 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
   #isUsed = false;
   #isClosed = false;
   #cancelCount = 0;
+  #refusalCount = 0;
   #lastReceivedMs: number;
   #probe: Timer | null = null;
   /**
@@ -137,6 +139,14 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
     if (++this.#cancelCount !== UPSTREAM_CANCELS_MAX_COUNT) return;
     this.#pool.sessionClosed(this);
     this.retire();
+  }
+
+  refused({ id }: Http2Stream): Refusal {
+    const earlierCount = (id - 1) / 2;
+    if (earlierCount <= this.#refusalCount++) return this.takesStreams ? 'rejected' : 'going-away';
+    // Some servers refuse the streams beyond their limit before they send GOAWAY.
+    this.retire();
+    return 'connection-full';
   }
 
   /** Stops accepting streams, and closes the connection after the last one ends. */

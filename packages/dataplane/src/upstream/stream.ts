@@ -16,7 +16,7 @@ import { statusOf, writeResponse, writeSwitching } from '../http2/response-text.
 import type { Http2Stream, StreamUser } from '../http2/stream.ts';
 import { HEAD_MAX_BYTES, INTERIM_MAX_COUNT } from '../limits.ts';
 import { RequestWriter, type StreamOpener } from './request-writer.ts';
-import type { BodyFraming, UpstreamHandle, UpstreamUser } from './user.ts';
+import type { BodyFraming, Refusal, UpstreamHandle, UpstreamUser } from './user.ts';
 
 /** How long a backend has to read the remaining data of an aborted tunnel. */
 const TUNNEL_FLUSH_MS = 10_000;
@@ -31,6 +31,8 @@ export interface StreamCarrier {
   open(user: StreamUser): Http2Stream;
   /** Called when an open stream is cancelled. */
   cancelled(): void;
+  /** Called when the backend reports that it did not process a stream. */
+  refused(stream: Http2Stream): Refusal;
 }
 
 /** The connection that a stream is assigned to, which may still be connecting. */
@@ -106,7 +108,7 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
     const user = this.#detachUser();
     // If an established connection closed just before the request was sent, the backend may well accept another.
     if (this.#carrier === null) user?.connectFailed(error);
-    else user?.requestRefused(error, true);
+    else user?.requestRefused(error, 'going-away');
   }
 
   // ---- calls from the pipeline ----
@@ -161,7 +163,7 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
     const needsHttp1 = isWebSocket(this.#user) && !carrier.allowsTunnels;
     if (needsHttp1) this.#pool.lacksWebSockets();
     if (needsHttp1 || !carrier.takesStreams) {
-      this.#detachUser()?.requestRefused(ERROR.upstreamReset, true);
+      this.#detachUser()?.requestRefused(ERROR.upstreamReset, 'going-away');
       return null;
     }
     const fields = requestFields(head, carrier.scheme);
@@ -175,8 +177,13 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
     return { stream, isTunnel };
   }
 
+  trailersAfterLength(): string | null {
+    const client = this.#user?.exchange.client;
+    return client?.trailersAfterLength === undefined ? '' : client.trailersAfterLength();
+  }
+
   invalidHead(): void {
-    this.#detachUser()?.requestRefused(ERROR.tooManyFields, false);
+    this.#detachUser()?.requestRefused(ERROR.tooManyFields, 'rejected');
   }
 
   /** Converts a WebSocket upgrade to an extended CONNECT request (RFC 8441). */
@@ -304,11 +311,11 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   }
 
   reset(_code: number, unprocessed: boolean): void {
-    const goingAway = this.#carrier?.takesStreams === false;
+    // If the response has begun, the backend has processed the request, even if it now claims otherwise.
+    const refusal = unprocessed && !this.#headSeen ? this.#carrier?.refused(this.#stream as Http2Stream) : undefined;
     const user = this.#detachUser();
     if (user === null) return;
-    // If the response has begun, the backend has processed the request, even if it now claims otherwise.
-    if (unprocessed && !this.#headSeen) user.requestRefused(ERROR.upstreamReset, goingAway);
+    if (refusal !== undefined) user.requestRefused(ERROR.upstreamReset, refusal);
     else user.responseFailed(ERROR.upstreamReset, this.#headSeen);
   }
 

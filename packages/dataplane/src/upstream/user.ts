@@ -66,9 +66,18 @@ export interface Upstreams {
 export const REUSE_CHECK = { none: 0, recent: 1, reused: 2 } as const;
 export type ReuseCheck = (typeof REUSE_CHECK)[keyof typeof REUSE_CHECK];
 
+/**
+ * Why a request was not processed. `connection-full`: the backend accepted earlier requests on the connection, so a new
+ * one makes progress. `going-away`: the connection is closing, without such evidence. `rejected`: any other reason.
+ */
+export type Refusal = 'connection-full' | 'going-away' | 'rejected';
+
 export interface UpstreamUser extends BodySink {
   /** `own` is the connection reserved for this client, if there is one. */
-  readonly exchange: RequestPath & { readonly own: { readonly connection: UpstreamHandle } | null };
+  readonly exchange: RequestPath & {
+    readonly own: { readonly connection: UpstreamHandle } | null;
+    readonly client?: { readonly out: MessageWriter; trailersAfterLength?(): string | null };
+  };
   readonly reuseCheck: ReuseCheck;
   /** The request method, which affects how the response is framed. */
   readonly method: string;
@@ -81,10 +90,8 @@ export interface UpstreamUser extends BodySink {
   upstreamReady(connection: UpstreamHandle): void;
   /** Called if no connection could be obtained. Nothing was sent. */
   connectFailed(error: HttpError): void;
-  /**
-   * Called if the request was not processed (RFC 9113 §8.7). `goingAway` means that it needs a different connection.
-   */
-  requestRefused(error: HttpError, goingAway: boolean): void;
+  /** Called if the request was not processed (RFC 9113 §8.7). */
+  requestRefused(error: HttpError, refusal: Refusal): void;
   /** Called if the connection fails before the response is complete. `headSeen` is true if the head had arrived. */
   responseFailed(error: HttpError, headSeen: boolean): void;
   interimResponse(head: ResponseHead): void;

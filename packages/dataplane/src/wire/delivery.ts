@@ -1,10 +1,13 @@
 /** Decisions that depend on which bytes the peer of a connection has acknowledged. */
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { acknowledgedBytes, descriptorOf, isSending, resetOnClose } from '@flotilla/native';
+import { acknowledgedBytes, descriptorOf, isSending, resetOnClose, unsentBytes } from '@flotilla/native';
 import { DELIVERY_POLL_MAX_MS, LINGER_TOTAL_MAX_MS } from '../limits.ts';
 import { NativeWire } from './native-wire.ts';
 import type { Wire } from './wire.ts';
+
+/** Covers GOAWAY, close_notify and FIN, which stay in the kernel if an idle peer has vanished. */
+const CLOSING_MAX_BYTES = 128;
 
 const fdOf = (wire: Wire): number =>
   wire instanceof NativeWire ? (wire.socket?.fd ?? -1) : descriptorOf(wire as Socket);
@@ -16,6 +19,14 @@ const fdOf = (wire: Wire): number =>
  */
 export function ackedNothingSince(wire: Wire, before: number): boolean {
   return before >= 0 && acknowledgedBytes(fdOf(wire)) === before;
+}
+
+/**
+ * The bytes that wait, here or in the kernel, for the peer to read. Closing would put them at risk: the kernel responds
+ * to any further input with a reset, and discards them.
+ */
+export function backlogBytes(wire: Wire): number {
+  return wire.writableLength + Math.max(0, unsentBytes(fdOf(wire)) - CLOSING_MAX_BYTES);
 }
 
 /** Resets a connection, also one with TLS, because many peers take a FIN without close_notify for a normal end. */
