@@ -96,7 +96,7 @@ export class Http2Pool implements Upstreams, SessionPool, StreamPool {
     const { session } = stream;
     session?.remove(stream);
     // A connection that was still being established when it left the pool has not been retired yet.
-    if (session?.isIdle === true && !this.#sessions.includes(session)) session.retire();
+    if (session instanceof UpstreamSession && session.isIdle && !this.#sessions.includes(session)) session.retire();
     this.#options.runtime.end();
     this.#queue.serve();
   }
