@@ -7,6 +7,8 @@ import { isTest, read, report, sourceFiles, withoutComments } from './workspace.
 const SPECIAL_CASES = [
   // A redirect of a sloppy path is neither an access rule nor a way to a backend.
   'routing/compiled-listener.ts redirect',
+  // Another route with files does not refuse a file. `servesContent` would load the schemas into proxy threads.
+  'request/file-access.ts files',
   // The dashboard has its own wording for redirects.
   'pages/explain/sentences.ts redirect',
   'pages/map/details.tsx redirect',

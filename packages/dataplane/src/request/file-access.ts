@@ -2,6 +2,7 @@
  * Applies the access rules to a file that a route has chosen itself, such as an index file. The rules see a second
  * request, which has the client's original headers and the path of that file.
  */
+import { routeForwards } from '@flotilla/shared';
 import type { ActionHandler, ChosenFile } from '../actions/action.ts';
 import { BodyReader } from '../filter/body-reader.ts';
 import { type ChainHost, FilterChain } from '../filter/chain.ts';
@@ -28,7 +29,7 @@ export function checkFile(exchange: Exchange, file: ChosenFile, runAction: (requ
   second.route = other ?? route;
   second.path = encodePathKey(file.key);
   const steps = stepsFor(exchange, other);
-  const responds = other !== null && other.spec.action.type !== 'files' && other.spec.action.type !== 'pool';
+  const responds = other !== null && other.spec.action.type !== 'files' && !routeForwards(other.spec);
   const dependsOnPath = other !== null || steps.some(({ when }) => when?.readsPath === true);
   const mayRefuse = ({ config, when }: FilterStep): boolean => {
     if (!isAccessRule(config)) return false;
