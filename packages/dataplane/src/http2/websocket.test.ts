@@ -156,7 +156,7 @@ it('a WebSocket uses HTTP/1.1 if the HTTP/2 backend does not support RFC 8441', 
     if (message.startsWith('after')) {
       proxy.aheadMs += NO_WEBSOCKETS_REMEMBERED_MS;
       const dueMs = proxy.nowMs() + proxy.aheadMs;
-      await expect.poll(() => proxy.timers.nowMs, { timeout: 45_000 }).toBeGreaterThanOrEqual(dueMs);
+      await waitFor('the clock', () => proxy.timers.nowMs >= dueMs);
     }
     const client = await rawClient(port);
     client.send(
