@@ -1,7 +1,6 @@
 /** Tests how much traffic each algorithm sends to a backend that is up but fails, over HTTP and TCP. */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Algorithm } from '@flotilla/shared';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { expect, onTestFinished, test } from 'vitest';
@@ -10,6 +9,7 @@ import { startProxyThreads } from '../testing/proxy-threads.ts';
 import { OK_RESPONSE, rawClient, type RawPeer } from '../testing/raw-tcp.ts';
 import { skipTime } from '../testing/skip-time.ts';
 import { backendSpec, listenerSpec, poolSpec, routeTo, routingSnapshot } from '../testing/snapshots.ts';
+import { untilSteady } from '../testing/until-steady.ts';
 
 const LOAD_AWARE: readonly Algorithm[] = ['least-connections', 'p2c', 'ewma'];
 const ALL: readonly Algorithm[] = [...LOAD_AWARE, 'round-robin', 'random', 'rendezvous', 'maglev'];
@@ -185,14 +185,12 @@ test('does not count a broken body for ejection if the client had stopped readin
   const { socket } = upstream!;
   socket.write('HTTP/1.1 200 OK\r\nContent-Length: 9000000000\r\n\r\n');
   const chunk = Buffer.alloc(2 ** 20);
-  // The backend gives up once the proxy has taken nothing for many turns of the event loop.
-  for (let idleTurns = 0; idleTurns < 100; idleTurns++) {
-    if (socket.writableLength === 0) {
-      socket.write(chunk);
-      idleTurns = 0;
-    }
-    await sleep(1);
-  }
+  const write = (): void => {
+    while (socket.write(chunk));
+  };
+  socket.on('drain', write);
+  write();
+  await untilSteady('the download', () => socket.bytesWritten);
   socket.destroy();
   client.resume();
   await waitFor('the end of the response', () => client.closed);
