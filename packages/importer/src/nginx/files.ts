@@ -2,7 +2,7 @@
 import { posix } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Filter, Route } from '../translation/draft.ts';
-import { locationFor, locationsOf } from './locations.ts';
+import { type Location, locationFor, locationsOf } from './locations.ts';
 import { both, literalStart } from './matches.ts';
 import type { Statement } from './parse.ts';
 import { isStockPage } from './responses.ts';
@@ -28,6 +28,8 @@ interface Index {
 const NOT_FOUND: Route = { respond: { status: 404 } };
 const EMPTY_ROOT = /^\/(?:dev\/null|nonexistent|nowhere|var\/empty)\/?$/;
 const FILE_NAME = /\.(?:css|html?|ico|jpe?g|js|json|png|svg|txt|webmanifest|xml)$/;
+/** Finds the `/$` or `/?$` of an expression that matches a directory, but not its files. */
+const ENDS_AT_DIRECTORY = /\/[)?*+]*\$/;
 const INDEX_MAX_COUNT = 8;
 const TYPES_MAX_COUNT = 8;
 const DIFFERENCES =
@@ -225,9 +227,10 @@ function indexOf(branch: Branch, site: Site): Index {
         ? directory === path
         : path !== undefined || (both(match, { path: directory }) !== false && isServedBy(scope, directory, site)),
     );
-    const isClosed = locationsOf(site.server).some(
-      ({ problem, match: other }) =>
-        problem !== undefined && directories.some((directory) => both(other, { path: directory + name }) !== false),
+    const isClosed = locationsOf(site.server).some((other) =>
+      other.problem === undefined
+        ? path === undefined && mayTakeUnchecked(other, name, branch)
+        : directories.some((directory) => both(other.match, { path: directory + name }) !== false),
     );
     const leaveOut = (where: string, reason: string): void => {
       const result = 'Without another index file, requests get 403, the fallback or the pool.';
@@ -263,6 +266,55 @@ function indexOf(branch: Branch, site: Site): Index {
     );
   });
   return { names: kept, exceptions };
+}
+
+/**
+ * The proxy applies the rules of the route that takes an index file, but not if that route also matches the directory,
+ * and it never passes the file to a backend. Returns whether a location may be such a case in any directory.
+ */
+function mayTakeUnchecked(other: Location, name: string, { scope, match }: Branch): boolean {
+  if (isWithin(scope, other.scope) || other.match.path !== undefined || both(match, other.match) === false)
+    return false;
+  if (other.prefix !== null) return ENDS_AT_DIRECTORY.test(match.pathRegex ?? '') && !servesAlike(scope, other.scope);
+  const words = other.match.pathRegex?.split(/\W/) ?? [];
+  return (
+    scope.statement.args[0]?.startsWith('^~') !== true &&
+    other.scope.own('proxy_pass').length > 0 &&
+    words.includes(name.replace(/.*\./, ''))
+  );
+}
+
+/** The routes of internal locations whose files other routes may serve. */
+const internalFiles = new WeakSet<Route>();
+
+/** Returns the route for clients that request an `internal` location directly. */
+export function internalRoute({ scope, match }: Branch, { draft }: Site): Route {
+  const route = draft.comment<Route>({ match, respond: { status: 404 } }, 'An internal location.');
+  // For a location without an expression, the translation of the index or fallback takes care of the access rules.
+  const hasUnknownRules = prefixOf(scope) === null && scope.all(...ACCESS_RULES).length > 0;
+  if (!hasUnknownRules && scope.restrictions.length === 0 && !scope.children.some(decides)) internalFiles.add(route);
+  return route;
+}
+
+/**
+ * nginx serves an internal file as an index or fallback, but the proxy would apply the 404 of that file's route there
+ * too. Such a route therefore looks up a hidden file instead, which affects only direct requests.
+ */
+export function withInternalFiles(routes: readonly Route[], { draft }: Site): Route[] {
+  const served = routes.flatMap(({ files }) => files ?? []);
+  return routes.map((route) => {
+    if (!internalFiles.has(route)) return route;
+    const { match = {} } = route;
+    const directory = (match.path ?? literalStart(match.pathRegex ?? '').text).replace(/\/?[^/]*$/, '');
+    const root = served.find(({ index = ['index.html'], fallback }) =>
+      [...index.map((name) => `${directory}/${name}`), ...(fallback ? [fallback, directory + fallback] : [])].some(
+        (path) => both(match, { path }) !== false,
+      ),
+    )?.root;
+    if (root === undefined) return route;
+    const comment = 'An internal location. The hidden name gives direct requests 404, but not an index or fallback.';
+    return draft.comment({ match, rewrite: { path: '/.internal' }, files: { root } }, comment);
+  });
 }
 
 const deniesAll = (scope: Scope): boolean => scope.children.length === 1 && scope.own('deny')[0]?.args[0] === 'all';

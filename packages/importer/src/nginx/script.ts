@@ -8,6 +8,7 @@ import type { Match, Route } from '../translation/draft.ts';
 import { mayRestrict, restrictionAdvice } from './catalog.ts';
 import { type Case, type Condition, ifCondition, mapCases } from './conditions.ts';
 import { checkRestrictions, contentRoutes, finishRoute, redirectAction, returnAction } from './content.ts';
+import { internalRoute, withInternalFiles } from './files.ts';
 import { type Location, locationFor, locationsOf, namedLocation } from './locations.ts';
 import { both, literalStart, narrowedPattern, type Negation, pathCondition, prefixMatch } from './matches.ts';
 import type { Statement } from './parse.ts';
@@ -44,7 +45,7 @@ const stepsOf = (statements: readonly Statement[]): Statement[] =>
 /** The routes cover all requests that `match` selects. */
 export function serverRoutes(match: Match, site: Site): Route[] {
   const branch: Branch = { match, scope: site.server, variables: initialVariables(site), path: null, redirects: 0 };
-  return orClosed(site, match, () => new Script(site).server(branch));
+  return orClosed(site, match, () => withInternalFiles(new Script(site).server(branch), site));
 }
 
 class Script {
@@ -301,8 +302,7 @@ class Script {
     const site = this.#site;
     const branch = { ...outer, scope };
     if (problem !== undefined) throw new Untranslatable(scope.statement, 'unsafe', problem);
-    if (scope.use('internal') !== undefined && branch.redirects === 0)
-      return [site.draft.comment({ match: branch.match, respond: { status: 404 } }, 'An internal location.')];
+    if (scope.use('internal') !== undefined && branch.redirects === 0) return [internalRoute(branch, site)];
     if (addsSlash === true) return this.#respond(redirectAction(scope.statement, 301, `${prefix}?%{query}`), branch);
     const isChanged = (next: Branch): boolean => next.path !== branch.path;
     const exits: Exits = {
