@@ -13,7 +13,7 @@ import type { ApiCall } from './api.ts';
 import { FlotillaProcess } from './process.ts';
 
 /** The configured port of listener `web`. Each node adds its own port offset. */
-const WEB_PORT = 8080;
+export const WEB_PORT = 8080;
 const READY_WITHIN_MS = 75_000;
 const AGREEMENT_WITHIN_MS = 60_000;
 /**

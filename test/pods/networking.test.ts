@@ -2,6 +2,7 @@
 import { afterAll } from 'vitest';
 import './networking/gateway.suite.ts';
 import './networking/services.suite.ts';
+import './networking/kubectl.suite.ts';
 import './networking/bgp.suite.ts';
 import './networking/machines.suite.ts';
 import { stopCluster } from './networking/fixture.ts';

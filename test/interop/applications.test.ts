@@ -1,0 +1,5 @@
+/** Runs real applications through a configuration change, a drain and the age limit of connections. */
+import './applications/etcd.suite.ts';
+import './applications/grpcio.suite.ts';
+import './applications/mqtt.suite.ts';
+import './applications/storage.suite.ts';
