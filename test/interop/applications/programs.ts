@@ -60,12 +60,12 @@ export class Client {
   async finish(): Promise<void> {
     this.process.stdin.end();
     await waitFor('the client to exit', () => this.#hasEnded);
-    expect(this.process.exitCode, this.#errors).toBe(0);
+    if (this.process.exitCode !== 0) throw new Error(`the client has failed: ${this.#errors}`);
   }
 
   /** Stops a client that never ends by itself. */
   async interrupt(): Promise<void> {
-    expect(this.#hasEnded, this.#errors).toBe(false);
+    if (this.#hasEnded) throw new Error(`the client has exited: ${this.#errors}`);
     this.process.kill('SIGINT');
     await waitFor('the client to exit', () => this.#hasEnded);
   }

@@ -135,6 +135,9 @@ export async function runScenario(application: Application): Promise<void> {
   };
   const drain = async (): Promise<void> => {
     front.nodePort = second.webPort;
+    // This replaces the propagation time. A drain would close the idle connection of a client that is starved of CPU.
+    const current = stepsCount;
+    await waitFor('the current step to end', () => stepsCount > current);
     await put(second, `${drainPath}?force=true`, { propagationMs: 0, deadlineMs: NEVER_MS });
     await waitForPhase('draining');
     await waitForRequests(second, 'green');
@@ -155,9 +158,9 @@ export async function runScenario(application: Application): Promise<void> {
   await configure(await documentWith('green', CONNECTION_AGE_MS));
   await inOneSession(exceedAgeLimit);
 
+  // Some clients hide failures by retrying. Other errors are normal, because an exiting client abandons its connections.
   for (const node of cluster.nodes) {
-    const errors = await series(node, 'flotilla_errors_total');
-    // A watch ends only when its client is interrupted.
-    expect(errors.filter((line) => !line.includes('client-abort'))).toEqual([]);
+    expect((await series(node, 'flotilla_requests_total')).join()).not.toContain('5xx');
+    expect((await series(node, 'flotilla_errors_total')).join()).not.toMatch(/http2-|too-many-streams/);
   }
 }
