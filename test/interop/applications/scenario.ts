@@ -154,7 +154,6 @@ export async function runScenario(application: Application): Promise<void> {
 
   await inOneSession(replacePoolAndCertificate, drain);
   await waitForPhase('drained');
-  // The age limit applies only to new connections.
   await configure(await documentWith('green', CONNECTION_AGE_MS));
   await inOneSession(exceedAgeLimit);
 

@@ -41,7 +41,7 @@ it.for([
   const variable = 'ca' in credentials ? 'NODE_EXTRA_CA_CERTS' : 'SSL_CERT_FILE';
   const env = { ...process.env, [variable]: join(directory, 'ca.pem') };
   const args = ['--input-type=module', '-e', CODE, JSON.stringify(credentials)];
-  expect(
-    spawnSync('/bin/sh', ['-c', 'ulimit -n 256 && exec "$0" "$@"', process.execPath, ...args], { env }).status,
-  ).toBe(status);
+  expect(spawnSync('sh', ['-c', 'ulimit -n 256 && exec "$0" "$@"', process.execPath, ...args], { env }).status).toBe(
+    status,
+  );
 });
