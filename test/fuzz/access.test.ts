@@ -97,7 +97,9 @@ test('serves an index file, fallback or precompressed file exactly if the rules 
         const { from, to } = rules.routeOf(request)!.mount;
         const file = `${kind === 'fallback' ? `${from}/admin/` : directory}index.html`;
         const refusals = rules.fileRefusals(request, file);
-        // The authentication server need not be asked about a copy of a file that it has allowed.
+        // An authentication server that has allowed the request need not be asked about the fallback or a copy.
+        const isFallback = kind !== 'original' && file === `${from}/admin/index.html`;
+        if (isFallback && refusals.length > 0 && refusals.every((type) => type === 'forward-auth')) continue;
         const ofVariant = rules.fileRefusals(request, `${file}.gz`);
         if (refusals.length + ofVariant.length === 0 && random.chance(0.9)) continue;
         const target = random.chance(0.3) ? request.path.replace('admin', '%61dmin') : request.path;

@@ -34,7 +34,7 @@ export function checkFile(exchange: Exchange, file: ChosenFile, runAction: (requ
   const mayRefuse = ({ config, when }: FilterStep): boolean => {
     if (!isAccessRule(config)) return false;
     // An authentication server has its own rules for paths.
-    if (exchange.filters?.hasApplied(config) === true) return config.type === 'forward-auth' && !file.isVariant;
+    if (exchange.filters?.hasApplied(config) === true) return config.type === 'forward-auth' && !file.isSubstitute;
     // Earlier filters can change the headers, so only the chain can evaluate a condition on them.
     return dependsOnPath && (when === null || when.conditions.readsHeaders || when.evaluate(second, null) !== false);
   };
@@ -81,10 +81,25 @@ function emptyBody(maxBytes: number): BodyReader {
 }
 
 /** A redirect from `/a/index.html` to `/a/`, `/a` or `/a/index` refuses nothing, and sending it could cause a loop. */
-function redirectsToSamePage({ fields }: Reply, { host, path }: Exchange, requested: string): boolean {
+function redirectsToSamePage({ fields }: Reply, second: Exchange, requested: string): boolean {
+  const { host, path, head, listener } = second;
   const location = /^location: *(.*)\r$/im.exec(fields)?.[1];
   const url = location === undefined ? null : URL.parse(location, `http://${host}${path}`);
-  if (url?.hostname !== host) return false;
+  if (url?.hostname !== host || (url.port !== '' && !head.host.endsWith(`:${url.port}`))) return false;
+  const key = normalizedPath(url.pathname);
+  const { method, clientIp, header } = second;
+  const headerLines = second.headerLines.bind(second);
+  const next = listener.matchHttp({
+    host,
+    path: key,
+    query: url.search.slice(1),
+    method,
+    clientIp,
+    header,
+    headerLines,
+  });
+  // The page of a backend, such as its login form, is another page whatever its path.
+  if (next !== null && next.spec.action.type !== 'files' && routeForwards(next.spec)) return false;
   const shorter = [/[^/]*$/, /\/[^/]*$/, /\.[^./]*$/].map((end) => normalizedPath(path).replace(end, ''));
-  return [requested, ...shorter].includes(normalizedPath(url.pathname));
+  return [requested, ...shorter].includes(key);
 }

@@ -50,3 +50,13 @@ it.each([
   const { listener } = await importNginx(`${http} server { location ${location} return 200 text; } }`);
   expect(listener.routes![0]!.respond?.headers).toEqual({ 'Content-Type': type });
 });
+
+it.each([
+  ['location / { try_files $uri /app.html =404; } location = /app.html { deny all; }', true],
+  ['location / { } if ($request_uri ~ html$) { return 404; }', true],
+  ['location / { try_files $uri /app.html; } location = /app.html { internal; }', false],
+  ['location / { } location ~ php$ { deny all; }', false],
+])('reports whether a rule also refuses the main page of %s', async (server, isRefused) => {
+  const { findings } = await importNginx(`server { root /srv; ${server} }`);
+  expect(JSON.stringify(findings).includes('as an index or fallback too')).toBe(isRefused);
+});

@@ -317,6 +317,22 @@ export function withInternalFiles(routes: readonly Route[], { draft }: Site): Ro
   });
 }
 
+/** nginx tests neither `$request_uri` nor the names in `try_files` again, so it may serve a page that the proxy refuses. */
+export function reportRefusedPages(routes: readonly Route[], { report, server }: Site): void {
+  const routeOf = (path: string) =>
+    routes.find(({ match = {} }) => both(match, { path }) !== false && both(match, { path: '/' }) === false);
+  const pages = routes.flatMap(({ files, rewrite, match = {} }) => {
+    if (files === undefined || rewrite !== undefined || both(match, { path: '/' }) === false) return [];
+    return [...(files.index ?? ['index.html']).map((name) => `/${name}`), ...(files.fallback ? [files.fallback] : [])];
+  });
+  for (const path of new Set(pages))
+    if ((routeOf(path)?.respond?.status ?? 0) >= 400)
+      report.different(
+        server.statement,
+        `The rule that refuses ${path} refuses it as an index or fallback too. To hide only its URL, use an internal location.`,
+      );
+}
+
 const deniesAll = (scope: Scope): boolean => scope.children.length === 1 && scope.own('deny')[0]?.args[0] === 'all';
 
 const isWithin = (scope: Scope, location: Scope): boolean =>

@@ -8,7 +8,7 @@ import type { Match, Route } from '../translation/draft.ts';
 import { mayRestrict, restrictionAdvice } from './catalog.ts';
 import { type Case, type Condition, ifCondition, mapCases } from './conditions.ts';
 import { checkRestrictions, contentRoutes, finishRoute, redirectAction, returnAction } from './content.ts';
-import { internalRoute, withInternalFiles } from './files.ts';
+import { internalRoute, reportRefusedPages, withInternalFiles } from './files.ts';
 import { type Location, locationFor, locationsOf, namedLocation } from './locations.ts';
 import { both, literalStart, narrowedPattern, type Negation, pathCondition, prefixMatch } from './matches.ts';
 import type { Statement } from './parse.ts';
@@ -45,7 +45,9 @@ const stepsOf = (statements: readonly Statement[]): Statement[] =>
 /** The routes cover all requests that `match` selects. */
 export function serverRoutes(match: Match, site: Site): Route[] {
   const branch: Branch = { match, scope: site.server, variables: initialVariables(site), path: null, redirects: 0 };
-  return orClosed(site, match, () => withInternalFiles(new Script(site).server(branch), site));
+  const routes = orClosed(site, match, () => withInternalFiles(new Script(site).server(branch), site));
+  reportRefusedPages(routes, site);
+  return routes;
 }
 
 class Script {

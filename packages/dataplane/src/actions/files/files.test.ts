@@ -178,6 +178,8 @@ test.each(PROTOCOLS)('asks for the password of an index file or fallback over %s
 });
 
 test('serves an index file despite a catch-all route or a redirect to its directory, but not to a login', async () => {
+  const app = await startApp();
+  const login = { match: { path: '/a' }, pool: 'app' };
   const redirect = (Location: string) => ({
     match: { path: '/a/index.html' },
     respond: { status: 302, headers: { Location } },
@@ -185,11 +187,27 @@ test('serves an index file despite a catch-all route or a redirect to its direct
   for (const [other, status] of [
     [{ respond: { status: 404 } }, 200],
     [redirect('/a/'), 200],
+    [redirect('/a/index'), 200],
     [redirect('/login'), 302],
+    [redirect('/a'), 302],
+    [redirect('http://site.test:9091/a/'), 302],
   ] as const) {
-    const { port } = await serve([{ match: { path: '/a/' }, files: { root } }, other]);
-    expect((await send(port, '/a/')).status, JSON.stringify(other)).toBe(status);
+    const { port } = await serve([{ match: { path: '/a/' }, files: { root } }, login, other], { app: app.port });
+    expect((await send(port, '/a/', { headers: { host: 'site.test' } })).status, JSON.stringify(other)).toBe(status);
   }
+});
+
+test('serves the fallback for the pages that an authentication server allows', async () => {
+  const auth = await startApp(({ headers }, response) => {
+    const isPublic = ['/', '/login', '/a/'].includes(String(headers['x-forwarded-uri']));
+    response.writeHead(isPublic ? 200 : 302, { location: '/login' }).end();
+  });
+  const { port } = await serve(
+    [{ files: { root, fallback: '/index.html' }, filters: [{ type: 'forward-auth', pool: 'auth', path: '/check' }] }],
+    { auth: auth.port },
+  );
+  for (const [target, status] of Object.entries({ '/': 200, '/login': 200, '/account': 302, '/a/': 302 }))
+    expect((await send(port, target)).status, target).toBe(status);
 });
 
 test('follows a root that is switched, but only within fileRoots', async () => {

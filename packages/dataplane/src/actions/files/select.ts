@@ -21,7 +21,7 @@ interface Wanted {
   readonly acceptEncoding: string | undefined;
   readonly find: (path: string) => Found | Promise<Found>;
   /** Returns the response of the access rule that refuses a file, or null. */
-  readonly check: (path: string, isVariant: boolean) => Reply | null | Promise<Reply | null>;
+  readonly check: (path: string, isSubstitute: boolean) => Reply | null | Promise<Reply | null>;
 }
 
 export interface Selected {
@@ -89,7 +89,7 @@ export function* select(settings: ActionSpecOf<'files'>, wanted: Wanted): Steps<
   }
   if (isAbsent(found) && settings.fallback !== undefined) found = yield* valueOf(find((name = settings.fallback)));
   if (typeof found === 'string') return found;
-  let refusal = name === wanted.path ? null : yield* valueOf(check(name, false));
+  let refusal = name === wanted.path ? null : yield* valueOf(check(name, name === settings.fallback));
   // A precompressed file that is requested by its own name reveals the content of the original.
   const suffix = settings.precompressed ? Object.values(SUFFIXES).find((it) => name.endsWith(it)) : undefined;
   if (refusal === null && suffix !== undefined) {
