@@ -95,6 +95,8 @@ export interface ClientConnection {
   close(): void;
   /** If defined, called instead of `close` when the connection reaches maxConnectionAgeMs. */
   expire?(): void;
+  /** True if everything has been sent, and the connection only waits for the client to close it. */
+  isFinished?(): boolean;
   /** Called after each configuration change. */
   reconfigure?(): void;
   /** Counts the requests that began in this period, and still wait for their response, as stalled. */

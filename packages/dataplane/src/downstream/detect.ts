@@ -38,6 +38,10 @@ class UndecidedConnection implements ClientConnection {
     return (this.#http2 ?? this.#http1).idle();
   }
 
+  isFinished(): boolean {
+    return this.#http2?.isFinished() === true;
+  }
+
   close(): void {
     (this.#http2 ?? this.#http1).close();
   }

@@ -9,6 +9,7 @@ import { CODE } from '../http2/protocol.ts';
 import { Http2Session, type SessionOwner } from '../http2/session.ts';
 import type { Http2Stream, StreamUser } from '../http2/stream.ts';
 import { engineOf, type HttpEngine } from '../request/engine.ts';
+import { backlogBytes } from '../wire/delivery.ts';
 import { receive } from '../wire/receive.ts';
 import { DeferredStream } from './deferred-stream.ts';
 import { HttpConnection } from './http-connection.ts';
@@ -61,6 +62,10 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
 
   idle(): boolean {
     return this.#session.streams.size === 0;
+  }
+
+  isFinished(): boolean {
+    return this.#session.isEnded && backlogBytes(this.accepted.socket) === 0;
   }
 
   close(): void {

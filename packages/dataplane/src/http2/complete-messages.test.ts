@@ -1,9 +1,10 @@
 /** Tests that the end of a connection loses no data and no request, and that the end of a body loses no trailers. */
 import { once } from 'node:events';
 import { expect, it, onTestFinished } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
-import { startFixture, startProxy } from '../testing/http-fixture.ts';
+import { freePorts, waitFor } from '@flotilla/shared/testing';
+import { fixtureSnapshot, startFixture, startProxy } from '../testing/http-fixture.ts';
 import { Http2Backend, http2Client, http2Get, type Http2Handler, readHttp2Response } from '../testing/http2-peers.ts';
+import { startProxyThreads } from '../testing/proxy-threads.ts';
 import { frame, getFields, headers, RawHttp2, word } from '../testing/raw-http2.ts';
 import { rawClient } from '../testing/raw-tcp.ts';
 import { passTime } from '../testing/skip-time.ts';
@@ -62,6 +63,20 @@ it('responds with 502 if the backend refuses every stream', async () => {
     expect(response.headers[':status']).toBe(502);
 });
 
+it('does not take refusals in reverse order for a GOAWAY', async () => {
+  const paths: unknown[] = [];
+  let refuseFirst = (): void => {};
+  const session = await connect((stream, fields) => {
+    const refuse = (): void => stream.close(CODE.refusedStream);
+    const count = paths.push(fields[':path']);
+    if (count === 1) refuseFirst = refuse;
+    else refuse();
+    if (count === 3) refuseFirst();
+  });
+  await Promise.all(['/first', '/second'].map((path) => http2Get(session, { ':path': path })));
+  expect(paths).toEqual(['/first', '/second', '/second']);
+});
+
 it('completes slow downloads whose clients send data long after a graceful close has begun', async () => {
   // The kernel accepts all of this from the proxy, but the client's receive buffer does not.
   const body = 'x'.repeat(600_000);
@@ -95,4 +110,20 @@ it('completes slow downloads whose clients send data long after a graceful close
   for (const { socket } of peers) socket.destroy();
   const http2Bytes = http2.of(FRAME.data).reduce((sum, { payload }) => sum + payload.length, 0);
   expect([http2Bytes, http1.received.endsWith(body)]).toEqual([body.length, true]);
+});
+
+it('does not count a connection as cut if a drain only waited for the client to close it', async () => {
+  const threads = startProxyThreads();
+  onTestFinished(() => threads.close());
+  const [port = 0] = await freePorts(1);
+  await threads.apply(fixtureSnapshot([], { listener: { port }, snapshot: { index: 1 } }));
+  const thread = threads.threads[0]!;
+  const client = await RawHttp2.connect(port);
+  onTestFinished(() => client.close());
+  await waitFor('SETTINGS', () => client.frames.length > 0);
+  thread.send({ type: 'drain', draining: true, deadlineMs: 30_000 });
+  await once(client.peer.socket, 'end');
+  thread.send({ type: 'drain', draining: true, deadlineMs: 1 });
+  const { connections } = await waitFor('the end of the drain', () => thread.of('drained')[0]);
+  expect([connections, (await thread.stats()).errors]).toEqual([0, []]);
 });

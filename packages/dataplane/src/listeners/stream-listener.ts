@@ -140,11 +140,16 @@ export class StreamListener implements ListenerHandle {
     for (const { connection } of this.#connections.all()) connection?.countStalled?.(afterMs, untilMs);
   }
 
-  /** Destroys the connections that remain at the drain deadline, counts them as errors and returns their number. */
+  /** Destroys all connections at the drain deadline. Counts the unfinished ones as errors and returns their number. */
   destroyConnections(): number {
-    const open = this.#connections.all();
-    for (const tracked of open) this.#cut(tracked, 'drain-deadline');
-    return open.length;
+    let cutCount = 0;
+    for (const tracked of this.#connections.all())
+      if (tracked.connection?.isFinished?.() === true) tracked.connection.destroy('drain-deadline');
+      else {
+        this.#cut(tracked, 'drain-deadline');
+        cutCount++;
+      }
+    return cutCount;
   }
 
   /** Without this, a client could keep its access for as long as it keeps a connection open. */

@@ -51,6 +51,7 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
   #isClosed = false;
   #cancelCount = 0;
   #refusalCount = 0;
+  #receivedGoaway = false;
   #lastReceivedMs: number;
   #probe: Timer | null = null;
   /**
@@ -143,7 +144,7 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
 
   refused({ id }: Http2Stream): Refusal {
     const earlierCount = (id - 1) / 2;
-    if (earlierCount <= this.#refusalCount++) return this.takesStreams ? 'rejected' : 'going-away';
+    if (earlierCount <= this.#refusalCount++) return this.#receivedGoaway ? 'going-away' : 'rejected';
     // Some servers refuse the streams beyond their limit before they send GOAWAY.
     this.retire();
     return 'connection-full';
@@ -216,7 +217,9 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
 
   released(): void {}
 
-  goingAway(): void {}
+  goingAway(): void {
+    this.#receivedGoaway = true;
+  }
 
   pong(): void {
     this.#probe?.cancel();
