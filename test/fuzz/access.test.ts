@@ -84,8 +84,10 @@ test('serves an index file, fallback or precompressed file exactly if the rules 
 
   for (let round = 0; round < 3 * CONFIGURATIONS_COUNT; round++) {
     rules = randomRules(random, FILE_CONDITIONS);
+    // A 404 would hide only the URL of a fallback.
     for (const [at, route] of rules.listener.routes!.entries())
-      if (route.pool !== undefined)
+      if (route.pool === undefined) Object.assign(route, { respond: { status: 403 } });
+      else
         Object.assign(route, {
           files: { root, precompressed: true, fallback: `${rules.mounts[at]!.to}/admin/index.html` },
         });

@@ -40,8 +40,8 @@ export interface ActionRequest {
 export interface ChosenFile {
   /** The key of the path with which a client would request the file. */
   readonly key: string;
-  /** True for the fallback and for a precompressed copy, which an authentication server allows with the request. */
-  readonly isSubstitute: boolean;
+  /** A `copy` is precompressed. An `original` is the file whose copy the request names. */
+  readonly role: 'index' | 'fallback' | 'copy' | 'original';
 }
 
 /** The route's `headers.response`. The action decides whether they apply to its own responses. */

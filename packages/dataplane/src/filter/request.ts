@@ -2,7 +2,7 @@
  * The request as filters and templates see it. It copies what it needs, because the pipeline reuses its objects for the
  * next request while a filter may still be running.
  */
-import type { FilterRequest } from '@flotilla/shared';
+import type { FilterConfig, FilterRequest } from '@flotilla/shared';
 import type { RequestHead } from '../http1/head.ts';
 import type { Conditions } from '../routing/conditions.ts';
 import { pathKeys } from '../routing/filter-condition.ts';
@@ -34,6 +34,8 @@ export class RequestView implements FilterRequest {
   readonly headers: EditableHeaders;
   /** The target that a filter has set, or null. */
   newTarget: string | null = null;
+  /** Set while a file is checked. Returns the request that a filter must ask its authentication server about. */
+  subjectFor: ((config: FilterConfig) => FilterRequest) | null = null;
   /** Replaced by the chain. Without one, nothing can read the body. */
   readBody: FilterRequest['readBody'] = readNothing;
   /** The conditions of the route, or null if no route matches. */

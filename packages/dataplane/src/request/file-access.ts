@@ -2,6 +2,7 @@
  * Applies the access rules to a file that a route has chosen itself, such as an index file. The rules see a second
  * request, which has the client's original headers and the path of that file.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { routeForwards } from '@flotilla/shared';
 import type { ActionHandler, ChosenFile } from '../actions/action.ts';
 import { BodyReader } from '../filter/body-reader.ts';
@@ -29,27 +30,49 @@ export function checkFile(exchange: Exchange, file: ChosenFile, runAction: (requ
   second.route = other ?? route;
   second.path = encodePathKey(file.key);
   const steps = stepsFor(exchange, other);
-  const responds = other !== null && other.spec.action.type !== 'files' && !routeForwards(other.spec);
+  const responds =
+    other !== null &&
+    other.spec.action.type !== 'files' &&
+    !routeForwards(other.spec) &&
+    !(file.role === 'fallback' && hidesOnlyUrl(other, route));
+  const isSubstitute = file.role === 'fallback' || file.role === 'copy';
   const dependsOnPath = other !== null || steps.some(({ when }) => when?.readsPath === true);
   const mayRefuse = ({ config, when }: FilterStep): boolean => {
     if (!isAccessRule(config)) return false;
     // An authentication server has its own rules for paths.
-    if (exchange.filters?.hasApplied(config) === true) return config.type === 'forward-auth' && !file.isSubstitute;
+    if (exchange.filters?.hasApplied(config) === true) return config.type === 'forward-auth' && !isSubstitute;
     // Earlier filters can change the headers, so only the chain can evaluate a condition on them.
     return dependsOnPath && (when === null || when.conditions.readsHeaders || when.evaluate(second, null) !== false);
   };
   if (!responds && !steps.some(mayRefuse)) return null;
 
-  const requested = requestView(exchange).path;
+  const requested = requestView(exchange);
   const target = second.path + head.target.slice(head.path.length);
   second.head = Object.assign(new RequestHead(), head, { path: second.path, target, targetAsSent: false });
   second.requestId = exchange.requestId;
   second.idLine = exchange.idLine;
+  // A server that has allowed the request has allowed its substitute. It is asked again only for its identity headers.
+  const passed = steps.filter(({ config }) => isSubstitute && exchange.filters?.hasApplied(config) === true);
+  const view = requestView(second);
+  view.subjectFor = (config) => (passed.some((step) => isDeepStrictEqual(step.config, config)) ? requested : view);
   return runFilters(exchange, second, steps).then(async (refusal) => {
     if (refusal !== null || !responds) return refusal;
     const reply = await runAction(second);
-    return reply === null || redirectsToSamePage(reply, second, requested) ? null : reply;
+    return reply === null || redirectsToSamePage(reply, second, requested.path) ? null : reply;
   });
+}
+
+/**
+ * A 404 for every client of a route cannot be meant for that route's fallback, which could then never be served.
+ * Version 0.4.0 imported nginx's `internal` locations in this form.
+ */
+function hidesOnlyUrl({ spec: { action, match } }: RouteTable, serving: RouteTable | null): boolean {
+  if (action.type !== 'respond' || action.status !== 404) return false;
+  const { path: _path, pathPrefix: _prefix, pathRegex: _regex, pathSuffix: _suffix, ...conditions } = match;
+  const shared: Record<string, unknown> = { ...serving?.spec.match };
+  return Object.entries(conditions).every(([name, value]) =>
+    [null, [], shared[name]].some((harmless) => isDeepStrictEqual(value, harmless)),
+  );
 }
 
 function stepsFor({ engine, listener, route, filters }: Exchange, other: RouteTable | null): FilterStep[] {
@@ -89,15 +112,12 @@ function redirectsToSamePage({ fields }: Reply, second: Exchange, requested: str
   const key = normalizedPath(url.pathname);
   const { method, clientIp, header } = second;
   const headerLines = second.headerLines.bind(second);
-  const next = listener.matchHttp({
-    host,
-    path: key,
-    query: url.search.slice(1),
-    method,
-    clientIp,
-    header,
-    headerLines,
-  });
+  const routeFor = (query: string) =>
+    listener.matchHttp({ host, path: key, query, method, clientIp, header, headerLines });
+  const next = routeFor(url.search.slice(1));
+  // A query names another page, unless it is the client's own and selects no other route.
+  const ownSearch = new URL(`?${second.query}`, url).search;
+  if (url.search !== '' && (url.search !== ownSearch || next !== routeFor(''))) return false;
   // The page of a backend, such as its login form, is another page whatever its path.
   if (next !== null && next.spec.action.type !== 'files' && routeForwards(next.spec)) return false;
   const shorter = [/[^/]*$/, /\/[^/]*$/, /\.[^./]*$/].map((end) => normalizedPath(path).replace(end, ''));

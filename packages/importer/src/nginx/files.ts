@@ -329,7 +329,7 @@ export function reportRefusedPages(routes: readonly Route[], { report, server }:
     if ((routeOf(path)?.respond?.status ?? 0) >= 400)
       report.different(
         server.statement,
-        `The rule that refuses ${path} refuses it as an index or fallback too. To hide only its URL, use an internal location.`,
+        `The rule that refuses ${path} may refuse it as an index or fallback too. To hide only its URL, use an internal location.`,
       );
 }
 

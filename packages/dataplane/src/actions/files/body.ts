@@ -5,6 +5,7 @@ import type { OpenFile } from './open.ts';
 import { finishTag, startTag, type Version } from './versions.ts';
 
 const CHUNK_BYTES = 131_072;
+const END_BYTES = 4_096;
 
 export interface ByteRange {
   readonly start: number;
@@ -49,23 +50,36 @@ interface Download {
   readonly isResumed: boolean;
 }
 
-/** Timestamps cannot distinguish an overwrite from an append or a touch, so the content is read again. */
-async function isIntact(disk: Disk, { file, version, range, isResumed }: Download, sentSum: number): Promise<boolean> {
-  if (!(await mayHaveChanged(disk, file))) return true;
+async function sumOf(disk: Disk, file: OpenFile, range: ByteRange): Promise<number> {
   let sum = 0;
   for await (const chunk of chunksOf(disk, file, range)) sum = crc32(chunk, sum);
-  if (sum !== sentSum) return false;
-  return version.tag === null ? !isResumed : version.tag === (await readTag(disk, file));
+  return sum;
+}
+
+/** Without a tag, only the old end of a file can distinguish an append from a longer version that begins alike. */
+function sumOfEnd(disk: Disk, { file, version }: Download): Promise<number> {
+  const length = Math.min(version.sizeBytes, END_BYTES);
+  return sumOf(disk, file, { start: version.sizeBytes - length, length });
+}
+
+/** Timestamps cannot distinguish an overwrite from an append or a touch, so the content is read again. */
+async function isIntact(disk: Disk, download: Download, sentSum: number, endSum: number | null): Promise<boolean> {
+  const { file, version, range, isResumed } = download;
+  if (!(await mayHaveChanged(disk, file))) return true;
+  if ((await sumOf(disk, file, range)) !== sentSum) return false;
+  if (version.tag !== null) return version.tag === (await readTag(disk, file));
+  return !isResumed && endSum === (await sumOfEnd(disk, download));
 }
 
 /** Withholds the last chunk of a file that was overwritten, so that the client cannot take the body for complete. */
 async function* checkedChunks(disk: Disk, download: Download): AsyncGenerator<Buffer> {
+  const endSum = download.version.tag === null ? await sumOfEnd(disk, download) : null;
   let leftBytes = download.range.length;
   let sum = 0;
   for await (const chunk of chunksOf(disk, download.file, download.range)) {
     sum = crc32(chunk, sum);
     leftBytes -= chunk.length;
-    if (leftBytes === 0 && !(await isIntact(disk, download, sum)))
+    if (leftBytes === 0 && !(await isIntact(disk, download, sum, endSum)))
       throw new Error('the file changed while it was read');
     yield chunk;
   }

@@ -304,6 +304,11 @@ test.each<[string, string, (file: string) => void]>([
   ],
   ['aborts', 'overwritten', overwrite],
   ['aborts', 'overwritten and extended', (file) => (overwrite(file), fs.appendFileSync(file, 'b'))],
+  [
+    'aborts',
+    'overwritten by a longer one with the same beginning',
+    (file) => fs.writeFileSync(file, Buffer.alloc(25 * MIB, 'a').fill('b', 23 * MIB), { flag: 'r+' }),
+  ],
   ['aborts', 'overwritten with the same time', (file) => (overwrite(file), fs.utimesSync(file, 1, 1))],
 ])('%s a download, with or without a tag, whose file is %s', async (expected, _, deploy) => {
   const content = Buffer.alloc(DEPLOYED_BYTES, 'a');

@@ -57,9 +57,9 @@ class FilesRoute {
       redirects: trailingSlash && !path.endsWith('/') && !rewritten.endsWith('/'),
       acceptEncoding: precompressed ? request.header('accept-encoding') : undefined,
       find: (file) => this.#directory.find(file),
-      check(file, isSubstitute) {
+      check(file, role) {
         const key = clientKey(file, path, rewritten);
-        return key === null ? null : request.checkFile({ key, isSubstitute });
+        return key === null ? null : request.checkFile({ key, role });
       },
     });
     const pending = { steps, conditions: readConditions(request.header, method), path, target };

@@ -4,6 +4,7 @@ import type { ActionSpecOf } from '@flotilla/shared';
 import { type Encoding, negotiate } from '../../http1/negotiate.ts';
 import type { Reply } from '../../http1/reply.ts';
 import { normalizedPath } from '../../routing/path-normalization.ts';
+import type { ChosenFile } from '../action.ts';
 import type { Found } from './directory.ts';
 import type { NoFile } from './open.ts';
 import type { Version } from './versions.ts';
@@ -21,7 +22,7 @@ interface Wanted {
   readonly acceptEncoding: string | undefined;
   readonly find: (path: string) => Found | Promise<Found>;
   /** Returns the response of the access rule that refuses a file, or null. */
-  readonly check: (path: string, isSubstitute: boolean) => Reply | null | Promise<Reply | null>;
+  readonly check: (path: string, role: ChosenFile['role']) => Reply | null | Promise<Reply | null>;
 }
 
 export interface Selected {
@@ -89,12 +90,13 @@ export function* select(settings: ActionSpecOf<'files'>, wanted: Wanted): Steps<
   }
   if (isAbsent(found) && settings.fallback !== undefined) found = yield* valueOf(find((name = settings.fallback)));
   if (typeof found === 'string') return found;
-  let refusal = name === wanted.path ? null : yield* valueOf(check(name, name === settings.fallback));
+  let refusal =
+    name === wanted.path ? null : yield* valueOf(check(name, name === settings.fallback ? 'fallback' : 'index'));
   // A precompressed file that is requested by its own name reveals the content of the original.
   const suffix = settings.precompressed ? Object.values(SUFFIXES).find((it) => name.endsWith(it)) : undefined;
   if (refusal === null && suffix !== undefined) {
     const original = name.slice(0, -suffix.length);
-    if (!isAbsent(yield* valueOf(find(original)))) refusal = yield* valueOf(check(original, false));
+    if (!isAbsent(yield* valueOf(find(original)))) refusal = yield* valueOf(check(original, 'original'));
   }
   if (refusal !== null) return refusal;
   for (let offered = ENCODINGS; ; ) {
@@ -103,7 +105,7 @@ export function* select(settings: ActionSpecOf<'files'>, wanted: Wanted): Steps<
     const path = name + SUFFIXES[encoding];
     const version = yield* valueOf(find(path));
     if (typeof version !== 'string') {
-      refusal = yield* valueOf(check(path, true));
+      refusal = yield* valueOf(check(path, 'copy'));
       if (refusal === null) return { name, path, version, encoding };
       refusal.stream?.cancel();
     }

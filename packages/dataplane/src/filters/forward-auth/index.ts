@@ -3,6 +3,7 @@ import { isCredentialHeader, SESSION_COOKIE, targetText } from '@flotilla/shared
 import type { FilterRequest, HeaderEditor, HeaderField, LocalResponse, Subresponse } from '@flotilla/shared';
 import type { BuiltInFilter } from '../../filter/built-in.ts';
 import { consumeHeader, presentedAuthorization, presentedCookies } from '../../filter/identity.ts';
+import type { RequestView } from '../../filter/request.ts';
 import { compileField, compileUrl } from '../../filter/template.ts';
 import { ERROR } from '../../http1/errors.ts';
 import { foldName } from '../../http1/field-names.ts';
@@ -41,7 +42,7 @@ export const forwardAuth: BuiltInFilter<'forward-auth', State> = (config, servic
 
   return {
     async onRequest(request, state) {
-      const resources = resourcesOf(request);
+      const resources = resourcesOf((request as RequestView).subjectFor?.(config) ?? request);
       if (resources === null) return ERROR.ambiguousPath;
       const fields = [...clientFields(request, identityNames), ...credentialFields(request)];
       if (host !== null) fields.unshift(['Host', host(request)]);
