@@ -57,6 +57,24 @@ it.each(['GOAWAY', 'REFUSED_STREAM'])('serves 100 calls once each if %s follows 
   expect([responses.map(({ body }) => body), served]).toEqual([bodies, 100]);
 });
 
+it('moves a request to another backend if its own sheds load', async () => {
+  const paths: unknown[] = [];
+  const shedding = await Http2Backend.start((stream, fields) => {
+    paths.push(fields[':path']);
+    if (stream.id === 1) stream.respond({ ':status': 200 }, { endStream: true });
+    else stream.close(CODE.refusedStream);
+  });
+  onTestFinished(() => shedding.close());
+  const healthy = await Http2Backend.start((stream) => stream.respond({ ':status': 200 }, { endStream: true }));
+  onTestFinished(() => healthy.close());
+  const { port } = await startProxy([shedding.port, healthy.port], { upstream: { protocol: 'h2c' } });
+  const session = await http2Client(port);
+  onTestFinished(() => session.destroy());
+  for (let count = 0; paths.length < 4; count++)
+    expect((await http2Get(session, { ':path': `/${count}` })).headers[':status']).toBe(200);
+  expect(paths).toEqual([...new Set(paths)]);
+});
+
 it('responds with 502 if the backend refuses every stream', async () => {
   const session = await connect((stream) => stream.close(CODE.refusedStream));
   for (const response of await Promise.all([1, 2, 3].map(() => http2Get(session, {}))))

@@ -238,7 +238,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
     this.#attempt.cancelTimer();
     const { exchange } = this;
     const step = afterRefusal(exchange, refusal, this.#replay);
-    if (step === 'same' || (step === 'another' && chooseBackend(exchange) === null)) this.#retry(true);
+    if (step === 'chosen' || (step === 'another' && chooseBackend(exchange) === null)) this.#retry(true);
     else this.#sender.reply(errorReply(error));
   }
 

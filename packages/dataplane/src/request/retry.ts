@@ -68,20 +68,42 @@ export function afterStale(exchange: Exchange, connection: UpstreamHandle, repla
 /**
  * Decides how to retry a request that the backend did not process, which is safe for any method (RFC 9113 §8.7). If
  * only the connection is going away, the same backend is tried again. A full connection needs no limit other than the
- * request timeout, because each one has taken at least one of the requests ahead.
+ * request timeout, because each one has taken at least one of the requests ahead. `chosen` means that the retry
+ * goes to `exchange.backend`.
  */
-export function afterRefusal(exchange: Exchange, refusal: Refusal, replay: ReplayBuffer): 'same' | 'another' | 'none' {
+export function afterRefusal(
+  exchange: Exchange,
+  refusal: Refusal,
+  replay: ReplayBuffer,
+): 'chosen' | 'another' | 'none' {
   const { backend, pool, engine } = exchange;
   if (backend === null || pool === null || exchange.responseSent || !replay.isComplete) return 'none';
+  if (refusal === 'busy' && leaveBusyBackend(exchange)) return 'chosen';
   if (
+    refusal === 'busy' ||
     refusal === 'connection-full' ||
     (refusal === 'going-away' && ++exchange.goawayCount <= GOAWAY_RETRIES_MAX_COUNT)
   ) {
     engine.context.stats.retry(pool.spec.name, 'stale-connection');
-    return 'same';
+    return 'chosen';
   }
   exchange.tried.push(backend);
   return tryAgain(exchange, 'connect-failure') ? 'another' : 'none';
+}
+
+/** Chooses another backend if there is one and the retry policy allows it. Otherwise the request keeps its backend. */
+function leaveBusyBackend(exchange: Exchange): boolean {
+  const { backend, pool, tried, setCookie } = exchange;
+  if (backend === null || pool === null) return false;
+  const { retry } = pool.spec;
+  // Choosing can move a sticky session, so the policy is checked first.
+  if (!allows(retry, 'connect-failure') || exchange.attempts >= retry.attempts) return false;
+  const triedCount = tried.length;
+  tried.push(backend);
+  if (chooseAnotherBackend(exchange) && exchange.backend !== backend) return tryAgain(exchange, 'connect-failure');
+  tried.length = triedCount;
+  exchange.setCookie = setCookie;
+  return false;
 }
 
 /** Decides whether to retry after some or all of the request was sent. */

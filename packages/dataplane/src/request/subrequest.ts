@@ -105,7 +105,8 @@ class PendingSubrequest implements UpstreamUser {
 
   requestRefused(error: HttpError, refusal: Refusal): void {
     this.#connection = null;
-    if (refusal === 'connection-full' && this.#backend !== null) this.#acquire(this.#backend, true);
+    if ((refusal === 'connection-full' || refusal === 'busy') && this.#backend !== null)
+      this.#acquire(this.#backend, true);
     else this.#reconnect(error);
   }
 

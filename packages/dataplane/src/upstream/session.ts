@@ -147,7 +147,7 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
     if (earlierCount <= this.#refusalCount++) return this.#receivedGoaway ? 'going-away' : 'rejected';
     // Some servers refuse the streams beyond their limit before they send GOAWAY.
     this.retire();
-    return 'connection-full';
+    return this.#receivedGoaway ? 'connection-full' : 'busy';
   }
 
   /** Stops accepting streams, and closes the connection after the last one ends. */

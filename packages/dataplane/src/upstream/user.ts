@@ -68,9 +68,10 @@ export type ReuseCheck = (typeof REUSE_CHECK)[keyof typeof REUSE_CHECK];
 
 /**
  * Why a request was not processed. `connection-full`: the backend accepted earlier requests on the connection, so a new
- * one makes progress. `going-away`: the connection is closing, without such evidence. `rejected`: any other reason.
+ * one makes progress. `busy`: the same without GOAWAY, so the whole backend may be overloaded.
+ * `going-away`: the connection is closing, without such evidence. `rejected`: any other reason.
  */
-export type Refusal = 'connection-full' | 'going-away' | 'rejected';
+export type Refusal = 'connection-full' | 'busy' | 'going-away' | 'rejected';
 
 export interface UpstreamUser extends BodySink {
   /** `own` is the connection reserved for this client, if there is one. */
