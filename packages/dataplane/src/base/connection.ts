@@ -81,6 +81,11 @@ export interface Accepted {
    * As in a drain, the next HTTP response is the last.
    */
   hasMoved?: boolean;
+  /**
+   * Set when the rules for client certificates have changed. A response that is already running is then the last,
+   * because the client could prolong it and send its next request at any later time.
+   */
+  needsVerification?: boolean;
   /** Set when the first HTTP request begins, even if it is malformed. */
   isUsed?: boolean;
 }

@@ -124,7 +124,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     this.#releaseHead();
     this.#sinceMs = this.#context.timers.nowMs;
     if (this.#state === STATE.closed) return;
-    if (!keepAlive) {
+    if (!keepAlive || this.accepted.needsVerification === true) {
       if (!isLastRequest || !this.#closeAtOnce()) this.#startClosing();
       return;
     }

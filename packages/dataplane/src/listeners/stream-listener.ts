@@ -80,13 +80,16 @@ export class StreamListener implements ListenerHandle {
     const previous = this.#table;
     this.#table = table;
     if (this.#access.update(table.spec)) this.#closeDenied();
+    const { verificationKey } = this.#tls;
     const error = this.#configureTls();
+    const needsVerification = Boolean(table.spec.tls?.clientCa) && verificationKey !== this.#tls.verificationKey;
     const { protocol, proxyProtocol, maxHeaderBytes, maxConnectionAgeMs } = table.spec;
     const key = JSON.stringify([protocol, proxyProtocol, maxHeaderBytes]) + this.#tls.settingsKey;
     // Connections share one string for as long as it is unchanged, because it can contain a large CA bundle.
     if (key !== this.#setupKey) this.#setupKey = key;
     for (const tracked of this.#connections.all()) {
       this.#endIfOutdated(tracked);
+      if (needsVerification && tracked.accepted !== null) tracked.accepted.needsVerification = true;
       if (maxConnectionAgeMs !== previous.spec.maxConnectionAgeMs) this.#limitAge(tracked);
       tracked.connection?.reconfigure?.();
     }
@@ -315,6 +318,7 @@ export class StreamListener implements ListenerHandle {
       context,
       backendPort: tracked.backendPort,
       hasMoved: false,
+      needsVerification: false,
       isUsed: false,
     };
     tracked.connection = protocols[isPassedThrough ? 'tls' : spec.protocol](tracked.accepted);

@@ -1,6 +1,8 @@
 /** Tests client certificates on real proxy threads, with every I/O implementation. */
 import { X509Certificate } from 'node:crypto';
-import { connect } from 'node:net';
+import { once } from 'node:events';
+import { createServer, type ServerResponse } from 'node:http';
+import { type AddressInfo, connect } from 'node:net';
 import { Duplex } from 'node:stream';
 import { waitFor } from '@flotilla/shared/testing';
 import { describe, expect, onTestFinished, test } from 'vitest';
@@ -55,6 +57,25 @@ describeEachIo((io) => {
       expect(await status(path, presenting(alice), 'X_Forwarded_Client_Cert: other\r\n'), path).toBe('200');
       expect(await status(path, {}, 'X-Forwarded-Client-Cert: CN=user-alice\r\n'), path).toBe('403');
     }
+  });
+
+  test('serves no further request after a response during which the client CA was replaced', async () => {
+    const responses: ServerResponse[] = [];
+    const backend = createServer((_request, response) => {
+      if (responses.push(response) === 1) response.write('begun');
+      else response.end();
+    });
+    await once(backend.listen(0, '127.0.0.1'), 'listening');
+    onTestFinished(() => void backend.close());
+    const settings = { clientCa: 'corp', backendPort: (backend.address() as AddressInfo).port };
+    const site = await TlsSite.start(io, settings);
+    const peer = new RawPeer(await site.dial(presenting(alice)));
+    peer.send('GET / HTTP/1.1\r\nHost: one.example.com\r\n\r\n'.repeat(2));
+    await peer.until('the first bytes', (received) => received.includes('begun'));
+    await site.apply({ ...settings, put: [{ name: 'corp', certPem: other.certPem, keyPem: '' }] });
+    responses[0]!.end('finished');
+    expect(await peer.toEnd()).toContain('finished');
+    expect(responses.length).toBe(1);
   });
 
   describe.each(TARGETS)('$protocol, $maxVersion', (target) => {

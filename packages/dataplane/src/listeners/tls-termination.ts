@@ -104,6 +104,11 @@ export class TlsTermination {
     return this.#current?.settingsKey ?? '';
   }
 
+  /** Changes with the client CA and `clientAuth`. */
+  get verificationKey(): string {
+    return this.#current?.settings.sessionIdContext ?? '';
+  }
+
   /** Frees OpenSSL's memory. Connections that were already accepted can still complete their handshakes. */
   close(): void {
     this.#isClosed = true;

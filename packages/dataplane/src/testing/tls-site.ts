@@ -57,6 +57,7 @@ export interface SiteSettings extends Partial<ListenerTls> {
   /** Certificates that are added, or that replace those of the same name. */
   readonly put?: readonly CertificateSpec[];
   readonly listener?: Partial<ListenerSpec>;
+  readonly backendPort?: number;
 }
 
 export class TlsSite {
@@ -84,7 +85,7 @@ export class TlsSite {
   }
 
   /** Replaces the whole configuration. */
-  async apply({ put = [], listener, ...own }: SiteSettings): Promise<void> {
+  async apply({ put = [], listener, backendPort = this.#backendPort, ...own }: SiteSettings): Promise<void> {
     const defaults = {
       certificates: ['one', 'two'],
       clientCa: null,
@@ -92,7 +93,7 @@ export class TlsSite {
       minVersion: '1.2',
     } as const;
     const tls: ListenerTls = { ...defaults, alpn: ['h2', 'http/1.1'], tcpAlpn: ['h2', 'http/1.1'], ...own };
-    const backends = (slot: number) => [backendSpec('b1', { port: this.#backendPort, slot })];
+    const backends = (slot: number) => [backendSpec('b1', { port: backendPort, slot })];
     const upstream = { ...poolSpec('').upstream, proxyProtocol: 'v2' } as const;
     const snapshot = routingSnapshot({
       index: ++this.#index,
