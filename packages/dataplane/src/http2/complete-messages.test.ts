@@ -8,6 +8,7 @@ import { startProxyThreads } from '../testing/proxy-threads.ts';
 import { frame, getFields, headers, RawHttp2, word } from '../testing/raw-http2.ts';
 import { rawClient } from '../testing/raw-tcp.ts';
 import { passTime } from '../testing/skip-time.ts';
+import { affinitySpec } from '../testing/snapshots.ts';
 import { CODE, FRAME, SETTING } from './protocol.ts';
 
 async function connect(handler: Http2Handler) {
@@ -73,6 +74,34 @@ it('moves a request to another backend if its own sheds load', async () => {
   for (let count = 0; paths.length < 4; count++)
     expect((await http2Get(session, { ':path': `/${count}` })).headers[':status']).toBe(200);
   expect(paths).toEqual([...new Set(paths)]);
+});
+
+/** Starts a backend that takes one request per connection, and returns its port. */
+async function startSingleUseBackend(name: string): Promise<number> {
+  const backend = await Http2Backend.start((stream) => {
+    if (stream.id === 1) stream.respond({ ':status': 200, 'x-name': name }, { endStream: true });
+    else stream.close(CODE.refusedStream);
+  });
+  onTestFinished(() => backend.close());
+  return backend.port;
+}
+
+it('keeps a sticky session on a backend whose connection is full', async () => {
+  const ports = await Promise.all(['a', 'b'].map(startSingleUseBackend));
+  const pool = { affinity: affinitySpec({ type: 'cookie' }) };
+  const session = await http2Client((await startProxy(ports, { pool, upstream: { protocol: 'h2c' } })).port);
+  onTestFinished(() => session.destroy());
+  const first = (await http2Get(session, {})).headers;
+  const cookie = String(first['set-cookie']).replace(/;.*/, '');
+  for (let count = 0; count < 4; count++)
+    expect((await http2Get(session, { cookie })).headers).toMatchObject({ ':status': 200, 'x-name': first['x-name'] });
+});
+
+it('returns to a backend whose connection was full if the other one is down', async () => {
+  const ports = [await startSingleUseBackend('a'), ...(await freePorts(1))];
+  const session = await http2Client((await startProxy(ports, { upstream: { protocol: 'h2c' } })).port);
+  onTestFinished(() => session.destroy());
+  for (let count = 0; count < 4; count++) expect((await http2Get(session, {})).headers[':status']).toBe(200);
 });
 
 it('responds with 502 if the backend refuses every stream', async () => {

@@ -78,7 +78,7 @@ export function afterRefusal(
 ): 'chosen' | 'another' | 'none' {
   const { backend, pool, engine } = exchange;
   if (backend === null || pool === null || exchange.responseSent || !replay.isComplete) return 'none';
-  if (refusal === 'busy' && leaveBusyBackend(exchange)) return 'chosen';
+  if (refusal === 'busy') leaveBusyBackend(exchange);
   if (
     refusal === 'busy' ||
     refusal === 'connection-full' ||
@@ -91,19 +91,19 @@ export function afterRefusal(
   return tryAgain(exchange, 'connect-failure') ? 'another' : 'none';
 }
 
-/** Chooses another backend if there is one and the retry policy allows it. Otherwise the request keeps its backend. */
-function leaveBusyBackend(exchange: Exchange): boolean {
-  const { backend, pool, tried, setCookie } = exchange;
-  if (backend === null || pool === null) return false;
+/**
+ * Prefers another backend, if the retry policy allows it. The busy one has not failed, so it keeps its sticky sessions,
+ * and the request can return to it if the other one is down.
+ */
+function leaveBusyBackend(exchange: Exchange): void {
+  const { backend, pool, tried } = exchange;
+  if (backend === null || pool === null || pool.spec.affinity !== null) return;
   const { retry } = pool.spec;
-  // Choosing can move a sticky session, so the policy is checked first.
-  if (!allows(retry, 'connect-failure') || exchange.attempts >= retry.attempts) return false;
+  if (!allows(retry, 'connect-failure') || exchange.attempts >= retry.attempts) return;
   const triedCount = tried.length;
   tried.push(backend);
-  if (chooseAnotherBackend(exchange) && exchange.backend !== backend) return tryAgain(exchange, 'connect-failure');
+  chooseAnotherBackend(exchange);
   tried.length = triedCount;
-  exchange.setCookie = setCookie;
-  return false;
 }
 
 /** Decides whether to retry after some or all of the request was sent. */
