@@ -20,6 +20,13 @@ const INDEX_CASES = [
   ['location ~ \\.html$ { internal; }', '/en/staff/index.html', '404 404'],
   ['location ~ ^/(en|de)/staff/.+ { internal; deny all; }', '/en/staff/', '403 404'],
   ['try_files $uri /en/staff/index.html; location = /en/staff/index.html { internal; }', '/page', '200 200'],
+  ['try_files $uri /en/staff/index.html; location ~ ^/(en|de)/staff/.+ { internal; deny all; }', '/page', '403 403'],
+  ['try_files $uri /en/staff/index.html; location ~ ^/(en|de)/staff/.+ { return 404; }', '/page', '404 404'],
+  [
+    'try_files $uri /en/staff/index.html; location ~ html$ { internal; auth_basic a; auth_basic_user_file DIR/users.htpasswd; }',
+    '/page',
+    '401 401',
+  ],
 ] as const;
 
 for (const [program, extension] of [

@@ -101,6 +101,11 @@ export class FilterChain {
     return includes(this.#withBranches(), config);
   }
 
+  /** Like `hasApplied`, but ignores the branches, whose filters have seen another path. */
+  hasAppliedItself(config: FilterConfig): boolean {
+    return includes(this.#active, config);
+  }
+
   /** Runs the chain of another path that the request leads to. It stops and completes with this one. */
   runBranch(branch: FilterChain): void {
     (this.#branches ??= []).push(branch);

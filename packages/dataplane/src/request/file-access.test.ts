@@ -75,3 +75,31 @@ test('asks for the token of a fallback', async () => {
   expect(await get(['/', '/page'])).toBe('401 401');
   expect(await get(['/', '/page'], { authorization: `Bearer ${await token.sign(Buffer.from(KEY))}` })).toBe('200 200');
 });
+
+test.each<[NonNullable<Route['match']>, string]>([
+  [{ path }, '404 404 404'],
+  [{ host: 'a.test' }, '404 404 404'],
+  [{ path, host: 'b.test' }, '200 200 404'],
+  [{ pathPrefix: '/assets' }, '200 200 404'],
+])('applies a 404 to the fallback if an earlier route exempts some clients from it: %j', async (match, expected) => {
+  const header = { staff: '1' };
+  const hidden = { match: { path }, respond: { status: 404 } };
+  const get = await serve([{ match: { ...match, header }, files }, hidden, { files }]);
+  expect(await get(['/', '/page', path])).toBe(expected);
+  expect(await get(['/', '/page'], header)).toBe('200 200');
+});
+
+test('does not ask an authentication server about a path that is exempt from it', async () => {
+  fs.writeFileSync(`${root}${path}.gz`, 'copy');
+  const asked = new Set<unknown>();
+  const auth = await startApp(({ headers }, response) => {
+    asked.add(headers['x-forwarded-uri']);
+    response.end();
+  });
+  const filters = ['html', 'gz$'].map(
+    (pathRegex): FilterInput => ({ type: 'forward-auth', pool: 'auth', path: '/check', when: { pathRegex } }),
+  );
+  const get = await serve([{ files: { root, precompressed: true }, filters }], { auth: auth.port });
+  expect(await get(['/'], { 'accept-encoding': 'gzip' })).toBe('200');
+  expect([...asked]).toEqual([path, `${path}.gz`]);
+});

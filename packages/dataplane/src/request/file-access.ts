@@ -11,6 +11,7 @@ import type { FilterStep } from '../filter/instances.ts';
 import { encodePathKey } from '../filter/template.ts';
 import { RequestHead } from '../http1/head.ts';
 import type { Reply } from '../http1/reply.ts';
+import { Conditions } from '../routing/conditions.ts';
 import { normalizedPath } from '../routing/path-normalization.ts';
 import { isAccessRule } from '../routing/readings.ts';
 import type { RouteTable } from '../routing/table.ts';
@@ -34,7 +35,7 @@ export function checkFile(exchange: Exchange, file: ChosenFile, runAction: (requ
     other !== null &&
     other.spec.action.type !== 'files' &&
     !routeForwards(other.spec) &&
-    !(file.role === 'fallback' && hidesOnlyUrl(other, route));
+    !(file.role === 'fallback' && hidesOnlyUrl(other, route) && !hasExemption(second, file.key, route));
   const isSubstitute = file.role === 'fallback' || file.role === 'copy';
   const dependsOnPath = other !== null || steps.some(({ when }) => when?.readsPath === true);
   const mayRefuse = ({ config, when }: FilterStep): boolean => {
@@ -52,7 +53,7 @@ export function checkFile(exchange: Exchange, file: ChosenFile, runAction: (requ
   second.requestId = exchange.requestId;
   second.idLine = exchange.idLine;
   // A server that has allowed the request has allowed its substitute. It is asked again only for its identity headers.
-  const passed = steps.filter(({ config }) => isSubstitute && exchange.filters?.hasApplied(config) === true);
+  const passed = steps.filter(({ config }) => isSubstitute && exchange.filters?.hasAppliedItself(config) === true);
   const view = requestView(second);
   view.subjectFor = (config) => (passed.some((step) => isDeepStrictEqual(step.config, config)) ? requested : view);
   return runFilters(exchange, second, steps).then(async (refusal) => {
@@ -73,6 +74,31 @@ function hidesOnlyUrl({ spec: { action, match } }: RouteTable, serving: RouteTab
   return Object.entries(conditions).every(([name, value]) =>
     [null, [], shared[name]].some((harmless) => isDeepStrictEqual(value, harmless)),
   );
+}
+
+/** Whether a route before that of `second` serves the file to other clients, which makes a 404 an access rule. */
+function hasExemption(second: Exchange, key: string, serving: RouteTable | null): boolean {
+  const own = serving?.spec.action;
+  for (const route of second.listener.routes()) {
+    if (route === second.route) break;
+    const { action } = route.spec;
+    if (route === serving || action.type !== 'files' || own?.type !== 'files' || action.root !== own.root) continue;
+    if (urlConditionsOf(route).accepts(second, key, null)) return true;
+  }
+  return false;
+}
+
+const urlConditions = new WeakMap<RouteTable, Conditions>();
+
+function urlConditionsOf(route: RouteTable): Conditions {
+  let conditions = urlConditions.get(route);
+  if (conditions === undefined) {
+    const kept = Object.entries(route.spec.match).filter(
+      ([name, value]) => value !== null && /^(host|path)/.test(name),
+    );
+    urlConditions.set(route, (conditions = new Conditions(Object.fromEntries(kept))));
+  }
+  return conditions;
 }
 
 function stepsFor({ engine, listener, route, filters }: Exchange, other: RouteTable | null): FilterStep[] {
