@@ -8,7 +8,7 @@ import { startProxyThreads } from '../testing/proxy-threads.ts';
 import { frame, getFields, headers, RawHttp2, word } from '../testing/raw-http2.ts';
 import { rawClient } from '../testing/raw-tcp.ts';
 import { passTime } from '../testing/skip-time.ts';
-import { affinitySpec } from '../testing/snapshots.ts';
+import { affinitySpec, backendSpec } from '../testing/snapshots.ts';
 import { CODE, FRAME, SETTING } from './protocol.ts';
 
 async function connect(handler: Http2Handler) {
@@ -95,6 +95,19 @@ it('keeps a sticky session on a backend whose connection is full', async () => {
   const cookie = String(first['set-cookie']).replace(/;.*/, '');
   for (let count = 0; count < 4; count++)
     expect((await http2Get(session, { cookie })).headers).toMatchObject({ ':status': 200, 'x-name': first['x-name'] });
+});
+
+it.each([
+  ['hashed', 'maglev', 0],
+  ['primary', 'round-robin', 1],
+] as const)('stays on the %s backend if its connection is full', async (_, algorithm, step) => {
+  const ports = await Promise.all(['a', 'b'].map(startSingleUseBackend));
+  const backends = ports.map((port, slot) => backendSpec(`b${slot}`, { port, slot, priority: slot * step }));
+  const proxy = await startProxy(ports, { pool: { algorithm, backends }, upstream: { protocol: 'h2c' } });
+  const session = await http2Client(proxy.port);
+  onTestFinished(() => session.destroy());
+  const name = (await http2Get(session, {})).headers['x-name'];
+  expect((await http2Get(session, {})).headers).toMatchObject({ ':status': 200, 'x-name': name });
 });
 
 it('returns to a backend whose connection was full if the other one is down', async () => {

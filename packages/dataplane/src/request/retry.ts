@@ -14,6 +14,7 @@ import type { RetrySpec } from '@flotilla/shared';
 import { REPLAY_MAX_BYTES, SUSPECT_MS } from '../limits.ts';
 import { ERROR, type HttpError } from '../http1/errors.ts';
 import type { RequestHead } from '../http1/head.ts';
+import { ALGORITHMS } from '../routing/algorithms.ts';
 import { type Refusal, REUSE_CHECK, type ReuseCheck, type UpstreamHandle } from '../upstream/user.ts';
 import { chooseAnotherBackend } from './choose-backend.ts';
 import type { Exchange } from './exchange.ts';
@@ -92,17 +93,19 @@ export function afterRefusal(
 }
 
 /**
- * Prefers another backend, if the retry policy allows it. The busy one has not failed, so it keeps its sticky sessions,
- * and the request can return to it if the other one is down.
+ * Prefers another backend of the same priority, if the retry policy allows it. The busy one has not failed, so it keeps
+ * its sessions and hash keys, and the request can return to it if the other one is down.
  */
 function leaveBusyBackend(exchange: Exchange): void {
   const { backend, pool, tried } = exchange;
   if (backend === null || pool === null || pool.spec.affinity !== null) return;
+  if (ALGORITHMS[pool.spec.algorithm].hashes) return;
   const { retry } = pool.spec;
   if (!allows(retry, 'connect-failure') || exchange.attempts >= retry.attempts) return;
   const triedCount = tried.length;
   tried.push(backend);
   chooseAnotherBackend(exchange);
+  if (exchange.backend?.spec.priority !== backend.spec.priority) exchange.backend = backend;
   tried.length = triedCount;
 }
 
