@@ -8,7 +8,7 @@ import { OVERLAY_REST_MAX_MS, OVERLAY_REST_RATIO } from '../../limits.ts';
 import type { Feature, NodeServices } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
 import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
-import { wasDown } from './local-verdicts.ts';
+import { isInDeadPool, wasDown } from './local-verdicts.ts';
 import { MachineWatch } from './machine-watch.ts';
 import { observeFields, Observer } from './observer.ts';
 import { shareEjection } from './outliers.ts';
@@ -33,14 +33,14 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
   const { api, settings, publisher, metrics, log } = node;
   const isProbing = settings.witness !== true;
   let onOpinion: ((opinion: Opinion) => void) | undefined;
-  let isKnownDown: ((key: string, hadFailed: boolean) => boolean) | undefined;
+  let isKnownDown: ((pool: string, id: string, hadFailed: boolean) => boolean) | undefined;
   let secrets: Readonly<Record<string, string>> = {};
   const secret = (name: string): string | undefined => (Object.hasOwn(secrets, name) ? secrets[name] : undefined);
   const access = { socketDirs: settings.socketDirs, log };
   const prober = new Prober({
     probe: (target, done) => runProbe(target, done, access),
     onOpinion: (opinion) => onOpinion?.(opinion),
-    isKnownDown: (pool, id, hadFailed) => isKnownDown?.(backendKey(pool, id), hadFailed) === true,
+    isKnownDown: (pool, id, hadFailed) => isKnownDown?.(pool, id, hadFailed) === true,
     onProbe: (pool, seconds) => metrics.probed(pool, seconds),
     onPoolRemoved: (pool) => metrics.forgetProbes(pool),
   });
@@ -54,7 +54,10 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
       member.provide('healthOverlay', overlay);
       // A witness must not even send heartbeats, which would give it a vote.
       if (!isProbing) return {};
-      isKnownDown = (key, hadFailed) => wasDown(host.state, key, host.nodeId, hadFailed);
+      // If a wrong check has taken a whole pool down, correcting it must end the outage at once.
+      isKnownDown = (pool, id, hadFailed) =>
+        wasDown(host.state, backendKey(pool, id), host.nodeId, hadFailed) &&
+        !(hadFailed && isInDeadPool(host.state, pool, id));
       const updates = overlayUpdates(overlay, member);
       publisher.subscribe({
         onOutlier(pool, id) {

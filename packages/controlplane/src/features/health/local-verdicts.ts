@@ -78,6 +78,14 @@ export function wasDown(state: ReadonlyState, key: string, nodeId: string, hadFa
   return hadFailed || (state.observations.get(key) ?? []).some(({ node, ok }) => node === nodeId && !ok);
 }
 
+/** Whether a TCP backend is in a pool without any backend that is up. */
+export function isInDeadPool(state: ReadonlyState, pool: string, id: string): boolean {
+  const row = state.pools.get(pool);
+  if (row === undefined || isSocketAddress(state.backends.get(backendKey(pool, id))?.config.address ?? ''))
+    return false;
+  return backendIds(state, row).every((each) => state.verdicts.get(backendKey(pool, each))?.probe !== 'up');
+}
+
 function socketVerdict({ passes, isKnownDown }: LocalFacts, pool: string, id: string): LocalVerdict['here'] {
   return (passes(pool, id) ?? !isKnownDown(pool, id)) ? 'up' : 'down';
 }
