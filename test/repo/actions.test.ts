@@ -9,6 +9,8 @@ const SPECIAL_CASES = [
   'routing/compiled-listener.ts redirect',
   // Another route with files does not refuse a file. `servesContent` would load the schemas into proxy threads.
   'request/file-access.ts files',
+  // A fixed 404 can hide the URL of a fallback without refusing the file.
+  'request/file-access.ts respond',
   // The dashboard has its own wording for redirects.
   'pages/explain/sentences.ts redirect',
   'pages/map/details.tsx redirect',
@@ -32,5 +34,5 @@ test('code outside the registries does not compare the type of a route action', 
     });
   const violations = comparisons.filter((found) => !SPECIAL_CASES.some((special) => found.endsWith(special)));
   expect(report(violations, 'use routeSplit or routeForwards, or add a hook to ActionDefinition')).toBe('');
-  expect(comparisons).toHaveLength(SPECIAL_CASES.length);
+  expect([...new Set(comparisons)]).toHaveLength(SPECIAL_CASES.length);
 });
