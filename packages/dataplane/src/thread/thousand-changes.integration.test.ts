@@ -116,10 +116,10 @@ async function load(port: number, ca: string) {
   return { state, failures, stop };
 }
 
-/** Returns the RSS minus the V8 heaps, whose size varies by tens of megabytes with garbage collection. */
-async function nativeBytes({ threads }: TestProxyThreads): Promise<number> {
+/** Returns the RSS and the size of the V8 heaps, which varies by tens of megabytes with garbage collection. */
+async function memoryOf({ threads }: TestProxyThreads): Promise<{ rss: number; heap: number }> {
   const heaps = [...(await Promise.all(threads.map(({ worker }) => worker.getHeapStatistics()))), getHeapStatistics()];
-  return heaps.reduce((rest, heap) => rest - heap.total_physical_size, process.memoryUsage.rss());
+  return { rss: process.memoryUsage.rss(), heap: heaps.reduce((sum, heap) => sum + heap.total_physical_size, 0) };
 }
 
 test('applies 1,000 changes under load without failures or leaks', { timeout: 120_000 }, async () => {
@@ -135,7 +135,7 @@ test('applies 1,000 changes under load without failures or leaks', { timeout: 12
   await threads.apply(snapshotAt(1, site));
   const traffic = await load(port, authority.certPem);
   await waitFor('the first requests', () => traffic.state.served > 50);
-  let halfwayBytes = 0;
+  let halfway = { rss: 0, heap: 0 };
   for (let index = 2; index <= CHANGES + 1; index++) {
     const snapshot = snapshotAt(index, site);
     for (const thread of threads.threads) thread.send({ type: 'snapshot', snapshot });
@@ -144,10 +144,13 @@ test('applies 1,000 changes under load without failures or leaks', { timeout: 12
     await Promise.all(threads.threads.map((thread) => thread.active(index)));
     await waitFor('requests under this table', () => traffic.state.served > before || traffic.failures.length > 0);
     expect(traffic.failures).toEqual([]);
-    if (index === CHANGES / 2) halfwayBytes = await nativeBytes(threads);
+    if (index === CHANGES / 2) halfway = await memoryOf(threads);
   }
   await Promise.all(threads.threads.map((thread) => thread.active(CHANGES + 1)));
-  expect((await nativeBytes(threads)) - halfwayBytes).toBeLessThan(GROWTH_MAX_BYTES);
+  const end = await memoryOf(threads);
+  // The pages that a shrinking heap gives up can stay resident, and must not count as growth outside the heap.
+  const growthBytes = end.rss - halfway.rss - Math.max(0, end.heap - halfway.heap);
+  expect(growthBytes, JSON.stringify({ halfway, end })).toBeLessThan(GROWTH_MAX_BYTES);
   expect(await traffic.stop()).toEqual([]);
   expect(traffic.state.connections).toBe(CLIENTS);
   await waitFor('nothing in flight', () => new Int32Array(threads.memory.inFlight).every((count) => count === 0));
