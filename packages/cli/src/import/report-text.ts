@@ -31,7 +31,7 @@ function specificFindings({ findings, generalRemarks }: ImportResult): Finding[]
     .filter(({ messages }) => messages.length > 0);
 }
 
-/** `listed` are the findings to print, by default only those specific to the files. The summary counts all of them. */
+/** Formats the import report. Without `listed`, it omits routine and general findings, but still counts them. */
 export function reportText(result: ImportResult, listed?: readonly Finding[]): string {
   const { notes, warnings, errors, findings, generalRemarks, unreadableFiles, closed, nodeSettings } = result;
   const byOutcome = Map.groupBy(listed ?? specificFindings(result), ({ outcome }) => outcome);

@@ -37,7 +37,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
   readonly #pipeline: RequestPipeline;
   readonly #watch: Timer;
   #state: number = STATE.head;
-  /** Held until the request has been logged, which for a tunnel is when it closes. */
+  /** The current request's head. The access log needs it, so a tunnel keeps it until it closes. */
   #head: RequestHead | null = null;
   #bodyLeft = 0;
   #chunked: ChunkedDecoder | null = null;

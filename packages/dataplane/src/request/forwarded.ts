@@ -32,7 +32,7 @@ function earlierElements(head: RequestHead): string[] {
   const [first, ...others] = forwardedFor(head).map(addressOf);
   if (first === undefined) {
     const given = head.field('forwarded') ?? '';
-    // An unclosed quote would swallow the element that this proxy appends.
+    // A received Forwarded header with an unclosed quote is dropped, because it would absorb the appended entry.
     return given === '' || given.replace(QUOTED_STRING, '').includes('"') ? [] : [given];
   }
   const original = (name: string): string => trimBlanks(head.field(name)?.split(',')[0] ?? '');

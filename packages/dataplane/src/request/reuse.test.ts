@@ -126,7 +126,7 @@ test('resets every field of an exchange that has no other owner', async () => {
   expect(stale.filter((key) => !ofConnection.test(key) && !setByPhases.test(key))).toEqual([]);
 });
 
-/** Collects the exchange of each request, to which a connection gives no access. */
+/** Captures the `Exchange` object of each request for inspection, because connections keep it private. */
 function watchExchanges(): Exchange[] {
   const exchanges: Exchange[] = [];
   const begin = Reflect.get(Exchange.prototype, 'begin');

@@ -10,7 +10,7 @@ interface Schema {
   readonly maximum?: number;
 }
 
-/** A path with dots, and the new value. */
+/** A configuration change: the dot-separated path of a field, and the value to give it. */
 export type Change = readonly [path: string, value: unknown];
 
 /** No test lasts this long, so the result does not depend on the speed of the machine. */
@@ -33,7 +33,7 @@ export function changesOf(node: object, path: string, samples: Readonly<Record<s
   throw new Error(`cannot derive values for ${path}; add some to the samples of the test`);
 }
 
-/** Returns a changed copy, in which missing parents of the field are created. */
+/** Returns a copy of a configuration with one nested field set, creating any missing parent objects. */
 export function withChange<T extends object>(document: T, [path, value]: Change): T {
   const [name = '', ...rest] = path.split('.');
   const child = (document as Record<string, object | null>)[name] ?? {};

@@ -17,7 +17,7 @@ export function closeLater(disk: Disk, { handle }: OpenFile): void {
   disk.run(() => handle.close()).catch(() => {});
 }
 
-/** Each chunk is valid until the next one is requested. */
+/** Reads a range of a file into one reused buffer, so each chunk is valid only until the next one is requested. */
 async function* chunksOf(disk: Disk, { handle }: OpenFile, { start, length }: ByteRange): AsyncGenerator<Buffer> {
   const buffer = Buffer.allocUnsafeSlow(Math.min(length, CHUNK_BYTES));
   for (let doneBytes = 0; doneBytes < length; ) {
