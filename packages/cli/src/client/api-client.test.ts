@@ -166,3 +166,19 @@ it('parses server addresses and rejects invalid ones', () => {
   expect(() => parseServers('ftp://x')).toThrow('ftp://x');
   expect(() => parseServers(' , ')).toThrow('at least one server');
 });
+
+it('tries each token once after a 401, ending with the one that was last accepted', async () => {
+  let [tokens, loaded] = [['new', 'old'], 'old'];
+  const seen: string[] = [];
+  const server = await serve((request, response) => {
+    seen.push(request.headers.authorization!.replace('Bearer ', ''));
+    respond(seen.at(-1) === loaded ? 200 : 401, {})(request, response);
+  });
+  const api = new ApiClient({ servers: parseServers(server), token: () => tokens });
+  await api.call('DELETE /v1/rotation');
+  tokens = ['newer'];
+  await Array.fromAsync(api.events('/v1/watch', new AbortController().signal));
+  loaded = 'another';
+  await expect(api.call('DELETE /v1/rotation')).rejects.toMatchObject({ status: 401 });
+  expect(seen).toEqual(['new', 'old', 'newer', 'old', 'newer', 'old']);
+});

@@ -18,8 +18,9 @@ import { exchange, ExchangeError, type ExchangeRequest, open } from './exchange.
 
 export interface ApiClientOptions {
   readonly servers: readonly URL[];
-  readonly token?: string | null;
-  readonly ca?: string | null;
+  /** A function returns tokens in the order to try them. It is called for each request, to keep up with rotations. */
+  readonly token?: string | null | (() => readonly string[]);
+  readonly ca?: string | null | (() => string | null);
   /** How long to retry while no server is reachable or there is no leader. With 0, each server is tried once. */
   readonly retryForMs?: number;
 }
@@ -105,6 +106,7 @@ export class ApiClient {
   #servers: readonly URL[];
   /** Servers that have been verified to be Flotilla nodes. */
   readonly #verified = new Set<URL>();
+  #acceptedToken: string | undefined;
 
   constructor(options: ApiClientOptions) {
     this.#options = options;
@@ -112,13 +114,22 @@ export class ApiClient {
   }
 
   get token(): string | null {
-    return this.#options.token ?? null;
+    return this.tokens[0] ?? null;
+  }
+
+  get tokens(): readonly string[] {
+    const { token } = this.#options;
+    return typeof token === 'function' ? token() : [token ?? []].flat();
+  }
+
+  get #ca(): string | null {
+    const { ca = null } = this.#options;
+    return typeof ca === 'function' ? ca() : ca;
   }
 
   /** Returns a client that uses `token`, and that also trusts `caPem` if this one has its own list of CAs. */
-  withCredentials(token: string | null, caPem: string | null): ApiClient {
-    const { ca = null } = this.#options;
-    return new ApiClient({ ...this.#options, token, ca: ca && `${ca}\n${caPem ?? ''}` });
+  withCredentials(token: Required<ApiClientOptions>['token'], caPem: string | null): ApiClient {
+    return new ApiClient({ ...this.#options, token, ca: () => this.#ca?.concat('\n', caPem ?? '') ?? null });
   }
 
   /** Throws {@link ApiError} if the status is not 2xx, and {@link UnreachableError} if no server responds. */
@@ -189,11 +200,12 @@ export class ApiClient {
       let incoming: IncomingMessage;
       try {
         await this.#verifyNode(server);
-        incoming = await open(server, this.#request({ path }, headers), signal);
-        if (incoming.statusCode !== 200) {
-          const chunks: Buffer[] = await incoming.toArray();
-          throw new ApiError(incoming.statusCode ?? 0, Buffer.concat(chunks).toString('utf8'));
-        }
+        incoming = await this.#withToken(async (authorization) => {
+          const opened = await open(server, this.#request({ path }, { ...headers, ...authorization }), signal);
+          if (opened.statusCode === 200) return opened;
+          const chunks: Buffer[] = await opened.toArray();
+          throw new ApiError(opened.statusCode ?? 0, Buffer.concat(chunks).toString('utf8'));
+        });
       } catch (error) {
         if (signal.aborted) return;
         if (!(error instanceof ExchangeError)) throw error;
@@ -218,7 +230,15 @@ export class ApiClient {
     for (const server of this.#servers) {
       try {
         await this.#verifyNode(server);
-        const response = await exchange(server, this.#request(call), call.repeatAfterMs ?? timeoutMs(call));
+        const response = await this.#withToken(async (authorization) => {
+          const result = await exchange(
+            server,
+            this.#request(call, authorization),
+            call.repeatAfterMs ?? timeoutMs(call),
+          );
+          if (result.status === 401) throw new ApiError(result.status, result.text);
+          return result;
+        });
         if (!isRetryable(response) && !(isRepeatable && response.status === 504)) {
           this.#servers = [server, ...this.#options.servers.filter((other) => other !== server)];
           return { response, server };
@@ -236,13 +256,34 @@ export class ApiClient {
   }
 
   /**
+   * Repeats a request with the next token after a 401, which has changed nothing. A node may not have loaded its edited
+   * file yet, so the token that it last accepted is tried too.
+   */
+  async #withToken<T>(send: (headers: Record<string, string>) => Promise<T>): Promise<T> {
+    const refused = new Set<string | undefined>();
+    const next = () => [...this.tokens, this.#acceptedToken].find((each) => !refused.has(each));
+    for (let token = next(); ; ) {
+      try {
+        const result = await send(token ? { authorization: `Bearer ${token}` } : {});
+        this.#acceptedToken = token;
+        return result;
+      } catch (error) {
+        if (!(error instanceof ApiError) || error.status !== 401) throw error;
+        refused.add(token);
+        token = next();
+        if (token === undefined) throw error;
+      }
+    }
+  }
+
+  /**
    * Checks once per server that it is a Flotilla node. A proxy listener or an unrelated server could also return 200
    * for a write, which would look like success. The check also skips a hung node before a write is sent to it.
    */
   async #verifyNode(server: URL): Promise<void> {
     if (this.#verified.has(server)) return;
     const headers = { accept: 'application/json' };
-    const request = { method: 'GET', path: '/live', headers, body: null, ca: this.#options.ca ?? null };
+    const request = { method: 'GET', path: '/live', headers, body: null, ca: this.#ca };
     const { text } = await exchange(server, request, VERIFY_TIMEOUT_MS).catch((error: unknown) => {
       throw error instanceof ExchangeError ? new ExchangeError(error.message, false) : error;
     });
@@ -250,9 +291,8 @@ export class ApiClient {
     this.#verified.add(server);
   }
 
-  #request(call: ApiCall, extraHeaders: Record<string, string> = {}): ExchangeRequest {
+  #request(call: ApiCall, extraHeaders: Record<string, string>): ExchangeRequest {
     const headers: Record<string, string> = { accept: 'application/json', ...extraHeaders };
-    if (this.#options.token) headers.authorization = `Bearer ${this.#options.token}`;
     if (call.ifMatch !== undefined) headers['if-match'] = `"${call.ifMatch}"`;
     if (call.yaml !== undefined) headers['content-type'] = 'application/yaml';
     else if (call.body !== undefined) headers['content-type'] = 'application/json';
@@ -262,7 +302,7 @@ export class ApiClient {
       path: withQuery(call.path, call.query),
       headers,
       body,
-      ca: this.#options.ca ?? null,
+      ca: this.#ca,
     };
   }
 }

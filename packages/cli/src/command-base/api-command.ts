@@ -1,5 +1,6 @@
 /** The options and the client setup that are shared by all commands that call the API. */
 import { X509Certificate } from 'node:crypto';
+import { statSync } from 'node:fs';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { errorText, EXIT } from '@flotilla/shared';
 import { readTextFile } from '@flotilla/shared/runtime';
@@ -9,7 +10,7 @@ import { RETRY_FOR_DEFAULT_MS } from '../limits.ts';
 import { OUTPUT_FORMATS, type OutputFormat } from '../output/index.ts';
 import { findContainerNode } from './container-node.ts';
 import { duration } from './duration.ts';
-import { findLocalNode, localToken } from './local-node.ts';
+import { findLocalNode, localTokens } from './local-node.ts';
 
 interface ApiOptions {
   readonly server: URL[];
@@ -74,14 +75,28 @@ export function apiContext(command: Command): ApiContext {
       EXIT.usage,
       'the token (--token, FLOTILLA_TOKEN) contains a space, a line break or another invalid character',
     );
-  const ownToken = token ?? (local === null ? (contained?.token ?? null) : localToken(local));
+  const ownToken =
+    token ?? (local === null ? (contained?.tokens ?? null) : rereading(local.tokensFile, () => localTokens(local)));
   const caFile = options.ca ?? own?.caFile;
-  const ca = caFile === undefined ? null : readCa(caFile);
+  const ca = caFile === undefined ? null : rereading(caFile, readCa);
   const client = new ApiClient({ servers, token: ownToken, ca, retryForMs });
   const scheme = servers[0]?.protocol ?? 'http:';
   const clientOf = (api: string): ApiClient =>
     new ApiClient({ servers: parseServers(`${scheme}//${api}`), token, ca, retryForMs: 0 });
   return { client, clientOf, servers, format: options.output, retryForMs };
+}
+
+/** Reads a file now, which may throw, and again on each call of the result. A pipe can be read only once. */
+function rereading<T>(file: string, read: (file: string) => T): () => T {
+  let latest = read(file);
+  return () => {
+    try {
+      if (statSync(file).isFile()) latest = read(file);
+    } catch {
+      // A running command must survive the moment in which an editor has removed or truncated the file.
+    }
+    return latest;
+  };
 }
 
 function readCa(file: string): string {

@@ -5,12 +5,13 @@ import { findContainerNode } from './container-node.ts';
 
 const NODE = ['node', '--single-threaded-gc', join(import.meta.dirname, '../main.ts'), 'node'];
 
-it('uses the address and the first plain admin token of the node, and prefers its flags', () => {
+it('uses the address and the plain admin tokens of the node, and prefers its flags', () => {
   const environment = {
     FLOTILLA_API_LISTEN: '0.0.0.0:7400',
     FLOTILLA_API_TOKENS: 'viewer:look, admin:sha256:00,admin@ci:secret,admin:other',
   };
-  expect(findContainerNode(NODE, environment)).toEqual({ server: new URL('http://127.0.0.1:7400'), token: 'secret' });
+  const { server, tokens } = findContainerNode(NODE, environment)!;
+  expect([server.href, tokens()]).toEqual(['http://127.0.0.1:7400/', ['secret', 'other']]);
   expect(findContainerNode([...NODE, '--api-listen=[::]:81'], environment)?.server.href).toBe('http://[::1]:81/');
 });
 

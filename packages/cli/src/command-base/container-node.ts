@@ -13,8 +13,8 @@ const API_LISTEN_DEFAULT = '127.0.0.1:7400';
 export interface ContainerNode {
   readonly server: URL;
   readonly caFile: string | undefined;
-  /** Null if the node has only hashes. */
-  readonly token: string | null;
+  /** Reads the admin tokens that the node has in plain text. */
+  readonly tokens: () => string[];
 }
 
 /**
@@ -37,9 +37,9 @@ export function findContainerNode(
   const scheme = (given.apiTlsCert ?? given.tlsCaKey) === undefined ? 'http' : 'https';
   const host = LOOPBACK_FOR_WILDCARD[address.host] ?? address.host;
   const server = URL.parse(`${scheme}://${formatHostPort({ host, port: address.port })}`);
-  const lines = given.apiTokensFile === undefined ? '' : readOrEmpty(given.apiTokensFile.text);
-  const [token = null] = [...adminTokensInList(given.apiTokens?.text), ...adminTokensInLines(lines)];
-  return server && { server, caFile: (given.apiTlsCa ?? given.tlsCa)?.text, token };
+  const lines = () => (given.apiTokensFile === undefined ? '' : readOrEmpty(given.apiTokensFile.text));
+  const tokens = () => [...adminTokensInList(given.apiTokens?.text), ...adminTokensInLines(lines())];
+  return server && { server, caFile: (given.apiTlsCa ?? given.tlsCa)?.text, tokens };
 }
 
 function readOrEmpty(file: string): string {

@@ -13,14 +13,7 @@ import {
 } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
 import { type ApiClient, ApiError, UnknownOutcomeError, UnreachableError } from '../../client/index.ts';
-import {
-  apiCommand,
-  apiContext,
-  confirmOnTerminal,
-  duration,
-  findLocalNode,
-  localTokens,
-} from '../../command-base/index.ts';
+import { apiCommand, apiContext, confirmOnTerminal, duration, findLocalNode } from '../../command-base/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
 import { AUTHORITY_DAYS } from '../../limits.ts';
 import { type OutputFormat, remark, showDone, showStep } from '../../output/index.ts';
@@ -88,10 +81,7 @@ async function rotate(kind: Kind | undefined, options: RotateOptions, command: C
   if (kind !== 'key' && kind !== 'secret' && options.prepare !== true && options.external !== true)
     await confirmOnTerminal('API clients on other machines will need the new credentials. Continue?', options);
   const local = command.getOptionValueSource('server') === 'default' ? findLocalNode() : null;
-  const known = [
-    client.token ?? [],
-    local === null || command.getOptionValue('token') ? [] : localTokens(local),
-  ].flat();
+  const known = client.tokens;
   const started = await untilReady(options, () => start(client, kind, options, known));
   const { token } = started;
   let { rotation } = started;
@@ -101,7 +91,7 @@ async function rotate(kind: Kind | undefined, options: RotateOptions, command: C
   if (token !== null && (options.prepare === true || (local === null && token !== client.token)))
     showStep(format, `new admin token: ${token}`, { token });
   const current = (): ApiClient =>
-    client.withCredentials((rotation.phase === 'distribute' ? null : token) ?? client.token, rotation.caPem);
+    client.withCredentials((rotation.phase === 'distribute' ? null : token) ?? (() => client.tokens), rotation.caPem);
   while (rotation.phase !== 'done') {
     if (options.prepare === true && rotation.phase !== 'distribute')
       return remark(
