@@ -9,6 +9,9 @@ export const CREDENTIAL_NAMES = {
 export type CredentialKind = keyof typeof CREDENTIAL_NAMES;
 export const CREDENTIAL_KINDS = Object.keys(CREDENTIAL_NAMES) as CredentialKind[];
 
+/** The file in which rotations keep all keys or secrets that `file` has held. No node loads it. */
+export const archivePath = (file: string): string => `${file}.archive`;
+
 export const ROTATION_PHASES = ['distribute', 'switch', 'retire', 'done', 'aborted'] as const;
 export type RotationPhase = (typeof ROTATION_PHASES)[number];
 

@@ -22,7 +22,7 @@ import { toleranceText } from './messages.ts';
 import { API_PORT, type JoinOptions } from './options.ts';
 import { alreadySetUp, assertSameNode, ownSettings } from './own-settings.ts';
 import { startNode } from './start.ts';
-import { type Credentials, writeNode } from './write-node.ts';
+import { type Credentials, writeArchives, writeNode } from './write-node.ts';
 
 type Enrollment = ApiResponse<'POST /v1/enrollments'>;
 
@@ -75,6 +75,7 @@ async function setUp(
   const enrollment = await enroll(server, ca, { secret: token.secret, id: own.nodeId });
   const { clusterName, api } = enrollment;
   const values = { ...own, clusterName, join: api, initialJoinToken: null, witness: options.witness ?? null };
+  writeArchives(installation, enrollment.archives);
   writeNode(installation, values, credentialsOf(enrollment));
   remark(`set up ${own.nodeId} at ${host} in ${installation.directory}`);
 }

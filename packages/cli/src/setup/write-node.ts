@@ -23,7 +23,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import type { SettingKey } from '@flotilla/node';
-import { errorText, EXIT } from '@flotilla/shared';
+import { archivePath, errorText, EXIT } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
 import { SECRET_MODE } from '../files.ts';
 import { remark } from '../output/index.ts';
@@ -61,6 +61,15 @@ export function writeNode(installation: Installation, values: SettingValues, cre
       writing(path, () => writeCredential(installation, path, credentials[key], key !== 'tlsCa'));
   }
   writeSettings(installation, { ...values, dataDir: installation.dataDir, ...paths });
+}
+
+/** Backups from before a rotation need these files, and may outlive every node that took part in it. */
+export function writeArchives(installation: Installation, { key, secret } = { key: '', secret: '' }): void {
+  const texts = { [CREDENTIAL_FILES.keyFile]: key, [CREDENTIAL_FILES.clusterSecretFile]: secret };
+  for (const [name, text] of Object.entries(texts)) {
+    const path = archivePath(join(installation.directory, name));
+    if (text !== '') writing(path, () => writeCredential(installation, path, text, true));
+  }
 }
 
 /** Keeps the other settings and the comments. Changes nothing if a node would reject the result. */

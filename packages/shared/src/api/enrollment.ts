@@ -1,5 +1,5 @@
 /** The responses of the routes that create join tokens and admit new machines. */
-import { array, integer, object, string, strings } from './fields.ts';
+import { array, integer, object, optional, string, strings } from './fields.ts';
 
 const memberApi = string('The API address of the member that responded, as HOST:PORT.');
 
@@ -18,6 +18,9 @@ export const ENROLLMENT_RESPONSES = {
     caKeyPem: string('The key with which each node signs its own certificate.'),
     clusterSecret: string('Empty if the cluster has none.'),
     keys: strings('The encryption keys in hex, newest first.'),
+    archives: optional(
+      object({ key: string(), secret: string() }, 'The archive files of rotations. Empty if there is none.'),
+    ),
     adminToken: string(),
     tokens: array(object({ role: string(), label: string(), hash: string() }), 'All API tokens, as hashes.'),
   }),

@@ -1,12 +1,13 @@
 /** Replaces the files of this node's credentials, atomically and durably. */
 import { randomBytes } from 'node:crypto';
 import { constants } from 'node:fs';
-import { access, open, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { access, open, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import { errorText } from '@flotilla/shared';
 import type { CredentialSource } from '../../ports.ts';
 
 const PRIVATE_MODE = 0o600;
+const TEMPORARY_NAME = /^(.+)\.[0-9a-f]{8}\.new$/;
 
 /** Returns why this process cannot replace the credential, or null if it can. */
 export async function readOnlyReason({ location, files }: CredentialSource): Promise<string | null> {
@@ -29,6 +30,13 @@ async function isMountPoint(file: string): Promise<boolean> {
   return (await readFile('/proc/self/mountinfo', 'utf8')).includes(` ${await realpath(file)} `);
 }
 
+/** Removes the temporary files of a killed `replaceFile`, which hold credentials that no rotation would retire. */
+export async function removeLeftovers(file: string): Promise<void> {
+  const path = await realpath(file).catch(() => file);
+  for (const name of await readdir(dirname(path)))
+    if (TEMPORARY_NAME.exec(name)?.[1] === basename(path)) await rm(join(dirname(path), name), { force: true });
+}
+
 /** Keeps the owner and the permissions of an existing file, and writes through a symbolic link. */
 export async function replaceFile(file: string, text: string): Promise<void> {
   const before = await stat(file).catch(() => null);
@@ -46,6 +54,11 @@ export async function replaceFile(file: string, text: string): Promise<void> {
       );
     await handle.sync();
     await rename(temporary, path);
+  } catch (error) {
+    // Another node that shares the file has just started, and removed the temporary file as a leftover.
+    const { code, syscall } = error as NodeJS.ErrnoException;
+    if (code !== 'ENOENT' || syscall !== 'rename') throw error;
+    await replaceFile(file, text);
   } finally {
     await rm(temporary, { force: true });
   }

@@ -10,6 +10,8 @@ import { OwnCredentials } from './own-credentials.ts';
 import { credentialRoutes } from './routes.ts';
 import { unfinishedRotation, unfinishedText } from './state/rotation.ts';
 
+export { readArchives } from './archives.ts';
+
 const RELOAD_METRIC = 'flotilla_last_reload_successful';
 
 export const credentials: Feature = (node) => {

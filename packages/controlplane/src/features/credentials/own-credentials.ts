@@ -1,13 +1,13 @@
 /** Reports this node's credentials, and reconciles their files with the phase of the rotation in the log. */
-import { existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
-import { CREDENTIAL_KINDS, CREDENTIAL_NAMES, errorText, FlotillaError } from '@flotilla/shared';
+import { archivePath, CREDENTIAL_KINDS, CREDENTIAL_NAMES, errorText, FlotillaError } from '@flotilla/shared';
 import { readTextFile } from '@flotilla/shared/runtime';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import type { Credentials, CredentialSource, SettingsOnDisk } from '../../ports.ts';
 import { clusterLevel, commandLevel } from '../../state-machine/index.ts';
-import { readOnlyReason, replaceFile } from './files.ts';
+import { archive } from './archives.ts';
+import { readOnlyReason, removeLeftovers, replaceFile } from './files.ts';
 import { fingerprintsOf, type NodeCredentials } from './fingerprints.ts';
 import { contentIn, FORMATS, newEntryIn } from './formats.ts';
 import { AS_MEMBER, memberReplicas } from './members.ts';
@@ -22,11 +22,12 @@ export class OwnCredentials {
   readonly #node: NodeServices;
   /** The entries of the credentials that this node has created, by fingerprint: one for each file. */
   created: ReadonlyMap<string | null, readonly string[]> = new Map();
-  #running: Promise<unknown> = Promise.resolve();
+  #running: Promise<unknown>;
   #queued: Promise<NodeCredentials> | null = null;
 
   constructor(node: NodeServices) {
     this.#node = node;
+    this.#running = this.#removeLeftovers();
   }
 
   async inspect(): Promise<NodeCredentials> {
@@ -62,6 +63,17 @@ export class OwnCredentials {
     return entries.length > 0 && entries.every((entry) => entry !== undefined) ? entries : this.created.get(item.next);
   }
 
+  async #removeLeftovers(): Promise<void> {
+    const { credentials, log } = this.#node;
+    for (const source of Object.values(credentials.current.sources ?? {})) {
+      if ((await readOnlyReason(source)) !== null) continue;
+      for (const file of [...source.files, ...source.files.map(archivePath)])
+        await removeLeftovers(file).catch((error: unknown) =>
+          log.warn(`cannot remove temporary copies of ${file}: ${errorText(error)}`),
+        );
+    }
+  }
+
   async #reload(): Promise<NodeCredentials> {
     const host = this.#node.gate.host();
     await host.read('linearizable');
@@ -87,7 +99,7 @@ export class OwnCredentials {
         const { text } = readTextFile(file);
         const next = contentIn(phase, item, text, entries[at] ?? '');
         if (next === text) continue;
-        if (item.kind === 'key' || item.kind === 'secret') await archive(file, item, [next, text]);
+        if (item.kind === 'key' || item.kind === 'secret') await archive(file, item.kind, [next, text]);
         await replaceFile(file, next);
       } catch (error) {
         throw new FlotillaError('CONFLICT', `cannot replace ${file}: ${errorText(error)}`);
@@ -144,15 +156,4 @@ export class OwnCredentials {
       ),
     };
   }
-}
-
-/**
- * Keeps every key in `FILE.archive`, which no node loads. Old keys decrypt old backups, and the new one survives a
- * tool that restores the previous content of the file.
- */
-async function archive(file: string, { kind }: RotationItem, texts: readonly string[]): Promise<void> {
-  const { split, join } = FORMATS[kind];
-  const path = `${file}.archive`;
-  const all = [...texts, ...(existsSync(path) ? [readTextFile(path).text] : [])];
-  await replaceFile(path, join([...new Set(all.flatMap(split))]));
 }

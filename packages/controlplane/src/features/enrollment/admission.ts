@@ -6,7 +6,8 @@ import { type ClusterHost, nameOf, replicasOf } from '../../host/cluster-host.ts
 import type { NodeServices } from '../../node/feature.ts';
 import type { Authority } from '../../ports.ts';
 import { clusterLevel, commandLevel } from '../../state-machine/index.ts';
-import { unfinishedRotation, unfinishedText } from '../credentials/state/index.ts';
+import { readArchives } from '../credentials/index.ts';
+import { latestRotation, unfinishedRotation, unfinishedText } from '../credentials/state/index.ts';
 
 /** Too long to guess, so failed attempts need no rate limit. */
 const SECRET_BYTES = 16;
@@ -61,8 +62,9 @@ export async function admit(
   const { clusterName, initialJoinToken } = node.settings;
   const host = await currentHost(node);
   const hash = sha256(secret);
-  if (hash === initialJoinToken?.hash) await storeInitialToken(node, host);
-  assertValidToken(host, hash);
+  const isInitial = hash === initialJoinToken?.hash;
+  if (isInitial) await storeInitialToken(node, host);
+  assertValidToken(host, hash, isInitial);
   assertNoRotation(host);
   assertUnusedName(host, id);
   assertSimilarClock(nowMs);
@@ -70,9 +72,10 @@ export async function admit(
     throw new FlotillaError('CONFLICT', `${host.nodeId} has only hashes of admin tokens, but a new node needs one`, {
       hint: 'Add a line admin:TOKEN to the apiTokensFile of that node and send it SIGHUP, or join through another node.',
     });
+  const archives = readArchives(node.credentials.current);
   await host.propose({ type: 'join-token.use', hash, id, ...by });
   const api = node.status.apiOf(host.raft.replica);
-  return { clusterName, api, caPem: trustedPem, caKeyPem: keyPem, clusterSecret, keys, adminToken, tokens };
+  return { clusterName, api, caPem: trustedPem, caKeyPem: keyPem, clusterSecret, keys, archives, adminToken, tokens };
 }
 
 function authorityOf({ credentials, links }: NodeServices): Authority {
@@ -101,16 +104,18 @@ async function currentHost({ gate }: NodeServices): Promise<ClusterHost> {
 async function storeInitialToken({ settings }: NodeServices, host: ClusterHost): Promise<void> {
   const { initialJoinToken: token = null } = settings;
   if (token === null || host.state.joinTokens.has(token.hash)) return;
+  // The token is older than every rotation of this cluster, but a rotation can only revoke tokens that are stored.
+  if (latestRotation(host.state) !== undefined) return;
   await host.proposeOwn({ type: 'join-token.create', hash: token.hash, expiresMs: token.expiresMs, nowMs: Date.now() });
 }
 
-function assertValidToken(host: ClusterHost, hash: string): void {
+function assertValidToken(host: ClusterHost, hash: string, isInitial: boolean): void {
   const refuse = (reason: string): FlotillaError =>
     new FlotillaError('UNAUTHENTICATED', `the join token ${reason}`, {
       hint: 'Create a new one on any member: flotilla join-token',
     });
   const row = host.state.joinTokens.get(hash);
-  if (row === undefined) throw refuse('is not known to this cluster');
+  if (row === undefined) throw refuse(isInitial ? 'was revoked' : 'is not known to this cluster');
   if (row.revoked) throw refuse('was revoked');
   if (row.expiresMs <= Date.now()) throw refuse(`expired on ${new Date(row.expiresMs).toISOString()}`);
 }

@@ -13,7 +13,7 @@ import { applyAdvance, applyStart } from './rotation.ts';
 import { applyReseal } from './sealed-values.ts';
 import type { CredentialTables } from './tables.ts';
 
-export { unfinishedRotation, unfinishedText } from './rotation.ts';
+export { latestRotation, unfinishedRotation, unfinishedText } from './rotation.ts';
 
 export const RELOAD_ERROR_MAX_CHARS = 1_000;
 

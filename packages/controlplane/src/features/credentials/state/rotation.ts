@@ -19,10 +19,15 @@ export const hasEnded = ({ phase }: RotationRow): boolean => phase === 'done' ||
 export const isExternal = ({ items }: RotationRow): boolean => items.some(({ next }) => next === null);
 
 /** Ignores a rotation from a restored backup, none of whose replicas exist. */
-export function unfinishedRotation({ rotations, members }: ReadonlyState): RotationRow | undefined {
+export function latestRotation({ rotations, members }: ReadonlyState): RotationRow | undefined {
   const row = rotations.get(LATEST);
-  if (row === undefined || hasEnded(row)) return undefined;
+  if (row === undefined) return undefined;
   return [...members.entries()].some(([, { replica }]) => row.replicas.includes(replica)) ? row : undefined;
+}
+
+export function unfinishedRotation(state: ReadonlyState): RotationRow | undefined {
+  const row = latestRotation(state);
+  return row === undefined || hasEnded(row) ? undefined : row;
 }
 
 export function unfinishedText({ items }: RotationRow): string {
