@@ -238,6 +238,8 @@ export const LOOKUPS_CONCURRENT_MAX = 32;
 /** Timeout for one query to one DNS server, and the number of attempts. */
 export const LOOKUP_TIMEOUT_MS = 2_000;
 export const LOOKUP_ATTEMPTS_COUNT = 2;
+/** A pool is reported as out of date if its lookup has not ended this long after it was due. */
+export const LOOKUP_OVERDUE_MS = 30_000;
 /** Maximum number of SRV targets that one lookup resolves, in total and concurrently. */
 export const LOOKUP_TARGETS_MAX = 1_000;
 export const LOOKUP_TARGETS_CONCURRENT = 16;

@@ -30,6 +30,7 @@ import {
   virtualAddressesOf,
 } from '../features/configuration/state/index.ts';
 import type { VerdictRow } from '../features/health/state/index.ts';
+import { callHooks } from '../state/feature.ts';
 import type { Changes } from '../state/result.ts';
 import type { PoolRow } from '../state/rows.ts';
 import { backendKey, type ReadonlyState } from '../state/state.ts';
@@ -93,7 +94,7 @@ function poolSpec(state: ReadonlyState, row: PoolRow): PoolSpec {
   const { discover, drainDeadlineMs: _leaderOnly, ...pool } = completePool(row, []);
   return {
     ...pool,
-    upstream: { ...pool.upstream, tls: namedTls(row, discover) ?? pool.upstream.tls },
+    upstream: { ...pool.upstream, tls: namedTls(state, row, discover) ?? pool.upstream.tls },
     hash: hashSource(pool.hash.on),
     affinity: affinitySpec(pool.affinity),
     backends: backendIds(state, row).flatMap((id) => backendSpec(state, row.name, id) ?? []),
@@ -102,12 +103,13 @@ function poolSpec(state: ReadonlyState, row: PoolRow): PoolSpec {
 
 /**
  * Uses the discovery host name as the TLS server name, because discovered backends have certificates for that name and
- * not for their IP addresses.
+ * not for their IP addresses. If the name is changed, the previous one applies for as long as its backends stay.
  */
-function namedTls({ upstream, backends }: PoolRow, discover: PoolConfig['discover']): PoolSpec['upstream']['tls'] {
-  const { tls } = upstream;
-  if (tls === null || tls.serverName !== null || discover?.type !== 'address' || backends.length > 0) return null;
-  return { ...tls, serverName: discover.name.replace(/\.$/, '') };
+function namedTls(state: ReadonlyState, pool: PoolRow, discover: PoolConfig['discover']): PoolSpec['upstream']['tls'] {
+  const { tls } = pool.upstream;
+  if (tls === null || tls.serverName !== null || discover === null || pool.backends.length > 0) return null;
+  const { type, name } = callHooks(state, 'discoveredBy', state, pool.name).find(Boolean) ?? discover;
+  return type === 'address' ? { ...tls, serverName: name.replace(/\.$/, '') } : null;
 }
 
 function hashSource(on: string): HashSource {

@@ -19,12 +19,13 @@ afterEach(async () => {
 const idsOf = (...octets: readonly number[]) => octets.map((last) => `10-0-0-${last}-80`);
 const hosts = (...octets: readonly number[]) => ({ a: octets.map((last) => `10.0.0.${last}`) });
 
-function documentWith(discover: object): object {
+function documentWith(discover: object, pool: object = {}): object {
   return {
     pools: [
       {
         name: 'api',
         health: { protocol: 'none' },
+        ...pool,
         discover: {
           name: 'pods.test',
           port: 80,
@@ -38,9 +39,9 @@ function documentWith(discover: object): object {
   };
 }
 
-async function configure(node: TestNode, discover: object = {}): Promise<void> {
+async function configure(node: TestNode, discover: object = {}, pool: object = {}): Promise<void> {
   await node.whenReady();
-  const response = await node.request('/v1/config', { method: 'PUT', body: documentWith(discover) });
+  const response = await node.request('/v1/config', { method: 'PUT', body: documentWith(discover, pool) });
   expect(response.status, response.text).toBe(200);
 }
 
@@ -161,4 +162,56 @@ it('scales a pool with allowEmpty to zero and back', async () => {
   expect((await node.request('/v1/status')).body.warnings).toEqual([]);
   server.set('pods.test', hosts(2));
   await whenAllHave(2);
+});
+
+/** Creates a host with a long TTL, and returns an SRV record for it. */
+function target(last: number, more: object = {}) {
+  server.set(`p${last}.test`, { ...hosts(last), ttlS: 3_600 });
+  return { target: `p${last}.test`, port: 80, ...more };
+}
+
+async function whenShown(node: TestNode, fault: string): Promise<void> {
+  await waitFor(`${node.settings.nodeId} to show "${fault}"`, async () => {
+    expect((await node.request('/v1/discoveries?consistency=local')).body.items).toMatchObject([{ fault }]);
+    expect((await node.request('/metrics')).text).toContain(`flotilla_discovery_fault{pool="api"} ${fault ? 1 : 0}`);
+    return fault === '' || (await node.request('/v1/status')).body.warnings.includes(`pool api: ${fault}`);
+  });
+}
+
+it('applies the usable SRV records, and shows unusable ones and a lost quorum on every node', async () => {
+  server.set('broken.test', { fails: true });
+  const unusable = [{ target: 'broken.test', port: 81 }, target(9, { port: 0 })];
+  server.set('pods.test', { srv: [target(1), target(2), ...unusable] });
+  const [node, other] = (await cluster.start(2)) as [TestNode, TestNode];
+  await configure(node, { type: 'srv', port: null, removeAfterMs: 1 });
+  await whenAllHave(1, 2);
+  server.set('pods.test', { srv: [target(1), target(3), ...unusable] });
+  await whenAllHave(1, 3);
+  const reason = 'target broken.test: the DNS server failed (ESERVFAIL), and 1 more cannot be used';
+  for (const each of cluster.nodes) await whenShown(each, `pods.test resolves only in part: ${reason}`);
+  server.set('pods.test', { srv: [target(1), target(3)] });
+  await whenShown(node, '');
+  await other.stop();
+  await whenShown(node, 'its backends are not updated from DNS while this node has no quorum');
+});
+
+it('keeps a backup in its tier if the preferred SRV record is also a configured backend', async () => {
+  server.set('pods.test', { srv: [target(1), target(2, { priority: 5 })] });
+  const [node] = (await cluster.start(1)) as [TestNode];
+  await configure(node, { type: 'srv' }, { backends: [{ id: '10-0-0-1-80', address: '10.0.0.1:80' }] });
+  await whenAllHave(1, 2);
+  const priority = async () => (await node.request('/v1/pools/api/backends/10-0-0-2-80')).body.priority;
+  expect(await priority()).toBe(1);
+  server.set('pods.test', { srv: [target(2, { priority: 5 })] });
+  await waitFor('the backup to move up', async () => (await priority()) === 0);
+});
+
+it('publishes the new TLS server name if a new DNS name has the same addresses', async () => {
+  const [node] = (await cluster.start(1)) as [TestNode];
+  for (const name of ['pods.test', 'other.test']) {
+    server.set(name, hosts(1));
+    await configure(node, { name }, { upstream: { tls: {} } });
+    await whenAllHave(1);
+    await waitFor(`the server name ${name}`, () => node.thread.snapshot?.pools[0]?.upstream.tls?.serverName === name);
+  }
 });

@@ -5,8 +5,8 @@
 import { EventEmitter, on } from 'node:events';
 import type { DiscoverConfig } from '@flotilla/shared/schema';
 import type { ClusterHost } from '../../host/cluster-host.ts';
-import { LOOKUPS_CONCURRENT_MAX, NAME_ERROR_AFTER_MS } from '../../limits.ts';
-import type { PoolRow } from '../../state-machine/index.ts';
+import { LOOKUP_OVERDUE_MS, LOOKUPS_CONCURRENT_MAX, NAME_ERROR_AFTER_MS } from '../../limits.ts';
+import { type PoolRow, TEXT_MAX_CHARS } from '../../state-machine/index.ts';
 import { readDiscover } from '../configuration/state/index.ts';
 import type { Provider, Update } from '../providers/index.ts';
 import { type DnsResult, presentItems } from './dns-store.ts';
@@ -24,12 +24,12 @@ interface TrackedPool {
   discover: DiscoverConfig;
   dueMs: number;
   isBusy: boolean;
-  /** When the current series of failed lookups began, or null if the last lookup succeeded. */
+  /** When the current series of failed or partial lookups began, or null if the last lookup succeeded in full. */
   failingSinceMs: number | null;
 }
 
 export class DnsProvider implements Provider<DnsResult> {
-  readonly #host: ClusterHost;
+  readonly #host: Pick<ClusterHost, 'state'>;
   readonly #updates = new EventEmitter();
   readonly #tracked = new Map<string, TrackedPool>();
   /** The pools whose lookup is due, most overdue first. */
@@ -39,7 +39,7 @@ export class DnsProvider implements Provider<DnsResult> {
   #revision = -1;
   #signal = AbortSignal.abort();
 
-  constructor(host: ClusterHost) {
+  constructor(host: Pick<ClusterHost, 'state'>) {
     this.#host = host;
   }
 
@@ -56,22 +56,23 @@ export class DnsProvider implements Provider<DnsResult> {
   }
 
   /** Starts the lookups that are due. Call it periodically, and when the configuration has changed. */
-  poll(): void {
+  poll(nowMs = performance.now()): void {
     if (this.#signal.aborted) return;
     const { state } = this.#host;
     if (state.meta.revision !== this.#revision) {
       for (const name of this.#tracked.keys()) if (!state.pools.has(name)) this.#forget(name);
-      for (const [, row] of state.pools.entries()) this.#track(row);
+      for (const [, row] of state.pools.entries()) this.#track(row, nowMs);
     }
     this.#revision = state.meta.revision;
-    const nowMs = performance.now();
+    for (const tracked of this.#tracked.values())
+      if (nowMs - tracked.dueMs > LOOKUP_OVERDUE_MS) this.#reportOverdue(tracked);
     this.#queue = [...this.#tracked.values()]
       .filter(({ isBusy, dueMs }) => !isBusy && dueMs <= nowMs)
       .toSorted((a, b) => a.dueMs - b.dueMs);
     this.#startNext();
   }
 
-  #track(row: PoolRow): void {
+  #track(row: PoolRow, nowMs: number): void {
     const { name } = row;
     const previous = this.#tracked.get(name);
     if (previous?.row === row) return;
@@ -82,11 +83,11 @@ export class DnsProvider implements Provider<DnsResult> {
     }
     const source = discoverySource(discover);
     if (previous?.source === source) {
-      Object.assign(previous, { row, discover, dueMs: 0 });
+      Object.assign(previous, { row, discover, dueMs: Math.min(previous.dueMs, nowMs) });
       return;
     }
     const known = new KnownBackends(presentItems(this.#host.state, name, source));
-    const fresh = { pool: name, source, known, row, discover, dueMs: 0, isBusy: false, failingSinceMs: null };
+    const fresh = { pool: name, source, known, row, discover, dueMs: nowMs, isBusy: false, failingSinceMs: null };
     this.#tracked.set(name, fresh);
   }
 
@@ -112,53 +113,55 @@ export class DnsProvider implements Provider<DnsResult> {
 
   async #refresh(tracked: TrackedPool): Promise<void> {
     const { pool, discover, row } = tracked;
-    const answer = await lookUp(discover).catch((error: unknown) => error as NodeJS.ErrnoException);
+    const answer = await lookUp(discover).catch((error: unknown) => error as Error);
     // Discard the result if the term or the pool has changed. The pool is then looked up again.
     if (this.#tracked.get(pool) !== tracked || tracked.row !== row) return;
-    const ttlMs = answer instanceof Error ? 0 : answer.ttlMs;
-    tracked.dueMs = performance.now() + Math.min(Math.max(ttlMs, discover.refreshMinMs), discover.refreshMaxMs);
     if (answer instanceof Error) this.#reportFailure(tracked, answer);
     else this.#reportAnswer(tracked, answer);
+    const ttlMs = answer instanceof Error || tracked.known.hasMissing ? 0 : answer.ttlMs;
+    tracked.dueMs = performance.now() + Math.min(Math.max(ttlMs, discover.refreshMinMs), discover.refreshMaxMs);
   }
 
   #reportAnswer(tracked: TrackedPool, answer: Answer): void {
-    const { discover } = tracked;
-    const { items, ignoredCount } = tracked.known.applyAnswer(answer, performance.now(), discover);
-    const error =
-      ignoredCount === 0
-        ? ''
-        : `${discover.name} has ${ignoredCount} more addresses than maxBackends allows, which is ${discover.maxBackends}`;
-    tracked.failingSinceMs = null;
-    this.#report(tracked, items, error);
+    const { name, maxBackends } = tracked.discover;
+    const { items, ignoredCount } = tracked.known.applyAnswer(answer, performance.now(), tracked.discover);
+    const errors: string[] = [];
+    if (answer.problem === '') tracked.failingSinceMs = null;
+    else if (this.#noteFailure(tracked)) errors.push(`${name} resolves only in part: ${answer.problem}`);
+    if (ignoredCount > 0)
+      errors.push(`${name} has ${ignoredCount} more addresses than maxBackends allows, which is ${maxBackends}`);
+    this.#report(tracked, items, errors.join('; '));
   }
 
-  /** If the pool already has a result, the error must persist first, so that one lost datagram causes no log entry. */
-  #reportFailure(tracked: TrackedPool, error: NodeJS.ErrnoException): void {
+  #reportFailure(tracked: TrackedPool, { message }: Error): void {
+    if (this.#noteFailure(tracked)) this.#report(tracked, null, `${tracked.discover.name} has no answer: ${message}`);
+  }
+
+  /** Timeouts add up if there are many targets or pools. A stored error is more specific, so it is not replaced. */
+  #reportOverdue(tracked: TrackedPool): void {
+    if (this.#host.state.discoveries.get(tracked.pool)?.fault) return;
+    const reason = `the lookup takes more than ${LOOKUP_OVERDUE_MS / 1_000} s`;
+    this.#report(tracked, null, `${tracked.discover.name} has no answer: ${reason}`);
+  }
+
+  /**
+   * Returns whether to report a failure. If the pool is up to date, the failure must persist first, so that one lost
+   * datagram causes no log entry.
+   */
+  #noteFailure(tracked: TrackedPool): boolean {
     const nowMs = performance.now();
     tracked.failingSinceMs ??= nowMs;
-    if (this.#host.state.discoveries.has(tracked.pool) && nowMs - tracked.failingSinceMs < NAME_ERROR_AFTER_MS) return;
-    this.#report(tracked, null, `${tracked.discover.name} has no answer: ${lookupErrorText(error)}`);
+    const stored = this.#host.state.discoveries.get(tracked.pool);
+    const isUpToDate = stored?.source === tracked.source && stored.fault === '';
+    return !isUpToDate || nowMs - tracked.failingSinceMs >= NAME_ERROR_AFTER_MS;
   }
 
-  #report({ pool, source }: TrackedPool, items: DnsResult['items'], error: string): void {
+  #report({ pool, source }: TrackedPool, items: DnsResult['items'], text: string): void {
+    const error = text.slice(0, TEXT_MAX_CHARS);
     this.#emit({ type: 'changed', resources: [{ kind: 'endpoints', name: pool, source, items, error }], removed: [] });
   }
 
   #emit(update: Update<DnsResult>): void {
     this.#updates.emit('update', update);
   }
-}
-
-const LOOKUP_ERRORS: Readonly<Record<string, string>> = {
-  ENOTFOUND: 'the name does not exist',
-  ENODATA: 'the name has no addresses',
-  ETIMEOUT: 'no DNS server answers',
-  ECONNREFUSED: 'the DNS servers refuse connections',
-  ESERVFAIL: 'the DNS server failed',
-  EREFUSED: 'the DNS server refuses to answer',
-};
-
-function lookupErrorText({ code = '' }: NodeJS.ErrnoException): string {
-  const text = LOOKUP_ERRORS[code] ?? 'the lookup failed';
-  return code === '' ? text : `${text} (${code})`;
 }

@@ -4,10 +4,10 @@ import type { Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { NAME_ERROR_AFTER_MS } from '../../limits.ts';
 import { backendKey, commandLevel, type ReadonlyState } from '../../state-machine/index.ts';
-import { discoveredId, readDiscover } from '../configuration/state/index.ts';
+import { readDiscover } from '../configuration/state/index.ts';
 import type { Batch, ResourceStore } from '../providers/index.ts';
 import type { DiscoveredItem } from './state/commands.ts';
-import { discoverySource } from './state/discovery.ts';
+import { discoverySource, hasDiscovered } from './state/discovery.ts';
 
 export interface DnsResult {
   readonly kind: 'endpoints';
@@ -60,30 +60,24 @@ export class DnsStore implements ResourceStore<DnsResult> {
     const discover = pool === undefined ? null : readDiscover(pool);
     if (discover === null || discoverySource(discover) !== source) return false;
     const row = state.discoveries.get(name);
-    return row?.fault !== error || (items !== null && (row.source !== source || !this.#hasBackends(result)));
-  }
-
-  #hasBackends(result: DnsResult): boolean {
-    return asText(presentItems(this.#host.state, result.name, result.source)) === asText(this.#unconfigured(result));
-  }
-
-  #unconfigured({ name, items }: DnsResult): DiscoveredItem[] {
-    const configured = this.#host.state.pools.get(name)?.backends ?? [];
-    return (items ?? []).filter(({ address }) => !configured.includes(discoveredId(address) ?? ''));
+    return row?.fault !== error || (items !== null && (row.source !== source || !hasDiscovered(state, name, items)));
   }
 
   async #putBackends(result: DnsResult): Promise<void> {
     const { name: pool, source, error: fault } = result;
-    const items = this.#unconfigured(result);
-    const isSame = this.#hasBackends(result);
+    const items = result.items ?? [];
+    const isSame = hasDiscovered(this.#host.state, pool, items);
+    const isNewFault = fault !== '' && fault !== this.#host.state.discoveries.get(pool)?.fault;
     try {
       await this.#host.proposeOwn({ type: 'discovery.put', pool, source, items, fault });
     } catch (error) {
-      // A conflict usually means that the cluster-wide backend limit is exceeded. A retry will not fix that, so report it.
-      if ((error as { code?: string }).code !== 'CONFLICT') throw error;
+      // A rejection usually means that the cluster-wide backend limit is exceeded. A retry will not fix it, so report it.
+      const { code } = error as { code?: string };
+      if (code !== 'CONFLICT' && code !== 'BAD_REQUEST') throw error;
       return this.#reportRejection({ ...result, items: null, error: errorText(error) });
     }
     this.#rejectedSinceMs.delete(pool);
+    if (isNewFault) this.#log.warn({ pool, reason: fault }, 'cannot use all DNS records of the pool');
     if (!isSame) this.#log.info({ pool, backends: items.length }, 'the backends discovered by DNS have changed');
   }
 
@@ -110,11 +104,4 @@ export function presentItems(state: ReadonlyState, pool: string, source: string)
     if (config === undefined || discovered === undefined) return [];
     return [{ address: config.address, priority: discovered.priority, weight: discovered.weight }];
   });
-}
-
-function asText(items: readonly DiscoveredItem[]): string {
-  return items
-    .map(({ address, priority, weight }) => `${address} ${priority} ${weight}`)
-    .toSorted()
-    .join();
 }

@@ -12,8 +12,7 @@ import { discoveryWarnings } from './views.ts';
 
 export const discovery: Feature = ({ api, log }) => ({
   routes: (app) => discoveryRoutes(app, api),
-  metrics: (member) => discoveryFamilies(member?.host.state.discoveries.entries() ?? []),
-  clusterWarnings: discoveryWarnings,
+  metrics: (member) => discoveryFamilies(member?.host),
   attach({ host }) {
     const provider = new DnsProvider(host);
     const store = new DnsStore(host, log);
@@ -25,6 +24,7 @@ export const discovery: Feature = ({ api, log }) => ({
     };
     return {
       leaderTasks: [{ phase: 'providers', run }],
+      warnings: () => discoveryWarnings(host),
       watchEvents: ({ notices: { discovered = [] } }) => discovered.map((data) => ({ type: 'discovery', data })),
       close: () => runner.stop(),
     };

@@ -2,9 +2,17 @@
 import { expect, it } from 'vitest';
 import { MISSED_ANSWERS_MIN, ABSENCE_GRACE_MAX_MS } from '../../limits.ts';
 import { KnownBackends } from './known-backends.ts';
+import type { Unresolved } from './lookup.ts';
 
 const LIMITS = { removeAfterMs: 30_000, maxBackends: 100 };
 const item = (last: number, priority = 0) => ({ address: `10.0.0.${last}:80`, priority, weight: 0 });
+/** An answer in which each address belongs to a host name of its own. */
+const answerOf = (...items: ReturnType<typeof item>[]) => ({
+  items: items.map((each) => ({ ...each, target: `host of ${each.address}` })),
+  unresolved: [],
+});
+const failed = (last: number) =>
+  ({ name: `host of ${item(last).address}`, port: 80, priority: 0, weight: 0, family: 'ipv4' }) as const;
 
 /**
  * Returns a function that advances the clock by `everyMs`, applies an answer, and returns the last octets of the known
@@ -13,9 +21,9 @@ const item = (last: number, priority = 0) => ({ address: `10.0.0.${last}:80`, pr
 function tracker(limits: Partial<typeof LIMITS> = {}, present: readonly number[] = []) {
   const backends = new KnownBackends(present.map((last) => item(last)));
   let nowMs = 0;
-  return (everyMs: number, numbers: readonly number[], isComplete = true): number[] => {
+  return (everyMs: number, numbers: readonly number[], unresolved: readonly Unresolved[] = []): number[] => {
     nowMs += everyMs;
-    const answer = { items: numbers.map((last) => item(last)), ttlMs: 0, isComplete };
+    const answer = { ...answerOf(...numbers.map((last) => item(last))), unresolved };
     return backends
       .applyAnswer(answer, nowMs, { ...LIMITS, ...limits })
       .items.map(({ address }) => Number(/(\d+):/.exec(address)?.[1]));
@@ -33,19 +41,41 @@ it('adds an address immediately, and removes it once it has been missing from se
   expect(apply(100_000, [2])).toEqual([2]);
 });
 
-it('removes an address immediately if removeAfterMs is 0, unless the answer is incomplete', () => {
+it('keeps the addresses of a target whose lookup fails, and removes other missing ones', () => {
   const apply = tracker({ removeAfterMs: 0 });
-  apply(0, [1, 2]);
-  expect(apply(1_000, [1], false)).toEqual([1, 2]);
-  expect(apply(1_000, [1])).toEqual([1]);
+  apply(0, [1, 2, 3]);
+  expect(apply(1_000, [1], [failed(2)])).toEqual([1, 2]);
+  expect(apply(1_000, [1], [{ ...failed(2), family: 'ipv6' }])).toEqual([1]);
 });
 
-it('counts an answer only once if it is repeated within its TTL', () => {
-  const backends = new KnownBackends([item(1), item(2)]);
-  const answer = { items: [item(2)], ttlMs: 300_000, isComplete: true };
-  const countAt = (nowMs: number) => backends.applyAnswer(answer, nowMs, LIMITS).items.length;
-  for (const nowMs of [0, 60_000, 120_000, 299_999, 300_000, 500_000]) expect(countAt(nowMs)).toBe(2);
-  expect(countAt(600_000)).toBe(1);
+it('keeps an address from a previous leader only while it could belong to a failing target', () => {
+  const apply = tracker({ removeAfterMs: 0 }, [1, 2, 3]);
+  expect(apply(0, [1, 3], [failed(9)])).toEqual([1, 2, 3]);
+  expect(apply(1_000, [1], [failed(9)])).toEqual([1, 2]);
+  expect(apply(1_000, [1], [{ ...failed(9), port: 81 }])).toEqual([1]);
+});
+
+it('returns to removeAfterMs once no address has come back for a long time', () => {
+  const apply = tracker({}, [1, 2]);
+  apply(0, [1]);
+  apply(25_000, [1, 2]);
+  apply(ABSENCE_GRACE_MAX_MS, [1]);
+  apply(15_000, [1]);
+  expect(apply(15_000, [1])).toEqual([1]);
+});
+
+it('replaces a backup of a full pool with a preferred record', () => {
+  const backends = new KnownBackends([item(1, 20), item(2, 20)]);
+  const answer = answerOf(item(1, 20), item(2, 20), item(3, 10));
+  expect(backends.applyAnswer(answer, 0, { ...LIMITS, maxBackends: 2 }).items).toEqual([item(1, 20), item(3, 10)]);
+  expect(backends.applyAnswer(answer, 1, { ...LIMITS, maxBackends: 1 }).items).toEqual([item(3, 10)]);
+});
+
+it('gives an address the lowest priority of its records, also while its target fails', () => {
+  const backends = new KnownBackends([]);
+  expect(backends.applyAnswer(answerOf(item(1, 20), item(1, 10), item(1, 30)), 0, LIMITS).items).toEqual([item(1, 10)]);
+  const unresolved = [{ ...failed(1), priority: 30 }];
+  expect(backends.applyAnswer({ items: [], unresolved }, 1, LIMITS).items).toEqual([item(1, 30)]);
 });
 
 it('keeps all addresses if the server returns a random subset in each answer', () => {
@@ -71,7 +101,7 @@ it('keeps all addresses if the server returns a random subset in each answer', (
 
 it('prefers existing backends at maxBackends, and adds backups last', () => {
   const backends = new KnownBackends([item(9)]);
-  const answer = { items: [item(1, 5), item(2), item(3), item(9)], ttlMs: 0, isComplete: true };
+  const answer = answerOf(item(1, 5), item(2), item(3), item(9));
   const limits = { removeAfterMs: 0, maxBackends: 3 };
   expect(backends.applyAnswer(answer, 0, limits)).toEqual({ items: [item(9), item(2), item(3)], ignoredCount: 1 });
   expect(backends.applyAnswer(answer, 1, { ...limits, maxBackends: 1 })).toEqual({ items: [item(9)], ignoredCount: 3 });

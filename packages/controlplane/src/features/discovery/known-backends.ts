@@ -5,11 +5,13 @@
  */
 import type { DiscoverConfig } from '@flotilla/shared/schema';
 import { MISSED_ANSWERS_MIN, ABSENCE_GRACE_MAX_MS, ABSENCE_GRACE_RATIO } from '../../limits.ts';
-import type { Answer } from './lookup.ts';
+import type { Answer, AnswerItem, Unresolved } from './lookup.ts';
 import type { DiscoveredItem } from './state/commands.ts';
 
 interface Known {
   item: DiscoveredItem;
+  /** The host names that last had this address, or null if only a previous leader has seen it. */
+  targets: readonly string[] | null;
   /** When the address first went missing, or null if the last answer contained it. */
   missingSinceMs: number | null;
   missedCount: number;
@@ -23,66 +25,62 @@ export class KnownBackends {
    * that return subsets.
    */
   #absenceMs = 0;
-  /**
-   * The last answer and its expiry. Until then, an identical answer probably comes from a cache and is not counted
-   * again.
-   */
-  #answer = { text: '', untilMs: -Infinity };
+  /** When an address last came back. */
+  #returnedMs = 0;
 
   /** `present` lists the backends that are already in the replicated state. */
   constructor(present: readonly DiscoveredItem[]) {
-    this.#known = new Map(present.map((item) => [item.address, { item, missingSinceMs: null, missedCount: 0 }]));
+    this.#known = new Map(
+      present.map((item) => [item.address, { item, targets: null, missingSinceMs: null, missedCount: 0 }]),
+    );
+  }
+
+  /** Whether a backend is waiting for its removal, which takes further answers. */
+  get hasMissing(): boolean {
+    return this.#known.values().some(isMissing);
   }
 
   /** Applies an answer. Returns the resulting backends and the number of addresses ignored because of `maxBackends`. */
   applyAnswer(
-    answer: Answer,
+    { items, unresolved }: Pick<Answer, 'items' | 'unresolved'>,
     nowMs: number,
     { removeAfterMs, maxBackends }: Pick<DiscoverConfig, 'removeAfterMs' | 'maxBackends'>,
   ): { readonly items: readonly DiscoveredItem[]; readonly ignoredCount: number } {
-    const { items } = answer;
-    const counts = answer.isComplete && this.#isNew(answer, nowMs);
-    const answered = new Map(items.map((item) => [item.address, item]));
+    if (nowMs - this.#returnedMs > ABSENCE_GRACE_MAX_MS) this.#absenceMs = 0;
+    const answered = byAddress(items);
     for (const [address, known] of this.#known) {
-      const item = answered.get(address);
-      if (item !== undefined) this.#markSeen(known, item, nowMs);
-      else if (counts && this.#isGone(known, nowMs, removeAfterMs)) this.#known.delete(address);
+      if (answered.has(address)) {
+        this.#noteReturn(known, nowMs);
+        continue;
+      }
+      // A query that fails later is no reason to keep an address that an answer has already lacked.
+      const record = isMissing(known) ? undefined : unresolved.find((each) => mayComeFrom(known, each));
+      if (record === undefined) {
+        if (this.#isGone(known, nowMs, removeAfterMs)) this.#known.delete(address);
+      } else if (known.targets !== null) known.item = { address, priority: record.priority, weight: record.weight };
     }
-    const fresh = items.filter(({ address }) => !this.#known.has(address)).toSorted(byPreference);
-    for (const item of fresh) {
-      if (this.#known.size >= maxBackends && !this.#makeRoom()) break;
-      this.#known.set(item.address, { item, missingSinceMs: null, missedCount: 0 });
-    }
-    for (const address of [...this.#known.keys()].slice(maxBackends)) this.#known.delete(address);
+    for (const [address, known] of answered) this.#known.set(address, known);
+    this.#limitTo(maxBackends);
     const ignored = [...answered.keys()].filter((address) => !this.#known.has(address));
     return { items: [...this.#known.values()].map(({ item }) => item), ignoredCount: ignored.length };
   }
 
   /**
-   * Evicts a missing backend to make room for a new one, because all instances of a service may be replaced at once.
-   * Does nothing if the server appears to return subsets.
+   * Evicts missing backends first, because all instances of a service may be replaced at once, unless the server appears
+   * to return subsets. Then it evicts backups, and the newest among those of one priority.
    */
-  #makeRoom(): boolean {
-    if (this.#absenceMs > 0) return false;
-    const missing = [...this.#known.entries()].find(([, { missingSinceMs }]) => missingSinceMs !== null);
-    return missing !== undefined && this.#known.delete(missing[0]);
+  #limitTo(maxBackends: number): void {
+    const evictsFirst = (known: Known): number => Number(this.#absenceMs === 0 && isMissing(known));
+    const ranked = [...this.#known.values()].sort(
+      (a, b) => evictsFirst(a) - evictsFirst(b) || a.item.priority - b.item.priority,
+    );
+    for (const { item } of ranked.slice(maxBackends)) this.#known.delete(item.address);
   }
 
-  #isNew({ items, ttlMs }: Answer, nowMs: number): boolean {
-    const text = items
-      .map(({ address }) => address)
-      .toSorted()
-      .join();
-    if (text === this.#answer.text && nowMs < this.#answer.untilMs) return false;
-    this.#answer = { text, untilMs: nowMs + ttlMs };
-    return true;
-  }
-
-  #markSeen(known: Known, item: DiscoveredItem, nowMs: number): void {
-    if (known.missingSinceMs !== null) this.#absenceMs = Math.max(this.#absenceMs, nowMs - known.missingSinceMs);
-    known.item = item;
-    known.missingSinceMs = null;
-    known.missedCount = 0;
+  #noteReturn({ missingSinceMs }: Known, nowMs: number): void {
+    if (missingSinceMs === null) return;
+    this.#absenceMs = Math.max(this.#absenceMs, nowMs - missingSinceMs);
+    this.#returnedMs = nowMs;
   }
 
   #isGone(known: Known, nowMs: number, removeAfterMs: number): boolean {
@@ -98,7 +96,23 @@ export class KnownBackends {
   }
 }
 
-/** Sorts by priority with backups last, then by address, so that every node makes the same choice. */
+const isMissing = ({ missingSinceMs }: Known): boolean => missingSinceMs !== null;
+
+function mayComeFrom({ item: { address }, targets }: Known, { name, port, family }: Unresolved): boolean {
+  return (
+    (targets?.includes(name) ?? true) && address.endsWith(`:${port}`) && address.startsWith('[') === (family === 'ipv6')
+  );
+}
+
+/** If several records lead to one address, the most preferred one applies. */
+function byAddress(items: readonly AnswerItem[]): Map<string, Known> {
+  const found = new Map<string, Known & { targets: string[] }>();
+  for (const { target, ...item } of items.toSorted(byPreference))
+    found.getOrInsert(item.address, { item, targets: [], missingSinceMs: null, missedCount: 0 }).targets.push(target);
+  return found;
+}
+
+/** Sorts backups last, then by falling weight and by address, so that every node makes the same choice. */
 function byPreference(a: DiscoveredItem, b: DiscoveredItem): number {
-  return a.priority - b.priority || (a.address < b.address ? -1 : 1);
+  return a.priority - b.priority || b.weight - a.weight || (a.address < b.address ? -1 : 1);
 }

@@ -1,130 +1,158 @@
 /**
- * Resolves the DNS name of a pool to backend addresses. The resolver retries truncated answers over TCP. By default
- * an empty result is an error, because a service without backends looks like a server that has lost its data.
+ * Resolves the DNS name of a pool to backend addresses. A record that is unusable or cannot be resolved does not affect
+ * the others. By default an empty result is an error, because a service without backends looks like a server that has
+ * lost its data.
  */
-import { promises as dns, type RecordWithTtl } from 'node:dns';
+import type { SrvRecord } from 'node:dns';
 import { formatHostPort } from '@flotilla/shared';
 import type { DiscoverConfig } from '@flotilla/shared/schema';
-import {
-  LOOKUP_ATTEMPTS_COUNT,
-  LOOKUP_TARGETS_CONCURRENT,
-  LOOKUP_TARGETS_MAX,
-  LOOKUP_TIMEOUT_MS,
-} from '../../limits.ts';
+import { LOOKUP_TARGETS_CONCURRENT, LOOKUP_TARGETS_MAX } from '../../limits.ts';
+import { hasNoRecords, lookupErrorText, NameServers } from './name-servers.ts';
 import type { DiscoveredItem } from './state/commands.ts';
 
+type IpFamily = 'ipv4' | 'ipv6';
+
+export interface AnswerItem extends DiscoveredItem {
+  /** The host name that has this address. */
+  readonly target: string;
+}
+
+/** A record whose addresses of one family are unknown, because a query failed. */
+export interface Unresolved extends SrvRecord {
+  readonly family: IpFamily;
+}
+
 export interface Answer {
-  readonly items: readonly DiscoveredItem[];
-  /** The lowest TTL of the address records. */
+  /** An address occurs once for each record that leads to it. */
+  readonly items: readonly AnswerItem[];
+  readonly unresolved: readonly Unresolved[];
+  /** Describes the records that could not be used, or is empty. */
+  readonly problem: string;
+  /** How long the answer is valid, or 0 if that is unknown. */
   readonly ttlMs: number;
-  /** False if one of the queries failed, in which case missing addresses may still exist. */
-  readonly isComplete: boolean;
 }
 
 interface Addresses {
   readonly hosts: readonly string[];
   readonly ttlS: number;
-  readonly isComplete: boolean;
+  readonly failures: readonly { readonly family: IpFamily; readonly error: unknown }[];
 }
 
-/** Error codes for a name that has no records of the requested type, or does not exist. */
-const NO_RECORDS_CODES = new Set(['ENODATA', 'ENOTFOUND']);
-const NO_ADDRESSES: Addresses = { hosts: [], ttlS: Infinity, isComplete: true };
+const NO_ADDRESSES: Addresses = { hosts: [], ttlS: Infinity, failures: [] };
 
-/** Rejects if the lookup fails, or if it finds no usable address and `allowEmpty` is not set. */
+/** Rejects with a message for operators if it finds no usable address, unless `allowEmpty` is set and no query failed. */
 export async function lookUp(discover: DiscoverConfig): Promise<Answer> {
-  const resolver = new dns.Resolver({
-    timeout: LOOKUP_TIMEOUT_MS,
-    maxTimeout: LOOKUP_TIMEOUT_MS,
-    tries: LOOKUP_ATTEMPTS_COUNT,
-  });
-  if (discover.servers.length > 0) resolver.setServers(discover.servers);
-  const answer = discover.type === 'srv' ? await services(resolver, discover) : await hosts(resolver, discover);
+  const answer = await (discover.type === 'srv' ? services : hosts)(new NameServers(discover.servers), discover);
   if (answer.items.length > 0) return answer;
   // The resolver does not return the TTL of a negative answer.
-  if (discover.allowEmpty === true && answer.isComplete) return { ...answer, ttlMs: 0 };
-  throw Object.assign(new Error('no usable address'), { code: 'ENODATA' });
+  if (discover.allowEmpty === true && answer.unresolved.length === 0) return { ...answer, ttlMs: 0 };
+  throw new Error(answer.problem || lookupErrorText({ code: 'ENODATA' }));
 }
 
-async function hosts(resolver: dns.Resolver, { name, port, family }: DiscoverConfig): Promise<Answer> {
-  const { hosts: found, ttlS, isComplete } = await addressesOf(resolver, name, family);
-  const items = found.map((host) => ({ address: formatHostPort({ host, port: port ?? 0 }), priority: 0, weight: 0 }));
-  return { items, ttlMs: ttlS * 1_000, isComplete };
+async function hosts(servers: NameServers, { name, port, family }: DiscoverConfig): Promise<Answer> {
+  const found = await addressesOf(servers, name, family);
+  const result = expand({ name, port: port ?? 0, priority: 0, weight: 0 }, found);
+  const problem = failureText(found);
+  return { ...result, problem, ttlMs: problem === '' ? found.ttlS * 1_000 : 0 };
 }
 
-/**
- * Resolves SRV records and their targets. Node's resolver does not return the TTL of SRV records, so the TTL of the
- * targets' addresses is used.
- */
-async function services(resolver: dns.Resolver, discover: DiscoverConfig): Promise<Answer> {
-  const { name, port, family, allowEmpty } = discover;
-  const answered = await resolver.resolveSrv(name).catch((error: unknown) => {
-    if (allowEmpty === true && hasNoRecords(error)) return [];
-    throw error;
-  });
-  const records = answered
-    // A target of "." means that the service is not available (RFC 2782).
-    .filter((record) => record.name !== '' && record.name !== '.')
-    .sort((a, b) => a.priority - b.priority || (a.name < b.name ? -1 : 1));
-  const targets = [...new Set(records.map((record) => record.name))].slice(0, LOOKUP_TARGETS_MAX);
+async function services(servers: NameServers, discover: DiscoverConfig): Promise<Answer> {
+  const { family } = discover;
+  const all = await serviceRecords(servers, discover);
+  const records = all.filter(({ port }) => port !== 0);
+  const targets = [...new Set(records.map(({ name }) => name))];
   const found = new Map<string, Addresses>();
-  const next = targets.values();
+  const next = targets.slice(0, LOOKUP_TARGETS_MAX).values();
   const work = async (): Promise<void> => {
-    for (const target of next)
-      found.set(
-        target,
-        await addressesOf(resolver, target, family).catch(() => ({ ...NO_ADDRESSES, isComplete: false })),
-      );
+    for (const target of next) found.set(target, await addressesOf(servers, target, family));
   };
   await Promise.all(Array.from({ length: LOOKUP_TARGETS_CONCURRENT }, work));
-  const items = records.flatMap((record) =>
-    (found.get(record.name)?.hosts ?? []).map((host) => {
-      const { priority, weight } = record;
-      return { address: formatHostPort({ host, port: port ?? record.port }), priority, weight };
-    }),
-  );
-  const all = [...found.values()];
-  const ttlS = Math.min(...all.map((result) => result.ttlS));
-  return { items, ttlMs: ttlS * 1_000, isComplete: all.every((result) => result.isComplete) };
+  const results = records.map((record) => expand(record, found.get(record.name) ?? NO_ADDRESSES));
+  const [first = '', ...more] = [
+    ...targets.flatMap((target) => targetProblem(target, found.get(target), family) ?? []),
+    ...all.filter(({ port }) => port === 0).map(({ name }) => `target ${name} has port 0`),
+  ];
+  return {
+    items: results.flatMap(({ items }) => items),
+    unresolved: results.flatMap(({ unresolved }) => unresolved),
+    problem: more.length === 0 ? first : `${first}, and ${more.length} more cannot be used`,
+    // Node's resolver does not return the TTL of SRV records, which can be much shorter than that of the addresses.
+    ttlMs: 0,
+  };
 }
 
-/** Resolves a host name. With family `both`, it rejects only if both queries fail, with the error of the IPv4 query. */
-async function addressesOf(resolver: dns.Resolver, name: string, family: DiscoverConfig['family']): Promise<Addresses> {
+/** Returns the records in order of priority. The order does not depend on the server's, so that warnings are stable. */
+async function serviceRecords(servers: NameServers, { name, port, allowEmpty }: DiscoverConfig): Promise<SrvRecord[]> {
+  const answered = await servers
+    .query((resolver) => resolver.resolveSrv(name))
+    .catch((error: unknown) => {
+      if (allowEmpty === true && hasNoRecords(error)) return [];
+      throw new Error(lookupErrorText(error), { cause: error });
+    });
+  // A target of "." means that the service is not available (RFC 2782).
+  return answered
+    .filter((record) => record.name !== '' && record.name !== '.')
+    .map((record) => ({ ...record, name: record.name.toLowerCase(), port: port ?? record.port }))
+    .sort((a, b) => a.priority - b.priority || (a.name < b.name ? -1 : 1));
+}
+
+function expand(record: SrvRecord, found: Addresses): Pick<Answer, 'items' | 'unresolved'> {
+  const { name: target, port, priority, weight } = record;
+  return {
+    items: found.hosts.map((host) => ({ address: formatHostPort({ host, port }), priority, weight, target })),
+    unresolved: found.failures.map(({ family }) => ({ ...record, family })),
+  };
+}
+
+function targetProblem(target: string, found: Addresses | undefined, family: DiscoverConfig['family']): string | null {
+  if (found === undefined) return `target ${target} exceeds the limit of ${LOOKUP_TARGETS_MAX} targets`;
+  if (found.failures.length > 0) return `target ${target}: ${failureText(found)}`;
+  // A pool that is restricted to one family leaves out the targets of the other on purpose.
+  if (found.hosts.length > 0 || family === 'ipv4' || family === 'ipv6') return null;
+  return `target ${target} has no addresses`;
+}
+
+function failureText({ hosts: found, failures: [failure] }: Addresses): string {
+  if (failure === undefined) return '';
+  const text = lookupErrorText(failure.error);
+  return found.length === 0 ? text : `${failure.family === 'ipv4' ? 'A' : 'AAAA'} records: ${text}`;
+}
+
+async function addressesOf(servers: NameServers, name: string, family: DiscoverConfig['family']): Promise<Addresses> {
   switch (family) {
     case 'ipv4':
-      return recordsOf(() => resolver.resolve4(name, { ttl: true }));
     case 'ipv6':
-      return recordsOf(() => resolver.resolve6(name, { ttl: true }));
+      return recordsOf(servers, name, family);
     case 'auto': {
-      const found = await addressesOf(resolver, name, 'ipv4');
-      return found.hosts.length > 0 ? found : addressesOf(resolver, name, 'ipv6');
+      const found = await recordsOf(servers, name, 'ipv4');
+      const [failure] = found.failures;
+      // Without the A records, it is unknown which family applies.
+      if (failure !== undefined) return { ...found, failures: [failure, { ...failure, family: 'ipv6' }] };
+      return found.hosts.length > 0 ? found : recordsOf(servers, name, 'ipv6');
     }
     case 'both': {
-      const queries = [addressesOf(resolver, name, 'ipv4'), addressesOf(resolver, name, 'ipv6')];
-      const [v4, v6] = await Promise.allSettled(queries);
-      if (v4?.status === 'rejected' && v6?.status === 'rejected') throw v4.reason;
-      const results = [v4, v6].flatMap((result) => (result?.status === 'fulfilled' ? [result.value] : []));
+      const [v4, v6] = await Promise.all([recordsOf(servers, name, 'ipv4'), recordsOf(servers, name, 'ipv6')]);
       return {
-        hosts: results.flatMap((result) => result.hosts),
-        ttlS: Math.min(...results.map((result) => result.ttlS)),
-        isComplete: results.length === queries.length,
+        hosts: [...v4.hosts, ...v6.hosts],
+        ttlS: Math.min(v4.ttlS, v6.ttlS),
+        failures: [...v4.failures, ...v6.failures],
       };
     }
   }
 }
 
-async function recordsOf(query: () => Promise<readonly RecordWithTtl[]>): Promise<Addresses> {
+async function recordsOf(servers: NameServers, name: string, family: IpFamily): Promise<Addresses> {
   try {
-    const records = (await query()).filter(({ address }) => isUsable(address));
+    const answered = await servers.query((resolver) =>
+      family === 'ipv4' ? resolver.resolve4(name, { ttl: true }) : resolver.resolve6(name, { ttl: true }),
+    );
+    const records = answered.filter(({ address }) => isUsable(address));
     const ttlS = Math.min(...records.map(({ ttl }) => ttl));
-    return { hosts: records.map(({ address }) => address), ttlS, isComplete: true };
+    return { hosts: records.map(({ address }) => address), ttlS, failures: [] };
   } catch (error) {
-    if (hasNoRecords(error)) return NO_ADDRESSES;
-    throw error;
+    return hasNoRecords(error) ? NO_ADDRESSES : { ...NO_ADDRESSES, failures: [{ family, error }] };
   }
 }
-
-const hasNoRecords = (error: unknown): boolean => NO_RECORDS_CODES.has((error as NodeJS.ErrnoException).code ?? '');
 
 /** Excludes multicast and reserved addresses, and `0.0.0.0` and `::`, which some servers return for blocked names. */
 function isUsable(address: string): boolean {

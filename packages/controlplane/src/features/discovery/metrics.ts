@@ -1,19 +1,23 @@
 /** The metrics of pools that discover their backends through DNS. */
+import type { ClusterHost } from '../../host/cluster-host.ts';
 import { type Family, sample } from '../../metrics/exposition.ts';
-import type { DiscoveryRow } from './state/tables.ts';
+import { discoveryFaults } from './views.ts';
 
-export function discoveryFamilies(discoveries: Iterable<readonly [pool: string, DiscoveryRow]>): Family[] {
-  const rows = [...discoveries];
-  const family = (name: string, help: string, valueOf: (row: DiscoveryRow) => number): Family => ({
-    name,
-    type: 'gauge',
-    help,
-    lines: rows.map(([pool, row]) => sample(name, { pool }, valueOf(row))),
-  });
+export function discoveryFamilies(host: ClusterHost | undefined): Family[] {
+  const rows = [...(host?.state.discoveries.entries() ?? [])];
+  const faults = host === undefined ? [] : [...discoveryFaults(host)];
   return [
-    family('flotilla_discovered_backends', 'Backends discovered by DNS.', (row) => row.backends.length),
-    family('flotilla_discovery_fault', '1 if the DNS lookup fails or returns too many addresses.', (row) =>
-      row.fault === '' ? 0 : 1,
-    ),
+    {
+      name: 'flotilla_discovered_backends',
+      type: 'gauge',
+      help: 'Backends discovered by DNS.',
+      lines: rows.map(([pool, { backends }]) => sample('flotilla_discovered_backends', { pool }, backends.length)),
+    },
+    {
+      name: 'flotilla_discovery_fault',
+      type: 'gauge',
+      help: '1 if the backends discovered by DNS may be out of date or incomplete.',
+      lines: faults.map(([pool, fault]) => sample('flotilla_discovery_fault', { pool }, fault === '' ? 0 : 1)),
+    },
   ];
 }

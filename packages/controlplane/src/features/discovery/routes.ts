@@ -21,7 +21,7 @@ export function discoveryRoutes(app: FastifyInstance, context: ApiContext): void
     },
     async (request, reply) => {
       const host = await fresh(context, request, reply);
-      return list(host, request, discoveryViews(host.state));
+      return list(host, request, discoveryViews(host));
     },
   );
 }

@@ -1,10 +1,22 @@
 /** Builds the API views and warnings of DNS discovery from the replicated state. */
 import type { BackendConfig, DiscoveryStatus } from '@flotilla/shared';
+import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { readBackend, readDiscover } from '../configuration/state/index.ts';
 
+const NO_QUORUM_FAULT = 'its backends are not updated from DNS while this node has no quorum';
+
+/** Returns, for each pool that has been looked up, why it is out of date on this node, or '' if it is not. */
+export function discoveryFaults(host: ClusterHost): Map<string, string> {
+  // Without a quorum, no leader can store an error.
+  const otherwise = host.status().quorum ? '' : NO_QUORUM_FAULT;
+  return new Map([...host.state.discoveries.entries()].map(([pool, { fault }]) => [pool, fault || otherwise]));
+}
+
 /** Returns the status of each pool that uses discovery, in configuration order. */
-export function discoveryViews(state: ReadonlyState): DiscoveryStatus[] {
+export function discoveryViews(host: ClusterHost): DiscoveryStatus[] {
+  const { state } = host;
+  const faults = discoveryFaults(host);
   return (state.order.get('pools') ?? []).flatMap((pool) => {
     const row = state.pools.get(pool);
     const discover = row === undefined ? null : readDiscover(row);
@@ -12,7 +24,7 @@ export function discoveryViews(state: ReadonlyState): DiscoveryStatus[] {
     const { name, type } = discover;
     const found = state.discoveries.get(pool);
     const backends = discoveredBackends(state, pool);
-    return [{ pool, name, type, backends, fault: found?.fault ?? '', since: found?.sinceMs ?? null }];
+    return [{ pool, name, type, backends, fault: faults.get(pool) ?? '', since: found?.sinceMs ?? null }];
   });
 }
 
@@ -20,6 +32,6 @@ function discoveredBackends(state: ReadonlyState, pool: string): BackendConfig[]
   return (state.discoveries.get(pool)?.backends ?? []).flatMap((id) => readBackend(state, pool, id) ?? []);
 }
 
-export function discoveryWarnings({ discoveries }: ReadonlyState): string[] {
-  return [...discoveries.entries()].flatMap(([pool, { fault }]) => (fault === '' ? [] : [`pool ${pool}: ${fault}`]));
+export function discoveryWarnings(host: ClusterHost): string[] {
+  return [...discoveryFaults(host)].flatMap(([pool, fault]) => (fault === '' ? [] : [`pool ${pool}: ${fault}`]));
 }

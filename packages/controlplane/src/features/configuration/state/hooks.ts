@@ -1,6 +1,6 @@
 /** The hooks through which other features take part in changes of the configuration, in the same log entry. */
 import type { ErrorDetail, StoredCertificate } from '@flotilla/shared';
-import type { GuardSettings } from '@flotilla/shared/schema';
+import type { DiscoverConfig, GuardSettings } from '@flotilla/shared/schema';
 import type { Context } from '../../../state/context.ts';
 import type { PoolRow, UndoRow } from '../../../state/rows.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
@@ -32,6 +32,8 @@ export interface ConfigurationHooks {
   readonly onSlotsExhausted?: (state: State) => void;
   /** Returns the IDs of a pool's discovered backends, or undefined if the feature does not discover any for it. */
   readonly discoveredIds?: (state: ReadonlyState, pool: string) => readonly string[] | undefined;
+  /** Returns the DNS query that found a pool's current backends, or undefined if there has been none. */
+  readonly discoveredBy?: (state: ReadonlyState, pool: string) => Pick<DiscoverConfig, 'type' | 'name'> | undefined;
   /** Returns what a certificate authority has issued for an entry that has no certificate of its own. */
   readonly issuedCertificate?: (state: ReadonlyState, name: string) => ServedCertificate | undefined;
 }

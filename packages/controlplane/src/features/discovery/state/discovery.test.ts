@@ -167,3 +167,15 @@ it('uses the discovery name as the default TLS server name', () => {
   expect(names({ upstream: { tls: {} }, discover: { name: 'pods.test.', port: 80 } })).toBe('pods.test');
   expect(names({ upstream: { tls: { serverName: 'api.test' } } })).toBe('api.test');
 });
+
+it('keeps the previous TLS server name until the new DNS name resolves', () => {
+  const log = logWith({ upstream: { tls: {} } });
+  const serverName = () => compileRouting(log.state).pools[0]?.upstream.tls?.serverName;
+  putDiscovered(log, '10.0.0.1:80');
+  log.run({ type: 'resource.patch', kind: 'pool', name: 'api', patch: { discover: { name: 'other.test' } } });
+  const next = { type: 'discovery.put', pool: 'api', source: 'address other.test 80 auto' } as const;
+  log.run({ ...next, fault: 'ENOTFOUND' });
+  expect(serverName()).toBe('pods.test');
+  log.run({ ...next, items: [item('10.0.0.1:80')], fault: '' });
+  expect(serverName()).toBe('other.test');
+});

@@ -13,7 +13,7 @@ import {
 } from '../../../state/limits.ts';
 import type { CommandResult } from '../../../state/result.ts';
 import type { PoolRow } from '../../../state/rows.ts';
-import { backendKey, type State } from '../../../state/state.ts';
+import { backendKey, type ReadonlyState, type State } from '../../../state/state.ts';
 import { byCodeUnit } from '../../../state/table.ts';
 import {
   type BackendRow,
@@ -42,6 +42,12 @@ export function discoverySource({ type, name, port, family }: DiscoverConfig): s
   return [type, name.toLowerCase(), port ?? 'any port', family].join(' ');
 }
 
+/** Returns the query that found a pool's current backends. After a change of `discover`, it can be the previous one. */
+export function discoveredBy(state: ReadonlyState, pool: string): Pick<DiscoverConfig, 'type' | 'name'> | undefined {
+  const [type, name] = state.discoveries.get(pool)?.source.split(' ') ?? [];
+  return name === undefined ? undefined : { type: type === 'srv' ? 'srv' : 'address', name };
+}
+
 interface Found extends DiscoveredRow {
   readonly address: string;
   /** The backend's priority tier, starting at 0 for the most preferred records. */
@@ -64,6 +70,16 @@ function foundBackends(items: readonly DiscoveredItem[], configured: readonly st
     found.set(id, { address, priority, weight, share, rank: Math.min(priorities.indexOf(priority), PRIORITY_MAX) });
   }
   return found;
+}
+
+/** Whether the pool already has exactly the backends, tiers and weights that these items result in. */
+export function hasDiscovered(state: ReadonlyState, pool: string, items: readonly DiscoveredItem[]): boolean {
+  const found = foundBackends(items, state.pools.get(pool)?.backends ?? []);
+  if (found === null || found.size !== (state.discoveries.get(pool)?.backends.length ?? 0)) return false;
+  return found.entries().every(([id, backend]) => {
+    const present = state.backends.get(backendKey(pool, id));
+    return present !== undefined && isSame(present, { ...present.config, priority: backend.rank }, backend);
+  });
 }
 
 export function applyDiscovery(context: Context, command: DiscoveryPut): CommandResult {
@@ -117,6 +133,8 @@ function replaceBackends(context: Context, pool: PoolRow, { row, next, found }: 
   const isSame = !isChanged && row.source === next.source && row.fault === next.fault;
   if (isSame && state.discoveries.has(pool.name)) return ok(context, false);
   state.discoveries.set(pool.name, { ...next, backends: ids, sinceMs: timeMs });
+  // The default TLS server name depends on the source, even if the addresses are the same.
+  if (row.source !== next.source) markPool(context, pool.name);
   for (const key of added) reviewBackend(context, key);
   if (removed.length + added.length > 0) {
     const names = { added: added.map(idOf), removed };

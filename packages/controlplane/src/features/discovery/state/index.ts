@@ -7,7 +7,7 @@ import { backendKey } from '../../../state/state.ts';
 import { Table } from '../../../state/table.ts';
 import { isDiscovered } from '../../configuration/state/index.ts';
 import type { DiscoveryFeatureCommand } from './commands.ts';
-import { applyDiscovery, expireRetainedOverrides, reconcileDiscoveredBackends } from './discovery.ts';
+import { applyDiscovery, discoveredBy, expireRetainedOverrides, reconcileDiscoveredBackends } from './discovery.ts';
 import type { DiscoveryTables } from './tables.ts';
 
 const srvNumber = Type.Integer({ minimum: 0, maximum: 65_535 });
@@ -37,6 +37,7 @@ export const discoveryState: StateFeature<DiscoveryFeatureCommand, DiscoveryTabl
   onTick: expireRetainedOverrides,
   onPoolChanged: reconcileDiscoveredBackends,
   discoveredIds: ({ discoveries }, pool) => discoveries.get(pool)?.backends,
+  discoveredBy,
   check: (state) =>
     [...state.discoveries.entries()]
       .flatMap(([pool, { backends }]) => backends.map((id) => backendKey(pool, id)))

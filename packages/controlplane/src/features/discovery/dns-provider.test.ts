@@ -1,0 +1,29 @@
+/** Tests when the DNS provider looks a name up, and when it reports that a lookup is overdue. */
+import { NameServer } from '@flotilla/shared/testing';
+import { expect, it, onTestFinished } from 'vitest';
+import { LOOKUP_OVERDUE_MS } from '../../limits.ts';
+import { sampleDocument, TestLog } from '../../state-machine/testing/log.ts';
+import { DnsProvider } from './dns-provider.ts';
+
+it('polls a missing address at refreshMinMs despite a long TTL, and reports an overdue lookup', async () => {
+  const server = await NameServer.start();
+  onTestFinished(() => server.close());
+  server.set('pods.test', { a: ['10.0.0.1'], ttlS: 3_600 });
+  const log = new TestLog();
+  log.join('n1');
+  const discover = { name: 'pods.test', port: 80, servers: [server.address], refreshMaxMs: 3_600_000 };
+  log.run({ type: 'config.replace', document: sampleDocument(0, { discover }) });
+  const items = [{ address: '10.0.0.2:80', priority: 0, weight: 0 }];
+  log.run({ type: 'discovery.put', pool: 'api', source: 'address pods.test 80 auto', items, fault: '' });
+  const provider = new DnsProvider(log);
+  for await (const update of provider.watch(new AbortController().signal)) {
+    if (update.type !== 'changed') continue;
+    const [result] = update.resources;
+    if (result?.items === null) {
+      expect(result.error).toBe('pods.test has no answer: the lookup takes more than 30 s');
+      break;
+    }
+    expect(result?.items).toHaveLength(2);
+    provider.poll(performance.now() + 2 * LOOKUP_OVERDUE_MS);
+  }
+});
