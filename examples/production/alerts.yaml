@@ -128,8 +128,8 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: DNS discovery for pool {{ $labels.pool }} is failing
-          description: The last known backends stay in use. `flotilla status` shows the reason. Fix DNS or the pool's `discover` setting.
+          summary: The backends of pool {{ $labels.pool }} from DNS are out of date or incomplete
+          description: A lookup fails, a record cannot be used, or a node has no quorum. `flotilla status` shows the reason.
 
       - alert: FlotillaReloadFailed
         expr: flotilla_last_reload_successful == 0
