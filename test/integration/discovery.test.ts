@@ -109,6 +109,10 @@ async function drainAndRestartWithoutDns(): Promise<void> {
   const explained = await run('explain', 'http://any.test/');
   expect(explained.stdout).toContain(idOf(1));
   await waitFor('the warning', async () => (await run('status')).stdout.includes(`${NAME} has no answer`));
+  await waitFor(
+    'doctor to give its advice once',
+    async () => (await run('doctor')).stdout.match(/Correct the DNS records/g)?.length === 1,
+  );
 }
 
 it('follows DNS through the loss of the leader, and keeps its backends and their states without DNS', async () => {

@@ -24,9 +24,12 @@ import { CAPABILITIES_FIX } from './machine.ts';
 const PORT_FIX = 'Stop the program that has the port (sudo ss -ltnup). Ports below 1024 need CAP_NET_BIND_SERVICE.';
 
 const CREDENTIAL_WARNING = /could not reload its credentials|^the rotation of/;
+const DISCOVERY_WARNING = /^pool \S+: \S+ (has no answer|resolves only in part|has \d+ more addresses)/;
+const DISCOVERY_FIX = "Correct the DNS records or the pool's discover setting. Every node must reach the DNS servers.";
 
 /** Selects advice for a problem that a node reports as text. */
 function fixFor(text: string, otherwise: string): string {
+  if (DISCOVERY_WARNING.test(text)) return DISCOVERY_FIX;
   if (/CAP_NET_(ADMIN|RAW)/.test(text)) return CAPABILITIES_FIX;
   return /EADDRINUSE|EACCES|cannot open port/.test(text) ? PORT_FIX : otherwise;
 }
@@ -41,9 +44,11 @@ export async function checkCluster(context: ApiContext, status: NodeStatus): Pro
     const perMember = (
       await Promise.all(members.map((member) => checkMember(context, member, status, stallsMs)))
     ).flat();
-    // Every member repeats the warnings about credentials, which name their node themselves.
+    // Every member repeats the warnings about pools, and those about credentials, which name their node themselves.
     const isRepeated = ({ message, node }: Finding): boolean =>
-      CREDENTIAL_WARNING.test(message) && node !== status.node.id && status.warnings.includes(message);
+      (CREDENTIAL_WARNING.test(message) || DISCOVERY_WARNING.test(message)) &&
+      node !== status.node.id &&
+      status.warnings.includes(message);
     found.push(...perMember.filter((finding) => !isRepeated(finding)));
     found.push(...(await checkRestart(client)), ...(await checkLocalPaths(client)));
     found.push(...(await checkPorts(client, members, status.quorum)), ...(await checkAddresses(client, stallsMs)));
