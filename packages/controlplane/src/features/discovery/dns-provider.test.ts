@@ -16,14 +16,14 @@ it('polls a missing address at refreshMinMs despite a long TTL, and reports an o
   const items = [{ address: '10.0.0.2:80', priority: 0, weight: 0 }];
   log.run({ type: 'discovery.put', pool: 'api', source: 'address pods.test 80 auto', items, fault: '' });
   const provider = new DnsProvider(log);
+  const results: object[] = [];
   for await (const update of provider.watch(new AbortController().signal)) {
     if (update.type !== 'changed') continue;
-    const [result] = update.resources;
-    if (result?.items === null) {
-      expect(result.error).toBe('pods.test has no answer: the lookup takes more than 30 s');
-      break;
-    }
-    expect(result?.items).toHaveLength(2);
+    if (results.push(...update.resources) === 2) break;
     provider.poll(performance.now() + 2 * LOOKUP_OVERDUE_MS);
   }
+  expect(results).toMatchObject([
+    { items: [...items, { address: '10.0.0.1:80' }], error: '' },
+    { items: null, error: 'pods.test has no answer: the lookup takes more than 30 s' },
+  ]);
 });
