@@ -31,6 +31,8 @@ export interface NodeConditions
 export interface MemberHooks {
   /** Called once, after the state has been read from disk. */
   readonly start?: () => void;
+  /** Called before the first routing snapshot. If it returns false, the snapshot waits and the call is repeated. */
+  readonly prepareRouting?: () => boolean;
   /** Called after each batch of log entries. */
   readonly onChange?: (changes: Changes) => void;
   /** The events for watchers that follow from a batch. They must be the same on every node. */

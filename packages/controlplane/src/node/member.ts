@@ -228,6 +228,7 @@ export class Member {
 
   #openFeed(): void {
     if (this.feed.opened || !this.#isComplete()) return;
+    if (this.hooks.some((hooks) => hooks.prepareRouting?.() === false)) return;
     // Pins go first, so that no request of a known session finds an empty table.
     this.options.publisher.setPins(this.host.state.pins.memory);
     this.feed.open();

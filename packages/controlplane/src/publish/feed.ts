@@ -7,6 +7,7 @@
  * Nothing is published until the state has reached the commit index known at startup, so that log replay does not serve
  * outdated configurations.
  */
+import { isDeepStrictEqual } from 'node:util';
 import {
   type BackendDelta,
   eachList,
@@ -27,14 +28,14 @@ import {
   compileRouting,
   type ReadonlyState,
 } from '../state-machine/index.ts';
-import type { Publisher } from './publisher.ts';
+import type { Publisher, Withheld } from './publisher.ts';
 
 export interface FeedOptions {
   readonly state: () => ReadonlyState;
   readonly publisher: Publisher;
   readonly opener: CertificateOpener;
   readonly secrets: SecretOpener;
-  /** Receives the same snapshots as the proxy threads. See `RoutingUpdate`. */
+  /** Receives the same snapshots as the proxy threads, but including withheld backends. See `RoutingUpdate`. */
   readonly onSnapshot: (snapshot: RoutingSnapshot, removed?: RemovedNames) => void;
 }
 
@@ -81,7 +82,7 @@ export class Feed {
   /** Returns the current full snapshot, or null if the feed is not open yet. */
   current(): RoutingSnapshot | null {
     if (!this.#opened) return null;
-    this.#cached ??= this.#compile();
+    this.#cached ??= this.#withoutWithheld(this.#compile());
     return this.#cached;
   }
 
@@ -90,6 +91,28 @@ export class Feed {
     if (accepts === this.#accepts) return;
     this.#accepts = accepts;
     this.replaced();
+  }
+
+  /** Hides backends from the proxy threads. Marking them as down would not do, because a pool can fail open. */
+  withhold(withheld: Withheld): void {
+    const { publisher } = this.#options;
+    const before = publisher.withheld;
+    publisher.withheld = withheld;
+    for (const pool of [...before.keys(), ...withheld.keys()]) {
+      if (!this.#opened || isDeepStrictEqual(before.get(pool), withheld.get(pool))) continue;
+      this.#cached = null;
+      this.#due ??= eachList<Record<ListName, Set<string>>>(() => new Set());
+      if (this.#due !== 'all') this.#due.pools.add(pool);
+      this.#schedule();
+    }
+  }
+
+  #withoutWithheld(snapshot: RoutingSnapshot): RoutingSnapshot {
+    const pools = snapshot.pools.map((pool) => {
+      const ids = this.#options.publisher.withheld.get(pool.name);
+      return ids === undefined ? pool : { ...pool, backends: pool.backends.filter(({ id }) => !ids.has(id)) };
+    });
+    return { ...snapshot, pools };
   }
 
   /**
@@ -173,7 +196,7 @@ export class Feed {
     this.#arePartsDue = false;
     const removed = due === 'all' ? undefined : missingFrom(snapshot, due);
     this.#clockOffsetMs = snapshot.logTimeMs - performance.now();
-    this.#options.publisher.publishSnapshot(snapshot, removed);
+    this.#options.publisher.publishSnapshot(this.#withoutWithheld(snapshot), removed);
     this.#options.onSnapshot(snapshot, removed);
   }
 
@@ -182,6 +205,7 @@ export class Feed {
     const state = this.#options.state();
     const backends: BackendDelta[] = [];
     for (const { pool, id } of this.#backends.values()) {
+      if (this.#options.publisher.withheld.get(pool)?.has(id) === true) continue;
       const delta = backendDelta(state, pool, id);
       if (delta !== undefined) backends.push(delta);
     }

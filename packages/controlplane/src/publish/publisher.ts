@@ -65,7 +65,12 @@ export interface TraceFollower {
   readonly onTraced: (message: Extract<ProxyToControl, { readonly type: 'traced' }>) => void;
 }
 
+/** The IDs of backends, by pool. */
+export type Withheld = ReadonlyMap<string, ReadonlySet<string>>;
+
 export class Publisher {
+  /** The backends that this node must not use, whatever their health. Set by `Feed.withhold`. */
+  withheld: Withheld = new Map();
   /** Resolves to true when clients can reach the ports that the threads have reported, or to false after the timeout. */
   whenReachable: (timeoutMs: number) => Promise<boolean> = () => Promise.resolve(true);
   readonly #subscribers: PublisherEvents[];

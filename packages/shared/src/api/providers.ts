@@ -8,7 +8,7 @@ const ProviderSchema = object({
   node: nullable(string(), 'Null if the provider runs on the leader instead of on each node.'),
   state: oneOf(
     ['running', 'failing', 'disabled'],
-    'As last reported. `failing`: its source is unreachable. `disabled`: the responsible node lacks its settings. Its resources stay in use in every state.',
+    '`failing`: its source is unreachable, or its node does not respond. `disabled`: the responsible node lacks its settings.',
   ),
   error: string('Why it is not running, or empty.'),
   since: logTime('When `state` last changed.'),

@@ -3,13 +3,42 @@ import { BlockList } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { formatHostPort, isIpv6 } from '@flotilla/shared';
 import type { ContainerSummary, PortBinding } from './engine.ts';
-import { ContainerError, type ContainerPort, type Labels, quote } from './labels.ts';
+import { ContainerError, type ContainerPort, type Labels, PROJECT_LABEL, quote } from './labels.ts';
 
 export interface Host {
   /** The address of the engine's machine. If it is set, containers are reached through their published ports. */
   readonly address: string | null;
   /** Whether this node has an interface in the subnet of an address. */
   readonly isOnLink: (ip: string) => boolean;
+  /** The Compose container in which this node runs, if any. */
+  readonly self?: ContainerSummary | undefined;
+}
+
+/** Returns a test for whether a container has an address of this node's current interfaces. */
+export function hasLocalAddress(): (container: ContainerSummary) => boolean {
+  const interfaces = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
+  const own = new Set(interfaces.map(({ address }) => address));
+  return ({ NetworkSettings }) =>
+    Object.values(NetworkSettings?.Networks ?? {}).some((network) =>
+      own.has(network?.IPAddress || network?.GlobalIPv6Address || ''),
+    );
+}
+
+/**
+ * Throws a `ContainerError` if a container belongs to another Compose project and shares no network with this node,
+ * unless it is reached through a published port or names a routed network in full.
+ */
+export function checkProject({ Labels }: ContainerSummary, owner: ContainerSummary, { self, address }: Host): void {
+  const project = Labels?.[PROJECT_LABEL];
+  if (self === undefined || project === undefined || project === self.Labels?.[PROJECT_LABEL]) return;
+  const named = Labels?.['flotilla.network'];
+  if (owner.HostConfig?.NetworkMode === 'host' || (address !== null && named === undefined)) return;
+  const own = Object.keys(self.NetworkSettings?.Networks ?? {});
+  const networks = Object.keys(owner.NetworkSettings?.Networks ?? {});
+  if (networks.some((name) => own.includes(name) || (name === named && !name.startsWith(`${project}_`)))) return;
+  throw new ContainerError(
+    `it belongs to the Compose project ${quote(project)} and shares no network with this node. If this cluster should serve it, connect it to a network of the nodes`,
+  );
 }
 
 /** Returns the `isOnLink` function for the current interfaces of this node. */

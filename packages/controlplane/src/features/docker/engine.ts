@@ -1,4 +1,4 @@
-/** A client for the four requests of the Docker Engine API that the provider needs. All of them only read. */
+/** A client for the five requests of the Docker Engine API that the provider needs. All of them only read. */
 import type { Agent, IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
 import { nodeHttp, openRequest, sendRequest } from '@flotilla/shared/runtime';
@@ -76,6 +76,16 @@ export class Engine {
     const minor = Math.max(oldest ?? 0, Math.min(newest ?? 0, KNOWN_MINOR_VERSION));
     if (Number.isNaN(minor)) throw new Error('the engine does not report an API version 1.x');
     this.#baseUrl = `http://docker/v1.${minor}`;
+  }
+
+  /** Returns '' if a filtering proxy refuses the request. The name tells apart machines that were cloned with their ID. */
+  async identify(signal: AbortSignal): Promise<string> {
+    try {
+      const { ID, Name } = await this.#get<{ ID?: string; Name?: string }>(`${this.#baseUrl}/info`, signal);
+      return ID ? `${ID} ${Name}`.slice(0, QUOTE_MAX_CHARS) : '';
+    } catch {
+      return '';
+    }
   }
 
   /** Lists containers, including stopped ones. */

@@ -3,8 +3,9 @@
  * again, so a lost event delays a change by at most one period.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { hasLocalAddress } from './address.ts';
 import type { ContainerSummary, Engine, EngineEvent } from './engine.ts';
-import { ENABLE_LABEL } from './labels.ts';
+import { ENABLE_LABEL, PROJECT_LABEL } from './labels.ts';
 import { Stops } from './stops.ts';
 import { Wakeup } from './wakeup.ts';
 
@@ -27,6 +28,11 @@ export interface Container {
 }
 
 export class Inventory {
+  /** Empty if the engine does not reveal it. */
+  engineId = '';
+  /** The Compose container in which this node runs, if any. It is looked up at most once in each period. */
+  self: ContainerSummary | undefined;
+  #isSelfDue = true;
   readonly #engine: Engine;
   readonly #onChange: () => void;
   readonly #stops = new Stops();
@@ -68,6 +74,10 @@ export class Inventory {
       await this.#engine.negotiate(signal);
       const events = await this.#engine.subscribe(this.#lastEventMs, signal);
       this.#consume(events).catch((error: unknown) => ended.abort(error));
+      this.engineId ||= await this.#engine.identify(
+        AbortSignal.any([signal, AbortSignal.timeout(INSPECTION_TIMEOUT_MS)]),
+      );
+      this.#isSelfDue = true;
       // The start event of a restarted container can be lost in a restart of the engine.
       for (const { summary, isStopping } of this.containers ?? [])
         if (isStopping && summary.State === 'running') this.#changed.add(summary.Id);
@@ -116,6 +126,13 @@ export class Inventory {
     const summaries = await this.#engine.list({ label: [ENABLE_LABEL] }, signal);
     if (summaries.length > CONTAINERS_MAX_COUNT)
       throw new Error(`more than ${CONTAINERS_MAX_COUNT} containers have the label ${ENABLE_LABEL}`);
+
+    if (this.#isSelfDue && summaries.some(({ Labels }) => Labels?.[PROJECT_LABEL] !== undefined)) {
+      this.self = (await this.#engine.list({ label: [PROJECT_LABEL], status: ['running'] }, signal)).find(
+        hasLocalAddress(),
+      );
+      this.#isSelfDue = false;
+    }
 
     const running = summaries.filter(({ State }) => State === 'running');
     const owners = await this.#listOwners(running, signal);

@@ -5,6 +5,7 @@ import { resourceName } from '../providers/index.ts';
 
 const PREFIX = 'flotilla.';
 export const ENABLE_LABEL = `${PREFIX}enable`;
+export const PROJECT_LABEL = 'com.docker.compose.project';
 const KNOWN_LABELS = ['enable', 'pool', 'port', 'network', 'weight', 'health', 'host', 'path', 'listener'];
 const DEFAULT_LISTENER = 'web';
 const PORT_MAX = 65_535;
@@ -40,23 +41,24 @@ export interface Labels {
 
 type RawLabels = Readonly<Record<string, string>>;
 
-/** Returns null if the container does not opt in, and throws a `ContainerError` if a label is invalid. */
-export function parseLabels(labels: RawLabels, containerName: string): Labels | null {
-  const enable = labels[ENABLE_LABEL]?.toLowerCase() ?? 'false';
+export function optsIn(labels: RawLabels): boolean {
   // `docker compose run` copies the labels of the service to a container that runs another command.
-  if (enable === 'false' || labels['com.docker.compose.oneoff'] === 'True') return null;
+  return (labels[ENABLE_LABEL]?.toLowerCase() ?? 'false') !== 'false' && labels['com.docker.compose.oneoff'] !== 'True';
+}
+
+/** Throws a `ContainerError` if a label is invalid. */
+export function parseLabels(labels: RawLabels, containerName: string): Labels {
+  const enable = labels[ENABLE_LABEL]?.toLowerCase() ?? '';
   if (enable !== 'true') throw invalid('enable', enable, 'true or false');
 
   // Ignoring a misspelled `host` would make the route match every host.
-  const unknown = Object.keys(labels).find(
-    (key) => key.startsWith(PREFIX) && !KNOWN_LABELS.includes(key.slice(PREFIX.length)),
-  );
+  const unknown = Object.keys(labels).find(isUnknown);
   if (unknown !== undefined) {
     const known = KNOWN_LABELS.map((name) => PREFIX + name).join(', ');
     throw new ContainerError(`the label ${quote(unknown)} is unknown. Use one of ${known}`);
   }
 
-  const project = labels['com.docker.compose.project'];
+  const project = labels[PROJECT_LABEL];
   const service = labels['com.docker.compose.service'];
   const identity = project === undefined || service === undefined ? [containerName] : [project, service];
   const pool = labels[`${PREFIX}pool`] ?? resourceName(...identity);
@@ -96,27 +98,56 @@ function parseHealth(text: string): Labels['health'] {
 
 function parseRoutes(labels: RawLabels): LabelledRoute[] {
   const list = (name: string, isValid: (item: string) => boolean, expected: string): string[] | undefined => {
-    const items = labels[PREFIX + name]?.split(',').map((item) => item.trim());
+    const items = itemsOf(labels, name);
     const wrong = items?.find((item) => !isValid(item));
     if (wrong !== undefined) throw invalid(name, wrong, expected);
     return items;
   };
   const given = {
     listeners: list('listener', (name) => NAME.test(name), NAME_RULE),
-    hosts: list('host', (host) => isHostName(host.replace(/^\*\./, '')), 'a host name without a scheme or port'),
-    paths: list('path', (path) => isPath(path) && !path.includes('?'), 'a path that begins with /'),
+    hosts: list('host', isHost, 'a host name without a scheme or port'),
+    paths: list('path', isPathPrefix, 'a path that begins with /'),
   };
   if (Object.values(given).every((items) => items === undefined)) return [];
 
   const { listeners = [DEFAULT_LISTENER], hosts = [null], paths = [null] } = given;
   if (listeners.length * hosts.length * paths.length > ROUTES_MAX_COUNT)
     throw new ContainerError(`the labels define more than ${ROUTES_MAX_COUNT} routes. Use a wildcard host`);
+  return combine(listeners, hosts, paths);
+}
+
+/**
+ * Returns the routes that a container with invalid labels was meant to have, as far as they can be known. A mistake
+ * never widens a route to all hosts, because that would take other sites down.
+ */
+export function intendedRoutes(labels: RawLabels): LabelledRoute[] {
+  const valid = (name: string, isValid: (item: string) => boolean): string[] | undefined => {
+    const items = itemsOf(labels, name)?.filter(isValid).slice(0, ROUTES_MAX_COUNT);
+    return items?.length === 0 ? undefined : items;
+  };
+  const [hosts, paths] = [valid('host', isHost), valid('path', isPathPrefix)];
+  const mayHaveHost = `${PREFIX}host` in labels || Object.keys(labels).some(isUnknown);
+  if (hosts === undefined && (mayHaveHost || paths === undefined)) return [];
+  const listeners = valid('listener', (name) => NAME.test(name)) ?? [DEFAULT_LISTENER];
+  const routes = listeners.values().flatMap((listener) => combine([listener], hosts ?? [null], paths ?? [null]));
+  return routes.take(ROUTES_MAX_COUNT).toArray();
+}
+
+function combine(listeners: string[], hosts: (string | null)[], paths: (string | null)[]): LabelledRoute[] {
   return listeners.flatMap((listener) =>
     hosts.flatMap((host) =>
       paths.map((path) => ({ listener, host: host?.toLowerCase() ?? null, path: path === '/' ? null : path })),
     ),
   );
 }
+
+function itemsOf(labels: RawLabels, name: string): string[] | undefined {
+  return labels[PREFIX + name]?.split(',').map((item) => item.trim());
+}
+
+const isUnknown = (key: string): boolean => key.startsWith(PREFIX) && !KNOWN_LABELS.includes(key.slice(PREFIX.length));
+const isHost = (text: string): boolean => isHostName(text.replace(/^\*\./, ''));
+const isPathPrefix = (text: string): boolean => isPath(text) && !text.includes('?');
 
 function isPath(text: string): boolean {
   return /^\/[!-"$-~]*$/.test(text) && text.length <= TEXT_MAX_CHARS;

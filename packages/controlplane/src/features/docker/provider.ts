@@ -1,4 +1,5 @@
 /** Reports the labelled containers of this node's Docker engine. */
+import { hash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText } from '@flotilla/shared';
 import type { Provider, Update } from '../providers/index.ts';
@@ -55,10 +56,12 @@ export class DockerProvider implements Provider {
 
   #currentUpdate(): Update | null {
     if (this.#error !== null) return { type: 'error', message: this.#error };
-    const { containers } = this.#inventory;
+    const { containers, engineId, self } = this.#inventory;
     if (containers === null) return null;
-    const host = { address: this.#options.hostAddress, isOnLink: localSubnets() };
-    return { type: 'complete', ...this.#translator.translate(containers, host, performance.now()) };
+    const host = { address: this.#options.hostAddress, isOnLink: localSubnets(), self };
+    // Nodes of one engine report different endpoints if they have different host addresses.
+    const origin = engineId === '' ? '' : hash('sha256', JSON.stringify([engineId, host.address]));
+    return { type: 'complete', origin, ...this.#translator.translate(containers, host, performance.now()) };
   }
 
   async #poll(signal: AbortSignal): Promise<void> {

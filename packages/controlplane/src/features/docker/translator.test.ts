@@ -151,6 +151,45 @@ describe('labels of containers', () => {
 });
 
 describe('routes of containers', () => {
+  it.each<[Labels, object[]]>([
+    [{ host: 'a.test', health: 'ready' }, [{ host: 'a.test' }]],
+    [{ host: 'a.test', prot: '80', listener: 'Web' }, [{ host: 'a.test' }]],
+    [{ host: 'a.test,http://b.test', path: 'api' }, [{ host: 'a.test' }]],
+    [{ path: '/api', enable: 'yes' }, [{ pathPrefix: '/api' }]],
+    [{ path: '/api', hots: 'a.test' }, []],
+  ])('responds with 503 for the invalid labels %j to requests that match %j', (labels, matches) => {
+    expect(translate([container(2, labels)]).resources).toMatchObject(
+      matches.map((match) => ({ value: { listener: 'web', route: { match, respond: { status: 503 } } } })),
+    );
+  });
+
+  it('prefers a valid container to a newer one with an invalid label', () => {
+    const { resources } = translate([container(2, { host: 'a.test' }), container(3, { host: 'a.test', port: 'x' })]);
+    expect(routesIn(resources)).toEqual(['web a.test / app', 'web a.test / undefined']);
+  });
+
+  it.each<[string, Labels, number]>([
+    ['staging_front', {}, 0],
+    ['staging_front', { network: 'front' }, 0],
+    ['dev_front', {}, 1],
+    ['routed', { network: 'routed' }, 1],
+  ])('gives a container of another Compose project in the network %s with %j %i routes', (network, labels, count) => {
+    const project = 'com.docker.compose.project';
+    const self = container(1, { [project]: 'dev' }, networks({ dev_front: '172.18.0.9' }));
+    const summary = container(
+      2,
+      { ...labels, host: 'a.test', [project]: 'staging' },
+      networks({ [network]: '172.19.0.2' }),
+    );
+    const host = { address: null, isOnLink: () => false, self };
+    const { resources, problems } = new Translator().translate(
+      [{ summary, owner: summary, isStopping: false }],
+      host,
+      0,
+    );
+    expect([routesIn(resources).length, problems.length]).toEqual([count, 1 - count]);
+  });
+
   it('orders routes from specific to general, regardless of the order of the containers', () => {
     const containers = [
       container(2, { listener: 'web' }),

@@ -1,16 +1,18 @@
 /** Turns the containers of one engine into pools, endpoints and routes. */
 import { resourceName } from '../providers/index.ts';
 import type { Endpoint, Problem, Resource } from '../providers/state/index.ts';
-import { addressOf, type Host } from './address.ts';
+import { addressOf, checkProject, type Host } from './address.ts';
 import type { ContainerSummary } from './engine.ts';
 import type { Container } from './inventory.ts';
-import { ContainerError, type LabelledRoute, type Labels, parseLabels } from './labels.ts';
+import { ContainerError, intendedRoutes, type LabelledRoute, type Labels, optsIn, parseLabels } from './labels.ts';
 
 /** How long a pool and its routes outlive their last container, so that requests get 503 instead of another route. */
 export const KEEP_EMPTY_MS = 600_000;
 const EMPTY_POOLS_MAX_COUNT = 1_000;
 /** Greater than the length of any host or path, and than any other number in the sort key of a route. */
 const ORDER_BASE = 9_999;
+/** The order of routes with equal conditions. */
+const RANKS = { running: 0, stopped: 1, invalid: 2 };
 
 interface Translation {
   readonly resources: Resource[];
@@ -33,9 +35,12 @@ export class Translator {
   translate(containers: readonly Container[], host: Host, nowMs: number): Translation {
     const services = new Map<string, Service>();
     const problems: Problem[] = [];
+    const refusals = new Map<string, Resource>();
     for (const container of containers.toSorted(byPrecedence)) {
+      if (!optsIn(container.summary.Labels ?? {})) continue;
       try {
-        addContainer(services, container, host, nowMs);
+        checkProject(container.summary, container.owner, host);
+        addContainer(services, { ...container, labels: labelsOf(container, refusals) }, host, nowMs);
       } catch (error) {
         if (!(error instanceof ContainerError)) throw error;
         if (isRunning(container))
@@ -47,7 +52,8 @@ export class Translator {
       .slice(0, EMPTY_POOLS_MAX_COUNT);
     for (const [pool, service] of emptied) services.set(pool, { ...service, isRunning: false, endpoints: new Map() });
     this.#services = services;
-    return { resources: [...services].flatMap(([pool, service]) => resourcesOf(pool, service)), problems };
+    const resources = [...services].flatMap(([pool, service]) => resourcesOf(pool, service));
+    return { resources: [...resources, ...refusals.values()], problems };
   }
 }
 
@@ -60,11 +66,36 @@ function byPrecedence(a: Container, b: Container): number {
   );
 }
 
-function addContainer(services: Map<string, Service>, container: Container, host: Host, nowMs: number): void {
-  const { summary, owner, isStopping } = container;
+/** If a label is invalid, adds routes that respond with 503 before it throws, so that no other site gets the requests. */
+function labelsOf(container: Container, refusals: Map<string, Resource>): Labels {
+  const raw = container.summary.Labels ?? {};
+  try {
+    return parseLabels(raw, nameOf(container.summary));
+  } catch (error) {
+    for (const labelled of isRunning(container) ? intendedRoutes(raw) : []) {
+      const { listener, host, path } = labelled;
+      const order = orderOf(labelled, RANKS.invalid);
+      const name = resourceName('invalid', listener, host ?? '', path ?? '', order);
+      const route = { match: matchOf(labelled), respond: { status: 503, body: 'Service Unavailable\n' } };
+      refusals.set(name, {
+        kind: 'route',
+        name,
+        object: 'containers with invalid labels',
+        value: { listener, order, route },
+      });
+    }
+    throw error;
+  }
+}
+
+function addContainer(
+  services: Map<string, Service>,
+  container: Container & { readonly labels: Labels },
+  host: Host,
+  nowMs: number,
+): void {
+  const { summary, owner, isStopping, labels } = container;
   const name = nameOf(summary);
-  const labels = parseLabels(summary.Labels ?? {}, name);
-  if (labels === null) return;
   const service: Service = services.get(labels.pool) ?? {
     health: labels.health,
     isRunning: isRunning(container),
@@ -98,8 +129,8 @@ function resourcesOf(pool: string, service: Service): Resource[] {
   const endpoints = [...service.endpoints.values()].toSorted((a, b) => (a.address < b.address ? -1 : 1));
   const routes = Array.from(service.routes.values(), (labelled): Resource => {
     const { listener, host, path } = labelled;
-    const order = orderOf(labelled, service.isRunning);
-    const match = { ...(host === null ? {} : { host }), ...(path === null ? {} : { pathPrefix: path }) };
+    const order = orderOf(labelled, service.isRunning ? RANKS.running : RANKS.stopped);
+    const match = matchOf(labelled);
     const name = resourceName(pool, listener, host ?? '', path ?? '', order);
     return { kind: 'route', name, object, value: { listener, order, route: { match, pool } } };
   });
@@ -110,13 +141,17 @@ function resourcesOf(pool: string, service: Service): Resource[] {
   ];
 }
 
+function matchOf({ host, path }: LabelledRoute): { host?: string; pathPrefix?: string } {
+  return { ...(host === null ? {} : { host }), ...(path === null ? {} : { pathPrefix: path }) };
+}
+
 /**
  * Exact hosts come before wildcards, and longer ones first; then longer paths. Among equal routes, one with running
  * containers wins, so that a renamed service takes over at once, also from another engine.
  */
-function orderOf({ host, path }: LabelledRoute, hasContainers: boolean): string {
+function orderOf({ host, path }: LabelledRoute, stateRank: number): string {
   const hostRank = host === null ? ORDER_BASE : host.startsWith('*') ? ORDER_BASE - host.length : 0;
-  const ranks = [hostRank, ORDER_BASE - (path?.length ?? 0), hasContainers ? 0 : 1];
+  const ranks = [hostRank, ORDER_BASE - (path?.length ?? 0), stateRank];
   return ranks.map((rank) => String(rank).padStart(String(ORDER_BASE).length, '0')).join('/');
 }
 

@@ -19,7 +19,10 @@ export interface ProviderContext {
 
 export interface ProviderDefinition {
   readonly name: string;
-  /** `leader`: one instance runs, on the leader. `node`: every node that enables it runs one, with its own resources. */
+  /**
+   * `leader`: one instance runs, on the leader. `node`: every node that enables it runs one, with its own resources, and
+   * sends only complete updates and errors.
+   */
   readonly scope: 'leader' | 'node';
   isEnabled(settings: ControlSettings): boolean;
   /** Imports the code. Called each time the provider starts, such as in each term. It must start no work itself. */

@@ -5,14 +5,17 @@
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { Feature } from '../../node/feature.ts';
 import type { ProviderDefinition } from './definition.ts';
+import { EndpointGuard } from './endpoint-guard.ts';
 import { reportListenerFailures } from './failure-report.ts';
 import { ProviderRunner } from './provider-runner.ts';
+import type { Update } from './provider.ts';
 import { providerRoutes } from './routes.ts';
 import { SourceStore } from './source-store.ts';
+import { withdrawStaleReports } from './stale-reports.ts';
 import type { Source } from './state/commands.ts';
 import { sourceKey } from './state/reports.ts';
 import type { Resource } from './state/resources.ts';
-import { providerFamilies, providerWarnings } from './views.ts';
+import { providerFamilies, providerWarnings, routeConflicts } from './views.ts';
 
 export type { ProviderDefinition } from './definition.ts';
 export { resourceName } from './names.ts';
@@ -20,11 +23,14 @@ export { ProviderRunner } from './provider-runner.ts';
 export type { Provider, Update } from './provider.ts';
 export type { Batch, ResourceStore } from './resource-store.ts';
 
-export const providers: Feature = ({ api, links, log, publisher, settings }) => ({
-  routes: (app) => providerRoutes(app, api),
-  metrics: (member) => (member === null ? [] : providerFamilies(member.host.state)),
-  clusterWarnings: providerWarnings,
-  attach({ host }) {
+export const providers: Feature = ({ api, links, log, publisher, settings, status }) => ({
+  routes: (app) => providerRoutes(app, api, () => status.members()),
+  metrics: (member) => (member === null ? [] : providerFamilies(member.host.state, status.members())),
+  clusterWarnings: (state) => [...providerWarnings(state, status.members()), ...routeConflicts(state)],
+  attach(member) {
+    const { host } = member;
+    const guard = new EndpointGuard(member);
+    const ownRunners: ProviderRunner<Resource>[] = [];
     const runners: ProviderRunner<Resource>[] = [];
     const taskOf = (definition: ProviderDefinition) => {
       const { name, scope } = definition;
@@ -33,7 +39,14 @@ export const providers: Feature = ({ api, links, log, publisher, settings }) => 
       if (!definition.isEnabled(settings)) return () => reportDisabled(host, source, store);
       // On a slow machine, loading the code can block this thread for longer than an election timeout.
       const load = () => definition.load({ settings, log, state: () => host.state }).finally(host.announceBusy());
-      const runner = new ProviderRunner({ name, scope, load, store, host, log });
+      const onUpdate = (update: Update): void => {
+        if (scope === 'node') guard.accept(name, update);
+      };
+      const runner = new ProviderRunner({ name, scope, load, store, host, log, onUpdate });
+      if (scope === 'node') {
+        guard.expect(name);
+        ownRunners.push(runner);
+      }
       runners.push(runner);
       return () => Promise.resolve(runner.start());
     };
@@ -42,13 +55,29 @@ export const providers: Feature = ({ api, links, log, publisher, settings }) => 
       for (const runner of runners) runner.checkOutcome();
     };
     return {
-      leaderTasks: leader.map((definition) => ({ phase: 'providers', run: taskOf(definition) })),
+      start() {
+        for (const runner of ownRunners) runner.startReading();
+      },
+      prepareRouting: () => guard.prepare(),
+      onNodeRound: () => guard.checkSources(),
+      warnings: () => guard.warnings(),
+      leaderTasks: [
+        ...leader.map((definition) => ({ phase: 'providers' as const, run: taskOf(definition) })),
+        { run: () => withdrawStaleReports(host, log) },
+      ],
       nodeTasks: [...node.map(taskOf), () => reportListenerFailures(host, publisher)],
       onChange(changes) {
+        if (changes.notices.provided) guard.refresh();
+        else guard.checkSources();
+        // The leader may have withdrawn resources of this node while it did not respond.
+        if (changes.members.includes(host.nodeId)) for (const runner of ownRunners) runner.resync();
         // The listener failures of a member count only while it is alive.
         if (changes.notices.provided || changes.members.length > 0) checkOutcomes();
       },
-      onRestore: checkOutcomes,
+      onRestore() {
+        guard.refresh();
+        checkOutcomes();
+      },
       close() {
         for (const runner of runners) runner.stop();
       },
@@ -56,7 +85,7 @@ export const providers: Feature = ({ api, links, log, publisher, settings }) => 
   },
 });
 
-/** Reports that nothing updates the resources of a provider that has run before. They stay in use. */
+/** Reports that nothing updates the resources of a provider that has run before. */
 async function reportDisabled({ state, nodeId }: ClusterHost, source: Source, store: SourceStore): Promise<void> {
   if (!state.providerReports.has(sourceKey(source))) return;
   const error = `${source.node === undefined ? 'the leader' : 'node'} ${nodeId} lacks its settings`;

@@ -15,3 +15,6 @@ export const MESSAGE_MAX_CHARS = 500;
 /** Keeps one object from making a command too large, which would block all others. */
 export const RESOURCE_MAX_BYTES = 2_000_000;
 export const LISTED_REJECTIONS_MAX_COUNT = 1_000;
+/** How long a starting node keeps its ports closed for the first listing, so that it does not begin with 503s. */
+export const FIRST_LISTING_WAIT_MS = 2_000;
+export const CONFLICT_WARNINGS_MAX_COUNT = 10;

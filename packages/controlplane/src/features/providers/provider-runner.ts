@@ -19,6 +19,8 @@ export interface ProviderRunnerOptions<R> extends Pick<ProviderDefinition, 'name
   readonly store: ResourceStore<R>;
   readonly host: ClusterHost;
   readonly log: Logger;
+  /** Receives each update before it is committed. */
+  readonly onUpdate?: (update: Update<R>) => void;
 }
 
 interface Run<R extends ResourceKey> {
@@ -35,6 +37,7 @@ export class ProviderRunner<R extends ResourceKey> {
   readonly #options: ProviderRunnerOptions<R>;
   #run: Run<R> | null = null;
   #isStopped = false;
+  #mayCommit = false;
 
   constructor(options: ProviderRunnerOptions<R>) {
     this.#options = options;
@@ -44,12 +47,24 @@ export class ProviderRunner<R extends ResourceKey> {
       host.raft.on('role', ({ role, term }) => {
         if (role !== 'leader' || term !== this.#run?.term) this.#endRun();
       });
+    // The listing of a node is confirmed once in each term.
+    else host.raft.on('role', () => this.checkOutcome());
   }
 
   /** Does nothing if the provider is running or cannot run yet. Call it periodically, once this node has caught up. */
   start(): void {
+    const { store, host } = this.#options;
+    if (clusterLevel(host.state) < store.level) return;
+    const wasPaused = !this.#mayCommit;
+    this.#mayCommit = true;
+    if (wasPaused) this.resync();
+    this.startReading();
+  }
+
+  /** Runs the provider, which needs no quorum. Nothing is committed before `start`. */
+  startReading(): void {
     const { name, scope, store, host, log } = this.#options;
-    if (this.#run !== null || this.#isStopped || clusterLevel(host.state) < store.level) return;
+    if (this.#run !== null || this.#isStopped) return;
     const { role, term } = host.status();
     if (scope === 'leader' && role !== 'leader') return;
     const abort = new AbortController();
@@ -61,6 +76,7 @@ export class ProviderRunner<R extends ResourceKey> {
         const level = failures === FAILURES_BEFORE_WARNING ? 'warn' : 'debug';
         log[level]({ provider: name, reason }, 'cannot commit the resources of a provider yet; retrying');
       },
+      isPaused: () => !this.#mayCommit,
       signal: abort.signal,
     });
     const resyncTimer = setInterval(() => reconciler.resync(), RESYNC_MS);
@@ -71,6 +87,11 @@ export class ProviderRunner<R extends ResourceKey> {
   /** Call it when the replicated state may have accepted or rejected resources, or changed their addresses. */
   checkOutcome(): void {
     this.#run?.reconciler.wake();
+  }
+
+  /** Call it when another node may have changed the stored resources. */
+  resync(): void {
+    this.#run?.reconciler.resync();
   }
 
   /** Stops the provider for good. Its resources stay. */
@@ -94,6 +115,7 @@ export class ProviderRunner<R extends ResourceKey> {
       if (signal.aborted) return;
       if (performance.now() - startedMs > RESTART_MAX_MS) failures = 0;
       log.warn({ provider: name, reason }, 'a provider has failed; keeping its resources and restarting it');
+      this.#options.onUpdate?.({ type: 'error', message: reason });
       run.reconciler.interrupt(reason);
       await backOff(failures, RESTART_MAX_MS, signal);
     }
@@ -109,6 +131,7 @@ export class ProviderRunner<R extends ResourceKey> {
       for await (const update of run.provider.watch(signal)) {
         signal.throwIfAborted();
         this.#logError(run, update);
+        this.#options.onUpdate?.(update);
         run.reconciler.accept(update);
       }
     } finally {

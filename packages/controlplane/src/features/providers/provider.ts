@@ -4,7 +4,13 @@ import type { Resource, ResourceKey } from './state/resources.ts';
 
 export type Update<R = Resource> =
   /** Everything that the source has. Only this update removes resources that it does not name. It clears an error. */
-  | { readonly type: 'complete'; readonly resources: readonly R[]; readonly problems?: readonly Problem[] }
+  | {
+      readonly type: 'complete';
+      readonly resources: readonly R[];
+      readonly problems?: readonly Problem[];
+      /** Identifies the source of a provider that runs on each node, since several nodes may read the same one. */
+      readonly origin?: string;
+    }
   /** Changes since the previous update. It may follow only a complete one. */
   | { readonly type: 'changed'; readonly resources: readonly R[]; readonly removed: readonly ResourceKey[] }
   /** Why the source is unreachable or stale, or null once it has recovered. Until then, nothing is removed. */

@@ -188,7 +188,8 @@ it('unites the endpoints of all nodes, and lets an admin remove those of a disab
   local.disabled.add('n2');
   await (await cluster.restart(cluster.nodes[1]!)).whenReady();
   await waitFor('the warning', async () => (await warnings()).join().includes('node n2 lacks its settings'));
-  await whenAllServe('app', [81, 82]);
+  // The pool has no health check, so nothing would notice if the address were reused.
+  await whenAllServe('app', [81]);
   expect((await remove()).body).toEqual({ name: 'local', found: true, removed: 2 });
   await whenAllServe('app', [81]);
   expect(await statusOf('local', 'n2')).toBeUndefined();

@@ -22,6 +22,8 @@ export interface ReconcilerOptions<R> {
   readonly onApplied: (outcome: Outcome) => void;
   /** Called before each retry. `failures` counts the consecutive failures before this one. */
   readonly onFailure: (reason: string, failures: number) => void;
+  /** While this returns true, updates are only collected. Call `resync` afterwards. */
+  readonly isPaused?: () => boolean;
   readonly signal: AbortSignal;
 }
 
@@ -33,6 +35,7 @@ export class Reconciler<R extends ResourceKey> {
   /** Empty if the source is reachable. Null until the provider reports either, so that a stored error stays until then. */
   #error: string | null = null;
   #problems: readonly Problem[] = [];
+  #origin = '';
   #isRunning = false;
   #hasWork = false;
   /** The outcome that the provider knows, or null if it has sent resources since. */
@@ -54,6 +57,7 @@ export class Reconciler<R extends ResourceKey> {
       this.#problems = (update.problems ?? [])
         .slice(0, PROBLEMS_MAX_COUNT)
         .map(({ object, reason }) => ({ object: shortened(object), reason: shortened(reason) }));
+      this.#origin = update.origin ?? '';
       this.#isListed = true;
       this.#error = '';
     }
@@ -75,7 +79,7 @@ export class Reconciler<R extends ResourceKey> {
   /** Commits what is pending, and then reports the outcome if it has changed. */
   wake(): void {
     this.#hasWork = true;
-    if (this.#isRunning) return;
+    if (this.#isRunning || this.#options.isPaused?.() === true) return;
     this.#isRunning = true;
     void this.#run();
   }
@@ -120,6 +124,7 @@ export class Reconciler<R extends ResourceKey> {
     signal.throwIfAborted();
     if (!this.#pending.isEmpty(this.#mayRemove)) this.#hasWork = true;
     else if (this.#isListed) this.#report();
+    if (this.#mayRemove && this.#pending.isEmpty(true)) await store.confirm?.(this.#origin);
   }
 
   #report(): void {

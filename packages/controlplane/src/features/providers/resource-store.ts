@@ -30,5 +30,7 @@ export interface ResourceStore<R> {
   commit(batch: Batch<R>): Promise<void>;
   /** Stores the condition of the provider, unless it is stored already. */
   report?(report: Report): Promise<void>;
+  /** Records that the stored resources are all that the source has now. */
+  confirm?(origin: string): Promise<void>;
   outcome?(): Outcome;
 }

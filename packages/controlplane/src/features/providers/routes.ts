@@ -1,5 +1,5 @@
 /** The API routes that list providers, and remove the resources of one that is gone for good. */
-import { FlotillaError } from '@flotilla/shared';
+import { FlotillaError, type MemberStatus } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
@@ -8,9 +8,8 @@ import { ForceQuery, fresh, idParameter, list, originOf, ReadQuery } from '../..
 import { addRoute } from '../../api/route.ts';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { BATCH_MAX_COUNT } from './limits.ts';
-import { REMOVAL_ORDER } from './pending-changes.ts';
+import { keysForRemoval } from './stale-reports.ts';
 import type { Source } from './state/commands.ts';
-import { readSubmissions } from './state/reads.ts';
 import { sourceKey, sourceOf } from './state/reports.ts';
 import { providerViews, sourceText } from './views.ts';
 
@@ -19,7 +18,7 @@ const RemoveQuery = closed({
   node: Type.Optional({ ...idParameter, description: 'The node, for a provider that runs on each node.' }),
 });
 
-export function providerRoutes(app: FastifyInstance, context: ApiContext): void {
+export function providerRoutes(app: FastifyInstance, context: ApiContext, members: () => MemberStatus[]): void {
   addRoute(
     app,
     'GET /v1/providers',
@@ -33,7 +32,7 @@ export function providerRoutes(app: FastifyInstance, context: ApiContext): void 
     },
     async (request, reply) => {
       const host = await fresh(context, request, reply);
-      return list(host, request, providerViews(host.state));
+      return list(host, request, providerViews(host.state, members()));
     },
   );
   addRoute(
@@ -71,9 +70,7 @@ async function removeResources(
   source: Source,
   audit: { readonly author: string; readonly source: string },
 ): Promise<number> {
-  const keys = readSubmissions(host.state, source)
-    .map(({ kind, name }) => ({ kind, name }))
-    .toSorted((a, b) => REMOVAL_ORDER.indexOf(a.kind) - REMOVAL_ORDER.indexOf(b.kind));
+  const keys = keysForRemoval(host.state, source);
   for (let at = 0; at < keys.length; at += BATCH_MAX_COUNT) {
     const remove = keys.slice(at, at + BATCH_MAX_COUNT);
     await host.propose({ type: 'provider.update', ...source, put: [], remove, ...audit });

@@ -3,14 +3,14 @@ import { isDeepStrictEqual } from 'node:util';
 import { markAdmitted } from '../../host/admitted.ts';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { Sealing } from '../../secrets/seal-draft.ts';
-import { commandLevel } from '../../state-machine/index.ts';
+import { clusterLevel, commandLevel } from '../../state-machine/index.ts';
 import { allocationsOf } from '../configuration/state/index.ts';
 import type { Outcome } from './provider.ts';
 import type { Batch, Handover, ResourceStore } from './resource-store.ts';
 import type { Source, Submission } from './state/commands.ts';
 import { readListenerFailures } from './state/listener-failures.ts';
 import { isSameSource, readRejections, readSubmissions, resourceKey } from './state/reads.ts';
-import { type Report, sourceKey } from './state/reports.ts';
+import { LISTING_LEVEL, type Report, sourceKey } from './state/reports.ts';
 import type { Resource, ResourceKey } from './state/resources.ts';
 import type { Claim } from './state/tables.ts';
 import { checkSubmission, sealResource } from './submission.ts';
@@ -64,6 +64,14 @@ export class SourceStore implements ResourceStore<Resource> {
     const row = this.#host.state.providerReports.get(sourceKey(this.#source));
     if (row !== undefined && isDeepStrictEqual(row, { ...row, ...report })) return;
     await this.#host.proposeOwn({ type: 'provider.report', ...this.#source, ...report });
+  }
+
+  async confirm(origin: string): Promise<void> {
+    const { state } = this.#host;
+    const row = state.providerReports.get(sourceKey(this.#source));
+    if (row?.node === undefined || clusterLevel(state) < LISTING_LEVEL) return;
+    const { condition, error, problems } = row;
+    await this.report({ condition, error, problems, listing: { origin, term: this.#host.status().term } });
   }
 
   outcome(): Outcome {

@@ -1,16 +1,17 @@
 /** Builds the API view, the metrics and the warnings of providers from the replicated state. */
-import type { ProviderStatus } from '@flotilla/shared';
+import type { MemberStatus, ProviderStatus } from '@flotilla/shared';
 import { type Family, sample } from '../../metrics/exposition.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
-import { LISTED_REJECTIONS_MAX_COUNT } from './limits.ts';
+import { CONFLICT_WARNINGS_MAX_COUNT, LISTED_REJECTIONS_MAX_COUNT } from './limits.ts';
+import { nodeReports } from './node-reports.ts';
 import type { Source } from './state/commands.ts';
 import { readRejections } from './state/reads.ts';
 import { type ReportRow, sourceKey } from './state/reports.ts';
 
-export function providerViews(state: ReadonlyState): ProviderStatus[] {
+export function providerViews(state: ReadonlyState, members: readonly MemberStatus[]): ProviderStatus[] {
   const counts = resourceCounts(state);
   const rejections = Map.groupBy(readRejections(state), sourceKey);
-  return sortedReports(state).map((report) => {
+  return sortedReports(state, members).map((report) => {
     const { provider, node, condition, error, sinceMs, problems } = report;
     const rejected = [
       ...problems.map(({ object, reason }) => ({ kind: null, name: null, object, reason })),
@@ -34,8 +35,17 @@ export function providerViews(state: ReadonlyState): ProviderStatus[] {
   });
 }
 
-function sortedReports({ providerReports }: ReadonlyState): ReportRow[] {
-  return [...providerReports.entries()].toSorted(([a], [b]) => (a < b ? -1 : 1)).map(([, report]) => report);
+/** A node that is down cannot correct its last report, so that is shown as failing. */
+function sortedReports(state: ReadonlyState, members: readonly MemberStatus[]): ReportRow[] {
+  const sorted = [...state.providerReports.entries()].toSorted(([a], [b]) => (a < b ? -1 : 1));
+  return sorted.map(([, report]) => {
+    const { node } = report;
+    if (node === undefined || members.some(({ id, alive }) => id === node && alive)) return report;
+    const row = state.members.get(node);
+    // Without a quorum, the failure is not in the log, whose time has stopped.
+    const sinceMs = row?.alive === false ? row.aliveSinceMs : state.meta.logTimeMs;
+    return { ...report, condition: 'failing', error: `node ${node} does not respond`, problems: [], sinceMs };
+  });
 }
 
 /** By source, then by kind. */
@@ -53,14 +63,15 @@ export function sourceText({ provider, node }: Source): string {
   return `provider ${provider}${node === undefined ? '' : ` on ${node}`}`;
 }
 
-export function providerWarnings(state: ReadonlyState): string[] {
+export function providerWarnings(state: ReadonlyState, members: readonly MemberStatus[]): string[] {
   const rejections = Map.groupBy(readRejections(state), sourceKey);
-  return sortedReports(state).flatMap((report) => {
+  return sortedReports(state, members).flatMap((report) => {
     const { provider, node, condition, error, problems } = report;
     const warnings: string[] = [];
     const removal = `flotilla providers remove ${provider}${node === undefined ? '' : ` --node ${node}`}`;
     const advice = condition === 'disabled' ? `. Add the settings, or run: ${removal}` : '';
-    if (condition !== 'running') warnings.push(`${error}; its resources stay in use but may be stale${advice}`);
+    const effect = node === undefined ? 'its resources stay in use but may be stale' : 'its last report is out of date';
+    if (condition !== 'running') warnings.push(`${error}; ${effect}${advice}`);
     const rejected = [...problems, ...(rejections.get(sourceKey(report)) ?? [])];
     const [first] = rejected;
     const more = rejected.length > 1 ? ` (and ${rejected.length - 1} more; see flotilla providers)` : '';
@@ -69,8 +80,27 @@ export function providerWarnings(state: ReadonlyState): string[] {
   });
 }
 
-export function providerFamilies(state: ReadonlyState): Family[] {
-  const views = providerViews(state);
+/** Warns about equal routes to different pools. Nodes cannot detect them, because each sees only its own source. */
+export function routeConflicts(state: ReadonlyState): string[] {
+  const providers = new Set(nodeReports(state).map(({ provider }) => provider));
+  if (providers.size === 0) return [];
+  const routes = [...state.providedRoutes.entries()]
+    .filter(([, { owner }]) => providers.has(owner.provider))
+    .toSorted(([a], [b]) => (a < b ? -1 : 1))
+    .map(([, row]) => row);
+  const groups = Map.groupBy(routes, ({ listener, order, route }) => JSON.stringify([listener, order, route.match]));
+  const warnings = [...groups.values()].flatMap(([first, ...others]) => {
+    const hidden = others.find(({ route }) => state.endpoints.has(route.pool ?? ''));
+    if (first === undefined || hidden === undefined) return [];
+    const { owner, listener, route } = first;
+    const target = `${route.match?.host ?? '*'}${route.match?.pathPrefix ?? ''}`;
+    return `provider ${owner.provider}: ${owner.object} and ${hidden.owner.object} both claim ${target} on listener ${listener}, and only the former get requests. Change a host or path, or put them into one pool`;
+  });
+  return warnings.slice(0, CONFLICT_WARNINGS_MAX_COUNT);
+}
+
+export function providerFamilies(state: ReadonlyState, members: readonly MemberStatus[]): Family[] {
+  const views = providerViews(state, members);
   const perProvider = (name: string, help: string, valueOf: (view: ProviderStatus) => number): Family => ({
     name,
     type: 'gauge',

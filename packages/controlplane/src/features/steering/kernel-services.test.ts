@@ -41,6 +41,12 @@ describe('kernel services', () => {
     expect(service?.backends.filter(({ takesNew }) => takesNew).map(({ id }) => id)).toEqual(['b2']);
   });
 
+  it('gives a withheld backend no connections, even if the pool fails open', () => {
+    const withheld = new Map([['db', new Set(['b1', 'b2'])]]);
+    const [service] = kernelServices(cluster({ failOpen: true }).state, undefined, withheld);
+    expect(service?.backends.map(({ takesNew }) => takesNew)).toEqual([false, false]);
+  });
+
   it('serves a virtual address with the backends that have an IP address of the same family and the same port', () => {
     const log = cluster();
     expect(kernelServices(log.state)).toMatchObject([

@@ -17,13 +17,19 @@ import {
   kernelEndpoint,
   kernelPool,
 } from '@flotilla/shared/schema';
+import type { Withheld } from '../../publish/publisher.ts';
 import { backendKey, type PoolRow, type ReadonlyState } from '../../state-machine/index.ts';
 import { activeSteering, backendIds } from '../configuration/state/index.ts';
 
-type LocalVerdicts = ReturnType<typeof overlayVerdicts>;
+type LocalVerdicts = (pool: string, id: string) => ReturnType<ReturnType<typeof overlayVerdicts>> | 'withheld';
 
-export function kernelServices(state: ReadonlyState, overlay = NO_HEALTH_OVERLAY): KernelService[] {
-  const here = overlayVerdicts(overlay);
+export function kernelServices(
+  state: ReadonlyState,
+  overlay = NO_HEALTH_OVERLAY,
+  withheld?: Withheld,
+): KernelService[] {
+  const verdicts = overlayVerdicts(overlay);
+  const here: LocalVerdicts = (pool, id) => (withheld?.get(pool)?.has(id) === true ? 'withheld' : verdicts(pool, id));
   const found: KernelService[] = [];
   for (const [, listener] of state.listeners.entries()) {
     // The default engine is not stored.
@@ -104,7 +110,7 @@ function kernelBackends(
     if (row === undefined || endpoint === null) return [];
     const { weight, priority, state: admin } = row.config;
     const verdict = here(pool.name, id) ?? state.verdicts.get(backendKey(pool.name, id))?.verdict ?? 'unknown';
-    const isEnabled = admin === 'enabled' && weight > 0;
+    const isEnabled = admin === 'enabled' && weight > 0 && verdict !== 'withheld';
     const takesNew = isEnabled && (verdict === 'up' || verdict === 'unknown');
     return [
       {

@@ -171,7 +171,7 @@ export class Steering {
 
   /** Brings the agent and the node's report in line with the state. Must be called after every relevant change. */
   reconcile(): void {
-    const { host, start, isOpen } = this.#options;
+    const { host, start, isOpen, publisher } = this.#options;
     if (this.#isClosed || !isOpen() || start === undefined || clusterLevel(host.state) < commandLevel('steerer.report'))
       return;
     if (this.#port === null) {
@@ -181,7 +181,7 @@ export class Steering {
     }
     this.#reconciledMs = performance.now();
     const isServing = !this.#hasPortOffset && isTrusted(host.state, host.nodeId);
-    this.#services = isServing ? kernelServices(host.state, this.#options.publisher.overlay) : [];
+    this.#services = isServing ? kernelServices(host.state, publisher.overlay, publisher.withheld) : [];
     this.#watchHolders(this.#services.length > 0);
     this.#unserved.update(host.state, this.#options);
     this.portFeed.update(this.#port, host.state);

@@ -14,6 +14,8 @@ export class EngineServer {
   readonly streams = new Set<ServerResponse>();
   containers: ContainerSummary[] = [];
   versions = { oldest: 12, newest: 41 };
+  /** If null, `/info` is refused, as by a filtering proxy. */
+  id: string | null = this.#directory;
   stopSignal = '';
   /** Requests whose path matches get no response. */
   hanging: RegExp | null = null;
@@ -66,6 +68,7 @@ export class EngineServer {
     if (pathname === '/version') return send(200, { ApiVersion: `1.${newest}`, MinAPIVersion: `1.${oldest}` });
     const [, minor, path = ''] = /^\/v1\.(\d+)(.*)$/.exec(pathname) ?? [];
     if (!(Number(minor) >= oldest && Number(minor) <= newest)) return send(400, { message: 'unsupported version' });
+    if (path === '/info') return this.id === null ? send(403, {}) : send(200, { ID: this.id, Name: 'host' });
     if (path === '/events') return this.#stream(response, Number(searchParams.get('since') ?? Infinity));
     if (path === '/containers/json') {
       if (this.listing !== null) return void response.writeHead(this.listing.status).end(this.listing.body);

@@ -64,7 +64,7 @@ function collect(state: ReadonlyState, { value }: Claim, wanted: Map<string, Bac
   for (const [at, endpoint] of value.entries()) {
     const result = toBackend(endpoint, clusterLevel(state));
     if ('reason' in result) reason ??= `endpoint ${at} is left out: ${result.reason}`;
-    // Terminating wins, because a node that is down keeps reporting the endpoint as ready.
+    // Terminating wins, because the other nodes may not have seen the stop signal yet.
     else if (wanted.get(result.value.id)?.state !== 'draining') wanted.set(result.value.id, result.value);
   }
   return reason;

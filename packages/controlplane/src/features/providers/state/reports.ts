@@ -1,7 +1,7 @@
 /** Stores the condition of each provider, so that every node can show it. Providers report only when it changes. */
-import { closed, id, oneOf } from '@flotilla/shared/schema';
+import { closed, id, oneOf, since } from '@flotilla/shared/schema';
 import Type from 'typebox';
-import { commandSchema, nodeIdField, textField } from '../../../state/command-schema.ts';
+import { commandSchema, countField, nodeIdField, textField } from '../../../state/command-schema.ts';
 import type { Envelope } from '../../../state/commands.ts';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import type { StateFeature } from '../../../state/feature.ts';
@@ -11,6 +11,7 @@ import { Table } from '../../../state/table.ts';
 import type { Source } from './commands.ts';
 
 export const PROBLEMS_MAX_COUNT = 100;
+export const LISTING_LEVEL = 7;
 const CONDITIONS = ['running', 'failing', 'disabled'] as const;
 
 /** An object that yields no resource, such as a container with an invalid label. */
@@ -19,12 +20,22 @@ export interface Problem {
   readonly reason: string;
 }
 
+/** States that a node has read its source and committed everything that it found. */
+interface Listing {
+  /** Equal for nodes that read the same source, such as one Docker engine. Empty if unknown. */
+  readonly origin: string;
+  /** Nodes repeat the listing in each term. A restart of the whole cluster begins a new one. */
+  readonly term: number;
+}
+
 export interface Report {
   /** `disabled`: the responsible node lacks the provider's settings. */
   readonly condition: (typeof CONDITIONS)[number];
   /** Empty while the provider is running. */
   readonly error: string;
   readonly problems: readonly Problem[];
+  /** A report without a listing keeps the previous one. */
+  readonly listing?: Listing;
 }
 
 export interface ReportRow extends Source, Report {
@@ -71,7 +82,9 @@ function applyReport(context: Context, command: ProviderReport): CommandResult {
   if (node !== undefined && !state.members.has(node)) return refuse(context, 'NOT_FOUND', `there is no member ${node}`);
   const before = state.providerReports.get(sourceKey(command));
   const sinceMs = before?.condition === condition ? before.sinceMs : timeMs;
-  state.providerReports.set(sourceKey(command), { ...sourceOf(command), condition, error, problems, sinceMs });
+  const row = { ...sourceOf(command), condition, error, problems, sinceMs };
+  const listing = command.listing ?? before?.listing;
+  state.providerReports.set(sourceKey(command), listing === undefined ? row : { ...row, listing });
   return ok(context, true);
 }
 
@@ -101,6 +114,7 @@ export const providerReportsState: StateFeature<ProviderReport | ProviderForget,
         condition: oneOf(CONDITIONS),
         error: textField,
         problems: Type.Array(closed({ object: textField, reason: textField }), { maxItems: PROBLEMS_MAX_COUNT }),
+        listing: since(LISTING_LEVEL, Type.Optional(closed({ origin: textField, term: countField }))),
       }),
       apply: applyReport,
     },

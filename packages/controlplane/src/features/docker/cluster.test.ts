@@ -1,0 +1,121 @@
+/** Which containers a cluster serves when nodes die, the quorum is lost, or a reboot exchanges addresses. */
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
+import { waitFor } from '@flotilla/shared/testing';
+import { expect, it, onTestFinished } from 'vitest';
+import { TestCluster, type TestNode } from '../../testing/index.ts';
+import type { ProviderDefinition } from '../providers/index.ts';
+import { dockerProvider } from './index.ts';
+import { container } from './testing/containers.ts';
+import { EngineServer } from './testing/engine-server.ts';
+
+const LOOPBACK = { NetworkSettings: { Networks: { front: { IPAddress: '127.0.0.1' } } } };
+const SLOW = { timeout: 120_000 };
+
+/** The port stands for the address of the container. */
+const site = (number: number, pool: string, port: number, labels = {}) =>
+  container(number, { pool, host: `${pool}.test`, port: `${port}`, health: 'none', ...labels }, LOOPBACK);
+
+async function startEngine(): Promise<EngineServer> {
+  const engine = new EngineServer();
+  await engine.start();
+  onTestFinished(() => engine.dispose());
+  return engine;
+}
+
+async function startCluster(engines: Record<string, EngineServer>) {
+  const provider: ProviderDefinition = {
+    ...dockerProvider,
+    isEnabled: () => true,
+    load: ({ settings, ...context }) =>
+      dockerProvider.load({
+        ...context,
+        settings: { ...settings, dockerSocket: engines[settings.nodeId]!.socketPath },
+      }),
+  };
+  const cluster = new TestCluster({}, { providers: [provider] });
+  onTestFinished(() => cluster.close());
+  const [n1, n2, n3] = (await cluster.start(3)) as [TestNode, TestNode, TestNode];
+  await Promise.all(cluster.nodes.map((node) => node.whenReady()));
+  const put = { method: 'PUT', body: { port: 8080, protocol: 'http', routes: [] } };
+  await waitFor('the listener', async () => (await n1.request('/v1/listeners/web?force=true', put)).status < 300);
+  await waitFor('three listings', async () => (await n1.request('/v1/backup')).text.split('"listing"').length === 4);
+  return { cluster, n1, n2, n3 };
+}
+
+const portsIn = (snapshot: TestNode['thread']['snapshot'], pool: string) =>
+  snapshot?.pools.find(({ name }) => name === pool)?.backends.map(({ port }) => port);
+const until = (check: () => Promise<void> | void) =>
+  waitFor('the expected state', async () => (await check(), true), { timeoutMs: 60_000 });
+const serves = ({ thread }: TestNode, pool: string, ...ports: number[]) =>
+  until(() => expect(portsIn(thread.snapshot, pool)).toEqual(ports));
+const read = async (node: TestNode, path: string) => (await node.request(`/v1/${path}?consistency=local`)).body.items;
+
+it('replaces the report of a dead node with those of the same engine, also without a quorum', SLOW, async () => {
+  const engine = await startEngine();
+  engine.put(site(1, 'shop', 81), 'kill', { signal: '15' });
+  engine.put(site(2, 'shop', 82), 'start');
+  const { n1, n2, n3 } = await startCluster({ n1: engine, n2: engine, n3: engine });
+  await serves(n1, 'shop', 81, 82);
+  await n3.stop();
+  engine.containers = [];
+  engine.put(site(1, 'shop', 81), 'start');
+  engine.put(site(3, 'admin', 82), 'start');
+  await serves(n1, 'admin', 82);
+  expect(portsIn(n1.thread.snapshot, 'shop')).toEqual([81]);
+  await until(async () => {
+    expect(await read(n1, 'pools/shop/backends')).toMatchObject([{ state: 'enabled' }]);
+    const { state, error, resources } = (await read(n1, 'providers'))[2];
+    expect([state, error, resources]).toEqual(['failing', 'node n3 does not respond', {}]);
+  });
+
+  await n2.stop();
+  engine.put({ ...site(1, 'shop', 81), State: 'exited' }, 'die');
+  await serves(n1, 'shop');
+  await serves(n1, 'admin', 82);
+  await until(async () => expect((await read(n1, 'providers'))[1].state).toBe('failing'));
+});
+
+it('serves no stored address after a reboot until it is confirmed, and warns about a shared host', SLOW, async () => {
+  const [near, far] = [await startEngine(), await startEngine()];
+  near.containers = [site(1, 'shop', 81), site(2, 'admin', 82), site(3, 'blog', 83)];
+  far.containers = [site(4, 'wiki', 84, { host: 'blog.test' })];
+  const { cluster, n1, n2, n3 } = await startCluster({ n1: near, n2: near, n3: far });
+  await serves(n1, 'wiki', 84);
+  await until(async () =>
+    expect((await n1.request('/v1/status')).text).toContain('blog and containers of wiki both claim blog.test'),
+  );
+  for (const node of cluster.nodes) await node.stop();
+  near.containers = [site(1, 'shop', 82), site(2, 'admin', 81), site(3, 'blog', 83)];
+  far.containers = [site(4, 'wiki', 85)];
+
+  const first = await cluster.restart(n1);
+  await serves(first, 'blog', 83);
+  await cluster.restart(n2);
+  await serves(first, 'shop', 82);
+  await cluster.restart(n3);
+  await serves(first, 'wiki', 85);
+  for (const snapshot of cluster.nodes.flatMap(({ thread }) => thread.snapshots)) {
+    expect(portsIn(snapshot, 'shop') ?? []).not.toContain(81);
+    expect(portsIn(snapshot, 'wiki') ?? []).not.toContain(84);
+  }
+});
+
+it('keeps a container that no node watches only while it passes a health check', SLOW, async () => {
+  const server = createServer((socket) => socket.destroy());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  const { port } = server.address() as AddressInfo;
+  const [near, far] = [await startEngine(), await startEngine()];
+  near.id = far.id = null;
+  far.containers = [site(1, 'shop', port, { health: 'tcp' }), site(2, 'blog', 82)];
+  const { n1 } = await startCluster({ n1: near, n2: near, n3: far });
+  await serves(n1, 'blog', 82);
+  await far.stop();
+  await serves(n1, 'blog');
+  await serves(n1, 'shop', port);
+  server.close();
+  await serves(n1, 'shop');
+  await far.start();
+  await serves(n1, 'blog', 82);
+});

@@ -1,0 +1,132 @@
+/**
+ * Keeps this node from using stored endpoints whose addresses may have a new owner. It needs no quorum. For a source
+ * that this node reads, only its own latest listing counts. The endpoints of another source count once their node has
+ * confirmed them in the current term, because those on disk may predate a reboot.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { Member } from '../../node/member.ts';
+import { clusterLevel } from '../../state-machine/index.ts';
+import { discoveredId } from '../configuration/state/index.ts';
+import { FIRST_LISTING_WAIT_MS } from './limits.ts';
+import { endpointClaims, endpointsOf, hasOrigin, isCurrent, nodeReports } from './node-reports.ts';
+import type { Update } from './provider.ts';
+import { LISTING_LEVEL, type ReportRow, sourceKey } from './state/reports.ts';
+import type { Claim } from './state/tables.ts';
+
+interface OwnListing {
+  readonly origin: string;
+  /** The pools of each address. */
+  readonly pools: ReadonlyMap<string, readonly string[]>;
+  isFailing: boolean;
+}
+
+export class EndpointGuard {
+  readonly #member: Member;
+  /** By provider. */
+  readonly #listings = new Map<string, OwnListing>();
+  /** The providers of this node that have sent no update yet. */
+  readonly #awaited = new Set<string>();
+  /** The sources whose reports are known not to predate a restart of the cluster. */
+  readonly #confirmed = new Set<string>();
+  /** The confirmed sources that no listing of this node replaces. */
+  #trusted = new Set<string>();
+  #wasServing = false;
+  #waitUntilMs: number | undefined;
+
+  constructor(member: Member) {
+    this.#member = member;
+  }
+
+  expect(provider: string): void {
+    this.#awaited.add(provider);
+  }
+
+  accept(provider: string, update: Update): void {
+    const previous = this.#listings.get(provider);
+    if (update.type === 'error' && previous !== undefined) previous.isFailing = update.message !== null;
+    if (update.type === 'complete') {
+      const pools = new Map<string, string[]>();
+      for (const { kind, name, value } of update.resources)
+        if (kind === 'endpoints') for (const { address } of value) pools.getOrInsert(address, []).push(name);
+      this.#listings.set(provider, { origin: update.origin ?? '', pools, isFailing: false });
+    }
+    this.refresh();
+    if (this.#awaited.delete(provider)) this.#member.tasks.run();
+  }
+
+  /** Returns false while the first routing snapshot should wait for a listing. */
+  prepare(): boolean {
+    const { host, options } = this.#member;
+    const reports = nodeReports(host.state);
+    this.#waitUntilMs ??= performance.now() + FIRST_LISTING_WAIT_MS;
+    if (reports.length > 0 && this.#awaited.size > 0 && performance.now() < this.#waitUntilMs) return false;
+    // If only the control thread has restarted, there was no reboot, and requests must not fail.
+    this.#wasServing = options.publisher.threads.some(({ activeIndex }) => activeIndex > 0);
+    if (this.#wasServing) for (const report of reports) this.#confirmed.add(sourceKey(report));
+    this.#publish();
+    return true;
+  }
+
+  /** Call it when stored endpoints may have changed. */
+  refresh(): void {
+    if (this.#member.opened) this.#publish();
+  }
+
+  /** Like `refresh`, but cheap unless the condition of a source has changed. */
+  checkSources(): void {
+    if (this.#member.opened && !isDeepStrictEqual(this.#trustedSources(), this.#trusted)) this.#publish();
+  }
+
+  warnings(): string[] {
+    const [first, ...others] = this.#member.options.publisher.withheld.keys();
+    if (first === undefined) return [];
+    const pools = `pool ${first}${others.length > 0 ? ` and ${others.length} more` : ''}`;
+    return [
+      `this node does not use some backends of ${pools}, because their addresses are not confirmed; see flotilla providers --local`,
+    ];
+  }
+
+  #trustedSources(): Set<string> {
+    const { host, tasks } = this.#member;
+    const reports = nodeReports(host.state);
+    if (reports.length === 0) return new Set();
+    const { term, quorum } = host.status();
+    for (const report of tasks.caughtUp ? reports : [])
+      if (clusterLevel(host.state) < LISTING_LEVEL || report.listing?.term === term)
+        this.#confirmed.add(sourceKey(report));
+    const isReplaced = (report: ReportRow): boolean => {
+      const own = this.#listings.get(report.provider);
+      // The stored report of this node predates its start, even if the term is the same.
+      if (own === undefined) return report.node === host.nodeId && !this.#wasServing;
+      if (report.node === host.nodeId) return true;
+      return hasOrigin(report, own.origin) && !(own.isFailing && quorum && isCurrent(host.state, report));
+    };
+    return new Set(reports.filter((report) => !isReplaced(report)).map(sourceKey)).intersection(this.#confirmed);
+  }
+
+  #publish(): void {
+    const { state } = this.#member.host;
+    this.#trusted = this.#trustedSources();
+    const withheld = new Map<string, Set<string>>();
+    for (const [pool, ids] of nodeReports(state).length === 0 ? [] : state.endpoints.entries()) {
+      const claims = endpointClaims(state, pool);
+      if (claims.every(({ node }) => node === undefined)) continue;
+      const [usable, doubtful] = [new Set<string | null>(), new Set<string | null>()];
+      for (const claim of claims)
+        for (const { address } of endpointsOf(claim))
+          (this.#isUsable(claim, pool, address) ? usable : doubtful).add(discoveredId(address));
+      const unconfirmed = ids.filter((id) => doubtful.has(id) && !usable.has(id));
+      if (unconfirmed.length > 0) withheld.set(pool, new Set(unconfirmed));
+    }
+    this.#member.feed.withhold(withheld);
+  }
+
+  #isUsable(claim: Claim, pool: string, address: string): boolean {
+    if (claim.node === undefined) return true;
+    const own = this.#listings.get(claim.provider);
+    const pools = own?.pools.get(address);
+    if (pools?.includes(pool) === true) return true;
+    const hasOtherOwner = pools !== undefined && own?.isFailing === false;
+    return !hasOtherOwner && this.#trusted.has(sourceKey(claim));
+  }
+}
