@@ -64,7 +64,9 @@ export function memberViews({ state, status, peer, self, nowMs }: MembersFacts):
     const voter = status.conf.voters.includes(row.replica);
     const drain = state.drains.get(id);
     const operational = own ? self.ready : alive && seen.ready;
-    const reasons = own ? self.reasons : seen.reasons;
+    // Of the reasons that a dead node has stored, only being a witness is still known to be true.
+    const isStale = status.quorum && !alive;
+    const reasons = own ? self.reasons : seen.reasons.filter((reason) => !isStale || reason === WITNESS_REASON);
     const isIdle = operational && servicesCount(state) === 0;
     return [
       {

@@ -67,6 +67,7 @@ it('replaces the report of a dead node with those of the same engine, also witho
     expect(await read(n1, 'pools/shop/backends')).toMatchObject([{ state: 'enabled' }]);
     const { state, error, resources } = (await read(n1, 'providers'))[2];
     expect([state, error, resources]).toEqual(['failing', 'node n3 does not respond', {}]);
+    expect((await read(n1, 'members'))[2]).toMatchObject({ alive: false, reasons: [] });
   });
 
   await n2.stop();

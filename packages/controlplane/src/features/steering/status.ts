@@ -47,7 +47,8 @@ export function steeringStatus(state: ReadonlyState, overlay = NO_OVERLAY): Stee
 function agentView(state: ReadonlyState, id: string, { can, reasons, bgp = [] }: SteeringAgentRow): SteeringNode {
   const { alive = false, aliveSinceMs: since = 0 } = state.members.get(id) ?? {};
   const down = { established: false, since, reason: 'the node does not respond' };
-  return { id, can, reasons, bgp: alive ? bgp : bgp.map((item) => ({ ...item, ...down })) };
+  if (alive) return { id, can, reasons, bgp };
+  return { id, can, reasons: [down.reason], bgp: bgp.map((item) => ({ ...item, ...down })) };
 }
 
 function previousHolderOf(state: ReadonlyState, former: PreviousHolder | undefined): string | null {
