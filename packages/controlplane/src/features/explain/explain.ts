@@ -41,7 +41,9 @@ export function explainLocally(
       return outage === undefined || candidate.reason === '' ? candidate : { ...candidate, reason: outage };
     }),
   }));
-  const services = kernelServices(state, overlay).filter(({ listener }) => listener === request.listener);
+  const services = kernelServices(state, overlay, member.options.publisher.withheld).filter(
+    ({ listener }) => listener === request.listener,
+  );
   const clientIp = canonicalIp(request.clientIp);
   const choices = clientIp === null ? [] : services.flatMap((item) => kernelChoice?.(item, clientIp) ?? []);
   // A listener of the kernel engine has one pool.
