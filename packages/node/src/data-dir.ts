@@ -18,6 +18,7 @@ import {
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { errorText } from '@flotilla/shared';
+import { databaseError } from './store-files.ts';
 
 const OWNER_ONLY = 0o700;
 const OTHERS = 0o077;
@@ -44,10 +45,8 @@ export function dataDirError(path: string): string | null {
 export function storeError(dataDir: string): string | null {
   const store = join(dataDir, 'raft');
   try {
-    // LevelDB starts from the manifest that this file names.
-    const manifest = readFileSync(join(store, 'db', 'CURRENT'), 'latin1');
-    if (!/^MANIFEST-\d+\n$/.test(manifest)) return `${join(store, 'db', 'CURRENT')} is damaged`;
-    accessSync(join(store, 'db', manifest.trim()));
+    const damage = databaseError(join(store, 'db')) ?? identityError(join(store, 'identity.json'));
+    if (damage !== null) return `its data is incomplete: ${damage}`;
     for (const name of ['..', '.', ...readdirSync(store, { recursive: true, encoding: 'utf8' })]) {
       try {
         accessSync(join(store, name), constants.R_OK | constants.W_OK);
@@ -60,6 +59,17 @@ export function storeError(dataDir: string): string | null {
   } catch (error) {
     return `${userName()} cannot open its data: ${errorText(error)}`;
   }
+}
+
+function identityError(path: string): string | null {
+  try {
+    JSON.parse(readFileSync(path, 'utf8'));
+  } catch (error) {
+    if (error instanceof SyntaxError) return `${path} is damaged`;
+    // The store writes a missing file again.
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+  }
+  return null;
 }
 
 export interface Tightened {

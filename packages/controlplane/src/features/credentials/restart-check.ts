@@ -53,7 +53,9 @@ function failuresOf(
   const found = errors.map(
     (error): Problem => [
       `would not return after a restart: ${error}`,
-      "Do not restart it. Correct the setting or file; the service's user must be able to read it.",
+      error.startsWith('its data is incomplete')
+        ? 'Run "flotilla backup" while it still runs. Then replace the node, or restore the backup if no other node is intact.'
+        : "Do not restart it. Correct the setting or file; the service's user must be able to read it.",
     ],
   );
   if (stored === null) return found;
