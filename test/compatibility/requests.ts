@@ -109,6 +109,8 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ['GET', '/v1/applied-commit', 200],
   ['GET', '/v1/served?revision=1', 200],
   ['GET', '/v1/ports?tcp=1', 200],
+  ['GET', '/v1/steering/short-lease', 200],
+  ['POST', '/v1/steering/check', 200, { body: { needs: [] } }],
   ['GET', '/v1/steering/memory?service=l_none', 200],
   ['GET', '/v1/members/{:leader}/status', 200],
   ['PUT', '/v1/members/{:leader}/drain', 200, drain(60_000)],

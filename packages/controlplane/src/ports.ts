@@ -14,6 +14,7 @@ import type {
   RouteExplanation,
   RoutingSnapshot,
   SharedMemory,
+  CheckSteering,
   StartSteering,
 } from '@flotilla/shared';
 
@@ -174,6 +175,7 @@ export interface ControlLinks {
   readonly pages?: readonly StaticPage[];
   /** Starts the process that holds virtual addresses. Without it, this node holds none. */
   readonly steering?: StartSteering;
+  readonly checkSteering?: CheckSteering;
   /** Undefined if the nodes keep the log themselves. */
   readonly openLog?: OpenExternalLog;
   /** Reads the settings from disk. With `reload`, `renew` is called first. Absent if they come from no file. */

@@ -1,7 +1,9 @@
-/** Starts the steering agent as a child process, and restarts it if it exits. */
+/** Starts the steering agent as a child process, and restarts it if it exits or hangs. */
 import { type ChildProcess, fork } from 'node:child_process';
-import type { FromSteering, SteeringPort, ToSteering } from '@flotilla/shared';
-import type { Logger } from '@flotilla/shared/runtime';
+import type { CheckSteering, FromSteering, SteeringPort, SteeringReport, ToSteering } from '@flotilla/shared';
+import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
+import type { CheckedNode } from './check-needs.ts';
+import { isBusy, PING_EVERY_MS, UNRESPONSIVE_PINGS_COUNT, Watchdog } from './watchdog.ts';
 
 export { kernelChoice } from './kernel/choice.ts';
 
@@ -17,14 +19,27 @@ const STOP_TIMEOUT_MS = 3_000;
 /** The messages that carry state, which a restarted process needs again. */
 const REPLAYED = new Set<ToSteering['type']>(['ports', 'view', 'dns', 'challenges', 'flush']);
 
+/** Loads the checks on demand, because most nodes never need them. */
+export function checkSteering(node: CheckedNode): CheckSteering {
+  return async (needs) => (await import('./check-needs.ts')).checkNeeds(node, needs);
+}
+
 export interface SteeringProcessOptions {
   /** The node's `addressHook`. */
   readonly hook: string | null;
-  readonly log: Logger;
+  readonly log: Pick<Logger, 'error'>;
+  readonly pingEveryMs?: number;
+}
+
+/** An error that starts with "cannot" keeps all addresses away from this node. */
+function unresponsiveReport(last: SteeringReport): SteeringReport {
+  const addresses = last.addresses.map((address) => ({ ...address, held: false }));
+  const faults = ['cannot hold addresses or serve DNS: the steering process does not respond'];
+  return { ...last, isUnresponsive: true, addresses, faults, neighbors: [] };
 }
 
 export function startSteering(
-  { hook, log }: SteeringProcessOptions,
+  { hook, log, pingEveryMs = PING_EVERY_MS }: SteeringProcessOptions,
   onMessage: (message: FromSteering) => void,
 ): SteeringPort {
   let child: ChildProcess | null = null;
@@ -33,13 +48,43 @@ export function startSteering(
   let restart: NodeJS.Timeout | undefined;
   let restartMs = RESTART_MIN_MS;
   let isClosed = false;
+  let watchdog = new Watchdog();
+  let report: { readonly from: ChildProcess; readonly status: SteeringReport } | null = null;
+  /** Pings since the last message. A restart does not reset this, so it also covers a process that cannot start. */
+  let pingsCount = 0;
+
+  const receive = (from: ChildProcess, message: FromSteering | 'pong'): void => {
+    // The process reports only changes, so it would not correct the report that was made in its place.
+    if (pingsCount > UNRESPONSIVE_PINGS_COUNT && report?.from === from) onMessage(report.status);
+    pingsCount = 0;
+    watchdog.responded();
+    if (message === 'pong') return;
+    if (message.type === 'status') report = { from, status: message };
+    onMessage(message);
+  };
+
+  const send = (message: ToSteering | 'ping'): void => {
+    if (child?.connected === true && !child.killed) child.send(message);
+  };
+
+  const stopPings = alignedInterval(pingEveryMs, () => {
+    const missedCount = pingsCount++;
+    if (missedCount === UNRESPONSIVE_PINGS_COUNT && report !== null) onMessage(unresponsiveReport(report.status));
+    if (missedCount > 0 && child?.killed === false && watchdog.missed(isBusy(child.pid))) {
+      log.error({ missedCount }, 'the steering process does not respond; killing it');
+      // Its successor starts only after the exit, so two processes never change the addresses at once.
+      child.kill('SIGKILL');
+    }
+    send('ping');
+  });
 
   const start = (): void => {
     // The child runs detached, so that Ctrl-C and signals to the node's process group do not reach it.
     const env = { ...process.env, FLOTILLA_ADDRESS_HOOK: hook ?? '' };
     const started = (child = fork(ENTRY, [], { detached: true, env, execArgv: ['--max-old-space-size=128'] }));
     const startedMs = performance.now();
-    started.on('message', onMessage);
+    watchdog = new Watchdog();
+    started.on('message', (message: FromSteering | 'pong') => receive(started, message));
     const onEnd = (reason: string): void => {
       if (child !== started) return;
       child = null;
@@ -59,10 +104,11 @@ export function startSteering(
   return {
     send(message) {
       if (REPLAYED.has(message.type)) last.set(message.type, message);
-      if (child?.connected === true) child.send(message);
+      send(message);
     },
     async close() {
       isClosed = true;
+      stopPings();
       clearTimeout(restart);
       const stopping = child;
       if (stopping?.connected !== true) return false;

@@ -24,4 +24,8 @@ function stop(isNodeDead: boolean): void {
 // Signals to the whole group are meant for the node, which then stops this process.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => undefined);
 process.on('disconnect', () => stop(true));
-process.on('message', (message: ToSteering) => (message.type === 'stop' ? stop(false) : agent.receive(message)));
+process.on('message', (message: ToSteering | 'ping') => {
+  if (message === 'ping') process.send?.('pong', () => undefined);
+  else if (message.type === 'stop') stop(false);
+  else agent.receive(message);
+});

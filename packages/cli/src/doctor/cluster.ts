@@ -17,7 +17,7 @@ import {
   rateFsync,
   rateOpenFiles,
 } from './finding.ts';
-import { rateLease } from './lease.ts';
+import { findLeaseLimit, rateLease } from './lease.ts';
 import { checkLocalPaths } from './local-paths.ts';
 import { CAPABILITIES_FIX } from './machine.ts';
 
@@ -31,6 +31,7 @@ const DISCOVERY_FIX = "Correct the DNS records or the pool's discover setting. E
 function fixFor(text: string, otherwise: string): string {
   if (DISCOVERY_WARNING.test(text)) return DISCOVERY_FIX;
   if (/CAP_NET_(ADMIN|RAW)/.test(text)) return CAPABILITIES_FIX;
+  if (text.includes('nft is missing')) return 'Install nftables on that node.';
   return /EADDRINUSE|EACCES|cannot open port/.test(text) ? PORT_FIX : otherwise;
 }
 
@@ -51,7 +52,10 @@ export async function checkCluster(context: ApiContext, status: NodeStatus): Pro
       status.warnings.includes(message);
     found.push(...perMember.filter((finding) => !isRepeated(finding)));
     found.push(...(await checkRestart(client)), ...(await checkLocalPaths(client)));
-    found.push(...(await checkPorts(client, members, status.quorum)), ...(await checkAddresses(client, stallsMs)));
+    found.push(
+      ...(await checkPorts(client, members, status.quorum)),
+      ...(await checkAddresses(client, members, stallsMs)),
+    );
     const { warning } = findings('backends');
     for (const text of await describePoolsDown(client, await findPoolsDown(client)))
       found.push(warning(text, `Start the backends, or correct their addresses. See ${FLOTILLA} health`));
@@ -190,7 +194,7 @@ async function checkPorts(client: ApiClient, members: readonly MemberStatus[], h
   const { items } = await client.get('GET /v1/listeners', { query: LOCAL_READ });
   const isComplete = hasQuorum && members.every(({ alive, operational, witness }) => alive && (operational || witness));
   if (!isComplete) return [skipped('not all nodes are ready')];
-  if (items.length > 0) return [ok('all listeners are open on all nodes')];
+  if (items.length > 0) return [ok('all configured listeners are open on all nodes')];
   const found: Finding[] = [];
   for (const port of [80, 443]) {
     const request = { params: { name: 'doctor' }, body: { port, protocol: 'http' } };
@@ -206,18 +210,26 @@ async function checkPorts(client: ApiClient, members: readonly MemberStatus[], h
   return found;
 }
 
-async function checkAddresses(client: ApiClient, stallsMs: ReadonlyMap<string, number>): Promise<Finding[]> {
+async function checkAddresses(
+  client: ApiClient,
+  members: readonly MemberStatus[],
+  stallsMs: ReadonlyMap<string, number>,
+): Promise<Finding[]> {
   const { addresses, nodes, leaseMs } = await client.get('GET /v1/steering', { query: LOCAL_READ });
   const { ok, skipped, failure } = findings('capabilities');
   if (addresses.length === 0) return [skipped('none are needed, because there are no virtual addresses')];
   const general = `Correct the node's settings or network, or the address. For details, run: ${FLOTILLA} steering`;
   return [
-    ...addresses.map(({ address, holders, reason }) =>
-      holders.length > 0 ? ok(`${address} is on ${holders.join(', ')}`) : failure(`${address}: ${reason}`, general),
-    ),
+    ...addresses.map(({ name, address, holders, reason }) => {
+      // A node keeps the lease of an address that it cannot hold if no other node can hold it either.
+      const able = holders.filter((holder) => nodes.some(({ id, can }) => id === holder && can.includes(name)));
+      return able.length > 0 ? ok(`${address} is on ${able.join(', ')}`) : failure(`${address}: ${reason}`, general);
+    }),
     ...nodes.flatMap(({ id, reasons }) =>
       reasons.map((text) => findings('capabilities', id).warning(text, fixFor(text, general))),
     ),
-    ...(addresses.some(({ mode }) => mode === 'single') ? rateLease(leaseMs, stallsMs) : []),
+    ...(addresses.some(({ mode }) => mode === 'single')
+      ? rateLease(leaseMs, stallsMs, await findLeaseLimit(client, members, { leaseMs, stallsMs }))
+      : []),
   ];
 }

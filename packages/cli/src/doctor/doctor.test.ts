@@ -47,6 +47,13 @@ it('recommends a lease that survives one and a half times the longest stall', ()
   expect(rateLease(1_500, new Map())).toEqual([]);
 });
 
+it('recommends no lease that a node cannot enforce', () => {
+  const advice = (leaseMs: number) =>
+    rateLease(leaseMs, new Map([['n1', 20]]), { minMs: 1_500, reason: 'no nft' })[0]?.message;
+  expect(advice(1_500)).toMatch(/leaseMs is 1500; do not go lower: no nft$/);
+  expect(advice(6_000)).toMatch(/could be 1500; do not go lower: no nft$/);
+});
+
 it('does not mistake a slow response for a wrong clock', () => {
   const [clock] = rateMetrics('n1', 'flotilla_time_seconds 108\n', { sentMs: 100_000, receivedMs: 108_000 });
   expect(clock?.status).toBe('ok');

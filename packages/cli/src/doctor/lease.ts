@@ -1,5 +1,7 @@
 /** Recommends `steering.leaseMs` from the stalls that the nodes have seen. docs/leases.md has the tolerance of each lease. */
+import type { MemberStatus } from '@flotilla/shared';
 import { LEASE_DEFAULT_MS, LEASE_MIN_MS } from '@flotilla/shared/schema';
+import type { ApiClient } from '../client/index.ts';
 import { type Finding, findings } from './finding.ts';
 
 /** The next stall may be longer than the longest so far. */
@@ -18,8 +20,37 @@ export function recommendedLeaseMs(stallMs: number): number {
   return LEASE_DEFAULT_MS + roundUp(Math.max(0, neededMs - DEFAULT_TOLERANCE_MS), 1_000);
 }
 
+export interface LeaseLimit {
+  /** No shorter lease is recommended. */
+  readonly minMs: number;
+  readonly reason: string;
+}
+
+/** Returns what rules out a shorter lease, or null if every member was checked and nothing does. */
+export async function findLeaseLimit(
+  client: ApiClient,
+  members: readonly MemberStatus[],
+  { leaseMs, stallsMs }: { readonly leaseMs: number; readonly stallsMs: ReadonlyMap<string, number> },
+): Promise<LeaseLimit | null> {
+  const holders = members.filter(({ witness }) => !witness);
+  const unknown = holders.find(({ id }) => !stallsMs.has(id));
+  if (unknown !== undefined) return { minMs: leaseMs, reason: `the stalls of ${unknown.id} are unknown` };
+  const limit = (reason: string): LeaseLimit => ({ minMs: Math.min(leaseMs, LEASE_DEFAULT_MS), reason });
+  if (new Set(members.map(({ version }) => version)).size > 1) return limit('the nodes run different versions');
+  for (const { id } of holders) {
+    const result = await client.once('GET /v1/steering/short-lease', { query: { node: id } }).catch(() => null);
+    if (result === null) return limit(`${id} could not be tested`);
+    if (result.problem !== null) return limit(`${id}: ${result.problem}`);
+  }
+  return null;
+}
+
 /** `stallsMs` has the longest stall of each node that reports one. */
-export function rateLease(leaseMs: number, stallsMs: ReadonlyMap<string, number>): Finding[] {
+export function rateLease(
+  leaseMs: number,
+  stallsMs: ReadonlyMap<string, number>,
+  limit: LeaseLimit | null = null,
+): Finding[] {
   const [worst] = [...stallsMs].toSorted(([, a], [, b]) => b - a);
   if (worst === undefined) return [];
   const [node, stallMs] = worst;
@@ -30,5 +61,8 @@ export function rateLease(leaseMs: number, stallsMs: ReadonlyMap<string, number>
     const fix = `Set steering.leaseMs to ${advisedMs}, or remove the cause, such as an overloaded host.`;
     return [warning(`${seen}; with a leaseMs of ${leaseMs}, addresses can move needlessly`, fix)];
   }
-  return [ok(`${seen}; leaseMs is ${leaseMs}${advisedMs < leaseMs ? `, and could be ${advisedMs}` : ''}`)];
+  const possibleMs = Math.max(advisedMs, limit?.minMs ?? 0);
+  const advice = possibleMs < leaseMs ? `, and could be ${possibleMs}` : '';
+  const caveat = possibleMs > advisedMs ? `; do not go lower: ${limit?.reason}` : '';
+  return [ok(`${seen}; leaseMs is ${leaseMs}${advice}${caveat}`)];
 }

@@ -1,8 +1,9 @@
 /** Checks whether this machine can run a node. The checks leave nothing behind. */
+import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { closeSync, existsSync, fdatasyncSync, openSync, readFileSync, rmSync, statfsSync, writeSync } from 'node:fs';
 import { connect } from 'node:net';
-import { delimiter, dirname, join } from 'node:path';
+import { delimiter, dirname, isAbsolute, join } from 'node:path';
 import { isClockSynchronized, openFilesLimit } from '@flotilla/native';
 import type { NodeSettings } from '@flotilla/node';
 import { errorText, formatHostPort, type HostPort } from '@flotilla/shared';
@@ -20,6 +21,7 @@ import {
 
 const FSYNC_SAMPLES_COUNT = 30;
 const FSYNC_MAX_MS = 2_000;
+const NFT_TIMEOUT_MS = 5_000;
 const BLOCK_BYTES = 4_096;
 const TMPFS_MAGIC = 0x01021994;
 const CAPABILITY_BITS = { CAP_NET_ADMIN: 12n, CAP_NET_RAW: 13n };
@@ -45,17 +47,24 @@ function checkCapabilities(): Finding[] {
   if (process.platform !== 'linux') return [skipped('virtual addresses need Linux')];
   const missing = missingCapabilities(readFileSync('/proc/self/status', 'latin1'));
   // The PATH of an ordinary user lacks the sbin directories.
-  const directories = [...(process.env['PATH'] ?? '').split(delimiter), '/usr/sbin', '/sbin'];
+  const directories = [...(process.env['PATH'] ?? '').split(delimiter), '/usr/sbin', '/sbin'].filter((path) =>
+    isAbsolute(path),
+  );
   return [
     missing.length === 0
-      ? ok('this user can hold virtual addresses')
+      ? ok('this user has the capabilities for virtual addresses')
       : warning(
           `this user lacks ${missing.join(' and ')}, which only virtual addresses need`,
           `A service has its own capabilities. ${CAPABILITIES_FIX}`,
         ),
-    directories.some((directory) => existsSync(join(directory, 'nft')))
+    directories.some(
+      (directory) => spawnSync(join(directory, 'nft'), ['--version'], { timeout: NFT_TIMEOUT_MS }).status === 0,
+    )
       ? ok('nft is installed')
-      : warning('nft is missing, so open connections break when a virtual address moves', 'Install nftables.'),
+      : warning(
+          'nft is missing or does not run, so open connections break when a virtual address moves',
+          'Install nftables.',
+        ),
   ];
 }
 

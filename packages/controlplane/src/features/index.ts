@@ -19,6 +19,7 @@ import { providers } from './providers/index.ts';
 import { limitUsage, quotas } from './quotas/index.ts';
 import { sessions } from './sessions/index.ts';
 import { steering } from './steering/index.ts';
+import { steeringChecks } from './steering-checks/index.ts';
 import { tickets } from './tickets/index.ts';
 import { topology } from './topology/index.ts';
 import { traces } from './traces/index.ts';
@@ -36,6 +37,7 @@ export const FEATURES: readonly Feature[] = [
   credentials,
   tickets,
   steering,
+  steeringChecks,
   locks,
   explain,
   topology,

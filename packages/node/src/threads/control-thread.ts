@@ -14,7 +14,7 @@ import { errorText, FlotillaError } from '@flotilla/shared';
 import type { ControlToSupervisor } from '@flotilla/shared';
 import { createLogger } from '@flotilla/shared/runtime';
 import { NICENESS, setThreadNiceness } from '@flotilla/shared/thread-priority';
-import { kernelChoice, startSteering } from '@flotilla/steering';
+import { checkSteering, kernelChoice, startSteering } from '@flotilla/steering';
 import { shareNameLookups } from './name-lookups.ts';
 import { finishLoading } from './startup-memory.ts';
 import type { ControlThreadData, Inspection, ToControlThread } from './control-thread-data.ts';
@@ -72,6 +72,7 @@ try {
       kernelChoice,
       providers: [kubernetesProvider(settings.kubernetes ?? null), dockerProvider],
       pages: dashboardFiles(),
+      checkSteering: checkSteering(settings),
       steering: (onMessage) => startSteering({ hook: settings.addressHook ?? null, log }, onMessage),
       ...(externalLog === null ? {} : { openLog: externalLog.open }),
     },

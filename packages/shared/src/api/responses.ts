@@ -19,7 +19,14 @@ import { GUARD_RESPONSES } from './guards.ts';
 import { LOCAL_PATH_RESPONSES } from './local-paths.ts';
 import { PROVIDER_RESPONSES } from './providers.ts';
 import { RateLimitsSchema } from './rate-limits.ts';
-import { FlowStateSchema, LeaseSchema, leaseFields, SteeringStatusSchema } from './steering.ts';
+import {
+  FlowStateSchema,
+  LeaseSchema,
+  leaseFields,
+  ShortLeaseSchema,
+  SteeringCheckSchema,
+  SteeringStatusSchema,
+} from './steering.ts';
 import { CurrentTrafficSchema, NodeTrafficSchema, TopologySchema } from './topology.ts';
 import * as traffic from './traffic.ts';
 
@@ -109,6 +116,8 @@ export const RESPONSES = {
 
   'GET /v1/steering': SteeringStatusSchema,
   'GET /v1/steering/memory': object({ memory: FlowStateSchema }),
+  'GET /v1/steering/short-lease': ShortLeaseSchema,
+  'POST /v1/steering/check': SteeringCheckSchema,
   'POST /v1/steering/leave': object({ node: string(), left: boolean() }),
   'GET /v1/leases': listOf(LeaseSchema),
   'POST /v1/leases/:name': object(leaseFields),

@@ -70,6 +70,12 @@ export const SteeringStatusSchema = object({
   sessions: array(LocalBgpSessionSchema, 'Details of the BGP sessions of the node that responds.'),
 });
 
+export const ShortLeaseSchema = object({ problem: nullable(string(), 'Null if the node passed the test.') });
+
+export const SteeringCheckSchema = object({
+  problems: array(nullable(object({ message: string(), isFatal: boolean() }), 'Null if the need is met.')),
+});
+
 export const FlowStateSchema = Type.Union([
   object({
     fresh: string('Hash table of backends for new connections.'),

@@ -8,6 +8,7 @@ export type * from './ports.ts';
 export * from './route.ts';
 export * from './routing-update.ts';
 export * from './snapshot.ts';
+export type * from './steering-needs.ts';
 export * from './steering.ts';
 export * from './health-overlay.ts';
 export * from './threads.ts';

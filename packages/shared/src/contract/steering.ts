@@ -124,6 +124,8 @@ export interface AddressStatus {
 /** The steering process's report of this machine's capabilities and current state. */
 export interface SteeringReport {
   readonly type: 'status';
+  /** Set by the node in place of a process that does not respond. Its leases must not be renewed. */
+  readonly isUnresponsive?: true;
   readonly addresses: readonly AddressStatus[];
   /** Human-readable descriptions of the prerequisites that this machine lacks. */
   readonly faults: readonly string[];

@@ -148,6 +148,22 @@ export class DnsServer {
   }
 }
 
+/** Opens and closes the sockets that a server would use. Returns the first error, or null. */
+export async function dnsPortError(bindAddress: string, port: number): Promise<string | null> {
+  for (const address of ownAddresses(bindAddress)) {
+    const connections = new Connections();
+    try {
+      (await listenUdp(address, port, () => null)).close();
+      (await listenTcp({ address, port }, () => null, connections)).close();
+    } catch (error) {
+      return listenErrorText(error, { address, port });
+    } finally {
+      connections.closeAll();
+    }
+  }
+  return null;
+}
+
 /** Explains why answers lack addresses of this node. */
 function publicAddressErrors({ node, sets, bindAddress, unservedAddresses = [] }: DnsView): string[] {
   const { nodes } = sets;

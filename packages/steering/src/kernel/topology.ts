@@ -20,21 +20,35 @@ interface Reachability {
   readonly obstacle: string | null;
 }
 
+export function forwardingObstacle(isRouted: boolean, isV6: boolean): string | null {
+  if (!isRouted || isForwardingEnabled(isV6)) return null;
+  const setting = isV6 ? 'net.ipv6.conf.all.forwarding' : 'net.ipv4.ip_forward';
+  return `answers of the backends cannot pass this machine: sysctl ${setting} is 0`;
+}
+
+/** Finds the link to a backend. `name` identifies the backend in messages. */
+export function backendLink(
+  machine: Machine,
+  ip: string,
+  name: string,
+): { readonly device: Link | null; readonly obstacle: string | null } {
+  if (machine.addresses.some((address) => address.ip === ip))
+    return { device: null, obstacle: `backend ${name} is this machine itself` };
+  const device = linkFor(machine, hostCidr(ip));
+  if (device === null) return { device, obstacle: `backend ${name} is not in a network of this machine` };
+  return { device, obstacle: device.isUp ? null : `interface ${device.name} of backend ${name} is down` };
+}
+
 /** Finds the path to each backend. All must be reachable, because the other nodes send connections to all of them. */
 function pathsOf({ backends, isRouted, isV6 }: KernelService, machine: Machine): Reachability {
-  const none = (obstacle: string): Reachability => ({ paths: null, obstacle });
-  if (isRouted && !isForwardingEnabled(isV6)) {
-    const setting = isV6 ? 'net.ipv6.conf.all.forwarding' : 'net.ipv4.ip_forward';
-    return none(`answers of the backends cannot pass this machine: sysctl ${setting} is 0`);
-  }
+  const forwarding = forwardingObstacle(isRouted, isV6);
+  if (forwarding !== null) return { paths: null, obstacle: forwarding };
   const paths: BackendPath[] = [];
   let obstacle: string | null = null;
   for (const { id, ip, port, slot, keepsOpen, takesNew } of backends) {
-    if (machine.addresses.some((address) => address.ip === ip))
-      return none(`backend ${id} (${ip}) is this machine itself`);
-    const device = linkFor(machine, hostCidr(ip));
-    if (device === null) return none(`backend ${id} (${ip}) is not in a network of this machine`);
-    if (!device.isUp) obstacle ??= `interface ${device.name} of backend ${id} (${ip}) is down`;
+    const { device, obstacle: own } = backendLink(machine, ip, `${id} (${ip})`);
+    if (device === null) return { paths: null, obstacle: own };
+    obstacle ??= own;
     if (keepsOpen || takesNew) paths.push({ slot, ip, port, device });
   }
   return { paths, obstacle };

@@ -20,7 +20,7 @@ const familiesOf = (rules: NftRules): NftFamily[] => NFT_FAMILIES.filter((family
  * Renders the transaction from `before` (null if unknown) to `rules`. Base chains stay if possible,
  * so no packet slips past.
  */
-function nftScript(name: string, rules: NftRules, before: NftRules | null): string {
+export function nftScript(name: string, rules: NftRules, before: NftRules | null): string {
   const [wanted, present] = [familiesOf(rules), before === null ? NFT_FAMILIES : familiesOf(before)];
   const lines = NFT_FAMILIES.flatMap((family) => {
     const table = `${family} ${name}`;

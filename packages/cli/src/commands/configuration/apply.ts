@@ -146,7 +146,7 @@ export function applyCommand(): Command {
     .option('--exact', 'also replace renewed certificates, rotated secrets and backend states (draining, maintenance)')
     .option(
       '--force',
-      'apply even if a node lacks a plug-in or cannot open a port, or steering.bgp names a node that has not joined',
+      'apply even if a node lacks a plug-in or cannot open a port, no node could keep an address, or steering.bgp names a node that has not joined',
     )
     .addOption(commitOption())
     .addOption(waitOption());

@@ -367,7 +367,7 @@ export class Steering {
   }
 
   #renewable(): Renewable {
-    if (this.#port === null) return { leases: [], unleased: [] };
+    if (this.#port === null || this.#status?.isUnresponsive === true) return { leases: [], unleased: [] };
     const { state } = this.#options.host;
     const own = this.#own();
     const leases = ownLeases(state, own).filter(({ token }) => !this.#released.has(token));
