@@ -38,7 +38,7 @@ it('accepts an intact store, also after a compaction', async () => {
   expect(storeError((await openStore(5)).dataDir)).toBeNull();
 });
 
-it.skipIf(process.platform !== 'linux').each([
+it.for([
   ['.log', 'deleted'],
   ['.log', 'truncated'],
   ['.log', 'replaced'],
@@ -46,7 +46,8 @@ it.skipIf(process.platform !== 'linux').each([
   ['.ldb', 'truncated'],
   ['MANIFEST', 'truncated'],
   ['identity.json', 'truncated'],
-] as const)('names the %s file of an open store if it was %s', async (part, damage) => {
+] as const)('names the %s file of an open store if it was %s', async ([part, damage], context) => {
+  context.skip(process.platform !== 'linux', 'needs /proc');
   const { dataDir, write, find } = await openStore(1);
   DAMAGES[damage](find(part));
   expect(storeError(dataDir)).toContain(find(part));
