@@ -1,5 +1,5 @@
 /** Tests that `flotilla lock` runs one command at a time, even if its holder dies or the cluster is unreachable. */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
@@ -126,6 +126,50 @@ it("kills the command's child processes when the lock is lost", async () => {
   expect((await holder.waitForEnd()).code).toBe(69);
   cluster.nodes[0]?.process.signal('SIGCONT');
   expect(isRunning(tokenIn('inner'))).toBe(false);
+});
+
+/** Starts a job with descendants in its own process group, in another group, and optionally in another session. */
+async function startFamily(name: string, ttl: string, prefixes = ['', 'timeout 600', 'setsid']) {
+  const files = prefixes.map((_, at) => `${name}.${at}`);
+  const lines = prefixes.map((prefix, at) => `${prefix} sh -c 'echo $$ > ${file(files[at]!)}; exec sleep 600' &`);
+  const script = `ulimit -c 0; echo $PPID > ${file(name)}; ${lines.join(' ')} wait`;
+  const holder = new FlotillaProcess(['lock', name, '--ttl', ttl, '--', 'sh', '-c', script], server());
+  holder.start();
+  onTestFinished(() => holder.signal('SIGKILL'));
+  await waitFor('the descendants', () => files.every((each) => tokenIn(each) > 0));
+  return { holder, watchdog: tokenIn(name), running: () => files.map(tokenIn).filter(isRunning) };
+}
+
+it.each(['SIGKILL', 'SIGQUIT', 'SIGHUP'] as const)('ends all descendants of the command after %s', async (signal) => {
+  const { holder, running } = await startFamily(signal.toLowerCase(), '1h');
+  holder.signal(signal);
+  await waitFor('the end of the job', () => running().length === 0);
+});
+
+it('ends the job of a suspended holder before the lock is granted again', async () => {
+  const { holder, running } = await startFamily('suspended', '5s');
+  holder.signal('SIGSTOP');
+  expect((await flotilla(['lock', 'suspended', '--', 'true'], { env: server() })).code).toBe(0);
+  expect(running()).toEqual([]);
+  expect((await holder.end('SIGCONT')).code).toBe(69);
+});
+
+it('ends the job if its watchdog is killed', async () => {
+  const { holder, watchdog, running } = await startFamily('unwatched', '1h', ['', 'timeout 600']);
+  process.kill(watchdog, 'SIGKILL');
+  expect((await holder.waitForEnd()).code).toBe(137);
+  expect(running()).toEqual([]);
+});
+
+it('holds the lock until the background processes of the command have ended', async () => {
+  const script = `until [ -e ${file('finish')} ]; do sleep 0.1; done & exit 3`;
+  const holder = new FlotillaProcess(['lock', 'background', '--', 'sh', '-c', script], server());
+  holder.start();
+  await holder.waitForOutput('holding the lock until');
+  const body = { holder: 'test', ttlMs: 60_000 };
+  expect((await cluster.nodes[0]!.call('POST', '/v1/leases/background', { body })).status).toBe(409);
+  writeFileSync(file('finish'), '');
+  expect((await holder.waitForEnd()).code).toBe(3);
 });
 
 /** Treats zombies, which have an empty command line, as not running. */

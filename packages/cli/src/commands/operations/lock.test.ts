@@ -1,7 +1,7 @@
 /** Tests the exit code that `flotilla lock` takes over from its command. */
 import { spawn } from 'node:child_process';
 import { expect, it } from 'vitest';
-import { waitForExit } from './lock.ts';
+import { waitForExit } from './lock-job.ts';
 
 it.each([
   ['exit 3', 3],

@@ -1,9 +1,9 @@
 /**
- * `flotilla lock`: runs a command on one machine at a time, under a lease. If the lease cannot be renewed, the command
- * is stopped before the lease expires.
+ * `flotilla lock`: runs a command on one machine at a time, under a lease. If the lease cannot be renewed, a watchdog
+ * process stops the command before the lease expires.
  */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { constants, hostname } from 'node:os';
+import { type ChildProcess, fork } from 'node:child_process';
+import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import { errorText, EXIT } from '@flotilla/shared';
@@ -13,6 +13,8 @@ import { apiCommand, apiContext, duration } from '../../command-base/index.ts';
 import { examples } from '../../invocation.ts';
 import { LOCK_RETRY_MS } from '../../limits.ts';
 import { remark } from '../../output/index.ts';
+import { FORWARDED_SIGNALS, Job, monotonicMs, waitForExit } from './lock-job.ts';
+import type { Deadlines, WatchdogReport, WatchdogRequest } from './lock-watchdog.ts';
 
 interface LockOptions {
   readonly ttl: number;
@@ -29,8 +31,6 @@ interface Lease {
 const RENEW_AT = 1 / 4;
 const TERMINATE_AT = 2 / 3;
 const KILL_AT = 9 / 10;
-/** Shells report death by a signal as this value plus the signal number. */
-const SIGNALLED = 128;
 
 export function registerLock(program: Command): void {
   program.addCommand(
@@ -45,9 +45,14 @@ export function registerLock(program: Command): void {
       .option('--no-wait', 'exit with 1 if another machine holds the lock')
       .action(async (name: string, args: string[], options: LockOptions, command: Command) => {
         const { client } = apiContext(command);
-        const lease = await acquire(client, name, options);
+        // The watchdog starts first, so that its startup takes little of the lease.
+        const watchdog = startWatchdog();
+        const lease = await acquire(client, name, options).catch((error: unknown) => {
+          watchdog.child.kill('SIGKILL');
+          throw error;
+        });
         // Exit immediately, so that a pending request to an unresponsive node does not delay the caller.
-        process.exit(await runWith(client, { lease, ttlMs: options.ttl, name }, args));
+        process.exit(await runWith(client, { lease, ttlMs: options.ttl, name }, watchdog, args));
       })
       .addHelpText(
         'after',
@@ -65,7 +70,7 @@ async function acquire(client: ApiClient, name: string, { ttl, wait }: LockOptio
   const call = { params: { name }, body, ...(wait && { repeatAfterMs: ttl * TERMINATE_AT }) };
   let reason: 'held' | 'unavailable' | null = null;
   for (;;) {
-    const atMs = performance.now();
+    const atMs = monotonicMs();
     try {
       const { body: lease } = await client.call('POST /v1/leases/:name', call);
       return { token: lease.token, atMs };
@@ -94,31 +99,32 @@ interface Held {
   readonly name: string;
 }
 
-async function runWith(client: ApiClient, held: Held, args: readonly string[]): Promise<number> {
+async function runWith(client: ApiClient, held: Held, watchdog: Watchdog, args: readonly string[]): Promise<number> {
   const { lease, ttlMs, name } = held;
-  const child = start(args, { FLOTILLA_LOCK: name, FLOTILLA_LOCK_TOKEN: String(lease.token) });
+  // Sending fails only if the watchdog has exited, which `outcome` reports.
+  const send = (request: WatchdogRequest): void => void watchdog.child.send(request, () => undefined);
   const repeatAfterMs = ttlMs * RENEW_AT;
   let heldMs = lease.atMs;
-  let isLost = false;
-  const guard = setInterval(() => {
-    const ageMs = performance.now() - heldMs;
-    if (!isLost && ageMs < ttlMs * TERMINATE_AT) return;
-    signalGroup(child, ageMs < ttlMs * KILL_AT && !isLost ? 'SIGTERM' : 'SIGKILL');
-  }, ttlMs / 50);
+  const deadlines = (): Deadlines => ({
+    terminateAtMs: heldMs + ttlMs * TERMINATE_AT,
+    killAtMs: heldMs + ttlMs * KILL_AT,
+  });
+  for (const signal of FORWARDED_SIGNALS) process.on(signal, () => send({ type: 'signal', signal }));
+  const env = { ...process.env, FLOTILLA_LOCK: name, FLOTILLA_LOCK_TOKEN: String(lease.token) };
+  send({ type: 'start', args, env, ...deadlines() });
   const renewing = setInterval(() => {
-    const atMs = performance.now();
+    const atMs = monotonicMs();
     client
       .call('PUT /v1/leases/:name', { params: { name }, body: { token: lease.token }, repeatAfterMs })
-      .then(() => (heldMs = Math.max(heldMs, atMs)))
-      .catch((error: unknown) => (isLost ||= isHeld(error)));
+      .then(() => {
+        heldMs = Math.max(heldMs, atMs);
+        return send({ type: 'renewed', ...deadlines() });
+      })
+      .catch((error: unknown) => isHeld(error) && send({ type: 'lost' }));
   }, ttlMs * RENEW_AT);
-  const code = await waitForExit(child);
-  const isExpiring = (): boolean => isLost || performance.now() - heldMs >= ttlMs * TERMINATE_AT;
-  // If the lock is lost, keep the guard running until the command's child processes have exited too.
-  while (isExpiring() && performance.now() - heldMs < ttlMs && signalGroup(child, 0)) await sleep(ttlMs / 50);
-  clearInterval(guard);
+  const outcome = await watchdog.outcome;
   clearInterval(renewing);
-  if (isExpiring()) {
+  if (outcome.type === 'lost') {
     remark(`flotilla: lost the lock ${name}; the command was terminated`);
     return EXIT.unavailable;
   }
@@ -127,39 +133,37 @@ async function runWith(client: ApiClient, held: Held, args: readonly string[]): 
     .catch((error: unknown) => {
       remark(`cannot release the lock, which expires within ${ttlMs} ms: ${errorText(error)}`);
     });
-  return code;
+  if (outcome.type === 'failed') throw new CliError(EXIT.usage, `cannot run the command: ${outcome.reason}`);
+  return outcome.code;
 }
 
-/**
- * Starts the command. If `setpriv` is available, the command dies with this process, so that it cannot outlive the
- * lock.
- */
-function start(args: readonly string[], extraEnv: Readonly<Record<string, string>>): ChildProcess {
-  const bound = spawnSync('setpriv', ['--pdeathsig', 'KILL', 'true'], { stdio: 'ignore' }).status === 0;
-  const [program = '', ...rest] = bound ? ['setpriv', '--pdeathsig', 'KILL', '--', ...args] : args;
-  // Use a separate process group, so that signals also reach the command's children.
-  const child = spawn(program, rest, { stdio: 'inherit', env: { ...process.env, ...extraEnv }, detached: true });
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => signalGroup(child, signal));
-  return child;
+type Outcome = Exclude<WatchdogReport, { type: 'started' | 'lingering' }>;
+
+interface Watchdog {
+  readonly child: ChildProcess;
+  /** Resolves once no process of the job is left, even if the watchdog is killed. */
+  readonly outcome: Promise<Outcome>;
 }
 
-/** Signals the command's process group. Returns false if no process is left in it. */
-function signalGroup({ pid }: ChildProcess, signal: NodeJS.Signals | 0): boolean {
-  if (pid === undefined) return false;
-  try {
-    return process.kill(-pid, signal);
-  } catch {
-    // The process group no longer exists.
-    return false;
-  }
-}
-
-/** Resolves to the exit code of the command, as a shell would report it. */
-export function waitForExit(child: ChildProcess): Promise<number> {
-  return new Promise((resolve, reject) => {
-    child.on('error', (error) => reject(new CliError(EXIT.usage, `cannot run the command: ${error.message}`)));
-    child.on('close', (code, signal) =>
-      resolve(signal === null ? (code ?? EXIT.failure) : SIGNALLED + constants.signals[signal]),
-    );
+function startWatchdog(): Watchdog {
+  const child = fork(new URL('./lock-watchdog.ts', import.meta.url), { detached: true, execArgv: [] });
+  let job: Job | undefined;
+  let reported: Outcome | undefined;
+  child.on('message', (report: WatchdogReport) => {
+    if (report.type === 'started') job = new Job(report.pid);
+    else if (report.type === 'lingering')
+      remark('the command has exited; holding the lock until its background processes end');
+    else reported = report;
   });
+  const outcome = waitForExit(child).then(
+    async (code): Promise<Outcome> => {
+      if (reported !== undefined) return reported;
+      if (job === undefined) return { type: 'failed', reason: `lock-watchdog exited with code ${code}` };
+      await job.untilEnded('SIGKILL');
+      remark(`flotilla: lock-watchdog exited with code ${code}; the command was killed`);
+      return { type: 'ended', code };
+    },
+    (error: unknown): Outcome => ({ type: 'failed', reason: errorText(error) }),
+  );
+  return { child, outcome };
 }
