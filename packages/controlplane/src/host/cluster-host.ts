@@ -141,6 +141,7 @@ export class ClusterHost {
     const data = encodeCommand({ v: 1, ...draft } as Command, clusterLevel(this.state));
     if (data.length > COMMAND_MAX_BYTES)
       throw new FlotillaError('TOO_LARGE', `the change has ${data.length} bytes; the maximum is ${COMMAND_MAX_BYTES}`);
+    if (draft.source === undefined) this.#refuseWithoutSpace(data);
     const timeoutMs = givenMs ?? this.#timeoutMs(draft, data.length);
     const deadlineMs = this.#nowMs() + timeoutMs;
     if (data.length >= LARGE_BODY_BYTES) await immediate();
@@ -150,6 +151,17 @@ export class ClusterHost {
     const outcome = result as CommandResult;
     if (outcome.ok) return outcome;
     throw new FlotillaError(outcome.code, outcome.message, { details: outcome.details });
+  }
+
+  /**
+   * Raft retries a command that a nearly full leader rejects, so that a client's request survives the handover. The
+   * leader's own commands, which have no source address, fail at once: its tasks run in sequence, and waiting would
+   * delay the ticks with which leases expire.
+   */
+  #refuseWithoutSpace(data: Uint8Array): void {
+    const { role, disk } = this.raft.status();
+    if (role === 'leader' && disk.full && !this.machine.isEssential(data))
+      throw new FlotillaError('DISK_FULL', 'the disk of this node is nearly full; nothing was changed');
   }
 
   #timeoutMs(draft: Draft, bytes: number): number {

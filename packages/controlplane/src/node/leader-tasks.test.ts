@@ -3,7 +3,7 @@ import { RaftNode } from '@flotilla/raft';
 import { MemoryDisk, MemoryNetwork, MemoryStorage, MemoryTransport } from '@flotilla/raft/testing';
 import { createLogger } from '@flotilla/shared/runtime';
 import { waitFor } from '@flotilla/shared/testing';
-import { afterEach, expect, it } from 'vitest';
+import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { Fencing } from '../features/membership/fencing.ts';
 import { membershipLeaderTasks } from '../features/membership/leader-tasks.ts';
 import { ClusterHost } from '../host/cluster-host.ts';
@@ -104,4 +104,23 @@ it('runs no leader task until a new leader has applied all committed entries', a
   tasks.close();
   peers.close();
   await host.raft.close({ transfer: false });
+});
+
+it("grants leases with a nearly full disk, and rejects the leader's other commands without queuing them", async () => {
+  const disk = new MemoryDisk();
+  disk.freeBytes = 100 * 1024 * 1024;
+  const fresh = new MemoryStorage(disk);
+  await fresh.open();
+  await fresh.initialise({ clusterId: 'c', replica: REPLICA, format: 1, createdMs: 0 }, CONF);
+  const host = await hostOn(disk);
+  onTestFinished(() => host.raft.close());
+  await host.raft.open();
+  await waitFor('a leader with little space', () => host.status().quorum && host.status().disk.full);
+  const facts = { replica: REPLICA, raft: '127.0.0.1:1', api: '127.0.0.1:2', version: '', featureLevel: 4 };
+  await host.proposeOwn({ type: 'member.announce', id: 'n1', ...facts });
+  await host.proposeOwn({ type: 'features.raise', level: 4 });
+  await host.proposeOwn({ type: 'lease.take', name: 'job', holder: 'test', session: 'a', ttlMs: 60_000 });
+  const refused = host.proposeOwn({ type: 'backend.set', pool: 'web', id: 'b1', weight: 2 });
+  expect(host.status().pendingProposals).toBe(0);
+  await expect(refused).rejects.toMatchObject({ code: 'DISK_FULL' });
 });

@@ -11,6 +11,7 @@ import type { Changes, CommandResult, SectionDigest } from '../state/result.ts';
 import type { ReadonlyState, State } from '../state/state.ts';
 import { advance, applyCommandBytes } from './apply.ts';
 import { stateDigest } from './digest.ts';
+import { isEssentialCommand } from './essential.ts';
 import { inspect } from './inspect.ts';
 import { Leadership } from './leadership.ts';
 import { emptyState } from './registry.ts';
@@ -139,6 +140,15 @@ export class ClusterStateMachine implements StateMachine {
     this.#inspections.set(id, inspect(this.#state));
     if (this.#inspections.size <= INSPECTIONS_MAX_COUNT) return;
     for (const oldest of this.#inspections.keys()) return void this.#inspections.delete(oldest);
+  }
+
+  isEssential(data: Uint8Array): boolean {
+    return isEssentialCommand(data);
+  }
+
+  /** Makes `index` the last applied index. Only for a state from which a new cluster is about to be created. */
+  skipTo(index: number): void {
+    this.#state.meta.index = index;
   }
 
   digest(): string {

@@ -26,6 +26,8 @@ export interface CoreOptions {
   readonly recovered: RecoveredState;
   /** False if the disk may have lost votes or acknowledged entries. The replica then never votes or campaigns. */
   readonly mayVote: boolean;
+  /** A pure function that selects the proposals that a leader accepts with a nearly full disk. By default, none. */
+  readonly isEssential?: (data: Uint8Array) => boolean;
   /** The current time, on the same clocks that later events use. */
   readonly nowMs: number;
   readonly wallMs: number;

@@ -16,7 +16,6 @@ import { EntryKind, type ConfChange, type ReplicaId } from './types.ts';
 /** Returns why the leader currently rejects all proposals, or null if it accepts them. */
 function leaderRefusal(s: RaftState, leading: Leadership): ProposalRefusal | null {
   if (leading.transfer !== null || leading.stepDownIndex > 0) return 'transferring';
-  if (s.diskFull) return 'disk-full';
   // After a stall there may be a new leader. Reject until leadership is confirmed, so that callers do not wait in vain.
   if (leading.confirmSeq > confirmedSeq(s, leading)) return 'no-quorum';
   return null;
@@ -34,19 +33,20 @@ function appendProposals(s: RaftState, origin: ReplicaId, proposals: readonly Pr
 
   const accepted: NewEntry[] = [];
   let uncommittedBytes = leading.uncommittedBytes;
-  for (const { seq, data } of proposals) {
+  let isOverloaded = false;
+  const first = s.log.lastIndex + 1;
+  const outcomes = proposals.map(({ seq, data }): ProposalOutcome => {
+    if (s.diskFull && s.isEssential?.(data) !== true) return { seq, accepted: false, refused: 'disk-full' };
     const bytes = data.length + ENTRY_OVERHEAD_BYTES;
     // Accept an oversized proposal if nothing else is uncommitted, or it could never be accepted.
-    if (uncommittedBytes > 0 && uncommittedBytes + bytes > s.config.maxUncommittedBytes) break;
+    isOverloaded ||= uncommittedBytes > 0 && uncommittedBytes + bytes > s.config.maxUncommittedBytes;
+    if (isOverloaded) return { seq, accepted: false, refused: 'overloaded' };
     uncommittedBytes += bytes;
     accepted.push({ kind: EntryKind.normal, origin, seq, data });
-  }
-  const first = accepted.length === 0 ? 0 : appendAsLeader(s, leading, accepted);
-  return proposals.map(({ seq }, offset) =>
-    offset < accepted.length
-      ? { seq, accepted: true, index: first + offset, term: s.term }
-      : { seq, accepted: false, refused: 'overloaded' },
-  );
+    return { seq, accepted: true, index: first + accepted.length - 1, term: s.term };
+  });
+  if (accepted.length > 0) appendAsLeader(s, leading, accepted);
+  return outcomes;
 }
 
 /** Handles proposals from local callers. */

@@ -121,6 +121,8 @@ export interface RaftState {
   readonly random: Random;
   /** False if the disk may have lost votes or acknowledged entries. The replica then never votes or campaigns. */
   readonly mayVote: boolean;
+  /** Selects the proposals that a leader accepts despite `diskFull`. */
+  readonly isEssential: CoreOptions['isEssential'];
   /** Monotonic time of the current event. Never decreases. Written by raft.ts. */
   nowMs: number;
   /** Wall-clock time at the monotonic time `wallAtMs`. Used only for timestamps. Both are written by raft.ts. */
@@ -211,7 +213,7 @@ export interface RaftState {
   readonly down: Set<ReplicaId>;
   /**
    * The disk state that the host last reported. A replica with a stalled disk neither leads nor campaigns, and a leader
-   * with a full disk rejects proposals. Both are written by raft.ts.
+   * with a full disk accepts only essential proposals. Both are written by raft.ts.
    */
   diskStalled: boolean;
   diskFull: boolean;
@@ -255,6 +257,7 @@ export function createState(options: CoreOptions): RaftState {
     config: resolveConfig(options.config ?? {}),
     random: new Random(options.seed),
     mayVote: options.mayVote,
+    isEssential: options.isEssential,
     nowMs,
     wallMs: options.wallMs,
     wallAtMs: nowMs,

@@ -1,6 +1,6 @@
 /**
  * Monitors the disk for stalled writes and low free space, and reports changes. A leader with a stalled disk must stop
- * sending heartbeats, and proposals must be rejected before LevelDB fails with ENOSPC.
+ * sending heartbeats, and the last free space is reserved for essential proposals.
  */
 import { FREE_SPACE_CHECK_EVERY_MS } from './limits.ts';
 import type { RaftLogger, Storage } from './ports.ts';
@@ -65,7 +65,9 @@ export class DiskWatch {
       const full = freeBytes < this.#minFreeBytes * (this.#full ? 2 : 1);
       if (full !== this.#full) {
         this.#full = full;
-        const text = full ? 'the disk is nearly full; refusing writes' : 'the disk has enough free space again';
+        const text = full
+          ? 'the disk is nearly full; accepting only essential writes'
+          : 'the disk has enough free space again';
         this.#logger.warn({ freeBytes, minFreeBytes: this.#minFreeBytes }, text);
       }
     } catch (error) {

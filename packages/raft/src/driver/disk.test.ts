@@ -24,14 +24,17 @@ afterEach(async () => {
   await Promise.all(members.splice(0).map(({ node }) => node.close({ transfer: false })));
 });
 
-async function start(voters: readonly string[] = VOTERS): Promise<Member[]> {
+async function start(voters: readonly string[] = VOTERS, freeBytes = 2 ** 40): Promise<Member[]> {
   const network = new MemoryNetwork();
   for (const replica of voters) {
     const disk = new MemoryDisk();
+    disk.freeBytes = freeBytes;
     const storage = new MemoryStorage(disk);
     await storage.open();
     await storage.initialise({ clusterId: 'c', replica, format: 1, createdMs: 0 }, { ...EMPTY_CONF, voters });
-    const machine = new RecordingMachine();
+    const machine = Object.assign(new RecordingMachine(), {
+      isEssential: (data: Uint8Array) => Buffer.from(data).includes('lease'),
+    });
     const transport = new MemoryTransport(network, replica);
     const recovered = await storage.open();
     const node = new RaftNode({ storage, recovered, transport, stateMachine: machine });
@@ -95,6 +98,27 @@ test('rejects writes with DISK_FULL when the disk is nearly full', async () => {
   only.disk.freeBytes = 1000;
   await waitFor('the refusal', () => only.node.status().disk.full, { timeoutMs: 12_000 });
   await expect(only.node.propose(Buffer.from('two'))).rejects.toMatchObject({ code: 'DISK_FULL' });
+});
+
+test('commits only essential commands, local or forwarded, if all disks are nearly full', async () => {
+  await start(VOTERS, 1000);
+  await waitFor('low space', () => members.every(({ node }) => node.status().disk.full));
+  await leader();
+  const batch = ['config', 'lease 1', 'pin', 'lease 2'];
+  const results = members.map(({ node }) => Promise.allSettled(batch.map((text) => node.propose(Buffer.from(text)))));
+  const [refused, accepted] = [{ reason: { code: 'DISK_FULL' } }, { status: 'fulfilled' }];
+  for (const result of await Promise.all(results)) expect(result).toMatchObject([refused, accepted, refused, accepted]);
+  await waitFor('the commands', () => members.every(({ machine }) => machine.commands.length === 6));
+});
+
+test('changes the membership and compacts the log early if the disk is nearly full', async () => {
+  await start(['n1#a'], 1000);
+  const { node } = await leader();
+  await waitFor('low space', () => node.status().disk.full);
+  for (let count = 0; count < 10; count++) await node.propose(Buffer.alloc(1024 * 1024, 'lease'));
+  await waitFor('a compaction', () => node.status().firstIndex > 3);
+  await node.changeMembership({ steps: [{ op: 'add-learner', id: 'n2#b' }], context: Buffer.from('{}') });
+  expect(node.status().conf.learners).toEqual(['n2#b']);
 });
 
 test('refuses to start a node on a damaged store', () => {

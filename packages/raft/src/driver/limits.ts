@@ -55,6 +55,8 @@ export const SNAPSHOT_POLICY = {
   trailingEntries: 10_000,
   trailingBytes: 64 * 1024 * 1024,
 } as const;
+/** Caps both byte limits of the policy while the disk is nearly full, so that the log fits into the remaining space. */
+export const LOW_SPACE_LOG_BYTES = 4 * 1024 * 1024;
 export const SNAPSHOT_SENDS_MAX_COUNT = 2;
 
 /** Interval for checking deadlines, retries and the disk while a proposal, read or write is pending. */

@@ -44,12 +44,12 @@ export class LogRetention {
   }
 
   /** Returns the highest index that may be compacted once a snapshot at `index`, the last applied entry, is saved. */
-  compactTo(index: Index): Index {
+  compactTo(index: Index, capBytes = Infinity): Index {
     let bytes = 0;
     let droppable = this.#droppable;
     for (const segment of this.#segments.toReversed()) {
       bytes += segment.bytes;
-      if (bytes <= this.#maxBytes) continue;
+      if (bytes <= Math.min(this.#maxBytes, capBytes)) continue;
       droppable = segment.last;
       break;
     }

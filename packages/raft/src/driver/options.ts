@@ -27,7 +27,7 @@ export interface RaftNodeOptions {
    * occasionally delay a sync by a few hundred milliseconds and a leader change costs as much.
    */
   readonly diskStallMs?: number;
-  /** Writes are rejected when the disk has less free space than this. */
+  /** With less free disk space than this, a leader accepts only membership changes and essential commands. */
   readonly minFreeBytes?: number;
 }
 

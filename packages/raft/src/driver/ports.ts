@@ -133,6 +133,8 @@ export interface StateMachine {
   digest(): string;
   /** Does work that the next `digest` would otherwise do all at once. Called between checkpoints. */
   prepareDigest?(): void;
+  /** Whether a leader accepts this command even if its disk is nearly full. Must not throw. The default is false. */
+  isEssential?(data: Uint8Array): boolean;
   /** Captures the current state. `chunks` may be read later, while new entries are being applied. */
   capture(): { readonly sizeBytes: number; readonly digest: string; readonly chunks: AsyncIterable<Uint8Array> };
   /**

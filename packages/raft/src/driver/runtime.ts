@@ -83,6 +83,7 @@ export class Runtime {
       self,
       seed: random.integer(2 ** 32),
       recovered: { ...recovered, conf: recovered.initialConf },
+      isEssential: (data) => stateMachine.isEssential?.(data) ?? false,
       mayVote: recovered.faults.length === 0,
       nowMs: this.clock.nowMs(),
       wallMs: this.clock.wallMs(),
@@ -103,6 +104,7 @@ export class Runtime {
       stateMachine,
       policy: { ...limits.SNAPSHOT_POLICY, ...options.snapshots },
       index: snapshot?.index ?? 0,
+      isLowOnSpace: () => this.disk.state.full,
       enqueue: (event) => {
         this.enqueue(event);
         if (event.type === 'snapshot-saved') this.#emit('snapshot', event.meta);
@@ -351,13 +353,7 @@ export class Runtime {
 
   #applied(index: number, digest: string): void {
     const last = this.#queue.at(-1);
-    const event: Event = {
-      type: 'applied',
-      nowMs: this.clock.nowMs(),
-      wallMs: this.clock.wallMs(),
-      index,
-      digest,
-    };
+    const event: Event = { type: 'applied', nowMs: this.clock.nowMs(), wallMs: this.clock.wallMs(), index, digest };
     if (last?.type === 'applied' && last.digest === '') this.#queue[this.#queue.length - 1] = event;
     else this.#queue.push(event);
     this.schedule();

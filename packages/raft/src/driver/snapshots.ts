@@ -6,7 +6,7 @@ import type { Effect } from '../core/effects.ts';
 import type { Event } from '../core/events.ts';
 import type { ConfState, Index, SnapshotMeta, Term } from '../core/types.ts';
 import { RaftError } from './errors.ts';
-import { LONG_BACKLOG_COUNT, SNAPSHOT_SENDS_MAX_COUNT } from './limits.ts';
+import { LONG_BACKLOG_COUNT, LOW_SPACE_LOG_BYTES, SNAPSHOT_SENDS_MAX_COUNT } from './limits.ts';
 import { raftError } from './pending.ts';
 import type { Clock, InboundSnapshot, RaftLogger, RaftMetrics, StateMachine, Storage, Transport } from './ports.ts';
 import { LogRetention } from './log-retention.ts';
@@ -40,6 +40,7 @@ export interface SnapshotsOptions {
   readonly policy: SnapshotPolicy;
   /** Index of the snapshot that the store holds. */
   readonly index: Index;
+  readonly isLowOnSpace?: () => boolean;
   readonly enqueue: (event: Event) => void;
   /** Called if the local disk fails. */
   readonly onError: (error: unknown) => void;
@@ -60,6 +61,10 @@ export class Snapshots {
     this.#options = options;
     this.#retention = new LogRetention(options.policy.trailingEntries, options.policy.trailingBytes);
     this.#index = options.index;
+  }
+
+  get #logCapBytes(): number {
+    return this.#options.isLowOnSpace?.() ? LOW_SPACE_LOG_BYTES : Infinity;
   }
 
   /** Records that `bytes` of entries up to `index` were applied. They count toward the next snapshot. */
@@ -106,7 +111,7 @@ export class Snapshots {
   maybeSave({ index, term, backlog }: Applied, conf: () => ConfState): void {
     const { everyEntries, everyLogBytes } = this.#options.policy;
     const dueCount = backlog < LONG_BACKLOG_COUNT ? everyEntries : Math.max(everyEntries, backlog);
-    if (index - this.#index < dueCount && this.#bytesSince < everyLogBytes) return;
+    if (index - this.#index < dueCount && this.#bytesSince < Math.min(everyLogBytes, this.#logCapBytes)) return;
     void this.save(index, term, conf());
   }
 
@@ -117,7 +122,7 @@ export class Snapshots {
     const { storage, stateMachine, clock, logger, metrics, enqueue, onError } = this.#options;
     const startedMs = clock.nowMs();
     const captured = stateMachine.capture();
-    const compactTo = this.#retention.compactTo(index);
+    const compactTo = this.#retention.compactTo(index, this.#logCapBytes);
     const meta = { index, term, conf, digest: captured.digest, sizeBytes: captured.sizeBytes };
     this.#index = index;
     this.#bytesSince = 0;

@@ -146,9 +146,10 @@ function machineWarnings({ machines }: ReadonlyState): string[] {
   return first === undefined ? [] : [first[1].reason + more];
 }
 
-/** Verdicts need a quorum, and a leader with disk space for the observations. */
+/** Verdicts need a quorum. A leader below feature level 7 also rejects observations if its disk is nearly full. */
 function canCommitVerdicts({ host, peers }: Member): boolean {
-  const { quorum, role, leader, disk } = host.status();
-  const isFull = role === 'leader' ? disk.full : leader !== null && peers.view(nameOf(leader)).diskFull;
-  return quorum && !isFull;
+  const { quorum, role, leader } = host.status();
+  if (role === 'leader' || leader === null) return quorum;
+  const id = nameOf(leader);
+  return quorum && !(peers.view(id).diskFull && (host.state.members.get(id)?.featureLevel ?? 0) < 7);
 }

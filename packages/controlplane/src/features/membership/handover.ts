@@ -1,4 +1,4 @@
-/** Transfers leadership away from a node whose disk is nearly full, because such a leader rejects all writes of the cluster. */
+/** Transfers leadership away from a node whose disk is nearly full, because such a leader rejects configuration changes. */
 import { errorText } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';

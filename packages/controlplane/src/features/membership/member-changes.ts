@@ -104,7 +104,7 @@ export class MemberChanges {
     if (isFull && (withSpace !== null || !host.status().disk.full))
       throw new FlotillaError(
         'CONFLICT',
-        `the disk of ${to} is nearly full; as the leader it would refuse all writes`,
+        `the disk of ${to} is nearly full; as the leader it would refuse configuration changes`,
         {
           hint: `Free disk space on ${to}, or choose another node.`,
         },
