@@ -30,6 +30,8 @@ export interface Recovery {
   readonly formerStore: string;
 }
 
+/** More entries than a cluster commits on average. Indexes stay within 15 digits until the year 2286. */
+const INDEXES_PER_MS = 100;
 const STORE = 'raft';
 /** Temporary directory that is renamed to `STORE` once it is complete. */
 const FRESH_STORE = 'raft.recovering';
@@ -69,7 +71,7 @@ export async function recoverDataDir(dataDir: string): Promise<Recovery> {
   const end = entries.at(-1) ?? snapshot;
   const removed = [...machine.state.members.keys()].filter((id) => id !== nodeId).sort();
   const term = Math.max(hard.term, end?.term ?? 0) + 1;
-  const index = removeMembers(machine, { removed, term, index: end?.index ?? 0, author: 'flotilla recover' });
+  const index = beginNewCluster(machine, { removed, term, author: 'flotilla recover' });
   const replica = `${nodeId}#${randomBytes(INCARNATION_BYTES).toString('hex')}`;
   const clusterId = randomBytes(CLUSTER_ID_BYTES).toString('hex');
   const fresh = join(dataDir, FRESH_STORE);
@@ -94,17 +96,20 @@ async function replay(store: LevelStorage, recovered: Recovered, machine: Cluste
   }
 }
 
-/** Removes the given members so that the new cluster does not wait for them. Returns the last applied index. */
-export function removeMembers(
+/**
+ * Prepares a state for a new cluster, and returns its last applied index. The given members are removed, so that the
+ * cluster does not wait for them.
+ *
+ * Fencing tokens and revisions are log indexes, and the lost cluster may have issued any number of them after this
+ * state, as may an earlier restore of it. Only the clock is known to have advanced, so the log continues from there.
+ */
+export function beginNewCluster(
   machine: ClusterStateMachine,
-  {
-    removed,
-    term,
-    index,
-    author,
-  }: { readonly removed: readonly string[]; readonly term: number; readonly index: number; readonly author: string },
+  { removed, term, author }: { readonly removed: readonly string[]; readonly term: number; readonly author: string },
 ): number {
   const stampMs = Date.now();
+  const index = Math.max(machine.state.meta.index, stampMs * INDEXES_PER_MS);
+  machine.skipTo(index);
   machine.apply(
     removed.map((id, at) => ({
       index: index + 1 + at,

@@ -1,9 +1,10 @@
-/** Tests that a node either starts with the complete restored state or refuses to start. */
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+/** Tests that a node starts only with the complete restored state, and never repeats a fencing token. */
+import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, it } from 'vitest';
 import { TestCluster, type TestNode } from '../testing/index.ts';
+import { recoverDataDir } from './recover.ts';
 import { restoreInto } from './restore.ts';
 
 let cluster: TestCluster | null = null;
@@ -35,4 +36,38 @@ it('refuses to start from a truncated restore file and starts from a complete on
   const restored = await cluster.restart(last, { dataDir: made });
   await restored.whenReady();
   expect((await restored.request('/v1/pools/kept')).body.backends).toHaveLength(1);
+});
+
+it('raises fencing tokens after two restores of one backup and after a recovery from an outdated disk', async () => {
+  cluster = new TestCluster();
+  let [node] = (await cluster.start(1)) as [TestNode];
+  await node.whenReady();
+  const backup = await node.request('/v1/backup');
+  await node.stop();
+  const outdated = join(cluster.directory, 'outdated');
+  cpSync(node.settings.dataDir, outdated, { recursive: true });
+  let highest = 0;
+  const lockOn = async (dataDir: string): Promise<void> => {
+    node = await cluster!.restart(node, { dataDir });
+    await node.whenReady();
+    for (let count = 0; count < 10; count++) {
+      const take = { method: 'POST', body: { holder: 'job', ttlMs: 60_000 } };
+      const token = await waitFor<number>(
+        'a lock',
+        async () => (await node.request('/v1/leases/job', take)).body.token,
+      );
+      expect(token).toBeGreaterThan(highest);
+      highest = token;
+      expect((await node.request(`/v1/leases/job?token=${token}`, { method: 'DELETE' })).body.released).toBe(true);
+    }
+  };
+  await lockOn(node.settings.dataDir);
+  for (const name of ['first', 'second']) {
+    restoreInto(join(cluster.directory, name), backup.body);
+    await lockOn(join(cluster.directory, name));
+  }
+  await recoverDataDir(outdated);
+  await lockOn(outdated);
+  // A restart reads the large indexes back from the log.
+  await lockOn(outdated);
 });

@@ -11,7 +11,7 @@ import { RaftError } from '@flotilla/raft';
 import { DATA_FILES, errorText } from '@flotilla/shared';
 import { CLUSTER_ID_BYTES, INCARNATION_BYTES } from '../limits.ts';
 import { type Backup, captureState, checkState, ClusterStateMachine, restoreBackup } from '../state-machine/index.ts';
-import { removeMembers, writeStore } from './recover.ts';
+import { beginNewCluster, writeStore } from './recover.ts';
 
 const HINT = 'The restore was interrupted; empty this directory and run flotilla restore again';
 const EMPTY_CONF = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
@@ -45,10 +45,9 @@ export async function bootstrapFromRestored(
     const machine = await readState(file).catch((error: unknown) => {
       throw new RaftError('DISK', `${file} is incomplete: ${errorText(error)}. ${HINT}`, { cause: error });
     });
-    const { index } = machine.state.meta;
     const removed = [...machine.state.members.keys()].sort();
     for (const [, { raft }] of machine.state.members.entries()) raftAddresses.push(raft);
-    const last = removeMembers(machine, { removed, term: 1, index, author: 'flotilla restore' });
+    const last = beginNewCluster(machine, { removed, term: 1, author: 'flotilla restore' });
     const replica = `${nodeId}#${randomBytes(INCARNATION_BYTES).toString('hex')}`;
     const clusterId = randomBytes(CLUSTER_ID_BYTES).toString('hex');
     const fresh = join(dataDir, 'raft.restoring');
