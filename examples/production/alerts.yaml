@@ -19,17 +19,34 @@ groups:
           summary: The cluster has no leader and refuses all changes
           description: Traffic continues with the last known state. Start the nodes that are down, and check the network between the nodes. Nothing is lost.
 
+      # A node without a leader is ignored, because its list of backends may be outdated.
       - alert: FlotillaPoolDown
-        expr: max by (job, pool) (flotilla_backend_up) == 0
+        expr: |
+          max by (job, pool) (
+            flotilla_pool_available_backends unless on (job, instance) max_over_time(flotilla_raft_has_leader[1m]) == 0
+          ) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: No backend of pool {{ $labels.pool }} is up
-          description: Its requests get 503. `flotilla health` shows the health check results from each node.
+          summary: Pool {{ $labels.pool }} has no available backend
+          description: Its backends are down, out of service or missing. `flotilla health` shows the health check results from each node.
+
+      - alert: FlotillaPoolDownOnNode
+        expr: |
+          flotilla_pool_available_backends == 0
+          unless on (job, instance) flotilla_node_draining == 1
+          unless on (job, pool) max by (job, pool) (
+            flotilla_pool_available_backends unless on (job, instance) max_over_time(flotilla_raft_has_leader[1m]) == 0
+          ) == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: Node {{ $labels.instance }} has no available backend of pool {{ $labels.pool }}
+          description: Requests that reach this node fail. `flotilla health` shows its health check results. Repair its backends, or drain it.
 
       - alert: FlotillaErrors
         expr: |
-          sum by (job, pool) (rate(flotilla_requests_total{code_class="5xx"}[5m]))
+          sum by (job, pool) (rate(flotilla_requests_total{code_class="5xx", pool!=""}[5m]))
             / sum by (job, pool) (rate(flotilla_requests_total[5m])) > 0.01
           and sum by (job, pool) (increase(flotilla_requests_total{code_class="5xx"}[5m])) > 10
         for: 5m
@@ -37,6 +54,30 @@ groups:
         annotations:
           summary: More than 1% of the requests to pool {{ $labels.pool }} fail
           description: flotilla_errors_total counts Flotilla's own errors by reason; docs/reference.md explains each. All other errors come from the backends. `flotilla trace` shows individual requests.
+
+      # TCP connections have no status, and a request may fail before it has a pool. Mistakes of clients do not count.
+      - alert: FlotillaListenerErrors
+        expr: |
+          sum by (job, listener) (increase(flotilla_errors_total{
+            reason=~"overload|max-connections|buffer-full|files-(denied|failed|overloaded)|filter-(failed|timeout)|.*-unavailable|loop-detected|upstream-connect-.*"
+          }[5m])) > 10
+            > 0.01 * sum by (job, listener) (increase(flotilla_requests_total[5m]) or 0 * flotilla_connections)
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: Flotilla cannot serve more than 1% of the traffic of listener {{ $labels.listener }}
+          description: flotilla_errors_total has the reason, and docs/reference.md explains it.
+
+      # This is only a warning, because a scanner can also cause it on a quiet site.
+      - alert: FlotillaNoRoute
+        expr: |
+          sum by (job, listener) (rate(flotilla_errors_total{reason="no-route"}[5m])) > 1
+            > 0.5 * sum by (job, listener) (rate(flotilla_requests_total[5m]) or 0 * flotilla_connections)
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Most requests to listener {{ $labels.listener }} match no route
+          description: '`flotilla failures` lists them, and `flotilla history` shows whether a route was removed.'
 
       - alert: FlotillaRouteErrors
         expr: |
@@ -76,6 +117,51 @@ groups:
           summary: No node holds the virtual address {{ $labels.address }}
           description: Clients cannot connect to it. `flotilla steering` shows for each node why it does not take the address.
 
+      - alert: FlotillaDnsDown
+        expr: flotilla_dns_up == 0 unless flotilla_node_draining == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Node {{ $labels.instance }} answers no DNS queries
+          description: Another program may have the port. `flotilla status --server` with its address shows the reason.
+
+      - alert: FlotillaBgpDown
+        expr: |
+          max by (job, instance) (flotilla_bgp_session_up) == 0
+          unless on (job, instance) flotilla_node_draining == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: Node {{ $labels.instance }} has no BGP session
+          description: Routers send it no traffic. `flotilla steering` shows the state of each session.
+
+      - alert: FlotillaSteeringProblem
+        expr: flotilla_steering_problems > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.instance }} has a problem with virtual addresses, DNS or the kernel engine
+          description: '`flotilla status --server` with its address shows the problem.'
+
+      # The busiest node must have more than 10 requests per second. A node is expected to get less if it is not ready,
+      # or if it lacks one of the virtual addresses.
+      - alert: FlotillaUnevenLoad
+        expr: |
+          3 * sum by (job, instance) (
+            rate(flotilla_requests_total[10m]) or rate(flotilla_kernel_connections_total[10m]) or 0 * flotilla_node_ready
+          ) < on (job) group_left () (
+            max by (job) (sum by (job, instance) (
+              rate(flotilla_requests_total[10m]) or rate(flotilla_kernel_connections_total[10m])
+            )) > 10
+          )
+          and on (job, instance) flotilla_node_ready == 1
+          unless on (job, instance) flotilla_steering_address_held == 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.instance }} gets less than a third of the traffic of the busiest node
+          description: Check the DNS records, routers or balancer in front of the nodes. A few clients with long-lived connections can also cause this.
+
       - alert: FlotillaNodeNotReady
         expr: flotilla_node_ready == 0 unless flotilla_node_draining == 1
         for: 5m
@@ -105,7 +191,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.instance }} has been drained for an hour
-          description: Until it is in service again, no other node can be drained. Finish the work on it, then run `flotilla undrain`.
+          description: The cluster has less capacity, and may refuse to drain another node. Finish the work on it, then run `flotilla undrain`.
 
       - alert: FlotillaDiskFills
         expr: flotilla_disk_free_bytes < 1024 * 1024 * 1024
@@ -116,7 +202,12 @@ groups:
           description: Free up disk space. Below 128 MiB the node cannot be the leader, and with a full disk it cannot apply changes.
 
       - alert: FlotillaBackendDown
-        expr: max by (job, pool, backend) (flotilla_backend_up) == 0
+        expr: |
+          max by (job, pool, backend) (
+            flotilla_backend_up == 0 and flotilla_backend_weight > 0
+            unless on (job, instance) max_over_time(flotilla_raft_has_leader[1m]) == 0
+            unless on (job, instance) flotilla_node_draining == 1
+          )
         for: 15m
         labels: { severity: warning }
         annotations:

@@ -1,6 +1,7 @@
 /**
  * Tests the alert rules of examples/production with promtool. Each must fire when an operator has to act, and must not
- * fire in similar situations that are part of normal operation.
+ * fire in similar situations that are part of normal operation. The series are written by hand to test thresholds,
+ * delays and texts; outages.test.ts uses those of real nodes.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -41,6 +42,20 @@ const requests = (pool: string, codes: string): string =>
   `flotilla_requests_total{instance="n1",pool="${pool}",code_class="${codes}"}`;
 const ofRoute = (metric: string, route: string): string =>
   `flotilla_route_${metric}_total{instance="n1",listener="web",route="${route}"}`;
+const available = (instance: string): string => `flotilla_pool_available_backends{instance="${instance}",pool="api"}`;
+const errors = (reason: string, step: number): Case['series'] => ({
+  [`flotilla_errors_total{instance="n1",listener="web",reason="${reason}"}`]: rises(step),
+  'flotilla_requests_total{instance="n1",listener="web"}': rises(1_000),
+});
+/** Two nodes that forward connections to an anycast address in the kernel. */
+const anycast = (step: number): Case['series'] => ({
+  'flotilla_node_ready{instance="n1"}': always(1),
+  'flotilla_steering_address_held{instance="n1",name="web"}': always(1),
+  'flotilla_kernel_connections_total{instance="n1",listener="web"}': rises(step),
+  'flotilla_kernel_connections_total{instance="n2",listener="web"}': rises(1_000),
+});
+const session = (neighbor: string): string => `flotilla_bgp_session_up{instance="n1",neighbor="${neighbor}"}`;
+const enabled = { 'flotilla_backend_weight{instance="n1",pool="api",backend="b1"}': always(100) };
 const guards = (status: string, cause: string, instance = 'n1'): string =>
   `flotilla_guards_total{instance="${instance}",status="${status}",cause="${cause}"}`;
 /** A counter that increases once, after five minutes. */
@@ -67,20 +82,25 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
     }),
   ],
   FlotillaPoolDown: [
+    // n2 is cut off, and n1 sees an election.
     {
       series: {
-        'flotilla_backend_up{instance="n1",pool="api",backend="b1"}': always(0),
-        'flotilla_backend_up{instance="n1",pool="api",backend="b2"}': always(0),
-        'flotilla_backend_up{instance="n1",pool="web",backend="b1"}': always(1),
+        [available('n1')]: always(0),
+        [available('n2')]: always(2),
+        'flotilla_raft_has_leader{instance="n1"}': '1+0x5 0 1+0x20',
+        'flotilla_raft_has_leader{instance="n2"}': always(0),
       },
       at: '2m',
       fires: [{ pool: 'api' }],
     },
-    silent('5m', {
-      'flotilla_backend_up{instance="n1",pool="api",backend="b1"}': always(0),
-      'flotilla_backend_up{instance="n1",pool="api",backend="b2"}': always(1),
-      'flotilla_backend_up{instance="n1",pool="new",backend="b1"}': always(-1),
-    }),
+    silent('1m', { [available('n1')]: '1 1 0 0 0 1' }),
+  ],
+  FlotillaPoolDownOnNode: [
+    {
+      series: { [available('n1')]: always(0), [available('n2')]: always(1) },
+      at: '3m',
+      fires: [{ ...n1, pool: 'api' }],
+    },
   ],
   FlotillaErrors: [
     {
@@ -95,6 +115,14 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
     },
     // Low traffic: one request in five fails, but that is only one per minute.
     silent('15m', { [requests('api', '2xx')]: rises(1), [requests('api', '5xx')]: eachMinute }),
+  ],
+  FlotillaListenerErrors: [
+    { series: errors('auth-unavailable', 20), at: '15m', fires: [{ listener: 'web' }] },
+    silent('15m', errors('auth-unavailable', 5)),
+  ],
+  FlotillaNoRoute: [
+    { series: errors('no-route', 600), at: '15m', fires: [{ listener: 'web' }] },
+    silent('15m', errors('no-route', 400)),
   ],
   FlotillaRouteErrors: [
     {
@@ -140,6 +168,19 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
       'flotilla_steering_address_held{instance="n1",name="web",address="10.0.0.100/24"}': '1+0x9 0+0x100',
       'flotilla_steering_address_held{instance="n2",name="web",address="10.0.0.100/24"}': '0+0x10 1+0x100',
     }),
+  ],
+  FlotillaDnsDown: [{ series: { 'flotilla_dns_up{instance="n1"}': always(0) }, at: '2m', fires: [n1] }],
+  FlotillaBgpDown: [
+    { series: { [session('a')]: always(0) }, at: '3m', fires: [n1] },
+    silent('3m', { [session('a')]: always(0), [session('b')]: always(1) }),
+  ],
+  FlotillaSteeringProblem: [
+    { series: { 'flotilla_steering_problems{instance="n1"}': always(1) }, at: '11m', fires: [n1] },
+  ],
+  FlotillaUnevenLoad: [
+    { series: anycast(300), at: '35m', fires: [n1] },
+    silent('25m', anycast(300)),
+    silent('35m', anycast(400)),
   ],
   FlotillaNodeNotReady: [
     {
@@ -190,12 +231,12 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
   ],
   FlotillaBackendDown: [
     {
-      series: { 'flotilla_backend_up{instance="n1",pool="api",backend="b1"}': always(0) },
+      series: { ...enabled, 'flotilla_backend_up{instance="n1",pool="api",backend="b1"}': always(0) },
       at: '16m',
       fires: [{ pool: 'api', backend: 'b1' }],
     },
     // The backend is down briefly for a deployment.
-    silent('30m', { 'flotilla_backend_up{instance="n1",pool="api",backend="b1"}': '1 0+0x40 1+0x200' }),
+    silent('30m', { ...enabled, 'flotilla_backend_up{instance="n1",pool="api",backend="b1"}': '1 0+0x40 1+0x200' }),
   ],
   FlotillaDiscoveryFault: [
     {

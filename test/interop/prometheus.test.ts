@@ -1,6 +1,6 @@
 /**
  * A real Prometheus scrapes a real node. Every panel of the example dashboard must have data, every metric and label
- * used by alerts and panels must exist, and no alert may fire on a healthy cluster.
+ * used by panels must exist, and no alert may fire on a healthy cluster.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -172,7 +172,7 @@ describe.skipIf(!has('prometheus'))('Prometheus', () => {
     },
   );
 
-  it.each([...panels, ...events, ...rules])('exports every metric and label used by $where', async ({ expr }) => {
+  it.each([...panels, ...events])('exports every metric and label used by $where', async ({ expr }) => {
     const selectors = matches(expr, /\b((?:flotilla|process)_\w+(?:\{[^}]*\})?|up\{[^}]*\})/g);
     const labels = matches(expr, /\b(?:by|on) \(([^)]*)\)/g).flatMap((list) => list.split(', '));
     expect(selectors).not.toEqual([]);

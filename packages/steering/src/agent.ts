@@ -195,6 +195,7 @@ export class SteeringAgent {
       services: parts?.kernel.status() ?? [],
       counts: parts?.kernel.counts ?? [],
       responses: this.#dns?.responses ?? {},
+      ...(this.#dns?.isDown === true && { isDnsDown: true }),
     };
     const text = JSON.stringify(report);
     // Before the first view is in effect, a report would say that this node can hold nothing.

@@ -1,5 +1,11 @@
-/** Prometheus metric families for backends: their health and weight in the cluster, and their load on this node. */
-import type { BackendLoad, RoutingSnapshot, SharedMemory } from '@flotilla/shared';
+/** Prometheus metric families for backends: their weight, and their health and load on this node. */
+import {
+  type BackendLoad,
+  type HealthOverlay,
+  overlayVerdicts,
+  type RoutingSnapshot,
+  type SharedMemory,
+} from '@flotilla/shared';
 import { type Family, sample } from './exposition.ts';
 import type { Shares } from './shares.ts';
 
@@ -29,7 +35,13 @@ export function backendLoads(
   });
 }
 
-export function backendFamilies(snapshot: RoutingSnapshot | null, memory: SharedMemory, shares: Shares): Family[] {
+export function backendFamilies(
+  snapshot: RoutingSnapshot | null,
+  memory: SharedMemory,
+  shares: Shares,
+  overlay: HealthOverlay,
+): Family[] {
+  const localVerdict = overlayVerdicts(overlay);
   const lines: Record<Name, string[]> = {
     flotilla_backend_up: [],
     flotilla_backend_weight: [],
@@ -40,7 +52,7 @@ export function backendFamilies(snapshot: RoutingSnapshot | null, memory: Shared
     void lines[name].push(sample(name, { pool, backend }, value));
   for (const { name: pool, backends } of snapshot?.pools ?? []) {
     for (const { id, verdict, weight, state } of backends) {
-      add('flotilla_backend_up', pool, id, UP[verdict] ?? 0);
+      add('flotilla_backend_up', pool, id, UP[localVerdict(pool, id) ?? verdict] ?? 0);
       add('flotilla_backend_weight', pool, id, state === 'enabled' ? weight : 0);
     }
   }

@@ -26,7 +26,10 @@ it('finds no rule violations in the metrics of a node other than the released on
   const backends = [{ id: 'b1', address: '10.0.0.1:80' }];
   const affinity = { type: 'source-ip', ttlMs: 30_000 };
   cluster = new TestCluster({
-    seedConfig: { pools: [{ name: 'api', health: { protocol: 'none' }, backends, affinity }] },
+    seedConfig: {
+      listeners: [{ name: 'web', port: 8080, protocol: 'http', routes: [{ pool: 'api' }] }],
+      pools: [{ name: 'api', health: { protocol: 'none' }, backends, affinity }],
+    },
   });
   const [node] = await cluster.start(1);
   await node!.whenReady();

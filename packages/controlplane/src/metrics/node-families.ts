@@ -28,7 +28,8 @@ export function nodeFamilies({ ready, service, isStoreUp, freeBytes }: NodeGauge
   ];
 }
 
-function gauge(suffix: string, help: string, value: number | null): Family {
+/** A gauge without labels, which has no sample if `value` is null. */
+export function gauge(suffix: string, help: string, value: number | null): Family {
   const name = `flotilla_${suffix}`;
   return { name, help, type: 'gauge', lines: value === null ? [] : [sample(name, {}, value)] };
 }

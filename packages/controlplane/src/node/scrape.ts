@@ -2,13 +2,16 @@
  * Builds the response to `GET /metrics` from the counters of the proxy threads, the backends, the features and Raft.
  */
 import type { BackendLoad, ProxyStats } from '@flotilla/shared';
+import { activeSteering } from '../features/configuration/state/index.ts';
 import { nameOf } from '../host/cluster-host.ts';
 import { COLLECT_TIMEOUT_MS, SHARE_FIRST_SAMPLE_MS } from '../limits.ts';
 import { backendFamilies, backendLoads } from '../metrics/backend-families.ts';
 import type { ControlMetrics, RaftGauges } from '../metrics/control-metrics.ts';
+import { currentStats } from '../metrics/current-stats.ts';
 import { trafficFamilies } from '../metrics/exposition.ts';
 import { freeBytesOf } from '../metrics/free-space.ts';
 import { nodeFamilies, type NodeGauges } from '../metrics/node-families.ts';
+import { poolFamily } from '../metrics/pool-family.ts';
 import { Shares } from '../metrics/shares.ts';
 import type { ControlLinks, ControlSettings } from '../ports.ts';
 import type { Publisher } from '../publish/publisher.ts';
@@ -50,7 +53,10 @@ export class Scrape {
     const stats = await publisher.collect(COLLECT_TIMEOUT_MS);
     this.sampleShares([...stats, ...(member?.trafficStats() ?? [])]);
     const snapshot = member?.feed.current() ?? null;
-    const backends = backendFamilies(snapshot, links.memory, this.#shares);
+    const backends = backendFamilies(snapshot, links.memory, this.#shares, publisher.overlay);
+    const state = member?.host.state;
+    const pools = poolFamily(settings.witness === true ? null : snapshot, publisher.overlay, dnsPools(member));
+    const traffic = trafficFamilies(state === undefined ? stats : stats.map((thread) => currentStats(thread, state)));
     const node = nodeFamilies({
       ready: settings.witness === true ? null : ready,
       service: serviceOf(member),
@@ -58,9 +64,14 @@ export class Scrape {
       freeBytes: await freeBytesOf(settings.dataDir),
     });
     const features = this.#options.features().flatMap((feature) => feature.metrics?.(member) ?? []);
-    const families = [...trafficFamilies(stats), ...backends, ...features];
+    const families = [...traffic, ...backends, pools, ...features];
     return metrics.text(raftGauges(member), [...node, ...families]);
   }
+}
+
+function dnsPools(member: Member | null): string[] {
+  const zones = member === null ? [] : (activeSteering(member.host.state).dns?.zones ?? []);
+  return zones.flatMap(({ records }) => records.flatMap(({ pool }) => pool ?? []));
 }
 
 function isStoreUp(member: Member | null): boolean | null {

@@ -137,6 +137,8 @@ export interface SteeringReport {
   readonly counts: readonly KernelCount[];
   /** DNS response counters by result, at most one second old. */
   readonly responses: Readonly<Record<string, number>>;
+  /** Set if the DNS server could not bind its port on any address. */
+  readonly isDnsDown?: true;
 }
 
 export type FromSteering =

@@ -71,6 +71,11 @@ export class DnsServer {
     return [...this.#errors.values(), ...publicAddressErrors(this.#view)];
   }
 
+  /** True if the port could not be bound on any address. */
+  get isDown(): boolean {
+    return this.#errors.size > 0 && this.#listening.size === 0;
+  }
+
   /** Opens sockets for new addresses of the machine, and closes those of removed addresses. */
   reconcile(): Promise<void> {
     this.#needsReconcile = true;

@@ -6,7 +6,6 @@ import type { Feature, NodeServices } from '../../node/feature.ts';
 import { affectsReadiness, type Member } from '../../node/member.ts';
 import type { Changes, ReadonlyState } from '../../state-machine/index.ts';
 import { activeSteering } from '../configuration/state/index.ts';
-import { rangeUsage } from '../providers/state/index.ts';
 import { LocalDns } from './dns/local.ts';
 import { dnsNames } from './dns/name-status.ts';
 import { kernelStats } from './kernel-stats.ts';
@@ -31,10 +30,16 @@ declare module '../../node/member-hooks.ts' {
 export const steering: Feature = (node) => ({
   routes: (app) => steeringRoutes(app, { ...node.api, steering: () => node.gate.member?.service('steering') }),
   metrics(member) {
-    if (member === null) return steeringFamilies(null, [], []);
+    if (member === null) return steeringFamilies(null, null);
     const { status, dns, longestStallMs } = member.service('steering');
     const { state } = member.host;
-    return steeringFamilies(status, dnsNames(state, dns.overlay), rangeUsage(state), longestStallMs);
+    const names = dnsNames(state, dns.overlay);
+    return steeringFamilies(status, {
+      state,
+      names,
+      stallMs: longestStallMs,
+      isWitness: node.settings.witness === true,
+    });
   },
   attach(member) {
     const { host } = member;

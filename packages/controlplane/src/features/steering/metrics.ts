@@ -1,30 +1,58 @@
 /** The metrics of steering: virtual addresses, BGP, DNS and the kernel engine. */
-import type { AddressStatus, BgpNeighborStatus, KernelCount, RangeUsage, SteeringReport } from '@flotilla/shared';
+import type {
+  AddressStatus,
+  BgpNeighborStatus,
+  KernelCount,
+  RangeUsage,
+  SteeringReport,
+  VirtualAddress,
+} from '@flotilla/shared';
+import { kernelPool } from '@flotilla/shared/schema';
 import { type Family, sample } from '../../metrics/exposition.ts';
+import { gauge } from '../../metrics/node-families.ts';
+import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
+import { activeSteering } from '../configuration/state/index.ts';
+import { rangeUsage } from '../providers/state/index.ts';
 
 interface Name {
   readonly name: string;
   readonly answers: readonly string[];
 }
 
-/** `report` is null if this node runs no steering agent. */
-export function steeringFamilies(
-  report: SteeringReport | null,
-  names: readonly Name[],
-  ranges: readonly RangeUsage[],
-  stallMs: number | null = null,
-): Family[] {
-  const { neighbors = [], addresses = [], counts = [], responses = {} } = report ?? {};
+interface MemberFacts {
+  readonly state: ReadonlyState;
+  readonly names: readonly Name[];
+  readonly stallMs: number | null;
+  readonly isWitness: boolean;
+}
+
+/** `report` is null if this node runs no steering agent, and `member` is null until the state is complete. */
+export function steeringFamilies(report: SteeringReport | null, member: MemberFacts | null): Family[] {
+  const { neighbors = [], addresses = [], counts = [], responses = {}, faults = [] } = report ?? {};
+  const config = member === null || member.isWitness ? null : activeSteering(member.state);
+  const isDnsUp = report !== null && report.isDnsDown !== true;
   return [
     sessionFamily(neighbors),
     bfdFamily(neighbors),
-    addressFamily(addresses),
-    rangeFamily(ranges),
-    stallFamily(stallMs),
+    addressFamily(addresses, config?.addresses ?? []),
+    rangeFamily(member === null ? [] : rangeUsage(member.state)),
+    stallFamily(member?.stallMs ?? null),
+    gauge(
+      'steering_problems',
+      'Problems of this node with virtual addresses, DNS, hooks or the kernel engine.',
+      faults.length,
+    ),
+    gauge('dns_up', '1 if the DNS server of this node listens on an address.', config?.dns ? Number(isDnsUp) : null),
     responseFamily(responses),
-    targetFamily(names),
-    ...kernelFamilies(counts),
+    targetFamily(member?.names ?? []),
+    ...kernelFamilies(counts.filter((count) => member !== null && hasBackend(member.state, count))),
   ];
+}
+
+function hasBackend({ listeners, backends }: ReadonlyState, { listener, backend }: KernelCount): boolean {
+  const row = listeners.get(listener);
+  const pool = row === undefined ? null : kernelPool(row);
+  return pool !== null && backends.has(backendKey(pool, backend));
 }
 
 function sessionFamily(neighbors: readonly BgpNeighborStatus[]): Family {
@@ -59,7 +87,11 @@ function stallFamily(stallMs: number | null): Family {
   };
 }
 
-function addressFamily(addresses: readonly AddressStatus[]): Family {
+/** The agent does not report an address that this node cannot serve. Without a series, no alert could fire for it. */
+function addressFamily(reported: readonly AddressStatus[], configured: readonly VirtualAddress[]): Family {
+  const names = new Set(reported.map((item) => item.name));
+  const missing = configured.filter((item) => !names.has(item.name)).map((item) => ({ ...item, held: false }));
+  const addresses = [...reported, ...missing];
   const name = 'flotilla_steering_address_held';
   return {
     name,

@@ -2,6 +2,7 @@
 import { ROUTE_COUNT, ROUTE_COUNTS_LENGTH, type RouteCounts } from '@flotilla/shared';
 import { type Family, histogramLines, sample } from '../../metrics/exposition.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
+import { isStreamListener } from './series-intake.ts';
 
 /** Each name has 21 series. The routes of further names are counted together. */
 const NAMES_MAX_COUNT = 1_000;
@@ -31,10 +32,14 @@ export class RouteMetrics {
   add({ keys, names, counts }: RouteCounts): void {
     for (const [position, name] of names.entries()) {
       if (name === '') continue;
-      const [listener] = keys[position]?.split('/', 1) ?? [];
+      const [listener = ''] = keys[position]?.split('/', 1) ?? [];
       const totals = this.#current().get(`${listener}/${name}`)?.counts;
       for (let at = 0; totals !== undefined && at < ROUTE_COUNTS_LENGTH; at++)
         totals[at] = (totals[at] ?? 0) + (counts[position * ROUTE_COUNTS_LENGTH + at] ?? 0);
+      if (totals === undefined || !isStreamListener(this.#state()?.listeners.get(listener))) continue;
+      // Routine endings of streams, such as an idle timeout or a denied client, are not failures.
+      const routineCount = counts[position * ROUTE_COUNTS_LENGTH + ROUTE_COUNT.clientErrors] ?? 0;
+      totals[ROUTE_COUNT.errors] = (totals[ROUTE_COUNT.errors] ?? 0) - routineCount;
     }
   }
 

@@ -1,0 +1,43 @@
+/** The metric that shows whether this node can serve the pools that clients depend on. */
+import {
+  type FilterConfig,
+  type HealthOverlay,
+  type ListenerSpec,
+  overlayVerdicts,
+  routeSplit,
+  type RoutingSnapshot,
+} from '@flotilla/shared';
+import { type Family, sample } from './exposition.ts';
+
+/**
+ * Pools that no client depends on have no series, because their failure is not an outage. Examples are the idle half of
+ * a blue-green deployment and the target of a mirror. `dnsPools` are the pools that DNS records resolve to.
+ */
+export function poolFamily(
+  snapshot: RoutingSnapshot | null,
+  overlay: HealthOverlay,
+  dnsPools: readonly string[],
+): Family {
+  const name = 'flotilla_pool_available_backends';
+  const { listeners = [], pools = [] } = snapshot ?? {};
+  const used = new Set([...listeners.flatMap(poolsOf), ...dnsPools]);
+  const localVerdict = overlayVerdicts(overlay);
+  const lines = pools.flatMap(({ name: pool, backends }) => {
+    if (!used.has(pool)) return [];
+    const available = backends.filter(({ id, state, weight, verdict }) => {
+      const here = localVerdict(pool, id) ?? verdict;
+      return state === 'enabled' && weight > 0 && (here === 'up' || here === 'unknown');
+    });
+    return sample(name, { pool }, available.length);
+  });
+  return { name, type: 'gauge', help: 'Backends that can take new requests from this node, for pools in use.', lines };
+}
+
+function poolsOf({ filters, routes }: ListenerSpec): string[] {
+  const routed = routes.flatMap(routeSplit).flatMap(({ pool, weight }) => (weight > 0 ? pool : []));
+  return [...routed, ...authPools(filters), ...routes.flatMap((route) => authPools(route.filters))];
+}
+
+function authPools(filters: readonly FilterConfig[] = []): string[] {
+  return filters.flatMap((filter) => (filter.type === 'forward-auth' ? filter.pool : []));
+}
