@@ -59,7 +59,7 @@ groups:
       - alert: FlotillaListenerErrors
         expr: |
           sum by (job, listener) (increase(flotilla_errors_total{
-            reason=~"overload|max-connections|buffer-full|files-(denied|failed|overloaded)|filter-(failed|timeout)|.*-unavailable|loop-detected|upstream-connect-.*"
+            reason=~"no-backend|overload|max-connections|buffer-full|files-(denied|failed|overloaded)|filter-(failed|timeout)|.*-unavailable|loop-detected|upstream-connect-.*"
           }[5m])) > 10
             > 0.01 * sum by (job, listener) (increase(flotilla_requests_total[5m]) or 0 * flotilla_connections)
         for: 5m
@@ -94,7 +94,7 @@ groups:
       - alert: FlotillaUndoFailed
         expr: |
           max by (job, cause) (flotilla_guards_total{status="undo-failed"})
-            > min_over_time(max by (job, cause) (flotilla_guards_total{status="undo-failed"})[1h:15s])
+            > min_over_time(max by (job, cause) (flotilla_guards_total{status="undo-failed"})[1h:1m])
         labels: { severity: critical }
         annotations:
           summary: A guard could not undo a change (cause {{ $labels.cause }})
