@@ -3,7 +3,7 @@
  * migrating to another store or to the built-in Raft log.
  */
 import { spawnSync } from 'node:child_process';
-import { rmSync } from 'node:fs';
+import { appendFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
@@ -170,17 +170,42 @@ describe.skipIf(!hasEtcd)('two nodes with their log in etcd', () => {
     const [stays, leaves] = cloud.nodes as [ClusterNode, ClusterNode];
     const members = async (): Promise<number> =>
       ((await stays.call('GET', '/v1/members')).body.items as unknown[] | undefined)?.length ?? 0;
-    for (const node of cloud.nodes) node.process.start();
+    for (const node of cloud.nodes) {
+      const keyFile = join(cloud.directory, `${node.id}.key`);
+      writeFileSync(keyFile, `${Buffer.alloc(32, 7).toString('base64')}\n`, { mode: 0o600 });
+      appendFileSync(node.settingsFile, `keyFile: ${keyFile}\n`);
+      node.process.start();
+    }
     await waitFor('both', async () => (await members()) === 2);
     await leaves.process.end('SIGKILL');
     await waitFor('it to be forgotten', async () => (await members()) === 1);
     leaves.process.start();
     await waitFor('both again', async () => (await members()) === 2);
     expect((await stays.call('DELETE', `/v1/members/${leaves.id}`)).status).toBeLessThan(300);
-    await waitFor('the node to report its removal', async () => {
-      const { body } = await leaves.call('GET', '/ready');
-      return (body.reasons as string[]).some((reason) => reason.startsWith('removed from the cluster'));
-    });
-    expect(await members()).toBe(1);
+    const expectRemoved = async (): Promise<void> => {
+      await waitFor('the node to report its removal', async () => {
+        const { body } = await leaves.call('GET', '/ready');
+        return (body.reasons as string[]).some((reason) => reason.startsWith('removed from the cluster'));
+      });
+      for (const path of [`/v1/members/${stays.id}`, `/v1/members/${stays.id}/drain`])
+        expect((await leaves.call('DELETE', path)).body.error.message).toContain('was removed from the cluster');
+      expect(await members()).toBe(1);
+      await leaves.process.end('SIGKILL');
+    };
+    await expectRemoved();
+    // Without its record, the node is like one that was removed while it was down.
+    rmSync(join(cloud.directory, leaves.id, 'raft/removed'));
+    leaves.process.start();
+    await expectRemoved();
+
+    // The store admits a node with an empty disk, but a rotation that began without it must not include it.
+    const rotate = () => stays.call('POST', '/v1/rotation', { body: { kind: 'key' } });
+    await waitFor('a rotation', async () => (await rotate()).body.external === false);
+    rmSync(join(cloud.directory, leaves.id), { recursive: true });
+    leaves.process.start();
+    await waitFor('the new replica', async () => (await members()) === 2);
+    await waitFor('the refusal', async () =>
+      JSON.stringify((await rotate()).body).includes('n2 was added or replaced'),
+    );
   });
 });

@@ -1,4 +1,4 @@
-/** The files in a data directory that decide whether a node may create a cluster. Commands and nodes both use them. */
+/** The files in a data directory that decide whether a node may create a cluster or serve in one. */
 
 export const DATA_FILES = {
   /** Written by `flotilla init`, and removed by the node once it belongs to a cluster. */
@@ -7,4 +7,6 @@ export const DATA_FILES = {
   restored: 'restored-state',
   /** Contains the reason why the node must not start. It is inside the store, so that it is moved away with it. */
   secondCluster: 'raft/second-cluster',
+  /** Contains the ID of the replica once it knows of its removal. It is inside the store for the same reason. */
+  removed: 'raft/removed',
 } as const;

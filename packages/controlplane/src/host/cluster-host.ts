@@ -48,6 +48,8 @@ export class ClusterHost {
   readonly nodeId: string;
   /** Called when the first announced work begins, and when the last one ends. */
   onWorkload: (workload: Workload) => void = () => undefined;
+  /** Set by the membership feature while this node knows that it was removed from the cluster. */
+  isRemoved = false;
   readonly #longWork = new Set<object>();
   readonly #nowMs: () => number;
   readonly #checkpoints: Checkpoint[] = [];
@@ -138,6 +140,8 @@ export class ClusterHost {
   /** Resolves when the command is committed and applied locally. Throws if the state machine rejects it. */
   async propose(draft: Draft, givenMs?: number): Promise<CommandOk> {
     refuseUnadmitted(draft);
+    const isDeparture = draft.type === 'lease.release' || (draft.type === 'member.remove' && draft.id === this.nodeId);
+    if (!isDeparture) this.assertNotRemoved();
     const data = encodeCommand({ v: 1, ...draft } as Command, clusterLevel(this.state));
     if (data.length > COMMAND_MAX_BYTES)
       throw new FlotillaError('TOO_LARGE', `the change has ${data.length} bytes; the maximum is ${COMMAND_MAX_BYTES}`);
@@ -162,6 +166,14 @@ export class ClusterHost {
     const { role, disk } = this.raft.status();
     if (role === 'leader' && disk.full && !this.machine.isEssential(data))
       throw new FlotillaError('DISK_FULL', 'the disk of this node is nearly full; nothing was changed');
+  }
+
+  /** Raft peers reject a removed node, but an external store would accept its writes. */
+  assertNotRemoved(): void {
+    if (!this.isRemoved) return;
+    throw new FlotillaError('NO_QUORUM', `${this.nodeId} was removed from the cluster; nothing was changed`, {
+      hint: 'Send the request to a member.',
+    });
   }
 
   #timeoutMs(draft: Draft, bytes: number): number {

@@ -86,6 +86,10 @@ export class Feed {
     return this.#cached;
   }
 
+  get accepts(): boolean {
+    return this.#accepts;
+  }
+
   /** Enables or disables all listeners. Disabling closes their ports but keeps existing connections. */
   accept(accepts: boolean): void {
     if (accepts === this.#accepts) return;

@@ -46,6 +46,12 @@ export async function startRotation(
       hint: 'Or end it with: flotilla rotate --abort',
     });
   const wasExternal = unfinished !== undefined && isExternal(unfinished);
+  // A machine joins through an external store or an older member unchecked. Starting over would give it the credentials.
+  const joined = wasExternal ? undefined : replicas.find((replica) => unfinished?.replicas.includes(replica) === false);
+  if (joined !== undefined)
+    throw new FlotillaError('CONFLICT', `${nameOf(joined)} was added or replaced during the rotation`, {
+      hint: `Run flotilla members remove ${nameOf(joined)}, or, if it should get the new credentials, flotilla rotate --abort. Then repeat this command.`,
+    });
   const isSame =
     unfinished?.items.length === kinds.length && request.restart !== true && (wasExternal || request.external !== true);
   if (isSame && staleReason(host, unfinished, reports) === null) return unfinished;

@@ -1,6 +1,6 @@
 /**
  * Membership: joining and removing nodes, liveness, drains, and the fencing and healing of diverged replicas.
- * @dependsOn configuration, health
+ * @dependsOn configuration, credentials, health
  */
 import { FlotillaError } from '@flotilla/shared';
 import type { Feature, NodeServices } from '../../node/feature.ts';
@@ -52,12 +52,15 @@ function attach(node: NodeServices, member: Member): MemberHooks {
     restart: () => links.onEnd?.('restart'),
     log,
   });
+  // A node that is not a member never counts as caught up, although it can read a log in an external store.
+  let hasReadStore = false;
   const removal = new Removal({
     host,
+    dataDir: settings.dataDir,
     contacts,
     membersBy,
-    caughtUp: () => member.tasks.caughtUp,
-    isJoining: () => member.blank || healing.text !== '',
+    caughtUp: () => member.tasks.caughtUp || hasReadStore,
+    isJoining: () => (member.blank && !member.tasks.caughtUp) || healing.text !== '',
     drained: () => publisher.drained,
     onChange: (accepts) => {
       member.reconcileDrain();
@@ -65,6 +68,7 @@ function attach(node: NodeServices, member: Member): MemberHooks {
     },
     log,
   });
+  member.feed.accept(!host.isRemoved);
   host.raft.on('diverged', (divergence) => {
     log.error({ ...divergence }, 'state differs at the same index');
     fencing.add(divergence);
@@ -76,6 +80,7 @@ function attach(node: NodeServices, member: Member): MemberHooks {
     leaderTasks: membershipLeaderTasks({ host, peers, fencing, self, forgetAfterMs: settings.forgetAfterMs ?? 0, log }),
     async onNotMember() {
       if (await rejoin(host)) log.info({}, 'rejoined the cluster after being removed for a long absence');
+      else hasReadStore = true;
     },
     onLeaderRound() {
       // This cannot be a leader task: those propose commands, which a leader with a full disk rejects.
@@ -87,7 +92,7 @@ function attach(node: NodeServices, member: Member): MemberHooks {
     conditions: () => ({
       notFound: () => search.reasons(),
       quarantine: healing.text,
-      removed: removal.isKnown,
+      removed: host.isRemoved,
       drain: removal.drain,
     }),
     checkAvailable() {

@@ -19,6 +19,7 @@ import {
   PROPOSAL_TIMEOUT_MS,
 } from '../../limits.ts';
 import type { JoinRequest } from '../../rpc/node-call.ts';
+import { unfinishedRotation, unfinishedText } from '../credentials/state/index.ts';
 import type { LivenessPoll } from './liveness-probe.ts';
 import { announceRejection } from './state/members.ts';
 
@@ -57,6 +58,9 @@ export async function join(
 }
 
 async function addLearner(host: ClusterHost, replica: string): Promise<void> {
+  // This node may not have applied the start of a rotation yet.
+  await host.read('linearizable');
+  host.assertNotRemoved();
   const id = nameOf(replica);
   const findSameId = () => replicasOf(host.status().conf).find((other) => nameOf(other) === id);
   const refuse = (other: string): never => {
@@ -67,6 +71,10 @@ async function addLearner(host: ClusterHost, replica: string): Promise<void> {
   const known = findSameId();
   if (known === replica) return;
   if (known !== undefined) refuse(known);
+  // A removed machine still has the old admin token, which is valid until the rotation ends.
+  const rotation = unfinishedRotation(host.state);
+  if (rotation !== undefined)
+    throw new FlotillaError('CONFLICT', unfinishedText(rotation), { hint: 'Machines can join afterwards.' });
   await changeMembers(host, [{ op: 'add-learner', id: replica }]).catch((error: unknown) => {
     // Another replica with this node id joined concurrently, and this node may not have seen that change yet.
     if (error instanceof RaftError && error.code === 'CONF_INVALID') refuse(findSameId() ?? 'joining at the same time');
@@ -85,6 +93,7 @@ export async function remove(
   }: { readonly force: boolean; readonly pollLiveness: () => Promise<LivenessPoll>; readonly by: RequestOrigin },
 ): Promise<void> {
   await retryWhilePending(async () => {
+    host.assertNotRemoved();
     const { conf, store } = host.status();
     const replicas = replicasOf(conf).filter((replica) => nameOf(replica) === id);
     if (replicas.length === 0 && !host.state.members.has(id))

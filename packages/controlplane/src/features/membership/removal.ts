@@ -1,10 +1,13 @@
 /**
  * Detects that this node was removed from its cluster, and then drains its traffic. A node that was down during its
- * removal finds out when its peers reject it and report a configuration without it. If that turns out to be wrong, the
- * node serves again.
+ * removal finds out when its peers reject it and report a configuration without it. The removal is recorded on
+ * disk, because the peers cannot confirm it again if they are down or have new credentials. The node serves again only
+ * if a quorum has it as a member.
  */
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import type { PeerContact } from '@flotilla/raft';
-import type { HostPort } from '@flotilla/shared';
+import { DATA_FILES, errorText, type HostPort } from '@flotilla/shared';
 import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
 import { type ClusterHost, replicasOf } from '../../host/cluster-host.ts';
 import { REMOVAL_QUERIED_COUNT, SEARCH_EVERY_MS } from '../../limits.ts';
@@ -14,6 +17,7 @@ import { propagationMs } from '../configuration/state/index.ts';
 
 export interface RemovalOptions {
   readonly host: ClusterHost;
+  readonly dataDir: string;
   readonly contacts: () => readonly PeerContact[];
   /** Asks the node at `address` for the replicas in its configuration. Empty if it belongs to another cluster. */
   readonly membersBy: (address: HostPort) => Promise<readonly string[]>;
@@ -33,22 +37,31 @@ export interface RemovalOptions {
 export class Removal {
   readonly #options: RemovalOptions;
   readonly #stopTimer: () => void;
-  #isConfirmed = false;
+  readonly #file: string;
+  #isClosed = false;
   #isQuerying = false;
   #sinceMs: number | null = null;
   #accepts = true;
 
   constructor(options: RemovalOptions) {
     this.#options = options;
+    const { host, dataDir, isJoining, log } = options;
+    this.#file = join(dataDir, DATA_FILES.removed);
+    if (existsSync(this.#file) && readFileSync(this.#file, 'utf8') === host.raft.replica) {
+      host.isRemoved = true;
+      this.#sinceMs = -Infinity;
+      this.#accepts = false;
+      log.error(REMOVED);
+    }
+    host.raft.on('conf', () => {
+      if (!isJoining()) this.#update(false);
+    });
     this.#stopTimer = alignedInterval(SEARCH_EVERY_MS, () => void this.#check());
   }
 
   close(): void {
+    this.#isClosed = true;
     this.#stopTimer();
-  }
-
-  get isKnown(): boolean {
-    return this.#isConfirmed || this.#isInLog();
   }
 
   /** A local drain that the proxy threads apply like a committed one. Null while this node is a member. */
@@ -60,30 +73,40 @@ export class Removal {
     return { phase: isOver ? 'draining' : 'withdrawing', phaseSinceMs, deadlineMs: DRAIN_DEADLINE_DEFAULT_MS };
   }
 
-  #isInLog(): boolean {
-    const { host, caughtUp } = this.#options;
-    const { conf, self } = host.status();
-    return caughtUp() && !replicasOf(conf).includes(self);
-  }
-
   async #check(): Promise<void> {
     if (this.#isQuerying) return;
     this.#isQuerying = true;
     try {
-      this.#isConfirmed = await this.#confirmWithPeers();
+      this.#update(await this.#confirmWithPeers());
     } finally {
       this.#isQuerying = false;
     }
-    const { drained, onChange, log } = this.#options;
-    const { isKnown } = this;
-    if (isKnown && this.#sinceMs === null) {
-      this.#sinceMs = performance.now();
-      log.error(REMOVED);
-    }
-    if (!isKnown && this.#sinceMs === null) return;
-    if (!isKnown) this.#sinceMs = null;
-    this.#accepts = !isKnown || (this.#accepts && !(this.drain?.phase === 'draining' && drained()));
+  }
+
+  #update(isConfirmedByPeers: boolean): void {
+    if (this.#isClosed) return;
+    const { host, caughtUp, drained, onChange } = this.#options;
+    const { conf, self, quorum } = host.status();
+    const isListed = replicasOf(conf).includes(self);
+    const isMember = caughtUp() && isListed && quorum;
+    const isRemoved = !isMember && (host.isRemoved || isConfirmedByPeers || (caughtUp() && !isListed));
+    if (isRemoved !== host.isRemoved) this.#record(isRemoved);
+    else if (!isRemoved) return;
+    this.#accepts = !isRemoved || (this.#accepts && !(this.drain?.phase === 'draining' && drained()));
     onChange(this.#accepts);
+  }
+
+  #record(isRemoved: boolean): void {
+    const { host, log } = this.#options;
+    host.isRemoved = isRemoved;
+    this.#sinceMs = isRemoved ? performance.now() : null;
+    if (isRemoved) log.error(REMOVED);
+    try {
+      if (isRemoved) writeFileSync(this.#file, host.raft.replica, { mode: 0o600, flush: true });
+      else rmSync(this.#file, { force: true });
+    } catch (error) {
+      log.warn({ reason: errorText(error) }, 'cannot record on disk whether this node is a member');
+    }
   }
 
   /**
@@ -93,7 +116,7 @@ export class Removal {
   async #confirmWithPeers(): Promise<boolean> {
     const { host, contacts, membersBy, isJoining } = this.#options;
     const { leader, self } = host.status();
-    if (leader !== null || isJoining()) return false;
+    if (host.isRemoved || leader !== null || isJoining()) return false;
     const rejections = contacts().flatMap(({ faults }) => faults.filter(({ why }) => why === 'NOT_MEMBER'));
     const requests = rejections
       .slice(0, REMOVAL_QUERIED_COUNT)

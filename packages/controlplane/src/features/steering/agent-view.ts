@@ -21,7 +21,7 @@ export interface LocalNode {
   readonly session: string;
   /** Whether the node should receive traffic. */
   readonly ready: boolean;
-  /** Whether the node is shutting down gracefully. */
+  /** Whether the node is shutting down gracefully, or was removed from the cluster. */
   readonly leaving: boolean;
   /** Whether the shutdown has reached the point at which the node accepts no new connections. */
   readonly areListenersClosing?: boolean;

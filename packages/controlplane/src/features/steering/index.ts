@@ -74,13 +74,15 @@ function createSteering(node: NodeServices, member: Member): Steering {
   const { host, peers } = member;
   const overlay = member.service('healthOverlay');
   const apiPort = settings.apiListen.port || (parseHostPort(member.options.api)?.port ?? 0);
+  const accepts = (): boolean => member.feed.accepts;
   return new Steering({
     host,
     publisher: node.publisher,
     start: settings.witness === true ? undefined : links.steering,
     listen: { bindAddress: settings.bindAddress, portOffset: settings.portOffset },
-    dns: new LocalDns({ host, settings, overlay, peers, ready: () => status.ready() }),
+    dns: new LocalDns({ host, settings, overlay, peers, accepts, ready: () => status.ready() }),
     ready: () => status.traffic().ready,
+    accepts,
     isOpen: () => member.opened,
     peers: () => member.peerApis(),
     callMember: (id, call) => api.callMember(id, call),

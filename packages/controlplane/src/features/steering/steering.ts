@@ -20,8 +20,6 @@ import { LEASE_DEFAULT_MS } from '@flotilla/shared/schema';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import {
   INCARNATION_BYTES,
-  ORPHAN_AFTER_MS,
-  ORPHAN_TURN_MS,
   RENEW_EVERY_MS,
   EARLY_TAKEOVER_CHECK_MS,
   HANDSHAKE_GRACE_MS,
@@ -46,6 +44,7 @@ import { FlowSync } from './flow-sync.ts';
 import { type KeepAliveSetup, monotonicMs } from './keep-alive/link.ts';
 import { kernelServices } from './kernel-services.ts';
 import { MovedAddresses } from './moved-addresses.ts';
+import { OrphanTimer } from './orphan-timer.ts';
 import { PortFeed } from './port-feed.ts';
 import { type Renewable, Renewals } from './renewals.ts';
 import { UnservedAddresses } from './unserved-address-tracker.ts';
@@ -59,6 +58,8 @@ export interface SteeringOptions {
   readonly ready: () => boolean;
   /** Whether the node has loaded all the state that it has locally. */
   readonly isOpen: () => boolean;
+  /** False once a removed node has drained and closed its listeners. It must then attract no traffic. */
+  readonly accepts: () => boolean;
   readonly peers: () => readonly { readonly id: string; readonly api: string }[];
   readonly callMember: (id: string, call: MemberCall) => Promise<unknown>;
   readonly tls: () => NodeTls | null;
@@ -95,7 +96,7 @@ export class Steering {
    * learns of it.
    */
   #released: ReadonlySet<number> = new Set<number>();
-  #quorumMs = performance.now();
+  readonly #orphanTimer = new OrphanTimer();
   #reconciledMs = -Infinity;
   #leaving = false;
   #areListenersClosing = false;
@@ -180,9 +181,9 @@ export class Steering {
       this.#port = start((message) => this.#onAgentMessage(message));
     }
     this.#reconciledMs = performance.now();
-    const isServing = !this.#hasPortOffset && isTrusted(host.state, host.nodeId);
+    const isServing = this.#servesAddresses && isTrusted(host.state, host.nodeId);
     this.#services = isServing ? kernelServices(host.state, publisher.overlay, publisher.withheld) : [];
-    this.#watchHolders(this.#services.length > 0);
+    this.#watchHolders(this.#services.length > 0 && !host.isRemoved);
     this.#unserved.update(host.state, this.#options);
     this.portFeed.update(this.#port, host.state);
     const view = this.#view();
@@ -303,29 +304,21 @@ export class Steering {
     return this.#options.listen.portOffset !== 0;
   }
 
+  get #servesAddresses(): boolean {
+    return !this.#hasPortOffset && this.#options.accepts();
+  }
+
   #own(): LocalNode {
     const { host, ready } = this.#options;
-    const takesOrphans = !this.#leaving && this.#mayTakeOrphans();
+    const leaving = this.#leaving || host.isRemoved;
+    const takesOrphans = !leaving && this.#orphanTimer.isDue(host);
     const own = { nodeId: host.nodeId, session: this.session, returned: this.#released };
-    const shutdown = { leaving: this.#leaving, areListenersClosing: this.#areListenersClosing };
+    const shutdown = { leaving, areListenersClosing: this.#areListenersClosing };
     return { ...own, ...shutdown, ready: ready(), takesOrphans, leaseStatuses: this.#renewals.statuses };
   }
 
-  /**
-   * Whether `takeWithoutQuorum` is set and quorum has been lost long enough for all leases to expire. The delay is
-   * staggered, so that nodes act one at a time.
-   */
-  #mayTakeOrphans(): boolean {
-    const { host } = this.#options;
-    const nowMs = performance.now();
-    if (host.status().quorum) this.#quorumMs = nowMs;
-    const { takeWithoutQuorum, leaseMs } = activeSteering(host.state);
-    const rank = host.state.members.sortedKeys().indexOf(host.nodeId);
-    return takeWithoutQuorum && nowMs - this.#quorumMs > leaseMs + ORPHAN_AFTER_MS + rank * ORPHAN_TURN_MS;
-  }
-
   #view(): SteeringView {
-    const { host, peers, tls } = this.#options;
+    const { host, peers, tls, accepts } = this.#options;
     const secure = tls();
     const scheme = secure === null ? 'http' : 'https';
     const { renewalSocket } = this.#renewals.keepAlives;
@@ -333,12 +326,12 @@ export class Steering {
     return {
       node: host.nodeId,
       session: this.session,
-      addresses: this.#hasPortOffset ? [] : this.#unserved.restrict(steeredAddresses(host.state, this.#own())),
+      addresses: this.#servesAddresses ? this.#unserved.restrict(steeredAddresses(host.state, this.#own())) : [],
       peers: peers().flatMap(({ id, api }) => (isAlive(id) ? [{ id, url: `${scheme}://${api}` }] : [])),
       needsGate: activeSteering(host.state).leaseMs < LEASE_DEFAULT_MS,
       hasQuorum: host.status().quorum,
       ca: secure?.ca ?? [],
-      bgp: steeredBgp(host.state, host.nodeId),
+      bgp: accepts() ? steeredBgp(host.state, host.nodeId) : null,
       services: this.#services,
       ...(renewalSocket === null ? {} : { renewalSocket }),
     };
@@ -367,7 +360,8 @@ export class Steering {
   }
 
   #renewable(): Renewable {
-    if (this.#port === null || this.#status?.isUnresponsive === true) return { leases: [], unleased: [] };
+    if (this.#port === null || this.#status?.isUnresponsive === true || !this.#options.accepts())
+      return { leases: [], unleased: [] };
     const { state } = this.#options.host;
     const own = this.#own();
     const leases = ownLeases(state, own).filter(({ token }) => !this.#released.has(token));

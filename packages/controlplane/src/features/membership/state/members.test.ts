@@ -78,6 +78,15 @@ describe('drains', () => {
     }
   });
 
+  it('lets two of five nodes be drained, but not a third', () => {
+    const log = cluster('n1', 'n2', 'n3', 'n4', 'n5');
+    for (const id of ['n1', 'n2']) {
+      expect(log.run({ type: 'drain.set', id })).toMatchObject({ ok: true });
+      log.run({ type: 'drain.phase', id, phase: 'drained' });
+    }
+    expect(log.run({ type: 'drain.set', id: 'n3' })).toMatchObject({ code: 'CONFLICT' });
+  });
+
   it.each([
     ['of the only node', ['n1'], () => {}, /no other node is ready/],
     ['of one of two nodes', ['n1', 'n2'], () => {}, /no quorum/],

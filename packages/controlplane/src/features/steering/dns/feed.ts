@@ -61,7 +61,7 @@ export class DnsFeed {
    * updates are sent.
    */
   update(port: SteeringPort, state: ReadonlyState): void {
-    const hasZones = steeringOf(state).dns !== null;
+    const hasZones = steeringOf(state).dns !== null && this.#local.isServing;
     if (hasZones) this.#local.confirm((current) => this.#updateNow(port, current));
     if (performance.now() < this.#throttledUntilMs) return;
     this.#sendView(port, state, hasZones);
@@ -77,7 +77,7 @@ export class DnsFeed {
     const { overlay, isStale, unservedAddresses } = this.#local;
     const inputs = hasZones ? JSON.stringify([dnsSerial(state), isStale, overlay]) : null;
     if (inputs === this.#sent) return;
-    const view = dnsView(state, overlay);
+    const view = hasZones ? dnsView(state, overlay) : null;
     const { node, bindAddress, portOffset } = this.#listen;
     const own = { node, bindAddress, unservedAddresses, isStale };
     port.send({ type: 'dns', dns: view && { ...view, ...own, port: view.port + portOffset } });

@@ -18,6 +18,7 @@ export interface LocalDnsOptions {
   readonly settings: Settings;
   readonly overlay: Overlay;
   readonly peers: Peers;
+  readonly accepts: () => boolean;
   readonly ready: () => { readonly ready: boolean };
 }
 
@@ -30,6 +31,11 @@ export class LocalDns {
 
   constructor(options: LocalDnsOptions) {
     this.#options = options;
+  }
+
+  /** False once a removed node has drained, because its answers would never be updated again. */
+  get isServing(): boolean {
+    return this.#options.accepts();
   }
 
   get unservedAddresses(): readonly string[] {
