@@ -8,6 +8,7 @@ import { ChangeSet } from '../state/change-set.ts';
 import { clusterLevel } from '../state/feature-level.ts';
 import { INSPECTIONS_MAX_COUNT, RESTORE_SLICE_BYTES } from '../state/limits.ts';
 import type { Changes, CommandResult, SectionDigest } from '../state/result.ts';
+import { skipIndexes } from '../state/skipped-indexes.ts';
 import type { ReadonlyState, State } from '../state/state.ts';
 import { advance, applyCommandBytes } from './apply.ts';
 import { stateDigest } from './digest.ts';
@@ -148,7 +149,7 @@ export class ClusterStateMachine implements StateMachine {
 
   /** Makes `index` the last applied index. Only for a state from which a new cluster is about to be created. */
   skipTo(index: number): void {
-    this.#state.meta.index = index;
+    skipIndexes(this.#state, index);
   }
 
   digest(): string {
