@@ -30,6 +30,7 @@ const IS_ESSENTIAL: Readonly<Record<Family<CommandType>, boolean>> = {
   credentials: true,
   acme: false,
   backend: false,
+  commit: false,
   config: false,
   pins: false,
   resource: false,

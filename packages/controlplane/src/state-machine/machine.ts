@@ -6,9 +6,9 @@ import type { Entry, EntryKind, SnapshotMeta, StateMachine } from '@flotilla/raf
 import { FEATURE_LEVEL } from '../limits.ts';
 import { ChangeSet } from '../state/change-set.ts';
 import { clusterLevel } from '../state/feature-level.ts';
+import { callHooks } from '../state/feature.ts';
 import { INSPECTIONS_MAX_COUNT, RESTORE_SLICE_BYTES } from '../state/limits.ts';
 import type { Changes, CommandResult, SectionDigest } from '../state/result.ts';
-import { skipIndexes } from '../state/skipped-indexes.ts';
 import type { ReadonlyState, State } from '../state/state.ts';
 import { advance, applyCommandBytes } from './apply.ts';
 import { stateDigest } from './digest.ts';
@@ -149,7 +149,8 @@ export class ClusterStateMachine implements StateMachine {
 
   /** Makes `index` the last applied index. Only for a state from which a new cluster is about to be created. */
   skipTo(index: number): void {
-    skipIndexes(this.#state, index);
+    callHooks(this.#state, 'beforeIndexSkips', this.#state, index);
+    this.#state.meta.index = index;
   }
 
   digest(): string {

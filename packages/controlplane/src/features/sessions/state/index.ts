@@ -8,6 +8,7 @@ import { Table } from '../../../state/table.ts';
 import type { SessionsFeatureCommand } from './commands.ts';
 import { decodePinsPut, encodePinsPut, PIN_WORDS, PINS_PUT_BYTE } from './pin-codec.ts';
 import { applyPinsClear, applyPinsDelete, applyPinsPut, releaseAllSlots, retireSlot, sweepPins } from './pinning.ts';
+import { recordSkip } from './skipped-indexes.ts';
 import type { SessionsTables } from './tables.ts';
 
 export { readSession } from './pin-reads.ts';
@@ -16,8 +17,9 @@ export const sessionsState: StateFeature<SessionsFeatureCommand, SessionsTables>
   tables: () => ({
     restingSlots: new Table('restingSlots'),
     pinSweeps: new Table('pinSweeps'),
+    skippedIndexes: new Table('skippedIndexes'),
   }),
-  secrecy: { restingSlots: 'public', pinSweeps: 'public' },
+  secrecy: { restingSlots: 'public', pinSweeps: 'public', skippedIndexes: 'public' },
   commands: {
     'pins.put': {
       level: 2,
@@ -42,6 +44,7 @@ export const sessionsState: StateFeature<SessionsFeatureCommand, SessionsTables>
       apply: applyPinsClear,
     },
   },
+  beforeIndexSkips: recordSkip,
   onTick: sweepPins,
   onBackendRemoved: (state, _key, slot) => retireSlot(state, slot),
   onSlotsExhausted: (state) => releaseAllSlots(state, state.meta.logTimeMs),

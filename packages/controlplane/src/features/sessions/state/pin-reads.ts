@@ -3,7 +3,7 @@
  */
 import { encodeDisplayKey, keyText, newPinKey, type StickySession, type StoredPin } from '@flotilla/shared';
 import { ownerOf, pinSeconds } from './pinning.ts';
-import { indexWithLowBits } from '../../../state/skipped-indexes.ts';
+import { indexWithLowBits } from './skipped-indexes.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
 
 const SECOND_MS = 1_000;

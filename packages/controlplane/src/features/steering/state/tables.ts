@@ -31,7 +31,7 @@ export interface SteeringAgentRow {
 export interface SteeringTables {
   /** The reports of the steering agents, keyed by node ID. */
   readonly steerers: Table<SteeringAgentRow>;
-  /** The SOA serial, the last fencing token that was ahead of the log index, and the indexes that restores skipped. */
+  /** The SOA serial once DNS zones are configured, and the last fencing token that was ahead of the log index. */
   readonly serials: Table<SerialRow>;
 }
 
