@@ -162,8 +162,11 @@ groups:
           summary: Node {{ $labels.instance }} gets less than a third of the traffic of the busiest node
           description: Check the DNS records, routers or balancer in front of the nodes. A few clients with long-lived connections can also cause this.
 
+      # A cluster that only moves virtual addresses has no listeners, so its nodes are never ready.
       - alert: FlotillaNodeNotReady
-        expr: flotilla_node_ready == 0 unless flotilla_node_draining == 1
+        expr: |
+          flotilla_node_ready == 0 unless flotilla_node_draining == 1
+          unless (flotilla_node_operational == 1 and on (job, instance) flotilla_steering_address_held)
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -221,6 +224,18 @@ groups:
         annotations:
           summary: The backends of pool {{ $labels.pool }} from DNS are out of date or incomplete
           description: A lookup fails, a record cannot be used, or a node has no quorum. `flotilla status` shows the reason.
+
+      # A node without a leader is ignored, because it reports the providers of all unreachable nodes as failing.
+      - alert: FlotillaProviderDown
+        expr: |
+          max by (job, provider, member) (
+            flotilla_provider_up unless on (job, instance) max_over_time(flotilla_raft_has_leader[1m]) == 0
+          ) == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The routes and backends of provider {{ $labels.provider }} are out of date
+          description: It cannot read its source, lacks its settings, or its node is down. `flotilla providers` shows the reason.
 
       - alert: FlotillaReloadFailed
         expr: flotilla_last_reload_successful == 0

@@ -183,6 +183,15 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
     silent('35m', anycast(400)),
   ],
   FlotillaNodeNotReady: [
+    ...[0, 1].map((operational) => ({
+      series: {
+        'flotilla_node_ready{instance="n1"}': always(0),
+        'flotilla_node_operational{instance="n1"}': always(operational),
+        'flotilla_steering_address_held{instance="n1",name="web"}': always(0),
+      },
+      at: '6m',
+      fires: operational === 1 ? [] : [n1],
+    })),
     {
       series: { 'flotilla_node_ready{instance="n1"}': always(0), 'flotilla_node_draining{instance="n1"}': always(0) },
       at: '6m',
@@ -245,6 +254,17 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
       fires: [{ pool: 'api' }],
     },
     silent('30m', { 'flotilla_discovery_fault{instance="n1",pool="api"}': '1+0x20 0+0x200' }),
+  ],
+  FlotillaProviderDown: [
+    {
+      series: { 'flotilla_provider_up{instance="n1",provider="docker",member="n2"}': always(0) },
+      at: '6m',
+      fires: [{ provider: 'docker', member: 'n2' }],
+    },
+    silent('6m', {
+      'flotilla_provider_up{instance="n1",provider="docker",member="n2"}': always(0),
+      'flotilla_raft_has_leader{instance="n1"}': always(0),
+    }),
   ],
   // promtool's clock starts at 0.
   FlotillaReloadFailed: [

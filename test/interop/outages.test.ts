@@ -187,6 +187,10 @@ describe.skipIf(!has('promtool') || !canMakeNetworks())('the example alerts', ()
     resizeDisk(faulty.dataOf(node), '2g');
     await configure(node, healthy);
     await expectFiring(targets, []);
+
+    await node.process.end('SIGKILL');
+    node.process.start({ FLOTILLA_DOCKER_SOCKET: join(cluster.directory, 'missing') });
+    await expectFiring(targets, ['ProviderDown']);
   });
 
   it('fire for uneven load and failing nodes, but not for a witness, a drain or little traffic', async () => {
@@ -277,5 +281,8 @@ describe.skipIf(!has('promtool') || !canMakeNetworks())('the example alerts', ()
       targets,
       names.map((name) => `BgpDown ${name}`),
     );
+    // The cluster only moves an address for another program.
+    await cluster.configure({ addresses }, { listeners: [] });
+    await expectFiring(targets, []);
   });
 });

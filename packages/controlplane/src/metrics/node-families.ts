@@ -7,6 +7,8 @@ import { type Family, sample } from './exposition.ts';
 export interface NodeGauges {
   /** Whether `GET /ready` returns 200. Null on a witness, which is never ready and must not trigger alerts. */
   readonly ready: boolean | null;
+  /** Like `ready`, but also true if the node only lacks listeners. */
+  readonly operational: boolean | null;
   /** Null until the node's state is complete. */
   readonly service: { readonly draining: boolean; readonly fenced: boolean } | null;
   /** Whether the external store is usable. Null if the nodes keep the log themselves. */
@@ -15,11 +17,12 @@ export interface NodeGauges {
   readonly freeBytes: number | null;
 }
 
-export function nodeFamilies({ ready, service, isStoreUp, freeBytes }: NodeGauges): Family[] {
+export function nodeFamilies({ ready, operational, service, isStoreUp, freeBytes }: NodeGauges): Family[] {
   const toNumber = (value: boolean | null | undefined): number | null =>
     value === undefined || value === null ? null : Number(value);
   return [
     gauge('node_ready', '1 if this node should receive traffic.', toNumber(ready)),
+    gauge('node_operational', '1 if this node is ready, or only lacks listeners.', toNumber(operational)),
     gauge('node_draining', '1 from the start of a drain of this node until its end.', toNumber(service?.draining)),
     gauge('node_fenced', '1 if the state of this node differs from the majority.', toNumber(service?.fenced)),
     gauge('store_up', '1 if the database that keeps the log can be used.', toNumber(isStoreUp)),

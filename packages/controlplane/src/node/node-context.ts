@@ -47,7 +47,7 @@ export function createNodeServices(options: NodeContextOptions): NodeServices {
     events: options.events,
     host: () => gate.host(),
     refuseUnopened: () => gate.refuseUnopened(),
-    metrics: () => scrape.text(gate.member, status.traffic().ready),
+    metrics: () => scrape.text(gate.member, status.traffic()),
     loads: () => scrape.loads(gate.member),
     recentLoad: () => features().flatMap((feature) => feature.recentLoad?.() ?? [])[0] ?? null,
     callMember: (id, call) => peerClient.call(id, call),

@@ -1,7 +1,7 @@
 /**
  * Builds the response to `GET /metrics` from the counters of the proxy threads, the backends, the features and Raft.
  */
-import type { BackendLoad, ProxyStats } from '@flotilla/shared';
+import type { BackendLoad, ProxyStats, ReadyResponse } from '@flotilla/shared';
 import { activeSteering } from '../features/configuration/state/index.ts';
 import { nameOf } from '../host/cluster-host.ts';
 import { COLLECT_TIMEOUT_MS, SHARE_FIRST_SAMPLE_MS } from '../limits.ts';
@@ -48,7 +48,7 @@ export class Scrape {
   }
 
   /** Renders all metrics. `member` is null until the state is complete. */
-  async text(member: Member | null, ready: boolean): Promise<string> {
+  async text(member: Member | null, { ready, operational }: ReadyResponse): Promise<string> {
     const { publisher, metrics, links, settings } = this.#options;
     const stats = await publisher.collect(COLLECT_TIMEOUT_MS);
     this.sampleShares([...stats, ...(member?.trafficStats() ?? [])]);
@@ -59,6 +59,7 @@ export class Scrape {
     const traffic = trafficFamilies(state === undefined ? stats : stats.map((thread) => currentStats(thread, state)));
     const node = nodeFamilies({
       ready: settings.witness === true ? null : ready,
+      operational: settings.witness === true ? null : operational,
       service: serviceOf(member),
       isStoreUp: isStoreUp(member),
       freeBytes: await freeBytesOf(settings.dataDir),
