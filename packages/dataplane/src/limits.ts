@@ -78,6 +78,8 @@ export const FAILURES_REPORTED_PER_SECOND_COUNT = 100;
 export const STATS_PART_BACKENDS_COUNT = 256;
 /** The same for routes. */
 export const STATS_PART_ROUTES_COUNT = 256;
+/** How often the counters of removed backends are freed. They stay at least this long, so that charts include them. */
+export const STATS_PRUNE_MS = 60_000;
 /** Rate limit per thread for trace spans, even if clients request sampling. */
 export const SPANS_PER_SECOND_COUNT = 500;
 /** Maximum number of interim (1xx) responses to one request. */

@@ -1,6 +1,6 @@
 /**
- * Selects the counters of the listeners, pools and backends that still exist. The proxy threads retain all counters, so
- * every deployment that replaces backends would otherwise add series to `/metrics` until the node restarts.
+ * Selects the counters of the listeners, pools and backends that still exist. The proxy threads retain the counters of
+ * removed listeners, and free those of pools and backends only after a delay.
  */
 import type { ProxyStats } from '@flotilla/shared';
 import { backendKey, type ReadonlyState } from '../state-machine/index.ts';

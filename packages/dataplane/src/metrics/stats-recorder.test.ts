@@ -41,3 +41,27 @@ test('reports counters by listener, pool, backend and status class', () => {
   expect(row?.[3]).toBeCloseTo(70.0084);
   expect(stats.snapshot()).toEqual(snapshot);
 });
+
+test('frees the counters of removed backends and pools without lowering the totals', () => {
+  const stats = new StatsRecorder();
+  const web = stats.listener('web');
+  web.request('', '', 404, 1);
+  web.request('app', 'kept', 200, 1);
+  web.request('app', 'gone', 200, 30);
+  web.request('gone', 'b1', 200, 1);
+  web.request('gone', '', 503, 1);
+  const before = stats.snapshot();
+  const prune = () => stats.prune((pool, backend) => pool === 'app' && backend !== 'gone');
+  prune();
+  expect(stats.snapshot()).toEqual(before);
+  prune();
+  expect(stats.snapshot()).toMatchObject({
+    requests: before.requests.slice(0, 2),
+    durations: before.durations.slice(0, 2),
+    latencies: before.latencies.slice(0, 1),
+    pruned: [
+      ['web', '2xx', 2],
+      ['web', '5xx', 1],
+    ],
+  });
+});

@@ -2,8 +2,7 @@
  * The counters of one proxy thread. Recording a request costs two lookups by interned string and a few additions.
  *
  * A connection holds on to its {@link ListenerStats}, and nothing is formatted until `snapshot`. The control thread
- * produces the Prometheus output. Counters of removed listeners and pools are retained, so that counters never
- * decrease.
+ * produces the Prometheus output. The counters of removed pools and backends are added to totals and then freed.
  */
 import {
   DURATION_BUCKETS_SECONDS,
@@ -44,9 +43,12 @@ export type DropReason =
   | 'source-port-zero'
   | 'unexpected-reply';
 
+/** Whether the routing table has a backend, or the pool itself if `backend` is ''. */
+export type IsRouted = (pool: string, backend: string) => boolean;
+
 class PoolStats {
   readonly backends = new Map<string, number[]>();
-  /** Duration buckets for upgrades and streams. They count toward the pool, but not toward backend latency. */
+  /** Duration buckets for upgrades, streams and pruned backends. They count only toward the pool. */
   readonly streams = newCounts();
   sumMs = 0;
 }
@@ -64,6 +66,10 @@ export class ListenerStats {
   readonly filters = new Map<string, Map<string, number>>();
   /** The routes with traffic since the previous report. */
   readonly activeRoutes: RouteCounters[] = [];
+  /** The requests of pruned backends, by status class. */
+  readonly pruned = CODE_CLASSES.map(() => 0);
+  /** The counts of the backends that the previous `prune` did not find. */
+  #missing = new Set<number[]>();
   #reported: ListenerCounts = [0, 0, 0];
 
   /**
@@ -98,6 +104,25 @@ export class ListenerStats {
       this.activeRoutes.push(counters);
     }
     return counters;
+  }
+
+  prune(isRouted: IsRouted): void {
+    const missing = new Set<number[]>();
+    for (const [pool, { backends, streams }] of this.pools) {
+      if (pool === '') continue;
+      for (const [backend, counts] of backends) {
+        if (isRouted(pool, backend)) continue;
+        missing.add(counts);
+        if (!this.#missing.has(counts)) continue;
+        backends.delete(backend);
+        for (const [at, count] of counts.entries()) {
+          const totals = at < FIRST_BUCKET ? this.pruned : streams;
+          totals[at] = (totals[at] as number) + count;
+        }
+      }
+      if (backends.size === 0 && !isRouted(pool, '')) this.pools.delete(pool);
+    }
+    this.#missing = missing;
   }
 
   error(reason: string): void {
@@ -140,6 +165,12 @@ export class StatsRecorder {
     this.#drops.set(listener, reasons.set(reason, (reasons.get(reason) ?? 0) + count));
   }
 
+  /** Frees the counters of backends that the previous call did not find either. Do not call it during `parts`. */
+  prune(isRouted: IsRouted): void {
+    for (const listener of this.#listeners.values()) listener.prune(isRouted);
+    for (const pool of this.#retries.keys()) if (!isRouted(pool, '')) this.#retries.delete(pool);
+  }
+
   /** Yields the traffic of the routes since the previous call, in parts. The caller must consume all of them. */
   *takeRouteCounts(revision: number): Generator<RouteCounts> {
     for (const [name, listener] of this.#listeners) {
@@ -157,8 +188,7 @@ export class StatsRecorder {
   *parts(): Generator<{ readonly stats: ProxyStats; readonly hasMore: boolean }> {
     let part = new StatsPart();
     for (const [name, listener] of this.#listeners) {
-      part.connections.push([name, listener.open]);
-      part.bytes.push([name, 'in', listener.bytesIn], [name, 'out', listener.bytesOut]);
+      part.addTotals(name, listener);
       for (const [reason, count] of listener.errors) part.errors.push([name, reason, count]);
       for (const [filter, events] of listener.filters)
         for (const [event, count] of events) part.filters.push([name, filter, event, count]);
@@ -205,4 +235,12 @@ class StatsPart implements ProxyStats {
   readonly bytes: Rows<'bytes'> = [];
   readonly filters: Rows<'filters'> = [];
   readonly gauges: Rows<'gauges'> = [];
+  readonly pruned: Rows<'pruned'> = [];
+
+  addTotals(name: string, { open, bytesIn, bytesOut, pruned }: ListenerStats): void {
+    this.connections.push([name, open]);
+    this.bytes.push([name, 'in', bytesIn], [name, 'out', bytesOut]);
+    for (const [at, count] of pruned.entries())
+      if (count > 0) this.pruned.push([name, CODE_CLASSES[at] as string, count]);
+  }
 }

@@ -275,10 +275,16 @@ class ProxyThread {
         this.#countStalled();
         return runInSteps(this.#reporter.reportRoutes());
       case 'collect':
+        this.#reporter.prune((pool, backend) => this.#isRouted(pool, backend), performance.now());
         return this.#reporter.collect(message.id);
       default:
         this.#log.warn({ message }, 'unknown message from the control thread');
     }
+  }
+
+  #isRouted(name: string, backend: string): boolean {
+    const pool = this.#routing.table().pools.get(name);
+    return pool !== undefined && (backend === '' || pool.backend(backend) !== null);
   }
 
   /** A backend that hangs causes no error before a timeout, which may be longer than a guard. Visits every connection. */

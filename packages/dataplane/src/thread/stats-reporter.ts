@@ -1,7 +1,7 @@
 /** Sends a thread's statistics to the control thread in small messages, and serves requests in between. */
 import type { ProxyToControl } from '@flotilla/shared';
-import { STATS_PART_ROUTES_COUNT } from '../limits.ts';
-import type { StatsRecorder } from '../metrics/stats-recorder.ts';
+import { STATS_PART_ROUTES_COUNT, STATS_PRUNE_MS } from '../limits.ts';
+import type { IsRouted, StatsRecorder } from '../metrics/stats-recorder.ts';
 import { queueLengths } from '../upstream/queue-lengths.ts';
 import { runInSteps } from './steps.ts';
 
@@ -14,6 +14,7 @@ export class StatsReporter {
   /** The revision that was served when the counts of the routes were last reset. */
   #countedRevision = 0;
   #isReporting = false;
+  #prunedMs = 0;
 
   constructor(stats: StatsRecorder, send: (message: ProxyToControl) => void, revision: () => number) {
     this.#revision = revision;
@@ -25,6 +26,13 @@ export class StatsReporter {
   collect(id: number): Promise<void> | undefined {
     this.#requested.push(id);
     return this.#isReporting ? undefined : runInSteps(this.#reportAll());
+  }
+
+  /** Frees the counters of removed backends if that is due. During a report, it would make the parts inconsistent. */
+  prune(isRouted: IsRouted, nowMs: number): void {
+    if (this.#isReporting || nowMs - this.#prunedMs < STATS_PRUNE_MS) return;
+    this.#prunedMs = nowMs;
+    this.#stats.prune(isRouted);
   }
 
   *#reportAll(): Generator<void> {

@@ -244,6 +244,8 @@ export interface ProxyStats {
   readonly latencies: readonly (readonly [pool: string, backend: string, buckets: readonly number[]])[];
   readonly retries: readonly (readonly [pool: string, reason: string, count: number])[];
   readonly errors: readonly (readonly [listener: string, reason: string, count: number])[];
+  /** The sum of the rows that have left `requests` because their backend or pool is gone. */
+  readonly pruned?: readonly (readonly [listener: string, codeClass: string, count: number])[];
   /** Dropped UDP datagrams. */
   readonly drops?: readonly (readonly [listener: string, reason: string, count: number])[];
   readonly bytes: readonly (readonly [listener: string, direction: 'in' | 'out', count: number])[];
@@ -268,6 +270,7 @@ export function joinStats(parts: readonly ProxyStats[]): ProxyStats {
     latencies: parts.flatMap((part) => part.latencies),
     retries: parts.flatMap((part) => part.retries),
     errors: parts.flatMap((part) => part.errors),
+    pruned: parts.flatMap((part) => part.pruned ?? []),
     drops: parts.flatMap((part) => part.drops ?? []),
     bytes: parts.flatMap((part) => part.bytes),
     filters: parts.flatMap((part) => part.filters ?? []),

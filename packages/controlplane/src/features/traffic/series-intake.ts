@@ -44,6 +44,11 @@ class Counter {
     this.key = key;
   }
 
+  /** Whether nothing has been added since the last delta. */
+  get isEmpty(): boolean {
+    return this.#now.every((count) => count === 0);
+  }
+
   add(index: number, count: number): void {
     this.#now[index] = (this.#now[index] ?? 0) + count;
   }
@@ -72,6 +77,7 @@ export class SeriesIntake {
     const total = new Load();
     const rows = new Map<string, Load>();
     for (const counter of this.#counters.values()) {
+      if (counter.isEmpty) this.#counters.delete(counter.key);
       const load = counter.takeDelta(steps);
       if (!load.isIdle) rows.set(counter.key, load);
       total.add(load.packed());

@@ -51,7 +51,7 @@ class Loads extends Map<string, Load> {
 
   rows(): Promise<NodeTraffic['routes']> {
     return mapInSteps(this, ([key, load]) => {
-      // The kernel's counters restart when its rules are replaced.
+      // The kernel's counters restart when its rules are replaced, and those of removed backends are pruned.
       load.requests = Math.max(0, load.requests);
       load.errors = Math.max(0, load.errors);
       return load.isIdle ? null : { key, counts: load.packed() };
@@ -66,7 +66,9 @@ class Counts {
   readonly filters = new Map<string, number>();
   readonly filtered = new Map<string, number>();
 
-  async addTotals({ requests, latencies, filters = [] }: ProxyStats, sign: number): Promise<void> {
+  async addTotals({ requests, latencies, filters = [], pruned = [] }: ProxyStats, sign: number): Promise<void> {
+    for (const [listener, codeClass, count] of pruned)
+      addRequests(this.listeners.of(listener), sign * count, codeClass === '5xx');
     await forEachInSteps(requests, ([listener, pool, backend, codeClass, count]) => {
       addRequests(this.listeners.of(listener), sign * count, codeClass === '5xx');
       if (pool !== '') addRequests(this.backends.of(`${pool}/${backend}`), sign * count, codeClass === '5xx');
