@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Member } from '../../node/member.ts';
 import { clusterLevel } from '../../state-machine/index.ts';
 import { discoveredId } from '../configuration/state/index.ts';
-import { FIRST_LISTING_WAIT_MS } from './limits.ts';
+import { CONFIRMATION_WAIT_MS, FIRST_LISTING_WAIT_MS } from './limits.ts';
 import { endpointClaims, endpointsOf, hasOrigin, isCurrent, nodeReports } from './node-reports.ts';
 import type { Update } from './provider.ts';
 import { LISTING_LEVEL, type ReportRow, sourceKey } from './state/reports.ts';
@@ -32,6 +32,7 @@ export class EndpointGuard {
   #trusted = new Set<string>();
   #wasServing = false;
   #waitUntilMs: number | undefined;
+  #unreadyUntilMs: number | undefined;
 
   constructor(member: Member) {
     this.#member = member;
@@ -75,6 +76,20 @@ export class EndpointGuard {
   /** Like `refresh`, but cheap unless the condition of a source has changed. */
   checkSources(): void {
     if (this.#member.opened && !isDeepStrictEqual(this.#trustedSources(), this.#trusted)) this.#publish();
+  }
+
+  /** Keeps a starting node from attracting clients just before the live nodes confirm their endpoints. */
+  unreadyReasons(nowMs = performance.now()): string[] {
+    const { host, tasks, options } = this.#member;
+    if (!tasks.caughtUp) return [];
+    this.#unreadyUntilMs ??= nowMs + CONFIRMATION_WAIT_MS;
+    if (nowMs >= this.#unreadyUntilMs) return [];
+    const isAwaited = (report: ReportRow): boolean =>
+      isCurrent(host.state, report) && !this.#confirmed.has(sourceKey(report));
+    if (options.publisher.withheld.size > 0 && nodeReports(host.state).some(isAwaited))
+      return ['waiting for the containers of other nodes'];
+    this.#unreadyUntilMs = nowMs;
+    return [];
   }
 
   warnings(): string[] {

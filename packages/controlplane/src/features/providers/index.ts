@@ -60,6 +60,7 @@ export const providers: Feature = ({ api, links, log, publisher, settings, statu
       },
       prepareRouting: () => guard.prepare(),
       onNodeRound: () => guard.checkSources(),
+      conditions: () => ({ listenerErrors: guard.unreadyReasons() }),
       warnings: () => guard.warnings(),
       leaderTasks: [
         ...leader.map((definition) => ({ phase: 'providers' as const, run: taskOf(definition) })),

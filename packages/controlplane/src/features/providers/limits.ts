@@ -17,4 +17,6 @@ export const RESOURCE_MAX_BYTES = 2_000_000;
 export const LISTED_REJECTIONS_MAX_COUNT = 1_000;
 /** How long a starting node keeps its ports closed for the first listing, so that it does not begin with 503s. */
 export const FIRST_LISTING_WAIT_MS = 2_000;
+/** How long a node that has caught up delays its readiness for the listings of the other nodes. */
+export const CONFIRMATION_WAIT_MS = 2_000;
 export const CONFLICT_WARNINGS_MAX_COUNT = 10;
