@@ -30,8 +30,6 @@ export interface Recovery {
   readonly formerStore: string;
 }
 
-/** More entries than a cluster commits on average. Indexes stay within 15 digits until the year 2286. */
-const INDEXES_PER_MS = 100;
 const STORE = 'raft';
 /** Temporary directory that is renamed to `STORE` once it is complete. */
 const FRESH_STORE = 'raft.recovering';
@@ -99,17 +97,14 @@ async function replay(store: LevelStorage, recovered: Recovered, machine: Cluste
 /**
  * Prepares a state for a new cluster, and returns its last applied index. The given members are removed, so that the
  * cluster does not wait for them.
- *
- * Fencing tokens and revisions are log indexes, and the lost cluster may have issued any number of them after this
- * state, as may an earlier restore of it. Only the clock is known to have advanced, so the log continues from there.
  */
 export function beginNewCluster(
   machine: ClusterStateMachine,
   { removed, term, author }: { readonly removed: readonly string[]; readonly term: number; readonly author: string },
 ): number {
   const stampMs = Date.now();
-  const index = Math.max(machine.state.meta.index, stampMs * INDEXES_PER_MS);
-  machine.skipTo(index);
+  const { index } = machine.state.meta;
+  machine.prepareNewCluster(stampMs);
   machine.apply(
     removed.map((id, at) => ({
       index: index + 1 + at,

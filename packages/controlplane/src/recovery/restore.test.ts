@@ -68,6 +68,8 @@ it('raises fencing tokens after two restores of one backup and after a recovery 
   }
   await recoverDataDir(outdated);
   await lockOn(outdated);
-  // A restart reads the large indexes back from the log.
+  // A restart reads the tokens' offset back from the disk.
   await lockOn(outdated);
+  const { body } = await node.request('/v1/pools/web', { method: 'PUT', body: { backends: ['127.0.0.1:9'] } });
+  expect(body.revision, 'a revision that an operator can type').toBeLessThan(1_000_000);
 });

@@ -147,10 +147,9 @@ export class ClusterStateMachine implements StateMachine {
     return isEssentialCommand(data);
   }
 
-  /** Makes `index` the last applied index. Only for a state from which a new cluster is about to be created. */
-  skipTo(index: number): void {
-    callHooks(this.#state, 'beforeIndexSkips', this.#state, index);
-    this.#state.meta.index = index;
+  /** Changes the state outside the log, so it must be called before the new cluster's first snapshot is written. */
+  prepareNewCluster(nowMs: number): void {
+    callHooks(this.#state, 'onNewCluster', this.#state, nowMs);
   }
 
   digest(): string {

@@ -36,8 +36,8 @@ export interface CommandDefinition<C> {
 export interface StateHooks {
   /** Called for every log entry, before log time moves to `nextMs`. */
   readonly beforeTimeAdvances?: (state: State, nextMs: number) => void;
-  /** Called before a restore or recovery moves the log index forward to `to`. */
-  readonly beforeIndexSkips?: (state: State, to: number) => void;
+  /** Called outside the log, when a restore or recovery creates a cluster from this state. */
+  readonly onNewCluster?: (state: State, nowMs: number) => void;
   /** Called after every command that could be decoded, even if it was rejected. */
   readonly afterCommand?: (state: State, changes: ChangeSet) => void;
   /** Called about once a second. `isAfterGap` is true if ticks were missing, for example because there was no leader. */

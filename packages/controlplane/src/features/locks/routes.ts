@@ -12,6 +12,7 @@ import { addRoute } from '../../api/route.ts';
 import { INCARNATION_BYTES } from '../../limits.ts';
 import { LEASE_MAX_MS } from '../../state-machine/index.ts';
 import type { LeaseRow } from './state/tables.ts';
+import { tokenAt } from './state/tokens.ts';
 
 const tags = ['leases'];
 const NameParameters = closed({ name: idParameter });
@@ -64,7 +65,7 @@ export function lockRoutes(app: FastifyInstance, context: ApiContext): void {
         ttlMs,
         ...auditFields(request),
       });
-      return { name, holder, ttlMs, token: index };
+      return { name, holder, ttlMs, token: tokenAt(host.state, index) };
     },
   );
   addRoute(

@@ -2,7 +2,7 @@
 import type { Envelope } from '../../../state/commands.ts';
 import type { KeepAliveTerms, LeaseRow } from './tables.ts';
 
-/** Acquires a user lock if it is free. The fencing token is the index of the log entry. */
+/** Acquires a user lock if it is free. The fencing token is derived from the index of the log entry. */
 export interface LeaseTake extends Envelope, Pick<LeaseRow, 'holder' | 'session' | 'ttlMs'> {
   readonly type: 'lease.take';
   readonly name: string;

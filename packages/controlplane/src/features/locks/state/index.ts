@@ -9,18 +9,21 @@ import type { LocksFeatureCommand } from './commands.ts';
 import { applyLeaseRenew, applyLeaseTake, applyLeaseTerms, holdLeases } from './leases.ts';
 import { applyLeaseRelease, applyLeaseVote } from './release.ts';
 import type { LocksTables } from './tables.ts';
+import { continueTokensFromClock } from './tokens.ts';
 
 export type { LeaseTerms, LeaseVote } from './commands.ts';
 export { dropLease, grantLease, isAddressLease, isLeaseExpired, notifyLease, withSlackMs } from './leases.ts';
 export type { KeepAliveRow, KeepAliveTerms, LeaseRow, PreviousHolder } from './tables.ts';
+export { tokenAt } from './tokens.ts';
 
 const leaseName = Type.String({ minLength: 1, maxLength: LEASE_NAME_MAX_CHARS });
 
 export const locksState: StateFeature<LocksFeatureCommand, LocksTables> = {
   tables: () => ({
     leases: new Table('leases'),
+    tokenOffsets: new Table('tokenOffsets'),
   }),
-  secrecy: { leases: 'public' },
+  secrecy: { leases: 'public', tokenOffsets: 'public' },
   commands: {
     'lease.take': {
       level: 4,
@@ -69,4 +72,5 @@ export const locksState: StateFeature<LocksFeatureCommand, LocksTables> = {
     },
   },
   beforeTimeAdvances: holdLeases,
+  onNewCluster: continueTokensFromClock,
 };

@@ -19,6 +19,7 @@ import type { ReadonlyState, State } from '../../../state/state.ts';
 import { steeringOf } from '../../configuration/state/index.ts';
 import type { LeaseRenew, LeaseTake, LeaseTerms } from './commands.ts';
 import type { LeaseRow } from './tables.ts';
+import { tokenAt } from './tokens.ts';
 
 /** How long others wait for a holder that relies on `ms`. The slack covers clock drift and rounded stamps. */
 export function withSlackMs(ms: number): number {
@@ -119,7 +120,7 @@ export function grantLease(
   context: Context,
   name: string,
   row: Pick<LeaseRow, 'holder' | 'session' | 'ttlMs' | 'former'>,
-  token = context.index,
+  token = tokenAt(context.state, context.index),
 ): void {
   const { state, timeMs, changes } = context;
   const { former, ...rest } = row;

@@ -8,8 +8,8 @@ export interface LeaseRow {
   /** Identifies the holder's process. A restarted process with the same name counts as a different holder. */
   readonly session: string;
   /**
-   * Fencing token: the index of the entry that granted the lease. It increases with each holder, so a guarded resource
-   * can reject stale ones.
+   * Fencing token, derived from the index of the entry that granted the lease. It increases with each holder, so a
+   * guarded resource can reject stale ones.
    */
   readonly token: number;
   readonly ttlMs: number;
@@ -52,6 +52,8 @@ export interface PreviousHolder {
 export interface LocksTables {
   /** Leases by name. An address lease is named `address/<IP address>`. */
   readonly leases: Table<LeaseRow>;
+  /** How far fencing tokens are ahead of the log index. Has a single row after a restore or recovery. */
+  readonly tokenOffsets: Table<{ readonly offset: number }>;
 }
 
 declare module '../../../state/state.ts' {

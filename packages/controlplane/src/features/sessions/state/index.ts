@@ -8,7 +8,6 @@ import { Table } from '../../../state/table.ts';
 import type { SessionsFeatureCommand } from './commands.ts';
 import { decodePinsPut, encodePinsPut, PIN_WORDS, PINS_PUT_BYTE } from './pin-codec.ts';
 import { applyPinsClear, applyPinsDelete, applyPinsPut, releaseAllSlots, retireSlot, sweepPins } from './pinning.ts';
-import { recordSkip } from './skipped-indexes.ts';
 import type { SessionsTables } from './tables.ts';
 
 export { readSession } from './pin-reads.ts';
@@ -17,9 +16,8 @@ export const sessionsState: StateFeature<SessionsFeatureCommand, SessionsTables>
   tables: () => ({
     restingSlots: new Table('restingSlots'),
     pinSweeps: new Table('pinSweeps'),
-    skippedIndexes: new Table('skippedIndexes'),
   }),
-  secrecy: { restingSlots: 'public', pinSweeps: 'public', skippedIndexes: 'public' },
+  secrecy: { restingSlots: 'public', pinSweeps: 'public' },
   commands: {
     'pins.put': {
       level: 2,
@@ -44,7 +42,6 @@ export const sessionsState: StateFeature<SessionsFeatureCommand, SessionsTables>
       apply: applyPinsClear,
     },
   },
-  beforeIndexSkips: recordSkip,
   onTick: sweepPins,
   onBackendRemoved: (state, _key, slot) => retireSlot(state, slot),
   onSlotsExhausted: (state) => releaseAllSlots(state, state.meta.logTimeMs),

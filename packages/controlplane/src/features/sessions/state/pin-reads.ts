@@ -3,7 +3,6 @@
  */
 import { encodeDisplayKey, keyText, newPinKey, type StickySession, type StoredPin } from '@flotilla/shared';
 import { ownerOf, pinSeconds } from './pinning.ts';
-import { indexWithLowBits } from './skipped-indexes.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
 
 const SECOND_MS = 1_000;
@@ -78,7 +77,7 @@ function hexWord(word: number): string {
 
 /** Returns null if the pin has expired or its backend was removed. */
 function itemOf(readonly: ReadonlyState, pin: StoredPin): StickySession | null {
-  const { logTimeMs } = readonly.meta;
+  const { index, logTimeMs } = readonly.meta;
   const owner = ownerOf(readonly as State, pin.backend, pin.pool);
   if (owner === null || pin.expiresS <= pinSeconds(logTimeMs)) return null;
   return {
@@ -87,6 +86,6 @@ function itemOf(readonly: ReadonlyState, pin: StoredPin): StickySession | null {
     backend: owner.id,
     expiresAt: pin.expiresS * SECOND_MS,
     // The table stores only the low 32 bits of the revision.
-    revision: indexWithLowBits(readonly, pin.revision),
+    revision: index - ((index - pin.revision) % REVISIONS),
   };
 }

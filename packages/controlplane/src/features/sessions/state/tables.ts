@@ -20,8 +20,6 @@ export interface SessionsTables {
   readonly restingSlots: Table<RestingSlotRow>;
   /** Has a single row while there are pins, and none otherwise. */
   readonly pinSweeps: Table<PinSweepRow>;
-  /** No log entry has an index above `from` and up to `to`. Since level 7. */
-  readonly skippedIndexes: Table<{ readonly from: number; readonly to: number }>;
 }
 
 declare module '../../../state/state.ts' {

@@ -1,4 +1,4 @@
-/** Tests the fencing tokens of addresses that one log entry grants together. */
+/** Tests the fencing tokens of addresses that one log entry grants together, and those after a restore. */
 import { expect, it } from 'vitest';
 import { TestLog } from '../../../state-machine/testing/log.ts';
 import { leaseView } from '../keep-alive/view.ts';
@@ -34,4 +34,20 @@ it('uses no keep-alives for leases that got a shared token before an upgrade', (
   expect(log.run({ type: 'features.raise', level: 5 })).toMatchObject({ changed: true });
   expect(log.state.leases.size).toBe(addresses.length);
   expect(leaseView(log.state, { nodeId: 'n1', raftVoters: ['n1#1'], isCaughtUp: true, own: [] }).leases).toEqual([]);
+});
+
+it.each([4, 5, 7])('continues above the tokens of a lost cluster at level %i, even if the clock goes back', (level) => {
+  const lost = configured(level);
+  grantAll(lost, 'first');
+  lost.run({ type: 'steerer.leave', id: 'n1', session: 'first' });
+  let highest = Math.max(...grantAll(lost, 'second'));
+  const restored = configured(level);
+  for (const nowMs of [Date.UTC(2026, 0), 0]) {
+    restored.machine.prepareNewCluster(nowMs);
+    const tokens = grantAll(restored, 'restored');
+    expect(tokens).toHaveLength(addresses.length);
+    expect(Math.min(...tokens)).toBeGreaterThan(highest);
+    highest = Math.max(...tokens);
+    restored.run({ type: 'steerer.leave', id: 'n1', session: 'restored' });
+  }
 });

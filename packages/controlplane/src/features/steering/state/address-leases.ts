@@ -6,7 +6,14 @@ import { clusterLevel } from '../../../state/feature-level.ts';
 import { recordAudit } from '../../../state/journal.ts';
 import type { CommandResult } from '../../../state/result.ts';
 import { allocatedIp, steeringOf } from '../../configuration/state/index.ts';
-import { dropLease, grantLease, isLeaseExpired, notifyLease, type PreviousHolder } from '../../locks/state/index.ts';
+import {
+  dropLease,
+  grantLease,
+  isLeaseExpired,
+  notifyLease,
+  type PreviousHolder,
+  tokenAt,
+} from '../../locks/state/index.ts';
 import { addressLease, planAddresses, singleAddresses } from './address-plan.ts';
 import type { AgentLeaveCommand, AgentReportCommand } from './commands.ts';
 
@@ -68,14 +75,15 @@ export function applyAgentLeave(context: Context, { id, session }: AgentLeaveCom
 const TOKEN_ROW = 'address-token';
 
 /**
- * Returns the fencing token for a new lease of an address. It is the log index, unless an entry grants several leases:
+ * Returns the fencing token for a new lease of an address. It is the entry's own, unless an entry grants several leases:
  * keep-alives and releases identify a lease by its token alone, so each needs its own. Below level 5 they share one.
  */
 function nextToken({ state, index }: Context): number {
-  if (clusterLevel(state) < 5) return index;
-  let token = Math.max(index, (state.serials.get(TOKEN_ROW)?.value ?? 0) + 1);
+  const own = tokenAt(state, index);
+  if (clusterLevel(state) < 5) return own;
+  let token = Math.max(own, (state.serials.get(TOKEN_ROW)?.value ?? 0) + 1);
   for (const [, lease] of state.leases.entries()) token = Math.max(token, lease.token + 1);
-  if (token > index) state.serials.set(TOKEN_ROW, { value: token });
+  if (token > own) state.serials.set(TOKEN_ROW, { value: token });
   return token;
 }
 
