@@ -32,6 +32,13 @@ it("passes on the command's output and exit code and releases the lock", async (
   expect(await flotilla(['lock', 'job', '--no-wait', '--', 'true'], { env: server() })).toMatchObject({ code: 0 });
 });
 
+it('does not spend the lease on a slow start of the watchdog', async () => {
+  const stall = 'if (process.send) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3500);';
+  writeFileSync(file('stall.cjs'), stall);
+  const env = { ...server(), NODE_OPTIONS: `--require ${file('stall.cjs')}` };
+  expect(await flotilla(['lock', 'slow', '--ttl', '5s', '--', 'true'], { env })).toMatchObject({ code: 0 });
+});
+
 it('grants the lock to a waiter with a higher token only after the holder is gone', async () => {
   // A holder gives up if a renewal is late by 5/12 of the TTL, which must be longer than a stall of the machine.
   const first = new FlotillaProcess(['lock', 'one', '--ttl', '10000', ...holdCommand('first')], server());

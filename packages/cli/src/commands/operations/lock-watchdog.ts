@@ -20,6 +20,7 @@ export type WatchdogRequest =
 
 /** After `ended`, `lost` and `failed`, no process of the job is left. */
 export type WatchdogReport =
+  | { readonly type: 'ready' }
   | { readonly type: 'started'; readonly pid: number }
   | { readonly type: 'lingering' }
   | { readonly type: 'ended'; readonly code: number }
@@ -100,3 +101,4 @@ process.on('message', (request: WatchdogRequest) => {
       break;
   }
 });
+void report({ type: 'ready' });

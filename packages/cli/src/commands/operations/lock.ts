@@ -45,8 +45,8 @@ export function registerLock(program: Command): void {
       .option('--no-wait', 'exit with 1 if another machine holds the lock')
       .action(async (name: string, args: string[], options: LockOptions, command: Command) => {
         const { client } = apiContext(command);
-        // The watchdog starts first, so that its startup takes little of the lease.
-        const watchdog = startWatchdog();
+        // The watchdog starts first, so that its startup does not use up the lease.
+        const watchdog = await startWatchdog();
         const lease = await acquire(client, name, options).catch((error: unknown) => {
           watchdog.child.kill('SIGKILL');
           throw error;
@@ -137,7 +137,7 @@ async function runWith(client: ApiClient, held: Held, watchdog: Watchdog, args: 
   return outcome.code;
 }
 
-type Outcome = Exclude<WatchdogReport, { type: 'started' | 'lingering' }>;
+type Outcome = Exclude<WatchdogReport, { type: 'ready' | 'started' | 'lingering' }>;
 
 interface Watchdog {
   readonly child: ChildProcess;
@@ -145,7 +145,7 @@ interface Watchdog {
   readonly outcome: Promise<Outcome>;
 }
 
-function startWatchdog(): Watchdog {
+async function startWatchdog(): Promise<Watchdog> {
   const child = fork(new URL('./lock-watchdog.ts', import.meta.url), { detached: true, execArgv: [] });
   let job: Job | undefined;
   let reported: Outcome | undefined;
@@ -153,7 +153,7 @@ function startWatchdog(): Watchdog {
     if (report.type === 'started') job = new Job(report.pid);
     else if (report.type === 'lingering')
       remark('the command has exited; holding the lock until its background processes end');
-    else reported = report;
+    else if (report.type !== 'ready') reported = report;
   });
   const outcome = waitForExit(child).then(
     async (code): Promise<Outcome> => {
@@ -165,5 +165,6 @@ function startWatchdog(): Watchdog {
     },
     (error: unknown): Outcome => ({ type: 'failed', reason: errorText(error) }),
   );
+  await Promise.race([new Promise((resolve) => child.once('message', resolve)), outcome]);
   return { child, outcome };
 }
