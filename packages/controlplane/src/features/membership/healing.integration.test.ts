@@ -64,6 +64,7 @@ it('heals a diverged follower as a new replica, but not twice within a day', asy
   diverged.handle?.diverge();
   const restarted = await rejoin(diverged);
   await waitUntilVoter(leader, idOf(diverged), previousIncarnation);
+  expect([...diverged.logLines, ...restarted.logLines].join()).not.toContain('removed from the cluster');
   const stores = readdirSync(diverged.settings.dataDir).filter((name) => name.startsWith('raft.fenced-'));
   expect(stores).toHaveLength(1);
   const audit = (await leader.request('/v1/audit')).body.items.map(({ summary }: { summary: string }) => summary);

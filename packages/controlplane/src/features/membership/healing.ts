@@ -64,6 +64,11 @@ export class Healing {
     this.#stopTimer();
   }
 
+  /** Whether this replica is a successor that has not announced itself yet. */
+  get isCatchingUp(): boolean {
+    return this.#isCatchingUp;
+  }
+
   /** The fence on this replica, or null. The state of a fenced replica has diverged and must not be trusted. */
   get fence(): FenceRow | null {
     const { state, nodeId, raft } = this.#options.host;

@@ -60,7 +60,7 @@ function attach(node: NodeServices, member: Member): MemberHooks {
     contacts,
     membersBy,
     caughtUp: () => member.tasks.caughtUp || hasReadStore,
-    isJoining: () => (member.blank && !member.tasks.caughtUp) || healing.text !== '',
+    isJoining: () => (member.blank && !member.tasks.caughtUp) || healing.isCatchingUp,
     drained: () => publisher.drained,
     onChange: (accepts) => {
       member.reconcileDrain();

@@ -1,10 +1,11 @@
 /** Tests that a removed node stops serving and steering, however it learns of its removal, and that it stays out. */
 import { once } from 'node:events';
-import { rmSync } from 'node:fs';
+import { mkdirSync, rmSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
+import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import type { StartSteering, SteeringView } from '@flotilla/shared';
-import { freePorts, waitFor } from '@flotilla/shared/testing';
+import { expectIncidents, freePorts, waitFor } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { TestCluster, type TestNode } from '../../testing/index.ts';
 
@@ -77,7 +78,7 @@ async function startRelay() {
   return { settings: { raftListen: { host, port }, raftAdvertise: { host, port: relayPort } }, cut };
 }
 
-it.each(['running', 'down', 'cut off'])('keeps a node that was removed while %s out of service', async (how) => {
+it.each(['running', 'down', 'cut off', 'fenced'])('keeps a node out that was removed while %s', async (how) => {
   const { cluster, first, whenServing } = await startCluster();
   await must(first, 'PUT', '/v1/config', CONFIG);
   const relay = await startRelay();
@@ -89,17 +90,26 @@ it.each(['running', 'down', 'cut off'])('keeps a node that was removed while %s 
     return body.items.filter(({ voter }: { voter: boolean }) => voter).length === 3;
   });
 
-  if (how === 'down') await node.stop();
+  if (how === 'fenced') {
+    expectIncidents('divergence', 'quarantine');
+    // The node cannot heal while it cannot record its successor.
+    mkdirSync(join(node.settings.dataDir, 'successor.json.new'));
+    node.handle?.diverge();
+    await waitFor('healing to fail', async () => (await node.request('/ready')).text.includes('its disk failed'));
+  }
+  const isDown = how === 'down' || how === 'fenced';
+  if (isDown) await node.stop();
   if (how === 'cut off') relay.cut();
   await must(first, 'DELETE', '/v1/members/n3');
-  if (how === 'down') node = await cluster.restart(node);
+  if (isDown) node = await cluster.restart(node);
   await whenServing(node, false);
 
   // As after a rotation, no member completes a handshake with the node, so none can confirm the removal again.
   node = await cluster.restart(node, { clusterSecret: 'no longer accepted' });
   await whenServing(node, false);
   expect((await node.request('/ready')).body.reasons).toEqual([expect.stringContaining('removed from the cluster')]);
-  expect((await node.request('/v1/members/n2/drain', { method: 'DELETE' })).text).toContain('n3 was removed');
+  const { text } = await node.request('/v1/members/n2/drain', { method: 'DELETE' });
+  expect(text).toContain(how === 'fenced' ? 'QUARANTINED' : 'n3 was removed');
 });
 
 it('refuses a removed node with an empty disk until the rotation has ended', async () => {

@@ -11,6 +11,7 @@ import { DATA_FILES, errorText, type HostPort } from '@flotilla/shared';
 import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
 import { type ClusterHost, replicasOf } from '../../host/cluster-host.ts';
 import { REMOVAL_QUERIED_COUNT, SEARCH_EVERY_MS } from '../../limits.ts';
+import { readSuccessor } from '../../recovery/successor.ts';
 import { DRAIN_DEADLINE_DEFAULT_MS, type DrainRow } from '../../state-machine/index.ts';
 import { REMOVED } from '../../views/readiness.ts';
 import { propagationMs } from '../configuration/state/index.ts';
@@ -25,7 +26,7 @@ export interface RemovalOptions {
    * Whether a linearizable read has succeeded since startup, so that the local configuration is not from an old log.
    */
   readonly caughtUp: () => boolean;
-  /** Whether this node is joining or healing, in which case its peers may legitimately not list it. */
+  /** Whether this replica is new, in which case its peers may legitimately not list it. */
   readonly isJoining: () => boolean;
   /** Whether all connections have ended or been closed. */
   readonly drained: () => boolean;
@@ -86,14 +87,20 @@ export class Removal {
   #update(isConfirmedByPeers: boolean): void {
     if (this.#isClosed) return;
     const { host, caughtUp, drained, onChange } = this.#options;
-    const { conf, self, quorum } = host.status();
-    const isListed = replicasOf(conf).includes(self);
+    const { conf, quorum } = host.status();
+    const isListed = this.#isAmong(replicasOf(conf));
     const isMember = caughtUp() && isListed && quorum;
     const isRemoved = !isMember && (host.isRemoved || isConfirmedByPeers || (caughtUp() && !isListed));
     if (isRemoved !== host.isRemoved) this.#record(isRemoved);
     else if (!isRemoved) return;
     this.#accepts = !isRemoved || (this.#accepts && !(this.drain?.phase === 'draining' && drained()));
     onChange(this.#accepts);
+  }
+
+  /** A node that heals stays a member while its successor takes the place of this replica. */
+  #isAmong(replicas: readonly string[]): boolean {
+    const { host, dataDir } = this.#options;
+    return replicas.includes(host.raft.replica) || replicas.includes(readSuccessor(dataDir)?.successor ?? '');
   }
 
   #record(isRemoved: boolean): void {
@@ -115,13 +122,13 @@ export class Removal {
    */
   async #confirmWithPeers(): Promise<boolean> {
     const { host, contacts, membersBy, isJoining } = this.#options;
-    const { leader, self } = host.status();
+    const { leader } = host.status();
     if (host.isRemoved || leader !== null || isJoining()) return false;
     const rejections = contacts().flatMap(({ faults }) => faults.filter(({ why }) => why === 'NOT_MEMBER'));
     const requests = rejections
       .slice(0, REMOVAL_QUERIED_COUNT)
       .map(({ place }) => membersBy(place).catch((): readonly string[] => []));
     const responses = (await Promise.all(requests)).filter((members) => members.length > 0);
-    return responses.length > 0 && responses.every((members) => !members.includes(self));
+    return responses.length > 0 && responses.every((members) => !this.#isAmong(members));
   }
 }
