@@ -115,3 +115,18 @@ it('replaces missing backends of a full pool immediately, unless the server retu
   expect(apply(5_000, [3, 4, 5])).toEqual([3, 4, 5]);
   expect(apply(5_000, [6, 7, 8])).toEqual([3, 4, 5]);
 });
+
+it('stops removing addresses once a cache that repeats each subset has brought one back', () => {
+  const apply = tracker();
+  const all = Array.from({ length: 12 }, (_, at) => at + 1);
+  const sizes = Array.from(
+    { length: 720 },
+    (_, at) =>
+      apply(
+        5_000,
+        all.filter((last) => (last + Math.floor(at / 12)) % 3 > 0),
+      ).length,
+  );
+  expect(sizes[23]).toBe(8);
+  expect(new Set(sizes.slice(24))).toEqual(new Set([12]));
+});

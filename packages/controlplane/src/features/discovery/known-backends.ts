@@ -27,6 +27,8 @@ export class KnownBackends {
   #absenceMs = 0;
   /** When an address last came back. */
   #returnedMs = 0;
+  /** The latest removals, oldest first. A cache can repeat one subset for longer than the removal delay. */
+  readonly #removed = new Map<string, Known>();
 
   /** `present` lists the backends that are already in the replicated state. */
   constructor(present: readonly DiscoveredItem[]) {
@@ -48,6 +50,7 @@ export class KnownBackends {
   ): { readonly items: readonly DiscoveredItem[]; readonly ignoredCount: number } {
     if (nowMs - this.#returnedMs > ABSENCE_GRACE_MAX_MS) this.#absenceMs = 0;
     const answered = byAddress(items);
+    this.#reviewRemoved(answered, nowMs, maxBackends);
     for (const [address, known] of this.#known) {
       if (answered.has(address)) {
         this.#noteReturn(known, nowMs);
@@ -56,7 +59,10 @@ export class KnownBackends {
       // A query that fails later is no reason to keep an address that an answer has already lacked.
       const record = isMissing(known) ? undefined : unresolved.find((each) => mayComeFrom(known, each));
       if (record === undefined) {
-        if (this.#isGone(known, nowMs, removeAfterMs)) this.#known.delete(address);
+        if (this.#isGone(known, nowMs, removeAfterMs)) {
+          this.#known.delete(address);
+          this.#removed.set(address, known);
+        }
       } else if (known.targets !== null) known.item = { address, priority: record.priority, weight: record.weight };
     }
     for (const [address, known] of answered) this.#known.set(address, known);
@@ -75,6 +81,15 @@ export class KnownBackends {
       (a, b) => evictsFirst(a) - evictsFirst(b) || a.item.priority - b.item.priority,
     );
     for (const { item } of ranked.slice(maxBackends)) this.#known.delete(item.address);
+  }
+
+  /** An absence that is too long for the removal delay to adapt to counts as a new use of the address. */
+  #reviewRemoved(answered: ReadonlyMap<string, Known>, nowMs: number, maxCount: number): void {
+    for (const [address, known] of this.#removed) {
+      const isRecent = (nowMs - (known.missingSinceMs ?? 0)) * ABSENCE_GRACE_RATIO <= ABSENCE_GRACE_MAX_MS;
+      if (isRecent && answered.has(address)) this.#noteReturn(known, nowMs);
+      if (!isRecent || answered.has(address) || this.#removed.size > maxCount) this.#removed.delete(address);
+    }
   }
 
   #noteReturn({ missingSinceMs }: Known, nowMs: number): void {
