@@ -102,19 +102,30 @@ it('serves no stored address after a reboot until it is confirmed, and warns abo
   }
 });
 
-it('keeps a container that no node watches only while it passes a health check', SLOW, async () => {
+it('keeps a container that no node watches only while it passes checks and has no replacement', SLOW, async () => {
   const server = createServer((socket) => socket.destroy());
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void server.close());
   const { port } = server.address() as AddressInfo;
+  const other = createServer((socket) => socket.destroy());
+  await once(other.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void other.close());
+  const otherPort = (other.address() as AddressInfo).port;
   const [near, far] = [await startEngine(), await startEngine()];
   near.id = far.id = null;
-  far.containers = [site(1, 'shop', port, { health: 'tcp' }), site(2, 'blog', 82)];
+  far.containers = [
+    site(1, 'shop', port, { health: 'tcp' }),
+    site(2, 'blog', 82),
+    site(3, 'wiki', port, { health: 'tcp' }),
+  ];
   const { n1 } = await startCluster({ n1: near, n2: near, n3: far });
   await serves(n1, 'blog', 82);
   await far.stop();
   await serves(n1, 'blog');
   await serves(n1, 'shop', port);
+  await serves(n1, 'wiki', port);
+  near.put(site(4, 'wiki', otherPort, { health: 'tcp' }), 'start');
+  await serves(n1, 'wiki', otherPort);
   server.close();
   await serves(n1, 'shop');
   await far.start();

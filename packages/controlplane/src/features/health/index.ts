@@ -3,6 +3,7 @@
  * verdicts.
  * @dependsOn configuration
  */
+import { EventEmitter } from 'node:events';
 import { nameOf } from '../../host/cluster-host.ts';
 import { OVERLAY_REST_MAX_MS, OVERLAY_REST_RATIO } from '../../limits.ts';
 import type { Feature, NodeServices } from '../../node/feature.ts';
@@ -20,9 +21,13 @@ import { probeTargets } from './target.ts';
 
 export { Overlay } from './overlay.ts';
 
+/** Emits each failed probe of this node, and each backend that it ejects because requests fail. */
+type FailedChecks = EventEmitter<{ failure: [pool: string, id: string] }>;
+
 declare module '../../node/member-hooks.ts' {
   interface MemberServices {
     readonly healthOverlay: Overlay;
+    readonly failedChecks: FailedChecks;
   }
 }
 
@@ -37,10 +42,12 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
   let secrets: Readonly<Record<string, string>> = {};
   const secret = (name: string): string | undefined => (Object.hasOwn(secrets, name) ? secrets[name] : undefined);
   const access = { socketDirs: settings.socketDirs, log };
+  let failedChecks: FailedChecks | undefined;
   const prober = new Prober({
     probe: (target, done) => runProbe(target, done, access),
     onOpinion: (opinion) => onOpinion?.(opinion),
     isKnownDown: (pool, id, hadFailed) => isKnownDown?.(pool, id, hadFailed) === true,
+    onFailure: (pool, id) => failedChecks?.emit('failure', pool, id),
     onProbe: (pool, seconds) => metrics.probed(pool, seconds),
     onPoolRemoved: (pool) => metrics.forgetProbes(pool),
   });
@@ -52,6 +59,8 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
       const machines = new MachineWatch(host, log);
       const overlay = new Overlay(prober, publisher, (machine) => machines.reaches(machine));
       member.provide('healthOverlay', overlay);
+      failedChecks = new EventEmitter();
+      member.provide('failedChecks', failedChecks);
       // A witness must not even send heartbeats, which would give it a vote.
       if (!isProbing) return {};
       // If a wrong check has taken a whole pool down, correcting it must end the outage at once.
@@ -61,6 +70,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
       const updates = overlayUpdates(overlay, member);
       publisher.subscribe({
         onOutlier(pool, id) {
+          failedChecks?.emit('failure', pool, id);
           if (!overlay.eject(host.state, { pool, id }, performance.now())) return;
           log.warn({ pool, backend: id }, 'ejected a backend on this node, because requests to it fail');
           updates.request();
@@ -109,6 +119,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
         close() {
           observer.close();
           updates.close();
+          failedChecks?.removeAllListeners();
           machines.close();
         },
       };

@@ -27,6 +27,8 @@ export interface ProberOptions {
   /** Called when an opinion is first formed, when it changes, and when the reason for a failure changes. */
   readonly onOpinion: (opinion: Opinion) => void;
   readonly onProbe?: (pool: string, seconds: number) => void;
+  /** Called for each failed probe, even if it changes no opinion. */
+  readonly onFailure?: (pool: string, backend: string) => void;
   /** Called when a pool has no backends left to probe. */
   readonly onPoolRemoved?: (pool: string) => void;
   /** True if a backend needs `healthyAfter` passes even for its first opinion. `hadFailed` refers to its previous check. */
@@ -211,7 +213,11 @@ export class Prober {
     entry.cancel = (this.#options.probe ?? probe)(entry.target, (result, code) => {
       entry.cancel = null;
       this.#queue.finished(entry.target.pool);
-      if (performance.now() <= lateMs) return this.#recordResult(entry, result, code);
+      if (performance.now() <= lateMs) {
+        this.#recordResult(entry, result, code);
+        if (!result.ok) this.#options.onFailure?.(entry.target.pool, entry.target.backend);
+        return;
+      }
       this.#restart(entry);
       this.#queue.run();
     });

@@ -1,5 +1,5 @@
-/** Tests how long a starting node delays its readiness for the endpoints of other nodes. */
-import { expect, it } from 'vitest';
+/** Tests when a node uses the endpoints of other nodes, and how long it delays its readiness for them. */
+import { expect, it, vi } from 'vitest';
 import type { Member } from '../../node/member.ts';
 import { TestLog } from '../../state-machine/testing/log.ts';
 import { EndpointGuard } from './endpoint-guard.ts';
@@ -8,25 +8,26 @@ import { CONFIRMATION_WAIT_MS } from './limits.ts';
 function startGuard() {
   const log = new TestLog();
   log.join('n2');
-  const confirm = (term: number) =>
+  const confirm = (term: number, condition: 'running' | 'failing' = 'running') =>
     log.run({
       type: 'provider.report',
       provider: 'docker',
       node: 'n2',
-      condition: 'running',
+      condition,
       error: '',
       problems: [],
       listing: { origin: '', term },
     });
   confirm(1);
+  const withhold = vi.fn<(withheld: unknown) => void>();
   const member = {
     opened: true,
     host: { nodeId: 'n1', state: log.state, status: () => ({ term: 2, quorum: true }) },
     tasks: { caughtUp: true },
     options: { publisher: { withheld: new Map([['shop', new Set(['b1'])]]) } },
-    feed: { withhold: () => undefined },
+    feed: { withhold },
   };
-  return { guard: new EndpointGuard(member as unknown as Member), confirm };
+  return { guard: new EndpointGuard(member as unknown as Member), confirm, log, withhold };
 }
 
 it('is not ready until a live node has confirmed its endpoints in the current term', () => {
@@ -42,4 +43,30 @@ it('becomes ready if the confirmation does not arrive in time', () => {
   const { guard } = startGuard();
   expect(guard.unreadyReasons(0)).toHaveLength(1);
   expect(guard.unreadyReasons(CONFIRMATION_WAIT_MS)).toEqual([]);
+});
+
+it('withholds an unwatched endpoint from its first failure until its node reports again', () => {
+  const { guard, confirm, log, withhold } = startGuard();
+  const shop = { name: 'shop', object: 'shop', fingerprint: '' };
+  const id = '10-0-0-1-80';
+  log.run({
+    type: 'provider.update',
+    provider: 'docker',
+    node: 'n2',
+    remove: [],
+    put: [
+      { ...shop, kind: 'pool', value: {} },
+      { ...shop, kind: 'endpoints', value: [{ address: '10.0.0.1:80', state: 'ready' }] },
+    ],
+  });
+  confirm(2);
+  guard.noteFailure('shop', id);
+  confirm(2, 'failing');
+  guard.refresh();
+  expect(withhold).toHaveBeenLastCalledWith(new Map());
+  guard.noteFailure('shop', id);
+  expect(withhold).toHaveBeenLastCalledWith(new Map([['shop', new Set([id])]]));
+  confirm(2);
+  guard.checkSources();
+  expect(withhold).toHaveBeenLastCalledWith(new Map());
 });

@@ -5,7 +5,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Member } from '../../node/member.ts';
-import { clusterLevel } from '../../state-machine/index.ts';
+import { backendKey, clusterLevel } from '../../state-machine/index.ts';
 import { discoveredId } from '../configuration/state/index.ts';
 import { CONFIRMATION_WAIT_MS, FIRST_LISTING_WAIT_MS } from './limits.ts';
 import { endpointClaims, endpointsOf, hasOrigin, isCurrent, nodeReports } from './node-reports.ts';
@@ -30,6 +30,8 @@ export class EndpointGuard {
   readonly #confirmed = new Set<string>();
   /** The confirmed sources that no listing of this node replaces. */
   #trusted = new Set<string>();
+  /** By `backendKey`: the endpoints that have failed while no node could read their source. */
+  readonly #failed = new Map<string, readonly [pool: string, id: string]>();
   #wasServing = false;
   #waitUntilMs: number | undefined;
   #unreadyUntilMs: number | undefined;
@@ -75,7 +77,28 @@ export class EndpointGuard {
 
   /** Like `refresh`, but cheap unless the condition of a source has changed. */
   checkSources(): void {
-    if (this.#member.opened && !isDeepStrictEqual(this.#trustedSources(), this.#trusted)) this.#publish();
+    if (!this.#member.opened) return;
+    const failedCount = this.#failed.size;
+    for (const [key, [pool, id]] of this.#failed) if (!this.#isUnwatched(pool, id)) this.#failed.delete(key);
+    if (this.#failed.size < failedCount || !isDeepStrictEqual(this.#trustedSources(), this.#trusted)) this.#publish();
+  }
+
+  /** One failure ends the use of an unwatched endpoint, because the next check may reach a new owner of its address. */
+  noteFailure(pool: string, id: string): void {
+    const key = backendKey(pool, id);
+    if (this.#failed.has(key) || !this.#isUnwatched(pool, id)) return;
+    this.#failed.set(key, [pool, id]);
+    this.refresh();
+  }
+
+  #isUnwatched(pool: string, id: string): boolean {
+    const { state } = this.#member.host;
+    const { stale = [], current = [] } = Object.groupBy(endpointClaims(state, pool), (claim) => {
+      const report = state.providerReports.get(sourceKey(claim));
+      return report?.node === undefined || isCurrent(state, report) ? 'current' : 'stale';
+    });
+    const hasIt = (claim: Claim): boolean => endpointsOf(claim).some(({ address }) => discoveredId(address) === id);
+    return stale.some(hasIt) && !current.some(hasIt);
   }
 
   /** Keeps a starting node from attracting clients just before the live nodes confirm their endpoints. */
@@ -140,7 +163,9 @@ export class EndpointGuard {
     if (claim.node === undefined) return true;
     const own = this.#listings.get(claim.provider);
     const pools = own?.pools.get(address);
-    if (pools?.includes(pool) === true) return true;
+    const isListed = pools?.includes(pool) === true;
+    if (this.#failed.has(backendKey(pool, discoveredId(address) ?? ''))) return isListed && own?.isFailing === false;
+    if (isListed) return true;
     const hasOtherOwner = pools !== undefined && own?.isFailing === false;
     return !hasOtherOwner && this.#trusted.has(sourceKey(claim));
   }

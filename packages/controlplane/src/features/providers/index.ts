@@ -56,6 +56,7 @@ export const providers: Feature = ({ api, links, log, publisher, settings, statu
     };
     return {
       start() {
+        member.service('failedChecks').on('failure', (pool, id) => guard.noteFailure(pool, id));
         for (const runner of ownRunners) runner.startReading();
       },
       prepareRouting: () => guard.prepare(),

@@ -1,13 +1,14 @@
 /**
  * The leader's task for the reports of nodes that are down or cannot read their source. If another node reads the same
- * source, the whole report is withdrawn. Otherwise its routes stay, and each endpoint stays until its address may have
- * a new owner. A node that recovers submits its resources again.
+ * source, the whole report is withdrawn. Otherwise its routes stay, and an endpoint stays only while its pool has no
+ * confirmed one and nothing suggests that its address has a new owner.
+ * A node that recovers submits its resources again.
  */
 import type { Logger } from '@flotilla/shared/runtime';
 import { markAdmitted } from '../../host/admitted.ts';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
-import { discoveredId } from '../configuration/state/index.ts';
+import { discoveredId, readBackend } from '../configuration/state/index.ts';
 import { BATCH_MAX_COUNT } from './limits.ts';
 import { endpointClaims, endpointsOf, hasOrigin, isCurrent, nodeReports } from './node-reports.ts';
 import { REMOVAL_ORDER } from './pending-changes.ts';
@@ -40,7 +41,7 @@ export function keysForRemoval(state: ReadonlyState, source: Source): ResourceKe
     .toSorted((a, b) => REMOVAL_ORDER.indexOf(a.kind) - REMOVAL_ORDER.indexOf(b.kind));
 }
 
-/** Returns the lists of `source` that lose an endpoint, because a current source reports it or no check vouches for it. */
+/** Returns the lists of `source` that lose an endpoint, because it is replaced or no check vouches for it. */
 function prunedEndpoints(state: ReadonlyState, source: Source, current: readonly Source[]): Submission[] {
   const pools = [...state.endpoints.keys()];
   const keys = new Set(current.map(sourceKey));
@@ -50,7 +51,13 @@ function prunedEndpoints(state: ReadonlyState, source: Source, current: readonly
     const claim = endpointClaims(state, name).find((other) => isSameSource(other, source));
     if (claim === undefined) return [];
     const before = endpointsOf(claim);
-    const value = before.filter(({ address }) => !reported.has(address) && passesChecks(state, name, address));
+    const isReplaced = endpointClaims(state, name)
+      .filter((other) => keys.has(sourceKey(other)))
+      .flatMap(endpointsOf)
+      .some(({ address }) => isUsable(state, name, address));
+    const value = before.filter(
+      ({ address }) => !isReplaced && !reported.has(address) && passesChecks(state, name, address),
+    );
     // Without its fingerprint, the provider submits the resource again.
     return value.length === before.length
       ? []
@@ -61,4 +68,12 @@ function prunedEndpoints(state: ReadonlyState, source: Source, current: readonly
 function passesChecks(state: ReadonlyState, pool: string, address: string): boolean {
   if (state.pools.get(pool)?.health.protocol === 'none') return false;
   return state.verdicts.get(backendKey(pool, discoveredId(address) ?? ''))?.verdict !== 'down';
+}
+
+function isUsable(state: ReadonlyState, pool: string, address: string): boolean {
+  const id = discoveredId(address) ?? '';
+  const backend = readBackend(state, pool, id);
+  return (
+    backend?.state === 'enabled' && backend.weight > 0 && state.verdicts.get(backendKey(pool, id))?.verdict === 'up'
+  );
 }
