@@ -7,6 +7,8 @@ import type { KeepAliveRow, KeepAliveTerms, LeaseTerms, LeaseVote } from '../../
 /** What the protocol needs from the state that this node has applied. */
 export interface LeaseView {
   readonly index: number;
+  /** Later entries grant only higher tokens than this. After a restore, it is far ahead of `index`. */
+  readonly reachedToken: number;
   /** The state includes everything that was committed before this node started. */
   readonly isCaughtUp: boolean;
   /** The leases of all addresses. */

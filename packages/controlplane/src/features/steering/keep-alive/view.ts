@@ -8,7 +8,7 @@ import {
 } from '../../../limits.ts';
 import { clusterLevel, commandLevel, type ReadonlyState } from '../../../state-machine/index.ts';
 import { steeringOf } from '../../configuration/state/index.ts';
-import { isAddressLease, type KeepAliveTerms, withSlackMs } from '../../locks/state/index.ts';
+import { isAddressLease, type KeepAliveTerms, tokenAt, withSlackMs } from '../../locks/state/index.ts';
 import type { AddressLease, LeaseView } from './protocol.ts';
 
 export interface LocalView extends Pick<LeaseView, 'isCaughtUp' | 'own'> {
@@ -24,7 +24,8 @@ export function leaseView(state: ReadonlyState, local: LocalView): LeaseView {
   // After `leaseMs` was raised, the shorter terms still apply until their holder has replaced them.
   const shortestMs = Math.min(wanted.ttlMs, ...leases.map(({ keepAlive }) => keepAlive?.ttlMs ?? Infinity));
   const renewEveryMs = Math.min(RENEW_EVERY_MS, shortestMs / RENEWALS_PER_LEASE_COUNT);
-  return { index: state.meta.index, isCaughtUp, leases, own, wanted, renewEveryMs };
+  const { index } = state.meta;
+  return { index, reachedToken: tokenAt(state, index), isCaughtUp, leases, own, wanted, renewEveryMs };
 }
 
 /**

@@ -24,7 +24,7 @@ export class Voter {
   readonly #effects: Pick<Effects, 'propose'>;
   /** Keyed by fencing token. */
   #watched = new Map<number, Watched>();
-  #index = 0;
+  #reachedToken = 0;
   /** An earlier run may have voted in any round up to this one. */
   #forgottenRound = Infinity;
 
@@ -35,8 +35,8 @@ export class Voter {
     this.#effects = effects;
   }
 
-  update({ index, isCaughtUp, leases }: LeaseView, nowMs: number): void {
-    this.#index = index;
+  update({ index, reachedToken, isCaughtUp, leases }: LeaseView, nowMs: number): void {
+    this.#reachedToken = reachedToken;
     if (isCaughtUp) this.#forgottenRound = Math.min(this.#forgottenRound, index);
     const before = this.#watched;
     this.#watched = new Map();
@@ -69,7 +69,7 @@ export class Voter {
     const lost: number[] = [];
     for (const token of tokens) {
       const watched = this.#watched.get(token);
-      if (watched === undefined ? token <= this.#index : watched.lease.isUnlogged) {
+      if (watched === undefined ? token <= this.#reachedToken : watched.lease.isUnlogged) {
         lost.push(token);
       } else if (watched?.lease.holder === from && sentMs > watched.newestSentMs && !this.#mayHaveVoted(watched)) {
         watched.ackedMs = nowMs;
