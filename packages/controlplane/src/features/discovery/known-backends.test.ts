@@ -58,8 +58,21 @@ it('keeps an address from a previous leader only while it could belong to a fail
 it('returns to removeAfterMs once no address has come back for a long time', () => {
   const apply = tracker({}, [1, 2]);
   apply(0, [1]);
-  apply(25_000, [1, 2]);
-  apply(ABSENCE_GRACE_MAX_MS, [1]);
+  apply(25_000, [2, 3]);
+  apply(ABSENCE_GRACE_MAX_MS, [2]);
+  apply(15_000, [2]);
+  expect(apply(15_000, [2])).toEqual([2]);
+});
+
+it.each([
+  ['a short restart', '12 123'],
+  ['a restart that outlasts removeAfterMs', '12 12 12 12 123'],
+  ['a restart while another instance is missing', '1 12'],
+  ['a rolling restart', '23 13 12 123'],
+])('removes an address on time after %s', (_, answers) => {
+  const apply = tracker({}, [1, 2, 3]);
+  for (const octets of answers.split(' ')) apply(25_000, Array.from(octets, Number));
+  apply(5_000, [1]);
   apply(15_000, [1]);
   expect(apply(15_000, [1])).toEqual([1]);
 });
@@ -112,7 +125,7 @@ it('replaces missing backends of a full pool immediately, unless the server retu
   apply(0, [1, 2, 3]);
   expect(apply(5_000, [4, 5, 3])).toEqual([3, 4, 5]);
   expect(apply(5_000, [4, 3])).toEqual([3, 4, 5]);
-  expect(apply(5_000, [3, 4, 5])).toEqual([3, 4, 5]);
+  expect(apply(5_000, [3, 5])).toEqual([3, 4, 5]);
   expect(apply(5_000, [6, 7, 8])).toEqual([3, 4, 5]);
 });
 

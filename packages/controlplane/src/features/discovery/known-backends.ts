@@ -50,15 +50,17 @@ export class KnownBackends {
   ): { readonly items: readonly DiscoveredItem[]; readonly ignoredCount: number } {
     if (nowMs - this.#returnedMs > ABSENCE_GRACE_MAX_MS) this.#absenceMs = 0;
     const answered = byAddress(items);
-    this.#reviewRemoved(answered, nowMs, maxBackends);
+    const returned = this.#reviewRemoved(answered, nowMs, maxBackends);
+    let hasNewAbsence = false;
     for (const [address, known] of this.#known) {
       if (answered.has(address)) {
-        this.#noteReturn(known, nowMs);
+        if (isMissing(known)) returned.push(known);
         continue;
       }
       // A query that fails later is no reason to keep an address that an answer has already lacked.
       const record = isMissing(known) ? undefined : unresolved.find((each) => mayComeFrom(known, each));
       if (record === undefined) {
+        hasNewAbsence ||= !isMissing(known);
         if (this.#isGone(known, nowMs, removeAfterMs)) {
           this.#known.delete(address);
           this.#removed.set(address, known);
@@ -66,6 +68,9 @@ export class KnownBackends {
       } else if (known.targets !== null) known.item = { address, priority: record.priority, weight: record.weight };
     }
     for (const [address, known] of answered) this.#known.set(address, known);
+    // In a subset, an address returns in place of another. A rolling restart can look the same, but ends with all of them.
+    if (hasNewAbsence) for (const known of returned) this.#noteReturn(known, nowMs);
+    else if (returned.length > 0 && !this.hasMissing) this.#absenceMs = 0;
     this.#limitTo(maxBackends);
     const ignored = [...answered.keys()].filter((address) => !this.#known.has(address));
     return { items: [...this.#known.values()].map(({ item }) => item), ignoredCount: ignored.length };
@@ -83,13 +88,15 @@ export class KnownBackends {
     for (const { item } of ranked.slice(maxBackends)) this.#known.delete(item.address);
   }
 
-  /** An absence that is too long for the removal delay to adapt to counts as a new use of the address. */
-  #reviewRemoved(answered: ReadonlyMap<string, Known>, nowMs: number, maxCount: number): void {
+  /** Returns the removed addresses that are back. An absence too long to adapt to counts as a new use of the address. */
+  #reviewRemoved(answered: ReadonlyMap<string, Known>, nowMs: number, maxCount: number): Known[] {
+    const returned: Known[] = [];
     for (const [address, known] of this.#removed) {
       const isRecent = (nowMs - (known.missingSinceMs ?? 0)) * ABSENCE_GRACE_RATIO <= ABSENCE_GRACE_MAX_MS;
-      if (isRecent && answered.has(address)) this.#noteReturn(known, nowMs);
+      if (isRecent && answered.has(address)) returned.push(known);
       if (!isRecent || answered.has(address) || this.#removed.size > maxCount) this.#removed.delete(address);
     }
+    return returned;
   }
 
   #noteReturn({ missingSinceMs }: Known, nowMs: number): void {
