@@ -102,7 +102,7 @@ it('serves no stored address after a reboot until it is confirmed, and warns abo
   }
 });
 
-it('keeps a container that no node watches only while it passes checks and has no replacement', SLOW, async () => {
+it('keeps a container that no node watches only while it passes checks, and drains it if replaced', SLOW, async () => {
   const server = createServer((socket) => socket.destroy());
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void server.close());
@@ -124,10 +124,24 @@ it('keeps a container that no node watches only while it passes checks and has n
   await serves(n1, 'blog');
   await serves(n1, 'shop', port);
   await serves(n1, 'wiki', port);
+  const wiki = () =>
+    n1.thread.snapshot?.pools.find(({ name }) => name === 'wiki')?.backends.find((each) => each.port === port);
+  const before = wiki();
   near.put(site(4, 'wiki', otherPort, { health: 'tcp' }), 'start');
-  await serves(n1, 'wiki', otherPort);
+  const stateOfWiki = async () =>
+    (await read(n1, 'pools/wiki/backends')).find(({ id }: { id: string }) => id === before?.id)?.state;
+  await until(async () => expect(await stateOfWiki()).not.toBe('enabled'));
+  expect(await stateOfWiki()).toBe('draining');
+  await far.start();
+  await until(async () => expect(await stateOfWiki()).toBe('enabled'));
+  // Sticky sessions and the connections of the kernel engine refer to the slot.
+  expect(wiki()?.slot).toBe(before?.slot);
+  await serves(n1, 'blog', 82);
+  await far.stop();
+  await serves(n1, 'blog');
   server.close();
   await serves(n1, 'shop');
+  await serves(n1, 'wiki', otherPort);
   await far.start();
   await serves(n1, 'blog', 82);
 });

@@ -1,9 +1,10 @@
 /**
  * The leader's task for the reports of nodes that are down or cannot read their source. If another node reads the same
- * source, the whole report is withdrawn. Otherwise its routes stay, and an endpoint stays only while its pool has no
- * confirmed one and nothing suggests that its address has a new owner.
+ * source, the whole report is withdrawn. Otherwise its routes stay, and an endpoint stays only while nothing suggests
+ * that its address has a new owner. It drains once its pool has a confirmed one.
  * A node that recovers submits its resources again.
  */
+import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from '@flotilla/shared/runtime';
 import { markAdmitted } from '../../host/admitted.ts';
 import type { ClusterHost } from '../../host/cluster-host.ts';
@@ -41,7 +42,7 @@ export function keysForRemoval(state: ReadonlyState, source: Source): ResourceKe
     .toSorted((a, b) => REMOVAL_ORDER.indexOf(a.kind) - REMOVAL_ORDER.indexOf(b.kind));
 }
 
-/** Returns the lists of `source` that lose an endpoint, because it is replaced or no check vouches for it. */
+/** Returns the lists of `source` that change, because an endpoint is replaced or no check vouches for it. */
 function prunedEndpoints(state: ReadonlyState, source: Source, current: readonly Source[]): Submission[] {
   const pools = [...state.endpoints.keys()];
   const keys = new Set(current.map(sourceKey));
@@ -55,11 +56,11 @@ function prunedEndpoints(state: ReadonlyState, source: Source, current: readonly
       .filter((other) => keys.has(sourceKey(other)))
       .flatMap(endpointsOf)
       .some(({ address }) => isUsable(state, name, address));
-    const value = before.filter(
-      ({ address }) => !isReplaced && !reported.has(address) && passesChecks(state, name, address),
-    );
+    const kept = before.filter(({ address }) => !reported.has(address) && passesChecks(state, name, address));
+    // Removing a replaced endpoint would end its sticky sessions and kernel connections whenever its node restarts.
+    const value = isReplaced ? kept.map((endpoint) => ({ ...endpoint, state: 'terminating' as const })) : kept;
     // Without its fingerprint, the provider submits the resource again.
-    return value.length === before.length
+    return isDeepStrictEqual(value, before)
       ? []
       : [{ kind: 'endpoints', name, object: claim.object, value, fingerprint: '' }];
   });
