@@ -170,8 +170,11 @@ export class ClusterHost {
 
   /** Raft peers reject a removed node, but an external store would accept its writes. */
   assertNotRemoved(): void {
-    if (!this.isRemoved) return;
-    throw new FlotillaError('NO_QUORUM', `${this.nodeId} was removed from the cluster; nothing was changed`, {
+    if (this.isRemoved) throw this.removedError('NO_QUORUM');
+  }
+
+  removedError(code: 'NO_LEADER' | 'NO_QUORUM'): FlotillaError {
+    return new FlotillaError(code, `${this.nodeId} was removed from the cluster; nothing was changed`, {
       hint: 'Send the request to a member.',
     });
   }
@@ -216,7 +219,13 @@ export class ClusterHost {
    * not wait.
    */
   async read(consistency: Consistency): Promise<void> {
-    if (consistency === 'linearizable') await this.raft.readIndex({ timeoutMs: PROPOSAL_TIMEOUT_MS });
+    if (consistency !== 'linearizable') return;
+    try {
+      await this.raft.readIndex({ timeoutMs: PROPOSAL_TIMEOUT_MS });
+    } catch (error) {
+      this.assertNotRemoved();
+      throw error;
+    }
   }
 }
 

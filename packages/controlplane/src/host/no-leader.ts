@@ -5,6 +5,7 @@ import { type ClusterHost, nameOf } from './cluster-host.ts';
 
 /** The code is NO_LEADER even without a majority, because released clients expect it from these routes. */
 export function noLeaderError(host: ClusterHost): FlotillaError {
+  if (host.isRemoved) return host.removedError('NO_LEADER');
   const status = host.status();
   const { store } = status;
   if (store?.fault)

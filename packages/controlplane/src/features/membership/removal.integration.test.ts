@@ -108,8 +108,15 @@ it.each(['running', 'down', 'cut off', 'fenced'])('keeps a node out that was rem
   node = await cluster.restart(node, { clusterSecret: 'no longer accepted' });
   await whenServing(node, false);
   expect((await node.request('/ready')).body.reasons).toEqual([expect.stringContaining('removed from the cluster')]);
-  const { text } = await node.request('/v1/members/n2/drain', { method: 'DELETE' });
-  expect(text).toContain(how === 'fenced' ? 'QUARANTINED' : 'n3 was removed');
+  const requests = [node.request('/v1/members/n2/drain', { method: 'DELETE' })];
+  // These requests wait for a leader before they fail, so only one case sends them.
+  if (how === 'down')
+    requests.push(
+      node.request('/v1/config'),
+      node.request('/v1/leader/transfer', { method: 'POST', body: { to: 'n1' } }),
+    );
+  for (const { text } of await Promise.all(requests))
+    expect(text).toContain(how === 'fenced' ? 'QUARANTINED' : 'n3 was removed');
 });
 
 it('refuses a removed node with an empty disk until the rotation has ended', async () => {
