@@ -85,3 +85,11 @@ it.for(['+8 hours', '1971-01-01'])('leads to the repair of a CA that is valid fr
   await node.waitForOutput('certificates were reloaded');
   await run(['join-token']);
 });
+
+it('opens no debugger on SIGUSR1, which log rotation scripts send', async () => {
+  await run(init);
+  await start();
+  node.signal('SIGUSR1');
+  await run(['join-token']);
+  expect(node.output).not.toMatch(/Debugger listening|Starting inspector/);
+});

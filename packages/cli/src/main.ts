@@ -4,6 +4,8 @@ import { rootCommand } from './root-command.ts';
 
 // A closed pipe, as in `flotilla … | head`, is not a failure.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => process.exit(error.code === 'EPIPE' ? 0 : 1));
+// By default, Node.js answers this signal by opening a debugger that every local user can connect to.
+process.on('SIGUSR1', () => undefined);
 
 try {
   // Servers load only their own command, to keep the code of all other commands out of memory.

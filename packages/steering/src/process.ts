@@ -23,6 +23,8 @@ function stop(isNodeDead: boolean): void {
 
 // Signals to the whole group are meant for the node, which then stops this process.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => undefined);
+// By default, Node.js answers this signal by opening a debugger that every local user can connect to.
+process.on('SIGUSR1', () => undefined);
 process.on('disconnect', () => stop(true));
 process.on('message', (message: ToSteering | 'ping') => {
   if (message === 'ping') process.send?.('pong', () => undefined);

@@ -81,6 +81,8 @@ async function run(request: Extract<WatchdogRequest, { type: 'start' }>): Promis
 process.title = 'lock-watchdog';
 // A service manager signals all processes of a unit, and this one must be the last to exit.
 for (const signal of FORWARDED_SIGNALS) process.on(signal, () => undefined);
+// By default, Node.js answers this signal by opening a debugger that every local user can connect to.
+process.on('SIGUSR1', () => undefined);
 process.on('disconnect', kill);
 process.on('message', (request: WatchdogRequest) => {
   switch (request.type) {
