@@ -132,6 +132,10 @@ it('keeps a container that no node watches only while it passes checks, and drai
     (await read(n1, 'pools/wiki/backends')).find(({ id }: { id: string }) => id === before?.id)?.state;
   await until(async () => expect(await stateOfWiki()).not.toBe('enabled'));
   expect(await stateOfWiki()).toBe('draining');
+  near.put({ ...site(4, 'wiki', otherPort, { health: 'tcp' }), State: 'exited' }, 'die');
+  await until(async () => expect(await stateOfWiki()).toBe('enabled'));
+  near.put(site(4, 'wiki', otherPort, { health: 'tcp' }), 'start');
+  await until(async () => expect(await stateOfWiki()).toBe('draining'));
   await far.start();
   await until(async () => expect(await stateOfWiki()).toBe('enabled'));
   // Sticky sessions and the connections of the kernel engine refer to the slot.

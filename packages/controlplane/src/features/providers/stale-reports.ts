@@ -1,7 +1,7 @@
 /**
  * The leader's task for the reports of nodes that are down or cannot read their source. If another node reads the same
  * source, the whole report is withdrawn. Otherwise its routes stay, and an endpoint stays only while nothing suggests
- * that its address has a new owner. It drains once its pool has a confirmed one.
+ * that its address has a new owner. It drains while its pool has a confirmed one.
  * A node that recovers submits its resources again.
  */
 import { isDeepStrictEqual } from 'node:util';
@@ -17,6 +17,9 @@ import type { Source, Submission } from './state/commands.ts';
 import { isSameSource, readSubmissions } from './state/reads.ts';
 import { sourceKey, sourceOf } from './state/reports.ts';
 import type { ResourceKey } from './state/resources.ts';
+
+/** Takes the place of the fingerprint in a list that the leader has drained, so that any leader can undo the drain. */
+const REPLACED = 'replaced';
 
 /** Proposes at most one batch, so that the next round decides from the state at that time. */
 export async function withdrawStaleReports(host: ClusterHost, log: Logger): Promise<void> {
@@ -58,11 +61,13 @@ function prunedEndpoints(state: ReadonlyState, source: Source, current: readonly
       .some(({ address }) => isUsable(state, name, address));
     const kept = before.filter(({ address }) => !reported.has(address) && passesChecks(state, name, address));
     // Removing a replaced endpoint would end its sticky sessions and kernel connections whenever its node restarts.
-    const value = isReplaced ? kept.map((endpoint) => ({ ...endpoint, state: 'terminating' as const })) : kept;
+    const wanted = isReplaced ? ('terminating' as const) : ('ready' as const);
+    const isForced = isReplaced || claim.fingerprint === REPLACED;
+    const value = isForced ? kept.map((endpoint) => ({ ...endpoint, state: wanted })) : kept;
     // Without its fingerprint, the provider submits the resource again.
     return isDeepStrictEqual(value, before)
       ? []
-      : [{ kind: 'endpoints', name, object: claim.object, value, fingerprint: '' }];
+      : [{ kind: 'endpoints', name, object: claim.object, value, fingerprint: isReplaced ? REPLACED : '' }];
   });
 }
 
