@@ -59,7 +59,7 @@ groups:
       - alert: FlotillaListenerErrors
         expr: |
           sum by (job, listener) (increase(flotilla_errors_total{
-            reason=~"no-backend|overload|max-connections|buffer-full|files-(denied|failed|overloaded)|filter-(failed|timeout)|.*-unavailable|loop-detected|upstream-connect-.*"
+            reason=~"no-backend|backend-unreachable|no-socket|overload|max-connections|buffer-full|files-(denied|failed|overloaded)|filter-(failed|timeout)|.*-unavailable|loop-detected|upstream-connect-.*"
           }[5m])) > 10
             > 0.01 * sum by (job, listener) (increase(flotilla_requests_total[5m]) or 0 * flotilla_connections)
         for: 5m
