@@ -1,7 +1,7 @@
 /** Responses about guards, which watch changes of the configuration and undo harmful ones. */
 import type { Static } from 'typebox';
-import { HARM_KINDS, oneOf } from '../schema/index.ts';
-import { array, integer, listOf, logTime, map, nullable, number, object, string, strings } from './fields.ts';
+import { GUARD_DOUBTS, HARM_KINDS, oneOf } from '../schema/index.ts';
+import { array, integer, listOf, logTime, map, nullable, number, object, optional, string, strings } from './fields.ts';
 
 const GUARD_STATUSES = [
   'watching',
@@ -27,7 +27,7 @@ const GuardSchema = object({
   summary: string('What the change did.'),
   status: oneOf(
     GUARD_STATUSES,
-    'A guard is active while it is `watching` or `unconfirmed`. `inconclusive` means not enough evidence.',
+    'A guard is active while it is `watching` or `unconfirmed`. For `inconclusive`, see `doubt`.',
   ),
   startedAt: logTime('Time of the change.'),
   endedAt: nullable(logTime('Time of the decision.')),
@@ -37,6 +37,14 @@ const GuardSchema = object({
   evidence: strings('The findings on which the decision is based, the most important first.'),
   undoRevision: nullable(integer(), 'The revision that undid the change.'),
   kept: strings('Paths that were not restored, such as those of later changes.'),
+  doubt: optional(
+    oneOf(
+      [...GUARD_DOUBTS, 'replaced'],
+      'Why the change is not healthy: some of its traffic was not seen, some fails, or a later change has replaced it.',
+    ),
+  ),
+  successor: optional(integer('The revision whose guard has taken over this change.')),
+  reopened: optional(strings('Paths of access rules and secrets that the undo has reverted.')),
   shift: nullable(ShiftSchema, 'Set if the change moves traffic in steps.'),
 });
 

@@ -18,6 +18,9 @@ export const HARM_KINDS = [
   '4xx',
 ] as const;
 
+/** Why a watch that found no harm does not call a change healthy. */
+export const GUARD_DOUBTS = ['unseen', 'failing'] as const;
+
 export const GUARD_FIELDS = {
   watchMs: Type.Integer({
     minimum: WATCH_MIN_MS,
@@ -55,6 +58,7 @@ export const GuardSchema = closed({
   watchMs: sparse(6, GUARD_FIELDS.watchMs),
   confirmWithinMs: sparse(6, GUARD_FIELDS.confirmWithinMs),
   ...limits,
+  isDefault: sparse(7, Type.Boolean({ description: 'The author did not ask for this guard.' })),
 });
 
 export type GuardSettings = CompleteStatic<typeof GuardSchema>;

@@ -11,7 +11,15 @@ export { checkShape, ErrorCollector } from './language/check.ts';
 export * from './config.ts';
 export type { DiscoverConfig } from './pools/discover.ts';
 export * from './filters/index.ts';
-export { GUARD_FIELDS, GuardSchema, type GuardSettings, HARM_KINDS, WATCH_MAX_MS, WATCH_MIN_MS } from './guard.ts';
+export {
+  GUARD_DOUBTS,
+  GUARD_FIELDS,
+  GuardSchema,
+  type GuardSettings,
+  HARM_KINDS,
+  WATCH_MAX_MS,
+  WATCH_MIN_MS,
+} from './guard.ts';
 export { compact, complete, laterProperties, NEWEST_LEVEL, schemaAt } from './language/levels.ts';
 export * from './limits.ts';
 export * from './listeners/listener.ts';

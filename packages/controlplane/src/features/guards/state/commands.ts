@@ -1,6 +1,6 @@
 /** The log commands of guards. A guard starts with the field `guard` of a change, or with `guard.shift`. */
 import type { HarmKind } from '@flotilla/shared';
-import type { GuardSettings } from '@flotilla/shared/schema';
+import type { GUARD_DOUBTS, GuardSettings } from '@flotilla/shared/schema';
 import type { Envelope } from '../../../state/commands.ts';
 import type { Baseline } from './tables.ts';
 
@@ -16,6 +16,8 @@ export interface GuardBaseline extends ForGuard {
 
 export interface Verdict {
   readonly result: 'healthy' | 'inconclusive' | HarmKind;
+  /** Only for `inconclusive`. Requires feature level 7. */
+  readonly doubt?: (typeof GUARD_DOUBTS)[number];
   readonly evidence: readonly string[];
 }
 

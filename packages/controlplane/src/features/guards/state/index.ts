@@ -1,5 +1,5 @@
 /** Registers the tables and commands of guards with the replicated state machine. */
-import { closed, GuardSchema, HARM_KINDS, id, oneOf } from '@flotilla/shared/schema';
+import { closed, GUARD_DOUBTS, GuardSchema, HARM_KINDS, id, oneOf, since } from '@flotilla/shared/schema';
 import Type from 'typebox';
 import { commandSchema, countField, textField } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
@@ -53,6 +53,7 @@ export const guardsState: StateFeature<GuardsFeatureCommand, GuardsTables> = {
         revision: countField,
         stepRevision: countField,
         result: oneOf(['healthy', 'inconclusive', ...HARM_KINDS]),
+        doubt: since(7, Type.Optional(oneOf(GUARD_DOUBTS))),
         evidence: Type.Array(textField, { maxItems: EVIDENCE_MAX_COUNT }),
       }),
       apply: applyVerdict,
