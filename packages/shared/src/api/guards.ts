@@ -55,6 +55,12 @@ const TrafficReportSchema = object({
     array(integer()),
     'By `listener/route ID`: requests, errors, 4xx, incomplete, shifted, stalled, and latency buckets.',
   ),
+  details: optional(
+    map(
+      array(integer()),
+      'By `listener/route ID`: redirects, errors of the target of a shift, other gRPC, TCP and UDP failures, gRPC client errors, and long waits.',
+    ),
+  ),
   listeners: map(array(integer()), 'By name: connections, failed connections, and requests without a route.'),
 });
 

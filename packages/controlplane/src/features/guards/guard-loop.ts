@@ -4,6 +4,7 @@ import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import { POLL_MS, POLL_TIMEOUT_MS } from './state/limits.ts';
 import { GuardSupervisor, type Report } from './state/index.ts';
+import { joinDetails } from './state/series.ts';
 
 const CALLER = { role: 'viewer', actor: 'node:guards', authorization: null } as const;
 
@@ -93,7 +94,8 @@ export class GuardLoop {
       const response = id === this.#host.nodeId ? this.#readOwn(cursor) : await this.#node.api.callMember(id, call);
       if (!isNodeReports(response)) throw new Error('unknown response');
       const nowMs = performance.now();
-      for (const { ageMs, ...report } of response.items) term.reports.push({ ...report, atMs: nowMs - ageMs });
+      for (const { ageMs, revision, listeners, ...rows } of response.items)
+        term.reports.push({ revision, listeners, routes: joinDetails(rows), atMs: nowMs - ageMs });
       term.cursors.set(id, response.cursor);
       term.bindErrors.set(id, response.bindErrors);
     } catch (error) {
@@ -121,6 +123,7 @@ function isNodeReports(response: unknown): response is NodeReports {
     isObject(item) &&
     [item['ageMs'], item['revision']].every(Number.isSafeInteger) &&
     isRows(item['routes']) &&
+    isRows(item['details'] ?? {}) &&
     isRows(item['listeners']);
   return (
     typeof cursor === 'string' &&

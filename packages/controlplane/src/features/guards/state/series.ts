@@ -5,7 +5,7 @@ import { type Counts, NO_COUNTS, sum } from './rule.ts';
 import type { Scope } from './scope.ts';
 
 /** What one proxy thread has counted in a short period that ended at `atMs`. */
-export interface Report extends Omit<NodeReports['items'][number], 'ageMs'> {
+export interface Report extends Omit<NodeReports['items'][number], 'ageMs' | 'details'> {
   readonly atMs: number;
 }
 
@@ -29,30 +29,64 @@ export function routeSignals({ maxLatencyMs, max4xxPercent }: GuardSettings): Ro
 /** The position of the requests that the target of a shift has served, in the row of a route. */
 export const SHIFTED_AT = 4;
 
+const BUCKETS_AT = 6;
+/** The position of the details in a row that `joinDetails` has extended. The rows of 0.4.0 have none. */
+const DETAILS_AT = BUCKETS_AT + DURATION_BUCKETS_SECONDS.length + 1;
+
+/** Appends the details of each route to its row. They are sent apart, because 0.4.0 would read them as latency buckets. */
+export function joinDetails({
+  routes,
+  details,
+}: Pick<NodeReports['items'][number], 'routes' | 'details'>): Report['routes'] {
+  const join = (key: string, row: readonly number[]): number[] => [
+    ...Array.from({ length: DETAILS_AT }, (_, at) => row[at] ?? 0),
+    ...(details?.[key] ?? []),
+  ];
+  return Object.fromEntries(Object.entries(routes).map(([key, row]) => [key, join(key, row)]));
+}
+
+function detailsOf(row: readonly number[]) {
+  const [redirects = 0, shiftedErrors = 0, failed = 0, rejected = 0, late] = row.slice(DETAILS_AT);
+  return { redirects, shiftedErrors, failed, rejected, late };
+}
+
+/** Returns how the requests of a row ended. For streams, `clientErrors` are routine endings such as idle timeouts. */
+export function outcomesOf(
+  row: readonly number[],
+): Record<'requests' | 'clientErrors' | 'redirects' | 'shifted' | 'shiftedErrors', number> {
+  const [requests = 0, , clientErrors = 0] = row;
+  const { redirects, shiftedErrors, rejected } = detailsOf(row);
+  // Requests that are still open and streams that reach no backend are counted only as errors.
+  const shifted = Math.max(row[SHIFTED_AT] ?? 0, shiftedErrors);
+  return { requests, clientErrors: clientErrors + rejected, redirects, shifted, shiftedErrors };
+}
+
 export function routeCounts(
   signal: RouteSignal,
   row: readonly number[],
   { isStream, isBefore }: { readonly isStream: boolean; readonly isBefore: boolean },
   { maxLatencyMs = 0 }: GuardSettings,
 ): Counts {
-  const [requests = 0, errors = 0, clientErrors = 0, incomplete = 0, , stalled = 0, ...buckets] = row;
+  const [requests = 0, errors = 0, clientErrors = 0, incomplete = 0, , stalled = 0] = row;
+  const { failed, rejected, late } = detailsOf(row);
   const slowerThan = (ms: number): number =>
-    buckets
-      .slice(DURATION_BUCKETS_SECONDS.findIndex((seconds) => seconds * 1_000 >= ms) + 1)
+    row
+      .slice(BUCKETS_AT + DURATION_BUCKETS_SECONDS.findIndex((seconds) => seconds * 1_000 >= ms) + 1, DETAILS_AT)
       .reduce((total, count) => total + count, 0);
   switch (signal) {
     case 'errors':
-      if (!isStream) return { requests, errors: errors + incomplete };
+      if (!isStream) return { requests, errors: errors + incomplete + failed };
       // A stream that reaches no backend is not counted as a request.
-      return { requests: Math.max(requests + incomplete, errors), errors: errors - clientErrors };
+      return { requests: Math.max(requests + incomplete, errors + failed), errors: errors + failed - clientErrors };
     case '4xx':
-      return isStream ? NO_COUNTS : { requests, errors: clientErrors };
+      return isStream ? NO_COUNTS : { requests, errors: clientErrors + rejected };
     case 'latency':
       return { requests, errors: slowerThan(maxLatencyMs) };
     case 'stalled':
-      // Before the change, open requests were not checked, but those that took so long have shown it when they ended.
+      // Before the change, open requests were not checked, but they were counted when their long wait ended.
+      // 0.4.0 reports only how long whole responses took.
       return isBefore
-        ? { requests, errors: slowerThan(STALLED_AFTER_MS) }
+        ? { requests: Math.max(requests, late ?? 0), errors: late ?? slowerThan(STALLED_AFTER_MS) }
         : { requests: requests + stalled, errors: stalled };
   }
 }
