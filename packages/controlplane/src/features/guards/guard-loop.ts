@@ -12,7 +12,7 @@ const CALLER = { role: 'viewer', actor: 'node:guards', authorization: null } as 
 class Term {
   readonly supervisor = new GuardSupervisor();
   readonly cursors = new Map<string, string>();
-  readonly bindErrors = new Map<string, NodeReports['bindErrors']>();
+  readonly bindErrors = new Map<string, NodeReports['bindErrors'] | null>();
   /** The nodes whose response is outstanding. A slow node must not delay the verdict. */
   readonly polled = new Set<string>();
   readonly reports: Report[] = [];
@@ -90,6 +90,7 @@ export class GuardLoop {
       timeoutMs: POLL_TIMEOUT_MS,
     } as const;
     term.polled.add(id);
+    term.bindErrors.getOrInsert(id, null);
     try {
       const response = id === this.#host.nodeId ? this.#readOwn(cursor) : await this.#node.api.callMember(id, call);
       if (!isNodeReports(response)) throw new Error('unknown response');
@@ -99,7 +100,7 @@ export class GuardLoop {
       term.cursors.set(id, response.cursor);
       term.bindErrors.set(id, response.bindErrors);
     } catch (error) {
-      term.bindErrors.delete(id);
+      term.bindErrors.set(id, null);
       this.#node.log.debug({ peer: id, reason: errorText(error) }, 'cannot fetch the counts for a guard');
     } finally {
       term.polled.delete(id);

@@ -1,9 +1,10 @@
 /** Computes what a guard compares with: the traffic that the affected routes and listeners had before the change. */
 import type { GuardSettings } from '@flotilla/shared/schema';
 import { BASELINE_MAX_COUNT, BASELINE_MS } from './limits.ts';
-import { baselineOf, type Bin, type Counts, ERRORS_MIN_COUNT, isAbove, NO_COUNTS, sum } from './rule.ts';
-import type { Scope } from './scope.ts';
-import { ALL_ROUTES, listenerCounter, type Report, routeCounts, routeSignals, seriesKey } from './series.ts';
+import type { EarlierTraffic } from './attempts.ts';
+import { baselineOf, type Bin, type Counts, ERRORS_MIN_COUNT, isAbove, limitOf, NO_COUNTS, sum } from './rule.ts';
+import type { AffectedRoute, Scope } from './scope.ts';
+import { ALL_ROUTES, listenerCounter, outcomesOf, routeCounts, routeSignals, seriesKey } from './series.ts';
 import type { Baseline } from './tables.ts';
 
 /** A route with such a share of errors is left out of the total, which would otherwise rise with the route's traffic. */
@@ -12,11 +13,24 @@ export const isBroken = (before: Counts): boolean => isAbove(before, 0.5);
 /** The series of a listener that the change has closed. It has only a baseline. */
 export const closedKey = (listener: string): string => `port ${listener}`;
 
-/** `all` are the reports from before the change, in order. */
+/** The series of the requests that a route has answered with a 4xx or a redirect. It is left out if there were none. */
+export const turnedAwayKey = (route: string): string => `turned-away ${route}`;
+
+export function turnedAwayCounts({ isStream }: AffectedRoute, row: readonly number[]): Counts {
+  const { requests, clientErrors, redirects } = outcomesOf(row);
+  return isStream ? NO_COUNTS : { requests, errors: clientErrors + redirects };
+}
+
+/** Prefers the baseline of an undone attempt if it has more requests, unless errors have begun since the undo. */
+function choose(fresh: Counts, retained = NO_COUNTS): Counts {
+  const hasRisen = fresh.errors >= ERRORS_MIN_COUNT && isAbove(fresh, limitOf(retained));
+  return retained.requests > fresh.requests && !hasRisen ? retained : fresh;
+}
+
 export function computeBaseline(
   scope: Scope,
   settings: GuardSettings,
-  all: readonly Report[],
+  { reports: all, retained }: EarlierTraffic,
   startMs: number,
 ): Baseline {
   const reports = all.filter(({ atMs }) => atMs > startMs - BASELINE_MS);
@@ -37,18 +51,26 @@ export function computeBaseline(
   const others = new Map<string, Counts>();
   for (const signal of routeSignals(settings)) {
     const total = new Map<string, Bin[]>();
-    for (const [key, { predecessors, isStream }] of scope.routes) {
+    let reused = NO_COUNTS;
+    for (const [key, { predecessors, isStream, wasDown }] of scope.routes) {
       const binsOf = (from: string): Bin[] =>
         (rows.get(from) ?? []).map(({ atMs, row }) => ({
           atMs,
           ...routeCounts(signal, row, { isStream, isBefore: true }, settings),
         }));
-      const before = inOrder(predecessors.flatMap(binsOf));
-      if (before.requests > 0) routes.set(seriesKey(signal, key), before);
-      if (!isBroken(before)) for (const from of predecessors) total.getOrInsertComputed(from, binsOf);
+      const fresh = inOrder(predecessors.flatMap(binsOf));
+      const before = choose(fresh, retained.get(seriesKey(signal, key)));
+      // Idle routes are listed too, so that the next attempt knows which routes this one has affected.
+      if (before.requests > 0 || signal === 'errors') routes.set(seriesKey(signal, key), before);
+      if (wasDown || isBroken(before)) continue;
+      if (before === fresh) for (const from of predecessors) total.getOrInsertComputed(from, binsOf);
+      else reused = sum(reused, before);
     }
-    others.set(seriesKey(signal, ALL_ROUTES), inOrder([...total.values()].flat()));
+    others.set(seriesKey(signal, ALL_ROUTES), sum(reused, inOrder([...total.values()].flat())));
   }
+  const setIfUsed = (series: string, isUsed: boolean, fresh: Counts): void => {
+    if (isUsed || retained.has(series)) others.set(series, choose(fresh, retained.get(series)));
+  };
   const count = listenerCounter(scope);
   const ofListeners = reports.flatMap((report) => count(report, true).map((found) => [...found, report.atMs] as const));
   const hadTraffic = (requests = 0): boolean => requests >= ERRORS_MIN_COUNT;
@@ -58,15 +80,21 @@ export function computeBaseline(
         signal === wanted && subject === name ? { atMs, ...counts } : [],
       );
     // Without real clients before, the failures would be those of scanners.
-    if (isChanged && hadTraffic(served.get(previous ?? '')))
-      others.set(seriesKey('connections', name), inOrder(bins('connections')));
-    if (removed.some((key) => rows.has(key)))
-      others.set(seriesKey('no-route', name), bins('no-route').reduce(sum, NO_COUNTS));
+    if (isChanged)
+      setIfUsed(seriesKey('connections', name), hadTraffic(served.get(previous ?? '')), inOrder(bins('connections')));
+    const wasRouted = removed.some((key) => rows.has(key));
+    if (removed.length > 0) setIfUsed(seriesKey('no-route', name), wasRouted, bins('no-route').reduce(sum, NO_COUNTS));
   }
   for (const name of scope.closed.keys())
-    if (hadTraffic(served.get(name))) others.set(closedKey(name), { requests: served.get(name) ?? 0, errors: 0 });
+    setIfUsed(closedKey(name), hadTraffic(served.get(name)), { requests: served.get(name) ?? 0, errors: 0 });
+  const turnedAway = Array.from(scope.routes, ([key, route]) => {
+    const counts = route.predecessors
+      .flatMap((from) => rows.get(from) ?? [])
+      .map(({ row }) => turnedAwayCounts(route, row));
+    return [turnedAwayKey(key), choose(counts.reduce(sum, NO_COUNTS), retained.get(turnedAwayKey(key)))] as const;
+  }).filter(([, { errors }]) => errors > 0);
   const busiest = [...routes].sort(([, a], [, b]) => b.errors - a.errors || b.requests - a.requests);
-  return [...others, ...busiest]
+  return [...others, ...busiest, ...turnedAway]
     .slice(0, BASELINE_MAX_COUNT)
     .map(([series, { requests, errors }]) => ({ series, requests, errors }));
 }

@@ -28,7 +28,7 @@ const OUTAGE_MS = 2_200;
 export const RISE_MS = 20_000;
 const RECENT_MS = 1_000;
 /** `isRising` looks at this much time. */
-const LATEST_MS = 5_000;
+export const LATEST_MS = 5_000;
 const MARGIN_MIN_RATIO = 0.01;
 
 export const NO_COUNTS: Counts = { requests: 0, errors: 0 };

@@ -12,6 +12,11 @@ export interface AffectedRoute {
   readonly predecessors: readonly string[];
   /** False if it is affected only through its listener, or by getting the requests of other routes. */
   readonly isDirect: boolean;
+  /** The pools that get a share of its requests. */
+  readonly pools: readonly string[];
+  /** Whether none of its pools had a healthy backend before, so that the change cannot have harmed it. */
+  readonly wasDown: boolean;
+  readonly mayUseKernel: boolean;
 }
 
 export interface AffectedListener {
@@ -34,7 +39,7 @@ export interface Scope {
   /** The pools that changed, and those that a route uses only since the change. */
   readonly changedPools: Set<string>;
   readonly newlyUsedPools: Set<string>;
-  /** The pools that had no healthy backend before. Their routes cannot be harmed, so they are left out. */
+  /** The pools that had no healthy backend before. */
   readonly poolsDown: ReadonlySet<string>;
 }
 
@@ -125,13 +130,17 @@ function addListener(
     if (inherited.length > 0 && NOT_FOUND_STATUSES.includes(route.respond?.status)) notFound.push(`${name}/${id}`);
     if (!isDirect && !isWhole && inherited.length === 0 && !moved.has(id)) continue;
     const previousPools = was === undefined ? [] : poolsOf(was);
-    if (previousPools.length > 0 && previousPools.every((pool) => scope.poolsDown.has(pool))) continue;
-    for (const pool of poolsOf(route)) if (!previousPools.includes(pool)) scope.newlyUsedPools.add(pool);
+    const wasDown = previousPools.length > 0 && previousPools.every((pool) => scope.poolsDown.has(pool));
+    const pools = poolsOf(route);
+    for (const pool of pools) if (!wasDown && !previousPools.includes(pool)) scope.newlyUsedPools.add(pool);
     scope.routes.set(`${name}/${id}`, {
       label: labelOf(listener, route),
       isStream: !listener.protocol.startsWith('http') || route.passthrough === true,
       predecessors: (was === undefined ? overlapsBefore(route) : [id, ...inherited]).map(previousKey),
       isDirect,
+      pools,
+      wasDown,
+      mayUseKernel: ['kernel', 'auto'].includes(listener.engine),
     });
   }
   const place = (of: StoredListener | undefined) => [of?.port, of?.lastPort, of?.protocol, of?.addresses];

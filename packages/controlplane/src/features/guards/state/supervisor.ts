@@ -1,6 +1,7 @@
 /** The leader's part of all guards: turns the reports of the nodes into commands. Pure: the time is a parameter. */
 import type { ReadonlyState } from '../../../state/state.ts';
 import { BASELINE_WAIT_MS, LEADER_KEPT_ROWS_COUNT, REPORTS_KEPT_MS } from './limits.ts';
+import { trafficBefore } from './attempts.ts';
 import { computeBaseline } from './baseline.ts';
 import type { GuardBaseline, GuardDecision, GuardVerdict } from './commands.ts';
 import { RISE_MS } from './rule.ts';
@@ -42,7 +43,7 @@ export class GuardSupervisor {
       const baseline = state.guardBaselines.get(key);
       if (baseline === undefined) {
         if (nowMs - watch.startMs < BASELINE_WAIT_MS) continue;
-        const before = this.#reports.filter((report) => report.revision < revision);
+        const before = trafficBefore(state, row, this.#reports);
         proposals.push({
           type: 'guard.baseline',
           revision,

@@ -1,10 +1,11 @@
 /** Tests what a guard counts as harm, and what it does not. Each interval of 200 ms has ten requests per route. */
 import { CERTIFICATE_ONE, CERTIFICATE_TWO } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
+import { counts } from '../testing/counts.ts';
 import { GuardedCluster, type Load, pool, sites } from '../testing/guarded-cluster.ts';
 
 const GUARD = { watchMs: 30_000 };
-const [GOOD, BAD] = [[10], [10, 10]];
+const [GOOD, BAD] = [counts(), counts({ errors: 10 })];
 const BEFORE = sites(['x=a', 'y=b']);
 const AFTER = sites(['x=c', 'y=b']);
 const HEALTHY = { routes: { x: GOOD, y: GOOD } };
@@ -20,7 +21,7 @@ function changed(after: object, { before = BEFORE as object, load = HEALTHY as L
 /** One request in `count` fails. */
 function failingOneIn(count: number): () => Load {
   let requests = 0;
-  return () => ({ routes: { x: [10, (requests += 10) % count === 0 ? 1 : 0], y: GOOD } });
+  return () => ({ routes: { x: counts({ errors: (requests += 10) % count === 0 ? 1 : 0 }), y: GOOD } });
 }
 
 describe('errors', () => {
@@ -42,13 +43,13 @@ describe('errors', () => {
 
   it('counts requests that clients give up as errors', () => {
     const { cluster, outcome } = changed(AFTER);
-    cluster.run(3_000, { routes: { x: [10, 0, 0, 10] } });
+    cluster.run(3_000, { routes: { x: counts({ incomplete: 10 }) } });
     expect(outcome()).toBe('undone errors');
   });
 
   it.each([
-    ['reach no backend', [0, 10, 0, 10], 'undone errors'],
-    ['end by an idle timeout', [10, 10, 10], 'healthy'],
+    ['reach no backend', counts({ requests: 0, errors: 10, incomplete: 10 }), 'undone errors'],
+    ['end by an idle timeout', counts({ errors: 10, clientErrors: 10 }), 'healthy'],
   ])('judges TCP connections that %s', (_, row, expected) => {
     const tcp = (name: string) => ({
       ...BEFORE,
@@ -61,11 +62,11 @@ describe('errors', () => {
 
   it.each([
     ['quickly', GOOD, 'undone stalled'],
-    ['after 30 s', [10, ...new Array<number>(19).fill(0), 10], 'inconclusive'],
+    ['after 30 s', counts({ durationMs: 30_000 }), 'inconclusive'],
   ])('judges requests that get no response on a route that responded %s before', (_, x, expected) => {
     const { cluster, outcome } = changed(AFTER, { load: { routes: { x } } });
     cluster.run(10_000, {});
-    cluster.run(22_000, { routes: { x: [0, 0, 0, 0, 0, 10] } });
+    cluster.run(22_000, { routes: { x: counts({ requests: 0, stalled: 10 }) } });
     expect(outcome()).toBe(expected);
   });
 
@@ -74,13 +75,18 @@ describe('errors', () => {
     const before = sites(hosts.map((host) => `${host}=a`));
     const { cluster, outcome } = changed({ ...before, pools: [pool('a', { algorithm: 'random' })] }, { before });
     let at = 0;
-    cluster.run(3_000, () => ({ routes: { [hosts[at++]!]: [1, 1] } }));
+    cluster.run(3_000, () => ({ routes: { [hosts[at++]!]: counts({ requests: 1, errors: 1 }) } }));
     expect(outcome()).toBe('undone errors');
   });
 
   it.each<[string, Load, Load, string]>([
     ['on an unaffected route', HEALTHY, { routes: { x: GOOD, y: BAD } }, 'healthy'],
-    ['that existed before', { routes: { x: [10, 3] } }, { routes: { x: [10, 3] } }, 'healthy'],
+    [
+      'that existed before',
+      { routes: { x: counts({ errors: 3 }) } },
+      { routes: { x: counts({ errors: 3 }) } },
+      'healthy',
+    ],
     ['of a route that always failed', { routes: { x: BAD } }, { routes: { x: BAD } }, 'inconclusive'],
     ['without any traffic', {}, {}, 'inconclusive'],
   ])('keeps a change despite errors %s', (_, before, after, expected) => {
@@ -109,8 +115,8 @@ describe('errors', () => {
   });
 
   it.each([
-    ['latency', { maxLatencyMs: 5 }, [10, 0, 0, 0, 0, 0, 0, 0, 0, 0, 10], [10, 0, 0, 0, 0, 0, 0, 0, 0, 10]],
-    ['4xx', { max4xxPercent: 30 }, [10, 0, 10], [10, 0, 3]],
+    ['latency', { maxLatencyMs: 5 }, counts({ durationMs: 6 }), counts({ durationMs: 5 })],
+    ['4xx', { max4xxPercent: 30 }, counts({ clientErrors: 8 }), counts({ clientErrors: 3 })],
   ])('applies a limit for %s only if it is set and exceeded', (cause, guard, above, within) => {
     const outcomeOf = (settings: object, x: number[]): string => {
       const { cluster, outcome } = changed(AFTER, { guard: settings });
@@ -138,7 +144,7 @@ describe('routes and listeners', () => {
   it('treats a final route that responds with 404 as no route', () => {
     const notFound = { respond: { status: 404 } };
     const { cluster, outcome } = changed(sites(['y=b', notFound]), { before: sites(['x=a', 'y=b', notFound]) });
-    cluster.run(3_000, { routes: { y: GOOD, '*': [10, 0, 10] } });
+    cluster.run(3_000, { routes: { y: GOOD, '*': counts({ clientErrors: 10 }) } });
     expect(outcome()).toBe('undone no-route');
   });
 
@@ -195,15 +201,12 @@ describe('pools and addresses', () => {
 });
 
 describe('overlapping changes', () => {
-  it.each([
-    [undefined, ['x=b', 'y=b']],
-    [GUARD, ['x=c', 'y=b']],
-  ])('attributes errors that begin after a later change to that change (guard %o)', (guard, routes) => {
-    const { cluster, revision } = changed(AFTER);
+  it('undoes only a later guarded change of the pool if the errors begin with it', () => {
+    const { cluster } = changed(AFTER);
     cluster.run(400, HEALTHY);
-    cluster.apply(sites(['x=b', 'y=b']), guard);
-    cluster.run(50_000, () => ({ routes: { x: cluster.routes[0] === 'x=b' ? BAD : GOOD } }));
-    expect([cluster.guard(revision).status, cluster.routes]).toEqual(['healthy', routes]);
+    const later = cluster.apply({ ...AFTER, pools: [pool('a'), pool('b'), pool('c', { algorithm: 'random' })] }, GUARD);
+    cluster.run(50_000, () => ({ routes: { x: cluster.guard(later).status === 'watching' ? BAD : GOOD } }));
+    expect([cluster.guard(later).status, cluster.routes]).toEqual(['undone', ['x=c', 'y=b']]);
   });
 
   it('still undoes a change whose errors began before a later change of the same route', () => {
@@ -215,7 +218,7 @@ describe('overlapping changes', () => {
     expect(cluster.config.listeners[0]?.routes[0]).toMatchObject({ pool: 'a', name: 'later' });
   });
 
-  it('undoes two guarded changes in turn if the first was harmful and no request came between them', () => {
+  it('undoes two guarded changes if the first was harmful and no request came between them', () => {
     const { cluster } = changed(AFTER);
     cluster.apply(sites([{ match: { host: 'x' }, pool: 'c', name: 'later' }, 'y=b']), GUARD);
     cluster.run(10_000, () => ({ routes: { x: cluster.routes[0] === 'x=c' ? BAD : GOOD } }));
@@ -233,10 +236,10 @@ describe('failures of the cluster', () => {
   });
 
   it.each([
-    [[10, 3], 'healthy'],
+    [counts({ errors: 3 }), 'healthy'],
     [BAD, 'undone errors'],
-  ])('watches again after an outage of all nodes, with the baseline from the log (%o)', (x, expected) => {
-    const load = { routes: { x: [10, 3] } };
+  ])('watches again after an outage of all nodes, with the baseline from the log (%#)', (x, expected) => {
+    const load = { routes: { x: counts({ errors: 3 }) } };
     const { cluster, outcome } = changed(AFTER, { load });
     cluster.run(1_000, load);
     cluster.changeLeader({ isRestart: true });

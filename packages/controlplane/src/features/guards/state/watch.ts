@@ -1,22 +1,24 @@
 /** Watches one change, or one step of a shift: collects its traffic and judges it. Pure: reports and time are parameters. */
 import { type HarmKind, STALLED_AFTER_MS } from '@flotilla/shared';
+import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { readHistory } from '../../configuration/state/index.ts';
 import { ADDRESS_GRACE_MS, EMPTY_POOL_GRACE_MS, EVIDENCE_MAX_COUNT, PORT_GRACE_MS } from './limits.ts';
 import { addressesWithoutHolder, poolCondition } from './availability.ts';
 import { closedKey, isBroken } from './baseline.ts';
 import type { Verdict } from './commands.ts';
+import { Coverage } from './coverage.ts';
 import { netChange } from './later-changes.ts';
 import * as rule from './rule.ts';
 import { type Scope, scopeOf } from './scope.ts';
 import {
   ALL_ROUTES,
   listenerCounter,
+  outcomesOf,
   type Report,
   routeCounts,
   routeSignals,
   seriesKey,
-  SHIFTED_AT,
   type Signal,
 } from './series.ts';
 import type { Baseline, ChangeRow, GuardRow } from './tables.ts';
@@ -25,12 +27,16 @@ import type { Baseline, ChangeRow, GuardRow } from './tables.ts';
 const BINS_MAX_COUNT = 256;
 const BINS_PER_AGE_COUNT = 32;
 const EVIDENCE_MAX_CHARS = 500;
+/** From this level on, verdicts have a `doubt`, and all nodes count the errors of the new pool of a shift. */
+const DOUBT_LEVEL = 7;
 
 interface Series {
   readonly signal: Signal;
   readonly label: string;
   readonly before: rule.Counts;
   readonly limit: number;
+  /** The part of the counted requests that the change affects. */
+  readonly share: number;
   total: rule.Counts;
   bins: rule.Bin[];
 }
@@ -40,8 +46,8 @@ interface Finding {
   readonly text: string;
 }
 
-/** The errors of the ports that nodes cannot open, by node and listener. */
-export type BindErrors = ReadonlyMap<string, Readonly<Record<string, string>>>;
+/** The errors of the ports that nodes cannot open, by node and listener. Null if a node does not report. */
+export type BindErrors = ReadonlyMap<string, Readonly<Record<string, string>> | null>;
 
 export class Watch {
   readonly scope: Scope;
@@ -50,6 +56,9 @@ export class Watch {
   startMs: number;
   readonly #change: ChangeRow;
   readonly #share: number;
+  /** Whether only the errors of the new pool of a shift are harm. An undo would add to those of the old pool. */
+  readonly #isByPool: boolean;
+  readonly #coverage: Coverage;
   readonly #countListeners: ReturnType<typeof listenerCounter>;
   readonly #series = new Map<string, Series>();
   /** Since when each fault that has a grace period has lasted. */
@@ -57,8 +66,6 @@ export class Watch {
   /** What later changes have affected, by the revision up to which they count. */
   #later = { revision: 0, scopes: new Map<number, Scope | null>() };
   #before: ReadonlyMap<string, rule.Counts> = new Map();
-  #hasIgnored = false;
-  #shiftedCount = 0;
 
   constructor(state: ReadonlyState, row: GuardRow, nowMs: number) {
     this.row = row;
@@ -67,6 +74,8 @@ export class Watch {
     this.#share = (row.shift?.percent ?? 100) / 100;
     this.scope = scopeOf(state, this.#change, new Set(this.#change.poolsDown));
     this.#countListeners = listenerCounter(this.scope);
+    this.#isByPool = this.#share < 1 && clusterLevel(state) >= DOUBT_LEVEL;
+    this.#coverage = new Coverage(this.scope, row);
   }
 
   /** Sets the traffic from before the change, which determines the limits. Call it before `add` and `judge`. */
@@ -80,21 +89,23 @@ export class Watch {
     // A new leader gets the reports from before its election.
     this.startMs = Math.min(this.startMs, report.atMs);
     const later = this.#laterScope(state, report.revision);
+    this.#coverage.add(report, later);
     const record = (series: Series, counts: rule.Counts, isShared: boolean): boolean => {
       // Errors that begin after a later change of the same route are attributed to that change.
       const isIgnored = isShared && !rule.isAbove(series.total, series.limit);
-      if (isIgnored) this.#hasIgnored = true;
-      else append(series, { ...counts, atMs: report.atMs });
+      if (!isIgnored) append(series, { ...counts, atMs: report.atMs });
       return !isIgnored;
     };
     for (const signal of routeSignals(settings)) {
       let total = rule.NO_COUNTS;
       for (const [key, row] of Object.entries(report.routes)) {
         const route = this.scope.routes.get(key);
-        if (route === undefined) continue;
-        if (signal === 'errors') this.#shiftedCount += row[SHIFTED_AT] ?? 0;
+        if (route === undefined || route.wasDown) continue;
         const series = this.#seriesOf(signal, key, route.label);
-        const counts = routeCounts(signal, row, { isStream: route.isStream, isBefore: false }, settings);
+        const counts =
+          signal === 'errors' && this.#isByPool
+            ? newPoolCounts(row)
+            : routeCounts(signal, row, { isStream: route.isStream, isBefore: false }, settings);
         if (record(series, counts, later?.routes.has(key) === true) && !isBroken(series.before))
           total = rule.sum(total, counts);
       }
@@ -110,7 +121,7 @@ export class Watch {
 
   /** Returns null while there is no verdict. `overdueMs` is negative until the time of the guard is over. */
   judge(state: ReadonlyState, bindErrors: BindErrors, nowMs: number, overdueMs: number): Verdict | null {
-    const observe = ({ bins, limit }: Series) => ({ bins, limit, share: this.#share, startMs: this.startMs, nowMs });
+    const observe = ({ bins, limit, share }: Series) => ({ bins, limit, share, startMs: this.startMs, nowMs });
     // Without a baseline, errors of a route that was not itself changed may well be old. They count only in the total.
     const judged = [...this.#series].flatMap(([key, series]) => {
       const isIndirect = this.scope.routes.get(key.slice(key.indexOf(' ') + 1))?.isDirect === false;
@@ -129,38 +140,49 @@ export class Watch {
         findings.map(({ text }) => text),
       );
     if (overdueMs < 0) return null;
-    const isUnsettled = this.#faultsSinceMs.size > 0 || judged.some((series) => rule.isRising(observe(series)));
-    return isUnsettled && overdueMs < rule.RISE_MS ? null : this.#finalVerdict(suspects, nowMs - this.startMs);
+    const silent = [...bindErrors].flatMap(([id, errors]) =>
+      errors === null && state.members.get(id)?.alive === true ? id : [],
+    );
+    const isUnsettled =
+      silent.length > 0 || this.#faultsSinceMs.size > 0 || judged.some((series) => rule.isRising(observe(series)));
+    return isUnsettled && overdueMs < rule.RISE_MS ? null : this.#finalVerdict(state, judged, silent, nowMs);
   }
 
-  #finalVerdict(suspects: readonly Series[], forMs: number): Verdict {
-    const risen = suspects.flatMap((series) =>
-      rule.isAbove(series.total, series.limit) ? { series, harm: { ...series.total, forMs } } : [],
-    );
-    if (risen.length > 0)
-      return verdict(
-        'inconclusive',
-        describeAll(risen, this.row).map(({ text }) => `${text}, but not steadily`),
-      );
-    const all = this.#seriesOf('errors', ALL_ROUTES, 'the affected routes');
-    // Sticky clients or a backend that hangs can keep the new pool of a shift from serving its share.
-    const requests = this.#share < 1 ? this.#shiftedCount : all.total.requests;
-    const ignored = this.#hasIgnored ? ['requests after a later change of the same routes were not counted'] : [];
-    if (requests < rule.EVIDENCE_MIN_COUNT)
-      return verdict('inconclusive', [
-        `${requests} requests could be compared, and a verdict needs ${rule.EVIDENCE_MIN_COUNT}`,
-        ...ignored,
-        ...this.#failedBefore(),
-      ]);
-    const idle = [...this.scope.routes.keys()].filter((key) => !this.#series.has(seriesKey('errors', key))).length;
-    const unseen = idle === 0 ? [] : [`${idle} of ${this.scope.routes.size} affected routes had no requests`];
-    return verdict('healthy', [describe(all, { ...all.total, forMs }, this.row), ...unseen, ...ignored]);
+  #finalVerdict(state: ReadonlyState, judged: readonly Series[], silent: readonly string[], nowMs: number): Verdict {
+    const { total } = this.#coverage;
+    const failing = this.#failing(state, judged, nowMs);
+    const unseen = [...silent.map((id) => `node ${id} did not report its requests`), ...this.#coverage.unseen()];
+    const reasons = [...failing, ...unseen];
+    if (reasons.length === 0) {
+      const all = this.#seriesOf('errors', ALL_ROUTES, 'the affected routes');
+      return verdict('healthy', [describe(all, { ...total, forMs: nowMs - this.startMs }, this.row)]);
+    }
+    const shown = reasons.slice(0, EVIDENCE_MAX_COUNT - 1);
+    const more = reasons.length > shown.length ? `and ${reasons.length - shown.length} more; ` : '';
+    const found = verdict('inconclusive', [
+      ...shown,
+      `${more}in total, ${total.errors} of ${total.requests} requests failed`,
+    ]);
+    return clusterLevel(state) < DOUBT_LEVEL ? found : { ...found, doubt: failing.length > 0 ? 'failing' : 'unseen' };
   }
 
-  #failedBefore(): string[] {
-    return [...this.#series.values()].flatMap(({ signal, label, before }) =>
-      signal === 'errors' && isBroken(before) ? `${label} was already failing before the change` : [],
-    );
+  /** Describes what fails, although it is no reason for an undo. */
+  #failing(state: ReadonlyState, judged: readonly Series[], nowMs: number): string[] {
+    const risen = judged
+      .filter(({ total, limit }) => {
+        const isAllFailing = total.errors > 0 && total.errors >= total.requests && limit < 1;
+        return isAllFailing || (total.errors >= rule.ERRORS_MIN_COUNT && rule.isAbove(total, limit));
+      })
+      .map((series) => ({ series, harm: { ...series.total, forMs: nowMs - this.startMs } }));
+    const described = new Set(risen.flatMap(({ series }) => (series.signal === 'errors' ? series.label : [])));
+    const down = [...new Set(this.scope.routes.values().flatMap(({ pools }) => pools))]
+      .filter((pool) => state.pools.has(pool) && poolCondition(state, pool) !== 'up')
+      .map((pool) => `pool ${pool} has no healthy backend`);
+    return [
+      ...new Set([...down, ...this.#faultsSinceMs.keys()]),
+      ...describeAll(risen, this.row).map(({ text }) => `${text}, but too few or not steadily enough for an undo`),
+      ...this.#coverage.failing(this.#before, nowMs).flatMap(({ label, text }) => (described.has(label) ? [] : text)),
+    ];
   }
 
   /** Returns the faults that need no traffic to show and have outlasted their grace period. */
@@ -175,7 +197,7 @@ export class Watch {
       if (requests > 0) faults.push({ kind: 'port', text, graceMs: 0 });
     }
     for (const [node, errors] of bindErrors)
-      for (const [name, error] of Object.entries(errors))
+      for (const [name, error] of Object.entries(errors ?? {}))
         if (listeners.get(name)?.isOpened === true && later?.listeners.get(name)?.isOpened !== true)
           faults.push({
             kind: 'port',
@@ -202,11 +224,13 @@ export class Watch {
     return this.#series.getOrInsertComputed(seriesKey(signal, subject), (key) => {
       const before = this.#before.get(key) ?? rule.NO_COUNTS;
       const floor = signal === '4xx' ? (this.row.settings.max4xxPercent ?? 0) / 100 : 0;
+      const share = signal === 'errors' && this.#isByPool ? 1 : this.#share;
       return {
         signal,
         label,
         before,
-        limit: Math.max(floor, rule.limitOf(before, this.#share)),
+        limit: Math.max(floor, rule.limitOf(before, share)),
+        share,
         total: rule.NO_COUNTS,
         bins: [],
       };
@@ -226,6 +250,11 @@ export class Watch {
       return scopeOf(state, netChange(state, rows, rows.filter((row) => row.revision <= revision).length));
     });
   }
+}
+
+function newPoolCounts(row: readonly number[]): rule.Counts {
+  const { shifted, shiftedErrors } = outcomesOf(row);
+  return { requests: shifted, errors: shiftedErrors };
 }
 
 function append(series: Series, bin: rule.Bin): void {

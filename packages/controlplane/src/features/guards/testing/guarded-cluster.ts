@@ -3,6 +3,7 @@ import { type Config, routeId } from '@flotilla/shared';
 import { routeSpec } from '@flotilla/shared/schema';
 import { TestLog } from '../../../state-machine/testing/log.ts';
 import { readConfig } from '../../configuration/state/index.ts';
+import type { Verdict } from '../state/commands.ts';
 import { POLL_MS } from '../state/limits.ts';
 import { GuardSupervisor, type Report } from '../state/index.ts';
 import type { GuardRow } from '../state/tables.ts';
@@ -11,7 +12,8 @@ import type { GuardRow } from '../state/tables.ts';
 export interface Load {
   readonly routes?: Readonly<Record<string, readonly number[]>>;
   readonly listener?: readonly number[];
-  readonly bindErrors?: Readonly<Record<string, string>>;
+  /** Null if the node does not report. */
+  readonly bindErrors?: Readonly<Record<string, string>> | null;
 }
 
 export const pool = (name: string, more: object = {}) => ({
@@ -32,7 +34,9 @@ export function sites(routes: readonly (string | object)[], more: object = {}) {
 }
 
 export class GuardedCluster {
-  readonly log = new TestLog();
+  readonly log: TestLog;
+  /** What the leader has proposed, in order. */
+  readonly verdicts: Verdict[] = [];
   #supervisor = new GuardSupervisor();
   /** What the nodes keep for a new leader. */
   #kept: Report[] = [];
@@ -40,7 +44,8 @@ export class GuardedCluster {
   #rounds = 0;
   readonly #configs = new Map<number, Config>();
 
-  constructor(document: object) {
+  constructor(document: object, level?: number) {
+    this.log = new TestLog(level);
     this.log.join('n1');
     this.apply(document);
   }
@@ -93,8 +98,10 @@ export class GuardedCluster {
       };
       this.#kept.push(report);
       const reports = [...this.#unread.splice(0), report];
-      for (const proposal of this.#supervisor.review(log.state, reports, new Map([['n1', bindErrors]]), log.nowMs))
+      for (const proposal of this.#supervisor.review(log.state, reports, new Map([['n1', bindErrors]]), log.nowMs)) {
+        if (proposal.type === 'guard.verdict') this.verdicts.push(proposal);
         log.run(proposal);
+      }
     }
   }
 }
