@@ -12,7 +12,7 @@ const HEALTHY = { routes: { x: GOOD, y: GOOD } };
 
 function changed(after: object, { before = BEFORE as object, load = HEALTHY as Load, guard = {} } = {}) {
   const cluster = new GuardedCluster(before);
-  cluster.run(60_000, load);
+  cluster.run(10_000, load);
   const revision = cluster.apply(after, { ...GUARD, ...guard });
   const outcome = (): string => `${cluster.guard(revision).status} ${cluster.guard(revision).cause ?? ''}`.trim();
   return { cluster, revision, outcome };
@@ -30,7 +30,7 @@ describe('errors', () => {
     cluster.run(2_800, { routes: { x: BAD, y: GOOD } });
     expect(cluster.routes).toEqual(['x=a', 'y=b']);
     expect(cluster.guard(revision).evidence).toEqual([
-      'route x of listener web: 120 of 120 requests failed in 2 s (100 %; 0 % of 2990 before; limit 1.1 %)',
+      'route x of listener web: 120 of 120 requests failed in 2 s (100 %; 0 % of 500 before; limit 1.6 %)',
     ]);
   });
 
@@ -170,7 +170,7 @@ describe('routes and listeners', () => {
     const opening = changed(moved, { load: {} });
     opening.cluster.run(3_000, { bindErrors: { web: 'EADDRINUSE' } });
     expect([closing, opening].map(({ cluster, revision }) => cluster.guard(revision).evidence)).toEqual([
-      ['port 80 is closed, but listener web had 5980 requests on it in the minute before'],
+      ['port 80 is closed, but listener web had 1000 requests on it in the minute before'],
       ['n1 cannot open the port of listener web: EADDRINUSE'],
     ]);
   });
