@@ -8,15 +8,17 @@ const [V4, V6] = [held('10.0.0.100/24'), held('fd00::101/64')];
 const IPS = ['10.0.0.100', 'fd00::101'];
 /** Too short for a lifetime of a second, but long enough to survive stalls on a busy machine. */
 const LEASE_MS = 1_250;
+/** A renewal that covers the address's lifetime ends the guard. One this short never does before the next extension. */
+const ALWAYS_GATED_LEASE_MS = 780;
 
-async function start(prefix: readonly string[] = []) {
+async function start(prefix: readonly string[] = [], leaseMs = LEASE_MS) {
   const lan = new TestLan();
   const [machine, neighbor] = [lan.add(), lan.add()];
   const steering = new SteeringProcess(machine, { prefix });
   const [server, client] = [machine.python(), neighbor.python()];
   await server("serve('n1')");
   steering.isRenewing = false;
-  const renewing = setInterval(() => steering.renew(LEASE_MS), 50);
+  const renewing = setInterval(() => steering.renew(leaseMs), 50);
   onTestFinished(() => clearInterval(renewing));
   steering.update({ needsGate: true });
   const isServed = async (ip: string) => (await client(`ask(dial('${ip}', timeout=0.2))`)) === 'n1';
@@ -91,7 +93,7 @@ describe.skipIf(!isPossible)('the lease gate', () => {
   });
 
   it('keeps an address under the default lease if all renewals arrive too late for a whole second', async () => {
-    const { machine, steering, isServed } = await start();
+    const { machine, steering, isServed } = await start([], ALWAYS_GATED_LEASE_MS);
     steering.update({ needsGate: false });
     await steering.hold(V4);
     await waitFor('a response', () => isServed('10.0.0.100'));
