@@ -144,6 +144,8 @@ async function responseFacts(
   // is recorded with the requests.
   for (const name of Object.keys(facts))
     if (/^GET \/v1\/(backup|config\/schema) \d+\.\w+[.[]/.test(name)) delete facts[name];
+  // The type of a backend's step depends on when its traffic arrived, so it is only checked against the schema.
+  for (const name of Object.keys(facts)) if (name.startsWith('GET /v1/series/own 200.rows.')) delete facts[name];
   if (errors.length > 0) throw new Error(errors.join('\n'));
   return facts;
 }

@@ -19,6 +19,8 @@ const NEW_BACKEND = { address: '127.0.0.1:9' };
 
 const lists = 'status leader digest members config listeners pools certificates health audit config/history sessions';
 const TRACE = '0123abcd';
+/** Lists every backend with traffic. Otherwise `others` is 0 or an array, depending on the step that the traffic is in. */
+const SHOW_ALL = ['api/b1', 'api/b2', 'half/b1', 'half/b2', 'half/x1'].map((key) => `show=${key}`).join('&');
 
 export const REQUESTS: readonly RecordedRequest[] = [
   ['GET', '/live', 200],
@@ -98,7 +100,7 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ['GET', '/v1/traffic', 200],
   ['GET', '/v1/traffic/own', 200],
   ['GET', '/v1/series', 200],
-  ['GET', '/v1/series/own?steps=1', 200],
+  ['GET', `/v1/series/own?steps=1&${SHOW_ALL}`, 200],
   ['GET', '/v1/series/ranking', 200],
   [
     'PUT',
