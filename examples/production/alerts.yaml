@@ -56,17 +56,18 @@ groups:
           description: flotilla_errors_total counts Flotilla's own errors by reason; docs/reference.md explains each. All other errors come from the backends. `flotilla trace` shows individual requests.
 
       # TCP connections have no status, and a request may fail before it has a pool. Mistakes of clients do not count.
+      # One-way UDP has no sessions that could fail, so drops count where there are no errors with the same reason.
       - alert: FlotillaListenerErrors
         expr: |
           sum by (job, listener) (increase(flotilla_errors_total{
             reason=~"no-backend|backend-unreachable|no-socket|overload|max-connections|buffer-full|files-(denied|failed|overloaded)|filter-(failed|timeout)|.*-unavailable|loop-detected|upstream-connect-.*"
-          }[5m])) > 10
+          }[5m]) > 0 or increase(flotilla_udp_dropped_total{reason=~"backend-unreachable|no-socket"}[5m])) > 10
             > 0.01 * sum by (job, listener) (increase(flotilla_requests_total[5m]) or 0 * flotilla_connections)
         for: 5m
         labels: { severity: critical }
         annotations:
           summary: Flotilla cannot serve more than 1% of the traffic of listener {{ $labels.listener }}
-          description: flotilla_errors_total has the reason, and docs/reference.md explains it.
+          description: flotilla_errors_total or flotilla_udp_dropped_total has the reason, and docs/reference.md explains it.
 
       # This is only a warning, because a scanner can also cause it on a quiet site.
       - alert: FlotillaNoRoute

@@ -47,6 +47,10 @@ const errors = (reason: string, step: number): Case['series'] => ({
   [`flotilla_errors_total{instance="n1",listener="web",reason="${reason}"}`]: rises(step),
   'flotilla_requests_total{instance="n1",listener="web"}': rises(1_000),
 });
+const drops = (reason: string, step: number, errorStep = 0): Case['series'] => ({
+  ...errors(reason, errorStep),
+  [`flotilla_udp_dropped_total{instance="n1",listener="web",reason="${reason}"}`]: rises(step),
+});
 /** Two nodes that forward connections to an anycast address in the kernel. */
 const anycast = (step: number): Case['series'] => ({
   'flotilla_node_ready{instance="n1"}': always(1),
@@ -119,6 +123,10 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
   FlotillaListenerErrors: [
     { series: errors('auth-unavailable', 20), at: '15m', fires: [{ listener: 'web' }] },
     silent('15m', errors('auth-unavailable', 5)),
+    { series: drops('backend-unreachable', 20), at: '15m', fires: [{ listener: 'web' }] },
+    silent('15m', drops('unexpected-reply', 20)),
+    // A failed session is both an error and a drop, and must not count twice.
+    silent('15m', drops('backend-unreachable', 8, 8)),
   ],
   FlotillaNoRoute: [
     { series: errors('no-route', 600), at: '15m', fires: [{ listener: 'web' }] },

@@ -115,18 +115,23 @@ describe.skipIf(!has('promtool') || !canMakeNetworks())('the example alerts', ()
     await expectFiring(targets, ['ListenerErrors tcp', 'RouteErrors tcp db'], connectMany);
     expect((await metricsOf(node)).match(/^flotilla_(?!connections).*"web".*/gm)).toBeNull();
 
-    const udp = { ...web({ pool: 'db' }), name: 'udp', protocol: 'udp' };
-    await configure(node, { listeners: [udp], pools: [pool('db', UNCHECKED, at(closed))] });
     await using client = createSocket('udp4');
-    const failedCount = async () =>
-      Number(/^flotilla_errors_total.*"backend-unreachable"\} (\d+)/m.exec(await metricsOf(node))?.[1] ?? 0);
-    await expectFiring(targets, ['ListenerErrors udp'], async () => {
-      const before = await failedCount();
-      await waitFor('refused datagrams', async () => {
-        client.send('ping', node.webPort, '127.0.0.1');
-        return (await failedCount()) >= before + 5;
+    for (const [name, metric, options] of [
+      ['udp', 'errors', {}],
+      ['one-way', 'udp_dropped', { udp: { responses: 0 } }],
+    ] as const) {
+      const listener = { ...web({ pool: 'db' }), name, protocol: 'udp', ...options };
+      await configure(node, { listeners: [listener], pools: [pool('db', UNCHECKED, at(closed))] });
+      const failed = new RegExp(`^flotilla_${metric}_total.*"${name}".*"backend-unreachable"} (\\d+)`, 'm');
+      const failedCount = async () => Number(failed.exec(await metricsOf(node))?.[1] ?? 0);
+      await expectFiring(targets, [`ListenerErrors ${name}`], async () => {
+        const before = await failedCount();
+        await waitFor('refused datagrams', async () => {
+          client.send('ping', node.webPort, '127.0.0.1');
+          return (await failedCount()) >= before + 5;
+        });
       });
-    });
+    }
   });
 
   it('fire for guards, certificates, discovery, DNS, the disk and reloads only if these fail', async () => {
