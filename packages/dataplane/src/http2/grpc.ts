@@ -1,4 +1,4 @@
-/** Detects gRPC messages, parses deadlines and reports the loss of a backend. */
+/** Detects gRPC messages, parses deadlines and statuses, and reports the loss of a backend. */
 import type { RequestHead } from '../http1/head.ts';
 
 const UNIT_MS: Readonly<Record<string, number>> = {
@@ -16,6 +16,17 @@ export const UNAVAILABLE_TRAILERS = ['grpc-status', '14', 'grpc-message', 'upstr
 /** Returns true if a response of this content type has its status in trailers. gRPC-Web has it in the body instead. */
 export function hasGrpcTrailers(contentType: string): boolean {
   return /^application\/grpc($|[+;])/.test(contentType);
+}
+
+/** UNKNOWN, DEADLINE_EXCEEDED, UNIMPLEMENTED, INTERNAL, UNAVAILABLE and DATA_LOSS, which correspond to 5xx. */
+const SERVER_ERRORS = new Set([2, 4, 12, 13, 14, 15]);
+const STATUS_LINE = /^grpc-status:[ \t]*(\d+)/im;
+
+export const isGrpcServerError = (status: number): boolean => SERVER_ERRORS.has(status);
+
+/** Returns the status in the trailer lines of a response, or 0 (OK) if there is none. */
+export function grpcStatusIn(trailers: string): number {
+  return Number(STATUS_LINE.exec(trailers)?.[1] ?? 0);
 }
 
 export function isGrpc(head: RequestHead): boolean {

@@ -29,6 +29,8 @@ export const UDP_SOCKETS_FILES_RATIO = 0.85;
 /** Maximum memory per thread for datagrams whose socket is still connecting, and the estimated overhead of each. */
 export const UDP_WAITING_MAX_BYTES = 8_388_608;
 export const UDP_WAITING_ENTRY_BYTES = 256;
+/** Guards count a session as failed if an expected reply takes longer. It is the usual timeout of DNS clients. */
+export const UDP_REPLY_DUE_MS = 5_000;
 /** How long a replaced UDP socket stays open for queued datagrams and outstanding replies. */
 export const UDP_LINGER_MS = 5_000;
 /** How long one-way datagrams share a socket. Its successor resolves the backend's name again. */

@@ -31,6 +31,8 @@ export class StreamProxy implements ClientConnection {
   /** Client data that arrived before the backend connection was established. */
   readonly #early: Buffer[] = [];
   #clientEnded = false;
+  #poolName = '';
+  #hasBackendFailed = false;
   #reason = '';
   #bytesIn = 0;
   #bytesOut = 0;
@@ -114,6 +116,7 @@ export class StreamProxy implements ClientConnection {
       this.#fail('no-route');
       return;
     }
+    this.#poolName = pool.spec.name;
     this.#cancelConnect = connectUpstream(this.#accepted, pool, (upstream, reason = 'no-backend') => {
       if (upstream === null) this.#fail(reason);
       else this.#established(upstream, pool);
@@ -159,6 +162,8 @@ export class StreamProxy implements ClientConnection {
     upstream.socket.on('drain', () => client.resume());
     client.on('drain', () => upstream.socket.resume());
     upstream.socket.once('close', (hadError) => {
+      // Some servers use a reset to close a connection that has been served and that the client has ended.
+      if (hadError && (this.#bytesOut === 0 || !this.#clientEnded)) this.#hasBackendFailed = true;
       if (hadError) this.#onBackendEnded(upstream);
       if (hadError) toClient.abort();
       else toClient.end();
@@ -170,7 +175,9 @@ export class StreamProxy implements ClientConnection {
    * it, because any client can cause a close or a reset by sending invalid data.
    */
   #onBackendEnded({ backend }: Upstream): void {
-    if (this.#bytesOut === 0 && !this.#clientEnded) backend.runtime.penalty.failed(this.#accepted.context.nowMs());
+    if (this.#bytesOut > 0 || this.#clientEnded) return;
+    this.#hasBackendFailed = true;
+    backend.runtime.penalty.failed(this.#accepted.context.nowMs());
   }
 
   #forwarder(from: Wire, to: SocketWriter, count: (length: number) => void): Receiver {
@@ -236,7 +243,8 @@ export class StreamProxy implements ClientConnection {
     if (backend !== null) listener.stats.request(backend.pool, backend.id, 0, context.nowMs() - this.#startedMs);
     const route = this.#matchedRoute;
     if (route !== null && backend !== null) listener.stats.route(route).request(backend.pool, 0, 0);
-    if (route !== null && this.#reason !== '') listener.stats.route(route).streamError(this.#reason);
+    if (route !== null && this.#reason !== '') listener.stats.route(route).streamError(this.#reason, this.#poolName);
+    else if (route !== null && this.#hasBackendFailed) listener.stats.route(route).backendFailed(this.#poolName);
     if (route !== null && this.#reason !== '' && backend === null) listener.stats.route(route).note('unanswered');
     logStream(context, listener.table().spec, {
       client: endpoints.clientIp,

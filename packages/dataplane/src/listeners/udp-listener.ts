@@ -14,7 +14,7 @@ import { canonicalAddress, clientNetwork } from '../routing/address.ts';
 import type { ListenerTable, RouteTable } from '../routing/table.ts';
 import type { DatagramPeer } from '../wire/datagram-socket.ts';
 import type { Admission } from './admission.ts';
-import { UDP_ESTABLISHED_MS, UDP_LINGER_MS, UDP_SHARED_SOCKET_MS } from './limits.ts';
+import { UDP_ESTABLISHED_MS, UDP_LINGER_MS, UDP_REPLY_DUE_MS, UDP_SHARED_SOCKET_MS } from './limits.ts';
 import type { ListenerEnvironment } from './stream-listener.ts';
 import { logStream } from './stream-log.ts';
 import { budgetOf, type UdpBudget } from './udp-budget.ts';
@@ -33,6 +33,16 @@ interface Flow extends Traffic {
   readonly upstream: UdpUpstream;
   sentCount: number;
   repliesCount: number;
+  /** Null unless the listener expects replies. */
+  readonly replyDue: Timer | null;
+  hasFailed: boolean;
+}
+
+interface SharedSocket {
+  readonly upstream: UdpUpstream;
+  /** The target of the latest datagram, whose route may be newer than the socket. */
+  target: UdpTarget;
+  sentCount: number;
 }
 
 export interface UdpSession extends UdpClient {
@@ -54,7 +64,7 @@ export class UdpListener {
   readonly #sessions = new Set<UdpSession>();
   readonly #budget: UdpBudget;
   /** The sockets for one-way datagrams, by backend and port. */
-  readonly #shared = new Map<string, UdpUpstream>();
+  readonly #shared = new Map<string, SharedSocket>();
   readonly #lingering = new Set<UdpUpstream>();
   readonly #access = new AccessList();
   #table: ListenerTable;
@@ -102,7 +112,8 @@ export class UdpListener {
       this.#countError('drain-deadline', session.flow.target.route);
       this.#end(session);
     }
-    for (const upstream of [...this.#shared.values(), ...this.#lingering]) upstream.close();
+    for (const { upstream } of this.#shared.values()) upstream.close();
+    for (const upstream of this.#lingering) upstream.close();
     this.#shared.clear();
     return count;
   }
@@ -128,7 +139,10 @@ export class UdpListener {
       this.#admission.leaveClient(this.name, network);
       return this.#refuse('no-socket', target.route);
     }
-    const idle = this.#context.timers.after(timeouts.udpIdleMs, () => this.#end(session));
+    const idle = this.#context.timers.after(timeouts.udpIdleMs, () => {
+      this.#checkReplied(session.flow);
+      this.#end(session);
+    });
     const flow = this.#openFlow(target, () => session);
     const session: UdpSession = { listener: this, peer, onEnd, idle, client, port, network, flow };
     this.stats.open++;
@@ -164,7 +178,7 @@ export class UdpListener {
   }
 
   #choose(client: UdpClient): UdpTarget | null {
-    const target = chooseTarget(this.#context, this.#table, client);
+    const target = chooseTarget(this.#context, this.#table, client, this.#blame);
     return typeof target === 'string' ? this.#refuse(target, this.#table.matchSni('')) : target;
   }
 
@@ -172,18 +186,21 @@ export class UdpListener {
     const target = this.#choose(from);
     if (target === null) return null;
     const key = `${target.backend.runtime.key}|${target.port}`;
-    const upstream = this.#shared.get(key) ?? this.#openShared(key, target);
-    if (upstream === null) return this.#refuse('no-socket', target.route);
-    upstream.send(datagram);
+    const shared = this.#shared.get(key) ?? this.#openShared(key, target);
+    if (shared === null) return this.#refuse('no-socket', target.route);
+    shared.target = target;
+    shared.sentCount++;
+    shared.upstream.send(datagram);
     this.stats.bytesIn += datagram.length;
     this.#record(from.client, { target, startedMs: this.#context.nowMs(), bytesIn: datagram.length, bytesOut: 0 }, '');
     return null;
   }
 
-  #openShared(key: string, target: UdpTarget): UdpUpstream | null {
+  #openShared(key: string, target: UdpTarget): SharedSocket | null {
     if (!this.#budget.makeRoom()) return null;
+    const openedMs = this.#context.nowMs();
     const expiry = this.#context.timers.after(UDP_SHARED_SOCKET_MS, () => {
-      if (this.#shared.get(key) !== upstream) return;
+      if (this.#shared.get(key) !== shared) return;
       this.#shared.delete(key);
       this.#linger(upstream);
     });
@@ -192,12 +209,17 @@ export class UdpListener {
       dropped: this.#drop,
       failed: (reason) => {
         expiry.cancel();
-        if (this.#shared.get(key) === upstream) this.#shared.delete(key);
+        if (this.#shared.get(key) === shared) this.#shared.delete(key);
         this.#suspect(target, reason);
+        if (reason === 'session-evicted') return;
+        // Hosts send only about one ICMP error per second, so on a new socket it stands for all datagrams so far.
+        const lostCount = this.#context.nowMs() - openedMs < UDP_ESTABLISHED_MS ? shared.sentCount : 1;
+        this.stats.route(shared.target.route).backendFailed(target.backend.pool, lostCount);
       },
     });
-    this.#shared.set(key, upstream);
-    return upstream;
+    const shared: SharedSocket = { upstream, target, sentCount: 0 };
+    this.#shared.set(key, shared);
+    return shared;
   }
 
   #openFlow(target: UdpTarget, session: () => UdpSession): Flow {
@@ -208,15 +230,41 @@ export class UdpListener {
         this.#suspect(target, reason);
         if (session().flow !== flow) return;
         this.stats.error(reason);
+        if (reason !== 'session-evicted') this.#countFailed(flow);
         // The client's next datagram starts a new session, which can go to another backend.
         this.#end(session(), reason);
       },
     });
     const startedMs = this.#context.nowMs();
-    const flow: Flow = { target, upstream, startedMs, bytesIn: 0, bytesOut: 0, sentCount: 0, repliesCount: 0 };
+    const replyDue =
+      this.#table.spec.udp === undefined
+        ? null
+        : this.#context.timers.after(UDP_REPLY_DUE_MS, () => this.#checkReplied(flow));
+    const flow: Flow = {
+      target,
+      upstream,
+      startedMs,
+      bytesIn: 0,
+      bytesOut: 0,
+      sentCount: 0,
+      repliesCount: 0,
+      replyDue,
+      hasFailed: false,
+    };
     target.backend.runtime.begin();
     return flow;
   }
+
+  #checkReplied(flow: Flow): void {
+    if (flow.replyDue !== null && flow.repliesCount === 0) this.#countFailed(flow);
+  }
+
+  #countFailed(flow: Flow): void {
+    if (!flow.hasFailed) this.stats.route(flow.target.route).backendFailed(flow.target.backend.pool);
+    flow.hasFailed = true;
+  }
+
+  readonly #blame = (route: RouteTable, pool: string): void => this.stats.route(route).blame(pool);
 
   #send(session: UdpSession, datagram: Buffer): void {
     const { flow } = session;
@@ -250,6 +298,7 @@ export class UdpListener {
   #move(session: UdpSession, target: UdpTarget): void {
     const previous = session.flow;
     session.flow = this.#openFlow(target, () => session);
+    previous.replyDue?.cancel();
     previous.target.backend.runtime.end();
     this.#record(session.client, previous, 'session-moved');
     if (this.#budget.isFull) previous.upstream.close();
@@ -298,6 +347,7 @@ export class UdpListener {
     if (!this.#sessions.delete(session)) return;
     const { flow } = session;
     session.idle.cancel();
+    flow.replyDue?.cancel();
     flow.upstream.close();
     flow.target.backend.runtime.end();
     this.#admission.leaveClient(this.name, session.network);

@@ -21,13 +21,16 @@ export function chooseTarget(
   context: DataplaneContext,
   table: ListenerTable,
   from: UdpClient,
+  onNoBackend?: (route: RouteTable, pool: string) => void,
 ): UdpTarget | 'no-route' | 'no-backend' {
   const route = table.matchSni('');
   const pool = poolByAddress(context, route, from.client);
   if (route === null || pool === null) return 'no-route';
   const backend = chooseByAddress(context, pool, pickByAddress(from.client));
   const port = backend === null ? null : portMapping(table.spec, from.port)(backend.port);
-  return backend === null || port === null ? 'no-backend' : { route, backend, port };
+  if (backend !== null && port !== null) return { route, backend, port };
+  onNoBackend?.(route, pool.spec.name);
+  return 'no-backend';
 }
 
 /**

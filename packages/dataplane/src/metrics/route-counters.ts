@@ -15,6 +15,8 @@ import {
 import { bucketOf, FINAL_STATUS_MIN } from './duration-buckets.ts';
 
 const { requests: REQUESTS, errors: ERRORS, firstBucket: FIRST_BUCKET } = ROUTE_COUNT;
+const REDIRECT_STATUS_MIN = 300;
+const NOT_MODIFIED = 304;
 const CLIENT_ERROR_STATUS_MIN = 400;
 const ERROR_STATUS_MIN = 500;
 /** The errors of streams that say nothing about their backend. */
@@ -67,6 +69,7 @@ export class RouteCounters {
     this.#count(REQUESTS);
     if (pool === this.#shiftedPool) this.#count(ROUTE_COUNT.shifted);
     if (status >= CLIENT_ERROR_STATUS_MIN) this.#count(status >= ERROR_STATUS_MIN ? ERRORS : ROUTE_COUNT.clientErrors);
+    else if (status >= REDIRECT_STATUS_MIN && status !== NOT_MODIFIED) this.#count(ROUTE_COUNT.redirects);
     if (status >= FINAL_STATUS_MIN) {
       this.#count(FIRST_BUCKET + bucketOf(durationMs));
       this.#sumMs += durationMs;
@@ -74,14 +77,26 @@ export class RouteCounters {
   }
 
   /** Records one of the events that `ROUTE_COUNT` describes. */
-  note(event: 'filtered' | 'unanswered' | 'broken' | 'stalled'): void {
+  note(event: 'filtered' | 'unanswered' | 'broken' | 'stalled' | 'failed' | 'rejected' | 'late'): void {
     this.#count(ROUTE_COUNT[event]);
   }
 
+  /** Attributes failures or stalls, which the caller has counted, to a pool. */
+  blame(pool: string, count = 1): void {
+    if (pool === this.#shiftedPool) this.#count(ROUTE_COUNT.shiftedErrors, count);
+  }
+
+  /** Records connections or datagrams that a backend has failed, although the proxy has forwarded them. */
+  backendFailed(pool: string, count = 1): void {
+    this.#count(ROUTE_COUNT.failed, count);
+    this.blame(pool, count);
+  }
+
   /** Records a failed connection or flow. */
-  streamError(reason: string): void {
+  streamError(reason: string, pool = ''): void {
     this.#count(ERRORS);
     if (ROUTINE_ENDINGS.has(reason)) this.#count(ROUTE_COUNT.clientErrors);
+    else this.blame(pool);
   }
 
   moveTo(target: Uint32Array, offset: number): void {
@@ -94,8 +109,8 @@ export class RouteCounters {
     this.isListed = false;
   }
 
-  #count(index: number): void {
-    this.#counts[index] = (this.#counts[index] as number) + 1;
+  #count(index: number, count = 1): void {
+    this.#counts[index] = (this.#counts[index] as number) + count;
   }
 }
 

@@ -92,6 +92,12 @@ export class Exchange implements PickContext, RouteQuery {
   /** The backend connection dedicated to this client after connection-based authentication. Outlives the request. */
   own: { readonly connection: UpstreamHandle; readonly backend: Backend } | null = null;
   status = 0;
+  /** The `grpc-status` of the backend's response, or 0 (OK) if it has none. */
+  grpcStatus = 0;
+  /** True once the wait for a response head has ended. */
+  hasWaited = false;
+  /** True if the request has been counted as stalled. */
+  isStalled = false;
   /** The error reason, or '' if there was no error. */
   reason = '';
   attempts = 0;
@@ -200,6 +206,9 @@ export class Exchange implements PickContext, RouteQuery {
     this.dropsExpect = false;
     this.hasConnectionAuth = head.hasConnectionAuth;
     this.status = 0;
+    this.grpcStatus = 0;
+    this.hasWaited = false;
+    this.isStalled = false;
     this.reason = '';
     this.attempts = 0;
     this.staleRetried = false;

@@ -9,6 +9,7 @@ import type { ClientSide } from './client.ts';
 import { combinedLine } from './combined-line.ts';
 import type { Exchange } from './exchange.ts';
 import { identify } from './request-id.ts';
+import { countRequest } from './route-counts.ts';
 import { spanOf } from './span.ts';
 import { traceId } from './trace-context.ts';
 
@@ -21,22 +22,13 @@ export function log(exchange: Exchange, bytesOut: number): void {
   const { stats } = client;
   const poolName = pool === null ? '' : pool.spec.name;
   stats.request(poolName, backend === null ? '' : backend.id, status, durationMs);
-  if (route !== null) {
-    const counters = stats.route(route);
-    counters.request(poolName, status, durationMs);
-    // A canceled upload is no evidence of a backend that hangs.
-    if (status === 0 && exchange.requestDone) counters.note('unanswered');
-    else if (reason !== '' && status >= 200 && status < 500 && isBackendFailure(reason)) counters.note('broken');
-    if (exchange.filters?.hasReplied === true) counters.note('filtered');
-  }
+  if (route !== null) countRequest(exchange, stats.route(route), poolName, durationMs);
   stats.bytesIn += exchange.bytesIn;
   stats.bytesOut += bytesOut;
   if (reason !== '') stats.error(reason);
   if (exchange.isLogged || status >= 500 || context.traces.isActive) writeLine(exchange, durationMs, bytesOut);
   if (exchange.span !== null) context.spans?.add(spanOf(exchange, exchange.span, durationMs));
 }
-
-const isBackendFailure = (reason: string): boolean => reason.startsWith('upstream-') || reason === 'response-too-large';
 
 function writeLine(exchange: Exchange, durationMs: number, bytesOut: number): void {
   const { engine, path, status, reason } = exchange;

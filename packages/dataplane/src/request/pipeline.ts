@@ -31,6 +31,7 @@ import { sendContinue, writeInterim } from './respond.ts';
 import { ResponseSender, type SenderHost } from './response-sender.ts';
 import { afterConnectFailure, afterFailure, afterRefusal, afterStale, afterStatus, proofFor } from './retry.ts';
 import { type ActionHost, awaitAction, chooseUpstream, runAction } from './route-action.ts';
+import { countIfStalled } from './route-counts.ts';
 import { Tunnel } from './tunnel.ts';
 
 export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, ActionHost, SenderHost {
@@ -168,10 +169,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
   }
 
   countStalled(afterMs: number, untilMs: number): void {
-    const { client, route, startedMs, requestDone, responseSent } = this.exchange;
-    const isWaiting = this.#active && requestDone && !responseSent && this.tunnel === null;
-    if (isWaiting && route !== null && startedMs > afterMs && startedMs <= untilMs)
-      client.stats.route(route).note('stalled');
+    if (this.#active) countIfStalled(this.exchange, afterMs, untilMs);
   }
 
   clientDrain(): void {

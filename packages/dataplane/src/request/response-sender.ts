@@ -7,6 +7,7 @@ import { ERROR, type HttpError } from '../http1/errors.ts';
 import type { ResponseHead } from '../http1/head.ts';
 import { errorReply, hasContent, type Reply, replyText, statusLine } from '../http1/reply.ts';
 import type { LocalSource, ResponseSource } from '../http1/response-source.ts';
+import { grpcStatusIn } from '../http2/grpc.ts';
 import type { BodyFraming } from '../upstream/user.ts';
 import { isStreaming, warnOfBuffer } from './buffered-request.ts';
 import type { Exchange } from './exchange.ts';
@@ -21,6 +22,7 @@ import {
   writeContent,
   writeEnd,
 } from './respond.ts';
+import { endWait } from './route-counts.ts';
 
 /** Responses can wait for space, so they leave the rest to requests, which would fail. */
 const DISK_SHARE = 0.5;
@@ -68,6 +70,8 @@ export class ResponseSender {
     const exchange = this.#exchange;
     const fields = this.#filter(head, responseFields(exchange, head));
     if (fields === null) return true;
+    endWait(exchange);
+    exchange.grpcStatus = Number(head.field('grpc-status') ?? 0);
     this.#mayBuffer = exchange.route?.spec.buffering?.response === true && !isStreaming(head);
     // The length of a transformed body is unknown, like that of a body that ends with its connection.
     const used = this.#body === null ? framing : 'close';
@@ -80,6 +84,7 @@ export class ResponseSender {
     const exchange = this.#exchange;
     const fields = this.#filter(head, switchingFields(exchange, head));
     if (fields === null) return false;
+    endWait(exchange);
     exchange.status = head.status;
     exchange.responded = true;
     exchange.switchingHeadBytes = fields.length + 2;
@@ -111,6 +116,7 @@ export class ResponseSender {
   }
 
   end(trailers: string): void {
+    if (trailers !== '') this.#exchange.grpcStatus ||= grpcStatusIn(trailers);
     if (this.#body === null) return this.#endBody(trailers);
     this.#trailers = trailers;
     this.#source.release();
@@ -334,6 +340,7 @@ export class ResponseSender {
     const hasBody = hasContent(status) && head.method !== 'HEAD' && bodyBytes !== 0;
     const length = hasContent(status) && bodyBytes >= 0 ? `Content-Length: ${bodyBytes}\r\n` : '';
     const framing = hasBody && bodyBytes < 0 ? 'close' : 'length';
+    endWait(exchange);
     this.#source = source;
     if (hasBody && !this.#isRefusing && exchange.isResponseTooLong(bodyBytes)) {
       this.#isRefusing = true;

@@ -15,6 +15,7 @@ test('counts broken responses, the requests of the last pool of a split, and eac
   const backend = await RawBackend.start((_, connection) => {
     if (connection.received.startsWith('GET /cut'))
       connection.socket.end('HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\npart');
+    if (connection.received.startsWith('GET /stream')) connection.socket.write('HTTP/1.1 200 OK\r\n\r\n');
     return null;
   });
   onTestFinished(() => backend.close());
@@ -24,13 +25,16 @@ test('counts broken responses, the requests of the last pool of a split, and eac
     protocol: 'http',
     routes: [{ pool: 'old', split: [{ pool: 'new', weight: 100 }] }],
   });
+  const [events, stream] = [await rawClient(proxy.port), await rawClient(proxy.port)];
+  events.send('GET /events HTTP/1.1\r\nHost: a\r\nAccept: text/event-stream\r\n\r\n');
+  stream.send('GET /stream HTTP/1.1\r\nHost: a\r\n\r\n');
   const [cut, waiting] = [await rawClient(proxy.port), await rawClient(proxy.port)];
   cut.send('GET /cut HTTP/1.1\r\nHost: a\r\n\r\n');
   waiting.send('GET /hang HTTP/1.1\r\nHost: a\r\n\r\n');
   const session = connectHttp2(`http://127.0.0.1:${proxy.port}`);
   onTestFinished(() => {
     session.destroy();
-    waiting.socket.destroy();
+    for (const { socket } of [waiting, events, stream]) socket.destroy();
   });
   session.request({ ':path': '/h2' }).on('error', () => {});
   await waitFor('the stalled requests', () => {
@@ -38,4 +42,13 @@ test('counts broken responses, the requests of the last pool of a split, and eac
     return sumOf('stalled') >= 2;
   });
   expect([sumOf('broken'), sumOf('shifted'), sumOf('stalled')]).toEqual([1, 1, 2]);
+  expect(sumOf('shiftedErrors')).toBe(3);
+
+  // A long poll that its client ends belongs in the baseline of stalls, and a long response does not.
+  for (const { socket } of [waiting, stream]) socket.resetAndDestroy();
+  await waitFor('the ended requests', () => {
+    proxy.thread.send({ type: 'collect-routes' });
+    return sumOf('requests') === 3;
+  });
+  expect([sumOf('late'), sumOf('stalled'), sumOf('shiftedErrors')]).toEqual([1, 2, 3]);
 });

@@ -49,14 +49,11 @@ async function totals(thread = proxy.thread): Promise<Totals> {
   const sums: Totals = {};
   for (const { keys, counts } of thread.of('route-counts').map(({ routes }) => routes))
     for (const [at, key] of keys.entries()) {
-      const [requests, errors, , , , , , , , ...buckets] = counts.slice(
-        at * ROUTE_COUNTS_LENGTH,
-        (at + 1) * ROUTE_COUNTS_LENGTH,
-      );
+      const row = counts.slice(at * ROUTE_COUNTS_LENGTH, (at + 1) * ROUTE_COUNTS_LENGTH);
       const sum = (sums[key.split('/')[1]!] ??= counted(0));
-      sum.requests += requests!;
-      sum.errors += errors!;
-      sum.timed += buckets.reduce((a, b) => a + b);
+      sum.requests += row[ROUTE_COUNT.requests]!;
+      sum.errors += row[ROUTE_COUNT.errors]!;
+      sum.timed += row.slice(ROUTE_COUNT.firstBucket).reduce((a, b) => a + b);
     }
   return sums;
 }

@@ -304,8 +304,18 @@ export const ROUTE_COUNT = {
   stalled: 7,
   /** The total duration of the requests in the histogram, in tenths of a millisecond. */
   durationSum: 8,
+  /** 3xx responses other than 304. */
+  redirects: 9,
+  /** The requests and streams for the target of a shift that failed or stalled. */
+  shiftedErrors: 10,
+  /** Failures that only guards count: server errors of gRPC, reset TCP connections, and lost UDP datagrams. */
+  failed: 11,
+  /** gRPC calls with a status that blames the client. */
+  rejected: 12,
+  /** Requests whose wait for a response has ended, in any way, after {@link STALLED_AFTER_MS} or more. */
+  late: 13,
   /** A histogram like those in `ProxyStats.latencies`. */
-  firstBucket: 9,
+  firstBucket: 14,
 } as const;
 export const ROUTE_COUNTS_LENGTH = ROUTE_COUNT.firstBucket + DURATION_BUCKETS_SECONDS.length + 1;
 

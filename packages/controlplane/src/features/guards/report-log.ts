@@ -3,6 +3,8 @@ import { randomBytes } from 'node:crypto';
 import { type NodeReports, ROUTE_COUNT, ROUTE_COUNTS_LENGTH, type RouteCounts } from '@flotilla/shared';
 import { REPORTS_KEPT_MS, REPORTS_KEPT_ROWS_COUNT } from './state/limits.ts';
 
+const DETAILS = ['redirects', 'shiftedErrors', 'failed', 'rejected', 'late'] as const;
+
 const rowsIn = ({ keys }: RouteCounts): number => keys.length + 1;
 
 export class ReportLog {
@@ -30,13 +32,14 @@ export class ReportLog {
     const reports = this.#reports.slice(Math.max(0, this.#reports.length - newCount));
     const items = reports.map(({ atMs, counts }) => {
       const { revision, listeners } = counts;
-      return { ageMs: Math.round(nowMs - atMs), revision, routes: routeRows(counts), listeners };
+      return { ageMs: Math.round(nowMs - atMs), revision, ...routeRows(counts), listeners };
     });
     return { cursor: `${this.#run}-${this.#addedCount}`, items };
   }
 }
 
-function routeRows({ keys, counts }: RouteCounts): Record<string, number[]> {
+function routeRows({ keys, counts }: RouteCounts): Record<'routes' | 'details', Record<string, number[]>> {
+  const details: Record<string, number[]> = {};
   const rows: Record<string, number[]> = {};
   for (const [position, key] of keys.entries()) {
     const all = counts.subarray(position * ROUTE_COUNTS_LENGTH, (position + 1) * ROUTE_COUNTS_LENGTH);
@@ -53,6 +56,7 @@ function routeRows({ keys, counts }: RouteCounts): Record<string, number[]> {
       (count, at) => count + (rows[key]?.[at] ?? 0),
     );
     rows[key] = row.slice(0, row.findLastIndex((count) => count > 0) + 1);
+    details[key] = DETAILS.map((name, at) => of(name) + (details[key]?.[at] ?? 0));
   }
-  return rows;
+  return { routes: rows, details };
 }

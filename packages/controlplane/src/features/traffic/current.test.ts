@@ -1,5 +1,5 @@
 /** Tests how samples become the current traffic of a node, and how that of several nodes is merged. */
-import { DURATION_BUCKETS_SECONDS, type NodeTraffic, type ProxyStats, routeId } from '@flotilla/shared';
+import { DURATION_BUCKETS_SECONDS, type NodeTraffic, type ProxyStats, ROUTE_COUNT, routeId } from '@flotilla/shared';
 import { NEWEST_LEVEL, type RouteConfig, RouteSchema, validateItem, routeSpec } from '@flotilla/shared/schema';
 import { expect, it } from 'vitest';
 import { BUCKETS_COUNT } from '../../metrics/load.ts';
@@ -18,7 +18,7 @@ const totals = (stats: Partial<ProxyStats>): Totals => ({ proxied: [{ ...NO_STAT
 const served = (count: number): Totals => totals({ requests: [['web', 'api', 'b1', '2xx', count]] });
 const routeCounts = (count: number) => ({
   keys: ['web/r'],
-  counts: Uint32Array.of(count, 0, 0, 0, 0, 0, 0, 0, 0, ...histogram(0.01, count)),
+  counts: Uint32Array.of(count, ...new Uint32Array(ROUTE_COUNT.firstBucket - 1), ...histogram(0.01, count)),
   names: [''],
   listeners: {},
   revision: 1,
