@@ -27,7 +27,7 @@ export function routeSignals({ maxLatencyMs, max4xxPercent }: GuardSettings): Ro
 }
 
 /** The position of the requests that the target of a shift has served, in the row of a route. */
-export const SHIFTED_AT = 4;
+const SHIFTED_AT = 4;
 
 const BUCKETS_AT = 6;
 /** The position of the details in a row that `joinDetails` has extended. The rows of 0.4.0 have none. */
