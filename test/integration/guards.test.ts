@@ -134,12 +134,14 @@ it('keeps a harmless change, and reports it as healthy only if it had traffic', 
   await untilServed('harmless', 'b2');
   await saveRoute('idle', { pool: 'b2' });
   expect(await expectRun(apply('--guard', '1s'), 0, /not enough evidence/)).not.toContain('healthy');
+  await expectRun(apply('--guard', '1s', '--require-healthy'), 1, /no changes\nnot enough evidence/);
 });
 
 it('rejects invalid options of a guard', async () => {
   await save(() => undefined);
   await expectRun(apply('--guard', '1m', '--max-latency', '300ms'), 64, /must be one of .*250ms, 500ms/);
   await expectRun(apply('--max-4xx', '5'), 64, /need --guard/);
+  await expectRun(apply('--require-healthy'), 64, /needs --guard/);
   await expectRun(run('shift', '--to', 'b2', '--steps', '50,10'), 64, /rising percentages/);
 });
 
@@ -182,9 +184,14 @@ it("uses the cluster's default guard unless --no-guard is given", async () => {
   onTestFinished(() => setDefault());
   await startTraffic('default');
   await saveRoute('default', BROKEN);
-  await expectRun(apply(), 1, /was undone/);
+  await expectRun(apply('--confirm-within', '1m'), 64, /longer than the cluster's default guard/);
+  await expectRun(apply(), 1, /was undone[^]*default guard/);
   expect(JSON.parse(await expectRun(apply('--no-guard', '-o', 'json'), 0, /revision/))).not.toHaveProperty('guarded');
   await untilServed('default', '500');
+  const setSecret = (name: string, ...args: string[]) => run('secrets', 'set', name, '--file', file, ...args);
+  expect(await expectRun(setSecret('one', '--no-guard', '-o', 'json'), 0, /revision/)).not.toContain('guarded');
+  await expectRun(setSecret('two', '--wait', 'commit'), 0, /default guard[^]*continues to guard/);
+  await expectRun(run('abort'), 0, /was undone/);
 });
 
 it('aborts a shift that its command has left, and completes another', async () => {

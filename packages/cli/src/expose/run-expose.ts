@@ -7,7 +7,7 @@ import { CliError } from '../cli-error.ts';
 import { type ApiClient, ApiError, LOCAL_READ } from '../client/index.ts';
 import { type ApiContext, confirmOnTerminal } from '../command-base/index.ts';
 import { readText } from '../files.ts';
-import { followGuard, type GuardOptions, guardQuery, isRejected } from '../guards/index.ts';
+import { awaitVerdict, type GuardOptions, guardQuery, isRejected } from '../guards/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { FIRST_CHECKS_POLL_MS } from '../limits.ts';
 import { renderDiff } from '../output/diff.ts';
@@ -90,8 +90,8 @@ export async function runExpose(context: ApiContext, host: string, options: Expo
   if (options.dryRun === true) return showDone(format, preview.changed ? 'nothing was changed' : 'no changes', result);
   print(isWritten ? `revision ${revision}` : 'no changes');
   // The cluster orders the certificate meanwhile.
-  let guard = isGuarded ? await followGuard(context, revision) : undefined;
-  if (guard !== undefined && !isKept(guard)) {
+  let guard = await awaitVerdict(context, { revision, changed: isWritten, guarded: isGuarded }, options);
+  if (guard !== null && !isKept(guard)) {
     // Waiting would use up the time for the confirmation, and a redirect would outlast an undo of its target.
     if (!isRejected(guard) && certificate?.acme) print('Once it is confirmed, repeat this command to finish HTTPS.');
     return showUnfinished(guard);
@@ -115,8 +115,9 @@ export async function runExpose(context: ApiContext, host: string, options: Expo
     result.revision = redirected.revision;
     result.changed ||= redirected.isWritten;
     print(`revision ${redirected.revision}`);
-    if (redirected.isGuarded) guard = await followGuard(context, redirected.revision);
-    if (guard !== undefined && !isKept(guard)) return showUnfinished(guard);
+    if (redirected.isGuarded)
+      guard = await awaitVerdict(context, { revision: redirected.revision, guarded: true }, options);
+    if (guard !== null && !isKept(guard)) return showUnfinished(guard);
   } else if (edit.isRedirectDeferred)
     warn('HTTP does not redirect yet; repeat this command once the certificate is issued');
   const unsolved = problems.filter((problem) => problem !== null);

@@ -97,6 +97,8 @@ async function configure(client: ApiClient, settings: NodeSettings, port: number
     client,
     (current) => proxyAll(current, port, backends),
     () => true,
+    // After an undo, the stored arguments would no longer describe the configuration.
+    'guardMs=0',
   );
   writeAtomically(file, wanted, SECRET_MODE);
   return isNew || !isWritten ? '' : 'The stored configuration was updated with the new arguments. Other edits remain.';

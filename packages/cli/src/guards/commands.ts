@@ -11,6 +11,7 @@ import {
   defaultWatchMs,
   type GuardOptions,
   guardQuery,
+  healthyOption,
   readGuards,
   tooOld,
   watchOption,
@@ -41,19 +42,23 @@ function guardsCommand(): Command {
   return apiCommand('guards', 'List the guards of recent changes, or show one with its evidence')
     .argument('[revision]', 'revision of a guarded change', wholeNumber)
     .option('--wait', 'wait for the result; exits with 1 if the change is undone')
-    .action(async (revision: number | undefined, options: { wait?: boolean }, command: Command) => {
-      const context = apiContext(command);
-      const { client, format } = context;
-      if (options.wait === true) return follow(context, revision ?? only(await activeGuards(client), 'guarded change'));
-      if (revision === undefined) {
-        const items = await allGuards(client);
-        return show(renderList(format, { value: { items }, rows: items, columns: COLUMNS }));
-      }
-      const guard = await client.get('GET /v1/guards/:revision', { params: { revision } });
-      const fields = COLUMNS.map(({ title, get }) => [title, get(guard)] as const);
-      const given = fields.filter(([, value]) => value !== null);
-      return showDone(format, `${renderRecord('table', guard, given)}\n\n${resultText(guard)}`, guard);
-    })
+    .addOption(healthyOption().implies({ wait: true }))
+    .action(
+      async (revision: number | undefined, options: { wait?: boolean; requireHealthy?: boolean }, command: Command) => {
+        const context = apiContext(command);
+        const { client, format } = context;
+        if (options.wait === true)
+          return follow(context, revision ?? only(await activeGuards(client), 'guarded change'), options);
+        if (revision === undefined) {
+          const items = await allGuards(client);
+          return show(renderList(format, { value: { items }, rows: items, columns: COLUMNS }));
+        }
+        const guard = await client.get('GET /v1/guards/:revision', { params: { revision } });
+        const fields = COLUMNS.map(({ title, get }) => [title, get(guard)] as const);
+        const given = fields.filter(([, value]) => value !== null);
+        return showDone(format, `${renderRecord('table', guard, given)}\n\n${resultText(guard)}`, guard);
+      },
+    )
     .addHelpText('after', examples('guards', 'guards 42', 'guards 42 --wait'));
 }
 
@@ -104,7 +109,13 @@ function shiftCommand(): Command {
     .addOption(watchOption("how long to watch each step (default: the cluster's default guard, or 60s)"));
   return withLimitOptions(shift)
     .addOption(
-      new Option('--abort', 'undo all steps of the running shift').conflicts(['to', 'from', 'listener', 'steps']),
+      new Option('--abort', 'undo all steps of the running shift').conflicts([
+        'to',
+        'from',
+        'listener',
+        'steps',
+        'requireHealthy',
+      ]),
     )
     .action(async (route: string | undefined, options: ShiftOptions, command: Command) => {
       const context = apiContext(command);
@@ -119,13 +130,14 @@ function shiftCommand(): Command {
       const guard = options.guard ?? (await defaultWatchMs(client)) ?? STEP_DEFAULT_MS;
       const query = await guardQuery(client, { ...options, guard });
       const { body } = await client.call('POST /v1/shifts', { query, body: { route, listener, from, to, steps } });
-      return follow(context, body.revision);
+      return follow(context, body.revision, options);
     })
     .addHelpText(
       'after',
       `${examples('shift shop.example.com --to shop-v2', 'shift --from v1 --to v2 --steps 5,100 --guard 5m', 'shift --abort')}
 Harm undoes all steps. Without enough evidence the shift stops where it is, and the same command continues from there.
-Both exit with 1, unless only the last step lacks evidence.
+Both exit with 1, unless only the last step lacks evidence. A shift whose traffic is failing, or that another change
+replaces, always exits with 1.
 `,
     );
 }
@@ -136,8 +148,12 @@ function parseSteps(text: string): number[] {
   throw new InvalidArgumentError('must be rising percentages from 1 to 100, such as 10,50,100');
 }
 
-async function follow(context: ApiContext, revision: number): Promise<void> {
-  const guard = await followGuard(context, revision);
+async function follow(
+  context: ApiContext,
+  revision: number,
+  options: Pick<GuardOptions, 'requireHealthy'>,
+): Promise<void> {
+  const guard = await followGuard(context, revision, options);
   if (context.format !== 'table') showDone(context.format, '', guard);
 }
 

@@ -4,8 +4,9 @@ import { EXIT, type Guard, oneLine, type WriteResponse } from '@flotilla/shared'
 import { CliError } from '../cli-error.ts';
 import { type ApiClient, ApiError, type ApiResult, UnreachableError } from '../client/index.ts';
 import type { ApiContext } from '../command-base/index.ts';
+import { HISTORY_MAX_COUNT } from '../limits.ts';
 import { exitAfterOutput, type OutputFormat, remark, show, showDone, showProgress } from '../output/index.ts';
-import { readGuards } from './options.ts';
+import { type GuardOptions, readGuards } from './options.ts';
 import { detachedText, isStoppedShort, progressText, resultText } from './text.ts';
 
 const POLL_MS = 250;
@@ -15,7 +16,11 @@ const PROGRESS_LINE_MS = 30_000;
 const OVERTIME_MS = 20_000;
 /** The assumed length of a watch until the first response. */
 const UNKNOWN_WATCH_MS = 60_000;
+/** The command stops waiting for a watch in overtime when only this long is left to confirm the change. */
+const CONFIRM_RESERVE_MS = 30_000;
 const EXIT_INTERRUPTED = 130;
+
+type Context = Pick<ApiContext, 'client' | 'format' | 'retryForMs'>;
 
 /** Keeps standard output clean for JSON and YAML. */
 const printerOf = (format: OutputFormat) => (format === 'table' ? show : remark);
@@ -23,8 +28,12 @@ const printerOf = (format: OutputFormat) => (format === 'table' ? show : remark)
 /** Whether the change was undone, or should have been. */
 export const isRejected = (guard: Guard | null): boolean => guard !== null && guard.cause !== null;
 
-/** Prints the progress and the result of a guard, and sets the exit code. */
-export async function followGuard(context: ApiContext, revision: number): Promise<Guard> {
+/** Prints the progress and the result of a guard and of those that take it over, and sets the exit code. */
+export async function followGuard(
+  context: Context,
+  revision: number,
+  options: Pick<GuardOptions, 'requireHealthy'>,
+): Promise<Guard> {
   const detach = (): void => {
     showProgress('');
     remark(detachedText(revision));
@@ -37,10 +46,72 @@ export async function followGuard(context: ApiContext, revision: number): Promis
   });
   printerOf(context.format)(resultText(guard));
   if (isRejected(guard) || isStoppedShort(guard)) process.exitCode = EXIT.failure;
+  else if (options.requireHealthy && guard.status !== 'healthy') failUnverified(revision);
+  return guard.successor === undefined ? guard : followGuard(context, guard.successor, options);
+}
+
+function failUnverified(revision: number): void {
+  remark(`--require-healthy: no guard has found revision ${revision} healthy`);
+  process.exitCode = EXIT.failure;
+}
+
+/** Waits for the guard of a write. If nothing changed, an earlier run may have made the change, so its guard counts. */
+export async function awaitVerdict(
+  context: Context,
+  { revision, changed, guarded }: Written,
+  options: GuardOptions,
+): Promise<Guard | null> {
+  if (guarded === true && (options.guard ?? options.confirmWithin) === undefined)
+    remark("The cluster's default guard watches this change and can undo it. --no-guard makes a change without it.");
+  if (options.wait === 'commit') {
+    if (guarded === true) remark(detachedText(revision));
+    return null;
+  }
+  if (guarded === true) return followGuard(context, revision, options);
+  const isRepeated = changed === false && (options.guard !== false || options.confirmWithin !== undefined);
+  const guard = isRepeated ? await joinGuards(context, revision, options) : null;
+  if (guard === null && options.requireHealthy) failUnverified(revision);
   return guard;
 }
 
-async function poll({ client, format, retryForMs }: ApiContext, revision: number): Promise<Guard> {
+/** Returns the worst result. */
+async function joinGuards(context: Context, revision: number, options: GuardOptions): Promise<Guard | null> {
+  const guards = await guardsAt(context.client, revision);
+  if (guards.length === 0) return null;
+  remark('This configuration comes from a guarded change, whose result counts. To ignore it, add --no-guard.');
+  // Waiting for other guards could use up the time for the confirmation.
+  const urgent = guards.filter(({ confirmLeftMs }) => options.confirmWithin !== undefined && confirmLeftMs !== null);
+  const results: Guard[] = [];
+  for (const guard of urgent.length > 0 ? urgent : guards)
+    results.push(await followGuard(context, guard.revision, options));
+  return (
+    results.find(isRejected) ??
+    results.find(({ endedAt }) => endedAt === null) ??
+    results.find(({ status }) => status !== 'healthy') ??
+    results[0] ??
+    null
+  );
+}
+
+/**
+ * Returns the guards that were active once the revision was created, so that it does not matter whether they have ended
+ * since. Shifts are left out, because only their own command repeats them.
+ */
+async function guardsAt(client: ApiClient, revision: number): Promise<Guard[]> {
+  const guards = ((await readGuards(client)) ?? []).filter(
+    (guard) => guard.shift === null && guard.revision <= revision,
+  );
+  if (guards.length === 0) return [];
+  const { items } = await client.get('GET /v1/config/history', { query: { limit: HISTORY_MAX_COUNT } });
+  const createdAt = items.find((item) => item.revision === revision)?.at ?? Infinity;
+  return guards.filter((guard) => guard.revision === revision || guard.endedAt === null || guard.endedAt > createdAt);
+}
+
+/** A watch can outlast the deadline in overtime, after a change of the leader, or if the deadline is inherited. */
+const mustConfirmNow = ({ confirmLeftMs, watchLeftMs }: Guard): boolean =>
+  confirmLeftMs !== null && confirmLeftMs <= (watchLeftMs || CONFIRM_RESERVE_MS);
+
+async function poll({ client, format, retryForMs }: Context, revision: number): Promise<Guard> {
   let giveUpMs = performance.now() + UNKNOWN_WATCH_MS + retryForMs;
   let lineDueMs = 0;
   let longestMs = 0;
@@ -63,7 +134,7 @@ async function poll({ client, format, retryForMs }: ApiContext, revision: number
       showProgress('');
       printerOf(format)(`step ${stepCount + 1} of ${steps.length}: ${to} gets ${steps[stepCount]} % from ${from}`);
     }
-    if (guard.status !== 'watching') return guard;
+    if (guard.status !== 'watching' || mustConfirmNow(guard)) return guard;
     longestMs = Math.max(longestMs, guard.watchLeftMs ?? 0);
     // A watch starts again after a time without a leader.
     giveUpMs = nowMs + (longestMs + OVERTIME_MS) * (1 + steps.length - stepCount) + retryForMs;
@@ -110,10 +181,11 @@ export async function showWritten<Result extends Written>(
   context: ApiContext,
   sentence: string,
   written: Result,
+  options: GuardOptions,
 ): Promise<Guard | null> {
   const { format } = context;
   if (format === 'table') show(sentence);
-  const guard = written.guarded === true ? await followGuard(context, written.revision) : null;
+  const guard = await awaitVerdict(context, written, options);
   if (format !== 'table') showDone(format, '', guard === null ? written : { ...written, guard });
   return guard;
 }

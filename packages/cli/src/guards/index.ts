@@ -1,5 +1,4 @@
 /** Guarded changes: the options of the commands that write, waiting for a guard's result, and the commands of guards. */
 export { registerGuards } from './commands.ts';
-export { followGuard, isRejected, showWritten, whenWritten } from './follow.ts';
+export { awaitVerdict, followGuard, isRejected, showWritten, whenWritten } from './follow.ts';
 export { type GuardOptions, guardQuery, withGuardOptions } from './options.ts';
-export { detachedText } from './text.ts';

@@ -14,7 +14,13 @@ export interface GuardOptions {
   readonly confirmWithin?: number;
   readonly maxLatency?: number;
   readonly max4xx?: number;
+  readonly requireHealthy?: boolean;
+  /** With `commit`, the command does not wait for a guard. */
+  readonly wait?: string;
 }
+
+export const healthyOption = (): Option =>
+  new Option('--require-healthy', 'fail unless a guard finds the change healthy').conflicts('confirmWithin');
 
 export const watchOption = (description: string): Option =>
   new Option('--guard <time>', description).argParser(duration({ minMs: 1_000, maxMs: 3_600_000 }));
@@ -23,10 +29,10 @@ export function withGuardOptions(command: Command): Command {
   return withLimitOptions(
     command
       .addOption(watchOption('watch the change for this long, and undo it if it does harm'))
-      .option('--no-guard', "do not use the cluster's default guard")
+      .option('--no-guard', "do not use the cluster's default guard, which can undo the change")
       .option(
         '--confirm-within <time>',
-        'undo the change unless `flotilla confirm` follows within this time',
+        'undo the change unless `flotilla confirm` follows within this time, which must be longer than the watch',
         duration({ minMs: 1_000, maxMs: 86_400_000 }),
       ),
   );
@@ -35,7 +41,8 @@ export function withGuardOptions(command: Command): Command {
 export function withLimitOptions(command: Command): Command {
   return command
     .option('--max-latency <time>', `more responses that take longer count as harm: ${LATENCIES.join(', ')}`, latency)
-    .option('--max-4xx <percent>', 'a rise of 4xx responses above this share counts as harm', percent);
+    .option('--max-4xx <percent>', 'a rise of 4xx responses above this share counts as harm', percent)
+    .addOption(healthyOption());
 }
 
 function latency(text: string): number {
@@ -52,6 +59,7 @@ function percent(text: string): number {
 
 /** Returns the query of a write. Throws if the cluster cannot guard it as requested. */
 export async function guardQuery(client: ApiClient, options: GuardOptions): Promise<string> {
+  await checkWatch(client, options);
   const { guard, confirmWithin, maxLatency, max4xx } = options;
   const query = joinQueries({
     guardMs: guard === false ? 0 : guard,
@@ -60,12 +68,27 @@ export async function guardQuery(client: ApiClient, options: GuardOptions): Prom
     max4xxPercent: max4xx,
   });
   if (query === '') return '';
-  if ((maxLatency ?? max4xx) !== undefined && !(guard ?? (await defaultWatchMs(client))))
-    throw new CliError(EXIT.usage, '--max-latency and --max-4xx need --guard');
   if ((await readGuards(client, LOCAL_READ)) !== null) return query;
   // A version without guards has no default to disable.
   if (query === 'guardMs=0') return '';
   throw tooOld();
+}
+
+/** Throws if an option does not fit the length of the watch, which may be the cluster's default. */
+async function checkWatch(client: ApiClient, options: GuardOptions): Promise<void> {
+  const { guard, confirmWithin, requireHealthy } = options;
+  const limit = options.maxLatency ?? options.max4xx;
+  if ((limit ?? confirmWithin ?? requireHealthy) === undefined) return;
+  const refusal = (reason: string) => new CliError(EXIT.usage, `${reason}; nothing was changed`);
+  if (requireHealthy && options.wait === 'commit') throw refusal('--require-healthy cannot be used with --wait commit');
+  const watchMs = guard ?? (await defaultWatchMs(client));
+  if (!watchMs) {
+    if (limit !== undefined) throw refusal('--max-latency and --max-4xx need --guard');
+    if (requireHealthy) throw refusal('--require-healthy needs --guard');
+  } else if (confirmWithin !== undefined && confirmWithin <= watchMs) {
+    const watch = guard === undefined ? "the cluster's default guard" : '--guard';
+    throw refusal(`--confirm-within must be longer than ${watch} (${watchMs / 1_000} s), to leave time to confirm`);
+  }
 }
 
 export async function defaultWatchMs(client: ApiClient): Promise<number | undefined> {

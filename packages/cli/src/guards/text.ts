@@ -3,13 +3,17 @@ import { type Guard, oneLine } from '@flotilla/shared';
 import { FLOTILLA } from '../invocation.ts';
 import { colors } from '../output/index.ts';
 
-export const statusText = ({ status }: Guard): string => (status === 'inconclusive' ? 'not enough evidence' : status);
+const DOUBTS = { unseen: 'not enough evidence', failing: 'failing', replaced: 'replaced' } as const;
+
+export const statusText = ({ status, doubt = 'unseen' }: Guard): string =>
+  status === 'inconclusive' ? DOUBTS[doubt] : status;
 
 export const timeLeft = (ms: number): string =>
   ms < 120_000 ? `${Math.ceil(ms / 1_000)} s` : `${Math.round(ms / 60_000)} min`;
 
-export const isStoppedShort = ({ status, shift }: Guard): boolean =>
-  status === 'inconclusive' && shift !== null && shift.percent !== shift.steps.at(-1);
+/** A shift counts as complete if its last step only lacks evidence. */
+export const isStoppedShort = ({ status, shift, doubt = 'unseen' }: Guard): boolean =>
+  status === 'inconclusive' && shift !== null && (doubt !== 'unseen' || shift.percent !== shift.steps.at(-1));
 
 export function progressText({ revision, watchLeftMs, shift }: Guard): string {
   const subject = shift === null ? `revision ${revision}` : `${shift.to} at ${shift.percent} %`;
@@ -22,12 +26,24 @@ export const detachedText = (revision: number): string =>
   undo now: ${FLOTILLA} abort ${revision}`;
 
 export function resultText(guard: Guard): string {
-  const { revision, evidence, kept, confirmLeftMs, shift } = guard;
+  const { revision, evidence, kept, confirmLeftMs, shift, reopened = [] } = guard;
   const lines = [headline(guard), ...evidence.map((text) => `  ${oneLine(text)}`)];
-  if (kept.length > 0) lines.push('Not restored:', ...kept.map((path) => `  ${oneLine(path)}`));
+  if (kept.length > 0)
+    lines.push(
+      guard.cause === null ? 'Replaced by later changes:' : 'Not restored:',
+      ...kept.map((path) => `  ${oneLine(path)}`),
+    );
+  if (reopened.length > 0)
+    lines.push(
+      colors.bold(
+        colors.red('WARNING: the undo reverted these secrets and access rules, so revoked access may work again:'),
+      ),
+      ...reopened.map((path) => `  ${oneLine(path)}`),
+      'To revoke it, make that part of the change again with --no-guard.',
+    );
   if (guard.status === 'undo-failed')
     lines.push(`Correct the configuration, or restore an earlier one: ${FLOTILLA} rollback ${guard.previousRevision}`);
-  if (isStoppedShort(guard))
+  if (isStoppedShort(guard) && guard.doubt !== 'replaced')
     lines.push(`The split stays at ${shift?.percent} %. Repeat the shift command to continue from there.`);
   if (confirmLeftMs !== null) {
     const deadline = new Date(Date.now() + confirmLeftMs).toISOString().replace(/\.\d+/, '');
@@ -46,15 +62,25 @@ function headline(guard: Guard): string {
     case 'watching':
       return progressText(guard);
     case 'unconfirmed':
-      return colors.yellow(`${subject} needs a confirmation`);
+      return colors.yellow(`${subject} needs a confirmation${guard.doubt ? ` (${DOUBTS[guard.doubt]})` : ''}`);
     case 'healthy':
     case 'confirmed':
       return colors.green(`${subject} is ${status}`);
     case 'inconclusive':
-      return colors.yellow(`not enough evidence: ${subject} ${isStoppedShort(guard) ? 'has stopped' : 'stays'}`);
+      return colors.yellow(doubtText(guard, subject));
     case 'undone':
-      return colors.red(`${subject} was undone by revision ${undoRevision} (${cause})`);
+      return colors.red(
+        `${subject} was undone${undoRevision === null ? '' : ` by revision ${undoRevision}`} (${cause})`,
+      );
     case 'undo-failed':
       return colors.red(`${subject} could not be undone (${cause})`);
   }
+}
+
+function doubtText(guard: Guard, subject: string): string {
+  const { doubt, successor } = guard;
+  if (successor !== undefined) return `${subject} was taken over by revision ${successor}, whose guard covers both`;
+  if (doubt === 'replaced') return `not verified: a later change has replaced some or all of ${subject}`;
+  const outcome = `${subject} ${isStoppedShort(guard) ? 'has stopped' : 'stays'}`;
+  return doubt === 'failing' ? `traffic is failing: ${outcome}` : `not enough evidence: ${outcome}`;
 }

@@ -1,5 +1,6 @@
 /** Applies the values that a restart of the pods does not apply, and refuses changes that cannot take effect. */
 import { type ApiClient, ApiError } from '../client/index.ts';
+import { followGuard, isRejected } from '../guards/index.ts';
 import { Refusal } from './poll.ts';
 import { installedValues, type Release, type StatefulSet } from './release.ts';
 
@@ -47,8 +48,14 @@ export async function applySteering(
     const body = { ...config, steering: { ...config.steering, ...values } };
     // Even a write that changes nothing would appear in the audit log.
     const { changed } = await client.dryRun('PUT /v1/config', { body });
-    if (changed && !dryRun)
-      await client.call('PUT /v1/config', { body, ...(revision !== null && { ifMatch: revision }) });
+    if (!changed || dryRun) return;
+    const { body: written } = await client.call('PUT /v1/config', {
+      body,
+      ...(revision !== null && { ifMatch: revision }),
+    });
+    if (written.guarded !== true) return;
+    const guard = await followGuard({ client, format: 'table', retryForMs: 0 }, written.revision, {});
+    if (isRejected(guard)) throw new Refusal(`the cluster's default guard rejected ${names}: ${guard.evidence[0]}`);
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
     if (error.status === 401 || error.status === 403)

@@ -4,9 +4,10 @@ import type { Command } from 'commander';
 import { type AcmeCertificate, type CertificateConfig, EXIT, oneLine } from '@flotilla/shared';
 import { certificatesOf, chainAdvice, checkCertificates, missingIssuer } from '@flotilla/shared/runtime';
 import { CliError } from '../../cli-error.ts';
-import type { ApiClient } from '../../client/index.ts';
+import { type ApiClient, joinQueries } from '../../client/index.ts';
 import { apiCommand, apiContext, waitOption } from '../../command-base/index.ts';
 import { readText } from '../../files.ts';
+import { type GuardOptions, guardQuery, isRejected, showWritten, withGuardOptions } from '../../guards/index.ts';
 import { examples } from '../../invocation.ts';
 import { certificateText, colors, remark, renderList, show, showDone } from '../../output/index.ts';
 
@@ -14,24 +15,33 @@ const PRIVATE_KEY = /-----BEGIN ([A-Z]+ )?PRIVATE KEY-----[^-]+-----END ([A-Z]+ 
 const DAY_MS = 86_400_000;
 
 export function putCommand(): Command {
-  return apiCommand('put', 'Add or renew a listener certificate on all nodes')
+  const put = apiCommand('put', 'Add or renew a listener certificate on all nodes')
     .argument('<name>', 'name of the certificate in the configuration')
     .argument('<files...>', 'PEM files, in any order: certificate, intermediate certificates, private key')
     .option('--authority', 'upload a CA certificate without a key, to verify clients or backends')
-    .addOption(waitOption())
-    .action(async (name: string, files: string[], options: { authority?: boolean; wait: string }, command: Command) => {
-      const { client, format } = apiContext(command);
-      const certificate = assemble(name, files, options.authority === true);
-      const { certPem, keyPem } = certificate;
-      const { body } = await client.call('PUT /v1/certificates/:name', {
-        params: { name },
-        query: { wait: options.wait },
-        body: { name, certPem, keyPem },
-      });
-      showDone(format, `revision ${body.revision}: certificate ${name}: ${certificateText(certPem)}`, body);
-      if (options.authority === true || (await listenersByCertificate(client)).has(name)) return;
-      remark(`No listener uses this certificate yet. Add ${name} to a listener's tls.certificates.`);
-    })
+    .addOption(waitOption());
+  return withGuardOptions(put)
+    .action(
+      async (name: string, files: string[], options: { authority?: boolean } & GuardOptions, command: Command) => {
+        const context = apiContext(command);
+        const { client } = context;
+        const certificate = assemble(name, files, options.authority === true);
+        const { certPem, keyPem } = certificate;
+        const { body } = await client.call('PUT /v1/certificates/:name', {
+          params: { name },
+          query: joinQueries({ wait: options.wait }, await guardQuery(client, options)),
+          body: { name, certPem, keyPem },
+        });
+        const guard = await showWritten(
+          context,
+          `revision ${body.revision}: certificate ${name}: ${certificateText(certPem)}`,
+          body,
+          options,
+        );
+        if (isRejected(guard) || options.authority === true || (await listenersByCertificate(client)).has(name)) return;
+        remark(`No listener uses this certificate yet. Add ${name} to a listener's tls.certificates.`);
+      },
+    )
     .addHelpText(
       'after',
       examples('certs put shop fullchain.pem privkey.pem', 'certs put shop shop.crt intermediate.crt shop.key'),

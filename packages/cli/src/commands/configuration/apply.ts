@@ -24,7 +24,6 @@ import {
   withConfigSource,
 } from '../../document/index.ts';
 import {
-  detachedText,
   type GuardOptions,
   guardQuery,
   isRejected,
@@ -174,8 +173,14 @@ export function applyCommand(): Command {
       const { rejectIgnoredEdits } = await loadConcurrentChanges();
       await rejectIgnoredEdits(source, proposal.fileBase, body.kept ?? []);
       if (changes === '') {
-        await advanceBase(client, proposal, isSame ? body.revision : null);
-        return showDone(format, 'no changes', body);
+        const joined = await showWritten(context, 'no changes', body, options);
+        if (isRejected(joined)) return;
+        return advanceBase(
+          client,
+          proposal,
+          isSame ? body.revision : null,
+          joined?.endedAt === null ? 'undecided' : undefined,
+        );
       }
       const question =
         others === null ? 'Apply these changes?' : 'Apply the changes in this file and keep the other changes?';
@@ -190,15 +195,11 @@ export function applyCommand(): Command {
       const written = await source.withLocations(whenWritten(client, writing, body.revision), merge);
       const [sentence, result] = [`revision ${written.revision}`, { ...written, diff: body.diff }];
       const equal = isSame ? written.revision : null;
-      if (written.guarded === true && options.wait === 'commit') {
-        showDone(format, sentence, result);
-        remark(detachedText(written.revision));
-        return advanceBase(client, proposal, equal, 'undecided');
-      }
-      const guard = await showWritten(context, sentence, result);
+      const guard = await showWritten(context, sentence, result, options);
       // The file keeps its revision comment, so that its corrected version does not conflict with the undo.
       if (isRejected(guard)) return;
-      if (guard?.status === 'unconfirmed') return advanceBase(client, proposal, equal, 'undecided');
+      if (written.guarded === true && (guard === null || guard.endedAt === null))
+        return advanceBase(client, proposal, equal, 'undecided');
       await advanceBase(client, proposal, equal);
       if (guard === null && options.wait !== 'commit') await warnOfPoolsDown(client, body.diff);
       // A file without a revision comment was not saved from the cluster, so `get config` must not replace it.
@@ -216,6 +217,7 @@ If the file is in a Git repository, its own earlier commits do not count as such
 Renewed certificates, rotated secrets and backend states keep their current values, unless you edit them in the file or
 add --exact.
 With a guard, apply waits for its result unless you add --wait commit, and exits with 1 if the change is undone.
+If it finds no changes, it reports the result of the guards of the current configuration in the same way.
 `,
     );
 }

@@ -141,7 +141,7 @@ function deleteCommand(): Command {
       const query = await guardQuery(client, options);
       await confirmOnTerminal(`Delete ${kind.replace(/s$/, '')} ${name}?`, options);
       const { body } = await client.callResource('DELETE', path, { query });
-      await showWritten(context, `revision ${body.revision}`, body);
+      await showWritten(context, `revision ${body.revision}`, body, options);
     })
     .addHelpText('after', examples('delete backends api/b3', 'delete listeners web'));
 }

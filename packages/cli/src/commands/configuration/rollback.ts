@@ -29,7 +29,9 @@ export function rollbackCommand(): Command {
     .action(async (revision: number, options: Options, command: Command) => {
       const context = apiContext(command);
       const { client, format } = context;
-      const query = await guardQuery(client, options);
+      // The cluster's default guard does not apply to a rollback.
+      const guarding = { ...options, guard: options.guard ?? (false as const) };
+      const query = await guardQuery(client, guarding);
       const { body, preview, left } = await plan(client, revision, options.exact === true);
       const { renderDiff } = await import('../../output/diff.ts');
       const changes = renderDiff(preview.diff);
@@ -45,7 +47,7 @@ export function rollbackCommand(): Command {
       // If-Match ensures that exactly the confirmed changes are applied, or none.
       const ifMatch = shouldPrompt ? { ifMatch: String(preview.revision) } : {};
       const { body: written } = await client.call('POST /v1/config/rollback', { query, body, ...ifMatch });
-      await showWritten(context, `revision ${written.revision}: restored revision ${revision}`, written);
+      await showWritten(context, `revision ${written.revision}: restored revision ${revision}`, written, guarding);
     })
     .addHelpText(
       'after',

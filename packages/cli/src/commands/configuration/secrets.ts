@@ -3,10 +3,11 @@ import { isatty } from 'node:tty';
 import { Command } from 'commander';
 import { EXIT } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
+import { joinQueries } from '../../client/index.ts';
 import { apiCommand, apiContext, waitOption } from '../../command-base/index.ts';
 import { readDocument } from '../../document/index.ts';
+import { type GuardOptions, guardQuery, showWritten, withGuardOptions } from '../../guards/index.ts';
 import { examples } from '../../invocation.ts';
-import { showDone } from '../../output/index.ts';
 import { checkNames } from './config.ts';
 
 export function registerSecrets(program: Command): void {
@@ -19,28 +20,30 @@ export function registerSecrets(program: Command): void {
 }
 
 function setCommand(): Command {
+  const set = apiCommand('set', 'Create or replace a secret, with the text of a file or of standard input')
+    .argument('<name>', 'name of the secret')
+    .option('--file <file>', 'file that contains the value (default: standard input)')
+    .addOption(waitOption());
   return (
-    apiCommand('set', 'Create or replace a secret, with the text of a file or of standard input')
-      .argument('<name>', 'name of the secret')
-      .option('--file <file>', 'file that contains the value (default: standard input)')
-      .addOption(waitOption())
+    withGuardOptions(set)
       // The default error message would repeat the extra argument, which is probably the value.
       .allowExcessArguments()
-      .action(async (name: string, options: { file?: string; wait: string }, command: Command) => {
+      .action(async (name: string, options: { file?: string } & GuardOptions, command: Command) => {
         if (command.args.length > 1 || name.includes('='))
           throw new CliError(
             EXIT.usage,
             'other users can see arguments; pass the value with --file or on standard input',
           );
         checkNames([name]);
-        const { client, format } = apiContext(command);
+        const context = apiContext(command);
+        const { client } = context;
         const { body } = await client.call('PUT /v1/secrets/:name', {
           params: { name },
-          query: { wait: options.wait },
+          query: joinQueries({ wait: options.wait }, await guardQuery(client, options)),
           body: { value: readValue(options.file ?? '-') },
         });
         const result = body.created ? 'created' : body.changed ? 'replaced' : 'unchanged';
-        showDone(format, `revision ${body.revision}: secret ${name} ${result}`, body);
+        await showWritten(context, `revision ${body.revision}: secret ${name} ${result}`, body, options);
       })
       .addHelpText(
         'after',

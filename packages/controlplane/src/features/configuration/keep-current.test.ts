@@ -48,6 +48,19 @@ describe.each(['known', 'unknown'])('when the revision of the document is %s', (
     expect(await current()).toEqual({ state: 'maintenance', weight: 5, isRenewed: true });
   });
 
+  it('applies all of a document again after a guard has undone it', async () => {
+    // A guarded preview waits until the new cluster has reached its feature level.
+    await write('/v1/secrets/users?guardMs=60000&dryRun=true', { value: 'old' });
+    await write('/v1/secrets/users', { value: 'old' });
+    const document = { ...documentWith('draining', 5), secrets: [{ name: 'users', value: 'new' }] };
+    base = (await write('/v1/config?guardMs=60000', document)).revision;
+    expect((await write(`/v1/guards/${base}/abort`, {}, 'POST')).status).toBe('undone');
+    const { kept = [], diff } = await write(`${path()}&dryRun=true`, document);
+    expect([kept, JSON.stringify(diff)]).toEqual([[], expect.stringContaining('secrets.users')]);
+    await write(path(), document);
+    expect(await current()).toEqual({ state: 'draining', weight: 5, isRenewed: false });
+  });
+
   it('applies a backend state that was edited in the document', async () => {
     await write(path(), documentWith('draining'));
     expect(await current()).toEqual({ state: 'draining', weight: 100, isRenewed: true });

@@ -15,13 +15,21 @@ const STATUSES: Readonly<Record<Guard['status'], readonly [Tone, string]>> = {
   'undo-failed': ['bad', ' could not be undone'],
 };
 
-export function guardTitle({ revision, status, confirmLeftMs }: Guard): { tone: Tone; title: string } {
-  const [tone, text] = STATUSES[status];
+const DOUBTS: Readonly<Record<NonNullable<Guard['doubt']>, readonly [Tone, string]>> = {
+  unseen: STATUSES.inconclusive,
+  failing: ['bad', ': traffic is failing'],
+  replaced: ['warn', ': a later change has replaced some or all of it'],
+};
+
+export function guardTitle({ revision, status, confirmLeftMs, doubt }: Guard): { tone: Tone; title: string } {
+  const [tone, text] = status === 'inconclusive' && doubt ? DOUBTS[doubt] : STATUSES[status];
   return { tone: confirmLeftMs === null ? tone : 'warn', title: `Revision ${revision}${text}` };
 }
 
 export function guardProgress(guard: Guard): string {
-  const { status, shift, watchLeftMs, confirmLeftMs } = guard;
+  const { status, shift, watchLeftMs, confirmLeftMs, doubt, successor } = guard;
+  if (successor !== undefined) return `The guard of revision ${successor} covers both changes.`;
+  if (status === 'inconclusive' && doubt === 'replaced') return '';
   const parts: string[] = [];
   if (shift !== null && status !== 'undone')
     parts.push(`Pool ${shift.to} gets ${shift.percent} % of the traffic of ${shift.from}.`);

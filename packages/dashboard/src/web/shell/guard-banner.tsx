@@ -14,7 +14,7 @@ const SHOWN_MAX_COUNT = 3;
 
 function Actions({ guard: { revision, shift } }: { guard: Guard }) {
   const [isBusy, setBusy] = useState(false);
-  // The watch continues after a confirmation that was asked for, and a second one would have no effect.
+  // Below feature level 7, the watch continues after a confirmation, and a second one would have no effect.
   const [isConfirmed, setConfirmed] = useState(false);
   const options = { params: { revision } };
   const decide = async (run: () => Promise<unknown>, done: string) => {
@@ -46,7 +46,7 @@ function Actions({ guard: { revision, shift } }: { guard: Guard }) {
 function GuardBanner({ guard }: { guard: Guard }) {
   const isAdmin = useRole('admin');
   const { tone, title } = guardTitle(guard);
-  const { revision, status, summary, author, evidence, kept } = guard;
+  const { revision, status, summary, author, evidence, kept, cause, reopened = [] } = guard;
   // The time left is outside the status, so that a screen reader does not announce it every second.
   return (
     <div class={`guard panel ${tone}-edge`}>
@@ -66,12 +66,23 @@ function GuardBanner({ guard }: { guard: Guard }) {
           ✕
         </button>
       )}
-      {status !== 'watching' && evidence.length + kept.length > 0 && (
+      {status !== 'watching' && evidence.length + kept.length + reopened.length > 0 && (
         <ul>
+          {reopened.length > 0 && (
+            <li>
+              <strong class="bad" role="alert">
+                Revoked access may work again, because the undo reverted {abbreviated(reopened)}.
+              </strong>
+            </li>
+          )}
           {evidence.map((finding) => (
             <li>{finding}</li>
           ))}
-          {kept.length > 0 && <li>Not restored: {abbreviated(kept)}</li>}
+          {kept.length > 0 && (
+            <li>
+              {cause === null ? 'Replaced by later changes' : 'Not restored'}: {abbreviated(kept)}
+            </li>
+          )}
         </ul>
       )}
     </div>
