@@ -81,7 +81,7 @@ export class RouteCounters {
     this.#count(ROUTE_COUNT[event]);
   }
 
-  /** Attributes failures or stalls, which the caller has counted, to a pool. */
+  /** Attributes failures, which the caller has counted, to a pool. */
   blame(pool: string, count = 1): void {
     if (pool === this.#shiftedPool) this.#count(ROUTE_COUNT.shiftedErrors, count);
   }

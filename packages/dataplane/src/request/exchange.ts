@@ -96,8 +96,6 @@ export class Exchange implements PickContext, RouteQuery {
   grpcStatus = 0;
   /** True once the wait for a response head has ended. */
   hasWaited = false;
-  /** True if the request has been counted as stalled. */
-  isStalled = false;
   /** The error reason, or '' if there was no error. */
   reason = '';
   attempts = 0;
@@ -208,7 +206,6 @@ export class Exchange implements PickContext, RouteQuery {
     this.status = 0;
     this.grpcStatus = 0;
     this.hasWaited = false;
-    this.isStalled = false;
     this.reason = '';
     this.attempts = 0;
     this.staleRetried = false;

@@ -5,13 +5,13 @@ import type { RouteCounters } from '../metrics/route-counters.ts';
 import type { Exchange } from './exchange.ts';
 
 export function countRequest(exchange: Exchange, counters: RouteCounters, pool: string, durationMs: number): void {
-  const { status, grpcStatus, isStalled } = exchange;
+  const { status, grpcStatus } = exchange;
   endWait(exchange);
   counters.request(pool, status, durationMs);
   const failure = failureOf(exchange);
   if (failure !== null) counters.note(failure);
   else if (grpcStatus > 0 && status === 200) counters.note('rejected');
-  if ((failure !== null || status >= 500) && !isStalled) counters.blame(pool);
+  if (failure !== null || status >= 500) counters.blame(pool);
   if (exchange.filters?.hasReplied === true) counters.note('filtered');
 }
 
@@ -27,12 +27,9 @@ const isBackendFailure = (reason: string): boolean => reason.startsWith('upstrea
 
 /** Counts an open request as stalled if it began in the given period and still waits for a response head. */
 export function countIfStalled(exchange: Exchange, afterMs: number, untilMs: number): void {
-  const { client, route, pool, startedMs, hasWaited } = exchange;
+  const { client, route, startedMs, hasWaited } = exchange;
   if (hasWaited || route === null || startedMs <= afterMs || startedMs > untilMs || !isResponseDue(exchange)) return;
-  const counters = client.stats.route(route);
-  exchange.isStalled = true;
-  counters.note('stalled');
-  counters.blame(pool?.spec.name ?? '');
+  client.stats.route(route).note('stalled');
 }
 
 /**
@@ -42,8 +39,10 @@ export function countIfStalled(exchange: Exchange, afterMs: number, untilMs: num
 export function endWait(exchange: Exchange): void {
   if (exchange.hasWaited) return;
   exchange.hasWaited = true;
-  const { client, engine, route, startedCoarseMs } = exchange;
-  const isLate = engine.context.timers.nowMs - startedCoarseMs >= STALLED_AFTER_MS || exchange.isStalled;
+  const { client, engine, route, startedMs, startedCoarseMs } = exchange;
+  // The coarse clock spares ordinary requests a reading of the exact one.
+  if (engine.context.timers.nowMs - startedCoarseMs < STALLED_AFTER_MS / 2) return;
+  const isLate = engine.context.nowMs() - startedMs >= STALLED_AFTER_MS;
   if (isLate && route !== null && isResponseDue(exchange)) client.stats.route(route).note('late');
 }
 

@@ -42,7 +42,7 @@ test('counts broken responses, the requests of the last pool of a split, and eac
     return sumOf('stalled') >= 2;
   });
   expect([sumOf('broken'), sumOf('shifted'), sumOf('stalled')]).toEqual([1, 1, 2]);
-  expect(sumOf('shiftedErrors')).toBe(3);
+  expect(sumOf('shiftedErrors')).toBe(1);
 
   // A long poll that its client ends belongs in the baseline of stalls, and a long response does not.
   for (const { socket } of [waiting, stream]) socket.resetAndDestroy();
@@ -50,5 +50,5 @@ test('counts broken responses, the requests of the last pool of a split, and eac
     proxy.thread.send({ type: 'collect-routes' });
     return sumOf('requests') === 3;
   });
-  expect([sumOf('late'), sumOf('stalled'), sumOf('shiftedErrors')]).toEqual([1, 2, 3]);
+  expect([sumOf('late'), sumOf('stalled'), sumOf('shiftedErrors')]).toEqual([1, 2, 2]);
 });

@@ -306,7 +306,7 @@ export const ROUTE_COUNT = {
   durationSum: 8,
   /** 3xx responses other than 304. */
   redirects: 9,
-  /** The requests and streams for the target of a shift that failed or stalled. */
+  /** Failed requests and streams for the target of a shift. Stalls are left out, because they may be long polls. */
   shiftedErrors: 10,
   /** Failures that only guards count: server errors of gRPC, reset TCP connections, and lost UDP datagrams. */
   failed: 11,

@@ -56,7 +56,7 @@ export function outcomesOf(
 ): Record<'requests' | 'clientErrors' | 'redirects' | 'shifted' | 'shiftedErrors', number> {
   const [requests = 0, , clientErrors = 0] = row;
   const { redirects, shiftedErrors, rejected } = detailsOf(row);
-  // Requests that are still open and streams that reach no backend are counted only as errors.
+  // Streams that are still open or reach no backend are counted only as errors.
   const shifted = Math.max(row[SHIFTED_AT] ?? 0, shiftedErrors);
   return { requests, clientErrors: clientErrors + rejected, redirects, shifted, shiftedErrors };
 }
