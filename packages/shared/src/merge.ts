@@ -74,6 +74,12 @@ function mergeLists(all: readonly (readonly Fields[])[], identity: string, path:
   });
 }
 
+/** Returns the items of the list in the field `name`, or null if the value is not a list of identifiable items. */
+export function itemsByKey(name: string, value: unknown): Items | null {
+  const identity = IDENTIFIED_BY.get(name);
+  return identity !== undefined && isListOfObjects(value) ? byKey(value, identity) : null;
+}
+
 /** Items with the same identity, such as DNS records of one name, are distinguished by their order. */
 function byKey(list: readonly Fields[], identity: string): Items {
   const seen = new Map<string, number>();
@@ -92,7 +98,7 @@ function byKey(list: readonly Fields[], identity: string): Items {
 const common = (version: Items, other: Items): string[] => [...version.keys()].filter((key) => other.has(key));
 
 /** Returns the keys of `first`, with each further key of `second` before its successor, so that no route gets hidden. */
-function interleave(first: Items, second: Items): string[] {
+export function interleave(first: Items | ReadonlySet<string>, second: Items | ReadonlySet<string>): string[] {
   const preceding = new Map<string, string[]>();
   let added: string[] = [];
   for (const key of second.keys()) {

@@ -2,12 +2,12 @@
 import { FlotillaError } from '@flotilla/shared';
 import { closed, GUARD_FIELDS, type GuardSettings, WATCH_MAX_MS, WATCH_MIN_MS } from '@flotilla/shared/schema';
 import Type, { type TObject } from 'typebox';
-import type { ReadonlyState } from '../../state-machine/index.ts';
+import { clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import { readSettings } from './state/reads.ts';
 
 export const GUARD_LEVEL = 6;
 
-export interface GuardParameters extends Omit<GuardSettings, 'watchMs'> {
+export interface GuardParameters extends Omit<GuardSettings, 'watchMs' | 'isDefault'> {
   readonly guardMs?: number;
 }
 
@@ -37,6 +37,7 @@ export function guardOf(state: ReadonlyState, query: GuardParameters, usesDefaul
     confirmWithinMs: query.confirmWithinMs,
     maxLatencyMs: query.maxLatencyMs ?? fallback?.maxLatencyMs,
     max4xxPercent: query.max4xxPercent ?? fallback?.max4xxPercent,
+    isDefault: (fallback !== undefined && query.guardMs === undefined && clusterLevel(state) >= 7) || undefined,
   };
   if (guard.watchMs === undefined && (guard.maxLatencyMs ?? guard.max4xxPercent) !== undefined)
     throw new FlotillaError('BAD_REQUEST', 'maxLatencyMs and max4xxPercent need guardMs; nothing was changed');

@@ -38,13 +38,15 @@ export const guards: Feature = (node) => {
   return {
     routes: (app) => guardRoutes(app, node.api, readOwn),
     metrics: (member) => families(member?.host.state),
-    clusterWarnings: (state) =>
-      [...state.guards.entries()].flatMap(([revision, { confirmUntilMs }]) => {
+    clusterWarnings: (state) => [
+      ...undoWarnings(state),
+      ...[...state.guards.entries()].flatMap(([revision, { confirmUntilMs }]) => {
         const seconds = Math.max(0, Math.round(((confirmUntilMs ?? 0) - state.meta.logTimeMs) / 1_000));
         return confirmUntilMs === null
           ? []
           : `revision ${revision} will be undone in ${seconds} s unless you run: flotilla confirm ${revision}`;
       }),
+    ],
     attach({ host }) {
       const loop = new GuardLoop(node, host, readOwn);
       const reconcile = (): void => loop.reconcile();
@@ -53,9 +55,26 @@ export const guards: Feature = (node) => {
   };
 };
 
+/** Nobody may have waited for the verdict, so these stay until the configuration changes again. */
+function undoWarnings({ guards: rows, history, meta }: ReadonlyState): string[] {
+  const changedMs = history.get(String(meta.revision))?.timeMs ?? 0;
+  return [...rows.entries()].flatMap(([revision, { status, endedAt, evidence, reopened }]) => {
+    if ((endedAt ?? 0) < changedMs) return [];
+    if (status === 'undo-failed') return `revision ${revision} could not be undone: ${evidence.at(-1)}`;
+    return reopened ? `the undo of revision ${revision} may have given access back: ${reopened.join(', ')}` : [];
+  });
+}
+
 function families(state: ReadonlyState | undefined): Family[] {
   const [active, total] = ['flotilla_guards_active', 'flotilla_guards_total'];
+  const reopened = 'flotilla_guards_reopened_total';
   return [
+    {
+      name: reopened,
+      type: 'counter',
+      help: 'Undos that have reverted a secret, a client CA or an access rule.',
+      lines: state === undefined ? [] : [sample(reopened, {}, state.guardTotals.get('reopened') ?? 0)],
+    },
     {
       name: active,
       type: 'gauge',

@@ -10,6 +10,7 @@ import type { ClusterHost } from '../../host/cluster-host.ts';
 import { guardOf, type GuardParameters, needGuardLevel, withGuardParameters } from '../configuration/index.ts';
 import type { GuardShift } from './state/commands.ts';
 import { SHIFT_FIELDS } from './state/index.ts';
+import { latestShift } from './state/shift.ts';
 import type { GuardRow } from './state/tables.ts';
 
 const tags = ['configuration'];
@@ -82,8 +83,8 @@ export function guardRoutes(app: FastifyInstance, context: ApiContext, readOwn: 
       await needGuardLevel(host);
       const { ifMatch: _ifMatch, ...origin } = conditions(request, host, () => true);
       const body = request.body as Pick<GuardShift, keyof typeof SHIFT_FIELDS>;
-      const { index } = await host.propose({ type: 'guard.shift', ...body, guard, ...origin });
-      return readGuard(host, index);
+      const { index, changed } = await host.propose({ type: 'guard.shift', ...body, guard, ...origin });
+      return readGuard(host, changed ? index : (latestShift(host.state, body)?.revision ?? index));
     },
   );
   addRoute(

@@ -11,7 +11,7 @@ interface Conditional {
 }
 
 interface Guardable extends Conditional {
-  /** See the hook `beforeGuardedPlan`. */
+  /** See the hook `beforeChange`. */
   readonly guard?: GuardSettings;
 }
 

@@ -59,14 +59,13 @@ export function applyConfigCommand(context: Context, command: ConfigCommand): Co
   if (mayTakeLong(command)) context.changes.beforeLongStep();
   const planned = planConfigCommand(context.state, command);
   if (!planned.ok) return refuse(context, planned.code, planned.message, planned.details);
+  const changed = planned instanceof BackendSetPlan || !isEmptyPlan(planned.plan);
+  const obstacle = changed && callHooks(context.state, 'beforeChange', context, planned, command).find(Boolean);
+  if (obstacle) return refuse(context, 'CONFLICT', obstacle);
   if (planned instanceof BackendSetPlan) {
     planned.commit(context, command.ifMatch !== undefined);
     return ok(context, true);
   }
-  const changed = !isEmptyPlan(planned.plan);
-  const guard = changed && 'guard' in command ? command.guard : undefined;
-  const obstacle = guard && callHooks(context.state, 'beforeGuardedPlan', context, planned, guard).find(Boolean);
-  if (obstacle) return refuse(context, 'CONFLICT', obstacle);
   // A conditional write creates a revision even if nothing changes, so that only one concurrent writer succeeds.
   if (changed || command.ifMatch !== undefined) {
     commitPlan(context, planned.plan, planned.target, changed ? planned.summary : 'no change');

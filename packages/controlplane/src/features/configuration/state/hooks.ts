@@ -1,10 +1,10 @@
 /** The hooks through which other features take part in changes of the configuration, in the same log entry. */
 import type { ErrorDetail, StoredCertificate } from '@flotilla/shared';
-import type { DiscoverConfig, GuardSettings } from '@flotilla/shared/schema';
+import type { DiscoverConfig } from '@flotilla/shared/schema';
 import type { Context } from '../../../state/context.ts';
 import type { PoolRow, UndoRow } from '../../../state/rows.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
-import type { ConfigPlan, PlannedOk, ResourceCommand } from './plan-result.ts';
+import type { ConfigCommand, ConfigPlan, PlannedOk, ResourceCommand } from './plan-result.ts';
 import type { ServedCertificate } from './tables.ts';
 
 export interface ConfigurationHooks {
@@ -12,8 +12,8 @@ export interface ConfigurationHooks {
   readonly ownershipError?: (state: ReadonlyState, command: ResourceCommand) => string | null;
   /** Returns what a valid plan would take from provided resources. The plan is rejected if there is anything. */
   readonly planConflicts?: (state: ReadonlyState, plan: ConfigPlan) => ErrorDetail[];
-  /** Called right before a change with a guard is committed. Returns why it must be rejected after all, or null. */
-  readonly beforeGuardedPlan?: (context: Context, planned: PlannedOk, guard: GuardSettings) => string | null;
+  /** Called right before the change of a command is committed. Returns why it must be rejected after all, or null. */
+  readonly beforeChange?: (context: Context, planned: PlannedOk, command: ConfigCommand) => string | null;
   /** Called after the rows of a plan have been written, unless it changes only weights and states. */
   readonly afterPlan?: (context: Context, plan: ConfigPlan, undo: UndoRow) => void;
   /** Called before the row of a pool is written, or removed if `next` is null. */

@@ -26,7 +26,7 @@ export type * from './hooks.ts';
 export { certificateNames, EMPTY_DOCUMENT, withoutReferences } from './item-relations.ts';
 export { KINDS, ownerOf } from './kinds.ts';
 export { mergeRoutes, readProvidedRoutes } from './merged-routes.ts';
-export type { ConfigPlan, Planned, PlannedOk, ResourceCommand } from './plan-result.ts';
+export type { ConfigCommand, ConfigPlan, Planned, PlannedOk, ResourceCommand } from './plan-result.ts';
 export { bgpPropagationMs, dnsPropagationMs, propagationMs } from './propagation.ts';
 export {
   configItemsCount,

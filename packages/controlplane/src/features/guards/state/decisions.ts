@@ -1,10 +1,12 @@
 /** The commands with which the leader and operators decide about a guarded change. */
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import type { CommandResult } from '../../../state/result.ts';
-import type { GuardBaseline, GuardDecision, GuardVerdict } from './commands.ts';
-import { endGuard, isActive, undoChange, updateGuard } from './lifecycle.ts';
+import type { GuardBaseline, GuardDecision, GuardVerdict, Verdict } from './commands.ts';
+import { endGuard, isActive, updateGuard } from './lifecycle.ts';
+import { tracksEdits } from './owned-edits.ts';
 import { advanceShift } from './shift.ts';
 import type { GuardRow } from './tables.ts';
+import { undoChange } from './undo.ts';
 
 export function applyBaseline(context: Context, { revision, items }: GuardBaseline): CommandResult {
   const { guardedChanges, guardBaselines } = context.state;
@@ -14,28 +16,36 @@ export function applyBaseline(context: Context, { revision, items }: GuardBaseli
   return ok(context, true);
 }
 
-export function applyVerdict(
-  context: Context,
-  { revision, stepRevision, result, evidence }: GuardVerdict,
-): CommandResult {
-  const row = context.state.guards.get(String(revision));
-  if (row?.status !== 'watching' || row.stepRevision !== stepRevision) return ok(context, false);
+export function applyVerdict(context: Context, command: GuardVerdict): CommandResult {
+  const row = context.state.guards.get(String(command.revision));
+  if (row?.status !== 'watching' || row.stepRevision !== command.stepRevision) return ok(context, false);
+  const { result, doubt, evidence } = qualified(row, command);
   if (result !== 'healthy' && result !== 'inconclusive') undoChange(context, row, result, evidence);
   else if (result === 'inconclusive' || !advanceShift(context, row, evidence)) {
-    const summary = `${result === 'healthy' ? 'healthy' : 'not enough evidence'}: ${evidence.join('; ')}`;
-    if (row.confirmUntilMs === null) endGuard(context, { ...row, status: result, evidence }, summary);
-    else updateGuard(context, { ...row, status: 'unconfirmed', watchUntilMs: null, evidence }, summary);
+    const finding = (doubt ?? 'unseen') === 'unseen' ? 'not enough evidence' : 'not healthy';
+    const summary = `${result === 'healthy' ? 'healthy' : finding}: ${evidence.join('; ')}`;
+    const judged = { ...row, evidence, ...(doubt && { doubt }) };
+    if (row.confirmUntilMs === null) endGuard(context, { ...judged, status: result }, summary);
+    else updateGuard(context, { ...judged, status: 'unconfirmed', watchUntilMs: null }, summary);
   }
   return ok(context, true);
 }
 
-/** A confirmation that was asked for does not end the watch. Any other accepts the change, or the step of a shift. */
+/** Traffic says nothing about a value that is no longer in effect. */
+function qualified({ kept }: GuardRow, verdict: Verdict): Omit<Verdict, 'doubt'> & Pick<GuardRow, 'doubt'> {
+  if (kept.length === 0 || !['healthy', 'inconclusive'].includes(verdict.result)) return verdict;
+  const evidence = [`a later change has replaced ${kept.join(', ')}`, ...verdict.evidence];
+  return { result: 'inconclusive', doubt: 'replaced', evidence };
+}
+
+/** Accepts the change, or the step of a shift. Below level 7, a confirmation that was asked for does not end the watch. */
 export function applyConfirm(context: Context, { revision }: GuardDecision<'guard.confirm'>): CommandResult {
   const row = context.state.guards.get(String(revision));
-  if (row === undefined || row.cause !== null) return refuseEnded(context, revision, row);
+  if (row === undefined || row.cause !== null || (row.doubt === 'replaced' && !isActive(row)))
+    return refuseEnded(context, revision, row);
   const isRepeated = row.settings.confirmWithinMs !== undefined && row.confirmUntilMs === null;
   if (!isActive(row) || isRepeated) return ok(context, false);
-  if (row.status === 'watching' && row.confirmUntilMs !== null)
+  if (!tracksEdits(context.state) && row.status === 'watching' && row.confirmUntilMs !== null)
     updateGuard(context, { ...row, confirmUntilMs: null }, 'confirmed');
   else if (!advanceShift(context, row, [])) endGuard(context, { ...row, status: 'confirmed' }, 'confirmed');
   return ok(context, true);
@@ -58,6 +68,12 @@ export function applyExpire(context: Context, { revision }: GuardDecision<'guard
 
 function refuseEnded(context: Context, revision: number, row: GuardRow | undefined): CommandResult {
   if (row === undefined) return refuse(context, 'NOT_FOUND', `revision ${revision} has no guard`);
+  if (row.successor !== undefined)
+    return refuse(
+      context,
+      'CONFLICT',
+      `the guard of revision ${row.successor} has taken over; confirm or abort that one`,
+    );
   const message =
     row.status === 'undone'
       ? `revision ${revision} was already undone: ${row.evidence[0]}`

@@ -7,7 +7,8 @@ import { Table } from '../../../state/table.ts';
 import { BASELINE_MAX_COUNT, EVIDENCE_MAX_COUNT, SHIFT_STEPS_MAX_COUNT } from './limits.ts';
 import type { GuardsFeatureCommand } from './commands.ts';
 import { applyAbort, applyBaseline, applyConfirm, applyExpire, applyVerdict } from './decisions.ts';
-import { isActive, restartWatches, startGuard } from './lifecycle.ts';
+import { endRestoredGuards, isActive, restartWatches } from './lifecycle.ts';
+import { admitChange } from './overlaps.ts';
 import { applyShift } from './shift.ts';
 import type { GuardsTables } from './tables.ts';
 
@@ -63,7 +64,8 @@ export const guardsState: StateFeature<GuardsFeatureCommand, GuardsTables> = {
     'guard.expire': { ...forGuard, apply: applyExpire },
     'guard.shift': { level: 6, schema: commandSchema({ ...SHIFT_FIELDS, guard: GuardSchema }), apply: applyShift },
   },
-  beforeGuardedPlan: (context, planned, guard) => startGuard(context, planned, guard),
+  beforeChange: admitChange,
+  onNewCluster: endRestoredGuards,
   onTick(context, isAfterGap) {
     if (isAfterGap) restartWatches(context);
   },

@@ -1,24 +1,29 @@
-/** Starts and ends guards. */
-import type { Guard } from '@flotilla/shared';
+/**
+ * Starts and ends guards. A guard is `watching`, then `unconfirmed` if it needs a confirmation, and then has its final
+ * status. The events are in `decisions.ts` (verdict, confirm, abort, expire) and `overlaps.ts` (later changes).
+ */
 import type { GuardSettings } from '@flotilla/shared/schema';
 import type { Context } from '../../../state/context.ts';
 import { recordAudit } from '../../../state/journal.ts';
 import type { UndoRow } from '../../../state/rows.ts';
-import { type PlannedOk, commitPlan, isEmptyPlan, undoOf } from '../../configuration/state/index.ts';
-import {
-  GUARDS_ACTIVE_MAX_BYTES,
-  GUARDS_ACTIVE_MAX_COUNT,
-  GUARDS_ENDED_MAX_COUNT,
-  KEPT_PATHS_MAX_COUNT,
-} from './limits.ts';
+import type { ReadonlyState, State } from '../../../state/state.ts';
+import { type PlannedOk, undoOf } from '../../configuration/state/index.ts';
+import { GUARDS_ACTIVE_MAX_BYTES, GUARDS_ACTIVE_MAX_COUNT, GUARDS_ENDED_MAX_COUNT } from './limits.ts';
 import { addressesWithoutHolder, poolCondition } from './availability.ts';
 import type { GuardRow, PublicRows, ShiftRow } from './tables.ts';
-import { planUndo } from './undo.ts';
+import { tracksEdits } from './owned-edits.ts';
 
 /** The author of changes that a guard makes on its own. */
 export const GUARD_AUTHOR = 'guard';
 
 export const isActive = ({ endedAt }: GuardRow): boolean => endedAt === null;
+
+export const isStoppedShift = ({ shift, status, doubt }: GuardRow): boolean =>
+  shift !== null && (status === 'undo-failed' || (status === 'inconclusive' && doubt !== 'replaced'));
+
+/** The oldest comes first. */
+export const activeGuards = ({ guards }: ReadonlyState): GuardRow[] =>
+  [...guards.entries()].flatMap(([, row]) => (isActive(row) ? row : [])).sort((a, b) => a.revision - b.revision);
 
 /** Call it right before the plan is committed. Returns why there cannot be another guard, or null. */
 export function startGuard(
@@ -74,46 +79,28 @@ export function updateGuard(context: Context, row: GuardRow, summary: string): v
 
 /** Ends a guard without changing the configuration. */
 export function endGuard(context: Context, row: GuardRow, summary: string): void {
-  store(context, row);
+  storeEnded(context, row);
   recordAudit(context, `revision ${row.revision}`, summary);
 }
 
-export function undoChange(
-  given: Context,
-  row: GuardRow,
-  cause: NonNullable<Guard['cause']>,
-  evidence: readonly string[],
-): void {
-  const author = cause === 'aborted' ? given.author : GUARD_AUTHOR;
-  const context = { ...given, author, action: 'guard.undo' };
-  context.changes.beforeLongStep();
-  const { planned, kept } = planUndo(context.state, row, cause);
-  const ended = { ...row, cause, evidence, kept: kept.slice(0, KEPT_PATHS_MAX_COUNT) };
-  const reason = evidence[0] ?? cause;
-  if (!planned.ok || isEmptyPlan(planned.plan)) {
-    const [detail] = planned.ok ? [] : planned.details;
-    const obstacle = planned.ok
-      ? 'later changes have replaced all of it'
-      : `later changes depend on it: ${detail === undefined ? planned.message : `${detail.path} ${detail.message}`}`;
-    const failed = { ...ended, status: 'undo-failed', evidence: [...evidence, obstacle] } as const;
-    return endGuard(context, failed, `${reason}, but the change cannot be undone: ${obstacle}`);
-  }
-  commitPlan(context, planned.plan, 'config', `revision ${row.revision} undone: ${reason}; ${planned.summary}`);
-  store(context, { ...ended, status: 'undone', undoRevision: context.index });
-}
-
-function store({ state, timeMs }: Context, row: GuardRow): void {
+/** Ends a guard in a log entry that creates a revision, and thus has its row in the audit log. */
+export function storeEnded({ state, timeMs }: Pick<Context, 'state' | 'timeMs'>, row: GuardRow): void {
   const { guards, guardedChanges, guardBaselines, guardTotals } = state;
   const key = String(row.revision);
   // The row moves to the end of the order, so that the guard that ended first is removed first.
   guards.delete(key);
   guards.set(key, { ...row, endedAt: timeMs, watchUntilMs: null, confirmUntilMs: null });
   guardedChanges.delete(key);
-  guardBaselines.delete(key);
+  const mayContinue = row.undoRevision !== null || row.successor !== undefined || isStoppedShift(row);
+  if (!tracksEdits(state) || !mayContinue) guardBaselines.delete(key);
+  if (row.reopened !== undefined) guardTotals.set('reopened', (guardTotals.get('reopened') ?? 0) + 1);
   const outcome = `${row.status}/${row.cause ?? ''}`;
   guardTotals.set(outcome, (guardTotals.get(outcome) ?? 0) + 1);
   const ended = [...guards.entries()].filter(([, other]) => !isActive(other));
-  for (const [oldest] of ended.slice(0, -GUARDS_ENDED_MAX_COUNT)) guards.delete(oldest);
+  for (const [oldest] of ended.slice(0, -GUARDS_ENDED_MAX_COUNT)) {
+    guards.delete(oldest);
+    guardBaselines.delete(oldest);
+  }
 }
 
 /** Nothing was watched while the cluster was down or had no leader, so every watch gets its full time again. */
@@ -121,4 +108,11 @@ export function restartWatches({ state, timeMs }: Context): void {
   for (const [key, row] of state.guards.entries())
     if (row.watchUntilMs !== null)
       state.guards.set(key, { ...row, watchUntilMs: timeMs + (row.settings.watchMs ?? 0) });
+}
+
+/** The lost cluster may have confirmed these changes after the backup, so the restored one must not undo them. */
+export function endRestoredGuards(state: State): void {
+  const evidence = ['the cluster was restored or recovered before the guard had ended'];
+  for (const row of activeGuards(state))
+    storeEnded({ state, timeMs: state.meta.logTimeMs }, { ...row, status: 'inconclusive', doubt: 'unseen', evidence });
 }

@@ -1,13 +1,15 @@
 /** Moves the traffic of routes to another pool in steps. Each step is a revision, and one guard covers them all. */
 import { type ErrorCode, isSame, type StoredListener } from '@flotilla/shared';
 import { type Context, ok, refuse } from '../../../state/context.ts';
-import { clusterLevel } from '../../../state/feature-level.ts';
 import type { CommandResult } from '../../../state/result.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
-import { commitPlan, planConfigCommand, type Planned, readConfig } from '../../configuration/state/index.ts';
+import { commitPlan, planConfigCommand, type Planned } from '../../configuration/state/index.ts';
 import { poolCondition } from './availability.ts';
 import type { GuardShift } from './commands.ts';
-import { endGuard, GUARD_AUTHOR, startGuard } from './lifecycle.ts';
+import { type Edit, findEdits, revertEdits } from './edits.ts';
+import { endGuard, GUARD_AUTHOR, isActive, isStoppedShift, startGuard } from './lifecycle.ts';
+import { overlappingGuards, stillGuarded } from './overlaps.ts';
+import { documentWith, tracksEdits } from './owned-edits.ts';
 import type { ChangeRow, GuardRow, ShiftRow } from './tables.ts';
 
 const WHOLE_PERCENT = 100;
@@ -15,30 +17,119 @@ const WHOLE_PERCENT = 100;
 type Route = Pick<StoredListener['routes'][number], 'match' | 'pool' | 'split'>;
 type Listener = { readonly name: string; readonly routes: readonly Route[] };
 
+type Selection = Pick<GuardShift, 'listener' | 'route' | 'from' | 'to'>;
+
 export function applyShift(context: Context, command: GuardShift): CommandResult {
   const { state } = context;
-  const shift = planShift(state, command);
-  if (Array.isArray(shift)) return refuse(context, ...shift);
+  const latest = tracksEdits(state) ? latestShift(state, command) : undefined;
+  const earlier = latest !== undefined && (isActive(latest) || isInEffect(state, latest.shift)) ? latest : undefined;
+  if (earlier !== undefined && isRepeated(earlier, command)) return ok(context, false);
+  if (earlier !== undefined && isActive(earlier)) return refuse(context, 'CONFLICT', stillGuarded(earlier));
+  const resumed = earlier !== undefined && isStoppedShift(earlier) ? earlier : undefined;
+  // A step in which requests failed is repeated, and so is a last step that was not found healthy.
+  const repeats =
+    resumed?.doubt === 'failing' ||
+    resumed?.status === 'undo-failed' ||
+    resumed?.shift.percent === Math.max(...command.steps);
+  const planned = repeats && resumed ? repeatedStep(resumed.shift, command) : planShift(state, command);
+  if (Array.isArray(planned)) return refuse(context, ...planned);
   context.changes.beforeLongStep();
-  const step = planStep(state, shift);
+  const step = planStep(state, planned);
   if (!step.ok) return refuse(context, step.code, step.message, step.details);
+  const shift = tracksEdits(state) ? withEdits(context, planned, resumed?.shift) : planned;
+  const [other] = shift.edits === undefined ? [] : overlappingGuards(state, shift.edits);
   const summary = `traffic of pool ${shift.from} shifted to ${shift.to}`;
-  const obstacle = startGuard(context, { ...step, summary }, command.guard, shift);
+  const obstacle = other ? stillGuarded(other) : startGuard(context, { ...step, summary }, command.guard, shift);
   if (obstacle !== null) return refuse(context, 'CONFLICT', obstacle);
   commitPlan(context, step.plan, 'config', stepSummary(shift));
+  if (shift.edits !== undefined) coverAllSteps(context, shift, shift.edits, resumed);
   return ok(context, true);
 }
 
-function planShift(state: ReadonlyState, command: GuardShift): ShiftRow | [ErrorCode, string] {
-  const { listener: only, route: name, to } = command;
-  if (!state.pools.has(to)) return ['NOT_FOUND', `there is no pool ${to}`];
-  const selected = (state.order.get('listeners') ?? []).flatMap((listener) =>
+type ShiftGuard = GuardRow & { readonly shift: ShiftRow };
+
+/** Returns the latest shift to the same pool that covers the selected routes. */
+export function latestShift(state: ReadonlyState, selection: Selection): ShiftGuard | undefined {
+  const { from, to } = selection;
+  const [named, pending] = [namedRoutes(state, selection), selectedRoutes(state, selection)];
+  const rows = [...state.guards.entries()].map(([, row]) => row).sort((a, b) => b.revision - a.revision);
+  return rows.find((row): row is ShiftGuard => {
+    if (row.shift?.to !== to || (from ?? row.shift.from) !== row.shift.from) return false;
+    const matches = new Map(Object.entries(row.shift.routes).map(([name, list]) => [name, new Set(list)]));
+    const covers = ({ listener, route }: (typeof named)[number]) => matches.get(listener)?.has(matchOf(route));
+    return named.filter(covers).length >= Object.values(row.shift.routes).flat().length && pending.every(covers);
+  });
+}
+
+/** Whether the routes have the shares of the shift's latest step. */
+const isInEffect = ({ listeners }: ReadonlyState, shift: ShiftRow): boolean =>
+  Object.entries(shift.routes).every(([name, list]) => {
+    const [listener, matches] = [listeners.get(name), new Set(list)];
+    const pool = shift.percent === WHOLE_PERCENT ? shift.to : shift.from;
+    const hasPool = listener?.routes.every((route) => route.pool === pool || !matches.has(matchOf(route))) === true;
+    return hasPool && isSame(listener, shifted(listener, shift));
+  });
+
+/** Whether the command asks for what a shift is doing or has done. A resumed shift has only the remaining steps. */
+function isRepeated(row: ShiftGuard, { steps }: GuardShift): boolean {
+  const [first = 0, ...rest] = row.shift.steps;
+  const isSameSteps = isSame(rest, stepsAbove(steps, first)) && Math.max(...steps) >= first;
+  return isSameSteps && (isActive(row) || row.status === 'healthy' || row.status === 'confirmed');
+}
+
+const stepsAbove = (steps: readonly number[], percent: number): number[] =>
+  [...new Set(steps)].filter((step) => step > percent).sort((a, b) => a - b);
+
+const repeatedStep = (shift: ShiftRow, { steps }: GuardShift): ShiftRow => ({
+  ...shift,
+  steps: [shift.percent, ...stepsAbove(steps, shift.percent)],
+});
+
+/** From its start, a shift owns everything that its first and its last step write. */
+function withEdits({ state, index }: Context, shift: ShiftRow, resumed: ShiftRow | undefined): ShiftRow {
+  const editsAt = (percent: number) =>
+    findEdits(documentWith(state), shiftedDocument(state, { ...shift, percent }), index);
+  return { ...shift, edits: resumed?.edits ?? [shift.percent, WHOLE_PERCENT].flatMap(editsAt) };
+}
+
+/** Makes the new guard watch and undo the whole shift, including the steps before it was resumed. */
+function coverAllSteps({ state, index }: Context, shift: ShiftRow, edits: readonly Edit[], resumed?: GuardRow): void {
+  const key = String(index);
+  const change = { ...(state.guardedChanges.get(key) as ChangeRow), edits };
+  state.guardedChanges.set(key, change);
+  if (resumed === undefined) return;
+  const undo = planConfigCommand(state, {
+    v: 1,
+    type: 'config.replace',
+    document: revertEdits(documentWith(state), edits),
+  });
+  const listeners = Object.fromEntries(
+    Object.keys(shift.routes).map((name) => [name, state.listeners.get(name) ?? null]),
+  );
+  const before = { listeners: { ...listeners, ...(undo.ok ? undo.plan.listeners : change.before.listeners) } };
+  state.guardedChanges.set(key, { ...change, before, after: { listeners } });
+  const baseline = state.guardBaselines.get(String(resumed.revision));
+  if (baseline !== undefined) state.guardBaselines.set(key, baseline);
+}
+
+function namedRoutes(state: ReadonlyState, { listener: only, route: name }: Selection) {
+  return (state.order.get('listeners') ?? []).flatMap((listener) =>
     (state.listeners.get(listener)?.routes ?? []).flatMap((route) => {
       const isNamed = name === undefined || [route.name, route.match.host, route.match.sni].includes(name);
-      const isWanted = isNamed && (only ?? listener) === listener && (command.from ?? route.pool) === route.pool;
-      return isWanted && route.pool !== null && route.pool !== to ? [{ listener, route, pool: route.pool }] : [];
+      return isNamed && (only ?? listener) === listener && route.pool !== null
+        ? { listener, route, pool: route.pool }
+        : [];
     }),
   );
+}
+
+const selectedRoutes = (state: ReadonlyState, selection: Selection) =>
+  namedRoutes(state, selection).filter(({ pool }) => pool !== selection.to && (selection.from ?? pool) === pool);
+
+function planShift(state: ReadonlyState, command: GuardShift): ShiftRow | [ErrorCode, string] {
+  const { to } = command;
+  if (!state.pools.has(to)) return ['NOT_FOUND', `there is no pool ${to}`];
+  const selected = selectedRoutes(state, command);
   const [from, ...others] = new Set(selected.map(({ pool }) => pool));
   if (from === undefined) return ['NOT_FOUND', `no such route forwards to a pool other than ${to}`];
   if (others.length > 0)
@@ -83,10 +174,16 @@ export function advanceShift(given: Context, row: GuardRow, evidence: readonly s
   const change = state.guardedChanges.get(key) as ChangeRow;
   const shift = { ...previous, percent };
   context.changes.beforeLongStep();
-  const step = isUntouched(state, change, shift) ? planStep(state, shift) : null;
+  if (tracksEdits(state) && poolCondition(state, shift.to) !== 'up') {
+    const reason = `the shift stopped at ${previous.percent} %, because pool ${shift.to} has no healthy backend`;
+    endGuard(context, { ...row, status: 'inconclusive', doubt: 'failing', evidence: [reason] }, reason);
+    return true;
+  }
+  const step = row.kept.length === 0 && isUntouched(state, change, shift) ? planStep(state, shift) : null;
   if (step?.ok !== true) {
     const reason = `the shift stopped at ${previous.percent} %, because a later change has edited its routes or pools`;
-    endGuard(context, { ...row, status: 'inconclusive', evidence: [reason] }, reason);
+    const doubt = tracksEdits(state) && ({ doubt: 'replaced' } as const);
+    endGuard(context, { ...row, status: 'inconclusive', evidence: [reason], ...doubt }, reason);
     return true;
   }
   commitPlan(context, step.plan, 'config', stepSummary(shift));
@@ -124,9 +221,12 @@ function isUntouched(state: ReadonlyState, { after }: ChangeRow, shift: ShiftRow
 }
 
 function planStep(state: ReadonlyState, shift: ShiftRow): Planned {
-  const config = readConfig(state, clusterLevel(state));
-  const document = { ...config, listeners: config.listeners.map((listener) => shifted(listener, shift)) };
-  return planConfigCommand(state, { v: 1, type: 'config.replace', document });
+  return planConfigCommand(state, { v: 1, type: 'config.replace', document: shiftedDocument(state, shift) });
+}
+
+function shiftedDocument(state: ReadonlyState, shift: ShiftRow) {
+  const config = documentWith(state);
+  return { ...config, listeners: config.listeners.map((listener) => shifted(listener, shift)) };
 }
 
 function shifted<L extends Listener>(listener: L, { routes, from, to, percent }: ShiftRow): L {

@@ -3,10 +3,13 @@ import type { Guard } from '@flotilla/shared';
 import type { GuardSettings } from '@flotilla/shared/schema';
 import type { UndoRow } from '../../../state/rows.ts';
 import type { Table } from '../../../state/table.ts';
+import type { Edit } from './edits.ts';
 
 export interface ShiftRow extends NonNullable<Guard['shift']> {
   /** The conditions of the shifted routes as JSON, by listener. */
   readonly routes: Readonly<Record<string, readonly string[]>>;
+  /** What undoes all steps, also after the shift has stopped and was resumed. Since feature level 7. */
+  readonly edits?: readonly Edit[];
 }
 
 type Shown = Omit<Guard, 'watchLeftMs' | 'confirmLeftMs' | 'shift'>;
@@ -36,6 +39,8 @@ export interface ChangeRow extends RowChange {
   /** What was already broken before the change. */
   readonly poolsDown: readonly string[];
   readonly addressesDown: readonly string[];
+  /** What the undo reverts. Read it with `ownedEdits`, because it is absent below feature level 7. */
+  readonly edits?: readonly Edit[];
 }
 
 export type Baseline = readonly { readonly series: string; readonly requests: number; readonly errors: number }[];
@@ -44,9 +49,9 @@ export interface GuardsTables {
   readonly guards: Table<GuardRow>;
   /** Only for active guards. The history could lose the rows while they are needed. */
   readonly guardedChanges: Table<ChangeRow>;
-  /** The traffic before the change, which the nodes would forget in a restart. Only for active guards. */
+  /** The traffic before the change, which the nodes would forget in a restart. It stays if another attempt may follow. */
   readonly guardBaselines: Table<Baseline>;
-  /** The number of ended guards, by `status/cause`. */
+  /** The number of ended guards, by `status/cause`, and under `reopened` those whose undo reverted access rules. */
   readonly guardTotals: Table<number>;
 }
 

@@ -2,6 +2,7 @@
 import { CERTIFICATE_ONE, CERTIFICATE_TWO } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
 import { GUARDS_ACTIVE_MAX_COUNT, GUARDS_ENDED_MAX_COUNT } from './limits.ts';
+import { counts } from '../testing/counts.ts';
 import { GuardedCluster, pool, sites } from '../testing/guarded-cluster.ts';
 
 const GUARD = { watchMs: 10_000 };
@@ -70,7 +71,7 @@ describe('undoing', () => {
     });
   });
 
-  it('keeps a certificate that it renewed and a backend that it drained, unless it did nothing else', () => {
+  it('restores a backend that it drained, but keeps a server certificate, which cannot cause errors', () => {
     const document = (route: string, certificate: object, state: string) =>
       sites([route], {
         certificates: [{ name: 'site', ...certificate }],
@@ -82,8 +83,8 @@ describe('undoing', () => {
       const { certificates, pools } = cluster.config;
       return [cluster.routes, certificates[0]?.certPem, pools[0]?.backends[0]?.state];
     };
-    expect(undone('x=b')).toEqual([['x=a'], CERTIFICATE_TWO.certPem, 'draining']);
-    expect(undone('x=a')).toEqual([['x=a'], CERTIFICATE_ONE.certPem, 'enabled']);
+    expect(undone('x=b')).toEqual([['x=a'], CERTIFICATE_TWO.certPem, 'enabled']);
+    expect(undone('x=a')).toEqual([['x=a'], CERTIFICATE_TWO.certPem, 'enabled']);
   });
 
   it('restores a secret from the history unless it has changed again, and keeps no copy of it', () => {
@@ -129,7 +130,7 @@ describe('confirmation', () => {
     });
   });
 
-  it('keeps watching a confirmed change, and keeps waiting for the confirmation of a healthy one', () => {
+  it('never undoes a confirmed change, and keeps waiting for the confirmation of a healthy one', () => {
     const outcome = (isConfirmed: boolean, x: number[]) => {
       const cluster = new GuardedCluster(sites(['x=a']));
       const revision = cluster.apply(sites(['x=b']), { ...GUARD, confirmWithinMs: 15_000 });
@@ -137,21 +138,17 @@ describe('confirmation', () => {
       cluster.run(17_000, { routes: { x } });
       return cluster.guard(revision).cause;
     };
-    expect([outcome(true, [10]), outcome(true, [10, 10]), outcome(false, [10])]).toEqual([
-      null,
-      'errors',
-      'unconfirmed',
-    ]);
+    expect([outcome(true, [10]), outcome(true, [10, 10]), outcome(false, [10])]).toEqual([null, null, 'unconfirmed']);
   });
 });
 
 describe('shifts', () => {
   /** One of the ten requests reaches the new pool. */
-  const GOOD = { routes: { x: [10, 0, 0, 0, 1] } };
+  const GOOD = { routes: { x: counts({ shifted: 1 }) } };
 
   function shifting() {
     const cluster = new GuardedCluster(sites(['x=a', 'y=a']));
-    cluster.run(60_000, GOOD);
+    cluster.run(10_000, GOOD);
     const shift = { type: 'guard.shift', route: 'x', to: 'b', steps: [10, 50, 100], guard: GUARD } as const;
     const { revision } = cluster.log.run(shift);
     const percent = () => cluster.config.listeners[0]?.routes[0]?.split[0]?.weight;
@@ -168,7 +165,8 @@ describe('shifts', () => {
 
   it('undoes the first step within three seconds if the new pool fails all of its share', () => {
     const { cluster, percent } = shifting();
-    cluster.run(2_800, { routes: { x: [10, 1] } });
+    expect(percent()).toBe(10);
+    cluster.run(2_800, { routes: { x: counts({ errors: 1, shifted: 1, shiftedErrors: 1 }) } });
     expect(percent()).toBeUndefined();
   });
 

@@ -1,113 +1,100 @@
-/**
- * Plans the undoing of one change as a three-way merge, like `git revert`: a field gets its earlier value only if it
- * still has the value that the change gave it.
- */
-import { type Config, type Guard, isSame, merge, type PoolConfig } from '@flotilla/shared';
+/** Undoes a change: restores the accepted value of everything that its guard owns, unless that would be worse. */
+import type { Config, Guard } from '@flotilla/shared';
+import type { Context } from '../../../state/context.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
-import {
-  isEmptyPlan,
-  planConfigCommand,
-  type Planned,
-  readConfig,
-  readDocument,
-  readHistory,
-} from '../../configuration/state/index.ts';
-import { clusterLevel } from '../../../state/feature-level.ts';
+import { certificateNames, commitPlan, isEmptyPlan, planConfigCommand } from '../../configuration/state/index.ts';
+import { accessEdits } from './access.ts';
+import { type Edit, isKeyItem, revertEdits } from './edits.ts';
+import { endGuard, GUARD_AUTHOR, storeEnded } from './lifecycle.ts';
+import { KEPT_PATHS_MAX_COUNT } from './limits.ts';
+import { documentWith, ownedEdits, tracksEdits, withPaths, withPreviousKey } from './owned-edits.ts';
 import type { ChangeRow, GuardRow } from './tables.ts';
+import { type PlannedUndo, planUndoAtLevel6 } from './undo-level-6.ts';
+import { whyWorse } from './undo-outcome.ts';
 
-interface Undo {
-  readonly planned: Planned;
-  /** The paths that keep their current value. */
-  readonly kept: readonly string[];
+type Cause = NonNullable<Guard['cause']>;
+
+interface Undo extends PlannedUndo {
+  /** Why a valid plan must not be committed. */
+  readonly objection?: string | null;
+  readonly reopened?: readonly string[];
+  /** Whether a value stays that may be the cause of the harm. */
+  readonly isPartial?: boolean;
 }
 
-interface Options {
-  /** Whether to keep the certificates that the change renewed, and the backends that it drained. */
-  readonly keepsRenewals: boolean;
-  readonly keepsDrains: boolean;
-  /** Whether to keep the pools, certificates and secrets that the change added, because later changes use them. */
-  readonly keepsAdded: boolean;
-}
-
-export function planUndo(state: ReadonlyState, row: GuardRow, cause: Guard['cause']): Undo {
-  const change = state.guardedChanges.get(String(row.revision)) as ChangeRow;
-  const attempt = (options: Options): Undo => {
-    const { document, kept } = undoneDocument(state, row.revision, change, options);
-    const planned = planConfigCommand(state, { v: 1, type: 'config.replace', document });
-    return planned.ok || options.keepsAdded ? { planned, kept } : attempt({ ...options, keepsAdded: true });
-  };
-  const careful = attempt({ keepsRenewals: cause !== 'connections', keepsDrains: true, keepsAdded: false });
-  if (!careful.planned.ok || !isEmptyPlan(careful.planned.plan)) return careful;
-  // The change has nothing else, so the renewal or the drain is what the guard was for.
-  return attempt({ keepsRenewals: false, keepsDrains: false, keepsAdded: false });
-}
-
-function undoneDocument(state: ReadonlyState, revision: number, change: ChangeRow, options: Options) {
-  const level = clusterLevel(state);
-  const withoutKeys = ({ certificates: _certificates, secrets: _secrets, ...rest }: Config) => rest;
-  const current = readConfig(state, level);
-  const after = withoutKeys(readDocument(state, [change.after], level));
-  const before = withoutKeys(readDocument(state, [change.before], level));
-  const { value, conflicts } = merge(after, before, withoutKeys(current));
-  const kept = [...conflicts];
-  const currentPools = new Map(current.pools.map((pool) => [pool.name, pool]));
-  const pools = value.pools.map((pool) =>
-    options.keepsDrains ? withDrains(pool, currentPools.get(pool.name), kept) : pool,
-  );
-  for (const { name } of pools) currentPools.delete(name);
-  for (const [name, pool] of options.keepsAdded ? currentPools : []) {
-    pools.push(pool);
-    kept.push(`pools.${name}`);
+export function undoChange(given: Context, row: GuardRow, cause: Cause, evidence: readonly string[]): void {
+  const author = cause === 'aborted' ? given.author : GUARD_AUTHOR;
+  const context = { ...given, author, action: 'guard.undo' };
+  context.changes.beforeLongStep();
+  const undo: Undo = (tracksEdits(context.state) ? planUndo : planUndoAtLevel6)(context.state, row, cause);
+  const { planned, objection, reopened = [], isPartial = false } = undo;
+  const ended = { ...row, cause, evidence, kept: undo.kept.slice(0, KEPT_PATHS_MAX_COUNT) };
+  const reason = evidence[0] ?? cause;
+  if (!planned.ok || isEmptyPlan(planned.plan) || objection) {
+    const [detail] = planned.ok ? [] : planned.details;
+    const obstacle = planned.ok
+      ? (objection ?? 'later changes have replaced all of it')
+      : `later changes depend on it: ${detail === undefined ? planned.message : `${detail.path} ${detail.message}`}`;
+    const failed = { ...ended, status: 'undo-failed', evidence: [...evidence, obstacle] } as const;
+    return endGuard(context, failed, `${reason}, but the change cannot be undone: ${obstacle}`);
   }
-  const restored = (list: KeyList) => {
-    const items = restoredKeys(state, { revision, list, names: change[list], options, kept }, current);
-    const order = isSame(state.order.get(list) ?? [], change.after.order?.[list]) ? change.before.order?.[list] : [];
-    return [...new Set([...(order ?? []), ...items.keys()])].flatMap((name) => items.get(name) ?? []);
-  };
-  return { document: { ...value, pools, certificates: restored('certificates'), secrets: restored('secrets') }, kept };
-}
-
-/** Leaves drained backends out of service, unless the pool would have no other. */
-function withDrains(pool: PoolConfig, current: PoolConfig | undefined, kept: string[]): PoolConfig {
-  const states = new Map(current?.backends.map(({ id, state }) => [id, state]));
-  const paths: string[] = [];
-  const backends = pool.backends.map((backend) => {
-    const state = states.get(backend.id) ?? 'enabled';
-    if (state === 'enabled' || state === backend.state) return backend;
-    paths.push(`pools.${pool.name}.backends.${backend.id}.state`);
-    return { ...backend, state };
+  const remarks = [
+    ...(reopened.length === 0 ? [] : [`access is as before the change again: ${reopened.join(', ')}`]),
+    ...(isPartial ? ['only a part could be undone, so the cause may remain'] : []),
+  ];
+  const summary = [`revision ${row.revision} undone: ${reason}`, ...remarks, planned.summary].join('; ');
+  commitPlan(context, planned.plan, 'config', summary);
+  storeEnded(context, {
+    ...ended,
+    status: isPartial ? 'undo-failed' : 'undone',
+    evidence: [...evidence, ...remarks],
+    undoRevision: context.index,
+    ...(reopened.length > 0 && { reopened }),
   });
-  if (!backends.some(({ state }) => state === 'enabled')) return pool;
-  kept.push(...paths);
-  return { ...pool, backends };
 }
 
-type KeyList = 'certificates' | 'secrets';
-
-interface Restoration {
-  readonly revision: number;
-  readonly list: KeyList;
-  readonly names: readonly string[];
-  readonly options: Options;
-  readonly kept: string[];
+function planUndo(state: ReadonlyState, row: GuardRow, cause: Cause): Undo {
+  const current = documentWith(state);
+  const owned = ownedEdits(state, row.revision).map((edit) => withPreviousKey(state, edit));
+  const isHarm = cause !== 'aborted' && cause !== 'unconfirmed';
+  // A server certificate can break only handshakes, and its predecessor may be about to expire.
+  const isInnocent = (edit: Edit): boolean => isHarm && cause !== 'connections' && isRenewal(current, edit);
+  const isSuspect = owned.every(isInnocent) ? () => true : (edit: Edit) => !isInnocent(edit);
+  const attempt = (keepsAdded: boolean) => {
+    const { edits = [], kept = [] } = Object.groupBy(owned, (edit) =>
+      edit.isPinned || !isSuspect(edit) || (keepsAdded && isAddedResource(edit)) ? 'kept' : 'edits',
+    );
+    const document = revertEdits(current, edits);
+    return { edits, kept, planned: planConfigCommand(state, { v: 1, type: 'config.replace', document }) };
+  };
+  const complete = attempt(false);
+  const { edits, kept, planned } = complete.planned.ok ? complete : attempt(true);
+  const undo = { planned, kept: withPaths(row.kept, current, kept) };
+  if (!planned.ok) return undo;
+  const undone = documentWith(state, planned.plan);
+  const access = accessEdits(edits, current, undone);
+  const reopened = withPaths([], current, access);
+  // Rejected clients are the purpose of a revocation, and must not be able to get it undone.
+  const isRevocation =
+    ['4xx', 'connections'].includes(cause) || access.length === edits.filter((e) => !e.isHint).length;
+  if (isHarm && row.settings.isDefault === true && access.length > 0 && isRevocation)
+    return { ...undo, objection: `the default guard does not give access back: ${reopened.join(', ')}` };
+  const { poolsDown } = state.guardedChanges.get(String(row.revision)) as ChangeRow;
+  const isPartial = isHarm && kept.some((edit) => isSuspect(edit) && !isAddedResource(edit));
+  return { ...undo, objection: whyWorse(state, current, undone, poolsDown), reopened, isPartial };
 }
 
-/** Certificates and secrets are restored as a whole from the history, which a rotation of the key encrypts again. */
-function restoredKeys(state: ReadonlyState, { revision, list, names, options, kept }: Restoration, current: Config) {
-  const items = new Map<string, object>(current[list].map((item) => [item.name, item]));
-  const history = names.length === 0 ? [] : readHistory(state).filter((row) => row.revision >= revision);
-  const own = history.at(-1)?.revision === revision ? history.pop() : undefined;
-  for (const name of names) {
-    const previous = own?.undo[list]?.[name];
-    const isKept =
-      previous === undefined ||
-      history.some(({ undo }) => Object.hasOwn(undo[list] ?? {}, name)) ||
-      (previous === null ? options.keepsAdded : options.keepsRenewals && hasKey(previous) && hasKey(items.get(name)));
-    if (isKept) kept.push(`${list}.${name}`);
-    else if (previous === null) items.delete(name);
-    else items.set(name, previous);
-  }
-  return items;
-}
+/** Such a resource has an effect only through the values that refer to it. */
+const isAddedResource = ({ path, before, revision }: Edit): boolean =>
+  (isKeyItem(path) || (path.length === 2 && path[0] === 'pools')) && before === undefined && revision === undefined;
 
-const hasKey = (item: object | undefined): boolean => item !== undefined && 'keyPem' in item && item.keyPem !== '';
+/** Whether the edit replaced a certificate that only listeners present. */
+function isRenewal({ certificates, listeners, pools }: Config, { path: [list, name = ''], revision }: Edit): boolean {
+  return (
+    list === 'certificates' &&
+    revision !== undefined &&
+    certificates.some((item) => item.name === name && item.keyPem !== '') &&
+    listeners.every(({ tls }) => tls?.clientCa !== name) &&
+    pools.every((pool) => !certificateNames(pool).includes(name))
+  );
+}

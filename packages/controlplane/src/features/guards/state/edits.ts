@@ -1,0 +1,91 @@
+/** Describes a change of the configuration as a list of edited values, and reverts such a list. */
+import { interleave, isObject, isSame, itemsByKey } from '@flotilla/shared';
+
+export interface Edit {
+  /** The names of fields, and the keys of list items. */
+  readonly path: readonly string[];
+  /** The previous value as JSON. It is absent for an added value, and for certificates and secrets. */
+  readonly before?: string;
+  /** The row of the history that has the previous certificate or secret, where rotations of the key reach it. */
+  readonly revision?: number;
+  /** Marks an order that has not changed. It only says where removed items belong. */
+  readonly isHint?: true;
+  /** Set if an accepted change has edited a part of this value, which therefore cannot be reverted. */
+  readonly isPinned?: true;
+}
+
+/** Ends the path of an edit whose value is the order of a list. No field or item can have this name. */
+export const ORDER = '\n';
+
+export const isKeyItem = (path: readonly string[]): boolean =>
+  path.length === 2 && (path[0] === 'certificates' || path[0] === 'secrets') && path[1] !== ORDER;
+
+function childrenOf(value: unknown, name = ''): ReadonlyMap<string, unknown> | null {
+  return isObject(value) ? new Map(Object.entries(value)) : itemsByKey(name, value);
+}
+
+/** Returns the edits with which `revision` turns one document into another. */
+export function findEdits(before: unknown, after: unknown, revision: number, path: readonly string[] = []): Edit[] {
+  if (isSame(before, after)) return [];
+  if (before === undefined) return [{ path }];
+  if (isKeyItem(path)) return [{ path, revision }];
+  const [previous, next] = [childrenOf(before, path.at(-1)), childrenOf(after, path.at(-1))];
+  if (previous === null || next === null) return [{ path, before: JSON.stringify(before) }];
+  const keys = [...previous.keys()];
+  const edits = [...new Set([...keys, ...next.keys()])].flatMap((key) =>
+    findEdits(previous.get(key), next.get(key), revision, [...path, key]),
+  );
+  if (!Array.isArray(before)) return edits;
+  const order = { path: [...path, ORDER], before: JSON.stringify(keys) };
+  const staying = keys.filter((key) => next.has(key));
+  if (staying.length < keys.length) edits.push({ ...order, isHint: true });
+  const stayingNow = [...next.keys()].filter((key) => previous.has(key));
+  return isSame(staying, stayingNow) ? edits : [...edits, order];
+}
+
+/** `edits` are in the order in which they were made. Those of certificates and secrets must have been given `before`. */
+export function revertEdits<T>(current: T, edits: readonly Edit[], depth = 0): T {
+  // The first edit that replaced the whole value makes all later ones irrelevant.
+  const whole = edits.find(({ path }) => path.length === depth);
+  const value = whole === undefined ? current : ((whole.before && JSON.parse(whole.before)) as T);
+  const inner = whole === undefined ? edits : edits.slice(0, edits.indexOf(whole));
+  const present = inner[0] === undefined ? null : childrenOf(value, inner[0].path[depth - 1]);
+  if (present === null) return value;
+  const children = new Map(present);
+  let order = new Set(present.keys());
+  for (const [key, own] of Map.groupBy(inner, ({ path }) => path[depth] as string)) {
+    if (key !== ORDER) children.set(key, revertEdits(present.get(key), own, depth + 1));
+    for (const { before = '[]', isHint } of key === ORDER ? own.toReversed() : []) {
+      const previous = new Set(JSON.parse(before) as string[]);
+      order = new Set(isHint ? interleave(order, previous) : interleave(previous, order));
+    }
+  }
+  const keys = [...new Set([...order, ...children.keys()])].filter((key) => children.get(key) !== undefined);
+  const entries = keys.map((key) => [key, children.get(key)] as const);
+  return (Array.isArray(value) ? entries.map(([, item]) => item) : Object.fromEntries(entries)) as T;
+}
+
+/** Returns a function that tells how much of the value of an earlier edit the `later` ones have written. */
+export function overlapWith(later: readonly Edit[]): (edit: Edit) => 'all' | 'part' | 'none' {
+  const prefixesOf = ({ path }: Edit): string[] => path.map((_, at) => JSON.stringify(path.slice(0, at + 1)));
+  const all = later.filter(({ isHint }) => !isHint).map(prefixesOf);
+  const [written, containing] = [new Set(all.map((prefixes) => prefixes.at(-1))), new Set(all.flat())];
+  return (edit) => {
+    if (edit.isHint) return 'none';
+    if (prefixesOf(edit).some((prefix) => written.has(prefix))) return 'all';
+    return containing.has(JSON.stringify(edit.path)) ? 'part' : 'none';
+  };
+}
+
+/** Returns a path as the API shows it, in which a route has its position in `document`. */
+export function pathText(document: unknown, path: readonly string[]): string {
+  let value = document;
+  const parts = path.map((key, at) => {
+    const children = childrenOf(value, path[at - 1]);
+    value = children?.get(key);
+    if (key === ORDER) return '';
+    if (at !== 3 || path[2] !== 'routes') return `.${key}`;
+    return children?.has(key) === true ? `[${[...children.keys()].indexOf(key)}]` : '[removed]';
+  });
+  return parts.join('').slice(1);
+}

@@ -1,0 +1,137 @@
+/**
+ * Keeps the rule that a value has at most one guard. A change without a guard accepts the values that it writes, and a
+ * guarded one takes over their guards. No undo can therefore revert an accepted value or restore an unaccepted one.
+ */
+import type { Config } from '@flotilla/shared';
+import type { GuardSettings } from '@flotilla/shared/schema';
+import type { Context } from '../../../state/context.ts';
+import type { ReadonlyState } from '../../../state/state.ts';
+import { type ConfigCommand, isEmptyPlan, type PlannedOk } from '../../configuration/state/index.ts';
+import { type Edit, findEdits, overlapWith } from './edits.ts';
+import { activeGuards, startGuard, storeEnded } from './lifecycle.ts';
+import { documentWith, isReverted, ownedEdits, remainingAfter, tracksEdits, withPaths } from './owned-edits.ts';
+import type { ChangeRow, GuardRow, PublicRows } from './tables.ts';
+
+/** Called right before a change is committed. Returns why it must be refused, or null. */
+export function admitChange(context: Context, planned: PlannedOk, command: ConfigCommand): string | null {
+  const { state, index } = context;
+  const guard = 'guard' in command ? command.guard : undefined;
+  if (!tracksEdits(state)) return guard === undefined ? null : startGuard(context, planned, guard);
+  const isGuarded = (guard?.watchMs ?? guard?.confirmWithinMs) !== undefined;
+  if (!isGuarded && !mayOverlap(state, planned)) return null;
+  context.changes.beforeLongStep();
+  const document = documentWith(state, planned.plan);
+  const change = { document, edits: findEdits(documentWith(state), document, index) };
+  if (guard !== undefined && isGuarded) return takeOver(context, planned, guard, change);
+  accept(context, change, command.type === 'config.rollback' ? command.revision : Infinity);
+  return null;
+}
+
+interface Change {
+  /** The configuration after the change. */
+  readonly document: Config;
+  readonly edits: readonly Edit[];
+}
+
+/** Spares the frequent changes of weights a comparison of whole documents. */
+function mayOverlap({ guardedChanges }: ReadonlyState, planned: PlannedOk): boolean {
+  if (guardedChanges.size === 0) return false;
+  const { plan } = planned;
+  if (!isEmptyPlan({ ...plan, backends: {} })) return true;
+  const keys = Object.keys(plan.backends);
+  return [...guardedChanges.entries()].some(([, { after }]) => keys.some((key) => after.backends?.[key]));
+}
+
+function accept(context: Context, { document, edits }: Change, rollbackRevision: number): void {
+  const { state, index } = context;
+  const [overlap, remainingOf] = [overlapWith(edits), remainingAfter(edits)];
+  for (const row of activeGuards(state)) {
+    const owned = ownedEdits(state, row.revision);
+    if (owned.every((edit) => overlap(edit) === 'none')) continue;
+    const remaining = remainingOf(owned);
+    const replaced = owned.filter((edit) => overlap(edit) === 'all');
+    const kept = withPaths(row.kept, document, replaced);
+    if (isReverted(state, document, owned)) endReverted(context, row);
+    // A rollback leaves secrets, certificates and drains as they are, unless it is told otherwise.
+    else if (rollbackRevision <= row.previousRevision)
+      endReverted(context, { ...row, kept: withPaths([], document, remaining) });
+    else if (isReverted(state, document, remaining))
+      endReplaced(context, { ...row, kept }, `revision ${index} has replaced the change`);
+    else {
+      const key = String(row.revision);
+      state.guards.set(key, { ...row, kept });
+      state.guardedChanges.set(key, { ...(state.guardedChanges.get(key) as ChangeRow), edits: remaining });
+    }
+  }
+}
+
+/** Returns the guards that own a value which the edits write, or whose undo needs a resource which they remove. */
+export function overlappingGuards(state: ReadonlyState, edits: readonly Edit[]): GuardRow[] {
+  const overlap = overlapWith(edits);
+  const removed = edits.flatMap(({ path, before }) =>
+    path.length === 2 && path[0] === 'pools' && before !== undefined ? JSON.stringify(path[1]) : [],
+  );
+  const keys = edits.flatMap(({ path, revision }) => (revision === undefined ? [] : JSON.stringify(path[1])));
+  const names = [...removed, ...keys];
+  const isNeeded = ({ before, isHint }: Edit): boolean => !isHint && names.some((name) => before?.includes(name));
+  return activeGuards(state).filter(({ revision }) =>
+    ownedEdits(state, revision).some((edit) => overlap(edit) !== 'none' || isNeeded(edit)),
+  );
+}
+
+export const stillGuarded = ({ revision, shift }: GuardRow): string =>
+  `${shift === null ? 'a guarded change' : `the shift to ${shift.to}`} is still running on the same routes or pools; ` +
+  `wait for it with "flotilla guards ${revision} --wait", or undo it with "flotilla abort ${revision}"`;
+
+function takeOver(context: Context, planned: PlannedOk, guard: GuardSettings, { document, edits }: Change) {
+  const { state, index } = context;
+  const earlier = overlappingGuards(state, edits);
+  const running = earlier.find(({ shift }) => shift !== null);
+  if (running !== undefined) return stillGuarded(running);
+  const settings = Object.assign({}, ...earlier.map((row) => row.settings), guard) as GuardSettings;
+  const obstacle = startGuard(context, planned, settings);
+  if (obstacle !== null) return obstacle;
+  const key = String(index);
+  const started = state.guards.get(key) as GuardRow;
+  const all = [...earlier.flatMap(({ revision }) => ownedEdits(state, revision)), ...edits];
+  if (earlier.length > 0 && isReverted(state, document, all)) {
+    for (const row of earlier) endReverted(context, row);
+    storeEnded(context, { ...started, status: 'confirmed', evidence: ['it restores the last accepted values'] });
+    return null;
+  }
+  const rows = [...earlier, started];
+  const changes = rows.map(({ revision }) => state.guardedChanges.get(String(revision)) as ChangeRow);
+  state.guardedChanges.set(key, { ...changes.reduce(combined), edits: all });
+  // Only a change that asks for a confirmation itself may postpone the deadline.
+  const deadlines = (guard.confirmWithinMs === undefined ? rows : [started]).flatMap((row) => row.confirmUntilMs ?? []);
+  state.guards.set(key, { ...started, confirmUntilMs: deadlines.length === 0 ? null : Math.min(...deadlines) });
+  for (const row of earlier)
+    endReplaced(context, { ...row, successor: index }, `the guard of revision ${index} has taken over the change`);
+  return null;
+}
+
+function combined(first: ChangeRow, second: ChangeRow): ChangeRow {
+  const overlay = (below: PublicRows, above: PublicRows): PublicRows => ({
+    ...below,
+    ...above,
+    listeners: { ...below.listeners, ...above.listeners },
+    pools: { ...below.pools, ...above.pools },
+    backends: { ...below.backends, ...above.backends },
+  });
+  return {
+    ...first,
+    before: overlay(second.before, first.before),
+    after: overlay(first.after, second.after),
+    certificates: [...new Set([...first.certificates, ...second.certificates])],
+    secrets: [...new Set([...first.secrets, ...second.secrets])],
+  };
+}
+
+function endReverted(context: Context, row: GuardRow): void {
+  const evidence = [`rolled back by ${context.author || 'anonymous'}`];
+  storeEnded(context, { ...row, status: 'undone', cause: 'aborted', evidence, undoRevision: context.index });
+}
+
+function endReplaced(context: Context, row: GuardRow, reason: string): void {
+  storeEnded(context, { ...row, status: 'inconclusive', doubt: 'replaced', evidence: [reason] });
+}
