@@ -129,7 +129,11 @@ function expectNone(problems: readonly string[], what: string): void {
 }
 
 export const waitForCount = (locator: Locator, count: number): Promise<boolean> =>
-  waitFor(`${count} of ${locator}`, async () => (await locator.count()) === count);
+  waitFor(`${count} of ${locator}`, async () => (await locator.count()) === count).catch(async (cause: unknown) => {
+    const page = locator.page();
+    const shown = `${page.url()} shows:\n${await page.locator('body').innerText()}`;
+    throw new Error(`expected ${count} of ${locator}, found ${await locator.count()}; ${shown}`, { cause });
+  });
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 

@@ -79,6 +79,9 @@ async function filterEvents(): Promise<void> {
   await dashboard.expectAccessible();
   await page.getByLabel('Filter events').selectOption('Configuration');
   await page.getByLabel('Search events').fill('WEIGHT 100');
+  // The browser process performs the reload, and learns of the new URL asynchronously.
+  await page.waitForURL(/show=config&q=WEIGHT\+100$/);
+  await waitForCount(items, 1);
   await page.reload();
   await waitForCount(items, 1);
   expect(await items.textContent()).toContain('weight 100 → 6');
