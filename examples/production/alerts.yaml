@@ -99,7 +99,16 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: A guard could not undo a change (cause {{ $labels.cause }})
-          description: Later changes depend on it or have replaced it, so it may still do harm. `flotilla audit` shows the reason. Correct the configuration, or roll it back (docs/guards.md).
+          description: It may still do harm. `flotilla guards REVISION` shows the reason. Correct the configuration, or roll it back (docs/guards.md).
+
+      - alert: FlotillaAccessReopened
+        expr: |
+          max by (job) (flotilla_guards_reopened_total)
+            > min_over_time(max by (job) (flotilla_guards_reopened_total)[1h:1m])
+        labels: { severity: critical }
+        annotations:
+          summary: An undo has reverted a secret, a client CA or an access rule
+          description: Revoked access may work again. `flotilla history` names the values. Set them again with --no-guard (docs/guards.md).
 
       - alert: FlotillaChangeUndone
         expr: |

@@ -149,6 +149,10 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
     { series: { [guards('undo-failed', 'errors')]: once }, at: '6m', fires: [{ cause: 'errors' }] },
     silent('6m', { [guards('undo-failed', 'errors')]: always(1), [guards('undone', 'errors')]: once }),
   ],
+  FlotillaAccessReopened: [
+    { series: { 'flotilla_guards_reopened_total{instance="n1"}': once }, at: '6m', fires: [{}] },
+    silent('6m', { 'flotilla_guards_reopened_total{instance="n1"}': always(1) }),
+  ],
   FlotillaChangeUndone: [
     {
       series: { [guards('undone', 'errors')]: once, [guards('undone', 'errors', 'n2')]: once },

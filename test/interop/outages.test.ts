@@ -154,6 +154,10 @@ describe.skipIf(!has('promtool') || !canMakeNetworks())('the example alerts', ()
     const blockUndo = (revision: number) => change(node, 'DELETE', '/v1/pools/a').then(() => abort(revision));
     await expectFiring(targets, [], guarded(60_000, abort));
     await expectFiring(targets, ['ChangeUndone unconfirmed'], guarded(1_000));
+    await expectFiring(targets, ['AccessReopened'], async () => {
+      const listeners = [{ ...web(to('a')), deny: ['10.0.0.0/8'] }];
+      await abort((await configure(node, { listeners, pools }, '&guardMs=60000')).revision);
+    });
     await expectFiring(targets, ['UndoFailed aborted'], guarded(60_000, blockUndo));
 
     const names = await NameServer.start();

@@ -33,7 +33,11 @@ function documentOf(all: readonly number[]): object {
   const pools = some(POOLS, (name) => ({
     name,
     slowStartMs: 1_000 * draw(3),
-    backends: some(['b1', 'b2', 'b3'], (id) => ({ id, address: `10.0.0.${id[1]}:80`, weight: 1 + draw(3) })),
+    // One backend always stays, because no undo empties a pool.
+    backends: [
+      { id: 'b9', address: '10.0.0.9:80' },
+      ...some(['b1', 'b2', 'b3'], (id) => ({ id, address: `10.0.0.${id[1]}:80`, priority: draw(3) })),
+    ],
   }));
   const listeners = some(['l1', 'l2'], (name) => ({
     name,
@@ -67,11 +71,13 @@ function flatten(value: unknown, path = '', into = new Map<string, unknown>()): 
 /** Applies `a`, then `b` under a guard, then `c` if it is given, and undoes `b`. */
 function play(a: readonly number[], b: readonly number[], c?: readonly number[]) {
   const cluster = new GuardedCluster(documentOf(a));
+  cluster.log.isChecked = false;
   const before = cluster.config;
   const revision = cluster.apply(documentOf(b), { watchMs: 1_000 });
   const guarded = cluster.config;
   fc.pre(cluster.log.state.guardedChanges.size === 1);
   if (c !== undefined) cluster.apply(documentOf(c));
+  fc.pre(cluster.log.state.guardedChanges.size === 1);
   const later = cluster.config;
   cluster.log.run({ type: 'guard.abort', revision });
   return { before, guarded, later, after: cluster.config, status: cluster.guard(revision).status };
@@ -89,10 +95,12 @@ it('restores the earlier document exactly, including its order, if no change fol
 });
 
 it('keeps all that a later change did, and either leaves a valid document or changes nothing', () => {
+  let undoneCount = 0;
   const property = fc.property(genes, edits, edits, (a, change, laterChange) => {
     const b = edited(a, change);
     const { before, guarded, later, after, status } = play(a, b, edited(b, laterChange));
     expect(['undone', 'undo-failed']).toContain(status);
+    if (status === 'undone') undoneCount += 1;
     expect(text(after) === text(later)).toBe(status === 'undo-failed');
     expect(validateConfig(after).ok).toBe(true);
     const [first, second, third, last] = [flatten(before), flatten(guarded), flatten(later), flatten(after)];
@@ -102,4 +110,5 @@ it('keeps all that a later change did, and either leaves a valid document or cha
     expect({ reverted, invented }).toEqual({ reverted: [], invented: [] });
   });
   fc.assert(property, OPTIONS);
+  expect(undoneCount).toBeGreaterThan(OPTIONS.numRuns / 4);
 });

@@ -1,0 +1,105 @@
+/** Tests what later changes, repeated shifts, upgrades and restores do to an active guard. */
+import { describe, expect, it } from 'vitest';
+import { GuardedCluster, pool, sites } from '../testing/guarded-cluster.ts';
+
+const [WATCH, CONFIRM] = [{ watchMs: 60_000 }, { confirmWithinMs: 2_000 }];
+const SHIFT = { type: 'guard.shift', to: 'b', steps: [10, 50, 100], guard: WATCH } as const;
+
+describe('a later change', () => {
+  it.each([CONFIRM, WATCH])('with the guard %o takes over, so that the accepted values return', (guard) => {
+    const cluster = new GuardedCluster(sites(['x=a', 'y=a']));
+    const revision = cluster.apply(sites(['x=b', 'y=b']), CONFIRM);
+    const successor = cluster.apply(sites(['x=c', 'y=b']), guard);
+    expect(cluster.guard(revision)).toMatchObject({ status: 'inconclusive', doubt: 'replaced', successor });
+    expect(cluster.log.run({ type: 'guard.confirm', revision })).toMatchObject({ code: 'CONFLICT' });
+    cluster.run(4_000, {});
+    expect(cluster.routes).toEqual(['x=a', 'y=a']);
+  });
+
+  it('takes over if it removes the pool that the undo needs', () => {
+    const cluster = new GuardedCluster(sites(['x=a']));
+    const { config } = cluster;
+    cluster.apply(sites(['x=b']), CONFIRM);
+    cluster.log.run({ type: 'resource.delete', kind: 'pool', name: 'a', guard: WATCH });
+    cluster.run(4_000, {});
+    expect(cluster.config).toEqual(config);
+  });
+
+  it('without a guard is accepted, even if it writes the guarded value again', () => {
+    const cluster = new GuardedCluster(sites(['x=a', 'y=a']));
+    cluster.apply(sites(['x=b', 'y=b']), CONFIRM);
+    cluster.apply(sites(['x=a', 'y=b']));
+    cluster.apply(sites(['x=b', 'y=b']));
+    cluster.run(4_000, {});
+    expect(cluster.routes).toEqual(['x=b', 'y=a']);
+  });
+
+  it('of the weight does not accept a new backend', () => {
+    const cluster = new GuardedCluster(sites([], { pools: [pool('a', { backends: [pool('a').backends[0]] })] }));
+    cluster.apply(sites([], { pools: [pool('a')] }), CONFIRM);
+    cluster.log.run({ type: 'backend.set', pool: 'a', id: 'b2', weight: 5 });
+    cluster.run(4_000, {});
+    expect(cluster.config.pools[0]?.backends).toMatchObject([{ id: 'b1' }]);
+  });
+
+  it('ends a shift that it rolls back, and is refused if it has a guard', () => {
+    const cluster = new GuardedCluster(sites(['x=a']));
+    const { revision } = cluster.log.run(SHIFT);
+    expect(() => cluster.apply(sites(['x=c']), WATCH)).toThrow('the shift to b is still running');
+    const rollback = cluster.log.run({ type: 'config.rollback', revision: cluster.guard(revision).previousRevision });
+    expect(cluster.guard(revision)).toMatchObject({ status: 'undone', undoRevision: rollback.revision });
+  });
+});
+
+describe('a repeated shift', () => {
+  it('changes nothing in any step, or after the last', () => {
+    const cluster = new GuardedCluster(sites(['x=a']));
+    const { revision } = cluster.log.run(SHIFT);
+    expect(cluster.log.run({ ...SHIFT, steps: [100] })).toMatchObject({ code: 'CONFLICT' });
+    for (const percent of [...SHIFT.steps, 100]) {
+      expect(cluster.log.run(SHIFT)).toMatchObject({ ok: true, changed: false });
+      expect(cluster.guard(revision).shift?.percent).toBe(percent);
+      cluster.log.run({ type: 'guard.confirm', revision });
+    }
+  });
+
+  it.each([
+    ['unseen', 50],
+    ['failing', 10],
+  ] as const)('resumes one that stopped as %s at %i percent, and is undone as a whole', (doubt, percent) => {
+    const cluster = new GuardedCluster(sites(['x=a']));
+    const { config, log } = cluster;
+    const { revision: first } = log.run(SHIFT);
+    log.run({
+      type: 'guard.verdict',
+      revision: first,
+      stepRevision: first,
+      result: 'inconclusive',
+      doubt,
+      evidence: [],
+    });
+    const { revision } = log.run(SHIFT);
+    expect(cluster.guard(revision).shift?.percent).toBe(percent);
+    log.run({ type: 'guard.abort', revision });
+    expect(cluster.config).toEqual(config);
+  });
+});
+
+it.each([6, 7])('undoes a change from level 6 at level %i', (level) => {
+  const document = (routes: string[], value: string) => sites(routes, { secrets: [{ name: 'users', value }] });
+  const cluster = new GuardedCluster(document(['x=a', 'y=a'], 'old'), 6);
+  cluster.apply(document(['x=b', 'y=b'], 'new'), CONFIRM);
+  cluster.apply(document(['x=b', 'y=c'], 'new'));
+  cluster.log.announce('n1', level);
+  expect(cluster.log.run({ type: 'features.raise', level }).ok).toBe(true);
+  cluster.run(4_000, {});
+  expect([cluster.routes, cluster.config.secrets[0]?.value]).toEqual([['x=a', 'y=c'], 'old']);
+});
+
+it('ends the guards of a restored backup, and keeps their changes', () => {
+  const cluster = new GuardedCluster(sites(['x=a']));
+  const revision = cluster.apply(sites(['x=b']), CONFIRM);
+  cluster.log.machine.prepareNewCluster(cluster.log.nowMs);
+  cluster.run(4_000, {});
+  expect([cluster.guard(revision).status, cluster.routes]).toEqual(['inconclusive', ['x=b']]);
+});
