@@ -16,7 +16,8 @@ interface Edit {
 }
 
 interface Change {
-  readonly edits: Edit[];
+  /** The edits that the guard owns, including those of the guards that it has taken over. */
+  edits: Edit[];
   isConfirmed: boolean;
   /**
    * Whether only an operator may accept it. That is not so if the site has failed before, because earlier errors do
@@ -33,6 +34,8 @@ export class GuardChecks {
   readonly #active = new Map<number, Change>();
   /** The sites that have ever failed. */
   readonly #failed = new Set<string>();
+  /** The edits of shifts that stopped, which the undo of a resumed shift reverts too. */
+  readonly #stopped: Edit[] = [];
 
   constructor(violations: Violations, coverage: Coverage) {
     this.#violations = violations;
@@ -55,13 +58,20 @@ export class GuardChecks {
     const failing = routesOf(state).flatMap((route) => (failingPercent(route) > 0 ? (route.match.host ?? '') : []));
     if (revision === entry.index && state.guards.has(String(revision))) {
       const isHarmful = failing.some((host) => !this.#failed.has(host));
-      this.#active.set(revision, { edits: [], isConfirmed: false, isHarmful });
+      const inherited = [...this.#active].flatMap(([other, earlier]) =>
+        state.guards.get(String(other))?.successor === revision ? earlier.edits : [],
+      );
+      if (inherited.length > 0) this.#coverage.add('guard taken over');
+      this.#active.set(revision, { edits: inherited, isConfirmed: false, isHarmful });
     }
     for (const host of failing) this.#failed.add(host);
     const change = this.#active.get(revision);
-    for (const other of this.#active.values())
-      if (other !== change && other.edits.some(({ host }) => edits.some((edit) => edit.host === host)))
-        other.isHarmful = false;
+    for (const [otherRevision, other] of this.#active) {
+      if (other === change) continue;
+      if (other.edits.some(({ host }) => edits.some((edit) => edit.host === host))) other.isHarmful = false;
+      other.edits = other.edits.filter((own) => !edits.some(isSameField(own)));
+      this.#checkEnd(otherRevision, other);
+    }
     if (state.history.get(String(entry.index))?.action === 'guard.undo') this.#checkUndo(revision, edits);
     else change?.edits.push(...edits);
     if (change === undefined) return;
@@ -75,27 +85,36 @@ export class GuardChecks {
     const change = this.#active.get(revision);
     const text = (): string => `revision ${revision} was undone after its guard had ended`;
     this.#violations.assert(change !== undefined, 'a change is undone once', text);
+    const isShift = this.#machine.state.guards.get(String(revision))?.shift !== null;
     for (const edit of edits) {
-      const own = change?.edits.filter(({ host, field }) => host === edit.host && field === edit.field) ?? [];
+      const own = change?.edits.filter(isSameField(edit)) ?? [];
+      const stopped = isShift ? this.#stopped.filter(isSameField(edit)) : [];
       this.#violations.assert(
-        own.at(-1)?.after === edit.before && own[0]?.before === edit.after,
+        [...own.slice(-1), ...stopped].some(({ after }) => after === edit.before) &&
+          [...own.slice(0, 1), ...stopped].some(({ before }) => before === edit.after),
         'an undo keeps later changes',
         () => `revision ${revision} made ${JSON.stringify(own)}, but its undo made ${JSON.stringify(edit)}`,
       );
     }
   }
 
-  #checkEnd(revision: number, { isConfirmed, isHarmful }: Change): void {
+  #checkEnd(revision: number, { edits, isConfirmed, isHarmful }: Change): void {
     const row = this.#machine.state.guards.get(String(revision));
     if (row === undefined || row.endedAt === null) return;
     this.#active.delete(revision);
-    const { status, cause } = row;
+    const { status, cause, shift } = row;
+    if (shift !== null && (status === 'inconclusive' || status === 'undo-failed')) this.#stopped.push(...edits);
     const text = (): string => JSON.stringify(row);
-    this.#violations.assert(!isConfirmed || cause !== 'unconfirmed', 'a confirmation holds', text);
+    this.#violations.assert(!isConfirmed || shift !== null || status === 'confirmed', 'a confirmation holds', text);
     this.#violations.assert(!isHarmful || status === 'undone' || status === 'confirmed', 'harm is undone', text);
     this.#coverage.add(status === 'undone' ? `change undone: ${cause}` : `guard ended: ${status}`);
   }
 }
+
+const isSameField =
+  (edit: Edit) =>
+  ({ host, field }: Edit): boolean =>
+    host === edit.host && field === edit.field;
 
 type Routes = ReturnType<typeof routesOf>;
 
