@@ -53,7 +53,7 @@ function accept(context: Context, { document, edits }: Change, rollbackRevision:
     const kept = withPaths(row.kept, document, replaced);
     if (isReverted(state, document, owned)) endReverted(context, row);
     // A rollback leaves secrets, certificates and drains as they are, unless it is told otherwise.
-    else if (rollbackRevision <= row.previousRevision)
+    else if (rollbackRevision <= revisionBefore(state, row))
       endReverted(context, { ...row, kept: withPaths([], document, remaining) });
     else if (isReverted(state, document, remaining))
       endReplaced(context, { ...row, kept }, `revision ${index} has replaced the change`);
@@ -63,6 +63,12 @@ function accept(context: Context, { document, edits }: Change, rollbackRevision:
       state.guardedChanges.set(key, { ...(state.guardedChanges.get(key) as ChangeRow), edits: remaining });
     }
   }
+}
+
+/** Returns the revision before all the changes that a guard covers, including those that it has taken over. */
+function revisionBefore(state: ReadonlyState, { revision, previousRevision }: GuardRow): number {
+  const earlier = [...state.guards.entries()].filter(([, { successor }]) => successor === revision);
+  return Math.min(previousRevision, ...earlier.map(([, row]) => revisionBefore(state, row)));
 }
 
 /** Returns the guards that own a value which the edits write, or whose undo needs a resource which they remove. */
