@@ -4,7 +4,7 @@ export { previewConfigCommand } from './features/configuration/state/preview.ts'
 export { readBackend, readConfig } from './features/configuration/state/reads.ts';
 export { findUnsupportedFields } from './features/configuration/state/unsupported-fields.ts';
 export { BASELINE_MS, POLL_MS } from './features/guards/state/limits.ts';
-export { GuardSupervisor, type Report } from './features/guards/state/index.ts';
+export { GuardSupervisor, joinDetails, type Report } from './features/guards/state/index.ts';
 export { baselineOf, type Bin, findHarm, isRising, limitOf, RISE_MS } from './features/guards/state/rule.ts';
 export { readSession, readSessions } from './features/sessions/state/pin-reads.ts';
 export * from './state-machine/index.ts';

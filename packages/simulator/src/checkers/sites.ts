@@ -2,7 +2,7 @@
 import type { ReadonlyState } from '@flotilla/controlplane/state';
 
 export const LISTENER = 'sites';
-const HARMFUL_POOL = 'broken';
+export const HARMFUL_POOL = 'broken';
 export const POOLS = ['blue', 'green', HARMFUL_POOL];
 export const HOSTS = Array.from({ length: 8 }, (_, at) => `site${at}.test`);
 

@@ -2,7 +2,14 @@
  * Operators make guarded and unguarded changes through random nodes. Every node generates reports for the configuration
  * that it has applied, and every node that considers itself the leader runs the production supervisor on them.
  */
-import { clusterLevel, commandLevel, encodeCommand, GuardSupervisor, POLL_MS } from '@flotilla/controlplane/state';
+import {
+  clusterLevel,
+  commandLevel,
+  encodeCommand,
+  GuardSupervisor,
+  joinDetails,
+  POLL_MS,
+} from '@flotilla/controlplane/state';
 import type { Command, ReadonlyState, Report } from '@flotilla/controlplane/state';
 import type { RaftNode } from '@flotilla/raft';
 import { routeId } from '@flotilla/shared';
@@ -12,7 +19,7 @@ import type { SimRandom } from '../engine/random.ts';
 import { callRaft } from './context.ts';
 import type { Process } from '../node/sim-node.ts';
 import { encodeControl } from '../node/twin-machine.ts';
-import { failingPercent, HOSTS, LISTENER, POOLS, routesOf } from '../checkers/sites.ts';
+import { failingPercent, HARMFUL_POOL, HOSTS, LISTENER, POOLS, routesOf } from '../checkers/sites.ts';
 
 const CHANGE_EVERY_MS = 400;
 const TICK_EVERY_MS = 1_000;
@@ -123,17 +130,16 @@ function keepReporting(cluster: Cluster, memories: WeakMap<Process, Memory>): vo
 }
 
 function reportOf(state: ReadonlyState, atMs: number): Report {
-  const rows = routesOf(state).map((route): [string, number[]] => [
-    `${LISTENER}/${routeId(routeSpec(route as RouteConfig))}`,
-    [
-      REQUESTS_COUNT,
-      (REQUESTS_COUNT * failingPercent(route)) / 100,
-      0,
-      0,
-      (REQUESTS_COUNT * (route.split.at(-1)?.weight ?? 0)) / 100,
-    ],
-  ]);
-  return { atMs, revision: state.meta.revision, routes: Object.fromEntries(rows), listeners: {} };
+  const routes: Record<string, number[]> = {};
+  const details: Record<string, number[]> = {};
+  for (const route of routesOf(state)) {
+    const key = `${LISTENER}/${routeId(routeSpec(route as RouteConfig))}`;
+    const target = route.split.at(-1);
+    const shifted = (REQUESTS_COUNT * (target?.weight ?? 0)) / 100;
+    routes[key] = [REQUESTS_COUNT, (REQUESTS_COUNT * failingPercent(route)) / 100, 0, 0, shifted];
+    details[key] = [0, target?.pool === HARMFUL_POOL ? shifted : 0];
+  }
+  return { atMs, revision: state.meta.revision, routes: joinDetails({ routes, details }), listeners: {} };
 }
 
 async function supervise(

@@ -12,7 +12,7 @@ import { admitChange } from './overlaps.ts';
 import { applyShift } from './shift.ts';
 import type { GuardsTables } from './tables.ts';
 
-export type { Report } from './series.ts';
+export { joinDetails, type Report } from './series.ts';
 export { GuardSupervisor } from './supervisor.ts';
 
 export const SHIFT_FIELDS = {

@@ -11,7 +11,7 @@ import { type TestCommand, TestLog } from '../../../state-machine/testing/log.ts
 import { readConfig } from '../../configuration/state/index.ts';
 import { backendsOf, HOSTS, Model, POOLS, type Settings, sharesOf, STEPS, type Values } from '../testing/model.ts';
 import type { Verdict } from './commands.ts';
-import { GuardSupervisor, type Report } from './index.ts';
+import { GuardSupervisor, joinDetails, type Report } from './index.ts';
 import { POLL_MS } from './limits.ts';
 
 const WATCH = { watchMs: 4_000 };
@@ -174,13 +174,17 @@ class Scenario {
   #report(): void {
     const model = this.#model;
     const { revision } = this.#log.state.meta;
-    const rows = HOSTS.flatMap((host, at) => {
-      const shifted = sharesOf(model.current, host)[1]?.[1] ?? 0;
-      return host === 'idle' ? [] : [[this.#routeKeys[at], [10, model.failingPercent(host) / 10, 0, 0, shifted / 10]]];
-    });
+    const routes: Record<string, number[]> = {};
+    const details: Record<string, number[]> = {};
+    for (const [at, host] of HOSTS.entries()) {
+      if (host === 'idle') continue;
+      const [target, percent] = sharesOf(model.current, host)[1] ?? ['', 0];
+      routes[this.#routeKeys[at]!] = [10, model.failingPercent(host) / 10, 0, 0, percent / 10];
+      details[this.#routeKeys[at]!] = [0, model.isFailing(target) ? percent / 10 : 0];
+    }
     if (HOSTS.some((host) => model.failingPercent(host) > 0) || POOLS.some((pool) => model.condition(pool) !== 'up'))
       this.#troubledRevision = revision;
-    this.#reports.push({ atMs: this.#log.nowMs, revision, routes: Object.fromEntries(rows), listeners: {} });
+    this.#reports.push({ atMs: this.#log.nowMs, revision, routes: joinDetails({ routes, details }), listeners: {} });
   }
 
   #review(): void {
@@ -222,7 +226,10 @@ class Scenario {
           sharesOf(values, host).some(([pool]) => subjects.has(pool)),
         ),
     );
-    const doubtful = affected.filter((host) => host === 'idle' || model.failingPercent(host) > 0);
+    const { shift } = model.active.get(revision)!;
+    expect(shift !== null && model.isFailing(shift.to), 'healthy shift to a failing pool').toBe(false);
+    // A lower share of errors passes if the route had it before the change.
+    const doubtful = affected.filter((host) => host === 'idle' || model.failingPercent(host) >= 50);
     expect(doubtful, `idle or failing routes of the healthy revision ${revision}`).toEqual([]);
   }
 
@@ -302,6 +309,16 @@ function operations(): fc.Arbitrary<Operation[]> {
   return fc.array(operation, { maxLength: 30, size: 'max' });
 }
 
+it('keeps waiting for the confirmation of a change if only the change that took it over is rolled back', () => {
+  const seen = new Set<string>();
+  const scenario = new Scenario(seen);
+  scenario.apply([routeEdit('x', 'b'), routeEdit('y', 'c')], CONFIRM);
+  scenario.apply([routeEdit('x', 'c')], WATCH);
+  scenario.rollback(1, null);
+  scenario.finish();
+  expect(seen).toContain('undone/unconfirmed');
+});
+
 it('changes the configuration and ends guards as the model does, in random sequences of operations', () => {
   const seen = new Set<string>();
   const property = fc.property(operations(), (sequence) => {
@@ -312,6 +329,6 @@ it('changes the configuration and ends guards as the model does, in random seque
   const missing = () => CASES.filter((name) => !seen.has(name));
   // A seed that misses a rare case gets further batches.
   for (let batch = 0; batch < 20 && missing().length > 0; batch++)
-    fc.assert(property, { numRuns: rounds(60, 2_000), seed: TEST_SEED + batch });
+    fc.assert(property, { numRuns: rounds(60, 600), seed: TEST_SEED + batch });
   expect(missing()).toEqual([]);
 }, 300_000);

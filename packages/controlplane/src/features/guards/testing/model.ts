@@ -73,9 +73,13 @@ export class Model {
     return enabled.every((id) => this.dead.has(id)) ? 'down' : 'up';
   }
 
+  isFailing(pool: string): boolean {
+    return pool === 'broken' || this.condition(pool) !== 'up';
+  }
+
   failingPercent(host: string): number {
     return sharesOf(this.current, host)
-      .filter(([pool]) => pool === 'broken' || this.condition(pool) !== 'up')
+      .filter(([pool]) => this.isFailing(pool))
       .reduce((sum, [, percent]) => sum + percent, 0);
   }
 
