@@ -53,7 +53,7 @@ export async function applySteering(
       body,
       ...(revision !== null && { ifMatch: revision }),
     });
-    if (written.guarded !== true) return;
+    if (!('guarded' in written) || !written.guarded) return;
     const guard = await followGuard({ client, format: 'table', retryForMs: 0 }, written.revision, {});
     if (isRejected(guard)) throw new Refusal(`the cluster's default guard rejected ${names}: ${guard.evidence[0]}`);
   } catch (error) {

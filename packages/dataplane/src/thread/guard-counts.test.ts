@@ -1,7 +1,7 @@
 /** Tests what a real proxy thread counts for guards when gRPC, TCP and UDP backends fail. */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { connect, createServer } from 'node:http2';
+import { connect, createServer, type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { type ListenerInput, type PoolSpec, ROUTE_COUNT } from '@flotilla/shared';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
@@ -57,7 +57,7 @@ test.each([
   [{ ':status': 302 }, null, { requests: 1, redirects: 1 }],
   [{ ':status': 304 }, null, SERVED],
 ])('counts the head %j with the trailers %j as %j', async (head, trailers, expected) => {
-  const server = createServer().on('stream', (stream) => {
+  const server = createServer().on('stream', (stream: ServerHttp2Stream) => {
     stream.on('error', () => {});
     stream.respond(
       { 'content-type': 'application/grpc', ...head },

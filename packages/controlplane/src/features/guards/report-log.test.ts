@@ -13,7 +13,7 @@ log.add({ keys: ['web/a'], names: [''], counts, listeners: {}, revision: 1 }, 0)
 const report = log.read('', 0).items[0]!;
 
 const SIGNALS: RouteSignal[] = ['errors', '4xx', 'stalled', 'latency'];
-const errorsIn = (row: number[], isStream = false): number[] =>
+const errorsIn = (row: readonly number[], isStream = false): number[] =>
   SIGNALS.map((signal) => routeCounts(signal, row, { isStream, isBefore: true }, { maxLatencyMs: 100 }).errors);
 
 test('adds the details to the signals of a guard', () => {

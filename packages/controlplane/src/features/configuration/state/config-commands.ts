@@ -59,6 +59,7 @@ export function applyConfigCommand(context: Context, command: ConfigCommand): Co
   if (mayTakeLong(command)) context.changes.beforeLongStep();
   const planned = planConfigCommand(context.state, command);
   if (!planned.ok) return refuse(context, planned.code, planned.message, planned.details);
+  const { created } = planned;
   const changed = planned instanceof BackendSetPlan || !isEmptyPlan(planned.plan);
   const obstacle = changed && callHooks(context.state, 'beforeChange', context, planned, command).find(Boolean);
   if (obstacle) return refuse(context, 'CONFLICT', obstacle);
@@ -70,7 +71,7 @@ export function applyConfigCommand(context: Context, command: ConfigCommand): Co
   if (changed || command.ifMatch !== undefined) {
     commitPlan(context, planned.plan, planned.target, changed ? planned.summary : 'no change');
   }
-  return ok(context, changed, planned.created);
+  return ok(context, changed, created);
 }
 
 function mayTakeLong(command: ConfigCommand): boolean {

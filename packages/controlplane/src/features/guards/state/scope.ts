@@ -140,7 +140,7 @@ function addListener(
       isDirect,
       pools,
       wasDown,
-      mayUseKernel: ['kernel', 'auto'].includes(listener.engine),
+      mayUseKernel: ['kernel', 'auto'].includes(listener.engine ?? 'proxy'),
     });
   }
   const place = (of: StoredListener | undefined) => [of?.port, of?.lastPort, of?.protocol, of?.addresses];

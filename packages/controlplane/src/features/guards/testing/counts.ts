@@ -12,5 +12,5 @@ export function counts(given: Partial<Record<Name, number>> = {}): number[] {
   const all = { requests: 10, durationMs: 0, ...given };
   const bucket = DURATION_BUCKETS_SECONDS.filter((seconds) => seconds * 1_000 < all.durationMs).length;
   const row = [...TOTALS.map((name) => all[name] ?? 0), ...new Array<number>(bucket).fill(0), all.requests];
-  return joinDetails({ routes: { row }, details: { row: DETAILS.map((name) => all[name] ?? 0) } })['row']!;
+  return [...joinDetails({ routes: { row }, details: { row: DETAILS.map((name) => all[name] ?? 0) } })['row']!];
 }
