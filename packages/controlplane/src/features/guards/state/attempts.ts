@@ -1,4 +1,4 @@
-/** Keeps the traffic of changes that were undone out of the baseline of the next attempt. */
+/** Keeps the traffic of changes that were undone or taken over out of the baseline of the next attempt. */
 import type { ReadonlyState } from '../../../state/state.ts';
 import { BASELINE_MS } from './limits.ts';
 import type { Counts } from './rule.ts';
@@ -6,7 +6,7 @@ import { type Report, seriesKey } from './series.ts';
 import type { GuardRow } from './tables.ts';
 
 export interface EarlierTraffic {
-  /** In order, without the routes and listeners that an undone change was affecting at the time. */
+  /** In order, without the routes and listeners that such a change was affecting at the time. */
   readonly reports: readonly Report[];
   /** The baselines of those changes, by series. */
   readonly retained: ReadonlyMap<string, Counts>;
@@ -14,17 +14,24 @@ export interface EarlierTraffic {
 
 export function trafficBefore(state: ReadonlyState, row: GuardRow, all: readonly Report[]): EarlierTraffic {
   const guards = Array.from(state.guards.entries(), ([, guard]) => guard).sort((a, b) => a.revision - b.revision);
-  // An undo also covers the changes that its guard has taken over.
-  const firstOf = (revision: number): number =>
-    Math.min(revision, ...guards.flatMap((guard) => (guard.successor === revision ? firstOf(guard.revision) : [])));
+  // A guard also covers the changes that it has taken over.
+  const withEarlier = (guard: GuardRow): GuardRow[] => [
+    ...guards.filter(({ successor }) => successor === guard.revision).flatMap(withEarlier),
+    guard,
+  ];
+  const isJustUndone = ({ status, endedAt }: GuardRow): boolean =>
+    status === 'undone' && (endedAt ?? 0) > row.startedAt - BASELINE_MS;
   const attempts = guards
-    .filter(({ status, endedAt }) => status === 'undone' && (endedAt ?? 0) > row.startedAt - BASELINE_MS)
-    .filter(({ revision }) => revision < row.revision)
-    .map(({ revision, undoRevision }) => ({
-      from: firstOf(revision),
-      until: undoRevision ?? row.revision,
-      baseline: new Map(state.guardBaselines.get(String(revision))?.map(({ series, ...counts }) => [series, counts])),
-    }));
+    .filter((guard) => guard.revision < row.revision && (guard.successor === row.revision || isJustUndone(guard)))
+    .flatMap((last) =>
+      withEarlier(last).map((guard) => ({
+        from: Math.min(...withEarlier(guard).map(({ revision }) => revision)),
+        until: last.undoRevision ?? row.revision,
+        baseline: new Map(
+          state.guardBaselines.get(String(guard.revision))?.map(({ series, ...counts }) => [series, counts]),
+        ),
+      })),
+    );
   const reports = all
     .filter(({ revision }) => revision < row.revision)
     .map((report) => {

@@ -82,11 +82,46 @@ describe('a change', () => {
   });
 });
 
+describe('a guard that takes over', () => {
+  it.each([
+    [15_000, 3],
+    [80_000, 0],
+  ])('compares with the time before the first change, %i ms earlier', (forMs, errors) => {
+    const cluster = serving();
+    cluster.apply(AFTER, { watchMs: 100_000 });
+    cluster.run(forMs, withX(counts({ errors })));
+    cluster.apply(sites(['x=b', 'y=c']), { watchMs: 30_000 });
+    expect(nextVerdict(cluster, withX(counts({ errors: 3 })))).toMatch(/^errors: route x[^;]*; 0 % of 200 before/);
+  });
+});
+
+describe('long waits on a new route', () => {
+  const answered = counts({ stalled: 10, late: 10 });
+  const ended = counts({ stalled: 10, late: 10, incomplete: 10 });
+  const mixed = counts({ requests: 100, late: 10, incomplete: 10 });
+
+  it.each([
+    ['the backend answers them', [], answered, /^healthy/],
+    ['clients end them', [], ended, /^failing/],
+    ['its previous route had them too', mixed, ended, /^failing/],
+    ['its previous route had fewer', mixed, answered, /^failing/],
+    ['its previous route had none', GOOD, ended, /^errors/],
+    ['they end with 504', [], counts({ late: 10, errors: 10 }), /^errors/],
+  ])('are judged if %s', (_, before, x, expected) => {
+    const cluster = new GuardedCluster(sites(['y=b', { pool: 'a' }]));
+    cluster.run(4_000, { routes: { y: GOOD, '*': before } });
+    cluster.apply(sites(['x=a', 'y=c', { pool: 'a' }]), { watchMs: 30_000 });
+    expect(nextVerdict(cluster, withX(x))).toMatch(expected);
+  });
+});
+
 describe('a step of a shift', () => {
   it.each([
     ['both pools work', { shifted: 2 }, /^healthy/],
     ['the old pool fails', { shifted: 2, errors: 8 }, /^failing: route x/],
     ['the new pool fails', { shifted: 2, errors: 2, shiftedErrors: 2 }, /^errors: .* in 2 s/],
+    ['the old pool hangs', { requests: 2, shifted: 2, stalled: 8 }, /^failing: route x/],
+    ['the new pool hangs', { requests: 8, stalled: 2 }, /^stalled: route x/],
     ['the new pool gets nothing', {}, /^unseen: 0 requests on pool c/],
   ])('is judged if %s', (_, x, expected) => {
     const cluster = serving();

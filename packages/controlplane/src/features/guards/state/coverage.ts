@@ -39,6 +39,7 @@ export class Coverage {
   readonly #routes = new Map<string, Traffic>();
   /** The changed listeners that have shown no sign of working yet. */
   readonly #unseenListeners: Set<string>;
+  #newPoolSuccessCount = 0;
 
   constructor(scope: Scope, { settings, shift }: GuardRow) {
     this.#scope = scope;
@@ -52,6 +53,12 @@ export class Coverage {
   /** The requests and errors of all affected routes. */
   get total(): rule.Counts {
     return this.#routes.values().reduce((total, { all }) => rule.sum(total, all.failed), rule.NO_COUNTS);
+  }
+
+  /** The part of the successful requests that the new pool has served, before the final step of a shift. */
+  get newPoolShare(): number {
+    const { requests, errors } = this.total;
+    return this.#newPoolSuccessCount / Math.max(1, requests - errors);
   }
 
   /** `later` is what later changes had affected at the time of the report. */
@@ -70,7 +77,9 @@ export class Coverage {
       }
       traffic.latest.push({ ...failed, atMs });
       while ((traffic.latest[0]?.atMs ?? atMs) < atMs - rule.LATEST_MS) traffic.latest.shift();
-      if (!isLater) traffic.testedCount += this.#testedIn(route, failed.requests, outcomesOf(row).shifted);
+      const { shifted, shiftedErrors } = outcomesOf(row);
+      this.#newPoolSuccessCount += shifted - shiftedErrors;
+      if (!isLater) traffic.testedCount += this.#testedIn(route, failed.requests, shifted);
     }
   }
 

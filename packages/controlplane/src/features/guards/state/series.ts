@@ -61,6 +61,12 @@ export function outcomesOf(
   return { requests, clientErrors: clientErrors + rejected, redirects, shifted, shiftedErrors };
 }
 
+/** Returns how many requests of a row may be long polls that their clients have ended. */
+export function endedPollsOf(row: readonly number[]): number {
+  const [, , , incomplete = 0] = row;
+  return Math.min(incomplete, detailsOf(row).late ?? 0);
+}
+
 export function routeCounts(
   signal: RouteSignal,
   row: readonly number[],

@@ -10,13 +10,15 @@ import type { Verdict } from './commands.ts';
 import { Coverage } from './coverage.ts';
 import { netChange } from './later-changes.ts';
 import * as rule from './rule.ts';
-import { type Scope, scopeOf } from './scope.ts';
+import { type AffectedRoute, type Scope, scopeOf } from './scope.ts';
 import {
   ALL_ROUTES,
+  endedPollsOf,
   listenerCounter,
   outcomesOf,
   type Report,
   routeCounts,
+  type RouteSignal,
   routeSignals,
   seriesKey,
   type Signal,
@@ -37,6 +39,8 @@ interface Series {
   readonly limit: number;
   /** The part of the counted requests that the change affects. */
   readonly share: number;
+  /** Such stalls can raise a doubt, but are no reason for an undo. */
+  readonly mayBePolls: boolean;
   total: rule.Counts;
   bins: rule.Bin[];
 }
@@ -102,12 +106,9 @@ export class Watch {
         const route = this.scope.routes.get(key);
         if (route === undefined || route.wasDown) continue;
         const series = this.#seriesOf(signal, key, route.label);
-        const counts =
-          signal === 'errors' && this.#isByPool
-            ? newPoolCounts(row)
-            : routeCounts(signal, row, { isStream: route.isStream, isBefore: false }, settings);
-        if (record(series, counts, later?.routes.has(key) === true) && !isBroken(series.before))
-          total = rule.sum(total, counts);
+        const counts = this.#countsOf(signal, key, route, row);
+        const isComparable = !isBroken(series.before) && !series.mayBePolls;
+        if (record(series, counts, later?.routes.has(key) === true) && isComparable) total = rule.sum(total, counts);
       }
       record(this.#seriesOf(signal, ALL_ROUTES, 'the affected routes'), total, false);
     }
@@ -119,6 +120,23 @@ export class Watch {
     }
   }
 
+  #countsOf(signal: RouteSignal, key: string, route: AffectedRoute, row: readonly number[]): rule.Counts {
+    const counts =
+      signal === 'errors' && this.#isByPool
+        ? newPoolCounts(row)
+        : routeCounts(signal, row, { isStream: route.isStream, isBefore: false }, this.row.settings);
+    if (signal !== 'errors' || !this.#mayPoll(key)) return counts;
+    return { ...counts, errors: Math.max(0, counts.errors - endedPollsOf(row)) };
+  }
+
+  /** Long polls cannot be told from stalls without a baseline, nor on a new route that may have got those of another. */
+  #mayPoll(key: string): boolean {
+    const waits = this.#before.get(seriesKey('stalled', key)) ?? rule.NO_COUNTS;
+    return (
+      waits.requests === 0 || (waits.errors > 0 && this.scope.routes.get(key)?.predecessors.includes(key) === false)
+    );
+  }
+
   /** Returns null while there is no verdict. `overdueMs` is negative until the time of the guard is over. */
   judge(state: ReadonlyState, bindErrors: BindErrors, nowMs: number, overdueMs: number): Verdict | null {
     const observe = ({ bins, limit, share }: Series) => ({ bins, limit, share, startMs: this.startMs, nowMs });
@@ -128,7 +146,12 @@ export class Watch {
       // Long waits may be normal too, as in long polling.
       return series.before.requests === 0 && (isIndirect || series.signal === 'stalled') ? [] : series;
     });
-    const suspects = judged.filter(({ total }) => total.errors >= rule.ERRORS_MIN_COUNT);
+    // Stalls are not counted by pool, but a pool that hangs falls short of its share of the successful requests.
+    const isOldPoolBehind = this.#isByPool && this.#coverage.newPoolShare > this.#share;
+    const suspects = judged.filter(
+      ({ signal, total, mayBePolls }) =>
+        total.errors >= rule.ERRORS_MIN_COUNT && !mayBePolls && !(signal === 'stalled' && isOldPoolBehind),
+    );
     const harmed = suspects.flatMap((series) => {
       const harm = rule.findHarm(observe(series));
       return harm === null ? [] : { series, harm };
@@ -180,7 +203,7 @@ export class Watch {
       .map((pool) => `pool ${pool} has no healthy backend`);
     return [
       ...new Set([...down, ...this.#faultsSinceMs.keys()]),
-      ...describeAll(risen, this.row).map(({ text }) => `${text}, but too few or not steadily enough for an undo`),
+      ...describeAll(risen, this.row).map(({ text }) => `${text}, which is not clear enough for an undo`),
       ...this.#coverage.failing(this.#before, nowMs).flatMap(({ label, text }) => (described.has(label) ? [] : text)),
     ];
   }
@@ -231,6 +254,7 @@ export class Watch {
         before,
         limit: Math.max(floor, rule.limitOf(before, share)),
         share,
+        mayBePolls: signal === 'stalled' && this.#mayPoll(subject),
         total: rule.NO_COUNTS,
         bins: [],
       };
