@@ -4,7 +4,7 @@ import type { CommandResult } from '../../../state/result.ts';
 import type { GuardBaseline, GuardDecision, GuardVerdict, Verdict } from './commands.ts';
 import { endGuard, isActive, updateGuard } from './lifecycle.ts';
 import { tracksEdits } from './owned-edits.ts';
-import { advanceShift } from './shift.ts';
+import { advanceShift } from './shift-steps.ts';
 import type { GuardRow } from './tables.ts';
 import { undoChange } from './undo.ts';
 

@@ -52,6 +52,18 @@ describe('a later change', () => {
 });
 
 describe('a repeated shift', () => {
+  it('does not undo what was accepted while it was stopped', () => {
+    const document = (...split: object[]) =>
+      sites([{ match: { host: 'x' }, pool: 'a', split }], { pools: ['a', 'b', 'c', 'd'].map((name) => pool(name)) });
+    const cluster = new GuardedCluster(document({ pool: 'c', weight: 20 }));
+    const { log } = cluster;
+    const { revision } = log.run(SHIFT);
+    log.run({ type: 'guard.verdict', revision, stepRevision: revision, result: 'inconclusive', evidence: [] });
+    cluster.apply(document({ pool: 'd', weight: 20 }, { pool: 'b', weight: 8 }));
+    log.run({ type: 'guard.abort', revision: log.run(SHIFT).revision });
+    expect(cluster.config.listeners[0]?.routes[0]?.split).toEqual([{ pool: 'd', weight: 20 }]);
+  });
+
   it('changes nothing in any step, or after the last', () => {
     const cluster = new GuardedCluster(sites(['x=a']));
     const { revision } = cluster.log.run(SHIFT);

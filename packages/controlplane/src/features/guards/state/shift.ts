@@ -1,21 +1,17 @@
-/** Moves the traffic of routes to another pool in steps. Each step is a revision, and one guard covers them all. */
-import { type ErrorCode, isSame, type StoredListener } from '@flotilla/shared';
+/** Decides whether a command starts, joins or resumes a shift, and for which routes. */
+import { type Config, type ErrorCode, isSame } from '@flotilla/shared';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import type { CommandResult } from '../../../state/result.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
-import { commitPlan, planConfigCommand, type Planned } from '../../configuration/state/index.ts';
+import { commitPlan, planConfigCommand } from '../../configuration/state/index.ts';
 import { poolCondition } from './availability.ts';
 import type { GuardShift } from './commands.ts';
 import { type Edit, findEdits, revertEdits } from './edits.ts';
-import { endGuard, GUARD_AUTHOR, isActive, isStoppedShift, startGuard } from './lifecycle.ts';
+import { isActive, isStoppedShift, startGuard } from './lifecycle.ts';
 import { overlappingGuards, stillGuarded } from './overlaps.ts';
 import { documentWith, tracksEdits } from './owned-edits.ts';
+import { matchOf, planStep, shifted, shiftedDocument, stepSummary, WHOLE_PERCENT } from './shift-steps.ts';
 import type { ChangeRow, GuardRow, ShiftRow } from './tables.ts';
-
-const WHOLE_PERCENT = 100;
-
-type Route = Pick<StoredListener['routes'][number], 'match' | 'pool' | 'split'>;
-type Listener = { readonly name: string; readonly routes: readonly Route[] };
 
 type Selection = Pick<GuardShift, 'listener' | 'route' | 'from' | 'to'>;
 
@@ -87,9 +83,26 @@ const repeatedStep = (shift: ShiftRow, { steps }: GuardShift): ShiftRow => ({
 
 /** From its start, a shift owns everything that its first and its last step write. */
 function withEdits({ state, index }: Context, shift: ShiftRow, resumed: ShiftRow | undefined): ShiftRow {
-  const editsAt = (percent: number) =>
-    findEdits(documentWith(state), shiftedDocument(state, { ...shift, percent }), index);
-  return { ...shift, edits: resumed?.edits ?? [shift.percent, WHOLE_PERCENT].flatMap(editsAt) };
+  const current = documentWith(state);
+  const start = resumed?.edits === undefined ? current : beforeShift(current, shift.to, resumed.edits);
+  const editsAt = (percent: number) => findEdits(start, shiftedDocument(start, { ...shift, percent }), index);
+  // If only the last step is left, the smallest share stands for the earlier ones, which wrote the split.
+  const first = resumed !== undefined && shift.percent === WHOLE_PERCENT ? 1 : shift.percent;
+  return { ...shift, edits: [first, WHOLE_PERCENT].flatMap(editsAt) };
+}
+
+/** Reverts a stopped shift. Other pools keep their present shares, which may have been changed since it stopped. */
+function beforeShift(current: Config, to: string, edits: readonly Edit[]): Config {
+  const listeners = revertEdits(current, edits).listeners.map((listener, at) => ({
+    ...listener,
+    routes: listener.routes.map((route, position) => {
+      const split = current.listeners[at]?.routes[position]?.split ?? [];
+      if (isSame(split, route.split)) return route;
+      const own = route.split.filter(({ pool }) => pool === to);
+      return { ...route, split: [...split.filter(({ pool }) => pool !== to), ...own] };
+    }),
+  }));
+  return { ...current, listeners };
 }
 
 /** Makes the new guard watch and undo the whole shift, including the steps before it was resumed. */
@@ -157,88 +170,4 @@ function planShift(state: ReadonlyState, command: GuardShift): ShiftRow | [Error
     ([listener, items]) => [listener, items.map(({ route }) => matchOf(route))] as const,
   );
   return { from, to, steps, percent, routes: Object.fromEntries(routes) };
-}
-
-/** Continues with the next step. Returns false if the last one has been reached. */
-export function advanceShift(given: Context, row: GuardRow, evidence: readonly string[]): boolean {
-  const { shift: previous } = row;
-  const percent = previous?.steps.find((step) => step > previous.percent);
-  if (previous === null || percent === undefined) return false;
-  const context = {
-    ...given,
-    author: given.action === 'guard.confirm' ? given.author : GUARD_AUTHOR,
-    action: 'guard.shift',
-  };
-  const { state, index, timeMs } = context;
-  const key = String(row.revision);
-  const change = state.guardedChanges.get(key) as ChangeRow;
-  const shift = { ...previous, percent };
-  context.changes.beforeLongStep();
-  if (tracksEdits(state) && poolCondition(state, shift.to) !== 'up') {
-    const reason = `the shift stopped at ${previous.percent} %, because pool ${shift.to} has no healthy backend`;
-    endGuard(context, { ...row, status: 'inconclusive', doubt: 'failing', evidence: [reason] }, reason);
-    return true;
-  }
-  const step = row.kept.length === 0 && isUntouched(state, change, shift) ? planStep(state, shift) : null;
-  if (step?.ok !== true) {
-    const reason = `the shift stopped at ${previous.percent} %, because a later change has edited its routes or pools`;
-    const doubt = tracksEdits(state) && ({ doubt: 'replaced' } as const);
-    endGuard(context, { ...row, status: 'inconclusive', evidence: [reason], ...doubt }, reason);
-    return true;
-  }
-  commitPlan(context, step.plan, 'config', stepSummary(shift));
-  // The current rows may include later changes of other routes, which the undo must not revert.
-  const listeners = Object.entries(change.before.listeners ?? {}).map(([name, before]) => [
-    name,
-    before && shifted(before, shift),
-  ]);
-  state.guardedChanges.set(key, {
-    ...change,
-    after: { listeners: Object.fromEntries(listeners) as typeof change.after.listeners & object },
-  });
-  state.guards.set(key, {
-    ...row,
-    shift,
-    evidence,
-    stepRevision: index,
-    watchUntilMs: timeMs + (row.settings.watchMs ?? 0),
-  });
-  return true;
-}
-
-const stepSummary = ({ from, to, percent }: ShiftRow): string =>
-  `pool ${to} gets ${percent} % of the traffic of ${from}`;
-const matchOf = ({ match }: Route): string => JSON.stringify(match);
-
-/** Whether the routes still have the pools and shares that the previous step gave them. */
-function isUntouched(state: ReadonlyState, { after }: ChangeRow, shift: ShiftRow): boolean {
-  return Object.entries(shift.routes).every(([name, list]) => {
-    const matches = new Set(list);
-    const sharesIn = (listener: Listener | null | undefined) =>
-      listener?.routes.flatMap((route) => (matches.has(matchOf(route)) ? [[route.pool, route.split]] : []));
-    return isSame(sharesIn(state.listeners.get(name)), sharesIn(after.listeners?.[name]));
-  });
-}
-
-function planStep(state: ReadonlyState, shift: ShiftRow): Planned {
-  return planConfigCommand(state, { v: 1, type: 'config.replace', document: shiftedDocument(state, shift) });
-}
-
-function shiftedDocument(state: ReadonlyState, shift: ShiftRow) {
-  const config = documentWith(state);
-  return { ...config, listeners: config.listeners.map((listener) => shifted(listener, shift)) };
-}
-
-function shifted<L extends Listener>(listener: L, { routes, from, to, percent }: ShiftRow): L {
-  if (!Object.hasOwn(routes, listener.name)) return listener;
-  const matches = new Set(routes[listener.name]);
-  const shift = (route: Route): Route => {
-    if (route.pool !== from || !matches.has(matchOf(route))) return route;
-    // Other pools keep their shares.
-    const others = route.split.filter(({ pool }) => pool !== to);
-    if (percent === WHOLE_PERCENT) return { ...route, pool: to, split: others };
-    const left = others.reduce((rest, { weight }) => rest - weight, WHOLE_PERCENT);
-    return { ...route, split: [...others, { pool: to, weight: Math.ceil((left * percent) / WHOLE_PERCENT) }] };
-  };
-  return { ...listener, routes: listener.routes.map(shift) };
 }
