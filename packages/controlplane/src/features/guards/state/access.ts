@@ -1,6 +1,7 @@
 /** Finds where an undo may give access back. It cannot tell which of two rules is stricter, so every difference counts. */
 import { type Config, isSame, itemsByKey } from '@flotilla/shared';
 import { type Edit, ORDER } from './edits.ts';
+import { covers } from './route-match.ts';
 
 type Listener = Config['listeners'][number];
 type Route = Listener['routes'][number];
@@ -18,6 +19,16 @@ function rulesOf(route: Route | undefined): unknown[] {
   const status = route?.respond?.status ?? 0;
   const isByClient = JSON.stringify(route?.match ?? {}).includes('"clientIp"');
   return [...filtersOf(route), ...(status >= 400 && status < 500 ? [status] : []), ...(isByClient ? ['clientIp'] : [])];
+}
+
+/** Whether a removed route was for certain clients, or an exception to the rules of the route that now gets its requests. */
+function isWayIn(removed: Route | undefined, routes: readonly Route[]): boolean {
+  if (removed === undefined) return false;
+  const own = rulesOf(removed);
+  const fallback = routes.find((route) => covers(route, removed));
+  // A fallback with another status, such as 404, only reports that a route is missing.
+  const rules = rulesOf(fallback).filter((rule) => typeof rule !== 'number' || [401, 403].includes(rule));
+  return own.includes('clientIp') || losesRule(rules, own);
 }
 
 /** Returns the edits that concern passwords, tokens, client CAs or access rules. `undone` is the result of the undo. */
@@ -43,8 +54,7 @@ export function accessEdits(edits: readonly Edit[], current: Config, undone: Con
     if (field !== 'routes') return LISTENER_FIELDS.has(field);
     if (key === ORDER) return routes.some((route) => rulesOf(route).length > 0);
     const [rules = [], restored = []] = [now, then].map((side) => rulesOf(side.routes?.get(key) as Route | undefined));
-    // A removed route for certain clients was their way in.
-    if (part === undefined && rules.length === 0) return restored.includes('clientIp');
+    if (part === undefined && rules.length === 0) return isWayIn(then.routes?.get(key) as Route | undefined, routes);
     return [undefined, 'filters', 'respond'].includes(part) && losesRule(rules, restored);
   });
 }

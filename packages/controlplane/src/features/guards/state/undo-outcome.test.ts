@@ -44,6 +44,42 @@ describe('an undo', () => {
     expect(outcomes).toMatchObject([refused('traffic would move to pool a'), { status: 'undone' }]);
   });
 
+  it('returns a standby pool to its idle state', () => {
+    const idle = pool('b', { backends: [] });
+    const { cluster, reject } = changed(sites(['x=a'], { pools: [pool('a'), idle] }), sites(['x=b']));
+    expect([reject().status, cluster.routes]).toEqual(['undone', ['x=a']]);
+  });
+
+  it.each([
+    [{ host: 'x', pathPrefix: '/old' }, 'undone'],
+    [{ host: 'x', path: '/api/old' }, 'undone'],
+    [{ host: 'x', pathPrefix: '/api' }, 'undo-failed'],
+    [{ pathPrefix: '/api' }, 'undo-failed'],
+  ])('of a new route, while the pool of %o is down, ends as %s', (match, status) => {
+    const routes = [{ match, pool: 'c' }, 'x=a'];
+    const added = { match: { host: 'x', pathPrefix: '/api/new' }, pool: 'b' };
+    const { cluster, reject } = changed(sites(routes), sites([added, ...routes]));
+    cluster.log.observe('n1', false, 'c/b1', 'c/b2');
+    expect(reject().status).toBe(status);
+  });
+
+  it('ignores health verdicts that were made with a certificate which it reverts', () => {
+    const document = (certificate: object, route: string) =>
+      sites(['x=a', route], {
+        certificates: [{ name: 'client', ...certificate }],
+        pools: [pool('a', { upstream: { tls: { clientCertificate: 'client' } } }), pool('b')],
+      });
+    const { cluster, reject } = changed(document(CERTIFICATE_ONE, 'y=a'), document(CERTIFICATE_TWO, 'y=b'));
+    cluster.log.observe('n1', false, 'a/b1', 'a/b2');
+    expect(reject('pool').status).toBe('undone');
+  });
+
+  it('restores the only secret without a copy in the public tables', () => {
+    const { cluster, reject } = changed(sites([], { secrets: [{ name: 'users', value: 'hunter2' }] }), sites([]));
+    expect(JSON.stringify([...cluster.log.state.guardedChanges.entries(), reject()])).not.toContain('hunter2');
+    expect(cluster.config.secrets).toMatchObject([{ value: 'hunter2' }]);
+  });
+
   it("restores a pool's client certificate", () => {
     const document = (certificate: object, connectTimeoutMs: number) =>
       sites(['x=a'], {
@@ -70,11 +106,14 @@ describe('access', () => {
         ],
       },
     );
+  const closed = { match: { host: 'x' }, pool: 'a', filters: [{ type: 'deny' }] };
+  const exception = { match: { host: 'x', pathPrefix: '/public' }, pool: 'a' };
   const withSecret = (value: string, route = 'x=a') => sites([route], { secrets: [{ name: 'users', value }] });
 
   it.each([
     ['secrets.users', withSecret('old'), withSecret('new')],
     ['certificates.ca', withCa(CERTIFICATE_ONE), withCa(CERTIFICATE_TWO)],
+    ['listeners.web.routes[removed]', sites([exception, closed]), sites([closed])],
     ['listeners.web.deny', sites(['x=a']), withListener({ deny: ['10.0.0.0/8'] })],
     ['listeners.web.filters', sites(['x=a']), withListener({ filters: [{ type: 'deny' }] })],
     ['listeners.web.routes[0]', sites(['x=a']), sites([{ match: { path: '/a' }, respond: { status: 403 } }, 'x=a'])],

@@ -1,36 +1,64 @@
 /** Predicts from the health verdicts whether an undo would leave routes worse off than the change. */
 import { type Config, isSame, type PoolConfig } from '@flotilla/shared';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
+import { certificateNames } from '../../configuration/state/index.ts';
 import { isBackendUp, poolCondition } from './availability.ts';
+import { covers } from './route-match.ts';
 
-type Route = Config['listeners'][number]['routes'][number];
+type Listener = Config['listeners'][number];
+type Route = Listener['routes'][number];
 
 /** Returns why `undone` must not replace `current`, or null. `poolsDown` could not serve before the change. */
 export function whyWorse(state: ReadonlyState, current: Config, undone: Config, poolsDown: readonly string[]) {
   const present = new Map(current.pools.map((pool) => [pool.name, pool]));
   const conditions = new Map<string, ReturnType<typeof poolCondition>>();
+  const routed = new Set(
+    undone.listeners.flatMap(({ routes }) => routes.flatMap((route) => [...sharesOf(route).keys()])),
+  );
+  const pems = new Map(current.certificates.map(({ name, certPem }) => [name, certPem]));
+  const reverted = new Set(
+    undone.certificates.flatMap(({ name, certPem }) => (pems.get(name) === certPem ? [] : name)),
+  );
   for (const pool of undone.pools) {
+    const wasUp = !poolsDown.includes(pool.name);
+    // A standby pool that the change brought into service may become idle again.
+    if (!wasUp && !routed.has(pool.name)) continue;
+    const hasOtherCertificate = certificateNames(pool).some((name) => name !== null && reverted.has(name));
     const now = poolCondition(state, pool.name);
-    const then = conditionAfter(state, present.get(pool.name), pool, !poolsDown.includes(pool.name));
+    const then = conditionAfter(state, hasOtherCertificate ? undefined : present.get(pool.name), pool, wasUp);
     if (then === 'empty' && now !== 'empty') return `pool ${pool.name} would have no backend in service`;
     if (then === 'down' && now === 'up') return `pool ${pool.name} would have no healthy backend`;
     conditions.set(pool.name, then);
   }
-  const [sharesNow, sharesThen] = [sharesByRoute(current), sharesByRoute(undone)];
   const isDown = (pool: string): boolean => (conditions.get(pool) ?? poolCondition(state, pool)) !== 'up';
-  const removed = [...sharesNow].flatMap(([key, route]) => (sharesThen.has(key) ? [] : route));
-  for (const [key, route] of sharesThen)
-    for (const [pool, share] of route.shares) {
-      if (!isDown(pool)) continue;
-      // A route also gains the requests of the routes that disappear, and a restored one those of its stand-ins.
-      const own = sharesNow.get(key);
-      const sources = (own === undefined ? [...sharesNow.values()] : removed).filter(
-        (other) => other.port === route.port && other.host === route.host && other.shares.size > 0,
-      );
-      if ([...sources, ...(own ? [own] : [])].some(({ shares }) => (shares.get(pool) ?? 0) < share))
-        return `traffic would move to pool ${pool}, which has no healthy backend`;
-    }
+  for (const then of undone.listeners) {
+    const now =
+      current.listeners.find(({ name }) => name === then.name) ??
+      current.listeners.find(({ port }) => port === then.port);
+    const pool = now && gainingPool(now, then, isDown);
+    if (pool !== undefined) return `traffic would move to pool ${pool}, which has no healthy backend`;
+  }
   return null;
+}
+
+/** Returns a pool that is down and would get requests which another pool gets now. */
+function gainingPool(now: Listener, then: Listener, isDown: (pool: string) => boolean): string | undefined {
+  if (isSame(now.routes, then.routes)) return undefined;
+  const staying = new Set(then.routes.map(({ match }) => JSON.stringify(match)));
+  const removed = now.routes.filter(({ match }) => !staying.has(JSON.stringify(match)));
+  const handler = ({ routes }: Listener, requests: Route) => routes.find((route) => covers(route, requests));
+  for (const route of then.routes)
+    for (const [pool, share] of sharesOf(route)) {
+      const gains = (requests: Route): boolean => {
+        if (!covers(route, requests) || handler(then, requests) !== route) return false;
+        const source = handler(now, requests);
+        // A restored route takes nothing away from a fallback that only responds.
+        if (source === undefined || (source.pool === null && !isSame(source.match, route.match))) return false;
+        return (sharesOf(source).get(pool) ?? 0) < share;
+      };
+      if (isDown(pool) && (gains(route) || removed.some(gains))) return pool;
+    }
+  return undefined;
 }
 
 /** A verdict applies only to the address and the check that it was made with. For others, `wasUp` is all that is known. */
@@ -53,17 +81,6 @@ function conditionAfter(state: ReadonlyState, now: PoolConfig | undefined, then:
   }
   if (areUp.length === 0) return 'empty';
   return areUp.includes(true) ? 'up' : 'down';
-}
-
-function sharesByRoute({ listeners }: Config) {
-  const all = listeners.flatMap(({ name, port, routes }) =>
-    routes.map((route) => {
-      const { match } = route;
-      return [JSON.stringify([name, match]), { port, host: match.host ?? match.sni, shares: sharesOf(route) }] as const;
-    }),
-  );
-  // Of several routes with the same conditions, the first gets the requests.
-  return new Map(all.toReversed());
 }
 
 function sharesOf({ pool, split }: Route): Map<string, number> {

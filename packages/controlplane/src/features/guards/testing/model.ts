@@ -27,6 +27,8 @@ interface Guard {
   readonly accepted: Map<string, string>;
   /** The revision of the oldest change that it covers. */
   readonly firstRevision: number;
+  /** The pools that could not serve before that change. */
+  readonly poolsDown?: readonly string[];
   readonly hasWatch: boolean;
   isWatching: boolean;
   isPartlyReplaced: boolean;
@@ -116,6 +118,7 @@ export class Model {
     this.active.set(revision, {
       accepted,
       firstRevision: Math.min(revision, ...earlier.map(([, guard]) => guard.firstRevision)),
+      poolsDown: earlier[0]?.[1].poolsDown ?? POOLS.filter((pool) => this.condition(pool) !== 'up'),
       hasWatch,
       isWatching: hasWatch,
       isPartlyReplaced: false,
@@ -179,6 +182,7 @@ export class Model {
     const isWorse = POOLS.some((pool) => {
       const [before, after] = [this.condition(pool), this.condition(pool, next)];
       const share = (values: Values, host: string) => new Map(sharesOf(values, host)).get(pool) ?? 0;
+      if (guard.poolsDown?.includes(pool) && HOSTS.every((host) => share(next, host) === 0)) return false;
       const getsMore = HOSTS.some((host) => share(next, host) > share(this.current, host));
       return after !== 'up' && (getsMore || before === 'up' || (before === 'down' && after === 'empty'));
     });
