@@ -32,9 +32,14 @@ function contextOf(fields: Partial<Guard>) {
   const guards = [
     { ...HEALTHY, ...UNDONE, revision: 8 },
     { ...HEALTHY, ...fields },
+    { ...HEALTHY, revision: 3, status: 'inconclusive', endedAt: 50, successor: 5 },
   ];
+  const history = [6, 5, 3].map((revision) => ({ revision, at: 10 * revision }));
   const client = {
-    get: async (endpoint: string) => ({ items: endpoint === 'GET /v1/guards' ? guards : [{ revision: 6, at: 60 }] }),
+    get: async (endpoint: string, { params }: { params?: { revision: number } }) =>
+      params
+        ? { diff: { changes: [{ path: `secrets.s${params.revision}.value` }] } }
+        : { items: endpoint === 'GET /v1/guards' ? guards : history },
     once: async (_endpoint: string, { params }: { params: { revision: number } }) =>
       guards.find(({ revision }) => revision === params.revision),
   };
@@ -65,5 +70,15 @@ it.each<[string, Partial<Guard>, boolean, number]>([
   ['no guard for the required verdict', { endedAt: 55 }, true, 1],
 ])('sets the exit code of a repeated command for %s', async (_name, fields, requireHealthy, code) => {
   await awaitVerdict(contextOf(fields), { revision: 6, changed: false }, { requireHealthy });
+  expect(process.exitCode ?? 0).toBe(code);
+});
+
+it.each<[string, Partial<Guard>, string, boolean, number]>([
+  ['its own undo', UNDONE, 'secrets.s5', false, 1],
+  ['the undo of a successor', UNDONE, 'secrets.s3', false, 1],
+  ['the undo of another item', UNDONE, 'secrets.s', false, 0],
+  ['the required verdict of another item', {}, 'secrets.s', true, 1],
+])('sets the exit code of an unchanged item for %s', async (_name, fields, item, requireHealthy, code) => {
+  await awaitVerdict(contextOf(fields), { revision: 6, changed: false }, { item, requireHealthy });
   expect(process.exitCode ?? 0).toBe(code);
 });

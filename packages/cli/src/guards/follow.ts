@@ -22,6 +22,11 @@ const EXIT_INTERRUPTED = 130;
 
 type Context = Pick<ApiContext, 'client' | 'format' | 'retryForMs'>;
 
+interface VerdictOptions extends GuardOptions {
+  /** The path of the only item that the command writes. Guards of other items say nothing about it. */
+  readonly item?: string;
+}
+
 /** Keeps standard output clean for JSON and YAML. */
 const printerOf = (format: OutputFormat) => (format === 'table' ? show : remark);
 
@@ -46,12 +51,12 @@ export async function followGuard(
   });
   printerOf(context.format)(resultText(guard));
   if (isRejected(guard) || isStoppedShort(guard)) process.exitCode = EXIT.failure;
-  else if (options.requireHealthy && guard.status !== 'healthy') failUnverified(revision);
+  else if (options.requireHealthy && guard.status !== 'healthy') failUnverified(`revision ${revision}`);
   return guard.successor === undefined ? guard : followGuard(context, guard.successor, options);
 }
 
-function failUnverified(revision: number): void {
-  remark(`--require-healthy: no guard has found revision ${revision} healthy`);
+function failUnverified(subject: string): void {
+  remark(`--require-healthy: no guard has found ${subject} healthy`);
   process.exitCode = EXIT.failure;
 }
 
@@ -59,7 +64,7 @@ function failUnverified(revision: number): void {
 export async function awaitVerdict(
   context: Context,
   { revision, changed, guarded }: Written,
-  options: GuardOptions,
+  options: VerdictOptions,
 ): Promise<Guard | null> {
   if (guarded === true && (options.guard ?? options.confirmWithin) === undefined)
     remark("The cluster's default guard watches this change and can undo it. --no-guard makes a change without it.");
@@ -70,13 +75,13 @@ export async function awaitVerdict(
   if (guarded === true) return followGuard(context, revision, options);
   const isRepeated = changed === false && (options.guard !== false || options.confirmWithin !== undefined);
   const guard = isRepeated ? await joinGuards(context, revision, options) : null;
-  if (guard === null && options.requireHealthy) failUnverified(revision);
+  if (guard === null && options.requireHealthy) failUnverified(options.item ?? `revision ${revision}`);
   return guard;
 }
 
 /** Returns the worst result. */
-async function joinGuards(context: Context, revision: number, options: GuardOptions): Promise<Guard | null> {
-  const guards = await guardsAt(context.client, revision);
+async function joinGuards(context: Context, revision: number, options: VerdictOptions): Promise<Guard | null> {
+  const guards = await guardsAt(context.client, revision, options.item);
   if (guards.length === 0) return null;
   remark('This configuration comes from a guarded change, whose result counts. To ignore it, add --no-guard.');
   // Waiting for other guards could use up the time for the confirmation.
@@ -97,14 +102,26 @@ async function joinGuards(context: Context, revision: number, options: GuardOpti
  * Returns the guards that were active once the revision was created, so that it does not matter whether they have ended
  * since. Shifts are left out, because only their own command repeats them.
  */
-async function guardsAt(client: ApiClient, revision: number): Promise<Guard[]> {
+async function guardsAt(client: ApiClient, revision: number, item?: string): Promise<Guard[]> {
   const guards = ((await readGuards(client)) ?? []).filter(
     (guard) => guard.shift === null && guard.revision <= revision,
   );
   if (guards.length === 0) return [];
   const { items } = await client.get('GET /v1/config/history', { query: { limit: HISTORY_MAX_COUNT } });
   const createdAt = items.find((item) => item.revision === revision)?.at ?? Infinity;
-  return guards.filter((guard) => guard.revision === revision || guard.endedAt === null || guard.endedAt > createdAt);
+  const covers = async (guard: Guard): Promise<boolean> => {
+    if (item === undefined || !items.some((stored) => stored.revision === guard.revision)) return true;
+    const { diff } = await client.get('GET /v1/config/history/:revision', { params: { revision: guard.revision } });
+    if (diff === null || diff.changes.some(({ path }) => `${path}.`.startsWith(`${item}.`))) return true;
+    for (const earlier of guards) if (earlier.successor === guard.revision && (await covers(earlier))) return true;
+    return false;
+  };
+  const found: Guard[] = [];
+  for (const guard of guards) {
+    const wasActive = guard.revision === revision || guard.endedAt === null || guard.endedAt > createdAt;
+    if (wasActive && (await covers(guard))) found.push(guard);
+  }
+  return found;
 }
 
 /** A watch can outlast the deadline in overtime, after a change of the leader, or if the deadline is inherited. */
@@ -181,7 +198,7 @@ export async function showWritten<Result extends Written>(
   context: ApiContext,
   sentence: string,
   written: Result,
-  options: GuardOptions,
+  options: VerdictOptions,
 ): Promise<Guard | null> {
   const { format } = context;
   if (format === 'table') show(sentence);

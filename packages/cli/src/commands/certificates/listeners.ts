@@ -36,7 +36,7 @@ export function putCommand(): Command {
           context,
           `revision ${body.revision}: certificate ${name}: ${certificateText(certPem)}`,
           body,
-          options,
+          { ...options, item: `certificates.${name}` },
         );
         if (isRejected(guard) || options.authority === true || (await listenersByCertificate(client)).has(name)) return;
         remark(`No listener uses this certificate yet. Add ${name} to a listener's tls.certificates.`);

@@ -43,7 +43,10 @@ function setCommand(): Command {
           body: { value: readValue(options.file ?? '-') },
         });
         const result = body.created ? 'created' : body.changed ? 'replaced' : 'unchanged';
-        await showWritten(context, `revision ${body.revision}: secret ${name} ${result}`, body, options);
+        await showWritten(context, `revision ${body.revision}: secret ${name} ${result}`, body, {
+          ...options,
+          item: `secrets.${name}`,
+        });
       })
       .addHelpText(
         'after',
