@@ -35,6 +35,7 @@ export function guardProgress(guard: Guard): string {
     parts.push(`Pool ${shift.to} gets ${shift.percent} % of the traffic of ${shift.from}.`);
   if (watchLeftMs !== null) parts.push(watchLeftMs > 0 ? `${duration(watchLeftMs)} left.` : 'Waiting for the result.');
   if (confirmLeftMs !== null) parts.push(`It will be undone in ${duration(confirmLeftMs)} unless it is confirmed.`);
-  if (status === 'inconclusive' || status === 'undo-failed') parts.push('The change was not reverted.');
+  if (status === 'inconclusive' || status === 'undo-failed')
+    parts.push(guard.undoRevision === null ? 'The change was not reverted.' : 'Only a part was reverted.');
   return parts.join(' ');
 }

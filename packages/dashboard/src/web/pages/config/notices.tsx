@@ -73,9 +73,14 @@ export function ConcurrentChanges({ draft, running }: { draft: Draft; running: S
   );
 }
 
+function undoRevisionOf(revision: number): number | null {
+  const guard = guards.value.find((each) => each.revision === revision);
+  return guard?.successor === undefined ? (guard?.undoRevision ?? null) : undoRevisionOf(guard.successor);
+}
+
 export function UndoneDrafts({ draft, running }: { draft: Draft; running: Snapshot }) {
   const notices = guardedDrafts.value.map((undone) => {
-    const undoRevision = guards.value.find(({ revision }) => revision === undone.revision)?.undoRevision ?? Infinity;
+    const undoRevision = undoRevisionOf(undone.revision) ?? Infinity;
     if (running.revision < undoRevision) return null;
     return (
       <Notice key={undone.revision} tone="warn">
