@@ -72,7 +72,8 @@ function drawCommand(state: ReadonlyState, random: SimRandom): Command {
     const pools = POOLS.map((name) => ({ name, backends: [{ id: 'b1', address: '10.0.0.1:80' }] }));
     return { v, ifMatch, type: 'config.replace', document: { listeners, pools } };
   }
-  const [host, pool] = [random.pick(HOSTS), random.pick(POOLS)];
+  // One site gets half of the changes, so that they overlap.
+  const [host, pool] = [random.pick(random.chance(0.5) ? HOSTS.slice(0, 1) : HOSTS), random.pick(POOLS)];
   // Mostly an active guard, and sometimes one that has ended.
   const keys = [...(random.chance(0.8) ? state.guardedChanges : state.guards).keys()];
   const kind = random.pick(['change', 'change', 'change', 'change', 'shift', 'confirm', 'confirm', 'abort'] as const);

@@ -71,9 +71,10 @@ it('lists the events that never occurred as missing coverage', () => {
 it(
   'finds no violations in a run in which guards undo changes',
   async () => {
-    const result = await runSimulation({ seeds: 1, firstSeed: 16, timeMs: 20_000 });
+    const result = await runSimulation({ seeds: 1, firstSeed: 68, timeMs: 20_000 });
     expect(result.failure).toBeNull();
     expect(result.coverage.get('change undone: errors')).toBeGreaterThan(0);
+    expect(result.coverage.get('guard taken over')).toBeGreaterThan(0);
   },
   TIMEOUT_MS,
 );

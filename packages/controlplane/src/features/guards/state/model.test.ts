@@ -309,6 +309,16 @@ function operations(): fc.Arbitrary<Operation[]> {
   return fc.array(operation, { maxLength: 30, size: 'max' });
 }
 
+/** Reaches the cases that only about one random sequence in 50 has. */
+const RARE: Operation[] = [
+  ['shift', 'idle', 'a'],
+  ['wait', 6],
+  ['repeat'],
+  ['setHealth', backendsOf('b'), false],
+  ['wait', 2],
+  ['shift', 'x', 'b'],
+];
+
 it('keeps waiting for the confirmation of a change if only the change that took it over is rolled back', () => {
   const seen = new Set<string>();
   const scenario = new Scenario(seen);
@@ -329,6 +339,6 @@ it('changes the configuration and ends guards as the model does, in random seque
   const missing = () => CASES.filter((name) => !seen.has(name));
   // A seed that misses a rare case gets further batches.
   for (let batch = 0; batch < 20 && missing().length > 0; batch++)
-    fc.assert(property, { numRuns: rounds(60, 600), seed: TEST_SEED + batch });
+    fc.assert(property, { numRuns: rounds(30, 600), seed: TEST_SEED + batch, examples: [[RARE]] });
   expect(missing()).toEqual([]);
 }, 300_000);
