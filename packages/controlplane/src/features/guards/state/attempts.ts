@@ -12,7 +12,12 @@ export interface EarlierTraffic {
   readonly retained: ReadonlyMap<string, Counts>;
 }
 
-export function trafficBefore(state: ReadonlyState, row: GuardRow, all: readonly Report[]): EarlierTraffic {
+export function trafficBefore(
+  state: ReadonlyState,
+  row: GuardRow,
+  all: readonly Report[],
+  startMs: number,
+): EarlierTraffic {
   const guards = Array.from(state.guards.entries(), ([, guard]) => guard).sort((a, b) => a.revision - b.revision);
   // A guard also covers the changes that it has taken over.
   const withEarlier = (guard: GuardRow): GuardRow[] => [
@@ -32,17 +37,29 @@ export function trafficBefore(state: ReadonlyState, row: GuardRow, all: readonly
         ),
       })),
     );
-  const reports = all
-    .filter(({ revision }) => revision < row.revision)
-    .map((report) => {
-      const running = attempts.filter(({ from, until }) => report.revision >= from && report.revision < until);
-      if (running.length === 0) return report;
-      const isClean = (series: string): boolean => !running.some(({ baseline }) => baseline.has(series));
-      const routes = Object.entries(report.routes).filter(([key]) => isClean(seriesKey('errors', key)));
-      const listeners = Object.entries(report.listeners).filter(
-        ([name]) => isClean(seriesKey('connections', name)) && isClean(seriesKey('no-route', name)),
-      );
-      return { ...report, routes: Object.fromEntries(routes), listeners: Object.fromEntries(listeners) };
-    });
+  const runningAt = ({ revision }: Report) =>
+    attempts.filter(({ from, until }) => revision >= from && revision < until);
+  const recent = all.filter(({ revision, atMs }) => revision < row.revision && atMs > startMs - BASELINE_MS);
+  // An attempt without a baseline may have affected anything, so its time counts only where no other is known.
+  const undisturbed = attempts.some(({ baseline }) => baseline.size === 0)
+    ? recent.filter((report) => runningAt(report).length === 0)
+    : [];
+  const known = new Set(
+    undisturbed.flatMap(({ routes, listeners }) => [
+      ...Object.keys(routes).map((key) => seriesKey('errors', key)),
+      ...Object.keys(listeners).map((name) => seriesKey('connections', name)),
+    ]),
+  );
+  const reports = recent.map((report) => {
+    const running = runningAt(report);
+    if (running.length === 0) return report;
+    const isClean = (series: string): boolean =>
+      !running.some(({ baseline }) => (baseline.size === 0 ? known : baseline).has(series));
+    const routes = Object.entries(report.routes).filter(([key]) => isClean(seriesKey('errors', key)));
+    const listeners = Object.entries(report.listeners).filter(
+      ([name]) => isClean(seriesKey('connections', name)) && isClean(seriesKey('no-route', name)),
+    );
+    return { ...report, routes: Object.fromEntries(routes), listeners: Object.fromEntries(listeners) };
+  });
   return { reports, retained: new Map(attempts.flatMap(({ baseline }) => [...baseline])) };
 }

@@ -82,6 +82,15 @@ describe('a change', () => {
   });
 });
 
+it.each(['taken over', 'aborted'])('ignores the errors of a change that was %s without a baseline', (ending) => {
+  const cluster = serving();
+  const revision = cluster.apply(AFTER, { confirmWithinMs: 100_000 });
+  cluster.run(5_000, withX(counts({ errors: 4 })));
+  if (ending === 'aborted') cluster.log.run({ type: 'guard.abort', revision });
+  cluster.apply(sites(['x=b', 'y=c']), { watchMs: 30_000 });
+  expect(nextVerdict(cluster, withX(counts({ errors: 3 })))).toMatch(/^errors: route x[^;]*; 0 % of 200 before/);
+});
+
 describe('a guard that takes over', () => {
   it.each([
     [15_000, 3],
@@ -102,6 +111,7 @@ describe('long waits on a new route', () => {
 
   it.each([
     ['the backend answers them', [], answered, /^healthy/],
+    ['some never end', [], counts({ stalled: 1 }), /^unseen: route x .*still have no response/],
     ['clients end them', [], ended, /^failing/],
     ['its previous route had them too', mixed, ended, /^failing/],
     ['its previous route had fewer', mixed, answered, /^failing/],

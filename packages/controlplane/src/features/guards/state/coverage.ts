@@ -6,7 +6,7 @@ import type { GuardSettings } from '@flotilla/shared/schema';
 import { isBroken, turnedAwayCounts, turnedAwayKey } from './baseline.ts';
 import * as rule from './rule.ts';
 import type { AffectedRoute, Scope } from './scope.ts';
-import { outcomesOf, type Report, routeCounts, seriesKey } from './series.ts';
+import { openStallsOf, outcomesOf, type Report, routeCounts, seriesKey } from './series.ts';
 import type { GuardRow } from './tables.ts';
 
 /** A route with this share of errors is failing, however few requests it has. */
@@ -26,10 +26,17 @@ interface Traffic {
   latest: rule.Bin[];
   /** The requests that tested this change: those before a later change, and in a shift those of the new pool. */
   testedCount: number;
+  openStallsCount: number;
 }
 
 const emptyTally = (): Tally => ({ failed: rule.NO_COUNTS, turnedAway: rule.NO_COUNTS });
-const noTraffic = (): Traffic => ({ all: emptyTally(), later: emptyTally(), latest: [], testedCount: 0 });
+const noTraffic = (): Traffic => ({
+  all: emptyTally(),
+  later: emptyTally(),
+  latest: [],
+  testedCount: 0,
+  openStallsCount: 0,
+});
 const reaches = ({ requests, errors }: rule.Counts, ratio: number): boolean => errors > 0 && errors >= ratio * requests;
 
 export class Coverage {
@@ -75,6 +82,7 @@ export class Coverage {
         tally.failed = rule.sum(tally.failed, failed);
         tally.turnedAway = rule.sum(tally.turnedAway, turnedAwayCounts(route, row));
       }
+      traffic.openStallsCount += openStallsOf(row);
       traffic.latest.push({ ...failed, atMs });
       while ((traffic.latest[0]?.atMs ?? atMs) < atMs - rule.LATEST_MS) traffic.latest.shift();
       const { shifted, shiftedErrors } = outcomesOf(row);
@@ -111,12 +119,15 @@ export class Coverage {
   }
 
   /** Describes what the traffic has not tested. */
-  unseen(): string[] {
+  unseen(baseline: ReadonlyMap<string, rule.Counts>): string[] {
     const where = this.#shift === null ? '' : ` on pool ${this.#shift.to}`;
     const count = this.#routes.values().reduce((total, { testedCount }) => total + testedCount, 0);
     const tooFew = `${count} requests${where} could be compared, and a verdict needs ${rule.EVIDENCE_MIN_COUNT}`;
     const routes = [...this.#scope.routes].flatMap(([key, { label, mayUseKernel }]) => {
-      const { testedCount, later } = this.#routes.get(key) ?? noTraffic();
+      const { testedCount, openStallsCount, later } = this.#routes.get(key) ?? noTraffic();
+      // Without a baseline, only a response tells a long poll from a request that hangs.
+      if (openStallsCount > 0 && !baseline.has(seriesKey('stalled', key)))
+        return `${label}: ${openStallsCount} requests still have no response; they hang or are long polls`;
       if (testedCount > 0) return [];
       if (later.failed.requests > 0) return `${label} had no requests${where} before a later change`;
       return `${label} had no requests${where}${mayUseKernel ? ' that a guard can see; those that the kernel forwards are not counted' : ''}`;

@@ -41,10 +41,10 @@ function qualified({ kept }: GuardRow, verdict: Verdict): Omit<Verdict, 'doubt'>
 /** Accepts the change, or the step of a shift. Below level 7, a confirmation that was asked for does not end the watch. */
 export function applyConfirm(context: Context, { revision }: GuardDecision<'guard.confirm'>): CommandResult {
   const row = context.state.guards.get(String(revision));
-  if (row === undefined || row.cause !== null || (row.doubt === 'replaced' && !isActive(row)))
+  if (row === undefined || row.cause !== null || (row.doubt === 'replaced' && row.status === 'inconclusive'))
     return refuseEnded(context, revision, row);
   const isRepeated = row.settings.confirmWithinMs !== undefined && row.confirmUntilMs === null;
-  if (!isActive(row) || isRepeated) return ok(context, false);
+  if (!isActive(row) || (isRepeated && !tracksEdits(context.state))) return ok(context, false);
   if (!tracksEdits(context.state) && row.status === 'watching' && row.confirmUntilMs !== null)
     updateGuard(context, { ...row, confirmUntilMs: null }, 'confirmed');
   else if (!advanceShift(context, row, [])) endGuard(context, { ...row, status: 'confirmed' }, 'confirmed');

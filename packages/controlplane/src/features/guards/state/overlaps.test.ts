@@ -108,6 +108,37 @@ it.each([6, 7])('undoes a change from level 6 at level %i', (level) => {
   expect([cluster.routes, cluster.config.secrets[0]?.value]).toEqual([['x=a', 'y=c'], 'old']);
 });
 
+describe('a confirmation', () => {
+  function confirmedAtLevel6() {
+    const cluster = new GuardedCluster(sites(['x=a']), 6);
+    const revision = cluster.apply(sites(['x=b']), { ...WATCH, confirmWithinMs: 120_000 });
+    cluster.log.run({ type: 'guard.confirm', revision });
+    cluster.log.announce('n1', 7);
+    cluster.log.run({ type: 'features.raise', level: 7 });
+    return { cluster, revision };
+  }
+
+  it('ends a watch that has outlasted one at level 6', () => {
+    const { cluster, revision } = confirmedAtLevel6();
+    cluster.log.run({ type: 'guard.confirm', revision });
+    expect(cluster.guard(revision).status).toBe('confirmed');
+  });
+
+  it('from level 6 is not needed again after a takeover', () => {
+    const { cluster } = confirmedAtLevel6();
+    expect(cluster.guard(cluster.apply(sites(['x=c']), WATCH)).confirmUntilMs).toBeNull();
+  });
+
+  it('of a partly replaced change can be repeated', () => {
+    const cluster = new GuardedCluster(sites(['x=a', 'y=a']));
+    const revision = cluster.apply(sites(['x=b', 'y=b']), { watchMs: 4_000, confirmWithinMs: 120_000 });
+    cluster.apply(sites(['x=b', 'y=c']));
+    cluster.run(6_000, {});
+    const confirm = () => cluster.log.run({ type: 'guard.confirm', revision }).ok;
+    expect([confirm(), confirm()]).toEqual([true, true]);
+  });
+});
+
 it('ends the guards of a restored backup, and keeps their changes', () => {
   const cluster = new GuardedCluster(sites(['x=a']));
   const revision = cluster.apply(sites(['x=b']), CONFIRM);

@@ -94,7 +94,7 @@ function takeOver(context: Context, planned: PlannedOk, guard: GuardSettings, { 
   const earlier = overlappingGuards(state, edits);
   const running = earlier.find(({ shift }) => shift !== null);
   if (running !== undefined) return stillGuarded(running);
-  const settings = Object.assign({}, ...earlier.map((row) => row.settings), guard) as GuardSettings;
+  const settings = Object.assign({}, ...earlier.map(pendingSettings), guard) as GuardSettings;
   const obstacle = startGuard(context, planned, settings);
   if (obstacle !== null) return obstacle;
   const key = String(index);
@@ -114,6 +114,12 @@ function takeOver(context: Context, planned: PlannedOk, guard: GuardSettings, { 
   for (const row of earlier)
     endReplaced(context, { ...row, successor: index }, `the guard of revision ${index} has taken over the change`);
   return null;
+}
+
+/** A guard that was confirmed below level 7 is still watching, but needs no second confirmation. */
+function pendingSettings({ settings, confirmUntilMs }: GuardRow): GuardSettings {
+  const { confirmWithinMs: _confirmWithinMs, ...others } = settings;
+  return confirmUntilMs === null ? others : settings;
 }
 
 function combined(first: ChangeRow, second: ChangeRow): ChangeRow {

@@ -67,6 +67,12 @@ export function endedPollsOf(row: readonly number[]): number {
   return Math.min(incomplete, detailsOf(row).late ?? 0);
 }
 
+/** Returns by how much a row changes the number of requests that have stalled and are still waiting. */
+export function openStallsOf(row: readonly number[]): number {
+  const [, , , , , stalled = 0] = row;
+  return stalled - (detailsOf(row).late ?? 0);
+}
+
 export function routeCounts(
   signal: RouteSignal,
   row: readonly number[],

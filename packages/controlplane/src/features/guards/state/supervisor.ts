@@ -43,7 +43,7 @@ export class GuardSupervisor {
       const baseline = state.guardBaselines.get(key);
       if (baseline === undefined) {
         if (nowMs - watch.startMs < BASELINE_WAIT_MS) continue;
-        const before = trafficBefore(state, row, this.#reports);
+        const before = trafficBefore(state, row, this.#reports, watch.startMs);
         proposals.push({
           type: 'guard.baseline',
           revision,

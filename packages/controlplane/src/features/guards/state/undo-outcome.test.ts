@@ -50,6 +50,44 @@ describe('an undo', () => {
     expect([reject().status, cluster.routes]).toEqual(['undone', ['x=a']]);
   });
 
+  const withIdleB = { pools: [pool('a'), pool('b', { backends: [] })] };
+
+  it('returns a standby pool to a share of zero', () => {
+    const split = (weight: number) => [{ pool: 'a', split: [{ pool: 'b', weight }] }];
+    expect(changed(sites(split(0), withIdleB), sites(split(50))).reject().status).toBe('undone');
+  });
+
+  const withRecord = (name: string) =>
+    sites([], { steering: { dns: { zones: [{ name: 'lb.test', records: [{ name: 'api', pool: name }] }] } } });
+  const withAuth = (name: string) => sites([{ pool: 'a', filters: [{ type: 'forward-auth', pool: name, path: '/' }] }]);
+
+  describe.each([
+    ['a DNS record', withRecord],
+    ['an access filter', withAuth],
+  ])('with %s', (_, using) => {
+    it('does not empty its pool', () => {
+      expect(changed({ ...using('b'), ...withIdleB }, using('b')).reject()).toMatchObject(refused('pool b would'));
+    });
+
+    it('does not move it to a pool that is down', () => {
+      const { cluster, reject } = changed(using('b'), using('c'));
+      cluster.log.observe('n1', false, 'b/b1', 'b/b2');
+      expect(reject()).toMatchObject(refused('traffic would move to pool b'));
+    });
+  });
+
+  it.each([
+    ['pool b would have no backend', sites([])],
+    ['traffic would move to pool b', sites(['x=a'], withIdleB)],
+  ])('sees from a provided route that %s', (text, after) => {
+    const { cluster, reject } = changed(sites([], withIdleB), after);
+    const value = { listener: 'web', order: '', route: { match: { host: 'x' }, pool: 'b' } };
+    const put = [{ kind: 'route' as const, name: 'x', object: 'x', fingerprint: '', value }];
+    cluster.log.run({ type: 'provider.update', provider: 'test', put, remove: [] });
+    expect(cluster.log.state.providedRoutes.size).toBe(1);
+    expect(reject()).toMatchObject(refused(text));
+  });
+
   it.each([
     [{ host: 'x', pathPrefix: '/old' }, 'undone'],
     [{ host: 'x', path: '/api/old' }, 'undone'],

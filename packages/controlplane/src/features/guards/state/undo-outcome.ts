@@ -1,7 +1,7 @@
 /** Predicts from the health verdicts whether an undo would leave routes worse off than the change. */
 import { type Config, isSame, type PoolConfig } from '@flotilla/shared';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
-import { certificateNames } from '../../configuration/state/index.ts';
+import { certificateNames, mergeRoutes, readProvidedRoutes } from '../../configuration/state/index.ts';
 import { isBackendUp, poolCondition } from './availability.ts';
 import { covers } from './route-match.ts';
 
@@ -12,9 +12,7 @@ type Route = Listener['routes'][number];
 export function whyWorse(state: ReadonlyState, current: Config, undone: Config, poolsDown: readonly string[]) {
   const present = new Map(current.pools.map((pool) => [pool.name, pool]));
   const conditions = new Map<string, ReturnType<typeof poolCondition>>();
-  const routed = new Set(
-    undone.listeners.flatMap(({ routes }) => routes.flatMap((route) => [...sharesOf(route).keys()])),
-  );
+  const [usersNow, usersThen] = [usersOfPools(state, current), usersOfPools(state, undone)];
   const pems = new Map(current.certificates.map(({ name, certPem }) => [name, certPem]));
   const reverted = new Set(
     undone.certificates.flatMap(({ name, certPem }) => (pems.get(name) === certPem ? [] : name)),
@@ -22,7 +20,7 @@ export function whyWorse(state: ReadonlyState, current: Config, undone: Config, 
   for (const pool of undone.pools) {
     const wasUp = !poolsDown.includes(pool.name);
     // A standby pool that the change brought into service may become idle again.
-    if (!wasUp && !routed.has(pool.name)) continue;
+    if (!wasUp && !usersThen.pools.has(pool.name)) continue;
     const hasOtherCertificate = certificateNames(pool).some((name) => name !== null && reverted.has(name));
     const now = poolCondition(state, pool.name);
     const then = conditionAfter(state, hasOtherCertificate ? undefined : present.get(pool.name), pool, wasUp);
@@ -31,14 +29,44 @@ export function whyWorse(state: ReadonlyState, current: Config, undone: Config, 
     conditions.set(pool.name, then);
   }
   const isDown = (pool: string): boolean => (conditions.get(pool) ?? poolCondition(state, pool)) !== 'up';
-  for (const then of undone.listeners) {
+  for (const then of usersThen.listeners) {
     const now =
-      current.listeners.find(({ name }) => name === then.name) ??
-      current.listeners.find(({ port }) => port === then.port);
+      usersNow.listeners.find(({ name }) => name === then.name) ??
+      usersNow.listeners.find(({ port }) => port === then.port);
     const pool = now && gainingPool(now, then, isDown);
-    if (pool !== undefined) return `traffic would move to pool ${pool}, which has no healthy backend`;
+    if (pool !== undefined) return wouldMoveTo(pool);
+  }
+  for (const [user, pools] of usersThen.others) {
+    const now = usersNow.others.get(user);
+    const pool = now && pools.find((name) => !now.includes(name) && isDown(name));
+    if (pool !== undefined) return wouldMoveTo(pool);
   }
   return null;
+}
+
+const wouldMoveTo = (pool: string): string => `traffic would move to pool ${pool}, which has no healthy backend`;
+
+/** Returns the listeners with their provided routes, the pools of each filter and DNS name, and all pools that clients need. */
+function usersOfPools(state: ReadonlyState, config: Config) {
+  const provided = readProvidedRoutes(
+    state,
+    config.listeners.map(({ name }) => name),
+  );
+  const listeners = config.listeners.map((listener): Listener => {
+    const routes = (provided.get(listener.name) ?? []).map(({ route }) => route);
+    return { ...listener, routes: [...mergeRoutes(listener.routes, routes)] };
+  });
+  const others = new Map<string, string[]>();
+  const add = (user: unknown[], pool: string) => others.getOrInsert(JSON.stringify(user), []).push(pool);
+  for (const { name, filters, routes } of listeners)
+    for (const owner of [{ filters, match: null }, ...routes])
+      for (const filter of owner.filters ?? [])
+        if (filter.type === 'forward-auth') add([name, owner.match], filter.pool);
+  for (const zone of config.steering?.dns?.zones ?? [])
+    for (const { name, pool } of zone.records) if (pool) add([zone.name, name], pool);
+  const shares = listeners.flatMap(({ routes }) => routes.flatMap((route) => [...sharesOf(route)]));
+  const routed = shares.flatMap(([pool, share]) => (share > 0 ? pool : []));
+  return { listeners, others, pools: new Set([routed, ...others.values()].flat()) };
 }
 
 /** Returns a pool that is down and would get requests which another pool gets now. */

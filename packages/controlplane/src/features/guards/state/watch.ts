@@ -174,7 +174,10 @@ export class Watch {
   #finalVerdict(state: ReadonlyState, judged: readonly Series[], silent: readonly string[], nowMs: number): Verdict {
     const { total } = this.#coverage;
     const failing = this.#failing(state, judged, nowMs);
-    const unseen = [...silent.map((id) => `node ${id} did not report its requests`), ...this.#coverage.unseen()];
+    const unseen = [
+      ...silent.map((id) => `node ${id} did not report its requests`),
+      ...this.#coverage.unseen(this.#before),
+    ];
     const reasons = [...failing, ...unseen];
     if (reasons.length === 0) {
       const all = this.#seriesOf('errors', ALL_ROUTES, 'the affected routes');
