@@ -1,8 +1,8 @@
 /** Tests the exit codes and texts for results of guards that depend on timing in a real cluster. */
 import { afterEach, expect, it } from 'vitest';
 import type { Guard } from '@flotilla/shared';
-import type { ApiClient } from '../client/index.ts';
-import { awaitVerdict } from './follow.ts';
+import { type ApiClient, ApiError } from '../client/index.ts';
+import { awaitVerdict, whenDeleted } from './follow.ts';
 import { resultText } from './text.ts';
 
 const HEALTHY: Guard = {
@@ -53,6 +53,7 @@ it.each<[string, Partial<Guard>, number, RegExp]>([
   ['a failing last step', { ...LAST_STEP, doubt: 'failing' }, 1, /traffic is failing/],
   ['a replaced last step', { ...LAST_STEP, doubt: 'replaced' }, 1, /has replaced/],
   ['a successor', { status: 'inconclusive', doubt: 'replaced', successor: 8 }, 1, /revision 8 was undone/],
+  ['a failed undo', { status: 'undo-failed', cause: 'errors' }, 1, /last good revision in: .* history$/],
   ['reopened access', { ...UNDONE, reopened: ['secrets.users'] }, 1, /WARNING.*\n  secrets.users/],
   ['a deadline in overtime', { ...PENDING, watchLeftMs: 0 }, 0, /confirm 5/],
   ['a deadline within the watch', { ...PENDING, watchLeftMs: 10_000 }, 0, /confirm 5/],
@@ -65,7 +66,8 @@ it.each<[string, Partial<Guard>, boolean, number]>([
   ['an undo after the preview', UNDONE, false, 1],
   ['an undo before the preview', { ...UNDONE, undoRevision: 6, endedAt: 60 }, false, 0],
   ['a failed undo', { status: 'undo-failed', cause: 'errors' }, false, 1],
-  ['the required verdict', {}, true, 0],
+  ['a healthy change', {}, false, 0],
+  ['a required verdict that may be of another change', {}, true, 1],
   ['a confirmation instead of the required verdict', { status: 'confirmed' }, true, 1],
   ['no guard for the required verdict', { endedAt: 55 }, true, 1],
 ])('sets the exit code of a repeated command for %s', async (_name, fields, requireHealthy, code) => {
@@ -74,6 +76,7 @@ it.each<[string, Partial<Guard>, boolean, number]>([
 });
 
 it.each<[string, Partial<Guard>, string, boolean, number]>([
+  ['its own required verdict', {}, 'secrets.s5', true, 0],
   ['its own undo', UNDONE, 'secrets.s5', false, 1],
   ['the undo of a successor', UNDONE, 'secrets.s3', false, 1],
   ['the undo of another item', UNDONE, 'secrets.s', false, 0],
@@ -81,4 +84,16 @@ it.each<[string, Partial<Guard>, string, boolean, number]>([
 ])('sets the exit code of an unchanged item for %s', async (_name, fields, item, requireHealthy, code) => {
   await awaitVerdict(contextOf(fields), { revision: 6, changed: false }, { item, requireHealthy });
   expect(process.exitCode ?? 0).toBe(code);
+});
+
+it.each<[string, Partial<Guard>, string, boolean]>([
+  ['its active guard', PENDING, 'secrets.s5', true],
+  ['the successor of its guard', PENDING, 'secrets.s3', true],
+  ['no guard that has ended', {}, 'secrets.s5', false],
+  ['no guard of another item', PENDING, 'secrets.s', false],
+  ['no guard of a field', PENDING, 'secrets.s5.value', false],
+])('lets a repeated deletion join %s', async (_name, fields, item, joins) => {
+  const notFound = new ApiError(404, '{}');
+  const deleting = whenDeleted(contextOf(fields).client, Promise.reject(notFound), { item });
+  expect(await deleting.catch((error: unknown) => error)).toEqual(joins ? { revision: 5, changed: false } : notFound);
 });

@@ -4,6 +4,7 @@ import { EXIT, type Guard, oneLine, type WriteResponse } from '@flotilla/shared'
 import { CliError } from '../cli-error.ts';
 import { type ApiClient, ApiError, type ApiResult, UnreachableError } from '../client/index.ts';
 import type { ApiContext } from '../command-base/index.ts';
+import { FLOTILLA } from '../invocation.ts';
 import { HISTORY_MAX_COUNT } from '../limits.ts';
 import { exitAfterOutput, type OutputFormat, remark, show, showDone, showProgress } from '../output/index.ts';
 import { type GuardOptions, readGuards } from './options.ts';
@@ -19,6 +20,8 @@ const UNKNOWN_WATCH_MS = 60_000;
 /** The command stops waiting for a watch in overtime when only this long is left to confirm the change. */
 const CONFIRM_RESERVE_MS = 30_000;
 const EXIT_INTERRUPTED = 130;
+/** The API also responds with 404 to the path of a field, which cannot be deleted. */
+const WHOLE_ITEM = /^\w+\.[^.]+(\.backends\.[^.]+)?$/;
 
 type Context = Pick<ApiContext, 'client' | 'format' | 'retryForMs'>;
 
@@ -60,6 +63,8 @@ function failUnverified(subject: string): void {
   process.exitCode = EXIT.failure;
 }
 
+const joinsGuards = ({ guard, confirmWithin }: GuardOptions): boolean => guard !== false || confirmWithin !== undefined;
+
 /** Waits for the guard of a write. If nothing changed, an earlier run may have made the change, so its guard counts. */
 export async function awaitVerdict(
   context: Context,
@@ -73,9 +78,15 @@ export async function awaitVerdict(
     return null;
   }
   if (guarded === true) return followGuard(context, revision, options);
-  const isRepeated = changed === false && (options.guard !== false || options.confirmWithin !== undefined);
+  const isRepeated = changed === false && joinsGuards(options);
   const guard = isRepeated ? await joinGuards(context, revision, options) : null;
   if (guard === null && options.requireHealthy) failUnverified(options.item ?? `revision ${revision}`);
+  else if (guard?.status === 'healthy' && options.requireHealthy && options.item === undefined) {
+    // A document does not show which of its values an earlier run wrote, and a guard watches only its own change.
+    remark(`--require-healthy: this command changed nothing, so the verdict may be that of another change.
+If revision ${guard.revision} is yours, run: ${FLOTILLA} guards ${guard.revision} --require-healthy`);
+    process.exitCode = EXIT.failure;
+  }
   return guard;
 }
 
@@ -109,19 +120,50 @@ async function guardsAt(client: ApiClient, revision: number, item?: string): Pro
   if (guards.length === 0) return [];
   const { items } = await client.get('GET /v1/config/history', { query: { limit: HISTORY_MAX_COUNT } });
   const createdAt = items.find((item) => item.revision === revision)?.at ?? Infinity;
-  const covers = async (guard: Guard): Promise<boolean> => {
-    if (item === undefined || !items.some((stored) => stored.revision === guard.revision)) return true;
-    const { diff } = await client.get('GET /v1/config/history/:revision', { params: { revision: guard.revision } });
-    if (diff === null || diff.changes.some(({ path }) => `${path}.`.startsWith(`${item}.`))) return true;
-    for (const earlier of guards) if (earlier.successor === guard.revision && (await covers(earlier))) return true;
-    return false;
-  };
   const found: Guard[] = [];
   for (const guard of guards) {
     const wasActive = guard.revision === revision || guard.endedAt === null || guard.endedAt > createdAt;
-    if (wasActive && (await covers(guard))) found.push(guard);
+    if (wasActive && (item === undefined || (await covers(client, guards, guard, item)))) found.push(guard);
   }
   return found;
+}
+
+/** Whether the history shows that a guard's change, or one that it has taken over, wrote the item. */
+async function covers(
+  client: ApiClient,
+  guards: readonly Guard[],
+  { revision }: Guard,
+  item: string,
+): Promise<boolean> {
+  try {
+    const { diff } = await client.get('GET /v1/config/history/:revision', { params: { revision } });
+    if (diff?.changes.some(({ path }) => `${path}.`.startsWith(`${item}.`))) return true;
+  } catch (error) {
+    if (!isNotFound(error)) throw error;
+  }
+  for (const earlier of guards)
+    if (earlier.successor === revision && (await covers(client, guards, earlier, item))) return true;
+  return false;
+}
+
+const isNotFound = (error: unknown): boolean => error instanceof ApiError && error.status === 404;
+
+/** Returns the response of a deletion. An item that an active guard can still restore counts as deleted, not unknown. */
+export async function whenDeleted(
+  client: ApiClient,
+  deleting: Promise<ApiResult<Written>>,
+  options: GuardOptions & { readonly item: string },
+): Promise<Written> {
+  try {
+    return (await deleting).body;
+  } catch (error) {
+    if (!isNotFound(error) || !joinsGuards(options) || !WHOLE_ITEM.test(options.item)) throw error;
+    const guards = (await readGuards(client)) ?? [];
+    for (const guard of guards)
+      if (guard.endedAt === null && guard.shift === null && (await covers(client, guards, guard, options.item)))
+        return { revision: guard.revision, changed: false };
+    throw error;
+  }
 }
 
 /** A watch can outlast the deadline in overtime, after a change of the leader, or if the deadline is inherited. */

@@ -41,8 +41,9 @@ export function resultText(guard: Guard): string {
       ...reopened.map((path) => `  ${oneLine(path)}`),
       'To revoke it, make that part of the change again with --no-guard.',
     );
+  // After a takeover or a resumed shift, the previous revision has a part of the change, so it is not suggested.
   if (guard.status === 'undo-failed')
-    lines.push(`Correct the configuration, or restore an earlier one: ${FLOTILLA} rollback ${guard.previousRevision}`);
+    lines.push(`Correct the configuration, or roll back to the last good revision in: ${FLOTILLA} history`);
   if (isStoppedShort(guard) && guard.doubt !== 'replaced')
     lines.push(`The split stays at ${shift?.percent} %. Repeat the shift command to continue from there.`);
   if (confirmLeftMs !== null) {

@@ -15,7 +15,7 @@ import {
   wholeNumber,
 } from '../../command-base/index.ts';
 import { revisionLine } from '../../document/index.ts';
-import { type GuardOptions, guardQuery, showWritten, withGuardOptions } from '../../guards/index.ts';
+import { type GuardOptions, guardQuery, showWritten, whenDeleted, withGuardOptions } from '../../guards/index.ts';
 import { examples } from '../../invocation.ts';
 import { remark, renderValue, show, showDone } from '../../output/index.ts';
 import { applyCommand, diffCommand } from './apply.ts';
@@ -140,8 +140,9 @@ function deleteCommand(): Command {
       const path = resourcePath(kind, name);
       const query = await guardQuery(client, options);
       await confirmOnTerminal(`Delete ${kind.replace(/s$/, '')} ${name}?`, options);
-      const { body } = await client.callResource('DELETE', path, { query });
-      await showWritten(context, `revision ${body.revision}`, body, options);
+      const guarding = { ...options, item: path.replace('/v1/', '').replaceAll('/', '.') };
+      const body = await whenDeleted(client, client.callResource('DELETE', path, { query }), guarding);
+      await showWritten(context, body.changed ? `revision ${body.revision}` : 'already deleted', body, guarding);
     })
     .addHelpText('after', examples('delete backends api/b3', 'delete listeners web'));
 }
