@@ -132,6 +132,7 @@ it('keeps a harmless change, and reports it as healthy only if it had traffic', 
   const stdout = await expectRun(apply('--guard', '2s', '--max-latency', '10s', '--max-4xx', '5'), 0, /is healthy\n/);
   expect(readFileSync(file, 'utf8')).toContain(`# ${/^revision \d+$/m.exec(stdout)![0]} of `);
   await untilServed('harmless', 'b2');
+  await expectRun(apply('--guard', '1s', '--require-healthy'), 0, /no changes\nrevision \d+ is healthy/);
   await saveRoute('idle', { pool: 'b2' });
   expect(await expectRun(apply('--guard', '1s'), 0, /not enough evidence/)).not.toContain('healthy');
   await expectRun(apply('--guard', '1s', '--require-healthy'), 1, /no changes\nnot enough evidence/);

@@ -81,8 +81,8 @@ export async function awaitVerdict(
   const isRepeated = changed === false && joinsGuards(options);
   const guard = isRepeated ? await joinGuards(context, revision, options) : null;
   if (guard === null && options.requireHealthy) failUnverified(options.item ?? `revision ${revision}`);
-  else if (guard?.status === 'healthy' && options.requireHealthy && options.item === undefined) {
-    // A document does not show which of its values an earlier run wrote, and a guard watches only its own change.
+  else if (guard?.status === 'healthy' && options.requireHealthy && options.item === undefined && !options.isWhole) {
+    // It is unknown which values an earlier run of this command wrote, and a guard watches only its own change.
     remark(`--require-healthy: this command changed nothing, so the verdict may be that of another change.
 If revision ${guard.revision} is yours, run: ${FLOTILLA} guards ${guard.revision} --require-healthy`);
     process.exitCode = EXIT.failure;

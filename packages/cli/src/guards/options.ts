@@ -17,6 +17,8 @@ export interface GuardOptions {
   readonly requireHealthy?: boolean;
   /** With `commit`, the command does not wait for a guard. */
   readonly wait?: string;
+  /** Set if the command states the whole configuration, so that every guarded change in effect is part of it. */
+  readonly isWhole?: boolean;
 }
 
 export const healthyOption = (): Option =>

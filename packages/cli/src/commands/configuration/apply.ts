@@ -173,7 +173,7 @@ export function applyCommand(): Command {
       const { rejectIgnoredEdits } = await loadConcurrentChanges();
       await rejectIgnoredEdits(source, proposal.fileBase, body.kept ?? []);
       if (changes === '') {
-        const joined = await showWritten(context, 'no changes', body, options);
+        const joined = await showWritten(context, 'no changes', body, { ...options, isWhole: isSame });
         if (isRejected(joined)) return;
         return advanceBase(
           client,
