@@ -21,14 +21,19 @@ function rulesOf(route: Route | undefined): unknown[] {
   return [...filtersOf(route), ...(status >= 400 && status < 500 ? [status] : []), ...(isByClient ? ['clientIp'] : [])];
 }
 
-/** Whether a removed route was for certain clients, or an exception to the rules of the route that now gets its requests. */
+/** Whether a removed route was or is now for certain clients, or was an exception to the rules of its fallback. */
 function isWayIn(removed: Route | undefined, routes: readonly Route[]): boolean {
   if (removed === undefined) return false;
   const own = rulesOf(removed);
   const fallback = routes.find((route) => covers(route, removed));
   // A fallback with another status, such as 404, only reports that a route is missing.
   const rules = rulesOf(fallback).filter((rule) => typeof rule !== 'number' || [401, 403].includes(rule));
-  return own.includes('clientIp') || losesRule(rules, own);
+  const isNarrowed = routes.some(
+    (route) =>
+      isSame({ ...route.match, clientIp: null }, { ...removed.match, clientIp: null }) &&
+      rulesOf(route).includes('clientIp'),
+  );
+  return isNarrowed || own.includes('clientIp') || losesRule(rules, own);
 }
 
 /** Returns the edits that concern passwords, tokens, client CAs or access rules. `undone` is the result of the undo. */

@@ -57,12 +57,21 @@ export function revertEdits<T>(current: T, edits: readonly Edit[], depth = 0): T
     if (key !== ORDER) children.set(key, revertEdits(present.get(key), own, depth + 1));
     for (const { before = '[]', isHint } of key === ORDER ? own.toReversed() : []) {
       const previous = new Set(JSON.parse(before) as string[]);
-      order = new Set(isHint ? interleave(order, previous) : interleave(previous, order));
+      order = new Set(isHint ? interleave(order, previous) : restoreOrder(previous, order));
     }
   }
   const keys = [...new Set([...order, ...children.keys()])].filter((key) => children.get(key) !== undefined);
   const entries = keys.map((key) => [key, children.get(key)] as const);
   return (Array.isArray(value) ? entries.map(([, item]) => item) : Object.fromEntries(entries)) as T;
+}
+
+/** A key that was added since stays ahead of all that follow it now, so that no route gets hidden. */
+function restoreOrder(previous: ReadonlySet<string>, present: ReadonlySet<string>): string[] {
+  const ranks = new Map([...previous].map((key, at) => [key, at]));
+  let lowest = previous.size;
+  for (const key of [...present].toReversed()) lowest = Math.min(lowest, ranks.getOrInsert(key, lowest));
+  const added = [...present].filter((key) => !previous.has(key));
+  return [...added, ...previous].sort((a, b) => (ranks.get(a) as number) - (ranks.get(b) as number));
 }
 
 /** Returns a function that tells how much of the value of an earlier edit the `later` ones have written. */

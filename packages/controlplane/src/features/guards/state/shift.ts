@@ -139,6 +139,13 @@ function namedRoutes(state: ReadonlyState, { listener: only, route: name }: Sele
 const selectedRoutes = (state: ReadonlyState, selection: Selection) =>
   namedRoutes(state, selection).filter(({ pool }) => pool !== selection.to && (selection.from ?? pool) === pool);
 
+/** A step is a percentage of what the other pools of the split leave. */
+function reachedPercent(state: ReadonlyState, split: readonly { pool: string; weight: number }[], to: string): number {
+  const own = split.find(({ pool }) => pool === to)?.weight ?? 0;
+  const left = split.reduce((rest, { weight }) => rest - weight, WHOLE_PERCENT + own);
+  return own > 0 && tracksEdits(state) ? Math.floor((own * WHOLE_PERCENT) / left) : own;
+}
+
 function planShift(state: ReadonlyState, command: GuardShift): ShiftRow | [ErrorCode, string] {
   const { to } = command;
   if (!state.pools.has(to)) return ['NOT_FOUND', `there is no pool ${to}`];
@@ -158,7 +165,7 @@ function planShift(state: ReadonlyState, command: GuardShift): ShiftRow | [Error
   if (selected.some(({ route }) => route.split.slice(0, -1).some(({ pool }) => pool === to)))
     return ['CONFLICT', `make pool ${to} the last entry of the split first`];
   // A shift that has stopped continues where it was.
-  const reached = Math.min(...selected.map(({ route }) => route.split.find(({ pool }) => pool === to)?.weight ?? 0));
+  const reached = Math.min(...selected.map(({ route }) => reachedPercent(state, route.split, to)));
   const steps = [...new Set(command.steps)]
     .filter((step) => step > reached || step === WHOLE_PERCENT)
     .sort((a, b) => a - b);

@@ -1,7 +1,7 @@
 /** Predicts from the health verdicts whether an undo would leave routes worse off than the change. */
 import { type Config, isSame, type PoolConfig } from '@flotilla/shared';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
-import { certificateNames, mergeRoutes, readProvidedRoutes } from '../../configuration/state/index.ts';
+import { certificateNames, mergeRoutes, readProvidedRoutes, readServedList } from '../../configuration/state/index.ts';
 import { isBackendUp, poolCondition } from './availability.ts';
 import { covers } from './route-match.ts';
 
@@ -48,11 +48,13 @@ const wouldMoveTo = (pool: string): string => `traffic would move to pool ${pool
 
 /** Returns the listeners with their provided routes, the pools of each filter and DNS name, and all pools that clients need. */
 function usersOfPools(state: ReadonlyState, config: Config) {
+  const configured = new Set(state.order.get('listeners'));
+  const all = [...config.listeners, ...readServedList(state, 'listeners').filter(({ name }) => !configured.has(name))];
   const provided = readProvidedRoutes(
     state,
-    config.listeners.map(({ name }) => name),
+    all.map(({ name }) => name),
   );
-  const listeners = config.listeners.map((listener): Listener => {
+  const listeners = all.map((listener): Listener => {
     const routes = (provided.get(listener.name) ?? []).map(({ route }) => route);
     return { ...listener, routes: [...mergeRoutes(listener.routes, routes)] };
   });
