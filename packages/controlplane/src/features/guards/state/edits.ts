@@ -74,8 +74,25 @@ function restoreOrder(previous: ReadonlySet<string>, present: ReadonlySet<string
   return [...added, ...previous].sort((a, b) => (ranks.get(a) as number) - (ranks.get(b) as number));
 }
 
+/** Items with the same identity are numbered by position, so adding or removing one renumbers the others. */
+const DUPLICATE_SUFFIX = /#\d+$/;
+const renumbers = ({ path }: Edit): boolean => DUPLICATE_SUFFIX.test(path.at(-1) ?? '');
+const unnumbered = (edit: Edit): Edit => ({ ...edit, path: edit.path.map((key) => key.replace(DUPLICATE_SUFFIX, '')) });
+
 /** Returns a function that tells how much of the value of an earlier edit the `later` ones have written. */
 export function overlapWith(later: readonly Edit[]): (edit: Edit) => 'all' | 'part' | 'none' {
+  const exact = pathOverlap(later);
+  const [renumbered, touched] = [
+    pathOverlap(later.filter(renumbers).map(unnumbered)),
+    pathOverlap(later.map(unnumbered)),
+  ];
+  return (edit) => {
+    const isAmbiguous = renumbers(edit) ? touched(unnumbered(edit)) !== 'none' : renumbered(unnumbered(edit)) === 'all';
+    return isAmbiguous ? 'all' : exact(edit);
+  };
+}
+
+function pathOverlap(later: readonly Edit[]): ReturnType<typeof overlapWith> {
   const prefixesOf = ({ path }: Edit): string[] => path.map((_, at) => JSON.stringify(path.slice(0, at + 1)));
   const all = later.filter(({ isHint }) => !isHint).map(prefixesOf);
   const [written, containing] = [new Set(all.map((prefixes) => prefixes.at(-1))), new Set(all.flat())];

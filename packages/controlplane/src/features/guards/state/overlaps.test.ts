@@ -34,6 +34,17 @@ describe('a later change', () => {
     expect(cluster.routes).toEqual(['x=b', 'y=a']);
   });
 
+  it.each([[[]], [['x=c']]])(
+    'to %j is kept, although the guarded one removed a route with equal conditions',
+    (routes) => {
+      const cluster = new GuardedCluster(sites(['x=a', 'x=b']));
+      cluster.apply(sites(['x=b']), CONFIRM);
+      cluster.apply(sites(routes));
+      cluster.run(4_000, {});
+      expect(cluster.routes).toEqual(routes);
+    },
+  );
+
   it('of the weight does not accept a new backend', () => {
     const cluster = new GuardedCluster(sites([], { pools: [pool('a', { backends: [pool('a').backends[0]] })] }));
     cluster.apply(sites([], { pools: [pool('a')] }), CONFIRM);
