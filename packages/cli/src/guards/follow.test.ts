@@ -81,7 +81,7 @@ it.each<[string, Partial<Guard>, string, boolean, number]>([
   ['the undo of a successor', UNDONE, 'secrets.s3', false, 1],
   ['the undo of another item', UNDONE, 'secrets.s', false, 0],
   ['the required verdict of another item', {}, 'secrets.s', true, 1],
-])('sets the exit code of an unchanged item for %s', async (_name, fields, item, requireHealthy, code) => {
+])('sets the exit code of an unchanged item for %s', async (_name, ...[fields, item, requireHealthy, code]) => {
   await awaitVerdict(contextOf(fields), { revision: 6, changed: false }, { item, requireHealthy });
   expect(process.exitCode ?? 0).toBe(code);
 });

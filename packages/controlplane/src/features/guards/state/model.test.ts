@@ -2,6 +2,7 @@
  * Plays random operations against the state machine and the supervisor, with traffic that depends on the
  * configuration, and compares the configuration and all guards with a model after every command.
  */
+// oxlint-disable vitest/no-standalone-expect -- the rule does not recognize methods as helpers of tests
 import { type Config, routeId } from '@flotilla/shared';
 import { routeSpec } from '@flotilla/shared/schema';
 import { rounds, TEST_SEED } from '@flotilla/shared/testing';
