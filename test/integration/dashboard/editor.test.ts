@@ -247,7 +247,9 @@ describe.runIf(hasBrowser)('the configuration editor', () => {
       await fetch(`http://127.0.0.1:${dashboard.node.webPort}/`).then((response) => response.text());
       return (await find('.guard', 'was undone').count()) === 1;
     });
-    expect(await find('.guard li').first().innerText()).toContain('shop');
+    const findings = await find('.guard li').allInnerTexts();
+    expect(findings[0]).toMatch(/access may work again.*secrets.token/);
+    expect(findings[1]).toContain('shop');
     await button('Restore my edits').waitFor();
     expect(await stored()).not.toContain('hunter2');
     await button('Restore my edits').click();
