@@ -135,6 +135,8 @@ function overlayUpdates(overlay: Overlay, member: Member): { request(): void; cl
   let isClosed = false;
   const update = (): void => {
     timer = undefined;
+    // The overlay lists only differences from the verdicts, so the proxy threads must get new verdicts first.
+    member.feed.flush();
     const startMs = performance.now();
     overlay.update(member.host.state, canCommitVerdicts(member), startMs);
     const endMs = performance.now();
