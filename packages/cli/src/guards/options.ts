@@ -17,7 +17,7 @@ export interface GuardOptions {
   readonly requireHealthy?: boolean;
   /** With `commit`, the command does not wait for a guard. */
   readonly wait?: string;
-  /** Set if the command states the whole configuration, so that every guarded change in effect is part of it. */
+  /** Set if the applied file equals the cluster's configuration, so the verdicts of current guards apply to the file. */
   readonly isWhole?: boolean;
 }
 

@@ -94,7 +94,7 @@ export class Exchange implements PickContext, RouteQuery {
   status = 0;
   /** The `grpc-status` of the backend's response, or 0 (OK) if it has none. */
   grpcStatus = 0;
-  /** True once the wait for a response head has ended. */
+  /** True once the response headers have arrived or the request has ended, so that a slow one is counted only once. */
   hasWaited = false;
   /** The error reason, or '' if there was no error. */
   reason = '';

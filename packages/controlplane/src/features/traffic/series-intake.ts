@@ -44,7 +44,7 @@ class Counter {
     this.key = key;
   }
 
-  /** Whether nothing has been added since the last delta. */
+  /** Whether no counts have been added since the previous sample for the charts. */
   get isEmpty(): boolean {
     return this.#now.every((count) => count === 0);
   }

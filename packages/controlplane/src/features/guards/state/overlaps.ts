@@ -52,7 +52,7 @@ function accept(context: Context, { document, edits }: Change, rollbackRevision:
     const replaced = owned.filter((edit) => overlap(edit) === 'all');
     const kept = withPaths(row.kept, document, replaced);
     if (isReverted(state, document, owned)) endReverted(context, row);
-    // A rollback leaves secrets, certificates and drains as they are, unless it is told otherwise.
+    // A rollback with the option `keep` does not restore secrets, certificates and drains.
     else if (rollbackRevision <= revisionBefore(state, row))
       endReverted(context, { ...row, kept: withPaths([], document, remaining) });
     else if (isReverted(state, document, remaining))

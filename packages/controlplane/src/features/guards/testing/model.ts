@@ -36,7 +36,7 @@ interface Guard {
   readonly shift: Shift | null;
 }
 
-/** Returns the pools of a host with their percentages. The target of a shift is the second. */
+/** Returns each pool of a host's route with its percentage of requests: the route's own, then the target of a shift. */
 export function sharesOf(values: Values, host: string): [string, number][] {
   const [to = '', percent = '0'] = values[`${host}.split`]!.split(':');
   const own: [string, number] = [values[`${host}.pool`]!, 100 - Number(percent)];
