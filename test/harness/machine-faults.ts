@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const LIBRARIES = ['/usr/lib/x86_64-linux-gnu', '/usr/lib/aarch64-linux-gnu', '/usr/lib', '/usr/local/lib'];
-const FAKETIME = LIBRARIES.map((directory) => `${directory}/faketime/libfaketimeMT.so.1`);
+const FAKETIME = LIBRARIES.map((directory) => `${directory}/faketime/libfaketimeMT.so.1`).find(existsSync);
 /** libfiu makes libc calls fail, controlled at run time with `fiu-ctrl`. */
 const FIU = LIBRARIES.map((directory) =>
   ['fiu_run_preload', 'fiu_posix_preload'].map((name) => `${directory}/fiu/${name}.so`),
@@ -25,10 +25,16 @@ export type DiskCall = 'posix/io/sync/fdatasync' | 'posix/io/sync/fsync' | 'posi
 /** Below the node's free space threshold, but enough for it to keep running. */
 const LEFT_WHEN_FULL_MIB = 64;
 
+/**
+ * Returns the arguments of `env` that run a program with another clock, or null without libfaketime. The `faketime`
+ * command is no alternative: it fails if a killed process with the same process ID has left its semaphore behind.
+ */
+export const clockVariables = (time: string): string[] | null =>
+  FAKETIME === undefined ? null : [`LD_PRELOAD=${FAKETIME}`, `FAKETIME=${time}`];
+
 export class MachineFaults {
   readonly #directory: string;
   readonly #mounts: string[] = [];
-  readonly #faketime: string | undefined;
   readonly #fiu: readonly string[] | undefined;
   readonly #slowDisk: string | null;
   /** Descriptions of the faults that this machine cannot inject. */
@@ -37,11 +43,10 @@ export class MachineFaults {
   constructor(directory: string) {
     this.#directory = directory;
     mkdirSync(directory, { recursive: true });
-    this.#faketime = FAKETIME.find((path) => existsSync(path));
     this.#fiu =
       spawnSync('fiu-ctrl', ['-h']).error === undefined ? FIU.find((paths) => paths.every(existsSync)) : undefined;
     this.#slowDisk = this.#compile();
-    if (this.#faketime === undefined) this.#reportMissing('clock steps: libfaketime is not installed');
+    if (FAKETIME === undefined) this.#reportMissing('clock steps: libfaketime is not installed');
     if (this.#slowDisk === null) this.#reportMissing('slow disks: there is no C compiler (cc)');
     if (this.#fiu === undefined) this.#reportMissing('failing disks: libfiu is not installed (Debian: fiu-utils)');
   }
@@ -62,7 +67,7 @@ export class MachineFaults {
   }
 
   get hasClocks(): boolean {
-    return this.#faketime !== undefined;
+    return FAKETIME !== undefined;
   }
 
   get hasSlowDisks(): boolean {
@@ -82,7 +87,7 @@ export class MachineFaults {
     writeFileSync(this.#file(id, 'clock'), '+0');
     writeFileSync(this.#file(id, 'fsync'), '0');
     return {
-      LD_PRELOAD: [this.#slowDisk, this.#faketime, ...(this.#fiu ?? [])].filter(Boolean).join(':'),
+      LD_PRELOAD: [this.#slowDisk, FAKETIME, ...(this.#fiu ?? [])].filter(Boolean).join(':'),
       FIU_CTRL_FIFO: this.#file(id, 'fiu'),
       FLOTILLA_TEST_FSYNC: this.#file(id, 'fsync'),
       FAKETIME_TIMESTAMP_FILE: this.#file(id, 'clock'),
@@ -100,9 +105,9 @@ export class MachineFaults {
 
   /** Returns the environment and mounts that enable clock steps and slow disks in a container. */
   forContainer(id: string): { readonly environment: Record<string, string>; readonly mounts: readonly string[] } {
-    const libraries = [this.#slowDisk, this.#faketime].filter((path) => typeof path === 'string');
+    const libraries = [this.#slowDisk, FAKETIME].filter((path) => typeof path === 'string');
     const environment = { ...this.envOf(id), LD_PRELOAD: libraries.join(':') };
-    return { environment, mounts: [this.#directory, ...libraries.filter((path) => path === this.#faketime)] };
+    return { environment, mounts: [this.#directory, ...libraries.filter((path) => path === FAKETIME)] };
   }
 
   /** Offsets the node's wall clock. Its monotonic clock is not affected. */

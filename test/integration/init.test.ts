@@ -7,7 +7,10 @@ import { beforeEach, expect, it } from 'vitest';
 import { runInThread } from '@flotilla/cli/testing';
 import { CERTIFICATE_ONE, freePorts, skipUnlessRuns, waitFor } from '@flotilla/shared/testing';
 import { TEST_SETTINGS } from '../harness/cluster.ts';
+import { clockVariables } from '../harness/machine-faults.ts';
 import { flotilla, FlotillaProcess } from '../harness/process.ts';
+
+const WRONG_TIMES = ['+8h', '@1971-01-01 00:00:00'];
 
 let directory = '';
 let init: string[] = [];
@@ -62,18 +65,19 @@ it('creates no second cluster after the data is lost, and restores a backup with
   expect(await run(['certs', 'list'])).toContain('site');
 });
 
-it.for(['+8 hours', '1971-01-01'])('works after init ran with the clock at %s', async (time, context) => {
-  skipUnlessRuns(context, 'faketime', ['faketime', time, 'true']);
-  await run(init, 0, ['faketime', '-m', time]);
+it.for(WRONG_TIMES)('works after init ran with the clock at %s', async (time, context) => {
+  const clock = clockVariables(time) ?? context.skip('needs libfaketime');
+  await run(init, 0, ['env', ...clock]);
   await start();
   await run(['join-token']);
 });
 
-it.for(['+8 hours', '1971-01-01'])('leads to the repair of a CA that is valid from %s', async (time, context) => {
-  skipUnlessRuns(context, 'faketime and openssl', ['faketime', time, 'openssl', 'version']);
+it.for(WRONG_TIMES)('leads to the repair of a CA that is valid from %s', async (time, context) => {
+  const clock = clockVariables(time) ?? context.skip('needs libfaketime');
+  skipUnlessRuns(context, 'openssl', ['openssl', 'version']);
   await run(init);
   const sign = ['openssl', 'x509', '-in', file('ca.pem'), '-signkey', file('ca-key.pem'), '-days', '7300'];
-  const misdated = execFileSync('faketime', [time, ...sign], { encoding: 'utf8', stdio: 'pipe' });
+  const misdated = execFileSync('env', [...clock, ...sign], { encoding: 'utf8', stdio: 'pipe' });
   writeFileSync(file('ca.pem'), `${CERTIFICATE_ONE.certPem}\n${misdated}`);
   await start();
   expect(await run(['status', '--retry-for', '0'], 69)).toContain('flotilla doctor');
