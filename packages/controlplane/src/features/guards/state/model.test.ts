@@ -220,12 +220,11 @@ class Scenario {
       ([field, value]) => model.current[field] !== value,
     );
     const subjects = new Set(changed.map(([field]) => field.split(/[./]/)[0]));
+    // A route that a later change moves to a changed pool belongs to that change, also if it moves the route back.
+    const versions = [model.current, ...[...this.#history].flatMap(([at, values]) => (at >= revision ? values : []))];
     const affected = HOSTS.filter(
       (host) =>
-        subjects.has(host) ||
-        [model.current, this.#history.get(revision) ?? model.current].every((values) =>
-          sharesOf(values, host).some(([pool]) => subjects.has(pool)),
-        ),
+        subjects.has(host) || versions.every((values) => sharesOf(values, host).some(([pool]) => subjects.has(pool))),
     );
     const { shift } = model.active.get(revision)!;
     expect(shift !== null && model.isFailing(shift.to), 'healthy shift to a failing pool').toBe(false);
@@ -320,6 +319,15 @@ const RARE: Operation[] = [
   ['shift', 'x', 'b'],
 ];
 
+/** Moves an idle route off a guarded pool, until an undo moves it back. */
+const RETURNING: Operation[] = [
+  ['shift', 'idle', 'b'],
+  ['wait', 5],
+  ['apply', [backendEdit('b/b2', { weight: 2 })], { ...WATCH, ...CONFIRM }],
+  ['setHealth', backendsOf('a'), false],
+  ['apply', [routeEdit('idle', 'a'), backendEdit('a/b1', { weight: 2 })], WATCH],
+];
+
 it('keeps waiting for the confirmation of a change if only the change that took it over is rolled back', () => {
   const seen = new Set<string>();
   const scenario = new Scenario(seen);
@@ -340,6 +348,6 @@ it('changes the configuration and ends guards as the model does, in random seque
   const missing = () => CASES.filter((name) => !seen.has(name));
   // A seed that misses a rare case gets further batches.
   for (let batch = 0; batch < 20 && missing().length > 0; batch++)
-    fc.assert(property, { numRuns: rounds(30, 600), seed: TEST_SEED + batch, examples: [[RARE]] });
+    fc.assert(property, { numRuns: rounds(30, 600), seed: TEST_SEED + batch, examples: [[RARE], [RETURNING]] });
   expect(missing()).toEqual([]);
 }, 300_000);

@@ -186,8 +186,10 @@ export class Model {
       const getsMore = HOSTS.some((host) => share(next, host) > share(this.current, host));
       return after !== 'up' && (getsMore || before === 'up' || (before === 'down' && after === 'empty'));
     });
-    if (!isWorse) this.current = next;
-    this.#end(revision, isWorse ? 'undo-failed' : `undone/${cause}`);
+    // A route cannot split its requests with its own pool, which a later change may have set.
+    const isInvalid = HOSTS.some((host) => sharesOf(next, host)[1]?.[0] === next[`${host}.pool`]);
+    if (!isWorse && !isInvalid) this.current = next;
+    this.#end(revision, isWorse || isInvalid ? 'undo-failed' : `undone/${cause}`);
   }
 
   /** Returns false if there is no further step. */
