@@ -13,6 +13,15 @@ const COMPOSITION = /^(index|state|provider|control|features\/(index|state))\.ts
 /** The core serves the configuration to healthy backends, so these features are not optional. It may use their pure entries. */
 const BASE_FEATURES = ['configuration', 'health'];
 
+/** Where the core treats a command of a feature specially. The list must not grow. */
+const KNOWN_TO_CORE = [
+  'host/admitted.ts uses the command provider.update',
+  'host/cluster-host.ts uses the command lease.release',
+  'host/cluster-host.ts uses the command member.remove',
+  'recovery/recover.ts uses the command member.remove',
+  'state-machine/essential.ts uses the command guard.shift',
+];
+
 const featureOf = (path: string): string | undefined => /^features\/([\w-]+)\//.exec(path)?.[1];
 const entryOf = (feature: string): string => `features/${feature}/index.ts`;
 const pureEntryOf = (feature: string): string => `features/${feature}/state/index.ts`;
@@ -31,34 +40,50 @@ const importedBy = (path: string): string[] =>
     .filter((specifier) => specifier.startsWith('.'))
     .map((specifier) => resolveImport(SOURCES + path, specifier).slice(SOURCES.length));
 
-/** The feature that creates each table. */
-const tableOwners = new Map(
-  files.flatMap((path) =>
-    Array.from(
-      read(SOURCES + path).matchAll(/new Table\('(\w+)'\)/g),
-      ([, table]) => [table, featureOf(path)] as const,
-    ),
-  ),
-);
+const sources = new Map(files.map((path) => [path, withoutComments(read(SOURCES + path))]));
 
-/** Tables need no import, so this looks for `state.table`, `{ table } = state` and `{ table }: ReadonlyState`. */
-function tablesUsedBy(path: string): string[] {
-  const pattern = /\bstate\.(\w+)|\{([\w\s,]+)\}(?: = [\w.#]*\bstate\b|: (?:Readonly)?State\b)/g;
-  const matches = [...withoutComments(read(SOURCES + path)).matchAll(pattern)];
-  return matches.flatMap(([, one, many]) => (one ?? many ?? '').match(/\w+/g) ?? []);
-}
+/** Matches the names of the members that a file adds to an interface by declaration merging. */
+const membersOf = (type: string): RegExp =>
+  new RegExp(String.raw`(?<=^ {2}interface ${type} \{\n(?: {4}.*\n|\n)*)^ {4}readonly (\w+)`, 'gm');
 
-/** Every use of a feature from outside its folder. `from` is undefined for the core, and `file` for a table. */
+/** What a feature can reach without an import. The groups of the expressions contain the names. */
+const BY_NAME = [
+  {
+    kind: 'table',
+    defines: /new Table\('(\w+)'\)/g,
+    // `state.table`, `{ table } = state` and `{ table }: ReadonlyState`.
+    uses: /\bstate\.(\w+)|\{([\w\s,]+)\}(?: = [\w.#]*\bstate\b|: (?:Readonly)?State\b)/g,
+  },
+  { kind: 'service', defines: membersOf('MemberServices'), uses: /\bservice\('(\w+)'\)/g },
+  { kind: 'hook', defines: membersOf('(?:State|Feature)Hooks'), uses: /\b(\w+)[:(,?]/g },
+  { kind: 'notice', defines: membersOf('Notices'), uses: /\bnoti\w+(?:\.|\(')(\w+)|\bnotices: \{(.*?)\}/g },
+  { kind: 'command', defines: /readonly type: '(\w+\.[\w.-]+)'/g, uses: /\btype(?::| ===) '([\w.-]+)'/g },
+];
+
+const namesIn = (path: string, pattern: RegExp): string[] =>
+  [...(sources.get(path) ?? '').matchAll(pattern)].flatMap(([, ...groups]) => groups.join().match(/[\w.-]+/g) ?? []);
+
+const named = BY_NAME.map(({ defines, ...rest }) => ({
+  ...rest,
+  owners: new Map(files.flatMap((path) => namesIn(path, defines).map((name) => [name, featureOf(path)] as const))),
+}));
+
+const namesUsedBy = (path: string) =>
+  named.flatMap(({ kind, owners, uses: pattern }) =>
+    namesIn(path, pattern).map((name) => ({
+      to: owners.get(name),
+      file: undefined,
+      text: `${path} uses the ${kind} ${name}`,
+    })),
+  );
+
+/** Every use of a feature from outside its folder. `from` is undefined for the core, and `file` for a use by name. */
 const uses = files
   .filter((path) => !COMPOSITION.test(path))
   .flatMap((path) =>
     [
       ...importedBy(path).map((file) => ({ to: featureOf(file), file, text: `${path} imports ${file}` })),
-      ...tablesUsedBy(path).map((name) => ({
-        to: tableOwners.get(name),
-        file: undefined,
-        text: `${path} uses ${name}`,
-      })),
+      ...namesUsedBy(path),
     ].flatMap(({ to, ...use }) =>
       to === undefined || to === featureOf(path) ? [] : { ...use, from: featureOf(path), to },
     ),
@@ -67,6 +92,10 @@ const uses = files
 const texts = (found: typeof uses): string[] => found.map(({ text }) => text);
 
 describe('features of the control plane', () => {
+  test.each(BY_NAME)('are seen to use a $kind of another feature', ({ kind }) => {
+    expect(texts(uses)).toContainEqual(expect.stringContaining(` uses the ${kind} `));
+  });
+
   test('are imported only through their entries', () => {
     const deep = uses.filter(({ to, file }) => file !== undefined && file !== entryOf(to) && file !== pureEntryOf(to));
     expect(report(texts(deep), "export it from the feature's index.ts or state/index.ts, and import that")).toBe('');
@@ -100,7 +129,9 @@ describe('features of the control plane', () => {
       ({ from, to, file = pureEntryOf(to) }) =>
         from === undefined && !(BASE_FEATURES.includes(to) && file === pureEntryOf(to)),
     );
-    expect(report(texts(known), 'define a hook in the core, and implement it in the feature')).toBe('');
+    expect([...new Set(texts(known))], 'define a hook in the core, and implement it in the feature').toEqual(
+      KNOWN_TO_CORE,
+    );
   });
 
   test.each([

@@ -1,6 +1,6 @@
 /**
  * ACME: the leader orders and renews certificates, and records each step in the log.
- * @dependsOn configuration
+ * @dependsOn configuration, steering
  */
 import type { Feature } from '../../node/feature.ts';
 import { accountRoutes } from './account-routes.ts';
