@@ -3,6 +3,7 @@ import { shareNode } from './edge.ts';
 import './import/side-by-side.suite.ts';
 import './import/generated.suite.ts';
 import './import/access.suite.ts';
+import './import/differences.suite.ts';
 import './import/replay.suite.ts';
 
 shareNode();

@@ -1,4 +1,7 @@
-/** Checks that the report names the differences of directives that are otherwise translated or not needed. */
+/**
+ * Checks that settings which the import drops or approximates are not reported as translated. The differences that a
+ * response shows are compared with the original programs in test/interop/import/differences.suite.ts.
+ */
 import { expect, it } from 'vitest';
 import { importHaproxy } from './haproxy/testing.ts';
 import { importText, type TextResult } from './testing.ts';
@@ -13,8 +16,6 @@ const haproxy =
     );
 const logged = (lines: string, target = 'local0'): Import =>
   haproxy(`log global | option httplog | ${lines}`, `log /dev/log ${target}`);
-const counting = (track: string): Import =>
-  haproxy(`stick-table type ip store http_req_rate(10s) | ${track} | http-request deny if { sc0_http_req_rate gt 5 }`);
 const stream =
   (lines: string): Import =>
   () =>
@@ -77,36 +78,12 @@ it.each<readonly [directive: string, remark: string, run: Import]>([
   ['silent-drop', 'notified', haproxy('tcp-request session silent-drop if { src 10.1.0.0/16 }')],
   ...(
     [
-      ['http-request set-header A %[uuid]', 'not a random UUID'],
-      ['http-request set-header A %[urlp(a)]', 'is decoded'],
-      ['http-request set-header A %[req.cook(a)]', 'first cookie'],
-      ['http-request set-header A %[req.fhdr(b)]', 'joined'],
-      ['http-request set-header A %[path,url_dec]', 'without decoding'],
-      ['http-request set-header A %[hdr(host),lower]', 'original case'],
-      ['http-request set-header A %[hdr(host),field(1,:)]', 'lower case'],
-      ['http-request deny if { req.fhdr(a) -m str b }', 'tested as one'],
-      ['http-request deny if { urlp(a),url_dec a+b }', 'as a space'],
-      ['http-request deny if { hdr(host),regsub(:80$,) a.example }', 'Any port'],
-      ['http-request deny if { path,lower -m reg ^/Admin }', 'ignores case'],
       ['http-request set-var(sess.a) str(1) if { path /a }', 'later requests'],
-      ['http-response set-header A b if { path /a }', 'no longer has'],
-      ['http-response set-header A %[var(req.a)]', 'scope `req`'],
-      ['http-response set-header A ""', 'is empty'],
-      ['http-response del-header Location', 'also removed'],
-      ['http-response replace-header Location ^/a(.*) /b\\1', 'whole segments'],
-      ['http-response replace-header Location ^/a/(.*) /b/\\1 if { status 301 }', 'whatever the status'],
-      ['http-after-response replace-header Location ^/a/(.*) /b/\\1', 'not changed'],
-      ['http-response replace-header Set-Cookie (.*) \\1;SameSite=None', 'adds Secure'],
-      ['http-response replace-header Set-Cookie ^((?:(?!Secure).)*)$ \\1;Secure;HttpOnly', 'the others'],
       ['tcp-response content reject if { src 10.1.0.0/16 }', 'before it reaches'],
     ] as const
   ).map(([line, remark]) => [line, remark, haproxy(line)] as const),
-  ['listen a', 'absolute URL, as is usual', haproxy('retries 1')],
-  ['listen a', 'its spellings', haproxy('retries 1')],
   ['log global', 'not logged', haproxy('log global', 'log /dev/log local0')],
   ['/dev/log', 'in spite of this level', logged('retries 1', 'mail notice')],
-  ['track-sc0', 'without x-key', counting('http-request track-sc0 hdr(x-key)')],
-  ['track-sc0', 'whatever their response', counting('http-response track-sc0 src if { status 404 }')],
   [
     'listen a',
     'case of a TLS server name',
@@ -133,8 +110,6 @@ it.each<readonly [directive: string, remark: string, run: Import]>([
   ],
   ['grpc_pass', 'grpc-timeout', nginx('grpc_pass 10.0.0.1:9000;')],
   ['socket_keepalive', 'probes', nginx('grpc_pass 10.0.0.1:9000; grpc_socket_keepalive on;')],
-  ['types', 'case-sensitive', nginx('types { text/plain log; }')],
-  ['try_files', 'counts as absent', nginx('try_files /closed.html $uri =404;')],
   ['garp_master_repeat', 'timing', keepalived(`global_defs {; vrrp_garp_master_repeat 9; }; ${WEIGHTED}`)],
   ['lvs_flush', 'IPVS', keepalived(`global_defs {; lvs_flush; }; ${WEIGHTED}`)],
   ['weight 5000', 'rounded', keepalived(WEIGHTED)],

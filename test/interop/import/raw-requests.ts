@@ -14,13 +14,17 @@ export async function sendAll(requests: readonly RawRequest[], port: number): Pr
   const results: string[] = [];
   const queue = requests.entries();
   const work = async (): Promise<void> => {
-    for (const [at, request] of queue) results[at] = await send(request, port);
+    for (const [at, request] of queue) {
+      const response = await sendRaw(request, port);
+      results[at] = /^x-echo:/im.test(response) ? 'served' : response.slice(9, 12) || 'closed';
+    }
   };
   await Promise.all(Array.from({ length: PARALLEL_COUNT }, work));
   return results;
 }
 
-function send({ head, source }: RawRequest, port: number): Promise<string> {
+/** Returns all that arrives until the connection closes. */
+export function sendRaw({ head, source }: RawRequest, port: number): Promise<string> {
   return new Promise((settle) => {
     let response = '';
     const socket = connect({ host: '127.0.0.1', port, localAddress: source });
@@ -28,6 +32,6 @@ function send({ head, source }: RawRequest, port: number): Promise<string> {
     socket.on('data', (chunk: Buffer) => (response += chunk.toString('latin1')));
     // A reset is one way to refuse a request, and `close` follows it.
     socket.on('error', () => undefined);
-    socket.on('close', () => settle(/^x-echo:/im.test(response) ? 'served' : response.slice(9, 12) || 'closed'));
+    socket.on('close', () => settle(response));
   });
 }

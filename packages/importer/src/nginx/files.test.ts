@@ -48,11 +48,6 @@ describe('nginx static files', () => {
       [{ rewrite: { pathPrefix: '/' }, files: { root: '/srv/b', fallback: '/index.html' } }, NOT_FOUND],
     ],
     [
-      'the access rules of a fallback',
-      'root /srv; location / { try_files $uri /a.html; } location = /a.html { deny 10.0.0.1; }',
-      [{}, { files: { fallback: '/a.html' } }],
-    ],
-    [
       'files before a backend',
       `root /srv; location / { try_files $uri/index.html $uri.html $uri @app; } ${APP}`,
       [{ pool: 'app', files: { root: '/srv', trailingSlash: false } }],
@@ -97,7 +92,23 @@ describe('nginx static files', () => {
     const result = await importServer(server);
     expect(result.directives('unsupported', 'unsafe')).toEqual([]);
     expect(routesOf(result)).toMatchObject(routes);
-    expect(JSON.stringify(result.document.listeners).includes('10.0.0.1')).toBe(server.includes('deny'));
+  });
+
+  it('applies the access rules of a fallback to the requests that fall back to it', async () => {
+    const server = 'root /srv; location / { try_files $uri /a.html; } location = /a.html { deny 10.0.0.1; }';
+    const result = await importServer(server);
+    expect(result.directives('unsupported', 'unsafe')).toEqual([]);
+    const listener = result.document.listeners?.[0];
+    const filters = expect.arrayContaining([{ type: 'deny', when: { clientIp: ['10.0.0.1'] } }]);
+    expect(
+      routesOf(result).map((route) => [
+        route.files?.fallback,
+        [...(listener?.filters ?? []), ...(route.filters ?? [])],
+      ]),
+    ).toEqual([
+      [undefined, filters],
+      ['/a.html', filters],
+    ]);
   });
 
   it('serves no files after a test for a missing file if a later directive refuses them', async () => {

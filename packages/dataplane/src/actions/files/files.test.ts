@@ -123,24 +123,24 @@ test('reads no hidden file and nothing outside the root for any path', async () 
 test('opens nothing outside the root while a directory is exchanged for a link', async () => {
   const directory = dirname(write('raced/key', 'public'));
   fs.symlinkSync(base, `${directory}.1`);
+  const outcomes = new Map<string, number>();
+  const isRare = (outcome: string): boolean => (outcomes.get(outcome) ?? 0) < 10;
   let isDone = false;
   const exchanging = (async () => {
-    for (let round = 0; round < 100; round++) {
+    for (let round = 0; round < (['public', 'refused'].some(isRare) ? 10_000 : 100); round++) {
       await fs.promises.rename(directory, `${directory}.${round % 2}`);
       await fs.promises.rename(`${directory}.${1 - (round % 2)}`, directory);
     }
   })().finally(() => (isDone = true));
-  const contents: string[] = [];
   const read = async (): Promise<void> => {
     const file = await openBelow(root, '/raced/key', [root]);
-    if (typeof file !== 'string') {
-      contents.push(await file.handle.readFile('utf8'));
-      await file.handle.close();
-    }
+    const outcome =
+      typeof file === 'string' ? 'refused' : await file.handle.readFile('utf8').finally(() => file.handle.close());
+    outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1);
     if (!isDone) await read();
   };
   await Promise.all([exchanging, read(), read(), read()]);
-  expect(contents).not.toContain('SECRET');
+  expect([...outcomes.keys()].sort()).toEqual(['public', 'refused']);
 });
 
 test('leaves missing files to the fallback or to the pool', async () => {
