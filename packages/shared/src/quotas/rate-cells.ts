@@ -43,9 +43,21 @@ export function rateCellsBytes(cellsCount: number): number {
   return cellsCount * (KEY_BYTES + RECORD_BYTES) + (cellsCount / WAYS_COUNT + cellsCount / WORD_BITS) * 4;
 }
 
+const scratch = new Float64Array(1);
+const scratchBits = new BigInt64Array(scratch.buffer);
+
+/** Atomic operations exist only for integers. */
+function bitsOf(value: number): bigint {
+  scratch[0] = value;
+  return scratchBits[0] as bigint;
+}
+
 export class RateCells {
   readonly count: number;
+  /** Identifies this thread in the locks that it holds. */
+  readonly #holder = 1 + Math.floor(Math.random() * 2 ** 29);
   readonly #times: Float64Array;
+  readonly #timeBits: BigInt64Array;
   readonly #floats: Float32Array;
   readonly #ints: Int32Array;
   readonly #keys: Int32Array;
@@ -57,6 +69,7 @@ export class RateCells {
   constructor(memory: SharedArrayBuffer, offset: number, count: number) {
     this.count = count;
     this.#times = new Float64Array(memory, offset, (count * RECORD_WORDS) / 2);
+    this.#timeBits = new BigInt64Array(memory, offset, this.#times.length);
     this.#floats = new Float32Array(memory, offset, count * RECORD_WORDS);
     this.#ints = new Int32Array(memory, offset, count * RECORD_WORDS);
     const after = (view: Int32Array, length: number) =>
@@ -66,17 +79,20 @@ export class RateCells {
     this.#marks = after(this.#locks, count / WORD_BITS);
   }
 
-  /** Locks the set of a key. Takes over a lock that is held for long, because a miscount is better than a stall. */
+  /** Locks the set of a key. Takes over a lock that is held for long, because its holder may have died. */
   lock({ low }: BucketKey): void {
     const set = this.#setOf(low);
-    for (let tries = 0; Atomics.compareExchange(this.#locks, set, 0, 1) !== 0; tries++) {
-      if (tries >= LOCK_SPINS_COUNT + LOCK_WAITS_MAX_COUNT) return;
-      if (tries >= LOCK_SPINS_COUNT) Atomics.wait(this.#locks, set, 1, LOCK_WAIT_MS);
+    for (let tries = 0; tries < LOCK_SPINS_COUNT + LOCK_WAITS_MAX_COUNT; tries++) {
+      const holder = Atomics.compareExchange(this.#locks, set, 0, this.#holder);
+      if (holder === 0) return;
+      if (tries >= LOCK_SPINS_COUNT) Atomics.wait(this.#locks, set, holder, LOCK_WAIT_MS);
     }
+    Atomics.store(this.#locks, set, this.#holder);
   }
 
+  /** Does nothing if another thread has taken the lock over. */
   unlock({ low }: BucketKey): void {
-    Atomics.store(this.#locks, this.#setOf(low), 0);
+    Atomics.compareExchange(this.#locks, this.#setOf(low), this.#holder, 0);
   }
 
   /** Returns the cell of a key, or -1. */
@@ -113,9 +129,18 @@ export class RateCells {
     return this.#times[(cell * RECORD_WORDS) / 2] as number;
   }
 
-  /** Never moves the time back, so a thread whose lock was taken over cannot undo what others have counted since. */
-  raiseFullAtMs(cell: number, timeMs: number): void {
-    if (timeMs > this.fullAtMs(cell)) this.#times[(cell * RECORD_WORDS) / 2] = timeMs;
+  /**
+   * Raises the time at which the bucket is full to at least `fromMs`, and adds `addedMs`. The update is atomic, so a
+   * thread whose lock was taken over cannot undo what others have counted since.
+   */
+  raiseFullAtMs(cell: number, fromMs: number, addedMs: number): void {
+    const at = (cell * RECORD_WORDS) / 2;
+    for (;;) {
+      const beforeMs = this.fullAtMs(cell);
+      const before = bitsOf(beforeMs);
+      const after = bitsOf(Math.max(beforeMs, fromMs) + addedMs);
+      if (Atomics.compareExchange(this.#timeBits, at, before, after) === before) return;
+    }
   }
 
   int(cell: number, field: number): number {

@@ -4,6 +4,8 @@ import { Worker } from 'node:worker_threads';
 import { expect, it } from 'vitest';
 import { combine32 } from '../balancing/hash.ts';
 import { allocateQuotas, openQuotas } from './quotas.ts';
+import { RateCells, rateCellsBytes } from './rate-cells.ts';
+import { RateTable } from './rate-table.ts';
 
 const START_MS = 1e10;
 const keyOf = (id: number, intervalMs: number) => ({ high: id, low: combine32(id, 1) | 0, intervalMs });
@@ -46,7 +48,55 @@ it('admits only the burst when several threads take from one bucket', async () =
   const started = new Int32Array(new SharedArrayBuffer(4));
   const workerData = { memory, started, url: new URL('quotas.ts', import.meta.url).href };
   const results = await Promise.all([0, 1].map(() => once(new Worker(code, { eval: true, workerData }), 'message')));
-  // A thread that is preempted for long loses its lock, and its request may then go uncounted.
+  // A thread that is preempted for long loses its lock, so both threads may take the last token.
   expect(results[0]![0] + results[1]![0]).toBeGreaterThanOrEqual(300_000);
-  expect(results[0]![0] + results[1]![0]).toBeLessThan(300_300);
+  expect(results[0]![0] + results[1]![0]).toBeLessThanOrEqual(300_001);
+});
+
+it.each([1, 2])('counts every request if a thread loses its lock after read %i of a bucket', (readsCount) => {
+  const memory = new SharedArrayBuffer(rateCellsBytes(64));
+  const { shares } = openQuotas(allocateQuotas(64));
+  const take = (cells: RateCells) => new RateTable(cells, shares).take(keyOf(1, 1_000), 100, START_MS).remaining;
+  const other = new RateCells(memory, 0, 64);
+  let reads = 0;
+  class Preempted extends RateCells {
+    override fullAtMs(cell: number): number {
+      const timeMs = super.fullAtMs(cell);
+      if (++reads === readsCount) for (let count = 0; count < 10; count++) take(other);
+      return timeMs;
+    }
+  }
+  take(other);
+  take(new Preempted(memory, 0, 64));
+  expect(take(other)).toBe(87);
+});
+
+it('does not release a lock that another thread has taken over', () => {
+  const memory = new SharedArrayBuffer(rateCellsBytes(64));
+  const [first, second] = [new RateCells(memory, 0, 64), new RateCells(memory, 0, 64)];
+  const isLocked = () => new Int32Array(memory).some((word) => word !== 0);
+  const key = keyOf(1, 1);
+  first.lock(key);
+  second.lock(key);
+  first.unlock(key);
+  expect(isLocked()).toBe(true);
+  second.unlock(key);
+  expect(isLocked()).toBe(false);
+});
+
+it('gives a thread the shared clock even if it is delayed while it compares the clocks', async () => {
+  const code = `
+    const { parentPort, workerData } = require('node:worker_threads');
+    const { bigint } = process.hrtime;
+    let delayNs = 3_600_000_000_000n;
+    process.hrtime.bigint = () => {
+      const timeNs = bigint() - delayNs;
+      delayNs = 0n;
+      return timeNs;
+    };
+    import(workerData).then(({ sharedClockMs }) => parentPort.postMessage(sharedClockMs(performance.now())));`;
+  const beforeMs = Number(process.hrtime.bigint()) / 1e6;
+  const workerData = new URL('shares.ts', import.meta.url).href;
+  const [timeMs] = await once(new Worker(code, { eval: true, workerData }), 'message');
+  expect(timeMs).toBeGreaterThan(beforeMs);
 });

@@ -90,7 +90,7 @@ export class RateTable {
     }
     if (isUnknown) cells.setInt(cell, FIELD.sinceStart, sinceStart);
     const resetMs = usedMs + cost * intervalMs;
-    cells.raiseFullAtMs(cell, nowMs + resetMs);
+    cells.raiseFullAtMs(cell, nowMs, cost * intervalMs);
     return { isAdmitted: true, remaining: Math.max(0, Math.floor(tokens / cost - 1 + EPSILON)), resetMs };
   }
 
@@ -98,7 +98,7 @@ export class RateTable {
   #reprice(cell: number, cost: number): void {
     const cells = this.#cells;
     const extra = cells.int(cell, FIELD.pending) * (Math.fround(cost) - cells.float(cell, FIELD.cost));
-    if (extra > 0) cells.raiseFullAtMs(cell, cells.fullAtMs(cell) + extra * cells.float(cell, FIELD.intervalMs));
+    if (extra > 0) cells.raiseFullAtMs(cell, 0, extra * cells.float(cell, FIELD.intervalMs));
     cells.setFloat(cell, FIELD.cost, cost);
   }
 
@@ -136,7 +136,7 @@ export class RateTable {
     const cells = this.#cells;
     cells.lock(usage);
     const cell = cells.findOrAdd(usage, nowMs);
-    cells.raiseFullAtMs(cell, Math.max(nowMs, cells.fullAtMs(cell)) + usage.amount * cost * usage.intervalMs);
+    cells.raiseFullAtMs(cell, nowMs, usage.amount * cost * usage.intervalMs);
     cells.setInt(cell, FIELD.reserved, Math.max(0, cells.int(cell, FIELD.reserved) - usage.amount));
     const pending = cells.int(cell, FIELD.pending);
     cells.unlock(usage);
@@ -166,7 +166,7 @@ export class RateTable {
     const cells = this.#cells;
     cells.lock(bucket);
     const cell = cells.findOrAdd(bucket, nowMs);
-    cells.raiseFullAtMs(cell, nowMs + bucket.amount);
+    cells.raiseFullAtMs(cell, nowMs + bucket.amount, 0);
     cells.unlock(bucket);
   }
 }

@@ -17,7 +17,11 @@ const HAS_HISTORY = 6;
 /** An Int32 index, behind the Float64 fields. */
 const URGENT = 14;
 
-const CLOCK_OFFSET_MS = Number(process.hrtime.bigint()) / 1e6 - performance.now();
+const CLOCK_SAMPLES_COUNT = 8;
+/** A delay between the readings of the two clocks lowers a sample, so the highest one is the most accurate. */
+const CLOCK_OFFSET_MS = Math.max(
+  ...Array.from({ length: CLOCK_SAMPLES_COUNT }, () => Number(process.hrtime.bigint()) / 1e6 - performance.now()),
+);
 
 /** Converts a value of `performance.now()` to a monotonic time that is the same in all threads of the process. */
 export function sharedClockMs(threadMs: number): number {
