@@ -6,6 +6,8 @@
  */
 import { hash } from 'node:crypto';
 import type { BucketKey, FilterConfigOf, FilterRequest, FilterServices, LimitedKey } from '@flotilla/shared';
+import { presentedAuthorization } from '../../filter/identity.ts';
+import { foldName, isFoldedName } from '../../http1/field-names.ts';
 import { networkKey, unmappedBytes } from '../../routing/cidr.ts';
 import { describeClient, describeHeader, ROUTE_KEY } from './describe-key.ts';
 
@@ -16,6 +18,7 @@ type Config = FilterConfigOf<'rate-limit'>;
 export class BucketKeys {
   readonly #config: Config;
   readonly #header: string | null;
+  readonly #foldedHeader: string;
   /** Identifies the limit. It has nothing that an unrelated configuration change could affect. */
   readonly #limit: string;
   #last: { readonly client: string; readonly secret: string; readonly key: BucketKey } | null = null;
@@ -23,7 +26,8 @@ export class BucketKeys {
   constructor(config: Config, { listener, route }: FilterServices) {
     const { name, requests, perMs, burst, key, ipv4PrefixBits, ipv6PrefixBits } = config;
     this.#config = config;
-    this.#header = key.startsWith(HEADER_PREFIX) ? key.slice(HEADER_PREFIX.length) : null;
+    this.#header = key.startsWith(HEADER_PREFIX) ? key.slice(HEADER_PREFIX.length).toLowerCase() : null;
+    this.#foldedHeader = foldName(this.#header ?? '');
     const owner = name ?? [listener, route, config.when ?? null];
     // Counting must not use up the budget of a filter that enforces the same limit.
     const numbers = [requests, perMs, burst ?? requests, ipv4PrefixBits, ipv6PrefixBits];
@@ -50,10 +54,12 @@ export class BucketKeys {
   /** Returns '' if the request is not limited by a header. */
   #headerOf(request: FilterRequest): string {
     if (this.#header === null) return '';
-    // With several lines, a client could vary one of them while the backend reads the other.
-    const [value = '', second] = request.headers.getAll(this.#header);
-    if (second !== undefined) return '';
-    return this.#header.toLowerCase() === 'authorization' ? withCanonicalScheme(value) : value;
+    // With several lines in any spelling, a client could vary one of them while the backend reads the other.
+    const lines = request.headers.entries().filter(([name]) => isFoldedName(name, 0, name.length, this.#foldedHeader));
+    if (lines.length > 1) return '';
+    if (this.#header !== 'authorization') return request.headers.get(this.#header) ?? '';
+    const [value = '', second] = presentedAuthorization(request);
+    return second === undefined ? withCanonicalScheme(value) : '';
   }
 
   /** The first character shows the kind of value, so that a header cannot name another client's address. */

@@ -88,6 +88,21 @@ it('limits each value of a header, and by address if the header is missing, empt
   expect(await statuses('/', key(''), key(['a', 'other']), from('10.0.0.1'))).toEqual([200, 429, 429, 200]);
 });
 
+it('limits by address if a backend could read the header from another spelling', async () => {
+  const { statuses } = await start(route('/', limit({ key: 'header:X-Api-Key' })));
+  const key = (value: string): SendOptions => ({ headers: { 'x-api-key': value, x_api_key: 'real' } });
+  expect(await statuses(key('a'), key('b'), { headers: { x_api_key: 'c' } })).toEqual([200, 429, 429]);
+});
+
+it('limits by credentials that an authentication filter has consumed', async () => {
+  const hash = '$5$salt$0f9LjqmzljHtZCIgGD9ei0VROL69ny5hCKZKrg1RPs9';
+  const routes = [route('/', { type: 'basic-auth', users: 'users' }, limit({ key: 'header:Authorization' }))];
+  const { port } = await startConfiguredProxy({ routes }, { secrets: { users: `a:${hash}\nb:${hash}` } });
+  const statusOf = async (user: string) =>
+    (await send(port, '/', { headers: { authorization: `Basic ${btoa(`${user}:p`)}` } })).status;
+  expect([await statusOf('a'), await statusOf('b'), await statusOf('a')]).toEqual([200, 200, 429]);
+});
+
 it('exempts requests without the header if a condition requires it', async () => {
   const when = { headerRegex: { 'x-api-key': '' } };
   const { statuses } = await start(route('/', limit({ key: 'header:x-api-key', when })));
