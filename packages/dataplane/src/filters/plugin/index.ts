@@ -39,7 +39,7 @@ function checkHooks(filter: unknown, name: string): asserts filter is HttpFilter
     throw new Error(`the default export of plug-in ${name} must not be asynchronous`);
   }
   const fields = isObject(filter) ? filter : {};
-  const unknown = Object.keys(fields).find(
+  const unknown = [...Object.keys(fields), ...inheritedHooks(fields)].find(
     (key) => /^on/i.test(key) && typeof fields[key] === 'function' && !HOOKS.includes(key),
   );
   const hooks = HOOKS.filter((hook) => hook in fields);
@@ -48,4 +48,12 @@ function checkHooks(filter: unknown, name: string): asserts filter is HttpFilter
   if (hooks.length === 0) throw new Error(`plug-in ${name} must return an object with one of ${expected}`);
   const invalid = hooks.find((hook) => typeof fields[hook] !== 'function');
   if (invalid !== undefined) throw new Error(`${invalid} of plug-in ${name} must be a function`);
+}
+
+/** Returns the methods of a class that are hooks in some spelling. Others, such as `onError`, may be its own helpers. */
+function inheritedHooks(object: object): string[] {
+  const parent = Reflect.getPrototypeOf(object);
+  if (parent === null) return [];
+  const names = Object.getOwnPropertyNames(parent).filter((name) => /^on_?(request|response|complete)$/i.test(name));
+  return [...names, ...inheritedHooks(parent)];
 }

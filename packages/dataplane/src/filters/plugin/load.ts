@@ -44,8 +44,10 @@ export class PluginLoader {
     const exported = exportsOf(path);
     // A CommonJS module may export the function itself.
     const factory = typeof exported === 'function' ? exported : (exported as { default?: unknown } | null)?.default;
-    if (typeof factory !== 'function') throw new Error(`the default export of ${path} must be a function`);
-    return factory as Factory;
+    if (typeof factory === 'function') return factory as Factory;
+    // A file that is being copied is empty at first, and Node.js would cache it as a module without exports.
+    Reflect.deleteProperty(load.cache, load.resolve(path));
+    throw new Error(`the default export of ${path} must be a function`);
   }
 }
 

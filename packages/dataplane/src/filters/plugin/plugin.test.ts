@@ -78,7 +78,7 @@ it.each([
 
 it('runs the response hook for the first request if an earlier filter responds', async () => {
   const first = install(
-    'export default () => new (class { #status = 403; onRequest() { return { status: this.#status }; } })',
+    'export default () => new (class { #status = 403; onError() {} onRequest() { return { status: this.#status }; } })',
   );
   const { proxy } = await start([first, install(`export default ${STAMP}`)].map((name) => ({ type: 'plugin', name })));
   expect(await send(proxy.port, '/')).toMatchObject({ status: 403, headers: { 'x-stamp': 'yes' } });
@@ -94,6 +94,7 @@ it.each([
   ['export default async () => { throw new Error("later") }', 'must not be asynchronous'],
   ['export default () => {}', 'must return an object with one of'],
   ['export default () => ({ onrequest() {}, onComplete() {} })', 'unknown hook onrequest'],
+  ['class A { onrequest() {} }; export default () => new (class extends A { onComplete() {} })', 'hook onrequest'],
   ['export default () => ({ onRequest: undefined, onComplete() {} })', 'onRequest of plug-in'],
   ['export default () => ({ onRequest() { throw null } })', 'a filter failed'],
   ['export default () => ({ async onRequest() { throw new Error("in the hook") } })', 'in the hook'],
@@ -113,11 +114,15 @@ it('responds with 500 on a node without a plug-in directory', async () => {
   expect(logged()).toContain('plug-in api-key is missing: pluginDir is not set');
 });
 
-it('responds with 500 while a plug-in is missing, and uses it once it is installed', async () => {
+it('responds with 500 while a plug-in is missing or still empty, and uses it once it is installed', async () => {
   const { app, proxy } = await start([{ type: 'plugin', name: 'late' }]);
   expect((await send(proxy.port, '/')).status).toBe(500);
   expect(app.seen).toEqual([]);
-  writeFileSync(join(directory, 'late.ts'), `export default ${STAMP}`);
+  const name = install('');
+  const empty = await start([{ type: 'plugin', name }]);
+  expect((await send(empty.proxy.port, '/')).status).toBe(500);
+  for (const each of ['late', name]) writeFileSync(join(directory, `${each}.ts`), `export default ${STAMP}`);
+  await waitFor('the complete file', async () => (await send(empty.proxy.port, '/')).status === 200);
   await waitFor('the plug-in', async () => (await send(proxy.port, '/')).headers['x-stamp'] === 'yes');
 });
 
