@@ -112,3 +112,31 @@ test('serves the next request on a connection after a replaced response', async 
 test('rejects a page without statuses', () => {
   expect(() => configuredSnapshot({ filters: [{ type: 'error-page', body: PAGE }] })).toThrow('needs statuses');
 });
+
+test('recognizes a generated error by its body, whatever its length and coding', async () => {
+  const body = '{"error":{"code":"no-vpn","status":403}}\n';
+  const headers = { 'Content-Type': 'application/json' };
+  const { port } = await startConfiguredProxy({
+    filters: [
+      { type: 'error-page', statusClasses: ['4xx', '5xx'], body: PAGE },
+      { type: 'compress', minBytes: 0 },
+      { type: 'deny', when: { path: '/own' }, headers, body },
+    ],
+    routes: [{ match: { path: '/own' }, respond: { status: 200 } }],
+  });
+  const own = await send(port, '/own');
+  const compressed = await send(port, '/', { headers: { 'accept-encoding': 'gzip' } });
+  expect([own.text, compressed.text]).toEqual([body, PAGE]);
+});
+
+test('keeps the length of the resource in a 416', async () => {
+  const app = await startApp((_, response) => void response.writeHead(416, { 'content-range': 'bytes */5' }).end());
+  const { port } = await startConfiguredProxy(
+    {
+      filters: [{ type: 'error-page', statuses: [416], includeBackends: true, body: PAGE }],
+      routes: [{ pool: 'app' }],
+    },
+    { pools: { app: app.port } },
+  );
+  expect(await send(port, '/')).toMatchObject({ text: PAGE, headers: { 'content-range': 'bytes */5' } });
+});

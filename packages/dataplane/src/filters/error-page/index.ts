@@ -1,6 +1,7 @@
 /** The `error-page` filter: replaces the body of error responses, and keeps their status and most headers. */
 import { fieldText, type FilterRequest, type FilterResponse, type HeaderField } from '@flotilla/shared';
 import type { BuiltInFilter } from '../../filter/built-in.ts';
+import type { ResponseView } from '../../filter/response.ts';
 import { errorReply } from '../../http1/reply.ts';
 import { selectsStatus } from '../statuses.ts';
 import { rememberOrigin } from './origin.ts';
@@ -20,7 +21,10 @@ export const errorPage: BuiltInFilter<'error-page'> = (config, services) => {
       if (response.source === 'backend' ? !config.includeBackends : hasOwnBody(response)) return;
       rememberOrigin(response);
       for (const [name] of response.headers.entries()) if (STALE_HEADER.test(name)) response.headers.remove(name);
+      // In a 416, Content-Range has the length of the resource, which a client needs to resume a download.
+      const range = response.status === 416 ? response.headers.get('content-range') : undefined;
       response.replace({ status: response.status, headers, body });
+      if (range !== undefined) response.headers.set('Content-Range', range);
       services.count('replaced');
     },
   };
@@ -31,8 +35,8 @@ function isGrpc({ headers }: FilterRequest): boolean {
 }
 
 /** Whether a generated response has a body other than the proxy's JSON error, such as a maintenance page. */
-function hasOwnBody({ status, reason, headers, bodyBytes }: FilterResponse): boolean {
-  if (bodyBytes === 0) return false;
-  if (reason === '' || headers.get('content-type') !== 'application/json') return true;
-  return bodyBytes !== errorReply({ status, reason }).body.length;
+function hasOwnBody(response: FilterResponse): boolean {
+  const { status, reason, body, stream } = response as ResponseView;
+  if (stream !== undefined) return stream.length !== 0;
+  return body !== '' && body !== errorReply({ status, reason }).body;
 }
