@@ -1,5 +1,5 @@
 /** Rewrites the attributes of a Set-Cookie line, which is split as in RFC 6265 §5.2. Other parts stay as they are. */
-import { fieldText, type FilterConfigOf, type FilterRequest } from '@flotilla/shared';
+import { fieldText, type FilterConfigOf, type FilterRequest, SESSION_COOKIE } from '@flotilla/shared';
 import { compileUrl } from '../../filter/template.ts';
 import { trimBlanks } from '../../http1/field-lists.ts';
 import { compileRules, rewriteCookiePath } from './prefixes.ts';
@@ -37,7 +37,7 @@ export function compileCookieRules(config: Config): (line: string, request: Filt
   return (line, request) => {
     const [pair = '', ...given] = line.split(';');
     const [name, value] = splitPair(pair);
-    const keepsScope = HOST_PREFIX.test(name) || AFFINITY_VALUE.test(value);
+    const keepsScope = HOST_PREFIX.test(name) || SESSION_COOKIE.test(name) || AFFINITY_VALUE.test(value);
     const attributes = keepsScope ? given : given.flatMap((attribute) => rewriteScope(attribute, request) ?? []);
     const rule = flags.find(({ names }) => names.length === 0 || names.includes(name));
     return [pair, ...(rule === undefined ? attributes : withFlags(attributes, rule))].join(';');

@@ -2,7 +2,7 @@
 import type { FilterRequest } from '@flotilla/shared';
 import { compileUrl, type Template } from '../../filter/template.ts';
 
-const ORIGIN = /^https?:\/\/[^/?#]*/i;
+const ORIGIN = /^(https?:\/\/)((?:[^/?#]*@)?)([^/?#]*)/i;
 const DEFAULT_PORT = /^(http:.*):80$|^(https:.*):443$/;
 /** Browsers read a backslash as a slash, and ignore tabs. */
 const NAMES_HOST = /^\/\t*[/\\]/;
@@ -67,4 +67,6 @@ const withoutLastSlash = (text: string): string => (text.endsWith('/') ? text.sl
 
 /** The case of the scheme and host, and a default port, do not change the meaning of a URL (RFC 3986 §6.2). */
 const withNormalizedOrigin = (url: string): string =>
-  url.replace(ORIGIN, (origin) => origin.toLowerCase().replace(DEFAULT_PORT, '$1$2'));
+  url.replace(ORIGIN, (_, scheme: string, user: string, host: string) =>
+    (scheme.toLowerCase() + user + host.toLowerCase()).replace(DEFAULT_PORT, '$1$2'),
+  );

@@ -137,12 +137,13 @@ test('rewrites only the Path and Domain attributes of cookies, and only if they 
   ]);
 });
 
-test('keeps the scope of __Host- cookies and of the affinity cookie', async () => {
+test('keeps the scope of __Host- cookies and of the affinity and oidc cookies', async () => {
   const { check } = await start({ cookiePath: [{ from: '/', to: '/app' }], cookieDomain: [{ from: '*', to: null }] });
   const affinity = encodeCookie({ key: 'key', pool: 'app' }, { backendId: 'app-1', expiresMs: Date.now() });
   await check('set-cookie', [
     ['a=1; Path=/; Domain=any.test', 'a=1; Path=/app'],
     ['__Host-a=1; Path=/; Secure'],
+    ['flotilla-oidc-a-0=1; Path=/'],
     [`LB=${affinity}; Path=/app; Domain=shop.test`],
   ]);
 });
@@ -177,4 +178,9 @@ test.each<[Options, string]>([
   [{ cookieDomain: [{ from: 'app', to: 'shop.test:8443' }] }, 'without a port'],
 ])('rejects the configuration %j', (options, message) => {
   expect(() => configuredSnapshot({ filters: [{ type: 'rewrite-response', ...options }] })).toThrow(message);
+});
+
+test('keeps the case of credentials in a URL', async () => {
+  const { check } = await start({ location: [{ from: 'http://', to: 'https://' }] });
+  await check('location', [['HTTP://User:PaSS@Host:80/A', 'https://User:PaSS@host/A']]);
 });
