@@ -45,6 +45,8 @@ export class FilterChain {
   readonly request: RequestView;
   /** True if a filter responded or failed, so that the request was not forwarded. */
   hasReplied = false;
+  /** The folded names that filters have removed or replaced in the response. Its trailers lose them too. */
+  droppedFromResponse: readonly string[] | undefined;
   readonly #options: ChainOptions;
   readonly #active: Active[] = [];
   /** The position of the first step whose conditions have not been evaluated. */
@@ -148,6 +150,7 @@ export class FilterChain {
         return this.#fail(active, error);
       }
     }
+    this.droppedFromResponse = response?.headers.dropped;
     return response;
   }
 

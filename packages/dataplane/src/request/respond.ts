@@ -127,7 +127,8 @@ export function writeEnd(exchange: Exchange, trailers: string): HttpError | null
   if (exchange.isResponseTooLong(responseBytes)) return ERROR.responseTooLarge;
   if (responseFraming !== 'chunked' && !out.framesBodies) return null;
   const dropped = trailers === '' || route === null ? NO_EDITS : routeEdits(route.spec).response.drop;
-  const lines = forwardableTrailers(trailers, dropped, true);
+  const filtered = exchange.filters?.droppedFromResponse;
+  const lines = forwardableTrailers(trailers, filtered === undefined ? dropped : [...dropped, ...filtered], true);
   if (lines === null) return ERROR.upstreamInvalid;
   if (responseFraming === 'chunked' && upstreamFraming === 'close') out.text(LAST_CHUNK);
   out.trailers(lines);

@@ -2,6 +2,7 @@
 import type { FilterInput } from '@flotilla/shared';
 import { describe, expect, test } from 'vitest';
 import { configuredSnapshot, PROTOCOLS, send, startApp, startConfiguredProxy } from '../../testing/configured-proxy.ts';
+import { rawRequest } from '../../testing/raw-tcp.ts';
 
 type Options = Omit<Extract<FilterInput, { type: 'headers' }>, 'type'>;
 
@@ -117,4 +118,18 @@ test.each<[Options, string]>([
   [{ response: { append: { 'X-A': '%{remote_addr}' } } }, 'unknown variable'],
 ])('rejects the configuration %j', (options, message) => {
   expect(() => configuredSnapshot({ filters: [{ type: 'headers', ...options }] })).toThrow(message);
+});
+
+test('removes a response header from the trailers too, only in that response', async () => {
+  const app = await startApp((_, response) => {
+    response.write('body');
+    response.addTrailers({ 'server-timing': 'db', 'x-other': '1' });
+    response.end();
+  });
+  const filters: FilterInput[] = [{ type: 'headers', response: { remove: ['Server-Timing'] } }];
+  const routes = [{ match: { path: '/a' }, pool: 'app', filters }, { pool: 'app' }];
+  const { port } = await startConfiguredProxy({ routes }, { pools: { app: app.port } });
+  const requests = 'GET /a HTTP/1.1\r\nHost: a\r\n\r\nGET /b HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n';
+  const text = await rawRequest(port, requests);
+  expect(text.match(/server-timing|x-other/g)).toEqual(['x-other', 'server-timing', 'x-other']);
 });
