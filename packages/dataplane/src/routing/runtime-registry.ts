@@ -170,11 +170,25 @@ class SharedRuntime implements BackendRuntime {
     return this.#counts[this.#slot] as number;
   }
 
-  hasRoom({ maxConnections, maxConnectionsScope }: UpstreamSpec): boolean {
+  hasRoom({ maxConnections, maxConnectionsScope }: UpstreamSpec, inFlight = this.inFlight()): boolean {
     if (maxConnections === 0) return true;
-    if (maxConnectionsScope !== 'cluster' || this.#quotas === undefined) return this.inFlight() < maxConnections;
+    if (maxConnectionsScope !== 'cluster' || this.#quotas === undefined) return inFlight < maxConnections;
     const nowMs = sharedClockMs(performance.now());
-    return this.#quotas().connections.hasRoom(this.#slot, maxConnections, this.inFlight(), nowMs);
+    return this.#quotas().connections.hasRoom(this.#slot, maxConnections, inFlight, nowMs);
+  }
+
+  tryBegin(upstream: UpstreamSpec): boolean {
+    if (upstream.maxConnections === 0) {
+      this.begin();
+      return true;
+    }
+    for (;;) {
+      const count = Atomics.load(this.#counts, this.#slot);
+      if (!this.hasRoom(upstream, count)) return false;
+      this.#own[this.#slot] = (this.#own[this.#slot] as number) + 1;
+      if (Atomics.compareExchange(this.#counts, this.#slot, count, count + 1) === count) return true;
+      this.#own[this.#slot] = (this.#own[this.#slot] as number) - 1;
+    }
   }
 
   // Increment the thread's own count first and decrement it last. If the thread dies in between, the cleanup then

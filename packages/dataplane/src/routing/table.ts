@@ -127,6 +127,8 @@ export interface BackendRuntime {
   inFlight(): number;
   /** Returns whether `maxConnections` allows one more request. */
   hasRoom(upstream: UpstreamSpec): boolean;
+  /** Counts one more request if `maxConnections` allows it, atomically for all threads. */
+  tryBegin(upstream: UpstreamSpec): boolean;
   begin(): void;
   end(): void;
   /** Until this time (the context's `nowMs`), picks skip the backend if another one is available. */

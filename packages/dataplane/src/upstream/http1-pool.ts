@@ -66,7 +66,6 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
   #take(user: UpstreamUser, fresh: boolean): UpstreamConnection {
     const idle = fresh ? undefined : (this.#privateFor(user) ?? this.#idleFor(user));
     if (idle === undefined) return this.#connect(user);
-    this.#options.runtime.begin();
     idle.assign(user);
     return idle;
   }
@@ -167,7 +166,6 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
     const { runtime, timers } = this.#options;
     const { spec, dialer } = this.#settings;
     const queue = this.#queue;
-    runtime.begin();
     const socket = dialer.dial(this.#options, {
       addresses: () => user.proxiedAddresses(),
       connected() {

@@ -73,7 +73,6 @@ export class Http2Pool implements Upstreams, SessionPool, StreamPool {
   }
 
   #take(user: UpstreamUser): UpstreamStream {
-    this.#options.runtime.begin();
     const stream = new UpstreamStream(user, this);
     this.assign(stream, false);
     return stream;

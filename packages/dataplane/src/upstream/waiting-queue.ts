@@ -21,7 +21,7 @@ interface Waiting {
 export interface WaitingQueueOptions extends DialTarget {
   readonly runtime: BackendRuntime;
   readonly timers: Timers;
-  /** Assigns a connection to a user that has reached the front of the queue. */
+  /** Assigns a connection to a user that has reached the front of the queue, and already counts as in flight. */
   serve(user: UpstreamUser): void;
 }
 
@@ -48,9 +48,9 @@ export class WaitingQueue implements CountedQueue {
     return this.#waiting.map(({ user }) => user.exchange);
   }
 
-  /** Returns true if the backend has capacity now. Otherwise queues the user, or fails it if the queue is full. */
+  /** Counts the user as in flight if the backend has capacity. Otherwise queues it, or fails it if the queue is full. */
   admits(user: UpstreamUser): boolean {
-    if (this.#hasRoom()) return true;
+    if (this.#reserve()) return true;
     const { maxPending, queueTimeoutMs } = this.#settings.spec;
     const max = maxPending === 0 ? PENDING_DEFAULT_MAX_COUNT : maxPending;
     if (this.#waiting.length >= max) {
@@ -70,7 +70,7 @@ export class WaitingQueue implements CountedQueue {
 
   /** Dispatches waiting requests while the backend has capacity, and then lets the pool's queue proceed. */
   serve(): void {
-    while (this.#waiting.length > 0 && this.#hasRoom()) this.#options.serve((this.#waiting.shift() as Waiting).user);
+    while (this.#waiting.length > 0 && this.#reserve()) this.#options.serve((this.#waiting.shift() as Waiting).user);
     this.#options.runtime.waiting.queue?.serve();
   }
 
@@ -83,9 +83,9 @@ export class WaitingQueue implements CountedQueue {
     this.#reconnectProbe.reached();
   }
 
-  #hasRoom(): boolean {
+  #reserve(): boolean {
     const { spec } = this.#settings;
-    return (spec.reconnectMs === 0 || !this.#reconnectProbe.isWaiting) && this.#options.runtime.hasRoom(spec);
+    return (spec.reconnectMs === 0 || !this.#reconnectProbe.isWaiting) && this.#options.runtime.tryBegin(spec);
   }
 
   #sweepSoon(): void {

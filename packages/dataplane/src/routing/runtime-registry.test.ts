@@ -1,0 +1,22 @@
+/** Tests that proxy threads cannot both take the last connection of a backend. */
+import { allocateQuotas, openQuotas } from '@flotilla/shared';
+import { expect, it } from 'vitest';
+import { privateCounts, RuntimeRegistry } from './runtime-registry.ts';
+import { backendSpec, poolSpec } from '../testing/snapshots.ts';
+
+it('refuses the last connection if another thread takes it during the check', () => {
+  const upstream = { ...poolSpec('app').upstream, maxConnections: 1, maxConnectionsScope: 'cluster' } as const;
+  const backend = backendSpec('b1', { slot: 0 });
+  const counts = privateCounts(1);
+  const other = new RuntimeRegistry(counts).get('app', backend);
+  const shared = openQuotas(allocateQuotas(64));
+  // The limit is looked up after the count was read, which is when the other thread must run.
+  const quotas = () => {
+    other.tryBegin(upstream);
+    return shared;
+  };
+  const own = new Int32Array(1);
+  const runtime = new RuntimeRegistry({ inFlight: counts.inFlight, own, quotas }).get('app', backend);
+  expect(runtime.tryBegin(upstream)).toBe(false);
+  expect([runtime.inFlight(), counts.own[0], own[0]]).toEqual([1, 1, 0]);
+});
