@@ -3,7 +3,7 @@
  * client data is sent before the connection is established, so a retry is always safe.
  */
 import type { LookupFunction } from 'node:net';
-import { backendHostName, type PoolSpec } from '@flotilla/shared';
+import { backendTlsName, type PoolSpec } from '@flotilla/shared';
 import { type Accepted, proxiedAddresses } from '../base/connection.ts';
 import type { Timer } from '../base/timers.ts';
 import type { HttpError } from '../http1/errors.ts';
@@ -220,7 +220,7 @@ function dial(accepted: Accepted, backend: Backend, port: number, spec: PoolSpec
   const address = { host: backend.host, port, lookup, access: accepted.context };
   const secure = tls && {
     credentials: credentialsOf(tls, accepted.context.table().certificates),
-    name: tls.serverName || backendHostName(backend.host),
+    name: backendTlsName(backend.host, tls.serverName),
     verify: tls.verify,
     // Only the protocol that was agreed with the client is offered.
     alpn: accepted.tls?.alpn ?? '',

@@ -1,6 +1,6 @@
 /** Opens plain or TLS sockets to a backend, with a PROXY header if the pool is configured for one. */
 import type { LookupFunction } from 'node:net';
-import { backendHostName, type BackendTls, type UpstreamSpec } from '@flotilla/shared';
+import { backendTlsName, type BackendTls, type UpstreamSpec } from '@flotilla/shared';
 import type { BackendCredentials } from '@flotilla/shared/runtime';
 import type { ProxiedAddresses } from '../base/connection.ts';
 import { ERROR, type HttpError } from '../http1/errors.ts';
@@ -59,7 +59,7 @@ export class Dialer {
       performance.now() < this.#resumesFromMs ? {} : this.#resumption[currentLoop() === null ? 'node' : 'native'];
     const options = {
       credentials: this.context,
-      name: tls.serverName || backendHostName(host),
+      name: backendTlsName(host, tls.serverName),
       verify: tls.verify,
       alpn: alpnOf(this.spec.protocol),
       resumption,

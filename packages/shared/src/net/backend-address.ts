@@ -38,8 +38,10 @@ export function formatBackendAddress(address: HostPort): string {
   return isSocketPath(address.host) ? UNIX_PREFIX + address.host : formatHostPort(address);
 }
 
-/** The name of a backend for TLS, if no other is configured. */
-export const backendHostName = (host: string): string => (isSocketPath(host) ? 'localhost' : host);
+/** The name or address that a backend's certificate must have. SNI allows no trailing dot (RFC 6066 §3). */
+export function backendTlsName(host: string, serverName: string | null): string {
+  return (serverName || (isSocketPath(host) ? 'localhost' : host)).replace(/\.$/, '');
+}
 
 /** The Host header of a request to a backend that has no other. */
 export function backendAuthority(address: HostPort): string {

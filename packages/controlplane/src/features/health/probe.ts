@@ -7,7 +7,7 @@
 import { connect as connectTcp, isIP, isIPv4, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { hasNativeIo } from '@flotilla/native';
-import { backendHostName, hostText, isSocketPath, targetText } from '@flotilla/shared';
+import { backendTlsName, hostText, isSocketPath, targetText } from '@flotilla/shared';
 import { exchangeOverTcp, type SocketAccess, type TcpExchangeEvents, UnixSocket } from '@flotilla/shared/runtime';
 import { examinesBody } from '@flotilla/shared/schema';
 import { networkErrorText } from '../../rpc/network-error.ts';
@@ -195,9 +195,12 @@ function proxyV1({ localAddress = '', remoteAddress = '', localPort, remotePort 
 }
 
 function secure(target: ProbeTarget, tls: ProbeTls, tcp: Socket, ready: (socket: Socket) => void): Socket {
+  const name = backendTlsName(target.host, tls.serverName);
   const secured = connectTls({
     socket: tcp,
-    servername: tls.serverName ?? (isIP(target.host) === 0 ? backendHostName(target.host) : ''),
+    // SNI cannot carry an address. Without `host`, Node.js would then expect a certificate for `localhost`.
+    host: name,
+    servername: isIP(name) === 0 ? name : '',
     rejectUnauthorized: tls.verify,
     ALPNProtocols: alpnProtocols(target),
     secureContext: tls.context(),

@@ -2,9 +2,11 @@
 import { once } from 'node:events';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
+import { createSecureContext, type TLSSocket } from 'node:tls';
 import { CERTIFICATE_ONE as ONE, CERTIFICATE_TWO as TWO, waitFor } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { TestCluster, type TestNode } from '../../testing/index.ts';
+import { probeOnce } from '../../testing/probe-once.ts';
 
 it('runs health checks with their own TLS options and verifies the certificate', async () => {
   await using server = createServer({ cert: ONE.certPem, key: ONE.keyPem }, (_request, response) => response.end());
@@ -28,4 +30,17 @@ it('runs health checks with their own TLS options and verifies the certificate',
     waitFor(`${pool}: ${detail}`, async () => detail.test((await node.request(`/v1/health?pool=${pool}`)).text));
   await shows('right', /status 200/);
   await shows('wrong', /self.signed/i);
+});
+
+it.each([
+  [null, 'IP: 127.0.0.1'],
+  ['127.0.0.9', 'IP: 127.0.0.9'],
+  ['one.example.', 'up: status 200'],
+])('with the server name %s, verifies a backend and reports "%s"', async (serverName, result) => {
+  await using server = createServer({ cert: ONE.certPem, key: ONE.keyPem }, ({ socket }, response) =>
+    response.writeHead((socket as TLSSocket).servername === 'one.example' ? 200 : 500).end(),
+  );
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const tls = { verify: true, serverName, context: () => createSecureContext({ ca: ONE.certPem }) };
+  expect(await probeOnce((server.address() as AddressInfo).port, {}, { tls })).toContain(result);
 });
