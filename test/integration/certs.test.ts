@@ -133,13 +133,16 @@ it('accepts certificates of a private root that is known to the cluster', async 
   );
 });
 
-it('rejects a mismatched or missing private key', async () => {
+it('rejects a mismatched or missing private key, and a truncated certificate', async () => {
   const other = await certs('put', 'shop', file('shop.example.crt'), file('own.example.key'));
   expect(other.code).toBe(78);
   expect(other.stderr).toContain('is not the key of the first certificate');
   const none = await certs('put', 'shop', file('shop.example.crt'));
   expect(none.code).toBe(64);
   expect(none.stderr).toContain('no PEM private key found');
+  writeFileSync(file('cut.crt'), '-----BEGIN CERTIFICATE-----\nMIIB');
+  const cut = await certs('put', 'corp', '--authority', file('root.crt'), file('cut.crt'));
+  expect([cut.code, cut.stderr]).toEqual([64, expect.stringContaining('incomplete or damaged')]);
 });
 
 describe('node certificates', () => {

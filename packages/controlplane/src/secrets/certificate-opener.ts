@@ -3,6 +3,7 @@
  * reported as an error, so anything that depends on it stops working.
  */
 import type { CertificateSpec } from '@flotilla/shared';
+import { withoutSurroundingText } from '@flotilla/shared/runtime';
 import { type Keyring, isSealed } from './keyring.ts';
 
 /** `sealedFor` is the name that the encryption of the key is bound to, if it is not the certificate's. */
@@ -50,7 +51,10 @@ export class CertificateOpener {
     const result = isSealed(keyPem) ? this.#keyring.open(sealedFor, keyPem) : ({ ok: true, text: keyPem } as const);
     if (result.ok) {
       this.#errors.delete(name);
-      this.#opened.set(name, { stored, opened: { name, certPem, keyPem: result.text } });
+      this.#opened.set(name, {
+        stored,
+        opened: { name, certPem: withoutSurroundingText(certPem), keyPem: result.text },
+      });
     } else {
       const error = `cannot use certificate ${name}: its private key ${result.reason}`;
       if (this.#errors.get(name) !== error) this.#onError(error);

@@ -12,6 +12,8 @@ const DAY_MS = 86_400_000;
 /** Certificates that expire within this time cause a warning. */
 export const CERTIFICATE_WARN_MS = 14 * DAY_MS;
 const PEM_BLOCK = /-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----[^-]+-----END (?:X509 |TRUSTED )?CERTIFICATE-----/g;
+/** The curves that have a signature scheme in RFC 8446 §4.2.3. */
+const TLS_CURVES = ['prime256v1', 'secp384r1', 'secp521r1'];
 
 export interface CertificateFindings {
   readonly errors: readonly ErrorDetail[];
@@ -41,10 +43,21 @@ export function checkCertificate(
   // OpenSSL silently stops reading at a missing line break.
   if (/CERTIFICATE-----[ \t]*-----BEGIN/.test(certificate.certPem))
     errors.push({ path: `${path}.certPem`, message: 'needs a line break between two certificates' });
+  // A truncated CA bundle is only a warning, because Node.js uses its other certificates.
+  if (errors.length === 0 && chain.length < countCertificates(certificate.certPem)) {
+    const message = 'has an incomplete certificate; copy the file again';
+    (certificate.keyPem === '' ? warnings : errors).push({ path: `${path}.certPem`, message });
+  }
   for (const entry of chain) checkValidityPeriod(entry, `${path}.certPem`, nowMs, warnings);
   if (certificate.keyPem === '') return { errors, warnings };
   checkKey(certificate.keyPem, chain[0], `${path}.keyPem`, errors);
   if (errors.length === 0 && mayBeRejected(chain)) checkUsable(certificate, path, errors);
+  const curve = errors.length === 0 ? chain[0]?.publicKey.asymmetricKeyDetails?.namedCurve : undefined;
+  if (curve !== undefined && !TLS_CURVES.includes(curve))
+    warnings.push({
+      path: `${path}.keyPem`,
+      message: `uses the curve ${curve}, with which most handshakes fail; use P-256 or P-384`,
+    });
   const missing = missingIssuer(chain, authorities);
   if (chain[0] !== undefined && missing !== null)
     warnings.push({ path: `${path}.certPem`, message: `"${certificateLabel(chain[0])}" ${chainAdvice(missing)}` });
@@ -73,6 +86,20 @@ function checkUsable({ certPem, keyPem }: CertificateConfig, path: string, error
 /** Parses all certificates in a PEM string, in order, and skips malformed ones. */
 export function certificatesOf(pem: string): X509Certificate[] {
   return parseChain(pem, '', []);
+}
+
+/** Counts the certificates that begin in a PEM string, including truncated and malformed ones. */
+export function countCertificates(pem: string): number {
+  return pem.match(/^-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----/gm)?.length ?? 0;
+}
+
+/**
+ * Removes the text around complete certificates, so that OpenSSL reads those that were checked. It would skip one after
+ * a space, and reject all of them because of a character after the last.
+ */
+export function withoutSurroundingText(pem: string): string {
+  const blocks = pem.match(PEM_BLOCK)?.join('\n');
+  return blocks === undefined || pem === blocks || pem === `${blocks}\n` ? pem : `${blocks}\n`;
 }
 
 function parseChain(pem: string, path: string, errors: ErrorDetail[]): X509Certificate[] {

@@ -2,7 +2,13 @@
 import type { X509Certificate } from 'node:crypto';
 import type { Command } from 'commander';
 import { type AcmeCertificate, type CertificateConfig, EXIT, oneLine } from '@flotilla/shared';
-import { certificatesOf, chainAdvice, checkCertificates, missingIssuer } from '@flotilla/shared/runtime';
+import {
+  certificatesOf,
+  chainAdvice,
+  checkCertificates,
+  countCertificates,
+  missingIssuer,
+} from '@flotilla/shared/runtime';
 import { CliError } from '../../cli-error.ts';
 import { type ApiClient, joinQueries } from '../../client/index.ts';
 import { apiCommand, apiContext, waitOption } from '../../command-base/index.ts';
@@ -57,6 +63,8 @@ function assemble(
   const text = files.map((file) => readText(file, 'specify PEM files')).join('\n');
   const certificates = certificatesOf(text);
   if (certificates.length === 0) throw new CliError(EXIT.usage, `${files.join(', ')}: no PEM certificate found`);
+  if (certificates.length < countCertificates(text))
+    throw new CliError(EXIT.usage, `${files.join(', ')}: a certificate is incomplete or damaged; copy the file again`);
   const keyPem = isAuthority ? '' : (PRIVATE_KEY.exec(text)?.[0] ?? null);
   if (keyPem === null)
     throw new CliError(EXIT.usage, 'no PEM private key found; add its file, or use --authority for a CA certificate');
