@@ -10,6 +10,9 @@ import type { Certificate, Certificates } from '../routing/certificate-store.ts'
 import { TLS_CONTEXTS_MAX_COUNT } from './limits.ts';
 import { TlsAcceptor } from './tls-acceptor.ts';
 
+/** The object identifier of rsaEncryption. */
+const RSA = '2a864886f70d010101';
+
 export class CertificateSet {
   readonly #settings: TlsSettings;
   /** An LRU cache, keyed by the name of the first certificate. */
@@ -38,7 +41,7 @@ export class CertificateSet {
 
   /** Returns null if no certificate matches the lowercase name. Throws if the chosen one cannot be used. */
   acceptorFor(serverName: string): TlsAcceptor | null {
-    const certificates = serverName === '' ? [] : this.#choose(serverName, Date.now());
+    const certificates = serverName === '' ? [] : this.#choose(serverName.replace(/\.$/, ''), Date.now());
     const key = certificates[0]?.name;
     if (key === undefined) return null;
     let entry = this.#cache.get(key);
@@ -66,11 +69,15 @@ export class CertificateSet {
   }
 
   #choose(name: string, nowMs: number): Certificate[] {
-    const candidates = [...this.#listed(name), ...this.#listed(`*${name.slice(Math.max(name.indexOf('.'), 0))}`)];
+    const exact = this.#listed(name);
+    const candidates = [...exact, ...this.#listed(`*${name.slice(Math.max(name.indexOf('.'), 0))}`)];
     if (candidates.length <= 1 || this.#byName !== undefined) return candidates.slice(0, 1);
     const valid = candidates.filter(({ facts }) => facts && facts.notBeforeMs <= nowMs && nowMs <= facts.notAfterMs);
     const byAlgorithm = Map.groupBy(valid.length > 0 ? valid : candidates, ({ facts }) => facts?.keyAlgorithm);
-    return Array.from(byAlgorithm.values(), ([best]) => best as Certificate);
+    const chosen = Array.from(byAlgorithm.values(), ([best]) => best as Certificate);
+    if (!chosen.some((certificate) => exact.includes(certificate))) return chosen;
+    // OpenSSL selects RSA last, so a wildcard with any other key could displace the certificate for the exact name.
+    return chosen.filter((certificate) => exact.includes(certificate) || certificate.facts?.keyAlgorithm === RSA);
   }
 
   #positionOf(name: string): number {

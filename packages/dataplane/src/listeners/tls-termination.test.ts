@@ -42,6 +42,13 @@ describeEachIo((io) => {
     expect(await get(socket)).toContain('200 OK');
   });
 
+  test('prefers an exact RSA certificate to an ECDSA wildcard, also for a name with a trailing dot', async () => {
+    const put = [{ name: 'exact', ...(await root.issue('exact', ['a.two.example.com'], undefined, 'rsa')) }];
+    const site = await TlsSite.start(io, { certificates: ['one', 'two', 'exact'], put });
+    for (const servername of ['a.two.example.com', 'a.two.example.com.'])
+      expect(subject(await site.dial({ servername }))).toBe('CN=exact');
+  });
+
   test.each([null, 'corp'])('sends the intermediate certificate with the client CA %s', async (clientCa) => {
     const intermediate = await root.issueAuthority('intermediate');
     const { certPem, keyPem } = await intermediate.issue('one.example.com');
