@@ -129,6 +129,8 @@ export class AcmeClient {
     if (typeof nonce === 'string') this.#nonces.push(nonce);
     if (this.#nonces.length > JOBS_MAX_COUNT) this.#nonces.shift();
     if (response.status >= 300) throw responseError(url, response);
+    const { location } = response.headers;
+    if (location && !URL.canParse(location)) response.headers.location = URL.parse(location, url)?.href;
     return response;
   }
 }

@@ -59,6 +59,19 @@ it('serves an uploaded certificate, and then one for the previous domains, until
   expect(acme.log.state.acmeInterims.size).toBe(0);
 });
 
+it.each([
+  [6, false],
+  [7, true],
+])('at level %i, prefers an uploaded certificate to the expired one of an earlier order: %s', async (level, isKept) => {
+  acme = new AcmeFixture(acme.ca, level);
+  acme.put();
+  await acme.after();
+  acme.log.leap(acme.ca.nowMs + 91 * DAY_MS);
+  upload('shop', CERTIFICATE_ONE);
+  acme.put();
+  expect(served() === CERTIFICATE_ONE.certPem).toBe(isKept);
+});
+
 it('protects the CA bundle and the secret of an entry, and validates single changes that refer to it', () => {
   const { log } = acme;
   log.run({ type: 'resource.put', kind: 'secret', name: 'eab', value: { value: 'a2V5' } });

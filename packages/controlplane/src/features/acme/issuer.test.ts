@@ -67,16 +67,18 @@ it.each([
   expect(Math.round((Date.parse(acme.view()!.renewAt!) - ca.nowMs) / DAY_MS)).toBe(days);
 });
 
-it.each([problem(409, 'alreadyReplaced'), problem(403, 'unauthorized'), problem(404, 'malformed')])(
-  'orders without `replaces` if the CA rejects it with status $status',
-  async (reply) => {
-    ca.window = windowIn(DAY_MS);
-    await acme.after();
-    ca.intercept = ({ payload }) => (payload['replaces'] === undefined ? undefined : reply);
-    await acme.after(2 * DAY_MS);
-    expect(ca.orders.map(({ status }) => status)).toEqual(['valid', 'valid']);
-  },
-);
+it.each([
+  problem(409, 'alreadyReplaced'),
+  problem(403, 'unauthorized'),
+  problem(404, 'malformed'),
+  problem(500, 'serverInternal'),
+])('orders without `replaces` if the CA rejects it with status $status', async (reply) => {
+  ca.window = windowIn(DAY_MS);
+  await acme.after();
+  ca.intercept = ({ payload }) => (payload['replaces'] === undefined ? undefined : reply);
+  await acme.after(2 * DAY_MS);
+  expect(ca.orders.map(({ status }) => status)).toEqual(['valid', 'valid']);
+});
 
 it('does not reorder for days if the clock of the leader is far ahead', async () => {
   acme.replaceIssuer({ nowMs: () => ca.nowMs + 365 * DAY_MS });

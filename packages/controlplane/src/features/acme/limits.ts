@@ -18,6 +18,8 @@ export const NOT_FOUND_RETRIES_COUNT = 5;
 export const ATTEMPT_MAX_MS = 5 * MINUTE_MS;
 export const POLL_FIRST_MS = 100;
 export const POLL_MAX_MS = 5_000;
+/** Some CAs request a day between two polls, after which the order would be abandoned without being read again. */
+export const POLL_DELAY_MAX_MS = HOUR_MS;
 /** How long an order waits for all nodes to serve its challenges. */
 export const SERVED_WAIT_MS = 30_000;
 /** The longest rate limit of Let's Encrypt. A larger `Retry-After` could outlast the certificate. */

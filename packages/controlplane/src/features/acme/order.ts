@@ -5,13 +5,13 @@
 import { isIP } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type AcmeChallenge, canonicalIp } from '@flotilla/shared';
-import { certificateFacts, certificatesOf, type HttpResponse } from '@flotilla/shared/runtime';
+import { certificateFacts, certificatesOf, countCertificates, type HttpResponse } from '@flotilla/shared/runtime';
 import { acmeChallengeFor, acmeDomains } from '@flotilla/shared/schema';
 import { type Account, bodyOf, keyAuthorization, locationOf } from './client.ts';
 import { AcmeError, type Problem, problemCode, problemText, retryAfterMs } from './errors.ts';
 import type { Job } from './job.ts';
 import { createKey, openKey } from './keys.ts';
-import { ATTEMPT_MAX_MS, NOT_FOUND_RETRIES_COUNT, POLL_FIRST_MS, POLL_MAX_MS } from './limits.ts';
+import { ATTEMPT_MAX_MS, NOT_FOUND_RETRIES_COUNT, POLL_DELAY_MAX_MS, POLL_FIRST_MS, POLL_MAX_MS } from './limits.ts';
 import { initialSchedule } from './renewal.ts';
 import type { AcmeStep } from './state/commands.ts';
 
@@ -73,7 +73,7 @@ export class OrderAttempt {
         response = finalized ?? response;
         if (isFinalized) pollMs = POLL_FIRST_MS;
       }
-      const delayMs = Math.max(validationDelayMs, retryAfterMs(response.headers));
+      const delayMs = Math.min(Math.max(validationDelayMs, retryAfterMs(response.headers)), POLL_DELAY_MAX_MS);
       if (performance.now() + delayMs > deadlineMs)
         throw new AcmeError('the CA has not completed the order yet', { isTemporary: true, retryAfterMs: delayMs });
       await sleep(Math.max(pollMs, delayMs), undefined, { signal: this.#job.signal });
@@ -123,7 +123,10 @@ export class OrderAttempt {
       return await this.#post(newOrder, { ...payload, replaces });
     } catch (error) {
       // CAs reject the field with various errors, for example after an abandoned order or a change of the account.
-      if (!(error instanceof AcmeError) || error.facts.isTemporary) throw error;
+      // Some report a certificate that they do not know with status 500.
+      if (!(error instanceof AcmeError)) throw error;
+      const { isTemporary, status, retryAfterMs: delayMs } = error.facts;
+      if (isTemporary && (status !== 500 || delayMs > 0)) throw error;
       return this.#post(newOrder, payload);
     }
   }
@@ -195,7 +198,7 @@ export class OrderAttempt {
   }
 
   async #download({ certificate = '' }: Order): Promise<void> {
-    const { sealing, acme, propose, id, nowMs } = this.#job;
+    const { sealing, acme, propose, id, nowMs, state } = this.#job;
     // These errors keep the order, because another one would count as a duplicate. A replica of the CA may lag.
     const { text } = await this.#post(certificate).catch((error: unknown) => {
       throw error instanceof AcmeError ? new AcmeError(error.message, { ...error.facts, isTemporary: true }) : error;
@@ -205,6 +208,8 @@ export class OrderAttempt {
     const facts = certificateFacts(certPem);
     const [leaf] = chain;
     if (leaf === undefined || facts === null) throw new AcmeError('the CA sent no certificate', { isTemporary: true });
+    if (chain.length < countCertificates(text))
+      throw new AcmeError('the CA sent a damaged certificate chain', { isTemporary: true });
     const keyPem = this.#stored('keyPem');
     if (keyPem === '' || !leaf.checkPrivateKey(openKey(sealing, keyPem)))
       throw new AcmeError('the CA sent a certificate for another key');
@@ -212,6 +217,9 @@ export class OrderAttempt {
       isIP(domain) === 0 ? !facts.dnsNames.includes(domain) : leaf.checkIP(domain) === undefined,
     );
     if (missing !== undefined) throw new AcmeError(`the CA sent a certificate without ${missing}`);
+    // If the present certificate seems expired too, the wrong clock may be that of this node.
+    if (facts.notAfterMs < nowMs() && nowMs() < (state().acmeCertificates.get(id)?.issued?.notAfterMs ?? 0))
+      throw new AcmeError('the CA sent an expired certificate; check its clock');
     const validity = { notBeforeMs: facts.notBeforeMs, notAfterMs: facts.notAfterMs };
     const schedule = initialSchedule(validity, nowMs());
     await propose({ type: 'acme.issued', id, attempt: this.#attempt, certPem, ...validity, ...schedule });

@@ -91,12 +91,13 @@ export function acmeWarnings(state: ReadonlyState, nowMs = Date.now()): string[]
   const shown = affected.slice(0, WARNINGS_MAX_COUNT).flatMap(([name, row]) => viewOf(state, name, row));
   const moreCount = affected.length - shown.length;
   const rest = `${moreCount} more certificates are failing or not issued yet (flotilla certs list)`;
-  return [...shown.map(warningOf), ...(moreCount > 0 ? [rest] : [])];
+  return [...shown.map((view) => warningOf(view, nowMs)), ...(moreCount > 0 ? [rest] : [])];
 }
 
-function warningOf({ name, status, validTo, fault, nextAttemptAt }: AcmeCertificate): string {
+function warningOf({ name, status, validTo, fault, nextAttemptAt }: AcmeCertificate, nowMs: number): string {
   if (status === 'pending') return `certificate ${name} is not issued yet`;
-  const what = validTo === null ? 'cannot be obtained' : `is valid until ${validTo} and cannot be renewed`;
+  const validity = Date.parse(validTo ?? '') < nowMs ? 'expired on' : 'is valid until';
+  const what = validTo === null ? 'cannot be obtained' : `${validity} ${validTo} and cannot be renewed`;
   return `certificate ${name} ${what}: ${fault}; the next attempt is at ${nextAttemptAt}`;
 }
 

@@ -1,6 +1,7 @@
 /** Connects the entries of the configuration with the certificates that ACME obtains for them. */
 import type { StoredCertificate } from '@flotilla/shared';
 import { type Context, ok, refuse } from '../../../state/context.ts';
+import { clusterLevel } from '../../../state/feature-level.ts';
 import { recordAudit } from '../../../state/journal.ts';
 import type { CommandResult } from '../../../state/result.ts';
 import { servedCertificate } from '../../configuration/state/index.ts';
@@ -10,6 +11,8 @@ import type { AcmeCertificateRow } from './tables.ts';
 
 /** The period over which Let's Encrypt counts duplicate certificates. */
 const UNUSED_KEPT_MS = 7 * 86_400_000;
+/** From this level on, expired certificates and the keys of failed attempts are discarded instead of reused. */
+const DISCARD_LEVEL = 7;
 
 const NEW_ROW: AcmeCertificateRow = {
   names: [],
@@ -42,9 +45,15 @@ export function beforeCertificateChanges(context: Context, name: string, next: S
   const row = stored.fault === '' ? stored : { ...stored, nextAttemptMs: blockedUntil(stored, settings) };
   if (id === before) return acmeCertificates.set(id, row);
   if (before !== null) release(context, before, name);
-  acmeCertificates.set(id, { ...row, names: [...row.names, name] });
-  if (row.issued === null && served !== undefined) acmeInterims.set(name, served);
+  const issued = served !== undefined && isExpiredAndUnused(context, row) ? null : row.issued;
+  acmeCertificates.set(id, { ...row, issued, names: [...row.names, name] });
+  if (issued === null && served !== undefined) acmeInterims.set(name, served);
   else acmeInterims.delete(name);
+}
+
+/** Log time can lag behind the wall clock after the whole cluster was stopped, so this may miss a recent expiry. */
+function isExpiredAndUnused({ state, timeMs }: Context, { names, issued }: AcmeCertificateRow): boolean {
+  return clusterLevel(state) >= DISCARD_LEVEL && names.length === 0 && issued !== null && issued.notAfterMs < timeMs;
 }
 
 function release({ state, timeMs, changes }: Context, id: string, name: string): void {
@@ -72,13 +81,19 @@ export function applyForget(context: Context, { id }: AcmeForget): CommandResult
 }
 
 export function applyRenew(context: Context, { name }: AcmeRenew): CommandResult {
-  const { acmeCertificates, certificates } = context.state;
+  const { acmeCertificates, acmeOrders, certificates } = context.state;
   const acme = certificates.get(name)?.acme;
   const id = acme === undefined ? '' : certificateId(acme);
   const row = acmeCertificates.get(id);
   if (row === undefined) return refuse(context, 'NOT_FOUND', `there is no certificate ${name} with acme settings`);
   const nextAttemptMs = blockedUntil(row, settingsOf(context.state, row));
   acmeCertificates.set(id, { ...row, isRequested: true, nextAttemptMs });
+  // The reason for the request may be a stolen disk, which also holds the key of a failed attempt.
+  const order = acmeOrders.get(id);
+  if (clusterLevel(context.state) >= DISCARD_LEVEL && order?.attempt === 0 && order.keyPem !== '') {
+    acmeOrders.delete(id);
+    context.changes.routingPart = true;
+  }
   recordAudit(context, `certificate ${name}`, 'renewal requested');
   return ok(context, true);
 }

@@ -1,0 +1,63 @@
+/** Tests orders whose completion is delayed, or whose result must not be used. */
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { storedKeys } from './state/reads.ts';
+import { AcmeFixture } from './testing/fixture.ts';
+import { LIFETIME_MS, type StubCa, type StubReply } from './testing/stub-ca.ts';
+import { acmeWarnings } from './views.ts';
+
+const HOUR_MS = 3_600_000;
+
+let acme: AcmeFixture;
+let ca: StubCa;
+beforeEach(async () => {
+  acme = await AcmeFixture.start();
+  ca = acme.ca;
+  acme.put();
+});
+afterEach(() => acme.close());
+
+function replyOnce(step: string, reply: StubReply): void {
+  const replies = [reply];
+  ca.intercept = (request) => (request.step === step ? replies.pop() : undefined);
+}
+
+it('polls an order before abandoning it, even if Retry-After is a day', async () => {
+  replyOnce('order', { headers: { 'retry-after': '86400' }, body: { status: 'processing' } });
+  await acme.after();
+  await acme.after(HOUR_MS);
+  expect([acme.view()?.status, ca.orders.length]).toEqual(['valid', 1]);
+});
+
+it('resolves a relative Location, and downloads a truncated chain again', async () => {
+  ca.intercept = async (request) => {
+    const reply = await ca.reply(request);
+    if (request.step === 'new') return { ...reply, headers: { location: '/order/0' } };
+    return request.step === 'certificate' ? { body: `${ca.orders[0]!.certPem}\n${ca.certPem.slice(0, 200)}` } : reply;
+  };
+  await acme.after();
+  expect(acme.view()?.fault).toBe('the CA sent a damaged certificate chain');
+  ca.intercept = () => undefined;
+  await acme.after(5_000);
+  expect([acme.view()?.status, ca.orders.length]).toEqual(['valid', 1]);
+});
+
+it('keeps a valid certificate if the CA sends an expired one, and later reports its expiry', async () => {
+  acme.replaceIssuer({ nowMs: Date.now });
+  await acme.after();
+  const { validTo } = acme.view()!;
+  ca.nowMs -= 2 * LIFETIME_MS;
+  acme.log.run({ type: 'acme.renew', name: 'shop' });
+  await acme.after();
+  expect(acme.view()).toMatchObject({ status: 'failing', validTo });
+  expect(acmeWarnings(acme.log.state, Date.now() + 2 * LIFETIME_MS)[0]).toContain(`expired on ${validTo}`);
+});
+
+it('does not use the key of a failed attempt for a requested renewal', async () => {
+  replyOnce('finalize', { status: 503 });
+  await acme.after();
+  const keysOf = () => storedKeys(acme.log.state).map(({ keyPem }) => keyPem);
+  const [, orderKey] = keysOf();
+  acme.log.run({ type: 'acme.renew', name: 'shop' });
+  await acme.after(5_000);
+  expect([acme.view()?.status, keysOf().includes(orderKey!)]).toEqual(['valid', false]);
+});
