@@ -199,6 +199,26 @@ describe('annotations', () => {
     ]);
   });
 
+  test.each<[string, Record<string, string>, string | undefined]>([
+    ['/o Prefix', {}, undefined],
+    ['/oauth2 Exact', {}, undefined],
+    ['/oauth2/(css|js) Other', { 'use-regex': 'true' }, undefined],
+    ['/oauth2 Prefix', { 'permanent-redirect': 'https://y.test/' }, undefined],
+    ['/oauth2/auth Exact', {}, 'forward-auth'],
+    ['/oauth2/ Other', {}, 'forward-auth'],
+    ['/oauth2/(auth|start)$ Other', { 'use-regex': 'true' }, 'forward-auth'],
+  ])(
+    'authenticates with the backend of %s and %j only if it serves the path of auth-url',
+    (path, annotations, type) => {
+      const { config } = translate([
+        ingress('app', ['x.test'], { annotations: { 'auth-url': 'https://$host/oauth2/auth?group=a' } }),
+        ingress('other', [`x.test ${path} b`], { annotations }),
+      ]);
+      const route = config.listeners[0]?.routes[1];
+      expect(route?.filters?.[0]?.type ?? route?.respond?.status).toBe(type ?? 503);
+    },
+  );
+
   test.each<[Record<string, string>, object]>([
     [{}, { upstream: { protocol: 'http1', tls: null, connectTimeoutMs: 5_000 }, affinity: null }],
     [

@@ -1,5 +1,5 @@
 /** Turns the paths of Ingress rules into route conditions, and ranks them. */
-import { regexError } from '@flotilla/shared/runtime';
+import { Regex, regexError } from '@flotilla/shared/runtime';
 import type { IngressPath, Match } from './types.ts';
 
 /** Leaves room for escaping within the limit of a condition. */
@@ -81,6 +81,13 @@ export function conditionOf(
   }
   const pathPrefix = path.pathType === 'Prefix' ? text.replace(/(?<=.)\/+$/, '') : text;
   return { match: { pathPrefix }, key: pathPrefix, rank: `1${longestFirst(pathPrefix)}a` };
+}
+
+/** Whether a request for a path without escapes meets the condition. */
+export function accepts({ match: { path, pathPrefix, pathRegex } }: PathCondition, requested: string): boolean {
+  if (typeof pathRegex === 'string') return new Regex(pathRegex).test(requested);
+  if (typeof pathPrefix !== 'string') return requested === (path ?? requested);
+  return requested === pathPrefix || requested.startsWith(pathPrefix.replace(/\/?$/, '/'));
 }
 
 const longestFirst = (text: string): string => String(9_999 - Math.min(text.length, PATH_MAX_CHARS));

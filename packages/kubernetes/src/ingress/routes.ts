@@ -4,7 +4,7 @@ import { Refusal } from './annotations.ts';
 import { type AuthServer, usersOf } from './authentication.ts';
 import { type Alias, ANY_HOST, nameOf } from './hosts.ts';
 import { labelOf, type Output } from './output.ts';
-import { ACME_PATH, conditionOf, literalPrefix, type PathCondition, textOf } from './paths.ts';
+import { accepts, ACME_PATH, conditionOf, literalPrefix, type PathCondition, textOf } from './paths.ts';
 import { authPool, backendPool } from './pools.ts';
 import { allFilters, type Handling, settingsOf } from './settings.ts';
 import type { Ingress, IngressPath, Match } from './types.ts';
@@ -180,13 +180,15 @@ function servedRoute(entry: Entry, handling: Handling, entries: readonly Entry[]
 /** For `auth-url: https://$host/oauth2/auth`, uses the backend of that path directly, because a client chooses `$host`. */
 function poolOnHost({ filter }: AuthServer, entries: readonly Entry[], output: Output): string {
   const prefixOf = ({ path }: Entry): string => literalPrefix(textOf(path));
-  const [server] = entries
-    .filter((entry) => filter.path.startsWith(prefixOf(entry)))
-    .toSorted((a, b) => prefixOf(b).length - prefixOf(a).length);
+  const [requested = ''] = filter.path.split('?');
+  // An application that responds with 200 to any path must not be mistaken for the server.
+  const server = entries
+    .filter((entry) => prefixOf(entry) !== '/' && requested.startsWith(prefixOf(entry)))
+    .toSorted(({ condition: a }, { condition: b }) => Number(a.rank > b.rank) - Number(a.rank < b.rank))
+    .find(({ condition }) => accepts(condition, requested));
   const handling = server === undefined ? undefined : settingsOf(server.ingress).handling;
   const isPlain = handling !== undefined && !(handling instanceof Refusal) && handling.rewrite === null;
-  // An application that responds with 200 to any path must not be mistaken for the server.
-  if (server === undefined || !isPlain || handling.authServer !== null || prefixOf(server) === '/')
+  if (server === undefined || !isPlain || handling.authServer !== null || handling.route.redirect !== undefined)
     throw new Refusal(`auth-url needs another Ingress that serves ${filter.path} on this host without a rewrite`);
   return backendPool(server.ingress, server.path, handling.pool, output);
 }
