@@ -122,6 +122,7 @@ test('refuses an ExternalName that would bypass the policy of the Service that i
   const manifests = [...BASE, alias, gateway(), route('r', [to('alias')])];
   expect(upstreamsOf(...manifests)).toEqual(['http1 plain']);
   expect(upstreamsOf(...manifests, policy('p'))).toEqual([]);
+  expect(upstreamsOf(...manifests, policy('p', {}, { sectionName: 'missing' }))).toEqual([]);
   expect(upstreamsOf(...manifests, policy('p'), policy('own', {}, { name: 'alias' }))).toEqual(['http1 own.test']);
 });
 

@@ -106,7 +106,7 @@ export class References {
       const { namespace, service: name, portName } = result.endpointSource;
       if (this.policies.ofPort(`${namespace}/${name}`, portName) !== undefined)
         return refuse('names a Service that has a BackendTLSPolicy. Give it a policy too.');
-      const misdirected = this.policies.misdirected(key, service?.spec?.ports?.map((it) => it.name) ?? []);
+      const misdirected = this.#misdirected(request) ?? this.#misdirected(result.endpointSource);
       if (misdirected !== undefined)
         return refuse(
           `lacks the port that BackendTLSPolicy ${keyOf(misdirected.object)} names. Correct its sectionName.`,
@@ -116,6 +116,14 @@ export class References {
     }
     this.#byName.set(result.pool.name, { ...result, policy });
     return result.pool.name;
+  }
+
+  #misdirected({ namespace, service }: Pick<PoolRequest, 'namespace' | 'service'>): CheckedPolicy | undefined {
+    const ports = this.#objects.get<Service>('Service', namespace, service)?.spec?.ports ?? [];
+    return this.policies.misdirected(
+      `${namespace}/${service}`,
+      ports.map(({ name }) => name),
+    );
   }
 
   /** Callers check this before they look the object up, so that a status does not reveal whether it exists. */
