@@ -19,6 +19,11 @@ export interface Claims {
   readonly refused: ReadonlySet<Binding>;
   /** Host names whose unmatched requests would otherwise reach a wildcard route of another namespace. */
   readonly closed: readonly Binding[];
+  /**
+   * Returns the names that stay on record while a route is attached to no listener. Without the record, a passing mistake
+   * in the Gateway would hand them to the oldest route. A name that another namespace now uses is dropped.
+   */
+  readonly retained: (route: Route) => readonly string[];
 }
 
 interface Claim {
@@ -33,7 +38,8 @@ interface Claim {
 /** `parents` must be sorted by the age of their routes. */
 export function claimHosts(gateway: CheckedGateway, parents: readonly Parent[], controllerName: string): Claims {
   const refused = new Set<Binding>();
-  if (gateway.object.metadata.annotations?.[SHARING_ANNOTATION] === 'true') return { refused, closed: [] };
+  if (gateway.object.metadata.annotations?.[SHARING_ANNOTATION] === 'true')
+    return { refused, closed: [], retained: () => [] };
   const home = namespaceOf(gateway.object);
   const claims = parents.flatMap(({ route, bindings }): Claim[] => {
     const namespace = namespaceOf(route);
@@ -72,7 +78,13 @@ export function claimHosts(gateway: CheckedGateway, parents: readonly Parent[], 
       .filter(([, user]) => user !== owner && user !== home)
       .map(([listener]) => ({ listener, host })),
   );
-  return { refused, closed };
+  const retained = (route: Route): string[] =>
+    [...new Set(heldHosts(route, gateway, controllerName))].filter((host) =>
+      [owners.get(host), ...(wildcardUsers.get(host)?.values() ?? [])].every(
+        (user) => user === undefined || user === namespaceOf(route),
+      ),
+    );
+  return { refused, closed, retained };
 }
 
 function onlyRedirects({ spec }: Route): boolean {

@@ -77,7 +77,7 @@ function serveGateway(
   controllerName: string,
 ): { gateway: CheckedGateway; attachments: Attachment[]; resources: Resource[] } {
   const { object, addresses, listeners } = gateway;
-  const { refused, closed } = claimHosts(gateway, parents, controllerName);
+  const { refused, closed, retained } = claimHosts(gateway, parents, controllerName);
   const attachments = parents.map((parent) => {
     // A TLSRoute can be on listeners of both modes. Its status then describes the one that terminates TLS.
     const terminates =
@@ -91,6 +91,7 @@ function serveGateway(
       parent,
       rules,
       granted,
+      retained: parent.problem === null ? [] : retained(parent.route),
       resources: usable.flatMap((binding) => routeResources(parent, binding, rulesOn(binding.listener))),
     };
   });

@@ -13,6 +13,8 @@ export interface Attachment {
   readonly parent: Parent;
   readonly rules: Rules;
   readonly granted: readonly Binding[];
+  /** The host names that the route had before it lost its listeners. */
+  readonly retained: readonly string[];
   readonly resources: readonly RouteResource[];
 }
 
@@ -41,9 +43,15 @@ export function routeUpdate(
 const referenceKey = ({ namespace, name, sectionName, port }: ParentReference): string =>
   [namespace, name, sectionName, port].join('/');
 
-function findingsOf({ parent, rules, granted, resources }: Attachment, { rejection }: StatusContext): Finding[] {
+function findingsOf(
+  { parent, rules, granted, retained, resources }: Attachment,
+  { rejection }: StatusContext,
+): Finding[] {
   const resolved = holds('ResolvedRefs', rules.unresolved);
-  if (parent.problem !== null) return [holds('Accepted', parent.problem), resolved];
+  if (parent.problem !== null) {
+    const message = parent.problem.message + (retained.length === 0 ? '' : ` ${hostsMessage(retained)}`);
+    return [holds('Accepted', { ...parent.problem, message }), resolved];
+  }
   const hostsOf = (bindings: readonly Binding[]): string[] => [...new Set(bindings.map(({ host }) => host))];
   const taken = hostsOf(parent.bindings.filter((binding) => !granted.includes(binding)));
   const conflict = `another namespace uses ${taken.join(', ')} on this Gateway; use other host names, or ask for the annotation ${SHARING_ANNOTATION} on the Gateway`;

@@ -2,6 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 import { CERTIFICATE_ONE, CERTIFICATE_TWO } from '@flotilla/shared/testing';
 import { expect, test } from 'vitest';
+import { servedKeyOf } from '../served-hosts.ts';
 import {
   ingressManifest as ingress,
   secretManifest,
@@ -89,4 +90,15 @@ test.each([
   expect(certificate.verify(certificate.publicKey)).toBe(true);
   expect(config.listeners[1]).toMatchObject({ port: 443, protocol: 'https' });
   expect(warnings.at(-1)).toMatch(/^app SelfSignedCertificate/);
+});
+
+test.each([
+  ['is closed', annotated('x.test', { 'server-snippet': 'deny all;' })],
+  ['has no paths', annotated('x.test', {}, { rules: [{ host: 'x.test' }] })],
+  ['is a closed alias', annotated('y.test', { 'auth-tls-secret': 'ca', 'server-alias': 'x.test' })],
+])('keeps a host that %s from an older Ingress of another namespace', (_, owner) => {
+  const routes = translate([owner]).resources.filter((resource) => resource.kind === 'route');
+  const served = new Set(routes.map(({ value, object }) => servedKeyOf(value, object)));
+  const { warnings } = translate([ingress('old', ['x.test'], { namespace: 'blog' }), owner], served);
+  expect(warnings[0]).toMatch(/^old HostConflict/);
 });

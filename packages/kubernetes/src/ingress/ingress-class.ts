@@ -64,7 +64,9 @@ export function translateClass(
     for (const { key, order, ingress, http, https } of [...challenges, ...routesOf(host, output)]) {
       const add = (scheme: 'http' | 'https', route: RouteInput): void => {
         const value = { listener: listeners[scheme], order, route };
-        const owner = ingress === undefined ? object : labelOf(ingress);
+        // The owners of routes record which namespace has a host, so even a host that only refuses requests needs one.
+        const claimant = ingress ?? alias?.ingress ?? users[0];
+        const owner = claimant === undefined ? object : labelOf(claimant);
         output.add({ kind: 'route', name: routeName(`${className} ${scheme}://${name} ${key}`), object: owner, value });
       };
       if (ingress !== undefined && https?.respond === undefined) servedIngresses.add(ingress);

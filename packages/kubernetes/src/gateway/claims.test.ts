@@ -1,0 +1,37 @@
+/** Tests that the statuses of routes preserve the owner of a host name from one translation to the next. */
+import { expect, test } from 'vitest';
+import { gatewayApi } from '../testing/gateway.ts';
+import type { Manifest } from '../testing/objects.ts';
+
+const { gateway, route, to, translate } = gatewayApi;
+
+const site = (id: string, host = 'a.test', sectionName = 'l0') =>
+  route(id, [to('a')], { hostnames: [host], parentRefs: [{ namespace: 'infra', name: 'main', sectionName }] });
+const RIVALS = [site('blog/old'), site('shop/new')];
+
+/** Translates each step with the statuses of the previous one, and returns the routes that are served in the end. */
+function servedAfter(...steps: Manifest[][]): string[] {
+  let result = translate();
+  for (const manifests of steps) {
+    const statuses = result.statuses();
+    result = translate(...manifests.map((it) => ({ ...it, status: statuses[`${it.kind} ${it.metadata.name}`] })));
+  }
+  return result.resources.map(({ object }) => object).filter((object) => object.startsWith('HTTPRoute'));
+}
+
+test.each([
+  ['is not accepted', gateway([{}], { infrastructure: { parametersRef: { name: 'p' } } })],
+  ['lacks the listener', gateway([{ name: 'renamed' }])],
+  ['allows no routes', gateway([{ allowedRoutes: {} }])],
+  ['has another host name', gateway([{ hostname: 'b.test' }])],
+])('keeps the owner of a host name while the Gateway %s', (_, broken) => {
+  const steps = [gateway(), broken, broken, gateway()].map((it) => [it, ...RIVALS]);
+  expect(servedAfter([gateway(), site('blog/old', 'old.test'), site('shop/new')], ...steps)).toEqual([
+    'HTTPRoute shop/new',
+  ]);
+});
+
+test('does not return a host name to a detached route once another namespace uses it', () => {
+  const detached = [gateway(), site('blog/old', 'a.test', 'missing'), site('shop/new')];
+  expect(servedAfter([gateway(), ...RIVALS], detached, [gateway(), ...RIVALS])).toEqual(['HTTPRoute shop/new']);
+});
