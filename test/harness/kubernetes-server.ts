@@ -27,7 +27,7 @@ const GATEWAY_KINDS = [
   'ReferenceGrant',
   'BackendTLSPolicy',
 ];
-const ADMIN_TOKEN = 'admin-token';
+export const ADMIN_TOKEN = 'admin-token';
 const READY_WITHIN_MS = 120_000;
 const OUTPUT_MAX_CHARS = 4_000;
 const CLUSTER_SCOPED = /^(Node|Namespace|\w+Class|ClusterRole\w*|CustomResourceDefinition)$/;
@@ -78,7 +78,7 @@ function program(name: string): string {
 }
 
 /** Renders the Helm chart as the release `flotilla` in the namespace `default`. */
-export async function renderChart(values: object = {}): Promise<Json[]> {
+export async function renderChart(values: object = {}, flags: readonly string[] = ['--no-hooks']): Promise<Json[]> {
   const chart = join(REPOSITORY, 'deploy/helm/flotilla');
   const versions = ['--kube-version', '1.34.0', '--api-versions', `${GATEWAY_GROUP}/v1`];
   const helm = promisify(execFile)(program('helm'), [
@@ -86,7 +86,7 @@ export async function renderChart(values: object = {}): Promise<Json[]> {
     'flotilla',
     chart,
     ...versions,
-    '--no-hooks',
+    ...flags,
     '-n',
     'default',
     '-f',

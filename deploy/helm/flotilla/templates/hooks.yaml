@@ -12,7 +12,7 @@
   "controllerName" (dig "kubernetesController" .Values.controllerName (.Values.settings | default dict))
   "dataDirectory" (printf "%s/%s" .Values.hostDirectory .Release.Name) }}
 {{- $pod := (include (print .Template.BasePath "/statefulset.yaml") . | fromYaml).spec.template.spec }}
-{{- $hooks := dict "check" "pre-upgrade" "apply" "post-install,post-upgrade,post-rollback" "uninstall" "pre-delete" }}
+{{- $hooks := dict "check" "pre-upgrade,pre-rollback" "apply" "post-install,post-upgrade,post-rollback" "uninstall" "pre-delete" }}
 {{- range $hook, $events := $hooks }}
 {{- $name := printf "%s-%s" $.Release.Name $hook }}
 {{- $annotations := dict "helm.sh/hook" $events "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded,hook-failed" }}

@@ -6,7 +6,7 @@
 {{- range $name, $address := .Values.machines }}
 {{- $_ := set $peers (include "flotilla.nodeId" $name) (include "flotilla.endpoint" (list $address $.Values.raftPort)) }}
 {{- end }}
-{{- $steering := dict "addressRanges" .Values.addressRanges }}
+{{- $steering := dict "addressRanges" (.Values.addressRanges | default list) }}
 {{- with .Values.bgp }}
 {{- $_ := set $steering "bgp" . }}
 {{- end }}
@@ -32,5 +32,5 @@ data:
     "kubernetesDefault" $.Values.defaultLoadBalancer
     "kubernetesTargets" $.Values.targets }}
   {{ $name }}.yaml: |
-    {{- mergeOverwrite $settings $.Values.settings | toYaml | nindent 4 }}
+    {{- mergeOverwrite $settings ($.Values.settings | default dict) | toYaml | nindent 4 }}
   {{- end }}

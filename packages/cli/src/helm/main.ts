@@ -3,21 +3,24 @@ import { errorText, EXIT } from '@flotilla/shared';
 import { remark } from '../output/index.ts';
 import { report } from '../report.ts';
 import { eventually } from './poll.ts';
-import { isManagedByHelm, type Release, statefulSetOf } from './release.ts';
+import { clientOf, isManagedByHelm, type Release, statefulSetOf } from './release.ts';
 import { completeRollout, holdOldPods, readyClient } from './rollout.ts';
 import { uninstall } from './uninstall.ts';
 import { applySteering, checkFixedValues } from './values.ts';
 
 async function check(release: Release): Promise<void> {
   const set = await eventually('the StatefulSet', () => statefulSetOf(release));
-  const cluster = await readyClient(release)
-    .then(async (client) => ({ client, members: await client.get('GET /v1/members') }))
-    .catch((error: unknown) => remark(`the values are not checked: ${errorText(error)}`));
+  const client = await eventually('the pods', () => clientOf(release));
   // An upgrade must be able to repair a cluster that does not run.
-  if (set === null || cluster === undefined) return;
+  if (set === null || client === null) return remark('the values are not checked: no pod is ready');
   await checkFixedValues(release, set);
-  await eventually('the check of addressRanges and bgp', () => applySteering(cluster.client, release, true));
-  const versions = cluster.members.items.map(({ version }) => version);
+  // The nodes reject a new token of the Secret until their pods are replaced.
+  const members = await client
+    .get('GET /v1/members')
+    .catch((error: unknown) => remark(`addressRanges and bgp are not checked: ${errorText(error)}`));
+  if (members === undefined) return;
+  await eventually('the check of addressRanges and bgp', () => applySteering(client, release, true));
+  const versions = members.items.map(({ version }) => version);
   if (isManagedByHelm(set)) await holdOldPods(release, set, versions);
 }
 

@@ -1,4 +1,5 @@
 /** Stops the nodes, and then removes their finalizers and addresses from the objects that they served. */
+import { hash } from 'node:crypto';
 import { errorText } from '@flotilla/shared';
 import { remark } from '../output/index.ts';
 import { listObjects, type Metadata, patchObject } from './kubernetes.ts';
@@ -9,6 +10,7 @@ const CORE = '/api/v1';
 const NETWORKING = '/apis/networking.k8s.io/v1';
 const GATEWAY = '/apis/gateway.networking.k8s.io/v1';
 const FINALIZER_PREFIX = 'flotilla.dev/lb-';
+const FINALIZER_HASH_CHARS = 12;
 /** The pod of a dead machine never goes away. */
 const STOP_MAX_MS = 100_000;
 const CONCURRENCY = 16;
@@ -73,8 +75,10 @@ async function classesOf(path: string, controller: string): Promise<readonly Met
 }
 
 function releaseServices(controller: string): Promise<void> {
+  // A Service without a class can belong to another installation. The provider ends its finalizer with this hash.
+  const suffix = hash('sha256', JSON.stringify(['lb', controller])).slice(0, FINALIZER_HASH_CHARS);
   return patchStatuses(CORE, 'services', ({ metadata: { finalizers = [] }, spec, status }) => {
-    const others = finalizers.filter((name) => !name.startsWith(FINALIZER_PREFIX));
+    const others = finalizers.filter((name) => !(name.startsWith(FINALIZER_PREFIX) && name.endsWith(suffix)));
     if (others.length === finalizers.length || (spec?.loadBalancerClass ?? controller) !== controller) return null;
     const conditions = status?.conditions?.filter(({ type }) => type !== 'LoadBalancerPortsError');
     return { metadata: { finalizers: others }, status: { ...NO_ADDRESSES, conditions } };
