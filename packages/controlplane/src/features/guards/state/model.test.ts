@@ -328,6 +328,16 @@ const RETURNING: Operation[] = [
   ['apply', [routeEdit('idle', 'a'), backendEdit('a/b1', { weight: 2 })], WATCH],
 ];
 
+it('watches a route that a takeover changes back to what it was before the earlier guard', () => {
+  const seen = new Set<string>();
+  const scenario = new Scenario(seen);
+  scenario.apply([routeEdit('x', 'b')], WATCH);
+  scenario.apply([routeEdit('idle', 'a')], null);
+  scenario.apply([routeEdit('x', 'c'), routeEdit('idle', 'c')], WATCH);
+  scenario.finish();
+  expect(seen).toContain('inconclusive/unseen');
+});
+
 it('keeps waiting for the confirmation of a change if only the change that took it over is rolled back', () => {
   const seen = new Set<string>();
   const scenario = new Scenario(seen);

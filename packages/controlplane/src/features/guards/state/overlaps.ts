@@ -7,7 +7,7 @@ import type { GuardSettings } from '@flotilla/shared/schema';
 import type { Context } from '../../../state/context.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { type ConfigCommand, isEmptyPlan, type PlannedOk } from '../../configuration/state/index.ts';
-import { type Edit, findEdits, overlapWith } from './edits.ts';
+import { type Edit, findEdits, overlapWith, revertEdits } from './edits.ts';
 import { activeGuards, startGuard, storeEnded } from './lifecycle.ts';
 import { documentWith, isReverted, ownedEdits, remainingAfter, tracksEdits, withPaths } from './owned-edits.ts';
 import type { ChangeRow, GuardRow, PublicRows } from './tables.ts';
@@ -107,7 +107,8 @@ function takeOver(context: Context, planned: PlannedOk, guard: GuardSettings, { 
   }
   const rows = [...earlier, started];
   const changes = rows.map(({ revision }) => state.guardedChanges.get(String(revision)) as ChangeRow);
-  state.guardedChanges.set(key, { ...changes.reduce(combined), edits: all });
+  const change = { ...changes.reduce(combined), edits: all };
+  state.guardedChanges.set(key, earlier.length === 0 ? change : withCurrentListeners(change, document));
   // Only a change that asks for a confirmation itself may postpone the deadline.
   const deadlines = (guard.confirmWithinMs === undefined ? rows : [started]).flatMap((row) => row.confirmUntilMs ?? []);
   state.guards.set(key, { ...started, confirmUntilMs: deadlines.length === 0 ? null : Math.min(...deadlines) });
@@ -136,6 +137,22 @@ function combined(first: ChangeRow, second: ChangeRow): ChangeRow {
     after: overlay(first.after, second.after),
     certificates: [...new Set([...first.certificates, ...second.certificates])],
     secrets: [...new Set([...first.secrets, ...second.secrets])],
+  };
+}
+
+/** The rows of an earlier guard lack the routes that were accepted since, which would hide a new change of those. */
+function withCurrentListeners(change: ChangeRow, document: Config): ChangeRow {
+  const edits = change.edits?.filter(({ path }) => path[0] === 'listeners') ?? [];
+  const updated = (rows: PublicRows, { listeners }: Config): PublicRows => ({
+    ...rows,
+    listeners: Object.fromEntries(
+      Object.keys(rows.listeners ?? {}).map((key) => [key, listeners.find(({ name }) => name === key) ?? null]),
+    ),
+  });
+  return {
+    ...change,
+    before: updated(change.before, revertEdits(document, edits)),
+    after: updated(change.after, document),
   };
 }
 
