@@ -3,6 +3,7 @@ import { afterEach, expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { RecordingMachine } from '../testing/recording-machine.ts';
 import { LevelStorage } from '../storage/level-storage.ts';
+import { chunkKey } from '../storage/records.ts';
 import { TestCluster } from '../testing/cluster.ts';
 import { TRANSFER_TIMEOUT_MS } from './limits.ts';
 import type { RaftNode } from './raft-node.ts';
@@ -103,6 +104,23 @@ test('catches up a lagging node with a snapshot', async () => {
   const again = await c.startMember(lagging.name);
   await c.converged();
   expect(again.machine.commands.at(-1)).toBe('last');
+});
+
+test('replaces a damaged snapshot that a lagging node needs', async () => {
+  const c = await start({ snapshots: { trailingEntries: 0 } });
+  const lagging = await c.follower();
+  await c.kill(lagging.name);
+  const { node } = await c.leader();
+  for (const text of ['a', 'b', 'c']) await node.propose(bytes(text));
+  await c.converged();
+  for (const member of c.running) {
+    await member.node.saveSnapshot();
+    await member.database.batch([{ type: 'put', key: chunkKey(1, 0), value: Buffer.from('damaged') }], { sync: true });
+  }
+  await node.propose(bytes('d'));
+  const restarted = await c.startMember(lagging.name);
+  await c.converged();
+  expect(restarted.machine.commands).toEqual(['a', 'b', 'c', 'd']);
 });
 
 test('rejects writes and reads without a quorum and recovers when the quorum returns', async () => {

@@ -104,6 +104,7 @@ export class Runtime {
       stateMachine,
       policy: { ...limits.SNAPSHOT_POLICY, ...options.snapshots },
       index: snapshot?.index ?? 0,
+      onUnreadable: () => void (this.#stopped || this.saveSnapshot()),
       isLowOnSpace: () => this.disk.state.full,
       enqueue: (event) => {
         this.enqueue(event);

@@ -36,6 +36,7 @@ function snapshotsOn(storage: Storage, seen: { readonly events: Event[]; readonl
     policy: { everyEntries: 1, everyLogBytes: 1, trailingEntries: 0, trailingBytes: 0 },
     index: 0,
     enqueue: (event) => seen.events.push(event),
+    onUnreadable: () => undefined,
     onError: (error) => seen.errors.push(error),
   });
 }

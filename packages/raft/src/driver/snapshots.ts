@@ -42,6 +42,8 @@ export interface SnapshotsOptions {
   readonly index: Index;
   readonly isLowOnSpace?: () => boolean;
   readonly enqueue: (event: Event) => void;
+  /** Called if the stored snapshot cannot be read. Followers that need one are stuck until it is replaced. */
+  readonly onUnreadable: () => void;
   /** Called if the local disk fails. */
   readonly onError: (error: unknown) => void;
 }
@@ -146,7 +148,7 @@ export class Snapshots {
 
   send(effect: Extract<Effect, { type: 'send-snapshot' }>): void {
     const { to, term, meta } = effect;
-    const { storage, transport, clock, logger, metrics, enqueue } = this.#options;
+    const { transport, clock, logger, metrics, enqueue } = this.#options;
     const done = (ok: boolean): void => {
       metrics.snapshotTransferred?.('out', ok);
       if (!this.#stopped) enqueue({ type: 'snapshot-sent', nowMs: clock.nowMs(), to, index: meta.index, ok });
@@ -158,7 +160,7 @@ export class Snapshots {
     this.#sends++;
     logger.info({ to, index: meta.index, sizeBytes: meta.sizeBytes }, 'sending a snapshot');
     transport
-      .sendSnapshot(to, term, meta, (offsetBytes) => storage.readSnapshot(meta, offsetBytes))
+      .sendSnapshot(to, term, meta, (offsetBytes) => this.#chunksToSend(meta, offsetBytes))
       .then(
         () => {
           this.#sends--;
@@ -173,6 +175,19 @@ export class Snapshots {
           done(false);
         },
       );
+  }
+
+  async *#chunksToSend(meta: SnapshotMeta, offsetBytes: number): AsyncGenerator<Uint8Array> {
+    const { storage, logger, onUnreadable } = this.#options;
+    try {
+      yield* storage.readSnapshot(meta, offsetBytes);
+    } catch (error) {
+      const isReplaced = error instanceof RaftError && error.code === 'TIMEOUT';
+      if (isReplaced || this.#stopped) throw error;
+      logger.error({ reason: String(error) }, 'cannot read the stored snapshot; taking a new one. Check this disk');
+      onUnreadable();
+      throw error;
+    }
   }
 
   /** Stores a snapshot streamed by a peer. Rejects to refuse it. */

@@ -11,6 +11,7 @@ import type { ReplicaId } from '../core/types.ts';
 import type { SnapshotPolicy } from '../driver/snapshots.ts';
 import type { PeerAddress, RaftLogger, RaftMetrics, StateMachine } from '../driver/ports.ts';
 import { RaftNode } from '../driver/raft-node.ts';
+import { type Database, levelHost } from '../storage/host.ts';
 import { LevelStorage } from '../storage/level-storage.ts';
 import { formCluster, replicaOf } from '../transport/formation.ts';
 import { TcpTransport } from '../transport/tcp-transport.ts';
@@ -25,6 +26,7 @@ export interface Member<M extends StateMachine = RecordingMachine> {
   node: RaftNode;
   machine: M;
   transport: TcpTransport;
+  readonly database: Database;
 }
 
 export interface ClusterOptions<M extends StateMachine> {
@@ -72,7 +74,8 @@ export class TestCluster<M extends StateMachine = RecordingMachine> {
   async startMember(name: string): Promise<Member<M>> {
     const directory = join(this.#root, name);
     const { core, snapshots, digestEvery, logger, metrics } = this.#options;
-    const storage = new LevelStorage({ directory });
+    const host = levelHost(directory);
+    const storage = new LevelStorage({ directory }, host);
     const opened = await storage.open();
     const replica = await replicaOf({ storage, recovered: opened, name });
     const port = this.#ports.get(name) as number;
@@ -99,7 +102,7 @@ export class TestCluster<M extends StateMachine = RecordingMachine> {
       ...(logger ? { logger } : {}),
       ...(metrics ? { metrics: metrics(name) } : {}),
     });
-    const member = { name, directory, port, replica, node, machine, transport };
+    const member = { name, directory, port, replica, node, machine, transport, database: host.database };
     this.members.set(name, member);
     this.#running.add(name);
     await node.open();
