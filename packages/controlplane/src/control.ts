@@ -231,7 +231,7 @@ class Control implements ControlHandle {
 
   #fatal(error: unknown): void {
     if (this.#closed !== null) return;
-    if (error instanceof RaftError && error.noSpace) return this.#fullDisk.wait(error);
+    if (error instanceof RaftError && (error.noSpace || error.noDescriptors)) return this.#fullDisk.wait(error);
     const code = (error as { code?: string } | null)?.code ?? '';
     const exitCode = EXIT_CODES[code];
     if (exitCode === undefined) {

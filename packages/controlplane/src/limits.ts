@@ -157,6 +157,8 @@ export const INCARNATION_BYTES = 8;
 /** How often a node with a full disk checks for free space, and how much it needs to reopen its store. */
 export const SPACE_CHECK_MS = 1_000;
 export const SPACE_TO_RETURN_BYTES = 64 * 1024 * 1024;
+/** The free file descriptors that a node needs to start a new control thread and reopen its store. */
+export const DESCRIPTORS_TO_RETURN_COUNT = 128;
 /** How often a fenced node checks whether it can take the next step of healing. */
 export const HEALING_CHECK_MS = 250;
 /** Interval and maximum number of attempts with which a fenced node sends a summary of its state for comparison. */

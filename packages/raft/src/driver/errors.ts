@@ -45,6 +45,8 @@ export class RaftError extends Error {
   readonly hint: string | null;
   /** The store failed only because the disk is full. It can be reopened once space is freed. */
   readonly noSpace: boolean;
+  /** The store failed only because no file could be opened. It can be reopened once descriptors are free. */
+  readonly noDescriptors: boolean;
 
   constructor(code: RaftErrorCode, message: string, details: RaftErrorDetails = {}) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause });
@@ -52,16 +54,16 @@ export class RaftError extends Error {
     this.code = code;
     this.leader = details.leader ?? null;
     this.hint = details.hint ?? null;
-    this.noSpace = code === 'DISK' && lacksSpace(details.cause);
+    this.noSpace = code === 'DISK' && hasCause(details.cause, ['ENOSPC', 'EDQUOT'], /no space left|quota exceeded/i);
+    this.noDescriptors = hasCause(details.cause, ['EMFILE', 'ENFILE'], /too many open files/i);
   }
 }
 
-/** Whether an error was caused by a full disk. The file system reports a code, but LevelDB only a message. */
-function lacksSpace(cause: unknown): boolean {
+/** Searches a chain of causes for a system error. The file system reports a code, but LevelDB only a message. */
+function hasCause(cause: unknown, codes: readonly string[], text: RegExp): boolean {
   for (let error = cause; error instanceof Error; error = error.cause) {
-    const { code } = error as NodeJS.ErrnoException;
-    if (code === 'ENOSPC' || code === 'EDQUOT') return true;
-    if (/no space left|quota exceeded/i.test(String(error))) return true;
+    const { code = '' } = error as NodeJS.ErrnoException;
+    if (codes.includes(code) || text.test(String(error))) return true;
   }
   return false;
 }

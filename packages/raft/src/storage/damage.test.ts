@@ -2,6 +2,7 @@
  * Damages a closed store by flipping a bit or truncating a file, at offsets spread over every file. The store must
  * either return the correct content or report the damage. It must never silently return wrong data.
  */
+import { createHash } from 'node:crypto';
 import { cp, mkdtemp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,9 +12,8 @@ import type { Recovered } from '../driver/ports.ts';
 import { RaftError } from '../driver/errors.ts';
 import { batch, chunksOf, collect, CONF, entries, hard, IDENTITY, meta } from '../testing/storage-suite.ts';
 import { levelHost } from './host.ts';
-import { openStorage } from './level-storage.ts';
-import type { LevelStorage } from './level-storage.ts';
-import { blockKey } from './records.ts';
+import { LevelStorage, openStorage } from './level-storage.ts';
+import { blockKey, chunkKey } from './records.ts';
 
 const OFFSETS_PER_FILE = rounds(20, 60);
 const SNAPSHOT_BYTES = Buffer.alloc(300_000, 'state of the machine ');
@@ -159,5 +159,44 @@ test('refuses to open a store that is already open', async () => {
   const directory = join(root, 'locked');
   const { storage } = await openStorage({ directory });
   await expect(openStorage({ directory })).rejects.toMatchObject({ code: 'DISK' });
+  await storage.close();
+});
+
+test.each([
+  { position: 'an acknowledged batch', index: 105, outcome: 'refused' },
+  { position: 'the last batch, which is dropped like a torn write', index: 115, outcome: 'wrong' },
+])('handles a damaged journal after a crash: $position', async ({ index, outcome }) => {
+  const copy = join(root, `crashed-${index}`);
+  await cp(original, copy, { recursive: true });
+  await writeFile(join(copy, 'identity.json'), JSON.stringify({ ...IDENTITY, batch: 1 }));
+  const journal = join(copy, 'db', (await readdir(join(copy, 'db'))).find((name) => name.endsWith('.log'))!);
+  const bytes = await readFile(journal);
+  bytes[bytes.indexOf(entries(index, index, index > 110 ? 6 : 5)[0]!.data)]! ^= 1;
+  await writeFile(journal, bytes);
+  expect([await opened(copy), await opened(copy)]).toMatchObject([{ outcome }, { outcome }]);
+});
+
+test('keeps the data of a database whose file CURRENT is missing', async () => {
+  const copy = join(root, 'no-current');
+  await cp(original, copy, { recursive: true });
+  await rm(join(copy, 'db/CURRENT'));
+  expect(await opened(copy)).toMatchObject({ outcome: 'refused' });
+  await cp(join(original, 'db/CURRENT'), join(copy, 'db/CURRENT'));
+  expect(await opened(copy)).toMatchObject({ outcome: 'right' });
+});
+
+test('requests a damaged chunk of an interrupted snapshot transfer again', async () => {
+  const directory = join(root, 'staged');
+  const checksum = createHash('sha256').update(SNAPSHOT_BYTES).digest('hex');
+  const offered = { ...meta(60, 2), sizeBytes: SNAPSHOT_BYTES.length, checksum };
+  const host = levelHost(directory);
+  const storage = new LevelStorage({ directory }, host);
+  await storage.open();
+  await (await storage.receiveSnapshot(offered)).write(SNAPSHOT_BYTES);
+  await host.database.batch([{ type: 'put', key: chunkKey(1, 0), value: Buffer.from('damaged') }], { sync: true });
+  const sink = await storage.receiveSnapshot(offered);
+  expect(sink.offsetBytes).toBe(0);
+  await sink.write(SNAPSHOT_BYTES);
+  await sink.finish();
   await storage.close();
 });

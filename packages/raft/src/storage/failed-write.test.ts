@@ -6,6 +6,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { EMPTY_CONF } from '../core/types.ts';
 import type { Entry } from '../core/types.ts';
 import { databaseWith } from '../testing/database-with.ts';
+import { chunksOf, IDENTITY, meta } from '../testing/storage-suite.ts';
 import { levelHost } from './host.ts';
 import type { StoreHost } from './host.ts';
 import { LevelStorage, openStorage } from './level-storage.ts';
@@ -60,5 +61,20 @@ it('reopens without errors and with the earlier entries after a failed write', a
   const again = await openStorage({ directory });
   expect(again.recovered.faults).toEqual([]);
   expect([...again.recovered.entries].map(({ index }) => index)).toEqual([1]);
+  await again.storage.close();
+});
+
+it('saves a snapshot and releases the database while no file can be opened', async () => {
+  const host = levelHost(directory);
+  const storage = new LevelStorage({ directory }, host);
+  await storage.open();
+  await storage.initialise(IDENTITY, EMPTY_CONF);
+  await storage.persist(write(1));
+  host.writeWitness = () => Promise.reject(new Error('EMFILE: too many open files'));
+  await storage.saveSnapshot(meta(1, 1), chunksOf(Buffer.from('state'), 5), 0);
+  await expect(storage.close()).rejects.toMatchObject({ noDescriptors: true });
+
+  const again = await openStorage({ directory });
+  expect(again.recovered).toMatchObject({ faults: [], snapshot: { index: 1 } });
   await again.storage.close();
 });

@@ -2,9 +2,11 @@
  * The environment of the store: a sorted key-value database, the witness file next to it, and the file system. The
  * simulator replaces this layer with a simulated disk.
  */
+import { readdirSync } from 'node:fs';
 import { mkdir, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { Level } from 'level';
+import { hasDamagedBatch } from './journal.ts';
 import { WRITE_BUFFER_BYTES } from './limits.ts';
 import { readWitness, syncDirectory, writeWitness } from './witness.ts';
 import type { Witness } from './witness.ts';
@@ -42,6 +44,8 @@ export interface Database {
 
 export interface StoreHost {
   readonly database: Database;
+  /** Whether opening the database drops a batch that had been durable. */
+  readonly dropsBatch?: boolean;
   /** Creates the data directory. Called first. */
   prepare(): Promise<void>;
   /** Syncs the data directory and its parent. Called once the database is open. */
@@ -54,10 +58,15 @@ export interface StoreHost {
 
 /** Returns a host that uses LevelDB in a directory of the real file system. */
 export function levelHost(directory: string): StoreHost {
+  // This must come first, because a database starts to open when it is constructed.
+  const { hasTables, dropsBatch } = inspect(join(directory, 'db'));
   return {
+    dropsBatch,
     database: new Level<Buffer, Buffer>(join(directory, 'db'), {
       keyEncoding: 'buffer',
       valueEncoding: 'buffer',
+      // If only the file CURRENT is missing, LevelDB would create an empty database and delete all tables.
+      createIfMissing: !hasTables,
       compression: false,
       writeBufferSize: WRITE_BUFFER_BYTES,
     }),
@@ -73,4 +82,17 @@ export function levelHost(directory: string): StoreHost {
       return bavail * bsize;
     },
   };
+}
+
+function inspect(database: string): { readonly hasTables: boolean; readonly dropsBatch: boolean } {
+  try {
+    const names = readdirSync(database);
+    return {
+      hasTables: names.some((name) => name.endsWith('.ldb')),
+      dropsBatch: names.some((name) => /^\d+\.log$/.test(name) && hasDamagedBatch(join(database, name))),
+    };
+  } catch {
+    // The database is new, or LevelDB reports the same error when it opens these files.
+    return { hasTables: false, dropsBatch: false };
+  }
 }

@@ -87,6 +87,12 @@ export class LevelStorage implements Storage {
     this.#lastTerm = end?.term ?? 0;
     this.#intact = recovered.faults.length === 0;
     if (!this.#intact) return recovered;
+    if (this.#host.dropsBatch === true && this.#identity !== null) {
+      this.#intact = false;
+      // LevelDB has deleted the damaged journal by now, so the witness must stop the next start.
+      await this.#writeWitness(store.batch + 1);
+      return { ...recovered, faults: ['writes are missing: the journal of the database was damaged'] };
+    }
     const { database, lane } = { database: this.#database, lane: this.#lane };
     const { snapshot: current, receiving, generations } = store;
     this.#snapshots = new SnapshotStore({ database, lane, current, receiving, generations });
@@ -147,7 +153,10 @@ export class LevelStorage implements Storage {
   async saveSnapshot(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>, compactTo: Index): Promise<SnapshotMeta> {
     const snapshots = this.#assertUsable();
     const saved = await snapshots.save(meta, chunks);
-    await this.#writeWitness();
+    await this.#writeWitness().catch((error: unknown) => {
+      // The previous witness is still a valid lower bound, so a peak of connections need not stop the node.
+      if (!(error instanceof RaftError && error.noDescriptors)) throw error;
+    });
     this.#compaction = this.#compaction.then(() => this.#compact(Math.min(compactTo, saved.index)));
     await this.#compaction;
     // The caller must learn of the snapshot without waiting for this. LevelDB reports an error with the next write.
@@ -170,8 +179,11 @@ export class LevelStorage implements Storage {
   async close(): Promise<void> {
     if (this.#database.status !== 'open') return;
     await this.#lane.idle();
-    if (this.#intact && this.#identity) await this.#writeWitness();
-    await this.#database.close();
+    try {
+      if (this.#intact) await this.#writeWitness();
+    } finally {
+      await this.#database.close();
+    }
   }
 
   #assertUsable(): SnapshotStore {
@@ -277,11 +289,11 @@ export class LevelStorage implements Storage {
     this.#reclaimAtBytes = nextBytes;
   }
 
-  async #writeWitness(): Promise<void> {
+  async #writeWitness(batch = this.#durableBatch): Promise<void> {
     if (this.#identity === null) return;
     const { clusterId, replica } = this.#identity;
     try {
-      await this.#host.writeWitness({ clusterId, replica, batch: this.#durableBatch });
+      await this.#host.writeWitness({ clusterId, replica, batch });
     } catch (error) {
       throw new RaftError('DISK', `cannot write identity.json: ${errorText(error)}`, { cause: error });
     }

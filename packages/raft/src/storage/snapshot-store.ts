@@ -82,9 +82,8 @@ export class SnapshotStore {
     if (resumed) {
       for (; ; count++) {
         const key = chunkKey(record.generation, count);
-        const value = await this.#database.get(key);
-        if (value === undefined) break;
-        const bytes = decodeChunk(key, value);
+        const bytes = intactChunk(key, await this.#database.get(key));
+        if (bytes === null) break;
         // Only the last chunk may be short. Any other short chunk would shift the following offsets.
         if (bytes.length !== SNAPSHOT_CHUNK_BYTES && sizeBytes + bytes.length !== meta.sizeBytes) break;
         hash.update(bytes);
@@ -201,6 +200,15 @@ export class SnapshotStore {
         'background',
       );
     }
+  }
+}
+
+/** Returns null for a missing or damaged chunk of an interrupted transfer, so that it is requested again. */
+function intactChunk(key: Buffer, value: Buffer | undefined): Buffer | null {
+  try {
+    return value === undefined ? null : decodeChunk(key, value);
+  } catch {
+    return null;
   }
 }
 
