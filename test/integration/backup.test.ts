@@ -1,5 +1,5 @@
 /** Tests `flotilla backup` and `flotilla restore` by rebuilding a lost cluster from a backup file. */
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
@@ -34,6 +34,7 @@ it('restores configuration, history, sessions and audit log into a new cluster, 
   }
   await expectRefusedIfModified(file);
   const data = join(directory, 'restored');
+  mkdirSync(join(data, 'lost+found'), { recursive: true });
   const restored = await flotilla(['restore', file], { env: { FLOTILLA_DATA_DIR: data } });
   expect(restored.code, restored.stderr).toBe(0);
   expect((await flotilla(['restore', file, '--data', data])).code, 'must not overwrite existing data').toBe(78);
@@ -92,7 +93,7 @@ async function expectRefusedIfModified(file: string): Promise<void> {
 
 it('refuses to restore a file that is not a backup', async () => {
   const file = join(directory, 'other.json');
-  writeFileSync(file, '{"kind":"something else"}');
+  writeFileSync(file, 'null');
   const refused = await flotilla(['restore', file, '--data', join(directory, 'never')]);
   expect(refused.code).toBe(64);
   expect(refused.stderr).toContain('not a Flotilla backup');

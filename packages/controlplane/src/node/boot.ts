@@ -30,11 +30,11 @@ import {
   parseHostPort,
 } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
-import { replicasOf } from '../host/cluster-host.ts';
+import { nameOf, replicasOf } from '../host/cluster-host.ts';
 import { DIGEST_EVERY_COUNT, FEATURE_LEVEL, JOIN_RETRY_MS } from '../limits.ts';
 import type { ControlSettings, Credentials, OpenExternalLog } from '../ports.ts';
 import { finishRecovery } from '../recovery/recover.ts';
-import { bootstrapFromRestored } from '../recovery/restore.ts';
+import { bootstrapFromRestored, checkPreviousMembers } from '../recovery/restore.ts';
 import {
   assertMayCreateCluster,
   assertNotSecondCluster,
@@ -138,8 +138,8 @@ export class Boot {
     if (finishRecovery(settings.dataDir))
       this.#log.info({ dataDir: settings.dataDir }, 'completed an interrupted recovery');
     assertNotSecondCluster(settings.dataDir);
-    const restored = await bootstrapFromRestored(settings.dataDir, settings.nodeId);
-    if (restored !== null) this.#log.info({ dataDir: settings.dataDir }, 'created a new cluster from a backup');
+    if (await bootstrapFromRestored(settings.dataDir, settings.nodeId))
+      this.#log.info({ dataDir: settings.dataDir }, 'created a new cluster from a backup');
     const successor = await becomeSuccessor(settings.dataDir, this.#log);
     const directory = joinPath(settings.dataDir, 'raft');
     // Refuse before the store is created, because `flotilla join` and `restore` do not touch a directory that has one.
@@ -151,6 +151,7 @@ export class Boot {
     // member.
     const activeIndex = this.unformed ? 0 : await this.#activeIndex();
     const replica = await replicaOf({ storage, recovered, name: settings.nodeId });
+    rejectDataOfOtherNode(nameOf(replica), settings);
     if (this.#openLog !== undefined)
       return this.#openExternal(this.#openLog, { api, replica, storage, recovered, activeIndex, successor });
     if (this.unformed && recovered.faults.length === 0) assertMayCreateCluster(settings);
@@ -163,7 +164,9 @@ export class Boot {
     const raftAddress = formatHostPort(settings.raftAdvertise ?? this.raftAddress);
     const learnedAddresses = new Map(successor === null ? [] : addressesOf(successor));
     rejectExternalStoreData(recovered);
-    if (restored !== null) await assertOnlyRestoredNode({ settings, transport, recovered }, restored.raftAddresses);
+    await checkPreviousMembers(settings.dataDir, (previous) =>
+      assertOnlyRestoredNode({ settings, transport, recovered }, previous),
+    );
     const peers =
       recovered.identity === null
         ? await this.#firstContacts({ api, raft: raftAddress, replica, learnedAddresses })
@@ -326,6 +329,13 @@ function addressesOf({ members }: Successor): [string, HostPort][] {
     const address = parseHostPort(raft);
     return address === null ? [] : [[replica, address]];
   });
+}
+
+/** With another node's data, this process would vote as that node but act under its own name, and never be ready. */
+function rejectDataOfOtherNode(owner: string, { nodeId, dataDir }: ControlSettings): void {
+  if (owner === nodeId) return;
+  const advice = `Set nodeId to ${owner} if this is that node; otherwise use its own data directory, or join with an empty one`;
+  throw new RaftError('CONF_INVALID', `${dataDir} belongs to ${owner}, not to ${nodeId}. ${advice}`);
 }
 
 /** Rejects data that belongs to an external store. Without the store, the node would wait forever for its vote. */

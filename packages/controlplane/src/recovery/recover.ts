@@ -28,6 +28,10 @@ export interface Recovery {
   readonly removed: readonly string[];
   /** The path to which the old store was moved. */
   readonly formerStore: string;
+  /** The old cluster had found that the state of this replica differs from that of the majority. */
+  readonly wasFenced: boolean;
+  /** An operator has drained this node, so the new cluster serves no traffic until that is undone. */
+  readonly isDrained: boolean;
 }
 
 const STORE = 'raft';
@@ -68,6 +72,9 @@ export async function recoverDataDir(dataDir: string): Promise<Recovery> {
   const nodeId = nameOf(identity.replica);
   const end = entries.at(-1) ?? snapshot;
   const removed = [...machine.state.members.keys()].filter((id) => id !== nodeId).sort();
+  const drain = machine.state.drains.get(nodeId);
+  const wasFenced = drain?.fence?.replica === identity.replica;
+  const isDrained = drain !== undefined && (drain.fence === undefined || drain.fence.drainedFor !== undefined);
   const term = Math.max(hard.term, end?.term ?? 0) + 1;
   const index = beginNewCluster(machine, { removed, term, author: 'flotilla recover' });
   const replica = `${nodeId}#${randomBytes(INCARNATION_BYTES).toString('hex')}`;
@@ -81,7 +88,19 @@ export async function recoverDataDir(dataDir: string): Promise<Recovery> {
   const uncommittedCount = Math.max(0, (end?.index ?? 0) - hard.commit);
   const { revision } = machine.state.meta;
   const formerClusterId = identity.clusterId;
-  return { nodeId, clusterId, formerClusterId, replica, index, revision, uncommittedCount, removed, formerStore };
+  return {
+    nodeId,
+    clusterId,
+    formerClusterId,
+    replica,
+    index,
+    revision,
+    uncommittedCount,
+    removed,
+    formerStore,
+    wasFenced,
+    isDrained,
+  };
 }
 
 async function replay(store: LevelStorage, recovered: Recovered, machine: ClusterStateMachine): Promise<void> {

@@ -3,6 +3,9 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, it } from 'vitest';
+import { FEATURE_LEVEL } from '../limits.ts';
+import { type Backup, captureBackup, ClusterStateMachine } from '../state-machine/index.ts';
+import type { State } from '../state/state.ts';
 import { TestCluster, type TestNode } from '../testing/index.ts';
 import { recoverDataDir } from './recover.ts';
 import { restoreInto } from './restore.ts';
@@ -36,6 +39,16 @@ it('refuses to start from a truncated restore file and starts from a complete on
   const restored = await cluster.restart(last, { dataDir: made });
   await restored.whenReady();
   expect((await restored.request('/v1/pools/kept')).body.backends).toHaveLength(1);
+  const renamed = await cluster.restart(restored, { nodeId: 'n2' });
+  expect(await waitFor('the refusal', () => renamed.fatal)).toContain('belongs to n1, not to n2');
+});
+
+it('refuses to restore a backup with a newer feature level', () => {
+  cluster = new TestCluster();
+  const state = new ClusterStateMachine().state as State;
+  state.features.set('cluster', { level: FEATURE_LEVEL + 1, index: 0 });
+  const backup = JSON.parse([...captureBackup(state, true)].join('')) as Backup;
+  expect(() => restoreInto(cluster!.directory, backup)).toThrow('install a newer one');
 });
 
 it('raises fencing tokens after two restores of one backup and after a recovery from an outdated disk', async () => {

@@ -9,17 +9,31 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync 
 import { join } from 'node:path';
 import { RaftError } from '@flotilla/raft';
 import { DATA_FILES, errorText } from '@flotilla/shared';
-import { CLUSTER_ID_BYTES, INCARNATION_BYTES } from '../limits.ts';
-import { type Backup, captureState, checkState, ClusterStateMachine, restoreBackup } from '../state-machine/index.ts';
+import { CLUSTER_ID_BYTES, FEATURE_LEVEL, INCARNATION_BYTES } from '../limits.ts';
+import {
+  type Backup,
+  captureState,
+  checkState,
+  clusterLevel,
+  ClusterStateMachine,
+  restoreBackup,
+} from '../state-machine/index.ts';
 import { beginNewCluster, writeStore } from './recover.ts';
 
 const HINT = 'The restore was interrupted; empty this directory and run flotilla restore again';
+/** A file in the store with the Raft addresses of the members in the backup, one per line. */
+const PREVIOUS_MEMBERS = 'previous-members';
 const EMPTY_CONF = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
 /** Writes a backup's state to an unused data directory. Throws if the backup fails verification. */
 export function restoreInto(dataDir: string, backup: Backup): void {
   const records = backup.pins.map((text) => Buffer.from(text, 'base64'));
   const state = restoreBackup(backup, records);
+  const level = clusterLevel(state);
+  if (level > FEATURE_LEVEL)
+    throw new Error(
+      `it uses feature level ${level}, but this version supports only ${FEATURE_LEVEL}; install a newer one`,
+    );
   const violations = checkState(state);
   if (violations.length > 0) throw new Error(violations[0]);
   const { digest, sizeBytes, slices } = captureState(state);
@@ -29,35 +43,43 @@ export function restoreInto(dataDir: string, backup: Backup): void {
   writeFileSync(join(dataDir, DATA_FILES.restored), Buffer.concat(parts), { mode: 0o600, flush: true });
 }
 
-/**
- * Bootstraps a single-node store from restored state, and returns the addresses of the members in the backup, or null
- * if the directory has no such state. Safe to interrupt.
- */
-export async function bootstrapFromRestored(
-  dataDir: string,
-  nodeId: string,
-): Promise<{ readonly raftAddresses: readonly string[] } | null> {
+/** Bootstraps a single-node store from restored state. Returns false if there is no such state. Safe to interrupt. */
+export async function bootstrapFromRestored(dataDir: string, nodeId: string): Promise<boolean> {
   const file = join(dataDir, DATA_FILES.restored);
-  if (!existsSync(file)) return null;
-  const raftAddresses: string[] = [];
+  if (!existsSync(file)) return false;
   const store = join(dataDir, 'raft');
   if (!existsSync(store)) {
     const machine = await readState(file).catch((error: unknown) => {
       throw new RaftError('DISK', `${file} is incomplete: ${errorText(error)}. ${HINT}`, { cause: error });
     });
     const removed = [...machine.state.members.keys()].sort();
-    for (const [, { raft }] of machine.state.members.entries()) raftAddresses.push(raft);
+    const addresses = Array.from(machine.state.members.entries(), ([, { raft }]) => raft);
     const last = beginNewCluster(machine, { removed, term: 1, author: 'flotilla restore' });
     const replica = `${nodeId}#${randomBytes(INCARNATION_BYTES).toString('hex')}`;
     const clusterId = randomBytes(CLUSTER_ID_BYTES).toString('hex');
     const fresh = join(dataDir, 'raft.restoring');
     rmSync(fresh, { recursive: true, force: true });
     await writeStore(fresh, { clusterId, replica, term: 1, index: last }, machine);
+    writeFileSync(join(fresh, PREVIOUS_MEMBERS), addresses.join('\n'), { mode: 0o600, flush: true });
     renameSync(fresh, store);
   }
   // The store now has the state, and the file may contain secrets.
   rmSync(file);
-  return { raftAddresses };
+  return true;
+}
+
+/**
+ * If the store was restored, calls `check` with the Raft addresses of the members in the backup. This repeats at each
+ * start until the check has passed, because the first start may fail before it can reach them.
+ */
+export async function checkPreviousMembers(
+  dataDir: string,
+  check: (addresses: readonly string[]) => Promise<void>,
+): Promise<void> {
+  const file = join(dataDir, 'raft', PREVIOUS_MEMBERS);
+  if (!existsSync(file)) return;
+  await check(readFileSync(file, 'utf8').split('\n'));
+  rmSync(file);
 }
 
 async function readState(file: string): Promise<ClusterStateMachine> {

@@ -110,7 +110,11 @@ it('starts a restored node only if no member in the backup runs a cluster', asyn
   const restore = async (node: TestNode): Promise<TestNode> => {
     await wipe(node);
     restoreInto(node.settings.dataDir, backup);
-    return cluster.restart(node);
+    // The first start fails before it can query the members, because its Raft port is taken.
+    const { raftListen, apiListen } = node.settings;
+    const failed = await cluster.restart(node, { raftListen: apiListen });
+    expect(await refusalOf(failed)).toContain('EADDRINUSE');
+    return cluster.restart(failed, { raftListen });
   };
   n1 = await restore(n1);
   expect(await refusalOf(n1)).toContain('restored from a backup, but n2 runs cluster');

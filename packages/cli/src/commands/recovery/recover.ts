@@ -16,6 +16,9 @@ const WARNING = `This creates a NEW cluster with ONE member from this data direc
   - Changes that were only on the lost disks are lost. Use the node with the highest applied index (${FLOTILLA} status).
   - Stop all other nodes, move their data directories away, and let them join the new cluster.`;
 
+const FENCED = `This node was fenced because its state differed from that of the others, so the recovered state may be WRONG.
+If another disk or a backup is left, use that instead. Otherwise check the configuration before the node gets traffic.`;
+
 export function registerRecover(program: Command): void {
   program.addCommand(
     new Command('recover')
@@ -43,6 +46,13 @@ async function recover(options: { yesILostTheQuorum?: boolean }, command: Comman
   if (done.uncommittedCount > 0)
     show(`${done.uncommittedCount} log entries that may not have been committed were kept`);
   remark(colors.yellow(nextSteps(done.nodeId, done.removed)));
+  if (done.isDrained)
+    remark(
+      colors.yellow(
+        `${done.nodeId} is drained. It serves no traffic until you run: ${FLOTILLA} undrain ${done.nodeId}`,
+      ),
+    );
+  if (done.wasFenced) remark(colors.red(FENCED));
 }
 
 function nextSteps(nodeId: string, removed: readonly string[]): string {

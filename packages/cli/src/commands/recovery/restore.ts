@@ -70,7 +70,7 @@ async function restore(file: string, options: { dataDir?: string; config?: strin
   if (data === undefined)
     throw new CliError(EXIT.usage, 'no node is configured on this machine; name the data directory with --data-dir');
   const backup = readBackup(file);
-  if (existsSync(data) && readdirSync(data).some((name) => name !== DATA_FILES.newCluster)) {
+  if (!isUnused(data)) {
     throw new CliError(
       EXIT.configuration,
       `${data} is not empty; stop the node and move it away, or restore into a new directory`,
@@ -100,6 +100,17 @@ async function restore(file: string, options: { dataDir?: string; config?: strin
   const isConfigured = configured?.path === data;
   show('Restore on this machine only. If this replaces a cluster, stop all of its nodes first.');
   show(isConfigured && fromInit !== undefined ? stepsAfterInit(fromInit) : stepsForAnyNode(data, isConfigured));
+}
+
+/** A new file system that is mounted as the data directory already contains `lost+found`. */
+function isUnused(data: string): boolean {
+  try {
+    return (
+      !existsSync(data) || readdirSync(data).every((name) => name === DATA_FILES.newCluster || name === 'lost+found')
+    );
+  } catch (error) {
+    throw new CliError(EXIT.configuration, `cannot use ${data} as the data directory: ${errorText(error)}`);
+  }
 }
 
 const stepsAfterInit = (settingsFile: string): string => `Next:
@@ -139,13 +150,13 @@ function restoreWarnings({ config, tables }: Backup): string[] {
 
 function readBackup(file: string): Backup {
   const text = readDocument(file);
-  let backup: Partial<Backup>;
+  let backup: Partial<Backup> | null;
   try {
-    backup = JSON.parse(blankJsonComments(text)) as Partial<Backup>;
+    backup = JSON.parse(blankJsonComments(text)) as Partial<Backup> | null;
   } catch (error) {
     throw new CliError(EXIT.usage, `cannot read ${file}: ${errorText(error)}`);
   }
-  if (backup.kind !== 'flotilla-backup') {
+  if (backup?.kind !== 'flotilla-backup') {
     throw new CliError(EXIT.usage, `${file} is not a Flotilla backup`);
   }
   if (backup.version !== BACKUP_VERSION) {

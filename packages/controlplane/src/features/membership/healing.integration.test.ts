@@ -72,7 +72,9 @@ it('heals a diverged follower as a new replica, but not twice within a day', asy
   // The archived store can be inspected as described in docs/failure-modes.md.
   const inspectionDir = join(cluster.directory, 'inspection');
   cpSync(join(diverged.settings.dataDir, stores[0] ?? ''), join(inspectionDir, 'raft'), { recursive: true });
-  expect((await recoverDataDir(inspectionDir)).revision).toBeGreaterThan(0);
+  const recovery = await recoverDataDir(inspectionDir);
+  expect(recovery.revision).toBeGreaterThan(0);
+  expect(recovery).toMatchObject({ wasFenced: true, isDrained: false });
   expect((await restarted.request('/v1/status')).body.warnings.join()).toContain('healed itself');
   expect((await restarted.request('/metrics')).text).toContain('flotilla_members_fenced 0');
   restarted.handle?.diverge();
