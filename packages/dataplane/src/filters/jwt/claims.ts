@@ -9,6 +9,18 @@ const SCOPE_CLAIMS = new Set(['scope', 'scp']);
 /** Text that a header cannot carry unchanged. Unquoted, the user "admin\n" would reach the backend as "admin". */
 const NEEDS_QUOTES = /\p{Cc}|^[\s"]|\s$/u;
 
+/** Turns large integers into text. Rounded to a double, the 64-bit IDs of different users would become equal. */
+export function parseClaims(json: string): Claims {
+  if (!/\d{16}/.test(json)) return JSON.parse(json) as Claims;
+  return JSON.parse(json, (_, value: unknown, { source = '' }: { source?: string } = {}) =>
+    /^-?\d+$/.test(source) && !Number.isSafeInteger(value) ? source : value,
+  ) as Claims;
+}
+
+/** Returns the claims of a token that has already been validated. */
+export const claimsOfToken = (token: string): Claims =>
+  parseClaims(new TextDecoder().decode(Buffer.from(token.split('.')[1] ?? '', 'base64url')));
+
 export function hasRequiredClaims({ requiredClaims }: ClaimRules, claims: Claims): boolean {
   return requiredClaims.every(({ claim, values }) => {
     const found = claimAt(claims, claim);

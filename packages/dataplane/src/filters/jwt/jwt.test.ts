@@ -11,7 +11,7 @@ import { promisify } from 'node:util';
 import type { FilterInput } from '@flotilla/shared';
 import { createLineLogger } from '@flotilla/shared/runtime';
 import { waitFor } from '@flotilla/shared/testing';
-import { type JWTPayload, SignJWT, UnsecuredJWT } from 'jose';
+import { CompactSign, type JWTPayload, SignJWT, UnsecuredJWT } from 'jose';
 import { expect, onTestFinished, test } from 'vitest';
 import { TestAuthority } from '../../testing/certificates.ts';
 import { configuredSnapshot, filterEvents, PROTOCOLS, send } from '../../testing/configured-proxy.ts';
@@ -343,4 +343,16 @@ test('trusts a JWKS server with a private CA only if the system does', async () 
     process.stdout.write((await requestProvider('${jwksUrl}', { method: 'GET' })).text);`;
   const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', script], { env });
   expect(stdout).toBe(jwks(ONE));
+});
+
+test('compares and forwards all digits of a 64-bit number in a claim', async () => {
+  const requiredClaims = [{ claim: 'id', values: ['1234567890123456800', '1234567890123456789'] }];
+  const { status, app } = await start({ requiredClaims, claimHeaders: { 'X-User': 'id' }, requireExpiry: false });
+  const tokenOf = (id: string) =>
+    new CompactSign(Buffer.from(`{"iss":"issuer","aud":"api","id":${id}}`))
+      .setProtectedHeader({ alg: ONE.alg })
+      .sign(ONE.privateKey);
+  expect(await status(tokenOf('1234567890123456790'))).toBe(403);
+  expect(await status(tokenOf('1234567890123456789'))).toBe(200);
+  expect(app.seen[0]!.headers['x-user']).toBe('1234567890123456789');
 });

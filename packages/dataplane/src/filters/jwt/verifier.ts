@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import type { FilterConfigOf, FilterServices, HeaderField } from '@flotilla/shared';
 import type * as Jose from 'jose';
 import { BoundedMap } from './bounded-map.ts';
-import { claimFields, hasRequiredClaims } from './claims.ts';
+import { claimFields, claimsOfToken, hasRequiredClaims } from './claims.ts';
 import type { KeySource } from './key-source.ts';
 import { candidateKeys, type KeySet } from './keys.ts';
 
@@ -100,10 +100,11 @@ export class Verifier {
     return outcome;
   }
 
-  #accept(keys: KeySet, token: string, claims: Jose.JWTPayload): Valid {
+  #accept(keys: KeySet, token: string, { exp }: Jose.JWTPayload): Valid {
+    const claims = claimsOfToken(token);
     const fields = claimFields(this.#config, claims);
     const isAllowed = hasRequiredClaims(this.#config, claims);
-    const valid: Valid = { kind: 'valid', isAllowed, fields, expiresMs: (claims.exp ?? Infinity) * 1_000 };
+    const valid: Valid = { kind: 'valid', isAllowed, fields, expiresMs: (exp ?? Infinity) * 1_000 };
     const cache = this.#caches.get(keys) ?? new BoundedMap<Valid>(CACHE_MAX_BYTES);
     this.#caches.set(keys, cache);
     const bytes = fields.reduce((sum, [, value]) => sum + FIELD_BYTES + value.length, ENTRY_BYTES);

@@ -321,3 +321,11 @@ test('logs the issuer of the provider if the configured one differs', async () =
   expect((await browser.visit(HOME)).status).toBe(503);
   expect(logLines).toEqual([expect.stringContaining(`issuer is \\"${provider.issuer}\\"`)]);
 });
+
+test('forwards all digits of a 64-bit number from the provider', async () => {
+  const json = JSON as unknown as { rawJSON(text: string): unknown };
+  provider.accounts.set('ada', { groups: [json.rawJSON('1234567890123456789')] });
+  const { browser, app } = await startOidcSite(provider);
+  await browser.visit(HOME);
+  expect(app.seen[0]!.headers['x-groups']).toBe('1234567890123456789');
+});

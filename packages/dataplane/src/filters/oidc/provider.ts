@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import type { FilterConfigOf, FilterServices } from '@flotilla/shared';
 import type * as Client from 'openid-client';
-import type { Claims } from '../jwt/claims.ts';
+import { type Claims, claimsOfToken, parseClaims } from '../jwt/claims.ts';
 import { RemoteDocument, requestProvider, UnavailableError } from '../jwt/remote.ts';
 import type { Session } from './cookies.ts';
 import { describeError } from './errors.ts';
@@ -78,7 +78,7 @@ export class Provider {
       expectedNonce: nonce,
       pkceCodeVerifier: codeVerifier,
     });
-    const claims: Claims = tokens.claims() ?? {};
+    const claims: Claims = idClaimsOf(tokens) ?? {};
     const userInfo = await this.#userInfo(tokens, claims);
     return { ...claimsOf(claims, userInfo), ...tokensOf(tokens), loginMs: Date.now() };
   }
@@ -87,7 +87,7 @@ export class Provider {
     const { library, client } = await this.#discovered();
     const tokens = await library.refreshTokenGrant(client, refreshToken);
     // The response need not contain an ID token or a new refresh token (OpenID Connect Core §12.2).
-    const claims: Claims = tokens.claims() ?? without(session.claims, session.userInfoNames);
+    const claims: Claims = idClaimsOf(tokens) ?? without(session.claims, session.userInfoNames);
     if (claims['sub'] !== session.claims['sub']) throw new Error('the new ID token is for another user');
     const userInfo = await this.#userInfo(tokens, claims).catch((error: unknown) => {
       // Failing now would lose a rotated refresh token.
@@ -166,7 +166,9 @@ export class Provider {
       const form = body instanceof URLSearchParams ? body.toString() : null;
       const { status, text, headers: received } = await requestProvider(url, { method, headers, body: form });
       const type = received['content-type'] ?? '';
-      return new Response(text === '' ? null : text, { status, headers: { 'content-type': type } });
+      const response = new Response(text === '' ? null : text, { status, headers: { 'content-type': type } });
+      // The library would round the large integers of a UserInfo response.
+      return Object.assign(response, { json: async () => parseClaims(await response.text()) });
     } finally {
       this.#pendingCount--;
     }
@@ -181,6 +183,8 @@ function basicAuthentication(secret: string): Client.ClientAuth {
   return (_server, { client_id: id }, _body, headers) =>
     headers.set('authorization', `Basic ${btoa(`${encodeURIComponent(id)}:${encodeURIComponent(secret)}`)}`);
 }
+
+const idClaimsOf = ({ id_token: token }: Tokens): Claims | null => (token === undefined ? null : claimsOfToken(token));
 
 function claimsOf(idClaims: Claims, userInfo: Claims): Pick<Session, 'claims' | 'userInfoNames'> {
   const added = without(userInfo, ['sub', ...TOKEN_CLAIMS]);
