@@ -22,7 +22,7 @@ export type ActionHandler = (request: ActionRequest) => Reply | null | Promise<R
 /** Valid only during the call, because the pipeline reuses its objects. A handler that waits must take the view first. */
 export interface ActionRequest {
   readonly head: RequestHead;
-  readonly client: { readonly scheme: 'http' | 'https'; addresses(): ProxiedAddresses };
+  readonly client: { addresses(): ProxiedAddresses };
   /** Returns the request as the filters have left it. The first call copies the head. */
   view(): RequestView;
   /** Returns a header as the filters have left it, without copying the head. */

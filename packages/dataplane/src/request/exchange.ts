@@ -19,6 +19,8 @@ import type { HttpEngine } from './engine.ts';
 
 const NO_HEAD = new RequestHead();
 const CLIENT_CERTIFICATE = 'x-forwarded-client-cert';
+/** In a list of schemes, the first is the client's. Traefik reports WebSockets as `wss`. */
+const SECURE_PROTO = /^(?:https|wss)[ \t]*(?:,|$)/i;
 
 export class Exchange implements PickContext, RouteQuery {
   readonly client: ClientSide;
@@ -38,7 +40,7 @@ export class Exchange implements PickContext, RouteQuery {
   startedMs = 0;
   /** When the request head was complete, by the coarse clock. */
   startedCoarseMs = 0;
-  /** When the whole request had been received, by the coarse clock. */
+  /** When the whole request had been received, or the backend was last seen to read it, by the coarse clock. */
   requestDoneMs = 0;
   /** True if the request was sampled for the access log. */
   isLogged = false;
@@ -168,7 +170,7 @@ export class Exchange implements PickContext, RouteQuery {
   /** Returns whether the client uses TLS, either directly or to a trusted proxy. */
   isSecure(): boolean {
     if (this.client.scheme === 'https') return true;
-    return this.trusted && this.head.field('x-forwarded-proto')?.toLowerCase() === 'https';
+    return this.trusted && SECURE_PROTO.test(this.head.field('x-forwarded-proto') ?? '');
   }
 
   /** Replaces the path by its normalized form, which later phases and the backend then see. */

@@ -50,7 +50,7 @@ const PATHS: readonly (readonly [string, string, string])[] = [
   ['/app1/.well-known/...', 'app1', '/tenant1/.well-known/...'],
   ['/files/a..b/%zz/100%', 'rest', '/files/a..b/%zz/100%'],
   ['/app1/%252e%252e/x', 'app1', '/tenant1/%252e%252e/x'],
-  ['/app1?/../x', 'app1', '/tenant1/?/../x'],
+  ['/app1?/../x', 'app1', '/tenant1?/../x'],
   ['/pkg.Service/Method', 'rest', '/pkg.Service/Method'],
 ];
 const REFUSED = [

@@ -1,4 +1,5 @@
 /** Phase 5, respond: builds the response for the client and chooses its body framing. */
+import { withoutFields } from '../filter/headers.ts';
 import { copyFields, droppedNames, fieldMask, HOP_BY_HOP } from '../http1/copy-fields.ts';
 import { ERROR, type HttpError } from '../http1/errors.ts';
 import type { ResponseHead } from '../http1/head.ts';
@@ -68,13 +69,14 @@ function learnSession(exchange: Exchange, head: ResponseHead): string {
 }
 
 /** Forwards a 1xx response other than 101, unless the client does not expect it. */
-export function writeInterim({ head: request, client }: Exchange, head: ResponseHead): void {
+export function writeInterim({ head: request, client, route }: Exchange, head: ResponseHead): void {
   if (request.minorVersion === 0) return;
   if (head.status === 100) {
     if (!request.expectContinue) return;
     request.expectContinue = false;
   }
-  client.out.text(`${statusLineAndFields(head, NO_LENGTH_MASK, droppedNames(head, NO_EDITS))}\r\n`);
+  const dropped = route === null ? NO_EDITS : routeEdits(route.spec).response.drop;
+  client.out.text(`${statusLineAndFields(head, NO_LENGTH_MASK, droppedNames(head, dropped))}\r\n`);
 }
 
 /** Sends 100 (Continue) in place of the backend, if the client is waiting for it. */
@@ -89,8 +91,10 @@ export function sendContinue(exchange: Exchange): void {
 
 /** Like {@link responseFields}, for a 101 response. */
 export function switchingFields(exchange: Exchange, head: ResponseHead): string {
-  const fields = statusLineAndFields(head, NO_LENGTH_MASK, droppedNames(head, NO_EDITS));
-  const id = head.indexOf(FIELD.requestId) < 0 ? exchange.idLine : '';
+  const edits = exchange.route === null ? null : routeEdits(exchange.route.spec).response;
+  const added = withoutFields(edits?.add ?? '', ['connection', 'upgrade']);
+  const fields = statusLineAndFields(head, NO_LENGTH_MASK, droppedNames(head, edits?.drop ?? NO_EDITS)) + added;
+  const id = edits?.hidesRequestId !== true && head.indexOf(FIELD.requestId) < 0 ? exchange.idLine : '';
   const isLearning = exchange.pool?.spec.affinity?.type === 'cookie-learn';
   const cookie = isLearning ? learnSession(exchange, head) : exchange.setCookie;
   return `${fields}${cookie}${id}Connection: Upgrade\r\nUpgrade: ${head.field('upgrade') ?? ''}\r\n`;

@@ -80,7 +80,7 @@ export function rewriteTarget(spec: RouteSpec, target: string): string {
   const isLiteral = target.startsWith(matched) && !matched.includes('%');
   const rest = target.slice(isLiteral ? matched.length : offsetsInPath(target)[configuredPathKey(matched).length]);
   if (base === '') return withoutLeadingHost(rest);
-  return rest === '' || rest.startsWith('/') ? base + rest : `${base}/${rest}`;
+  return rest === '' || rest.startsWith('/') || rest.startsWith('?') ? base + rest : `${base}/${rest}`;
 }
 
 function withoutLastSlash(path: string): string {

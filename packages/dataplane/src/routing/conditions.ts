@@ -19,6 +19,7 @@ import {
   withoutDotSegments,
 } from './path-normalization.ts';
 import { hasLowerCase, otherHost, type Reading, type RouteQuery } from './readings.ts';
+import { withoutFinalDot } from './route-index.ts';
 import {
   cookieVariable,
   decodedCookieVariable,
@@ -39,7 +40,7 @@ const REGEX_CACHE_MAX_COUNT = 50_000;
 const regexes = new Map<string, Regex | Error>();
 
 export class Conditions {
-  readonly #method: string | null;
+  readonly #methods: readonly string[] | null;
   readonly #path: ConfiguredPath;
   readonly #prefix: ConfiguredPath;
   readonly #pathRegex: string | undefined;
@@ -74,14 +75,14 @@ export class Conditions {
   }
 
   constructor(config: ConditionsConfig, forwardedGroups: readonly (readonly number[])[] = []) {
-    this.#method = config.method ?? null;
+    this.#methods = config.method === undefined ? null : withUpperCase([config.method]);
     this.#path = configuredPath(config.path);
     this.#prefix = configuredPath(config.pathPrefix);
     this.#pathRegex = config.pathRegex;
     this.#forwardedGroups = forwardedGroups;
     this.#tests = [...testsOf(config)];
     this.error = regexErrorIn(config);
-    this.matchesAll = !conditionsReadPath(config) && this.#method === null && this.#tests.length === 0;
+    this.matchesAll = !conditionsReadPath(config) && this.#methods === null && this.#tests.length === 0;
     this.readsHeaders = hasAny(config, ['header', 'headerRegex', 'cookie', 'cookieRegex']);
     this.readsValues = this.readsHeaders || hasAny(config, ['query', 'queryRegex']);
   }
@@ -89,7 +90,7 @@ export class Conditions {
   accepts(request: RouteQuery, path: string, reading: Reading | null): boolean {
     if (this.matchesAll) return true;
     if (reading === null) {
-      if (this.#method !== null && this.#method !== request.method) return false;
+      if (this.#methods !== null && !this.#methods.includes(request.method)) return false;
       if (this.#path !== null && this.#path[0] !== path) return false;
       if (this.#prefix !== null && !hasPathPrefix(this.#prefix[0] as string, path)) return false;
     } else if (!this.#acceptsReading(request, path, reading)) return false;
@@ -101,7 +102,7 @@ export class Conditions {
     const count = reading.isLenient ? undefined : 1;
     if (this.#path?.slice(0, count).includes(path) === false) return false;
     if (this.#prefix?.slice(0, count).some((prefix) => hasPathPrefix(prefix, path)) === false) return false;
-    return this.#method === null || hasMethod(request, reading, [this.#method]);
+    return this.#methods === null || hasMethod(request, reading, this.#methods);
   }
 
   /** False if all readings of the request that have the same path give the same result. */
@@ -150,14 +151,20 @@ function hasAny(config: ConditionsConfig, fields: readonly (keyof ConditionsConf
   return config.not?.some((negated) => hasAny(negated, fields)) === true;
 }
 
+/** Clients send `POST`, so an access rule for `post` would otherwise protect nothing. */
+function withUpperCase(methods: readonly string[]): string[] {
+  return [...new Set(methods.flatMap((method) => [method, method.toUpperCase()]))];
+}
+
 function hasMethod(request: RouteQuery, reading: Reading | null, methods: readonly string[]): boolean {
   return reading?.choices?.test(METHOD, (method) => methods.includes(method)) ?? methods.includes(request.method);
 }
 
 /** Yields the cheap tests first. */
 function* testsOf(config: ConditionsConfig): Generator<Test> {
-  const { host, methods, pathSuffix, clientIp, hostRegex, pathRegex, queryStringRegex = [] } = config;
-  if (host !== undefined) yield hostTest(host.toLowerCase());
+  const { host, pathSuffix, clientIp, hostRegex, pathRegex, queryStringRegex = [] } = config;
+  if (host !== undefined) yield hostTest(withoutFinalDot(host.toLowerCase()));
+  const methods = config.methods && withUpperCase(config.methods);
   if (methods !== undefined) yield (request, _, reading) => hasMethod(request, reading, methods);
   if (pathSuffix !== undefined) {
     const suffixes = pathSuffix.map((suffix) => pathKey(targetText(suffix)));
@@ -279,7 +286,7 @@ function hostTest(pattern: string): Test {
 }
 
 function hostOf({ host }: RouteQuery, reading: Reading | null): string {
-  return reading?.host ?? (host.endsWith('.') ? host.slice(0, -1) : host);
+  return reading?.host ?? withoutFinalDot(host);
 }
 
 function hasPathPrefix(prefix: string, path: string): boolean {

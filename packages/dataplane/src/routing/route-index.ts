@@ -8,6 +8,9 @@
 /** Positions in the listener's list of routes, ascending. */
 type Positions = readonly number[];
 
+/** `example.com.` and `example.com` are the same host, in requests and in the configuration. */
+export const withoutFinalDot = (host: string): string => (host.endsWith('.') ? host.slice(0, -1) : host);
+
 export class RouteIndex {
   readonly #any: number[] = [];
   readonly #exact = new Map<string, number[]>();
@@ -15,8 +18,9 @@ export class RouteIndex {
   /** Merged route lists, cached by configured host or suffix, so that clients cannot grow the cache. */
   readonly #merged = new Map<string, Positions>();
 
-  /** `name` is the route's `match.host` or `match.sni`. Add all routes in order before the first lookup. */
-  add(name: string | null, position: number): void {
+  /** `configured` is the route's `match.host` or `match.sni`. Add all routes in order before the first lookup. */
+  add(configured: string | null, position: number): void {
+    const name = configured === null ? null : withoutFinalDot(configured);
     if (name === null) this.#any.push(position);
     else if (name.startsWith('*.')) this.#suffixes.getOrInsert(name.slice(1), []).push(position);
     else this.#exact.getOrInsert(name, []).push(position);
@@ -31,7 +35,7 @@ export class RouteIndex {
   /** The routes that can match this host. */
   candidates(host: string): Positions {
     if (this.#exact.size === 0 && this.#suffixes.size === 0) return this.#any;
-    const name = host.endsWith('.') ? host.slice(0, -1) : host;
+    const name = withoutFinalDot(host);
     if (this.#exact.has(name)) return this.#merge(name, this.#exact.get(name) ?? []);
     for (let dot = name.indexOf('.', 1); dot >= 0; dot = name.indexOf('.', dot + 1)) {
       const suffix = name.slice(dot);

@@ -1,6 +1,7 @@
 /** The `redirect` action: builds the location from a template, or from parts and the request. */
 import { type ActionSpecOf, formatHostPort, hostText, targetText } from '@flotilla/shared';
 import type { ProxiedAddresses } from '../../base/connection.ts';
+import { withoutFields } from '../../filter/headers.ts';
 import { compileUrl } from '../../filter/template.ts';
 import { fieldLine } from '../../http1/field-line.ts';
 import { withoutPort } from '../../http1/host.ts';
@@ -11,33 +12,37 @@ type Redirect = ActionSpecOf<'redirect'>;
 
 const DEFAULT_PORTS = { http: 80, https: 443 };
 
-export const redirect: Action<'redirect'> = (action) => {
-  const reply = (fields: string) => ({ status: action.status, reason: '', fields, body: '' });
+export const redirect: Action<'redirect'> = (action, edits) => {
+  const added = withoutFields(edits.add, ['location']);
+  const reply = (fields: string) => ({ status: action.status, reason: '', fields: fields + added, body: '' });
   if (action.location === undefined) return (request) => reply(fieldLine('Location', joinParts(request, action)));
   const template = compileUrl(action.location);
+  // A configured `//host` is intended, but variables must not turn a path into one.
+  const isPath = /^\/(?!\/(?:[\w[]|%\{(?:host|authority)\}))/.test(action.location);
   return (request) => {
     const url = template(request.view());
-    return reply(`Location: ${url.startsWith('/') ? withoutLeadingHost(url) : url}\r\n`);
+    return reply(`Location: ${isPath ? withoutLeadingHost(url) : url}\r\n`);
   };
 };
 
 function joinParts(request: ActionRequest, action: Redirect): string {
-  const { head, client } = request;
+  const { head } = request;
   const { port } = action;
-  const scheme = action.scheme ?? client.scheme;
+  const scheme = action.scheme ?? request.view().scheme;
   const path = action.path === null ? (head.target === '*' ? '/' : head.target) : targetText(action.path, true);
   const host = authority(request, action, scheme);
   if (port === undefined) return `${scheme}://${host}${path}`;
   return `${scheme}://${withoutPort(host)}${port === DEFAULT_PORTS[scheme] ? '' : `:${port}`}${path}`;
 }
 
-function authority({ head, client }: ActionRequest, { host }: Redirect, scheme: string): string {
+function authority(request: ActionRequest, { host }: Redirect, scheme: string): string {
+  const { head, client } = request;
   // A value with a slash is not a valid host, but existing configurations use it to add a path prefix.
   if (host !== null) return host.includes('/') ? targetText(host) : hostText(host);
   // An HTTP/1.0 client may send no Host. With an empty authority, the first path segment would be read as the host.
   const requested = head.host === '' ? ownAddress(client.addresses()) : head.host;
   // Drop the port if the scheme changes, because it belongs to the original scheme.
-  return scheme === client.scheme ? requested : withoutPort(requested);
+  return scheme === request.view().scheme ? requested : withoutPort(requested);
 }
 
 function ownAddress({ destinationAddress: ip, destinationPort: port }: ProxiedAddresses) {
