@@ -5,27 +5,27 @@
  */
 import type { ListenerSpec } from '@flotilla/shared';
 import { ERROR, type HttpError } from '../http1/errors.ts';
-import type { Exchange } from '../request/exchange.ts';
+import type { RequestPipeline } from '../request/pipeline.ts';
 
 export interface ExchangeWait {
   readonly nowMs: number;
   /** When the client last sent or read data. */
   readonly clientSinceMs: number;
-  /** When the backend last sent data. */
-  readonly backendSinceMs: number;
   /** True if more of the request body is expected and reading is not paused. */
   readonly readsBody: boolean;
 }
 
-export function exchangeTimeout(exchange: Exchange, wait: ExchangeWait): HttpError | null {
+export function exchangeTimeout(pipeline: RequestPipeline, wait: ExchangeWait): HttpError | null {
+  pipeline.pollUpload();
+  const { exchange, lastByteMs } = pipeline;
   const { timeouts } = exchange.listener.spec;
   const {
     idleMs = timeouts.idleMs,
     requestMs = timeouts.requestMs,
     uploadMs = timeouts.uploadMs ?? idleMs,
   } = exchange.route?.spec.timeouts ?? {};
-  const { nowMs, clientSinceMs, backendSinceMs, readsBody } = wait;
-  const inactiveMs = nowMs - Math.max(clientSinceMs, backendSinceMs);
+  const { nowMs, clientSinceMs, readsBody } = wait;
+  const inactiveMs = nowMs - Math.max(clientSinceMs, lastByteMs, exchange.requestDoneMs);
   if (exchange.responseSent) return inactiveMs >= idleMs ? ERROR.upstreamTimeout : null;
   // A client that is waiting for 100 (Continue) sends nothing more until the backend responds.
   const awaitsContinue = exchange.head.expectContinue && exchange.bytesIn === exchange.head.end;

@@ -362,6 +362,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     const { timeouts } = this.listener().spec;
     const { headerMs, idleMs } = timeouts;
     const tunnelMs = this.#pipeline.exchange.route?.spec.timeouts?.tunnelMs ?? timeouts.tunnelMs;
+    if (!this.out.isDelivered && this.out.pollProgress()) this.#sinceMs = nowMs;
     const waitedMs = nowMs - this.#sinceMs;
     switch (this.#state) {
       case STATE.head:
@@ -385,10 +386,9 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
   }
 
   #checkExchange(nowMs: number): void {
-    const { exchange, lastByteMs } = this.#pipeline;
+    const { exchange } = this.#pipeline;
     const readsBody = this.#state === STATE.body && !this.#paused;
-    const wait = { nowMs, clientSinceMs: this.#sinceMs, backendSinceMs: lastByteMs, readsBody };
-    const error = exchangeTimeout(exchange, wait);
+    const error = exchangeTimeout(this.#pipeline, { nowMs, clientSinceMs: this.#sinceMs, readsBody });
     if (error === null) {
       if (this.#clientEnded && exchange.requestDone) probeClient(exchange, this.out, !this.#pipeline.isInsideChunk);
     } else if (this.#state === STATE.body) this.#failBody(error);

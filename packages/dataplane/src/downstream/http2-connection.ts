@@ -24,6 +24,8 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
   /** The stream whose header block is partly received (0 if none), and when that block started. */
   #partialHeadStreamId = 0;
   #headSinceMs = 0;
+  /** The output that waited for the client at the last check of the timeouts. */
+  #backlogBytes = 0;
   /** Set while new requests are deferred. */
   #deferral: Timer | null = null;
   /** Handlers of finished requests. Each check of the timeouts drops them, so an idle connection holds none. */
@@ -161,8 +163,11 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
     const { nowMs } = timers;
     this.#spare.length = 0;
     const session = this.#session;
+    const previousBytes = this.#backlogBytes;
+    this.#backlogBytes = this.accepted.socket.writableLength > 0 ? backlogBytes(this.accepted.socket) : 0;
+    const hasRead = this.#backlogBytes < previousBytes;
     for (const { user, isClosed } of session.streams.all())
-      if (!isClosed && user instanceof ServerStream) user.checkTimeouts(nowMs);
+      if (!isClosed && user instanceof ServerStream) user.checkTimeouts(nowMs, hasRead);
     const { headerMs, idleMs } = this.listener().spec.timeouts;
     if (this.#partialHeadStreamId !== 0 && nowMs - this.#headSinceMs >= headerMs) this.#headTimedOut();
     const isIdle = session.streams.size === 0 && nowMs - this.#idleSinceMs >= idleMs;

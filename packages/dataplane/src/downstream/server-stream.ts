@@ -294,7 +294,9 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
   // ---- timeouts ----
 
   /** Enforces the stream's timeouts. Called about once a second. */
-  checkTimeouts(nowMs: number): void {
+  checkTimeouts(nowMs: number, hasClientRead: boolean): void {
+    // A stream that waits for its turn on a slow connection is not idle.
+    if (hasClientRead && this.#stream.isWaiting) this.#sinceMs = nowMs;
     const pipeline = this.#pipeline;
     const { idleMs, tunnelMs } = this.listener().spec.timeouts;
     if (!pipeline.isActive) {
@@ -316,12 +318,7 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
     // The client's gRPC deadline applies if it is later than our timeout.
     if (!exchange.responseSent && nowMs - exchange.startedCoarseMs < deadlineMs) return;
     const readsBody = !exchange.requestDone && !this.#isPaused;
-    const error = exchangeTimeout(exchange, {
-      nowMs,
-      clientSinceMs: this.#sinceMs,
-      backendSinceMs: lastByteMs,
-      readsBody,
-    });
+    const error = exchangeTimeout(pipeline, { nowMs, clientSinceMs: this.#sinceMs, readsBody });
     if (error !== null) pipeline.fail(error);
   }
 

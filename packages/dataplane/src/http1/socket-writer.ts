@@ -11,7 +11,7 @@ import {
   NATIVE_BACKPRESSURE_BYTES,
   SPAN_AS_TEXT_MAX_BYTES,
 } from '../limits.ts';
-import { resetAfterDelivery } from '../wire/delivery.ts';
+import { backlogBytes, resetAfterDelivery } from '../wire/delivery.ts';
 import type { NativeOutput } from '../wire/native-output.ts';
 import { NativeWire } from '../wire/native-wire.ts';
 import { borrow, type Borrower } from '../wire/read-loan.ts';
@@ -41,6 +41,7 @@ export class SocketWriter implements MessageWriter, TurnWriter, Borrower {
   #bytes = 0;
   /** The number of bytes at the start of the next write that {@link sendAhead} has already sent. */
   #aheadBytes = 0;
+  #polledBacklogBytes = 0;
 
   constructor(wire: Wire) {
     this.#wire = wire;
@@ -66,6 +67,13 @@ export class SocketWriter implements MessageWriter, TurnWriter, Borrower {
 
   get isCongested(): boolean {
     return this.#wire.writableLength > (this.#output === null ? BACKPRESSURE_BYTES : NATIVE_BACKPRESSURE_BYTES);
+  }
+
+  /** A `drain` event needs a third of the kernel's buffer to be free, which can take a slow reader minutes. */
+  pollProgress(): boolean {
+    const previousBytes = this.#polledBacklogBytes;
+    this.#polledBacklogBytes = backlogBytes(this.#wire);
+    return this.#polledBacklogBytes < previousBytes;
   }
 
   text(latin1: string): void {

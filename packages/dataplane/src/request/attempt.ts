@@ -41,6 +41,7 @@ export class Attempt implements ResponseSource {
    * an error if the backend cannot handle the request.
    */
   start(fresh: boolean): HttpError | null {
+    this.cancelTimer();
     const exchange = this.#exchange;
     const { backend, pool, engine } = exchange;
     if (backend === null || pool === null) return null;
@@ -135,6 +136,14 @@ export class Attempt implements ResponseSource {
     const timeoutMs = Math.min(poolMs || Infinity, this.routeTimeLeftMs());
     this.cancelTimer();
     this.#timer = engine.context.timers.after(Math.max(0, timeoutMs), this.#onTimeout);
+  }
+
+  /** Restarts the timeouts if the backend has read more of the body, of which the kernel can hold megabytes. */
+  pollUpload(): void {
+    const exchange = this.#exchange;
+    if (exchange.bytesIn === exchange.head.end || this.connection?.out.pollProgress?.() !== true) return;
+    exchange.requestDoneMs = exchange.engine.context.timers.nowMs;
+    if (this.#timer !== null) this.startTimer();
   }
 
   routeTimeLeftMs(): number {

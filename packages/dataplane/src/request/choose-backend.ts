@@ -4,10 +4,12 @@
  */
 import { ERROR } from '../http1/errors.ts';
 import { errorReply, type Reply } from '../http1/reply.ts';
+import type { Backend, Pool } from '../routing/table.ts';
 import type { Exchange } from './exchange.ts';
 import { authenticatedBackend } from './connection-auth.ts';
 
 export function chooseBackend(exchange: Exchange): Reply | null {
+  if (exchange.tried.length > 0) refreshPool(exchange);
   const { pool } = exchange;
   if (pool === null) return errorReply(ERROR.noBackend);
   const { affinity } = pool.spec;
@@ -31,7 +33,8 @@ export function chooseBackend(exchange: Exchange): Reply | null {
     exchange.setCookie = choice.setCookie;
   }
   // If no other backend is left, wait in the queue of the last one tried, which may come back within reconnectMs.
-  if (exchange.backend === null && pool.spec.upstream.reconnectMs > 0) exchange.backend = exchange.tried.pop() ?? null;
+  if (exchange.backend === null && pool.spec.upstream.reconnectMs > 0)
+    exchange.backend = stillConfigured(pool, exchange.tried.pop());
   return exchange.backend === null ? errorReply(ERROR.noBackend) : null;
 }
 
@@ -40,8 +43,7 @@ export function chooseBackend(exchange: Exchange): Reply | null {
  * full.
  */
 export function chooseAgain(exchange: Exchange): boolean {
-  const { pool, engine } = exchange;
-  exchange.pool = engine.context.table().pools.get(pool?.spec.name ?? '') ?? pool;
+  refreshPool(exchange);
   chooseBackend(exchange);
   return !exchange.waitsForPool;
 }
@@ -56,4 +58,26 @@ export function chooseAnotherBackend(exchange: Exchange, needsRoom = false): boo
   if (backend !== null && !(needsRoom && (backend === previous || pool?.isFull(backend) === true))) return true;
   exchange.backend = previous;
   return false;
+}
+
+/** Keeps the backend for another attempt, or replaces it if it is out of service. Returns false if none is left. */
+export function keepOrReplaceBackend(exchange: Exchange): boolean {
+  refreshPool(exchange);
+  const { backend, pool } = exchange;
+  if (backend === null || pool === null) return false;
+  return stillConfigured(pool, backend) !== null || chooseAnotherBackend(exchange);
+}
+
+/** The pool may have changed while the request waited, and the address of a removed backend may have a new owner. */
+function refreshPool(exchange: Exchange): void {
+  const { pool, engine } = exchange;
+  exchange.pool = engine.context.table().pools.get(pool?.spec.name ?? '') ?? pool;
+}
+
+/** Returns the pool's version of a backend, or null if it was removed, moved or put into maintenance. */
+function stillConfigured(pool: Pool, backend: Backend | undefined): Backend | null {
+  const current = backend === undefined ? null : pool.backend(backend.id);
+  return current !== null && current.runtime === backend?.runtime && current.spec.state !== 'maintenance'
+    ? current
+    : null;
 }

@@ -16,7 +16,7 @@ import type { Wire } from '../wire/wire.ts';
 import { accept } from './accept.ts';
 import { Attempt } from './attempt.ts';
 import { shouldBuffer } from './buffered-request.ts';
-import { chooseAgain, chooseBackend } from './choose-backend.ts';
+import { chooseAgain } from './choose-backend.ts';
 import type { ClientSide } from './client.ts';
 import type { HttpEngine } from './engine.ts';
 import { Exchange } from './exchange.ts';
@@ -172,6 +172,10 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
     if (this.#active) countIfStalled(this.exchange, afterMs, untilMs);
   }
 
+  pollUpload(): void {
+    this.#attempt.pollUpload();
+  }
+
   clientDrain(): void {
     this.#sender.drain();
   }
@@ -223,8 +227,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
   }
 
   connectFailed(error: HttpError): void {
-    this.#attempt.connection = null;
-    this.#attempt.queue = null;
+    this.#attempt.connection = this.#attempt.queue = null;
     const { exchange } = this;
     if (error !== ERROR.queueFull && error !== ERROR.queueTimeout) recordOutcome(exchange, true);
     if (afterConnectFailure(exchange, error)) this.#retry(false);
@@ -233,10 +236,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
 
   requestRefused(error: HttpError, refusal: Refusal): void {
     this.#attempt.connection = null;
-    this.#attempt.cancelTimer();
-    const { exchange } = this;
-    const step = afterRefusal(exchange, refusal, this.#replay);
-    if (step === 'chosen' || (step === 'another' && chooseBackend(exchange) === null)) this.#retry(true);
+    if (afterRefusal(this.exchange, refusal, this.#replay)) this.#retry(true);
     else this.#sender.reply(errorReply(error));
   }
 
@@ -377,7 +377,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
 
   #tryAnother(on: 'reset' | 'timeout', error: HttpError): void {
     const { exchange } = this;
-    if (afterFailure(exchange, on, this.#replay) && chooseBackend(exchange) === null) this.#retry(false);
+    if (afterFailure(exchange, on, this.#replay)) this.#retry(false);
     else this.#sender.reply(errorReply(error));
   }
 

@@ -16,7 +16,7 @@ import { ERROR, type HttpError } from '../http1/errors.ts';
 import type { RequestHead } from '../http1/head.ts';
 import { ALGORITHMS } from '../routing/algorithms.ts';
 import { type Refusal, REUSE_CHECK, type ReuseCheck, type UpstreamHandle } from '../upstream/user.ts';
-import { chooseAnotherBackend } from './choose-backend.ts';
+import { chooseAnotherBackend, keepOrReplaceBackend } from './choose-backend.ts';
 import type { Exchange } from './exchange.ts';
 import type { ReplayBuffer } from './replay-buffer.ts';
 
@@ -36,9 +36,7 @@ export function afterConnectFailure(exchange: Exchange, error: HttpError): boole
   const queued = error === ERROR.queueFull || error === ERROR.queueTimeout;
   if (!queued) backend.runtime.suspectUntilMs = engine.context.nowMs() + SUSPECT_MS;
   // A request that has timed out in a queue is not queued again.
-  if (error === ERROR.queueTimeout)
-    return chooseAnotherBackend(exchange, true) && tryAgain(exchange, 'connect-failure');
-  return tryAgain(exchange, 'connect-failure') && chooseAnotherBackend(exchange);
+  return tryAgain(exchange, 'connect-failure', error === ERROR.queueTimeout);
 }
 
 /**
@@ -61,6 +59,7 @@ export function afterStale(exchange: Exchange, connection: UpstreamHandle, repla
   const { isReused, hasResponse: isAnswered, isUnread } = connection;
   if (!isReused || isAnswered || exchange.staleRetried) return false;
   if (isUnread ? !replay.isComplete : !isRepeatable(exchange, replay)) return false;
+  if (!keepOrReplaceBackend(exchange)) return false;
   exchange.staleRetried = true;
   exchange.engine.context.stats.retry(exchange.pool?.spec.name ?? '', 'stale-connection');
   return true;
@@ -69,27 +68,24 @@ export function afterStale(exchange: Exchange, connection: UpstreamHandle, repla
 /**
  * Decides how to retry a request that the backend did not process, which is safe for any method (RFC 9113 §8.7). If
  * only the connection is going away, the same backend is tried again. A full connection needs no limit other than the
- * request timeout, because each one has taken at least one of the requests ahead. `chosen` means that the retry
+ * request timeout, because each one has taken at least one of the requests ahead. If it returns true, the retry
  * goes to `exchange.backend`.
  */
-export function afterRefusal(
-  exchange: Exchange,
-  refusal: Refusal,
-  replay: ReplayBuffer,
-): 'chosen' | 'another' | 'none' {
+export function afterRefusal(exchange: Exchange, refusal: Refusal, replay: ReplayBuffer): boolean {
   const { backend, pool, engine } = exchange;
-  if (backend === null || pool === null || exchange.responseSent || !replay.isComplete) return 'none';
+  if (backend === null || pool === null || exchange.responseSent || !replay.isComplete) return false;
   if (refusal === 'busy') leaveBusyBackend(exchange);
   if (
     refusal === 'busy' ||
     refusal === 'connection-full' ||
     (refusal === 'going-away' && ++exchange.goawayCount <= GOAWAY_RETRIES_MAX_COUNT)
   ) {
+    if (!keepOrReplaceBackend(exchange)) return false;
     engine.context.stats.retry(pool.spec.name, 'stale-connection');
-    return 'chosen';
+    return true;
   }
   exchange.tried.push(backend);
-  return tryAgain(exchange, 'connect-failure') ? 'another' : 'none';
+  return tryAgain(exchange, 'connect-failure');
 }
 
 /**
@@ -109,7 +105,7 @@ function leaveBusyBackend(exchange: Exchange): void {
   tried.length = triedCount;
 }
 
-/** Decides whether to retry after some or all of the request was sent. */
+/** Chooses another backend if a retry is allowed after some or all of the request was sent. */
 export function afterFailure(exchange: Exchange, on: RetryOn, replay: ReplayBuffer): boolean {
   const { pool, backend, engine } = exchange;
   if (pool === null || backend === null || exchange.responseSent) return false;
@@ -124,7 +120,7 @@ export function afterFailure(exchange: Exchange, on: RetryOn, replay: ReplayBuff
 /** Chooses another backend if this status is retried. If there is none, the original response is forwarded. */
 export function afterStatus(exchange: Exchange, status: number, replay: ReplayBuffer): boolean {
   if (status !== 502 && status !== 503 && status !== 504) return false;
-  return afterFailure(exchange, status, replay) && chooseAnotherBackend(exchange);
+  return afterFailure(exchange, status, replay);
 }
 
 /** The proxy reports a reset as 502 and a timeout as 504, so a policy that retries those statuses covers them too. */
@@ -143,10 +139,12 @@ function isIdempotent(head: RequestHead): boolean {
   return key !== undefined && key !== '';
 }
 
-function tryAgain(exchange: Exchange, on: RetryOn): boolean {
+/** Chooses another backend if the policy allows it. A retry is counted only if there is one. */
+function tryAgain(exchange: Exchange, on: RetryOn, needsRoom = false): boolean {
   const { pool, engine } = exchange;
   if (pool === null || !allows(pool.spec.retry, on)) return false;
   if (exchange.attempts >= pool.spec.retry.attempts) return false;
+  if (!chooseAnotherBackend(exchange, needsRoom)) return false;
   exchange.attempts++;
   engine.context.stats.retry(pool.spec.name, String(on));
   return true;

@@ -44,7 +44,7 @@ class PendingSubrequest implements UpstreamUser {
   readonly method: string;
   readonly reuseCheck;
   readonly #context: DataplaneContext;
-  readonly #pool: Pool;
+  #pool: Pool;
   readonly #request: Subrequest;
   readonly #outcome = Promise.withResolvers<Subresponse>();
   readonly #timer: Timer;
@@ -153,6 +153,7 @@ class PendingSubrequest implements UpstreamUser {
 
   #tryNextBackend(error: HttpError): void {
     const tried = this.#tried;
+    this.#pool = this.#context.table().pools.get(this.#pool.spec.name) ?? this.#pool;
     if (tried.length > this.#pool.spec.retry.attempts) return this.#fail(error);
     // A random key spreads subrequests over a pool that hashes client addresses.
     const pick = { clientIp: String(this.#context.random()), path: '', query: '', header: () => undefined, tried };

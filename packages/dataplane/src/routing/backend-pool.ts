@@ -154,9 +154,9 @@ function isSuspect(backend: Backend, nowMs: number): boolean {
   return backend.runtime.locallyDown || backend.runtime.suspectUntilMs > nowMs;
 }
 
-/** Compares by ID, because a table swap replaces the backend objects. */
+/** A table swap replaces the backend objects. A backend that has moved to another address has not been tried. */
 function hasBackend(tried: readonly Backend[], backend: Backend): boolean {
-  return tried.some((other) => other.id === backend.id && other.pool === backend.pool);
+  return tried.some((other) => other.runtime.key === backend.runtime.key);
 }
 
 function pickFrom(tiers: readonly Tier[], keyHash: number, shouldSkip: (backend: Backend) => boolean): Backend | null {

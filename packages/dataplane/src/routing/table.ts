@@ -1,7 +1,7 @@
 /**
  * The routing table interfaces used by the request path. `build-table.ts` compiles one table per update.
  *
- * A request looks up its route and pool once and keeps them until it ends, so it never sees a partial change. State
+ * A request keeps its route until it ends, and its pool for one attempt, so it never sees a partial change. State
  * that must survive a change (in-flight counts, pooled connections, suspicion) lives in {@link BackendRuntime}.
  */
 import type { BackendSpec, ListenerSpec, PoolSpec, RoutingSnapshot, UpstreamSpec } from '@flotilla/shared';

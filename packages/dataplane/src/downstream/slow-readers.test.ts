@@ -1,0 +1,67 @@
+/** Tests that timeouts spare a peer that reads too slowly for the kernel to accept more data in time. */
+import { once } from 'node:events';
+import { type IncomingMessage, request, type ServerResponse } from 'node:http';
+import { connect } from 'node:http2';
+import { createConnection } from 'node:net';
+import { Duplex, PassThrough } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import { expect, onTestFinished, test } from 'vitest';
+import { send, startApp, startConfiguredProxy } from '../testing/configured-proxy.ts';
+import { startHttpBackend } from '../testing/http-backend.ts';
+import type { InProcessProxy } from '../testing/in-process-proxy.ts';
+import { passTime } from '../testing/skip-time.ts';
+
+const BODY = Buffer.alloc(16 * 1_048_576);
+const timeouts = { idleMs: 20_000, requestMs: 20_000 };
+
+/** Reads 40 kB per second for a minute of the proxy's time, and then the rest. Returns the total length. */
+async function readSlowly(proxy: InProcessProxy, body: IncomingMessage): Promise<number> {
+  body.on('error', () => {});
+  let bytes = 0;
+  for (let step = 0; step < 600; step++) {
+    bytes += body.read(4_000)?.length ?? 0;
+    await passTime(proxy, 100);
+  }
+  return bytes + (await buffer(body)).length;
+}
+
+test('completes a download that the client reads slowly', async () => {
+  const app = await startApp((_, response) => void response.end(BODY));
+  const proxy = await startConfiguredProxy({ routes: [{ pool: 'app', timeouts }] }, { pools: { app: app.port } });
+  const outgoing = request({ host: '127.0.0.1', port: proxy.port, agent: false }).on('error', () => {});
+  const [response] = await once(outgoing.end(), 'response');
+  expect(await readSlowly(proxy, response)).toBe(BODY.length);
+});
+
+test('completes an upload that the backend reads slowly', async () => {
+  const arrival = Promise.withResolvers<[IncomingMessage, ServerResponse]>();
+  const app = await startHttpBackend('app', (incoming, response) => arrival.resolve([incoming, response]));
+  onTestFinished(() => app.close());
+  const proxy = await startConfiguredProxy({ routes: [{ pool: 'app', timeouts }] }, { pools: { app: app.port } });
+  const sent = send(proxy.port, '/', { method: 'POST', body: BODY });
+  const [incoming, response] = await arrival.promise;
+  response.end(String(await readSlowly(proxy, incoming)));
+  expect((await sent).text).toBe(String(BODY.length));
+});
+
+test('completes an HTTP/2 download whose client has large windows and reads its socket slowly', async () => {
+  const app = await startApp((_, response) => void response.end(BODY));
+  const proxy = await startConfiguredProxy({ routes: [{ pool: 'app', timeouts }] }, { pools: { app: app.port } });
+  const socket = createConnection(proxy.port, '127.0.0.1');
+  const [readable, writable] = [new PassThrough(), new PassThrough()];
+  writable.pipe(socket).on('error', () => {});
+  const session = connect('http://app.test', {
+    settings: { initialWindowSize: BODY.length },
+    createConnection: () => Duplex.from({ readable, writable }),
+  }).on('error', () => {});
+  onTestFinished(() => void socket.destroy());
+  session.setLocalWindowSize(BODY.length);
+  const body = buffer(session.request());
+  await once(app.server, 'request');
+  for (let step = 0; step < 600; step++) {
+    readable.write(socket.read(4_000) ?? '');
+    await passTime(proxy, 100);
+  }
+  socket.pipe(readable);
+  expect((await body).length).toBe(BODY.length);
+});
