@@ -7,7 +7,9 @@ import type { ApiRole, ApiToken } from '@flotilla/controlplane';
 import type { SettingKey } from './definitions.ts';
 
 const ITEM = /^(admin|operator|viewer)(?:@([a-z0-9][a-z0-9._-]{0,39}))?[:=](\S+)$/;
-const HASHED = /^sha256:([0-9a-f]{64})$/;
+const HASHED = /^sha256:([0-9a-fA-F]{64})$/;
+/** Replaces a malformed hash, whose text may be public. No token matches it, and the API still requires one. */
+const UNMATCHED_HASH = '0'.repeat(64);
 
 /** Reads settings and collects their errors. */
 export interface SettingsReader {
@@ -33,7 +35,7 @@ export function readTokens(reader: SettingsReader): ReadTokens {
     if (match === null)
       return reader.report(key, `${what} is not admin:TOKEN, operator:TOKEN or viewer:TOKEN (admin@owner:TOKEN)`);
     const [, role, label = '', token = ''] = match;
-    const hashed = HASHED.exec(token)?.[1];
+    const hashed = token.startsWith('sha256:') ? (HASHED.exec(token)?.[1]?.toLowerCase() ?? UNMATCHED_HASH) : undefined;
     const hash = hashed ?? createHash('sha256').update(token).digest('hex');
     tokens.push({ role: role as ApiRole, hash, label, isPlain: hashed === undefined });
     if (role === 'admin' && hashed === undefined) firstAdmin ??= token;

@@ -38,8 +38,8 @@ export const FORMATS: Readonly<Record<CredentialKind, Format>> = {
     split: splitAt(/\n/),
     join: lines,
     idOf(entry) {
-      const [, hash, token] = /^admin[^:=]*[:=](?:sha256:([0-9a-f]{64})|(\S+))$/.exec(entry) ?? [];
-      return hash ?? (token === undefined ? null : tokenId(token));
+      const [, hash, token] = /^admin[^:=]*[:=](?:sha256:([0-9a-fA-F]{64})|(\S+))$/.exec(entry) ?? [];
+      return hash?.toLowerCase() ?? (token === undefined ? null : tokenId(token));
     },
   },
 };
