@@ -2,7 +2,9 @@
  * Stores certificates and keys as PEM files in one directory. Keys are readable only by their owner, files are replaced
  * atomically, and nothing is overwritten without `--force`.
  */
+import { randomUUID } from 'node:crypto';
 import {
+  accessSync,
   closeSync,
   constants,
   existsSync,
@@ -12,8 +14,10 @@ import {
   fsyncSync,
   mkdirSync,
   openSync,
+  realpathSync,
   renameSync,
   rmSync,
+  type Stats,
   statSync,
   writeFileSync,
 } from 'node:fs';
@@ -27,6 +31,9 @@ const PUBLIC_MODE = 0o644;
 export const SECRET_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;
 const GROUP_AND_OTHER_BITS = 0o077;
+/** The process that has opened such a file would not see a replacement. */
+const DESCRIPTOR_PATH = /^\/(dev\/(fd\/|std)|proc\/)/;
+const NOT_REPLACEABLE = new Set(['EACCES', 'EPERM', 'EROFS', 'EBUSY', 'EINVAL']);
 
 export interface PairFiles {
   readonly cert: string;
@@ -83,15 +90,34 @@ export function writeAtomically(path: string, text: string, mode: number): void 
 }
 
 /**
- * Writes a secret in place, because the path may be a pipe or a device. An existing file is made private before the
- * secret is written.
+ * Writes to a path that the user has chosen, and keeps its previous content if that fails. Pipes, devices and files
+ * that cannot be replaced, such as a mount point, are written in place. A file has `mode` before any data is written.
  */
-export function writeSecret(path: string, text: string): void {
-  const file = openSync(path, 'w', SECRET_MODE);
+export function replaceUserFile(path: string, text: string, mode: number): void {
+  const before = statSync(path, { throwIfNoEntry: false });
+  if (before?.isFile() === true && !DESCRIPTOR_PATH.test(path)) {
+    const target = realpathSync(path);
+    const temporary = join(dirname(target), `.flotilla-${randomUUID()}.new`);
+    try {
+      accessSync(target, constants.W_OK);
+      writeAndClose(openSync(temporary, 'wx', mode), text, mode, before);
+      return renameSync(temporary, target);
+    } catch (error) {
+      if (existsSync(temporary)) rmSync(temporary);
+      if (!NOT_REPLACEABLE.has((error as NodeJS.ErrnoException).code ?? '')) throw error;
+    }
+  }
+  writeAndClose(openSync(path, 'w', mode), text, mode);
+}
+
+function writeAndClose(file: number, text: string, mode: number, owner?: Stats): void {
   try {
     const stats = fstatSync(file);
-    if (stats.isFile() && (stats.mode & GROUP_AND_OTHER_BITS) !== 0) fchmodSync(file, SECRET_MODE);
+    if (owner !== undefined && (owner.uid !== stats.uid || owner.gid !== stats.gid))
+      fchownSync(file, owner.uid, owner.gid);
+    if (stats.isFile() && ((stats.mode ^ mode) & GROUP_AND_OTHER_BITS) !== 0) fchmodSync(file, mode);
     writeFileSync(file, text);
+    if (stats.isFile()) fsyncSync(file);
   } finally {
     closeSync(file);
   }

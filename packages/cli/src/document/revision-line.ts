@@ -2,8 +2,9 @@
  * The comment at the top of a saved configuration that records its revision, so that `apply` can detect later changes.
  * It includes the revision's timestamp, because revision numbers are not unique across clusters.
  */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import { errorText } from '@flotilla/shared';
+import { replaceUserFile } from '../files.ts';
 
 export interface Origin {
   readonly revision: number;
@@ -34,10 +35,13 @@ export function originOf(text: string): Origin | null {
  */
 export function renewOrigin(file: string, applied: string, origin: Origin): string | null {
   try {
+    const stats = statSync(file);
+    // Opening a named pipe again would wait forever for a writer.
+    if (!stats.isFile()) return 'it is not a regular file';
     const bytes = readFileSync(file);
     const text = bytes.toString('utf8');
     if (text.replace(/^\uFEFF/, '') !== applied) return 'the file has changed in the meantime, or is not UTF-8';
-    writeFileSync(file, text.replace(LINE, revisionLine(origin)));
+    replaceUserFile(file, text.replace(LINE, revisionLine(origin)), stats.mode & 0o777);
     return null;
   } catch (error) {
     return errorText(error);

@@ -99,6 +99,7 @@ async function list(client: ApiClient, format: OutputFormat): Promise<void> {
 async function follow(client: ApiClient, format: OutputFormat, id: string): Promise<void> {
   const stop = new AbortController();
   process.once('SIGINT', () => stop.abort());
+  process.stdout.once('error', () => stop.abort());
   const known = new Map<string, number>();
   for (;;) {
     const { active } = await print(client, format, id, known);

@@ -27,6 +27,7 @@ export function registerWatch(program: Command): void {
         const { client, format, retryForMs } = apiContext(command);
         const stop = new AbortController();
         process.once('SIGINT', () => stop.abort());
+        process.stdout.once('error', () => stop.abort());
         const print = (event: ServerEvent): void => showStep(format, lineOf(event), dataOf(event));
         await follow({ client, retryForMs, signal: stop.signal, print }, options);
       })

@@ -5,7 +5,7 @@ import { type BackendConfig, type Config, type DrainStatus, errorText, EXIT } fr
 import { CliError } from '../../cli-error.ts';
 import type { ApiClient, MayLack } from '../../client/index.ts';
 import { apiCommand, apiContext, duration, readWithLocalFallback } from '../../command-base/index.ts';
-import { writeSecret } from '../../files.ts';
+import { replaceUserFile, SECRET_MODE } from '../../files.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
 import { DRAIN_POLL_MS } from '../../limits.ts';
 import {
@@ -192,9 +192,15 @@ function backupCommand(): Command {
         options.local === true,
       );
       const text = `${jsonText(body)}\n`;
-      if (file === '-') return writeOut(text);
+      if (file === '-') {
+        process.stdout.once('error', (error) => {
+          remark(`flotilla: cannot write the backup: ${errorText(error)}`);
+          process.exitCode = EXIT.disk;
+        });
+        return writeOut(text);
+      }
       try {
-        writeSecret(file, text);
+        replaceUserFile(file, text, SECRET_MODE);
       } catch (error) {
         throw new CliError(EXIT.disk, `cannot write the backup: ${errorText(error)}`);
       }
