@@ -131,6 +131,7 @@ it('reads UTF-16 files with CRLF and reports the line of invalid UTF-8', async (
 it('rejects a stale file unless --merge or --overwrite is given', async () => {
   await save();
   await change('b1', { weight: 50 });
+  expect(await runOk(['apply', '--yes', '--merge', file]), 'an unedited file reverts nothing').toContain('no changes');
   edit('algorithm: round-robin', 'algorithm: random');
   const refused = await run('apply', '--yes', file);
   expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining('REVISION_MISMATCH')]);

@@ -1,6 +1,6 @@
 /**
  * Finds the changes made in the cluster since a configuration file was saved, and merges them into the file. An
- * unedited file is not merged, because applying it is taken as a request to restore that revision.
+ * unedited file is merged only with `--merge`. Otherwise, applying it is taken as a request to restore that revision.
  */
 import { type Config, FlotillaError, isSame, merge, type RevisionSummary } from '@flotilla/shared';
 import type { ApiClient } from '../client/index.ts';
@@ -43,6 +43,8 @@ interface SavedFile extends FileBase {
   readonly source: ConfigSource;
   /** The canonical form of `source`. */
   readonly document: object;
+  /** The user wants to keep the cluster's changes, even if the file has no edits. */
+  readonly mustMerge: boolean;
 }
 
 export async function compareWithCluster(client: ApiClient, file: SavedFile): Promise<Comparison> {
@@ -69,7 +71,7 @@ async function compare(client: ApiClient, file: SavedFile, all: readonly Revisio
   if (!stored || !after || !yours)
     return { others: { revision, items, changed: null, merged: null, conflicts: [] }, base };
   // Only the file as it was saved is a request to restore. A pipeline that repeats a later commit must discard nothing.
-  if (isSameOrigin(origin, saved) && applied?.equalsBase !== false && isSame(yours, stored))
+  if (!file.mustMerge && isSameOrigin(origin, saved) && applied?.equalsBase !== false && isSame(yours, stored))
     return { others: null, base, warning: `the file equals revision ${revision}, so it reverts the later changes` };
   const previous = applied?.equalsBase === false ? await committedConfig(file.source, applied.id) : stored;
   // Git does not have the earlier certificate files, and only the server can compare secrets.

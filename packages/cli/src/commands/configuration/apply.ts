@@ -69,7 +69,7 @@ async function prepare(
   const found: Comparison =
     fileBase === null
       ? { others: null, base: null }
-      : await compareWithCluster(client, { ...fileBase, source, document: own });
+      : await compareWithCluster(client, { ...fileBase, source, document: own, mustMerge: options.merge === true });
   const comparison = options.overwrite === true ? { others: null, base: found.base } : found;
   const merged = comparison.others?.merged ?? null;
   return {
