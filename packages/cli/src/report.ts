@@ -1,5 +1,5 @@
 /** Maps errors to messages and exit codes. */
-import { CommanderError } from 'commander';
+import { CommanderError, InvalidArgumentError } from 'commander';
 import { EXIT, FlotillaError, oneLine } from '@flotilla/shared';
 import { CliError } from './cli-error.ts';
 import { ApiError, UnknownOutcomeError, UnreachableError } from './client/index.ts';
@@ -7,6 +7,8 @@ import { colors, writeError } from './output/terminal.ts';
 
 /** Prints the error to standard error and returns the exit code. */
 export function report(error: unknown): number {
+  // An action that calls an argument parser itself bypasses commander's message.
+  if (error instanceof InvalidArgumentError) printError(`invalid argument: ${error.message}`);
   // commander has already printed its error message or the requested help.
   if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.clean : EXIT.usage;
   if (error instanceof ApiError || error instanceof FlotillaError) {

@@ -196,6 +196,7 @@ export class ApiClient {
   async *events(path: string, signal: AbortSignal, lastId?: string): AsyncGenerator<ServerEvent> {
     const headers = { accept: 'text/event-stream', ...(lastId === undefined ? {} : { 'last-event-id': lastId }) };
     const errors: string[] = [];
+    let apiError: ApiError | null = null;
     for (const server of this.#servers) {
       let incoming: IncomingMessage;
       try {
@@ -208,8 +209,9 @@ export class ApiClient {
         });
       } catch (error) {
         if (signal.aborted) return;
-        if (!(error instanceof ExchangeError)) throw error;
-        errors.push(error.message);
+        if (error instanceof ApiError && error.status === 503) apiError = error;
+        else if (error instanceof ExchangeError) errors.push(error.message);
+        else throw error;
         continue;
       }
       try {
@@ -219,7 +221,7 @@ export class ApiClient {
       }
       return;
     }
-    throw new UnreachableError(errors);
+    throw apiError ?? new UnreachableError(errors);
   }
 
   /** Tries the servers in order until one returns a definite response. */

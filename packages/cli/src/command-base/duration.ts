@@ -36,8 +36,10 @@ function withUnit(ms: number): string {
 
 /** Converts `2h` (two hours ago) or `2026-01-31T09:00Z` to an ISO 8601 timestamp. */
 export function parseWhen(text: string): string {
-  const ageMs = /^\d{1,6}[smhd]$/.test(text) ? parseDurationMs(text) : null;
-  const ms = ageMs === null ? Date.parse(text) : Date.now() - ageMs;
+  const ageMs = parseDurationMs(text);
+  // Without a year, `Date.parse` reads even "5" as a date in 2001.
+  const dateMs = /\d{4}|\d+\/\d+\/\d+/.test(text) ? Date.parse(text) : NaN;
+  const ms = ageMs === null ? dateMs : new Date(Date.now() - ageMs).getTime();
   if (Number.isNaN(ms))
     throw new InvalidArgumentError('must be an age such as 2h or 7d, or a time such as 2026-01-31T09:00Z');
   return new Date(ms).toISOString();

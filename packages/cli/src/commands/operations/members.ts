@@ -30,4 +30,9 @@ export function registerMembers(program: Command): void {
     .addHelpText('after', examples(`drain n3 --wait && ${FLOTILLA} members remove n3`, 'members remove n3 --force'));
   // Options after `remove` belong to `remove`, not to `members`.
   members?.enablePositionalOptions().addCommand(remove);
+  // Those before it count too. If --server were ignored there, a node of another cluster would be removed.
+  members?.hook('preSubcommand', (parent) => {
+    for (const [name, value] of Object.entries(parent.opts<Record<string, unknown>>()))
+      if (parent.getOptionValueSource(name) === 'cli') remove.setOptionValueWithSource(name, value, 'cli');
+  });
 }

@@ -14,6 +14,8 @@ import { DRAIN_POLL_MS, RESTART_WAIT_MS, ROUTES_WAIT_MS } from '../../limits.ts'
 import { colors, remark, showStep } from '../../output/index.ts';
 import { drainMs } from './operate.ts';
 
+const REASON_DEFAULT = 'rolling restart';
+
 interface Options {
   readonly nodes?: string;
   readonly deadline?: number;
@@ -48,7 +50,7 @@ export function registerRollingRestart(program: Command): void {
         drainMs,
       )
       .option('--deadline <time>', 'time after which remaining connections are closed (default: 30s)', drainMs)
-      .option('--reason <text>', 'reason to show to other operators', 'rolling restart')
+      .option('--reason <text>', 'reason to show to other operators', REASON_DEFAULT)
       .option('--force', 'drain each node even if that leaves no ready node, no quorum or no BGP route')
       .action(async (options: Options, command: Command) => {
         const { client, format } = apiContext(command);
@@ -59,7 +61,14 @@ export function registerRollingRestart(program: Command): void {
           throw new CliError(EXIT.failure, `not started: ${ids} not ready; all nodes must be ready first`);
         }
         const unchanged: Unchanged[] = [];
-        for (const id of orderOf(members, options.nodes)) {
+        // The node that an interrupted run has left drained comes first, because its drain can block all others.
+        const resumed = new Set(
+          members.filter(({ drain }) => drain !== null && !isForeign(drain, options)).map(({ id }) => id),
+        );
+        const order = orderOf(members, options.nodes).toSorted(
+          (a, b) => Number(resumed.has(b)) - Number(resumed.has(a)),
+        );
+        for (const id of order) {
           const versions = await restartNode(client, id, options, (step) =>
             showStep(format, `${id}: ${step}`, { id, step }),
           );
@@ -91,6 +100,10 @@ function orderOf(members: readonly MemberStatus[], wanted: string | undefined): 
   return chosen;
 }
 
+/** A node that was drained for another reason may be unfit for traffic, so this command must not end that drain. */
+const isForeign = (drain: MemberStatus['drain'], { reason }: Options): boolean =>
+  drain !== null && !drain.fence && drain.reason !== reason && drain.reason !== REASON_DEFAULT;
+
 async function restartNode(
   client: ApiClient,
   id: string,
@@ -103,18 +116,20 @@ async function restartNode(
     ...(propagationMs !== undefined && { propagationMs }),
     ...(deadlineMs !== undefined && { deadlineMs }),
   };
-  await startDrain(client, id, { query: { force: options.force }, body: { reason, ...timing } });
+  const currentDrain = async () => (await membersOf(client)).find((member) => member.id === id)?.drain ?? null;
+  if (!isForeign(await currentDrain(), options))
+    await startDrain(client, id, { query: { force: options.force }, body: { reason, ...timing } });
   report('drains');
-  await waitFor(
-    `${id} to be drained`,
-    async () => (await client.get('GET /v1/members/:id/drain', { params })).phase === 'drained',
-    null,
-  );
+  await untilDrained(client, id);
   const before = await versionOf(client, id);
   const { body } = await client.call('POST /v1/members/:id/restart', { params });
   report('restarts');
   await waitFor(`${id} to be back`, () => isBack(client, id, body.startedAt), RESTART_WAIT_MS);
   const after = await versionOf(client, id);
+  if (isForeign(await currentDrain(), options)) {
+    report(`stays drained for another reason; to end that: ${FLOTILLA} undrain ${id}`);
+    return { before, after };
+  }
   await client.call('DELETE /v1/members/:id/drain', { params });
   await waitFor(`${id} to be ready`, async () => allHealthy(await membersOf(client)), RESTART_WAIT_MS);
   report('in service');
@@ -132,6 +147,20 @@ async function startDrain(client: ApiClient, id: string, options: CallOptions): 
     } catch (error) {
       const isLastRoute = error instanceof ApiError && error.details.some((detail) => detail.path === 'steering.bgp');
       if (!isLastRoute || performance.now() > deadlineMs) throw error;
+    }
+    await sleep(DRAIN_POLL_MS);
+  }
+}
+
+/** Waits through outages, but not after a cancellation, because the next drain of the node would then restart it. */
+async function untilDrained(client: ApiClient, id: string): Promise<void> {
+  for (;;) {
+    try {
+      if ((await client.get('GET /v1/members/:id/drain', { params: { id } })).phase === 'drained') return;
+    } catch (error) {
+      if (error instanceof ApiError && error.code === 'NOT_FOUND')
+        throw new CliError(EXIT.failure, `the drain of ${id} was cancelled; to continue, run the command again`);
+      if (error instanceof ApiError && error.code === 'UNAUTHENTICATED') throw error;
     }
     await sleep(DRAIN_POLL_MS);
   }
@@ -166,8 +195,8 @@ function isHealthy({
 }
 
 /** Polls until the condition holds. Errors are expected while the node restarts, so they count as "not yet". */
-async function waitFor(what: string, condition: () => Promise<boolean>, withinMs: number | null): Promise<void> {
-  const deadlineMs = withinMs === null ? Infinity : performance.now() + withinMs;
+async function waitFor(what: string, condition: () => Promise<boolean>, withinMs: number): Promise<void> {
+  const deadlineMs = performance.now() + withinMs;
   for (;;) {
     const problem = await condition().then(
       (isMet) => (isMet ? null : 'not yet'),

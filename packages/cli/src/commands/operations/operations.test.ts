@@ -1,0 +1,59 @@
+/** Tests which requests the commands for operators send, and to which server. */
+import { json } from 'node:stream/consumers';
+import { expect, it, vi } from 'vitest';
+import { runInThread } from '../../testing/index.ts';
+import { serve, serveLists } from '../../testing/stub-api.ts';
+
+vi.setConfig({ testTimeout: 60_000 });
+
+/** Restarts n1 and n2. `reasons` are their drains. With `isCancelled`, each new drain is cancelled at once. */
+async function rollingRestart(reasons: Record<string, string | null>, isCancelled = false) {
+  const restarted: string[] = [];
+  const drainOf = (id: string) => (reasons[id] ? { phase: 'drained', reason: reasons[id] } : null);
+  const server = await serve((request, response) => {
+    const [id = '', action] = request.url?.split('/').slice(3) ?? [];
+    const send = (body: unknown, status = 200) => void response.writeHead(status).end(JSON.stringify(body));
+    if (request.method === 'PUT')
+      return void json(request).then((body) => {
+        if (!isCancelled) reasons[id] = (body as { reason: string }).reason;
+        return send({});
+      });
+    if (request.method === 'DELETE') reasons[id] = null;
+    else if (action === 'restart') restarted.push(id);
+    else if (action === 'drain') return drainOf(id) ? send(drainOf(id)) : send({ error: { code: 'NOT_FOUND' } }, 404);
+    const items = ['n1', 'n2'].map((each) => ({ id: each, alive: true, ready: true, drain: drainOf(each) }));
+    return send({ live: true, items, node: { startedAt: 'now' }, quorum: true, reasons: [] });
+  });
+  return { ...(await runInThread({ args: ['rolling-restart', '--server', server], env: {} })), restarted, reasons };
+}
+
+it('restarts a node that an operator has drained, and leaves it drained', async () => {
+  const expected = { code: 0, restarted: ['n1', 'n2'], reasons: { n1: 'bad cable', n2: null } };
+  expect(await rollingRestart({ n1: 'bad cable' })).toMatchObject(expected);
+});
+
+it('resumes a rolling restart with the node that it left drained', async () => {
+  const expected = { code: 0, restarted: ['n2', 'n1'], reasons: { n1: null, n2: null } };
+  expect(await rollingRestart({ n2: 'rolling restart' })).toMatchObject(expected);
+});
+
+it('ends a rolling restart if its drain is cancelled', async () => {
+  expect(await rollingRestart({}, true)).toMatchObject({ code: 1, restarted: [] });
+});
+
+it('removes a member through the server that is named before the subcommand', async () => {
+  const named = await serve((_request, response) => response.end('{"live":true}'));
+  const env = { FLOTILLA_SERVER: await serveLists({}, 'token of another cluster') };
+  expect((await runInThread({ args: ['members', '--server', named, 'remove', 'n3'], env })).code).toBe(0);
+});
+
+it('explains an invalid backend name', async () => {
+  const { code, stderr } = await runInThread({ args: ['drain', 'api/', '--server', await serveLists({})], env: {} });
+  expect([code, stderr]).toEqual([64, expect.stringContaining('POOL/BACKEND')]);
+});
+
+it('watches through the next server if the first is unavailable', async () => {
+  const servers = `${await serveLists({})},${await serveLists({}, 'token')}`;
+  const { stderr } = await runInThread({ args: ['watch', '--server', servers, '--retry-for', '0'], env: {} });
+  expect(stderr).toContain('UNAUTHENTICATED');
+});
