@@ -158,7 +158,7 @@ async function loseQuorum(): Promise<void> {
 
 /** Serves explain, backup and history without a quorum and reports the age of the state. */
 async function readStaleState(): Promise<void> {
-  const staleNotice = /^There is no quorum\. This is the state of 127\.0\.0\.1:\d+ as of \d/;
+  const staleNotice = /^This node has no contact with a quorum\. This is the state of 127\.0\.0\.1:\d+ as of \d/;
   const explained = await run('explain', 'http://example.com:8080/x');
   expect([explained.stdout, explained.stderr]).toEqual([
     expect.stringContaining('routes[0] of listener shop'),

@@ -16,7 +16,7 @@ export async function readWithLocalFallback<T>(read: Read<T>, query: Query, isLo
     }
   }
   const response = await read({ query: joinQueries(query, LOCAL_READ) });
-  remark(`${isLocal ? '' : 'There is no quorum. '}${stalenessNotice(response)}`);
+  remark(`${isLocal ? '' : 'This node has no contact with a quorum. '}${stalenessNotice(response)}`);
   return response.body;
 }
 

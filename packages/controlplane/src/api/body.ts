@@ -78,6 +78,9 @@ function readText(request: FastifyRequest, done: Done, use: (text: string) => vo
   if (request.is404) return done(null, undefined);
   return (request.raw as RequestMessage).readBody(limitBytesOf(request), (body) => {
     if (body === null) return done(new errorCodes.FST_ERR_CTP_BODY_TOO_LARGE());
+    // The token was checked when the headers arrived, which can be a minute ago.
+    if (request.caller?.revoked.aborted === true)
+      return done(new FlotillaError('UNAUTHENTICATED', 'the token was removed during the request'));
     // Many clients send a content type with an empty body on DELETE and POST.
     if (body.length === 0) return done(null, undefined);
     const text = bodyText(body, request.headers['content-type']);

@@ -44,6 +44,13 @@ function quorumLossCause({ node, store }: ClusterState['status'], gone: readonly
 }
 
 export function summary({ status, members, health }: Omit<ClusterState, 'role'>, pools: readonly Pool[]): Summary {
+  const removal = status.reasons.find((reason) => reason.startsWith('removed from the cluster'));
+  if (removal !== undefined)
+    return {
+      tone: 'bad',
+      title: `${status.node.id} was removed from the cluster`,
+      details: ['The data below is outdated. Open the dashboard of a member.', `${status.node.id} was ${removal}.`],
+    };
   const gone = members.filter(({ alive }) => !alive).map(({ id }) => id);
   const warnings = firstOf(
     status.warnings,
