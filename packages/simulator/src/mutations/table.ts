@@ -270,7 +270,7 @@ export const MUTATIONS: readonly Mutation[] = [
   mutation(
     'records a failed write as durable',
     'storage/level-storage.ts',
-    ['batch: this.#durableBatch });', 'batch: this.#batch });'],
+    ['(batch = this.#durableBatch)', '(batch = this.#batch)'],
     MANY_SEEDS,
   ),
   // Rolling upgrades.
