@@ -3,13 +3,16 @@ import { RESERVED_HEADERS } from '@flotilla/shared';
 import type { Filter } from '../translation/draft.ts';
 import { restrictionAdvice } from './catalog.ts';
 import { knowsClientIp } from './client-ip.ts';
+import { ifCondition } from './conditions.ts';
 import { locationFor, namedLocation } from './locations.ts';
+import { both, pathCondition } from './matches.ts';
 import type { Statement } from './parse.ts';
 import { poolFor } from './pools.ts';
 import { destinationOf, passOf } from './proxy.ts';
 import type { Scope } from './scope.ts';
 import { type Branch, type Site, Untranslatable } from './site.ts';
-import { isConstant, template } from './variables.ts';
+import { stepsForNewPath } from './steps.ts';
+import { isConstant, template, variablesIn } from './variables.ts';
 
 /** The filter does not pass on the client's headers with these names. */
 const REPLACED =
@@ -28,6 +31,12 @@ const forwardedValues = ({ isTls }: Site): ReadonlyMap<string, readonly string[]
   ]);
 /** These change the request to the server in a way that the filter cannot, unless they have this value. */
 const REQUEST_SETTINGS = { proxy_method: 'GET', proxy_pass_request_headers: 'on', proxy_set_body: '' };
+
+/** The names of the variables that a block fills from the response of its authentication server. */
+export function responseVariables(scope: Scope): string[] {
+  if ((scope.one('auth_request')?.args[0] ?? 'off') === 'off') return [];
+  return scope.all('auth_request_set').flatMap(({ args }) => variablesIn(args[0] ?? ''));
+}
 
 /** Adds the variables of `auth_request_set` to `variables`. */
 export function authRequest(branch: Branch, variables: Map<string, string | null>, site: Site): Filter[] {
@@ -48,14 +57,21 @@ export function authRequest(branch: Branch, variables: Map<string, string | null
       throw unsafe(change, "The authentication server always gets a GET request with the client's headers.");
   }
 
+  const before = new Map(branch.variables);
+  for (const name of responseVariables(scope)) before.set(name, before.get(name) ?? '');
   // The subrequest has its own `$uri`, and no arguments.
-  const inner = assigned({ ...branch, scope: location.scope, path: `${uri}?` }, site);
+  const inner = assigned({ ...branch, variables: before, scope: location.scope, path: `${uri}?` }, site);
+  const step = stepsForNewPath(site.server.children).find((each) => diverts(each, uri, inner, site));
+  if (step !== undefined) throw unsafe(step, `nginx also applies this to the subrequest for ${uri}.`);
   try {
     const destination = destinationOf(pass, inner, site);
     const rest = pass.args[0]?.includes('$') ? '' : uri.slice(location.prefix?.length);
     const path = destination.uri === '' ? uri : destination.uri + rest;
     if (!isConstant(path)) throw unsafe(pass, 'The path for the authentication server must be fixed.');
     const { host = destination.host, ...headers } = headersFor(inner, site);
+    // A subrequest shares its variables with the client's request.
+    for (const name of location.scope.own('set').flatMap(({ args }) => variablesIn(args[0] ?? '')))
+      variables.set(name, inner.variables.get(name) ?? null);
     const copyHeaders = copiedHeaders(scope, variables, site);
     const signIn = signInOf({ ...branch, variables }, site);
     site.report.different(statement, 'Clients get every response of the server other than 2xx, not only 401 and 403.');
@@ -65,6 +81,15 @@ export function authRequest(branch: Branch, variables: Map<string, string | null
   } catch (error) {
     throw error instanceof Untranslatable ? new Untranslatable(error.statement, 'unsafe', error.message) : error;
   }
+}
+
+/** Whether a step of the server keeps a subrequest from the location of its path. */
+function diverts(step: Statement, path: string, branch: Branch, site: Site): boolean {
+  if (step.name === 'if')
+    return step.children?.some(decidesItself) === true && ifCondition(step, branch, site)?.alternatives.length !== 0;
+  if (step.name !== 'rewrite') return false;
+  const condition = pathCondition(step.args[0] ?? '');
+  return 'error' in condition || condition.alternatives.some((match) => both({ path }, match) !== false);
 }
 
 const decidesItself = ({ name }: Statement): boolean => /^(?:if|return|rewrite|try_files|limit_except)$/.test(name);

@@ -12,7 +12,7 @@ import type { Statement } from './parse.ts';
 import { targetMatches } from './request-target.ts';
 import { argumentTest, cookieTest, headerTest, passes, queryStringTest, type Test } from './request-values.ts';
 import type { Branch, Site } from './site.ts';
-import { isConstant, template } from './variables.ts';
+import { isConstant, template, variablesIn } from './variables.ts';
 
 export interface Condition {
   /** A request must meet one of these. An empty list is never met. */
@@ -82,8 +82,14 @@ export function mapCases(map: Statement, branch: Branch, site: Site): Case[] | n
   const hasHostNames = entries.some(({ name }) => name === 'hostnames');
   const cases: Case[] = [];
   if (subject === null || (map.name === 'geo' && subject.text !== '%{clientIp}')) return null;
+  // A branch evaluates each map once, but nginx evaluates a volatile one again after its source has changed.
+  const canChange = (name: string): boolean =>
+    branch.variables.has(name) || /^(?:(?:document_)?uri|args|arg_\w+|query_string)$/.test(name);
+  if (entries.some(({ name }) => name === 'volatile') && variablesIn(map.args[0] ?? '').some(canChange)) return null;
   // If `geo` has a network twice, the later entry counts.
-  const unique = map.name === 'geo' ? [...new Map(entries.map((entry) => [entry.name, entry])).values()] : entries;
+  const networkOf = ({ name }: Statement): string => name.replace(name.includes(':') ? /\/128$/ : /\/32$/, '');
+  const unique =
+    map.name === 'geo' ? [...new Map(entries.map((entry) => [networkOf(entry), entry])).values()] : entries;
   for (const { name, args } of unique.toSorted((a, b) => rank(a.name, map) - rank(b.name, map))) {
     const [value] = args;
     if (name === 'default' || name === 'hostnames' || name === 'volatile') continue;
@@ -96,7 +102,7 @@ export function mapCases(map: Statement, branch: Branch, site: Site): Case[] | n
     else cases.push({ ...result, value });
   }
   for (const statement of [map, ...entries]) site.report.translated(statement);
-  return [...cases, { alternatives: [{}], value: entries.find(({ name }) => name === 'default')?.args[0] ?? '' }];
+  return [...cases, { alternatives: [{}], value: entries.findLast(({ name }) => name === 'default')?.args[0] ?? '' }];
 }
 
 /** Exact keys come first, then longer wildcards or networks, then expressions in their order. */

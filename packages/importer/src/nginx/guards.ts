@@ -1,6 +1,6 @@
 /**
  * Guards are routes that reject the unusual requests for which a condition could have another result than in nginx.
- * Only servers that refuse some requests get them.
+ * Only servers that refuse or redirect some requests get them.
  */
 import type { Match, Route } from '../translation/draft.ts';
 import { tokensOf } from '../regex/pcre.ts';
@@ -33,7 +33,9 @@ const stopsAtLineBreak = (pattern = ''): boolean => tokensOf(pattern.replace(/(?
 /** Puts the guards before the routes of a server, which all meet `match`. */
 export function withGuards(match: Match, routes: Route[], site: Site): Route[] {
   const { statement } = site.server;
-  if (!routes.some(restricts)) return routes;
+  // A redirect that depends on a cookie or on the client can lead to a login page.
+  const mayTurnAway = site.guards.size > 0 && routes.some(({ redirect }) => redirect !== undefined);
+  if (!mayTurnAway && !routes.some(restricts)) return routes;
   const served = routes.filter(serves);
   if (hasRestriction(statement) && served.some((route) => stopsAtLineBreak(route.match?.pathRegex)))
     addGuard(site, { pathRegex: '\\n' }, 'a line break in the path');

@@ -144,6 +144,10 @@ function routesOf({ server, match, problem }: ServerName, socket: Socket, site: 
 function namesOf({ servers, defaultServer }: Socket, { report }: Section): ServerName[] {
   const names = new Map<string, ServerName>();
   for (const server of servers) {
+    if (server !== defaultServer && server.own('server_name').length === 0) {
+      // The default of `server_name` is the empty name.
+      for (const name of parseName('', server.statement, server)) names.getOrInsert(JSON.stringify(name.match), name);
+    }
     for (const statement of server.own('server_name')) {
       report.translated(statement);
       for (const name of statement.args.flatMap((text) => parseName(text, statement, server))) {

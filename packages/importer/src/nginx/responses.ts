@@ -78,6 +78,13 @@ function addedHeaders(branch: Branch, site: Site): Filter[] {
     else {
       site.report.translated(statement);
       if (value === '') continue;
+      for (const {
+        args: [edited = '', to = ''],
+      } of branch.scope.all('proxy_set_header')) {
+        const variable = `%{header.${edited.toLowerCase()}}`;
+        if (value.toLowerCase().includes(variable) && template(to, branch, site) !== variable)
+          site.report.different(statement, `It copies the ${edited} that the backend gets, not that of the client.`);
+      }
       // A second Content-Type is never intended: the directive is used to set the type of a `return`.
       // nginx itself replaces the other two.
       const [isAlways, isSet] = [flag === 'always', /^(?:content-type|etag|last-modified)$/i.test(name)];

@@ -3,18 +3,19 @@
  * Each condition splits the requests into two branches. The routes of the branch that meets the condition come first,
  * so the other branch needs no negation.
  */
-import { isDeepStrictEqual } from 'node:util';
 import type { Match, Route } from '../translation/draft.ts';
+import { responseVariables } from './auth-request.ts';
 import { mayRestrict, restrictionAdvice } from './catalog.ts';
 import { type Case, type Condition, ifCondition, mapCases } from './conditions.ts';
 import { checkRestrictions, contentRoutes, finishRoute, redirectAction, returnAction } from './content.ts';
 import { internalRoute, reportRefusedPages, withInternalFiles } from './files.ts';
 import { type Location, locationFor, locationsOf, namedLocation } from './locations.ts';
-import { both, literalStart, narrowedPattern, type Negation, pathCondition, prefixMatch } from './matches.ts';
+import { both, type Negation, pathCondition, prefixMatch } from './matches.ts';
 import type { Statement } from './parse.ts';
 import { passOf } from './proxy.ts';
 import { redirectingPage } from './responses.ts';
 import { type Branch, orClosed, type Site, Untranslatable } from './site.ts';
+import { covers, narrow, stepsForNewPath, usesWholePath } from './steps.ts';
 import { ifMissing, tryFiles } from './try-files.ts';
 import { groupNamesIn, initialVariables, template, variablesIn, withGroups } from './variables.ts';
 
@@ -35,8 +36,6 @@ const REDIRECTS_MAX_COUNT = 10;
 const BRANCHES_MAX_COUNT = 10_000;
 const MATCHES_ALL = /^\^?\/?(?:\.\*\$?)?$/;
 const CAPTURES_ALL = /^\^?\(\.[*+]\)\$?$/;
-/** Matches every path, and captures all of it but the first slash. */
-const CAPTURES_REST = /^\^?\\?\/\(\.\*\)\$?$/;
 const TOO_COMPLEX = 'A route cannot combine this condition with those before it. Write the routes yourself.';
 
 const stepsOf = (statements: readonly Statement[]): Statement[] =>
@@ -58,9 +57,10 @@ class Script {
     this.#site = site;
   }
 
-  server(branch: Branch): Route[] {
+  server(branch: Branch, steps = stepsOf(branch.scope.children)): Route[] {
     const search: Next = (next) => this.#search(next);
-    return this.#run(stepsOf(branch.scope.children), branch, { end: search, stop: search, search });
+    const stop: Next = (next) => search(next.path === branch.path ? next : { ...next, ignoresProxyUri: true });
+    return this.#run(steps, branch, { end: search, stop, search });
   }
 
   /** Runs the steps in order. It is a loop, because a server can have thousands of redirects. */
@@ -116,7 +116,7 @@ class Script {
   #set(step: Statement, branch: Branch): Branch {
     const [variable = '', text = ''] = step.args;
     if (step.name !== 'set') return this.#assign(variable, null, branch);
-    if (variable === '$args')
+    if (variable.toLowerCase() === '$args')
       throw new Untranslatable(step, 'unsafe', "Replace the query in the route's rewrite.path.");
     if (variable === '$limit_rate') this.#site.report.different(step, 'Flotilla does not limit bandwidth.');
     else this.#site.report.translated(step);
@@ -233,7 +233,7 @@ class Script {
       return { ...condition, alternatives: [{ pathRegex }] };
     if (branch.path === null) return condition;
     const [start = ''] = branch.path.split(/%\{|\?/);
-    const known = branch.path.includes('%{') ? prefixMatch(start) : { path: start };
+    const known = /^[^?]*%\{/.test(branch.path) ? prefixMatch(start) : { path: start };
     if (condition.alternatives.every((entry) => both(known, entry) === false)) return { alternatives: [] };
     throw new Untranslatable(step, 'unsupported', 'A path can be rewritten only once. Merge the rules.');
   }
@@ -256,7 +256,8 @@ class Script {
     if (flag === 'permanent' || flag === 'redirect' || /^(?:https?:\/\/|\$scheme)/.test(replacement))
       return this.#respond(redirectAction(step, flag === 'permanent' ? 301 : 302, url), branch);
     const next = { ...branch, path: url.includes('?') ? url.replace(/\?%\{query\}$/, '') : `${url}?` };
-    return (flag === 'break' ? exits.stop : flag === 'last' ? exits.search : exits.end)(next);
+    if (flag === 'break') return exits.stop({ ...next, ignoresProxyUri: true });
+    return (flag === 'last' ? exits.search : exits.end)(next);
   }
 
   #respond(action: Route, branch: Branch): Route[] {
@@ -340,9 +341,15 @@ class Script {
       ],
       branch,
     );
-    if (map !== undefined) return this.#split(map, branch, (next) => this.#content(prefix, next));
+    // Routes are selected before the authentication server responds, so they cannot depend on its values.
+    const late = responseVariables(scope);
+    const hidden = (from: Branch): Branch => late.reduce((it, name) => this.#assign(name, null, it), from);
+    const restored = (from: Branch): Branch =>
+      late.reduce((it, name) => this.#assign(name, branch.variables.get(name) ?? null, it), from);
+    if (map !== undefined) return this.#split(map, hidden(branch), (next) => this.#content(prefix, restored(next)));
     return (
-      tryFiles(branch, site, (target, next) => this.#redirect(target, next)) ?? contentRoutes(prefix, branch, site)
+      tryFiles(branch, site, (target, next) => this.#redirect(target, hidden(next))) ??
+      contentRoutes(branch.ignoresProxyUri === true ? null : prefix, branch, site)
     );
   }
 
@@ -356,41 +363,12 @@ class Script {
     const path = template(target, branch, site);
     if (path === null || !/^(?:\/|%\{)/.test(path))
       throw new Untranslatable(branch.scope.statement, 'unsupported', `The redirect to ${target} cannot be followed.`);
-    return this.#search({ ...branch, path: path.includes('?') ? path.replace(/\?%\{query\}$/, '') : `${path}?` });
+    const next = {
+      ...branch,
+      ignoresProxyUri: false,
+      path: path.includes('?') ? path.replace(/\?%\{query\}$/, '') : `${path}?`,
+    };
+    const steps = stepsForNewPath(stepsOf(site.server.children));
+    return steps.length === 0 ? this.#search(next) : this.server({ ...next, scope: site.server }, steps);
   }
-}
-
-/** Whether a `rewrite` in a location with an expression matches every path, and needs no group of its own. */
-const usesWholePath = ({ args: [pattern = '', replacement = ''] }: Statement, { match, path }: Branch): boolean =>
-  CAPTURES_REST.test(pattern) &&
-  (path !== null || literalStart(match.pathRegex ?? '').rest !== '') &&
-  !/(?<!\/)\$1|\$\{1/.test(replacement);
-
-/** Replaces the expression of a branch by one that also has the groups that a `rewrite` needs. */
-function narrow(
-  step: Statement,
-  condition: Condition,
-  branch: Branch,
-): { condition: Condition; branch: Branch } | null {
-  const { pathRegex: outer, ...match } = branch.match;
-  const [only, ...others] = condition.alternatives;
-  if (outer === undefined || only?.pathRegex === undefined || others.length > 0) return null;
-  if (!step.args[1]?.includes('$') || both(branch.match, only) !== null) return null;
-  const pathRegex = narrowedPattern(outer, only.pathRegex);
-  if (pathRegex === null) return null;
-  return { condition: { ...condition, alternatives: [{ ...only, pathRegex }] }, branch: { ...branch, match } };
-}
-
-/** Whether all requests that `match` selects meet a condition. */
-function covers({ alternatives }: Condition, match: Match): boolean {
-  return alternatives.some((alternative) => {
-    const { pathRegex, ...others } = alternative;
-    const combined = both(match, others);
-    if (!isDeepStrictEqual(combined, both(match, {}))) return false;
-    if (pathRegex === undefined || pathRegex === match.pathRegex) return true;
-    if (typeof match.path === 'string') return both(match, { pathRegex }) !== false;
-    const { text, rest } = literalStart(pathRegex);
-    const known = match.pathPrefix ?? (literalStart(match.pathRegex ?? '').text || '/');
-    return known.startsWith(text) && /^(?:\/\?)?(?:\(\.\*\)\$?|\.\*\$?)?$/.test(rest);
-  });
 }

@@ -36,6 +36,8 @@ export interface Branch {
   readonly variables: ReadonlyMap<string, string | null>;
   /** The template of the path and query after a `rewrite`. */
   readonly path: string | null;
+  /** After `rewrite … break`, nginx does not replace the prefix of the location by the URI of `proxy_pass`. */
+  readonly ignoresProxyUri?: boolean;
   /** The number of internal redirects so far. */
   readonly redirects: number;
 }

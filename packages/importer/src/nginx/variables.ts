@@ -88,8 +88,12 @@ export function withGroups(branch: Branch, groups: ReadonlyMap<string, number> |
 }
 
 /** The names of the groups in the expressions of a statement. */
-export const groupNamesIn = ({ name, args }: Statement): string[] =>
-  [...[name, ...args].join(' ').matchAll(/\(\?P?[<'](\w+)/g)].map(([, group = '']) => group.toLowerCase());
+export const groupNamesIn = ({ name, args, children }: Statement): string[] =>
+  [
+    ...[name, ...args, ...(name === 'map' ? (children ?? []).map((entry) => entry.name) : [])]
+      .join(' ')
+      .matchAll(/\(\?P?[<'](\w+)/g),
+  ].map(([, group = '']) => group.toLowerCase());
 
 /** A variable that `set` or `auth_request_set` defines is empty until it is assigned. */
 export function initialVariables(site: Site): Branch['variables'] {

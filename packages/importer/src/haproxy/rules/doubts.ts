@@ -28,12 +28,17 @@ export function doubtful(formula: Formula, site: Site, isEither = false): Formul
 /** Widens the condition of a restriction to all requests to which HAProxy may apply it. */
 export const strictly = (formula: Formula, site: Site): Formula => or([formula, doubtful(formula, site)]);
 
+/** Whether a filter has changed the header that a subject such as `cookie id` reads, in any spelling of its name. */
+export function isEdited(subject: string, { scope }: Site): boolean {
+  const fold = (text: string): string => text.replace(/^cookie .*/, 'header cookie').replace(/[_.]/g, '-');
+  return /^(header|cookie) /.test(subject) && scope.values.keys().some((key) => fold(key) === fold(subject));
+}
+
 /** Conditions describe the original request, but a filter sees what earlier filters have done to its headers. */
-export function withoutEditedHeaders(formula: Formula, { scope }: Site): Formula {
-  return substitute(formula, (leaf, isPositive) => {
-    const subject = leaf.kind === 'atom' ? leaf.subject.replace(/^cookie .*/, 'header cookie') : '';
-    return subject.startsWith('header ') && scope.values.has(subject) ? isPositive : leaf;
-  });
+export function withoutEditedHeaders(formula: Formula, site: Site): Formula {
+  return substitute(formula, (leaf, isPositive) =>
+    leaf.kind === 'atom' && isEdited(leaf.subject, site) ? isPositive : leaf,
+  );
 }
 
 export const readsEditedHeader = (formula: Formula, site: Site): boolean =>

@@ -1,8 +1,10 @@
 /** Translates HAProxy's log format, in which rules write header values, URLs and backend names. */
+import { allOf } from '../parse.ts';
+import { isEdited } from './doubts.ts';
 import { and, type Formula, Untranslatable } from './formula.ts';
 import { evaluate, parseExpression } from './samples.ts';
 import { differs, type RequestValue, type Site, type Value } from './scope.ts';
-import { constant, opaque, single } from './values.ts';
+import { constant, derived, opaque, single, testValue } from './values.ts';
 
 const PART = /%%|%(?:\{[^}]*\})?(?:\[((?:\([^)]*\)|[^\]])*)\]|([A-Za-z]+))/g;
 const ALIASES: Readonly<Record<string, string>> = {
@@ -44,6 +46,20 @@ function reportCopy(value: Value, expression: string, site: Site): void {
   if (subject === 'line') differs(site, `If ${name} has several lines, they are joined.`);
 }
 
+/** The response rules of a frontend run after those of a backend, whose values must not reach the client. */
+function isOverwritten({ subject, name }: RequestValue, site: Site): boolean {
+  const { isResponse, proxy, frontend, proxies } = site.scope;
+  if (isEdited(`${subject.replace('line', 'header')} ${name}`, site)) return true;
+  if (isResponse !== true || proxy !== frontend || !/^(header|line|cookie)$/.test(subject)) return false;
+  const header = subject === 'cookie' ? subject : name;
+  return proxies.backends
+    .values()
+    .flatMap(({ section }) => allOf(section, 'http-request'))
+    .some(
+      ({ words: [, action = '', edited] }) => /^(set|add|replace)-/.test(action) && edited?.toLowerCase() === header,
+    );
+}
+
 /** With `isLive`, a header that a rule has changed is read when the request is handled, as filters do. */
 export function parseFormat(format: string, site: Site, isLive = false): Value[] {
   const values: Value[] = [];
@@ -63,7 +79,9 @@ export function parseFormat(format: string, site: Site, isLive = false): Value[]
       const own = sample === undefined ? { ...site, scope: { ...site.scope, isResponse: false } } : site;
       const value = single(evaluate(parseExpression(expression), own));
       if (site.statement.words[0] !== 'use_backend') reportCopy(value, expression, site);
-      values.push(value);
+      // Templates read the current headers, so the previous value of an edited one can only be tested.
+      const isLost = value.kind === 'request' && isOverwritten(value, site);
+      values.push(isLost ? derived((test) => testValue(value, test, site)) : value);
     }
   }
   values.push(constant(format.slice(end)));

@@ -2,12 +2,13 @@
 import { RESERVED_HEADERS } from '@flotilla/shared';
 import type { Filter } from '../../translation/draft.ts';
 import { ANY_REST, TOKEN } from './atoms.ts';
+import { isEdited, readsEditedHeader } from './doubts.ts';
 import { joinValues, parseFormat, templateOf } from './formats.ts';
-import { and, type Formula, or, possibly, unknownsOf, Untranslatable, usually } from './formula.ts';
+import { and, type Formula, or, possibly, substitute, unknownsOf, Untranslatable, usually } from './formula.ts';
 import { filtersFor, type Plan, settle } from './plan.ts';
 import { optionOf, type Rule } from './rule-list.ts';
 import { headerValue } from './samples.ts';
-import { attempt, blame, differs, type Value } from './scope.ts';
+import { attempt, blame, differs, unknown, type Value } from './scope.ts';
 import { constant, derived, firstOf, opaque, testValue } from './values.ts';
 
 export const HEADER_ACTION = /^((set|add|del|replace)-header|replace-value)$/;
@@ -82,10 +83,37 @@ function setHeader(given: Formula, rule: Rule, plan: Plan): void {
   remember(rule, condition, joinValues(parseFormat(format, rule), reason));
 }
 
-export function editRequestHeader(condition: Formula, rule: Rule, plan: Plan): void {
+/**
+ * A filter can test the current value of an edited header. Tests of its previous value, which reach a rule through a
+ * variable, another header or the `allow` rules in `remaining`, become unknown.
+ */
+function withoutLostValues(condition: Formula, remaining: Formula, rule: Rule): Formula {
+  if (!readsEditedHeader(condition, rule)) return condition;
+  const lost = unknown(rule, 'It depends on the value that a header had before an earlier rule changed it.');
+  const hide = (formula: Formula, hides: (subject: string) => boolean): Formula =>
+    substitute(formula, (leaf) => (leaf.kind === 'atom' && hides(leaf.subject) ? lost : leaf));
+  const values = new Map(rule.scope.values);
+  for (const [key, value] of rule.scope.values) {
+    if (key.startsWith('header '))
+      values.set(
+        key,
+        derived((test) => hide(testValue(value, test, rule), (subject) => subject === key)),
+      );
+  }
+  const indirect = and(rule.condition({ ...rule.scope, values }), remaining);
+  return readsEditedHeader(indirect, rule) ? hide(condition, (subject) => isEdited(subject, rule)) : condition;
+}
+
+export function editRequestHeader(given: Formula, rule: Rule, plan: Plan): void {
   const { action, args, scope, statement } = rule;
   const [name = ''] = args;
   if (!isEditable(rule)) return;
+  const variable = /^cookie$/i.test(name) ? '%{cookie.' : `%{header.${name.toLowerCase()}}`;
+  const reader = scope.rewrites.find(({ template }) => template.includes(variable));
+  if (reader !== undefined)
+    throw new Untranslatable(`Line ${reader.statement.line} reads this header, but Flotilla rewrites paths last.`);
+  const condition = withoutLostValues(given, plan.remaining, rule);
+  if (/^authorization$/i.test(name)) scope.verified.clear();
   const remove = (when: Formula): void => {
     if (/^host$/i.test(name)) return;
     const filter: Filter = { type: 'headers', request: { remove: [name] } };

@@ -66,7 +66,10 @@ export function addForwardingHeaders(scope: Scope, plan: Plan): void {
     });
     set(forwardFor, name, '%{clientIp}', not(certainly(or(exempt))));
     if (!/^x-forwarded-for$/i.test(name))
-      differs(site, `A received ${name} is replaced. The options of a frontend and a backend apply separately.`);
+      differs(
+        site,
+        `A received ${name} is replaced. The options of a frontend and a backend apply separately, each after the rules of its section.`,
+      );
     if (forwardFor.words.includes('except') || forwardFor.words.includes('if-none')) {
       report.different(
         forwardFor,

@@ -92,7 +92,7 @@ function matchesNumber(patterns: readonly string[], value: number): boolean {
 export function matches(test: Test, text: string | null): boolean {
   const { method, patterns, ignoresCase } = test;
   if (text === null || method === 'found') return text !== null;
-  if (method === 'bool') return Number(text) !== 0;
+  if (method === 'bool') return Boolean(Number.parseInt(text, 10));
   if (method === 'int') return matchesNumber(patterns, Number(text));
   if (method === 'len') return matchesNumber(patterns, text.length);
   if (method === 'str' && !ignoresCase) return patterns.includes(text);

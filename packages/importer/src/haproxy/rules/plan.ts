@@ -120,6 +120,7 @@ export class Plan {
   remaining: Formula = true;
   /** Whether some requests are rejected or must authenticate. */
   isRestricted = false;
+  #exitsCopyHeaders = false;
 
   /** Whether the rules respond to every request themselves. */
   get isFinal(): boolean {
@@ -128,8 +129,8 @@ export class Plan {
 
   add(filters: readonly Filter[]): void {
     for (const filter of filters) {
-      // Edits of request headers make no difference to the routes that respond themselves.
-      const isHarmless = filter.type === 'headers' && this.trailing.length === 0;
+      // Edits of request headers make no difference to the routes that respond themselves, unless those copy one.
+      const isHarmless = filter.type === 'headers' && this.trailing.length === 0 && !this.#exitsCopyHeaders;
       this.isRestricted ||= filter.type !== 'headers';
       appendFilter(this.exits.length === 0 || isHarmless ? this.leading : this.trailing, filter);
     }
@@ -139,6 +140,7 @@ export class Plan {
   exit(condition: Formula, action: Action): void {
     if (this.isFinal || termsOf(condition).flatMap(conditionsOf).length === 0) return;
     this.isRestricted = true;
+    this.#exitsCopyHeaders ||= /%\{(header|cookie)\./.test(JSON.stringify(action));
     this.exits.push({ condition, action, filters: [...this.trailing] });
   }
 

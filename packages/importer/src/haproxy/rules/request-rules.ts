@@ -99,7 +99,7 @@ function apply(condition: Formula, rule: Rule, plan: Plan): void {
     return attempt(
       () => {
         if (HEADER_ACTION.test(action)) return editRequestHeader(condition, rule, plan);
-        rewrite(settle(condition, rule), rule);
+        rewrite(condition, rule, plan);
         report.translated(statement);
       },
       (reason) => {

@@ -1,11 +1,12 @@
 /** Translates the rules that change the path or the query. */
 import { ANY_REST, pathRegexAtom } from './atoms.ts';
 import { parseFormat, templateOf } from './formats.ts';
-import { and, certainly, type Formula, not, or, possibly, Untranslatable } from './formula.ts';
+import { and, certainly, type Formula, not, or, possibly, unknownsOf, Untranslatable, usually } from './formula.ts';
 import { checkedRegex, literalStart, tokensOf } from './patterns.ts';
+import { type Plan, settle } from './plan.ts';
 import type { Rule } from './rule-list.ts';
 import { evaluate, parseExpression } from './samples.ts';
-import { attempt, differs, type Rewrite } from './scope.ts';
+import { attempt, blame, differs, type Rewrite } from './scope.ts';
 import { termsOf } from './terms.ts';
 import { testValue } from './values.ts';
 
@@ -42,6 +43,7 @@ function parseRewrite(rule: Rule): { regex: string | null; template: string } {
   if (!/^(\/|%\{)/.test(template)) throw new Untranslatable('The new path must begin with a slash.');
   if (rule.action.endsWith('-path')) return { regex, template };
   if (regex === null) return { regex, template: /\?|%\{target\}/.test(template) ? template : `${template}?` };
+  if (first.startsWith('%[path,')) differs(rule, 'The query is kept, whereas HAProxy drops it.');
   // The expression sees only the path. That is equivalent if its last group passes the query on.
   const keepsQuery = /\.[*+]\)\??\$?$/.test(regex) && template.endsWith(`%{${groupCount(regex)}}`);
   if (/\\\?|:\/\//.test(regex)) throw new Untranslatable('Flotilla matches only the path, without the host and query.');
@@ -64,9 +66,12 @@ const canHold = (formula: Formula): boolean =>
     () => true,
   );
 
-/** `condition` must have no unknown parts. */
-export function rewrite(condition: Formula, rule: Rule): void {
+/** A rewrite can confine clients to a part of the backend, so the requests that would miss it are closed in `plan`. */
+export function rewrite(given: Formula, rule: Rule, plan: Plan): void {
   const { scope, statement } = rule;
+  const original = usually(and(rule.condition({ ...scope, rewrites: [] }), plan.remaining));
+  if (unknownsOf(original).length > 0) throw new Untranslatable(blame(rule, original));
+  const condition = settle(given, rule);
   const { regex, template } = parseRewrite(rule);
   const prefix = prefixOf(regex, template);
   if (prefix !== null && prefix.from === prefix.to) return;
@@ -99,7 +104,7 @@ export function rewrite(condition: Formula, rule: Rule): void {
   const again = earlier.find((before) => canHold(and(condition, before.condition, testValue(path, test, rule))));
   if (again === undefined) return;
   const message = `A path that line ${again.statement.line} has rewritten is not rewritten again.`;
-  const isAlways = !canHold(and(again.condition, not(certainly(and(condition, testValue(path, test, rule))))));
-  if (isAlways) scope.context.report.unsupported(statement, `${message} Combine both in the route's \`rewrite\`.`);
+  const twice = certainly(and(condition, or(earlier.map((before) => before.condition)), testValue(path, test, rule)));
+  if (canHold(twice)) plan.close(twice, rule, `${message} Combine both in the route's \`rewrite\`.`);
   else differs(rule, message);
 }

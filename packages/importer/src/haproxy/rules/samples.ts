@@ -48,7 +48,7 @@ function testRewritten({ template, prefix, statement }: Rewrite, test: Test, sit
   }
   return or(
     test.patterns.map((pattern) => {
-      if (test.method === 'beg' && fold(head).startsWith(fold(pattern))) return true;
+      if (test.method === 'beg' && fold(head || '/').startsWith(fold(pattern))) return true;
       if (!fold(pattern).startsWith(fold(head))) return false;
       return prefix === null ? undecided : pathTest({ ...test, patterns: [prefix.from + pattern.slice(head.length)] });
     }),
@@ -128,7 +128,10 @@ function httpValue({ name, args }: Call, site: Site): Value | null {
     case 'base': {
       const tester = (value: Value) => (test: Test) => testValue(value, test, site);
       const [host, path] = [tester(headerValue(site, 'host')), tester(currentPath(site, request('path')))];
-      return derived((test) => baseTest(test, host, path), '%{authority}%{path}');
+      return derived(
+        (test) => baseTest(test, host, path),
+        site.scope.rewrites.length === 0 ? '%{authority}%{path}' : null,
+      );
     }
     case 'http_auth':
     case 'http_auth_group':
@@ -232,7 +235,9 @@ function fetchValue(call: Call, site: Site): Value {
   if (name === 'uuid') differs(site, 'The request ID is used, which is not a random UUID.');
   const advice = name.endsWith('hdr_ip') ? ' Set `trustedProxies` on the listener, and test `clientIp`.' : '';
   const reason = `Flotilla cannot test \`${name}\`${canFetch ? '' : ' on a `tcp` listener'}.${advice}`;
-  return value ?? derived(() => unknown(site, reason, IDENTITY.test(name) ? 'identity' : 'other'), TEMPLATES[name]);
+  const isRewritten = name === 'query' && site.scope.rewrites.some(({ template }) => template.includes('?'));
+  const role = IDENTITY.test(name) ? 'identity' : 'other';
+  return value ?? derived(() => unknown(site, reason, role), isRewritten ? null : TEMPLATES[name]);
 }
 
 export function evaluate([fetch, ...converters]: readonly Call[], site: Site): Value {
