@@ -32,18 +32,20 @@ export const newDeadline = (): number => performance.now() + REQUEST_TIMEOUT_MS;
 export class Calls {
   members: Members;
   readonly #options: EtcdOptions;
-  #login: Login;
+  #user: EtcdOptions['user'];
+  /** One per member, so that a login that hangs on one member does not block requests to the others. */
+  readonly #logins = new WeakMap<Member, Login>();
 
   constructor(options: EtcdOptions) {
     this.#options = options;
     this.members = new Members(options);
-    this.#login = new Login(options.user);
+    this.#user = options.user;
   }
 
   renew({ tls, user }: EtcdOptions): void {
     const before = this.members;
     this.members = new Members({ ...this.#options, tls });
-    this.#login = new Login(user);
+    this.#user = user;
     // Give calls in flight time to finish.
     setTimeout(() => before.close(), REQUEST_TIMEOUT_MS).unref();
   }
@@ -115,13 +117,15 @@ export class Calls {
     try {
       return await member.request({ ...call, metadata: metadataWith(token) });
     } catch (error) {
-      if (failureOf(error, this.#options).next === 'new token') this.#login.forget(token);
+      if (failureOf(error, this.#options).next === 'new token') this.#logins.get(member)?.forget(token);
       throw error;
     }
   }
 
   #token(member: Member, timeoutMs: number): Promise<string | null> {
-    return this.#login.token(async (name, password) => {
+    const login = this.#logins.get(member) ?? new Login(this.#user);
+    this.#logins.set(member, login);
+    return login.token(async (name, password) => {
       const call = { method: AUTHENTICATE, request: { name, password }, metadata: metadataWith(null), timeoutMs };
       return (await member.request(call)).token;
     });

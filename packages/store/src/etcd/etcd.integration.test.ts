@@ -154,6 +154,13 @@ describe.skipIf(!hasEtcd)('etcd', () => {
     expect(await store.replace({ key: 'slow/new', value: bytes('1'), version: null })).toBeGreaterThan(0);
   });
 
+  it('authenticates with another member if the first one hangs', async () => {
+    const hung = await listen((socket) => socket.write(HTTP2_SETTINGS_FRAME));
+    const others = cluster.members.slice(1).map(({ port }) => ({ host: '127.0.0.1', port }));
+    const store = await open({ endpoints: [hung, ...others], user: { name: 'any', password: 'any' } });
+    expect(await store.get('hung/login')).toBeNull();
+  });
+
   it('sends the next request to the member that responded late, not to one that hangs', async () => {
     const hungMemberWasTried = Promise.withResolvers<void>();
     let gate: Promise<unknown> = Promise.resolve();

@@ -5,7 +5,7 @@ import type { EtcdOptions } from './options.ts';
 
 export class Login {
   readonly #user: EtcdOptions['user'];
-  /** Shared by all calls, because checking a password is slow. */
+  /** Shared by all calls to a member, because checking a password is slow. */
   #token: Promise<string> | null = null;
   #last: string | null = null;
 
