@@ -4,7 +4,7 @@
  */
 import type { Index, ReplicaId } from '@flotilla/raft';
 import { REQUEST_TIMEOUT_MS, type Store, StoreError } from '../port.ts';
-import { FOLLOWING_MS, STALE_HEARTBEAT_MS, OUTAGE_BEATS } from './limits.ts';
+import { FOLLOWING_MS, STALE_HEARTBEAT_MS, OUTAGE_BEATS, SETTLE_POLLS_COUNT } from './limits.ts';
 import { beatKey, BEATS, parse } from './records.ts';
 
 export interface Heartbeat {
@@ -34,8 +34,8 @@ export interface HeartbeatsOptions {
   readonly onResponse: (sentMs: number) => void;
   /** False while the log in the store is not known to be this node's. */
   readonly mayWrite: () => boolean;
-  /** Called after each heartbeat, with the error if the store is full, otherwise with null. */
-  readonly onWrite: (refusal: StoreError | null) => void;
+  /** Called after each heartbeat and poll, with the error of either, or with null. */
+  readonly onResult: (error: unknown) => void;
   readonly onError: () => void;
   readonly onPoll: () => void;
 }
@@ -120,10 +120,14 @@ export class Heartbeats {
   }
 
   /**
-   * Whether live peers can be identified yet. That takes two polls: one to read the records and one to see them change.
+   * Whether a live peer has reported the log time, or none is likely to. Two polls can fall between two heartbeats of a
+   * peer, so a record that has not changed once does not show that the peer is dead.
    */
   get isSettled(): boolean {
-    return this.#pollCount > 1 || (this.#pollCount === 1 && this.#peers.size === 0);
+    if (this.#pollCount === 0) return false;
+    if (this.#pollCount >= SETTLE_POLLS_COUNT) return true;
+    const live = [...this.#peers.values()].filter(({ lastSeenMs }) => lastSeenMs > -Infinity);
+    return live.length === this.#peers.size || live.some(({ logTimeMs }) => logTimeMs !== null);
   }
 
   /** Deletes the stale heartbeat record of at most one removed member. */
@@ -151,18 +155,21 @@ export class Heartbeats {
   async #round(): Promise<void> {
     if (this.#busy || !this.#options.mayWrite()) return;
     this.#busy = true;
-    const { onResponse, onWrite, onError, onPoll } = this.#options;
+    const { onResponse, onResult, onError, onPoll } = this.#options;
     try {
       const sentMs = performance.now();
       const refusal = await this.#write().then(() => null, fullOrThrow);
       if (this.#closed) return;
-      this.#noteOutage();
-      onWrite(refusal);
-      if (refusal === null) this.lastSentMs = sentMs;
+      if (refusal === null) {
+        this.#noteOutage();
+        this.lastSentMs = sentMs;
+      }
       await this.#poll();
       onResponse(sentMs);
-    } catch {
-      // The log's own loop diagnoses and reports store errors.
+      onResult(refusal);
+    } catch (error) {
+      if (this.#closed) return;
+      onResult(error);
       onError();
     } finally {
       this.#busy = false;
@@ -172,8 +179,10 @@ export class Heartbeats {
 
   #noteOutage(): void {
     const [nowMs, outageMs] = [performance.now(), OUTAGE_BEATS * this.beatMs];
-    if (this.#pollCount > 0 && nowMs - this.lastPollMs > outageMs)
-      this.#grace = { seenMs: this.lastPollMs - outageMs, untilMs: nowMs + REQUEST_TIMEOUT_MS };
+    // A full store can be polled, but accepts no heartbeats.
+    const workedMs = Math.min(this.lastPollMs, this.lastSentMs);
+    if (this.#pollCount > 0 && nowMs - workedMs > outageMs)
+      this.#grace = { seenMs: workedMs - outageMs, untilMs: nowMs + REQUEST_TIMEOUT_MS };
   }
 
   #write(): Promise<void> {
@@ -193,7 +202,8 @@ export class Heartbeats {
       for (const { key, value } of pairs) {
         const id = key.slice(BEATS.from.length);
         const beat = parse(value) as Heartbeat | null;
-        if (id !== replica && beat !== null) seen.set(id, this.#updatePeer(id, beat));
+        if (id !== replica && beat !== null && Array.isArray(beat.checkpoints))
+          seen.set(id, this.#updatePeer(id, beat));
       }
       from = `${last.key}\0`;
     }

@@ -3,7 +3,7 @@
  * reach the store. Another node takes over once they have stopped for longer than the lease. Each change of leader
  * starts a new term.
  */
-import type { ReplicaId } from '@flotilla/raft';
+import type { Index, ReplicaId } from '@flotilla/raft';
 import { BUSY_MAX_MS, LEASE_BEATS, TAKEOVER_BEATS } from './limits.ts';
 import type { Heartbeats } from './heartbeats.ts';
 import type { Head } from './records.ts';
@@ -56,10 +56,27 @@ export class LeaderElection {
     const head = this.#head;
     if (head === null || this.#isLeaving || !this.#heartbeats.isSettled) return;
     if (!head.members.includes(this.#replica) || this.leader !== null) return;
-    if (this.#lastRequest.term === head.term && performance.now() - this.#lastRequest.atMs < this.#leaseMs) return;
+    if (this.#hasOpenRequest) return;
     // This node is still the leader; only its last heartbeat was late.
     if (head.leader === this.#replica && head.term > (this.#startupTerm ?? Infinity)) return;
     this.transferTo(this.#replica);
+  }
+
+  /** Transfers leadership to a peer that has applied more entries. If all disks stall, there is none. */
+  yieldToPeerAhead(appliedIndex: Index): void {
+    if (!this.isLeader || this.#hasOpenRequest) return;
+    const successor = this.successor();
+    if ((this.#heartbeats.peers.get(successor)?.appliedIndex ?? 0) > appliedIndex) this.transferTo(successor);
+  }
+
+  get #hasOpenRequest(): boolean {
+    return this.#lastRequest.term === this.#head?.term && performance.now() - this.#lastRequest.atMs < this.#leaseMs;
+  }
+
+  /** Whether the peer is a member with a recent heartbeat. */
+  canLead(peer: ReplicaId): boolean {
+    const lastSeenMs = this.#heartbeats.peers.get(peer)?.lastSeenMs ?? -Infinity;
+    return this.#head?.members.includes(peer) === true && performance.now() - lastSeenMs < this.#leaseMs;
   }
 
   transferTo(leader: ReplicaId): void {
@@ -70,10 +87,7 @@ export class LeaderElection {
 
   /** Returns the live peer that has applied the most entries, or '' if there is none. */
   successor(): ReplicaId | '' {
-    const alive = [...this.#heartbeats.peers].filter(
-      ([id, { lastSeenMs }]) =>
-        this.#head?.members.includes(id) === true && performance.now() - lastSeenMs < this.#leaseMs,
-    );
+    const alive = [...this.#heartbeats.peers].filter(([id]) => this.canLead(id));
     return alive.toSorted(([, a], [, b]) => b.appliedIndex - a.appliedIndex)[0]?.[0] ?? '';
   }
 

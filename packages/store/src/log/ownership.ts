@@ -34,6 +34,11 @@ export class Ownership {
     return this.#recorded === this.#secrets()[0];
   }
 
+  /** Call this while the node does not lead, because another leader may replace the record. */
+  invalidate(): void {
+    this.#recorded = null;
+  }
+
   /** Returns the record to write with the first entry of a new log. */
   async initialRecord(cluster: string): Promise<Pair> {
     return this.#pair(cluster, false);
@@ -74,7 +79,9 @@ export class Ownership {
   async #proof(cluster: string, secret = this.#secrets()[0]): Promise<string> {
     const derive = promisify<string, string, number, Buffer>(scrypt);
     const proof = this.#proofs.get(cluster + secret) ?? (await derive(secret, cluster, PROOF_BYTES)).toString('hex');
-    this.#proofs.clear();
+    // Keep the proofs of all accepted secrets: a node that hashes between reading and replacing the tail loses the race.
+    const accepted = this.#secrets().map((each) => cluster + each);
+    for (const key of this.#proofs.keys()) if (!accepted.includes(key)) this.#proofs.delete(key);
     this.#proofs.set(cluster + secret, proof);
     return proof;
   }

@@ -10,8 +10,10 @@ export class StoreHealth {
   error: string | null = 'no response yet';
   /** Whether the store's log is known to continue this node's log. */
   acceptsLog = false;
-  /** Tracked separately, because reads still succeed while the store is full. */
-  #full: string | null = null;
+  /** Tracked separately, because reads still succeed if the store is full, throttles writes or denies them. */
+  #heartbeatError: string | null = null;
+  /** Why the store rejected a batch. Null once the log has grown again. */
+  appendError: string | null = null;
 
   constructor(logger: RaftLogger) {
     this.#logger = logger;
@@ -19,7 +21,7 @@ export class StoreHealth {
 
   /** A human-readable error, or null if the store is usable. */
   get text(): string | null {
-    return this.error ?? this.#full;
+    return this.error ?? this.#heartbeatError ?? this.appendError;
   }
 
   caughtUp(): void {
@@ -36,10 +38,13 @@ export class StoreHealth {
     if (error instanceof WrongStore) this.acceptsLog = false;
   }
 
-  /** `refusal` is null if the write succeeded. */
-  wrote(refusal: StoreError | null): void {
-    if (refusal !== null && this.#full === null) this.#logger.warn({ reason: refusal.message }, 'the store is full');
-    if (refusal === null && this.#full !== null) this.#logger.info({}, 'the store has space again');
-    this.#full = refusal?.message ?? null;
+  /** Records the result of a heartbeat. `error` is null if it succeeded. */
+  wrote(error: unknown): void {
+    const reason = error === null ? null : errorText(error);
+    const isFull = error instanceof StoreError && error.kind === 'full';
+    if (reason !== null && this.#heartbeatError === null)
+      this.#logger.warn({ reason }, isFull ? 'the store is full' : 'cannot exchange heartbeats through the store');
+    if (reason === null && this.#heartbeatError !== null) this.#logger.info({}, 'the store accepts heartbeats again');
+    this.#heartbeatError = reason;
   }
 }

@@ -249,6 +249,7 @@ export class StoreLeader implements Transport {
 
   #setTail(tail: Tail): void {
     this.#tail = tail;
+    this.health.appendError = null;
     this.#options.onHead(tail.head);
   }
 
@@ -325,7 +326,9 @@ export class StoreLeader implements Transport {
   }
 
   #rejectQueued(error: unknown): void {
-    if (isRejection(error)) this.#queue.rejectAll(error.kind === 'full' ? 'disk-full' : 'no-quorum');
+    if (!isRejection(error)) return;
+    if (error.kind !== 'full') this.health.appendError = error.message;
+    this.#queue.rejectAll(error.kind === 'full' ? 'disk-full' : 'no-quorum');
   }
 
   async #readIndex(seq: number): Promise<void> {

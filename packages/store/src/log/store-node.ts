@@ -28,6 +28,7 @@ import type { Head } from './records.ts';
 import type { Seed } from './snapshots.ts';
 import { StoreLeader } from './store-leader.ts';
 import { Maintenance } from './maintenance.ts';
+import { WrongStore } from './wrong-store.ts';
 
 export interface StoreNodeOptions extends Omit<RaftNodeOptions, 'transport' | 'core' | 'clock' | 'random'> {
   readonly store: Store;
@@ -75,7 +76,7 @@ export class StoreNode implements ReplicatedLog {
     this.#maintenance = new Maintenance({ ...options, clusterId });
     this.#heartbeats = new Heartbeats({
       mayWrite: () => this.#leader.health.acceptsLog,
-      onWrite: (error) => this.#leader.health.wrote(error),
+      onResult: (error) => this.#leader.health.wrote(error),
       store,
       replica,
       status: () => ({
@@ -136,12 +137,22 @@ export class StoreNode implements ReplicatedLog {
   }
 
   /** Changes the membership. Only the store votes, so every node is added as a learner. */
-  changeMembership(
+  async changeMembership(
     { steps, context }: ConfChange,
     options: TimeoutOption & { readonly once?: boolean } = {},
   ): Promise<Committed> {
+    if (steps.some(({ op, id }) => op !== 'remove' && id === this.replica)) await this.#assertMayRejoin();
     const members = steps.map(({ op, id }) => ({ op: op === 'remove' ? op : ('add-learner' as const), id }));
     return this.#withStoreErrors(this.#raft.changeMembership({ steps: members, context }, options));
+  }
+
+  /** A node that has missed a rotation must stay out: as the leader, it would make its retired secret valid again. */
+  async #assertMayRejoin(): Promise<void> {
+    const { ownership, store } = this.#options;
+    await ownership.check(this.clusterId).catch((error: unknown) => {
+      const code = error instanceof WrongStore ? 'NOT_MEMBER' : 'NO_QUORUM';
+      throw new RaftError(code, `${store.name} cannot be used: ${errorText(error)}`);
+    });
   }
 
   readIndex(options: TimeoutOption = {}): Promise<Index> {
@@ -153,13 +164,16 @@ export class StoreNode implements ReplicatedLog {
       throw new RaftError('NOT_LEADER', 'only the leader can transfer leadership', { leader: this.#election.leader });
     const successor = to ?? this.#election.successor();
     if (successor === this.replica) return successor;
-    if (successor !== '') this.#election.transferTo(successor);
-    const deadlineMs = performance.now() + (options.timeoutMs ?? this.#leaseMs);
-    while (this.#election.leader === this.replica || this.#election.leader === null) {
+    const deadlineMs = performance.now() + (options.timeoutMs ?? 2 * this.#leaseMs);
+    const pause = async (): Promise<void> => {
       if (successor === '' || performance.now() > deadlineMs)
         throw new RaftError('TIMEOUT', 'the leadership transfer timed out', { leader: this.#election.leader });
       await sleep(LEADER_POLL_MS);
-    }
+    };
+    // The log would name a dead node as well, and the cluster would have no leader until the next takeover.
+    while (!this.#election.canLead(successor)) await pause();
+    this.#election.transferTo(successor);
+    while (this.#election.leader === this.replica || this.#election.leader === null) await pause();
     return this.#election.leader;
   }
 
@@ -239,7 +253,11 @@ export class StoreNode implements ReplicatedLog {
           this.#leader.time.observe(logTimeMs + (performance.now() - lastSeenMs));
       this.#leader.enableWrites();
     }
-    this.#election.campaign();
+    // A node with a stalled disk still sends heartbeats, but applies nothing, so it cannot do the tasks of a leader.
+    const { disk, applied } = this.#raft.status();
+    if (disk.stalled) this.#election.yieldToPeerAhead(applied);
+    else this.#election.campaign();
+    if (!this.#election.isLeader) this.#options.ownership.invalidate();
     this.#emitRole();
     if (this.#leader.health.text === null) this.#maintenance.runIfDue(this.#election.isLeader);
     if (!this.#election.isLeader) return;

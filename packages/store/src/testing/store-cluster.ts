@@ -23,6 +23,7 @@ export interface StoreClusterOptions {
 export class StoreCluster implements LogCluster {
   readonly #options: StoreClusterOptions;
   readonly #root: string;
+  readonly #stalls = new Map<string, Promise<void>>();
   readonly #members = new Map<string, { readonly log: StoreNode; readonly machine: RecordingMachine }>();
 
   private constructor(options: StoreClusterOptions, root: string) {
@@ -49,6 +50,8 @@ export class StoreCluster implements LogCluster {
   async restart(name: string): Promise<void> {
     const { open, logger = silentLogger, snapshots = { everyEntries: 300, trailingEntries: 100 } } = this.#options;
     const storage = new LevelStorage({ directory: join(this.#root, name) });
+    const persist = storage.persist.bind(storage);
+    storage.persist = (batch) => this.#stalls.get(name)?.then(() => persist(batch)) ?? persist(batch);
     const recovered = await storage.open();
     const machine = new RecordingMachine();
     const { log } = await openStoreLog({
@@ -66,6 +69,13 @@ export class StoreCluster implements LogCluster {
     });
     this.#members.set(name, { log, machine });
     await log.open();
+  }
+
+  /** Blocks a member's log writes until the returned function is called. */
+  stallDisk(name: string): () => void {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#stalls.set(name, promise);
+    return resolve;
   }
 
   directoryOf(name: string): string {

@@ -2,6 +2,7 @@
  * Membership: joining and removing nodes, liveness, drains, and the fencing and healing of diverged replicas.
  * @dependsOn configuration, credentials, health
  */
+import { RaftError } from '@flotilla/raft';
 import { FlotillaError } from '@flotilla/shared';
 import type { Feature, NodeServices } from '../../node/feature.ts';
 import type { MemberHooks } from '../../node/member-hooks.ts';
@@ -79,7 +80,12 @@ function attach(node: NodeServices, member: Member): MemberHooks {
     nodeTasks: [() => announceMember(node, member), () => reportReadiness(host, status.ready())],
     leaderTasks: membershipLeaderTasks({ host, peers, fencing, self, forgetAfterMs: settings.forgetAfterMs ?? 0, log }),
     async onNotMember() {
-      if (await rejoin(host)) log.info({}, 'rejoined the cluster after being removed for a long absence');
+      const hasRejoined = await rejoin(host).catch((error: unknown) => {
+        if (!(error instanceof RaftError) || error.code !== 'NOT_MEMBER') throw error;
+        if (!hasReadStore) log.error({ reason: error.message }, 'cannot rejoin the cluster');
+        return false;
+      });
+      if (hasRejoined) log.info({}, 'rejoined the cluster after being removed for a long absence');
       else hasReadStore = true;
     },
     onLeaderRound() {
