@@ -17,6 +17,8 @@ export interface Heartbeat {
   readonly checkpoints: readonly (readonly [Index, string])[];
   /** The next heartbeat may be late, because of work that blocks the event loop. Written only at feature level 5. */
   readonly isBusy?: true;
+  /** The node keeps losing the race for the tail. Versions before 0.5.0 ignore this. */
+  readonly isStarved?: true;
 }
 
 export interface Peer extends Heartbeat {
@@ -56,6 +58,8 @@ export class Heartbeats {
   lastSentMs = -Infinity;
   /** When the last successful poll of the peers' heartbeats began. */
   lastPollMs = -Infinity;
+  /** The duration of the latest read. */
+  roundTripMs = Infinity;
 
   constructor(options: HeartbeatsOptions) {
     this.#options = options;
@@ -196,7 +200,9 @@ export class Heartbeats {
     const sentMs = performance.now();
     const seen = new Map<ReplicaId, Peer>();
     for (let { from } = BEATS; ; ) {
+      const pageSentMs = performance.now();
       const pairs = await store.list({ from, to: BEATS.to });
+      this.roundTripMs = performance.now() - pageSentMs;
       const last = pairs.at(-1);
       if (last === undefined) break;
       for (const { key, value } of pairs) {

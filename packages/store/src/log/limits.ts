@@ -28,6 +28,16 @@ export const RETRY_MAX_MS = 2_000;
 /** The random backoff after a write conflict is at most this long per consecutive conflict, up to the maximum. */
 export const CONFLICT_PAUSE_MS = 4;
 export const CONFLICT_PAUSE_MAX_MS = 60;
+/** After this many consecutive conflicts, a node requests that its peers pause their writes. */
+export const STARVED_CONFLICTS_COUNT = 5;
+/** The longest such pause. A lease of the default length survives it without keep-alives. */
+export const YIELD_MAX_MS = 500;
+/** How often a node with delayed proposals checks whether it may write them. */
+export const DELAY_POLL_MS = 5;
+/** The lag of a node's log time that the slack of every lease covers. */
+export const LAG_TOLERATED_MS = 10;
+/** How fast that lag can grow, per millisecond: the rate at which the log's clock discounts earlier observations. */
+export const LAG_GROWTH_RATIO = 0.001;
 
 /** The interval of the Raft heartbeats that the local node expects from its leader. */
 export const HEARTBEAT_MS = 100;

@@ -1,4 +1,5 @@
-/** Tests nodes that still reach the store, but lack a permission, a working disk or the current cluster secret. */
+/** Tests nodes that still reach the store, but are distant, or lack a permission, a working disk or the current cluster secret. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { it as base, expect } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { type Store, StoreError } from '../port.ts';
@@ -6,9 +7,10 @@ import { MemoryDatabase, type MemoryFaults } from '../testing/memory-store.ts';
 import { StoreCluster } from '../testing/store-cluster.ts';
 import { Heartbeats } from './heartbeats.ts';
 import { Ownership } from './ownership.ts';
-import { beatKey } from './records.ts';
+import { beatKey, decodeBatch, TAIL } from './records.ts';
 
 const it = base.concurrent;
+const DISTANCE_MS = 200;
 const TIMEOUT = { timeoutMs: 45_000 };
 
 /** Starts the leader n1 and the follower n2. */
@@ -31,7 +33,7 @@ async function start() {
     const ownership = new Ownership(database.client(), () => [secret]);
     return waitFor(`the ${secret} secret`, () => ownership.check(n1.clusterId).then(() => true));
   };
-  return { database, faults, stores, secrets, cluster, n1, n2, recorded, [Symbol.asyncDispose]: () => cluster.close() };
+  return { faults, stores, secrets, cluster, n1, n2, recorded, [Symbol.asyncDispose]: () => cluster.close() };
 }
 
 it.each(['put', 'list', 'replace'] as const)('reports a store that serves reads but refuses %s', async (method) => {
@@ -126,4 +128,38 @@ it('waits for the log time of a peer whose heartbeat is late, and skips malforme
   await heartbeats.close();
   expect(settled.slice(0, 3)).toEqual([false, false, true]);
   expect([...heartbeats.peers.keys()]).toEqual(['n1#1']);
+});
+
+it('lets a node write that loses every race against a busy peer', async () => {
+  await using fixture = await start();
+  const { n1, n2 } = fixture;
+  let overtaken = 0;
+  const replace = fixture.stores[1].replace.bind(fixture.stores[1]);
+  fixture.stores[1].replace = async (replacement) => {
+    const write = n1.propose(Buffer.from('near'), TIMEOUT).then(
+      () => overtaken++,
+      () => undefined,
+    );
+    await Promise.race([write, sleep(DISTANCE_MS)]);
+    return replace(replacement);
+  };
+  await n2.propose(Buffer.from('far'), TIMEOUT);
+  await waitFor('a write of the peer', () => overtaken > 0);
+});
+
+it('stamps a proposal only after the time by which the clock of a distant node can lag', async () => {
+  const database = new MemoryDatabase();
+  const store = database.client({ hold: (key) => (key.startsWith('nodes/') ? sleep(DISTANCE_MS) : undefined) });
+  const cluster = await StoreCluster.start({ names: ['n1'], open: () => Promise.resolve(store) });
+  const stamp = async (): Promise<number> => {
+    await cluster.member('n1').log.propose(Buffer.from('x'), TIMEOUT);
+    return decodeBatch(database.values.get(TAIL)!.value).entries[0]!.stampMs;
+  };
+  try {
+    await waitFor('a leader', () => cluster.member('n1').log.status().role === 'leader');
+    const firstMs = await stamp();
+    expect((await stamp()) - firstMs).toBeGreaterThan(DISTANCE_MS / 2);
+  } finally {
+    await cluster.close();
+  }
 });

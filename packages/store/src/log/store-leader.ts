@@ -19,6 +19,7 @@ import {
 import type { Message } from '@flotilla/raft/internals';
 import { errorText } from '@flotilla/shared';
 import { isRejection, type Store, StoreError, type Stored } from '../port.ts';
+import { Contention } from './contention.ts';
 import { Delivery } from './delivery.ts';
 import { type Draft, type PendingWrite, ProposalQueue } from './proposal-queue.ts';
 import * as limits from './limits.ts';
@@ -60,7 +61,7 @@ export class StoreLeader implements Transport {
   /** The latest batch delivered to the node. */
   #tail: Tail | null = null;
   #pending: PendingWrite | null = null;
-  #conflicts = 0;
+  readonly contention = new Contention();
   #isUp = false;
   #lastResponseMs = -Infinity;
   #wake: () => void = () => undefined;
@@ -128,6 +129,10 @@ export class StoreLeader implements Transport {
   /** Records that the store responded to a request sent at `sentMs`. */
   recordResponse(sentMs: number): void {
     this.#lastResponseMs = Math.max(this.#lastResponseMs, sentMs);
+  }
+
+  recordRoundTrip(roundTripMs: number): void {
+    this.#queue.delayMs = this.time.noteRoundTrip(roundTripMs);
   }
 
   /** Makes the loop probe the store after a request outside the loop has failed. */
@@ -232,6 +237,7 @@ export class StoreLeader implements Transport {
     if (isOurs && batch.entries[0]?.origin === mine?.origin && batch.entries[0]?.seq === mine?.seq)
       this.#pending = null;
     const last = fresh.at(-1);
+    if (last !== undefined) this.contention.noteBatch(last.origin, last.index);
     // Entries read during the initial catch-up are old, so their timestamps do not indicate the current log time.
     if (last !== undefined && this.#tail !== null) this.time.observe(last.stampMs);
   }
@@ -264,14 +270,18 @@ export class StoreLeader implements Transport {
     }
   }
 
-  /** Writes the next batch. Returns false if there was nothing to write. */
+  /** Writes the next batch. Returns false if the loop should wait for new work. */
   async #append(): Promise<boolean> {
     const tail = this.#tail;
     if (tail === null || !this.#knowsLogTime) return false;
     if (this.#pending !== null) return this.#write(this.#pending, tail);
-    if (this.#queue.isEmpty) return false;
+    if (this.#queue.isEmpty) {
+      this.contention.reset();
+      return false;
+    }
+    if (this.contention.isYielding || this.#queue.isDelayed()) return sleep(limits.DELAY_POLL_MS, true);
     const draft = await this.#draft(tail);
-    if (draft === null) return false;
+    if (draft === null) return sleep(0, true);
     const value = encodeBatch(draft.batch);
     return this.#write(
       { ...draft, value, version: tail.version, sinceMs: performance.now(), isIndeterminate: false },
@@ -305,12 +315,10 @@ export class StoreLeader implements Transport {
     }
     this.recordResponse(sentMs);
     if (version === null) {
-      this.#conflicts++;
-      const maxMs = Math.min(this.#conflicts * limits.CONFLICT_PAUSE_MS, limits.CONFLICT_PAUSE_MAX_MS);
-      await sleep(Math.random() * maxMs);
+      await this.contention.backOff();
       return true;
     }
-    this.#conflicts = 0;
+    this.contention.reset();
     this.#pending = null;
     this.#tracker.update({ value: pending.value, version });
     return true;

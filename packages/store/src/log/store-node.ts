@@ -83,8 +83,13 @@ export class StoreNode implements ReplicatedLog {
         appliedIndex: this.#raft.status().applied,
         logTimeMs: this.#leader.time.nowMs,
         checkpoints: this.#divergence.recent,
+        ...(this.#leader.contention.isStarved && { isStarved: true as const }),
       }),
-      onResponse: (sentMs) => this.#leader.recordResponse(sentMs),
+      onResponse: (sentMs) => {
+        this.#leader.recordResponse(sentMs);
+        this.#leader.recordRoundTrip(this.#heartbeats.roundTripMs);
+        this.#leader.contention.notePeers(this.#heartbeats.peers, sentMs);
+      },
       onError: () => this.#leader.check(),
       onPoll: () => this.#tick(),
     });
