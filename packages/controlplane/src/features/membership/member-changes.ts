@@ -88,7 +88,15 @@ export class MemberChanges {
     if (api === null) throw new FlotillaError('NO_LEADER', 'this node does not know the address of the leader yet');
     const body = to === null ? {} : { to };
     const call = { api, id: nameOf(leader), method: 'POST', path: '/v1/leader/transfer', body } as const;
-    const response = await this.#options.callAs({ ...call, tls: this.#options.tls() }, caller);
+    const response = await this.#options
+      .callAs({ ...call, tls: this.#options.tls() }, caller)
+      .catch((cause: unknown) => {
+        if (cause instanceof FlotillaError) throw cause;
+        throw new FlotillaError('UNKNOWN_OUTCOME', `the leader ${call.id} did not respond`, {
+          hint: 'Check the leader with flotilla members, then try again.',
+          cause,
+        });
+      });
     return (response as { id: string }).id;
   }
 
