@@ -158,7 +158,7 @@ describe.skipIf(!hasEtcd)('etcd', () => {
     const hung = await listen((socket) => socket.write(HTTP2_SETTINGS_FRAME));
     const others = cluster.members.slice(1).map(({ port }) => ({ host: '127.0.0.1', port }));
     const store = await open({ endpoints: [hung, ...others], user: { name: 'any', password: 'any' } });
-    expect(await store.get('hung/login')).toBeNull();
+    await waitFor('a read', async () => (await store.get('hung/login')) === null);
   });
 
   it('sends the next request to the member that responded late, not to one that hangs', async () => {

@@ -7,7 +7,7 @@ import { MemoryDatabase, type MemoryFaults } from '../testing/memory-store.ts';
 import { StoreCluster } from '../testing/store-cluster.ts';
 import { Heartbeats } from './heartbeats.ts';
 import { Ownership } from './ownership.ts';
-import { beatKey, decodeBatch, TAIL } from './records.ts';
+import { beatKey, decodeBatch, manifestKey, TAIL } from './records.ts';
 
 const it = base.concurrent;
 const DISTANCE_MS = 200;
@@ -162,4 +162,15 @@ it('stamps a proposal only after the time by which the clock of a distant node c
   } finally {
     await cluster.close();
   }
+});
+
+it('uploads a snapshot although the heartbeats of the leader are late', async () => {
+  await using fixture = await start();
+  const { n1, faults, stores } = fixture;
+  const late = Promise.withResolvers<void>();
+  for (const each of faults) each.hold = (key) => (key.startsWith('nodes/') ? late.promise : undefined);
+  await waitFor('the lease to end', () => n1.status().role !== 'leader');
+  await n1.saveSnapshot();
+  late.resolve();
+  await waitFor('the snapshot', () => stores[0].get(manifestKey(n1.clusterId)));
 });

@@ -119,7 +119,10 @@ export class StoreNode implements ReplicatedLog {
     this.#raft = new RaftNode({ ...options, transport: this.#leader, core: CORE, diskStallMs: DISK_STALL_MS });
     this.#raft.on('role', () => this.#emitRole());
     this.#raft.on('checkpoint', ({ index, digest }) => this.#divergence.record(index, digest));
-    this.#raft.on('snapshot', (meta) => (this.#election.isLeader ? this.#maintenance.save(meta) : undefined));
+    this.#raft.on('snapshot', (meta) => {
+      // This needs no lease, which can lapse while the snapshot is taken. The log would then never be compacted.
+      if (this.#leader.head?.leader === replica && this.#leader.health.acceptsLog) this.#maintenance.save(meta);
+    });
     if (options.wasEmbedded) this.#snapshotAfterMigration(recovered.snapshot?.index ?? 0);
   }
 
