@@ -79,7 +79,7 @@ class Connector implements QueuedRequest {
     const takesAny = this.#pick.waitsForPool === true;
     this.#queue = takesAny
       ? poolQueueOf(pool, context)
-      : backendQueues.getOrInsertComputed(backend.runtime, () => new PoolQueue(context.timers));
+      : backendQueues.getOrInsertComputed(backend.runtime, () => new PoolQueue(context.timers, true));
     this.#queue.add(this, pool.spec.upstream, takesAny ? pool.backends.length : 1);
   }
 

@@ -8,6 +8,7 @@ import { BACKEND_SLOTS_MAX, sharedClockMs } from '@flotilla/shared';
 import type { BackendSpec, Quotas, SharedMemory, UpstreamSpec } from '@flotilla/shared';
 import { FailurePenalty } from '../balancing/failure-penalty.ts';
 import type { BackendRuntime, PoolWaiting } from './table.ts';
+import { Reservation } from './waiting-order.ts';
 
 /** Time constant of the latency average. Older samples have a weight below 1/e. */
 const LATENCY_DECAY_MS = 10_000;
@@ -118,6 +119,8 @@ class SharedRuntime implements BackendRuntime {
   readonly #quotas: InFlightCounts['quotas'];
   readonly #slot: number;
   readonly #mark: PoolMark;
+  /** Null until the backend has a connection limit. */
+  #reservation: Reservation | null = null;
   #errorsBeforeSuccess = 0;
   #suspectUntilMs = 0;
   #locallyDown = false;
@@ -170,8 +173,17 @@ class SharedRuntime implements BackendRuntime {
     return this.#counts[this.#slot] as number;
   }
 
-  hasRoom({ maxConnections, maxConnectionsScope }: UpstreamSpec, inFlight = this.inFlight()): boolean {
-    if (maxConnections === 0) return true;
+  hasRoom(upstream: UpstreamSpec, inFlight = this.inFlight()): boolean {
+    if (upstream.maxConnections === 0) return true;
+    const isFull = !this.#isBelowLimit(upstream, inFlight);
+    if (this.#quotas === undefined) return !isFull;
+    const reservation = (this.#reservation ??= new Reservation(this.#quotas, this.#slot));
+    if (!isFull && (!reservation.isForAnother || this.#isBelowLimit(upstream, inFlight + 1))) return true;
+    reservation.refused(isFull);
+    return false;
+  }
+
+  #isBelowLimit({ maxConnections, maxConnectionsScope }: UpstreamSpec, inFlight: number): boolean {
     if (maxConnectionsScope !== 'cluster' || this.#quotas === undefined) return inFlight < maxConnections;
     const nowMs = sharedClockMs(performance.now());
     return this.#quotas().connections.hasRoom(this.#slot, maxConnections, inFlight, nowMs);
@@ -201,6 +213,7 @@ class SharedRuntime implements BackendRuntime {
   end(): void {
     Atomics.sub(this.#counts, this.#slot, 1);
     this.#own[this.#slot] = (this.#own[this.#slot] as number) - 1;
+    this.#reservation?.notifyRelease();
   }
 
   observeLatency(latencyMs: number, nowMs: number): void {

@@ -6,6 +6,7 @@ import type { UpstreamSpec } from '@flotilla/shared';
 import type { Timers } from '../base/timers.ts';
 import { ERROR, type HttpError } from '../http1/errors.ts';
 import { PENDING_DEFAULT_MAX_COUNT, QUEUE_POLL_MS } from '../limits.ts';
+import { QueueHead, takeTicket } from '../routing/waiting-order.ts';
 import { type CountedQueue, type RequestPath, trackQueue } from './queue-lengths.ts';
 import { Sweeper } from './sweeper.ts';
 
@@ -18,14 +19,16 @@ export interface QueuedRequest {
 }
 
 export class PoolQueue implements CountedQueue {
-  readonly isForOneBackend = false;
+  readonly isForOneBackend: boolean;
   readonly #timers: Timers;
   readonly #sweeper: Sweeper;
+  readonly #head = new QueueHead(() => this.serve());
   /** Waiting requests and their deadlines, oldest first. */
-  readonly #waiting = new Map<QueuedRequest, number>();
+  readonly #waiting = new Map<QueuedRequest, { readonly ticket: number; readonly deadlineMs: number }>();
   #isServing = false;
 
-  constructor(timers: Timers) {
+  constructor(timers: Timers, isForOneBackend = false) {
+    this.isForOneBackend = isForOneBackend;
     this.#timers = timers;
     this.#sweeper = new Sweeper(timers, () => this.#sweep());
   }
@@ -41,13 +44,19 @@ export class PoolQueue implements CountedQueue {
   add(request: QueuedRequest, { maxPending, queueTimeoutMs }: UpstreamSpec, backendCount: number): void {
     if (this.#waiting.size >= (maxPending || PENDING_DEFAULT_MAX_COUNT) * backendCount)
       return request.fail(ERROR.queueFull);
-    this.#waiting.set(request, this.#timers.nowMs + queueTimeoutMs);
+    this.#waiting.set(request, {
+      ticket: takeTicket(this.isForOneBackend),
+      deadlineMs: this.#timers.nowMs + queueTimeoutMs,
+    });
+    // Other threads learn of the request from its first attempt, which must not call the request back from here.
+    if (this.#waiting.size === 1) queueMicrotask(this.#head.retry);
     trackQueue(this);
     this.#sweeper.after(QUEUE_POLL_MS);
   }
 
   cancelWaiting(request: object): void {
     this.#waiting.delete(request as QueuedRequest);
+    if (this.#waiting.size === 0) this.#head.leave();
   }
 
   /** Dispatches waiting requests until all backends are full again. */
@@ -55,24 +64,30 @@ export class PoolQueue implements CountedQueue {
     if (this.#isServing || this.#waiting.size === 0) return;
     this.#isServing = true;
     try {
-      for (const request of this.#waiting.keys()) {
-        if (!request.findBackend()) break;
-        this.#waiting.delete(request);
-        request.leaveQueue();
-      }
+      for (const [request, { ticket }] of this.#waiting)
+        if (!this.#head.attempt(ticket, () => this.#dispatch(request))) return;
+      this.#head.leave();
     } finally {
       this.#isServing = false;
     }
   }
 
+  #dispatch(request: QueuedRequest): boolean {
+    if (!request.findBackend()) return false;
+    this.#waiting.delete(request);
+    request.leaveQueue();
+    return true;
+  }
+
   /** Expires requests, and polls for capacity freed by other threads or by added or recovered backends. */
   #sweep(): void {
     this.serve();
-    for (const [request, deadlineMs] of this.#waiting) {
+    for (const [request, { deadlineMs }] of this.#waiting) {
       if (deadlineMs > this.#timers.nowMs) break;
       this.#waiting.delete(request);
       request.fail(ERROR.queueTimeout);
     }
     if (this.#waiting.size > 0) this.#sweeper.after(QUEUE_POLL_MS);
+    else this.#head.leave();
   }
 }

@@ -6,6 +6,7 @@ import type { Timers } from '../base/timers.ts';
 import { ERROR } from '../http1/errors.ts';
 import { PENDING_DEFAULT_MAX_COUNT, QUEUE_POLL_MS } from '../limits.ts';
 import type { BackendRuntime } from '../routing/table.ts';
+import { QueueHead, takeTicket } from '../routing/waiting-order.ts';
 import type { DialTarget } from '../wire/dial-lookup.ts';
 import { ReconnectProbe } from './reconnect-probe.ts';
 import type { PoolSettings } from './pool-settings.ts';
@@ -15,6 +16,7 @@ import type { UpstreamUser } from './user.ts';
 
 interface Waiting {
   readonly user: UpstreamUser;
+  readonly ticket: number;
   readonly deadlineMs: number;
 }
 
@@ -31,6 +33,7 @@ export class WaitingQueue implements CountedQueue {
   readonly #options: WaitingQueueOptions;
   readonly #waiting: Waiting[] = [];
   readonly #sweeper: Sweeper;
+  readonly #head = new QueueHead(() => this.serve());
   readonly #reconnectProbe: ReconnectProbe;
 
   constructor(settings: PoolSettings, options: WaitingQueueOptions) {
@@ -57,7 +60,9 @@ export class WaitingQueue implements CountedQueue {
       user.connectFailed(ERROR.queueFull);
       return false;
     }
-    this.#waiting.push({ user, deadlineMs: this.#options.timers.nowMs + queueTimeoutMs });
+    this.#waiting.push({ user, ticket: takeTicket(true), deadlineMs: this.#options.timers.nowMs + queueTimeoutMs });
+    // Other threads learn of the request from its first attempt, which must not call the user back from here.
+    if (this.#waiting.length === 1) queueMicrotask(this.#head.retry);
     trackQueue(this);
     this.#sweepSoon();
     return false;
@@ -66,11 +71,12 @@ export class WaitingQueue implements CountedQueue {
   cancel(user: UpstreamUser): void {
     const index = this.#waiting.findIndex((waiting) => waiting.user === user);
     if (index >= 0) this.#waiting.splice(index, 1);
+    if (this.#waiting.length === 0) this.#head.leave();
   }
 
   /** Dispatches waiting requests while the backend has capacity, and then lets the pool's queue proceed. */
   serve(): void {
-    while (this.#waiting.length > 0 && this.#reserve()) this.#options.serve((this.#waiting.shift() as Waiting).user);
+    if (this.#waiting.length > 0) this.#dispatch();
     this.#options.runtime.waiting.queue?.serve();
   }
 
@@ -81,6 +87,14 @@ export class WaitingQueue implements CountedQueue {
 
   reached(): void {
     this.#reconnectProbe.reached();
+  }
+
+  #dispatch(): void {
+    while (this.#waiting.length > 0) {
+      if (!this.#head.attempt((this.#waiting[0] as Waiting).ticket, () => this.#reserve())) return;
+      this.#options.serve((this.#waiting.shift() as Waiting).user);
+    }
+    this.#head.leave();
   }
 
   #reserve(): boolean {
@@ -99,5 +113,6 @@ export class WaitingQueue implements CountedQueue {
     while (this.#waiting.length > 0 && (this.#waiting[0] as Waiting).deadlineMs <= nowMs)
       (this.#waiting.shift() as Waiting).user.connectFailed(ERROR.queueTimeout);
     if (this.#waiting.length > 0) this.#sweepSoon();
+    else this.#head.leave();
   }
 }

@@ -1,6 +1,6 @@
 /**
  * This node's part of each cluster-wide connection limit, by backend slot. The control thread sets the caps, and the
- * proxy threads record how many connections they wanted.
+ * proxy threads record how many connections they wanted. For limits of any scope, it also orders their queues.
  */
 import { QUOTA_LEASE_MS, type QuotaShares } from './shares.ts';
 
@@ -11,6 +11,7 @@ export const LOAN_RECALL_MS = 2.5 * QUOTA_LEASE_MS;
 const LIMIT = 0;
 const CAP = 1;
 const WANTED = 2;
+const TICKET = 3;
 const SLOT_WORDS = 4;
 
 export function connectionTableBytes(slotsCount: number): number {
@@ -55,6 +56,24 @@ export class ConnectionTable {
   setCap(slot: number, limit: number, cap: number): void {
     Atomics.store(this.#words, slot * SLOT_WORDS + CAP, cap);
     Atomics.store(this.#words, slot * SLOT_WORDS + LIMIT, limit);
+  }
+
+  /** Returns the ticket of the waiting request that gets the next connection, or 0. */
+  ticket(slot: number): number {
+    return Atomics.load(this.#words, slot * SLOT_WORDS + TICKET);
+  }
+
+  replaceTicket(slot: number, expected: number, ticket: number): void {
+    Atomics.compareExchange(this.#words, slot * SLOT_WORDS + TICKET, expected, ticket);
+  }
+
+  /** Resolves at the next `notifyRelease` of any thread, or earlier. */
+  async released(slot: number): Promise<void> {
+    await Atomics.waitAsync(this.#words, slot * SLOT_WORDS + TICKET, this.ticket(slot)).value;
+  }
+
+  notifyRelease(slot: number): void {
+    Atomics.notify(this.#words, slot * SLOT_WORDS + TICKET);
   }
 
   /** Returns the highest demand since the previous call. */

@@ -1,0 +1,76 @@
+/** Tests that proxy threads share a full backend. Each thread is a registry and a queue over the same memory. */
+import { allocateQuotas, openQuotas } from '@flotilla/shared';
+import { waitFor } from '@flotilla/shared/testing';
+import { expect, onTestFinished, test } from 'vitest';
+import { Timers } from '../base/timers.ts';
+import { backendSpec, poolSpec } from '../testing/snapshots.ts';
+import { PoolQueue } from '../upstream/pool-queue.ts';
+import { privateCounts, RuntimeRegistry } from './runtime-registry.ts';
+import { QueueHead, takeTicket } from './waiting-order.ts';
+
+/** The first thread starts with all connections. */
+function twoThreads(maxConnections: number, secondHasSessions = false) {
+  const upstream = { ...poolSpec('app').upstream, maxConnections };
+  const { inFlight } = privateCounts(1);
+  const memory = allocateQuotas(64);
+  // The clock stands still, so that the queues do not poll.
+  const timers = new Timers(() => 0);
+  onTestFinished(() => timers.close());
+  const served: string[] = [];
+  function thread(isForOneBackend: boolean) {
+    const quotas = openQuotas(memory);
+    const registry = new RuntimeRegistry({ inFlight, own: new Int32Array(1), quotas: () => quotas });
+    const runtime = registry.get('app', backendSpec('b1', { slot: 0 }));
+    const queue = new PoolQueue(timers, isForOneBackend);
+    const take = () => runtime.tryBegin(upstream);
+    return {
+      take,
+      async enqueue(name: string) {
+        const request = { exchange: {}, findBackend: take, leaveQueue: () => void served.push(name), fail() {} };
+        queue.add(request, upstream, 1);
+        const ticket = takeTicket(false);
+        await waitFor('a later ticket', () => takeTicket(false) !== ticket);
+        return () => queue.cancelWaiting(request);
+      },
+      release() {
+        runtime.end();
+        queue.serve();
+      },
+    };
+  }
+  const first = thread(false);
+  for (let count = 0; count < maxConnections; count++) first.take();
+  return { first, second: thread(secondHasSessions), served };
+}
+
+test.each([
+  ['has waited longer', false],
+  ['needs this backend', true],
+])('passes a connection to the request of another thread that %s', async (_, hasSession) => {
+  const { first, second, served } = twoThreads(1, hasSession);
+  if (hasSession) await first.enqueue('own');
+  await second.enqueue('other');
+  if (!hasSession) await first.enqueue('own');
+  first.release();
+  await waitFor('a request to be served', () => served.length === 1);
+  expect(served).toEqual(['other']);
+  second.release();
+  await waitFor('the remaining request to be served', () => served.length === 2);
+});
+
+test('reserves nothing for a request that has left its queue', async () => {
+  const { first, second } = twoThreads(1);
+  const cancel = await second.enqueue('other');
+  cancel();
+  first.release();
+  expect(first.take()).toBe(true);
+});
+
+test('reserves only one connection for an unresponsive thread, and not forever', async () => {
+  const { first, second } = twoThreads(2);
+  new QueueHead(() => {}).attempt(takeTicket(false), second.take);
+  first.release();
+  first.release();
+  expect([first.take(), first.take()]).toEqual([true, false]);
+  await waitFor('the reservation to expire', first.take);
+});
