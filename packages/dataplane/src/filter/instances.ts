@@ -17,6 +17,8 @@ const SWEEP_INTERVAL_MS = 60_000;
 const WARNINGS_PER_SECOND_COUNT = 5;
 /** Bounds the metric series of a plug-in that counts events with variable names. */
 const EVENTS_MAX_COUNT = 64;
+/** Alerts depend on these, so the events of a plug-in must not displace them. */
+const CHAIN_EVENTS = ['applied', 'responded', 'failed'];
 
 export interface FilterInstance {
   readonly filter: HttpFilter;
@@ -122,7 +124,8 @@ export class FilterInstances {
       },
       count(event) {
         const count = events.get(event);
-        if (count !== undefined || events.size < EVENTS_MAX_COUNT) events.set(event, (count ?? 0) + 1);
+        if (count !== undefined || events.size < EVENTS_MAX_COUNT || CHAIN_EVENTS.includes(event))
+          events.set(event, (count ?? 0) + 1);
       },
       warn: (message, error) => {
         if (this.#warnings.take()) context.log.warn({ listener, filter, err: error }, message);

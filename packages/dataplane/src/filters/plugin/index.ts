@@ -1,5 +1,5 @@
 /** The `plugin` filter: creates a user's filter, and rejects one whose hooks would silently not run. */
-import { type FilterConfigOf, type FilterServices, type HttpFilter, isObject } from '@flotilla/shared';
+import { type FilterConfigOf, type FilterServices, type HttpFilter, isObject, type Subrequest } from '@flotilla/shared';
 import type { DataplaneContext } from '../../base/context.ts';
 import type { BuiltInFilter } from '../../filter/built-in.ts';
 import { PluginLoader } from './load.ts';
@@ -26,9 +26,22 @@ function declaredServices({ secrets, pools }: FilterConfigOf<'plugin'>, services
       if (!secrets.includes(name)) throw undeclared(name, 'secrets');
       return services.secret(name);
     },
-    subrequest: (pool, request) =>
-      pools.includes(pool) ? services.subrequest(pool, request) : Promise.reject(undeclared(pool, 'pools')),
+    async subrequest(pool, request) {
+      if (!pools.includes(pool)) throw undeclared(pool, 'pools');
+      checkSubrequest(request);
+      return await services.subrequest(pool, request);
+    },
+    // A label that is not a string, such as a status, would make all metrics of the node fail.
+    count: (event: unknown) => services.count(String(event)),
   };
+}
+
+/** No compiler has checked a plug-in's types, and these mistakes would surface while a connection is being written. */
+function checkSubrequest({ method, body, timeoutMs }: Partial<Record<keyof Subrequest, unknown>>): void {
+  if (typeof method !== 'string') throw new Error(`${JSON.stringify(method)} is not a valid method`);
+  if (Number.isNaN(Number(timeoutMs))) throw new Error('a subrequest needs timeoutMs, as a number');
+  if ((body ?? '') !== '' && !(body instanceof Uint8Array))
+    throw new Error('the body of a subrequest must be a Uint8Array; use Buffer.from');
 }
 
 /** All hooks are optional, so a promise or a misspelled hook would let every request through. */

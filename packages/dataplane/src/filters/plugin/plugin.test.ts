@@ -126,6 +126,31 @@ it('responds with 500 while a plug-in is missing or still empty, and uses it onc
   await waitFor('the plug-in', async () => (await send(proxy.port, '/')).headers['x-stamp'] === 'yes');
 });
 
+it.each([
+  ['body: "text"', 'must be a Uint8Array'],
+  ['body: new ArrayBuffer(1)', 'must be a Uint8Array'],
+  ['timeoutMs: undefined', 'needs timeoutMs'],
+  ['method: undefined', 'is not a valid method'],
+])('rejects a subrequest with %s before it takes a connection', async (field, cause) => {
+  const name = install(`export default (_, services) => ({
+    onRequest: () => services.subrequest('app', { method: 'POST', target: '/', timeoutMs: 1000, maxBodyBytes: 9, ${field} }),
+  })`);
+  const { proxy, logged } = await start([{ type: 'plugin', name, pools: ['app'] }]);
+  expect((await send(proxy.port, '/')).status).toBe(500);
+  expect(logged()).toContain(cause);
+  expect(proxy.pool('app').backends[0]?.runtime.upstream).toBeNull();
+});
+
+it('counts numeric events as text, and still counts failures after too many events', async () => {
+  const name = install(`export default (_, services) => ({
+    onRequest() { for (let event = 0; event < 99; event++) services.count(event); throw new Error('planned'); },
+  })`);
+  const { proxy } = await start([{ type: 'plugin', name }]);
+  await send(proxy.port, '/');
+  const events = proxy.stats.listener('web').filters.get(`plugin:${name}`);
+  expect(['0', '98', 'failed'].map((event) => events?.get(event))).toEqual([1, undefined, 1]);
+});
+
 it('sends a subrequest to a declared pool', async () => {
   const name = install(`export default (config, services) => ({
     onRequest: () => services.subrequest('app', { method: 'GET', target: config.paths.pop(), timeoutMs: 30_000, maxBodyBytes: 9 }),
