@@ -8,12 +8,14 @@ export class FilterCondition {
   readonly conditions: Conditions;
   readonly readsPath: boolean;
   readonly isAccessRule: boolean;
+  readonly #isDisabled: boolean;
 
   constructor(config: FilterConfig) {
     const { when = {} } = config;
     this.conditions = new Conditions(when);
     this.readsPath = conditionsReadPath(when);
     this.isAccessRule = isAccessRule(config);
+    this.#isDisabled = config.type === 'maintenance' && !config.enabled;
   }
 
   /**
@@ -21,6 +23,7 @@ export class FilterCondition {
    * conditions. `route` holds the conditions of the request's route.
    */
   evaluate(request: RouteQuery, route: Conditions | null): boolean | null {
+    if (this.#isDisabled) return false;
     const { conditions } = this;
     const keys = this.readsPath ? pathKeys(withoutDotSegments(request.path), route) : [request.path];
     if (keys === null) return null;

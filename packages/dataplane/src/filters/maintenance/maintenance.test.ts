@@ -44,6 +44,12 @@ test.each([
   expect(headers['retry-after']).toBe(expected);
 });
 
+test('does not reject an ambiguous path while it is disabled', async () => {
+  const options = { enabled: false, when: { pathPrefix: '/a' } };
+  const proxy = await startConfiguredProxy(listener(options), { pools: { app: (await startApp()).port } });
+  expect((await send(proxy.port, '/a;x')).status).toBe(200);
+});
+
 test('rejects another content type for the built-in page', () => {
   const filters = [{ type: 'maintenance' as const, contentType: 'application/json' }];
   expect(() => configuredSnapshot({ filters })).toThrow('needs a body');
