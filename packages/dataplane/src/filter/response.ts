@@ -37,9 +37,13 @@ export class ResponseView implements FilterResponse {
   stream: LocalSource | undefined;
   readonly headers: EditableHeaders;
   transforms: Duplex[] = [];
+  /** The response before any filter replaced it. */
+  readonly original: ResponseInput;
   readonly #isHead: boolean;
 
-  constructor({ status, reason, bodyBytes, fields, body, stream }: ResponseInput, method: string) {
+  constructor(original: ResponseInput, method: string) {
+    const { status, reason, bodyBytes, fields, body, stream } = original;
+    this.original = original;
     this.status = status;
     this.reason = reason;
     this.bodyBytes = bodyBytes;

@@ -4,7 +4,7 @@ import type { ServerResponse } from 'node:http';
 import { PassThrough, Transform } from 'node:stream';
 import { waitFor } from '@flotilla/shared/testing';
 import { describe, expect, test } from 'vitest';
-import { PROTOCOLS, send } from '../testing/configured-proxy.ts';
+import { PROTOCOLS, send, startApp } from '../testing/configured-proxy.ts';
 import { rawClient, rawRequest } from '../testing/raw-tcp.ts';
 import { scripted, startScripted } from '../testing/scripted-filters.ts';
 
@@ -15,6 +15,15 @@ const replacing = (from: string, to: string) =>
   transforming(
     () => new Transform({ transform: (chunk: Buffer, _, done) => done(null, chunk.toString().replaceAll(from, to)) }),
   );
+
+test('mirrors a forwarded request whose response a plug-in replaces', async () => {
+  const mirror = await startApp();
+  const replace = scripted({ onResponse: (_, response) => response.replace({ status: 200, body: 'replaced' }) });
+  const filters = [{ type: 'mirror', pool: 'mirror' } as const, replace];
+  const { port } = await startScripted({ filters }, undefined, { mirror: mirror.port });
+  expect((await send(port, '/')).text).toBe('replaced');
+  await waitFor('the copy', () => mirror.seen.length === 1);
+});
 
 describe.each(PROTOCOLS)('over %s', (protocol) => {
   test('chains transforms for bodies with a length, chunked bodies and generated bodies', async () => {

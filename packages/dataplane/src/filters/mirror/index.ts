@@ -4,9 +4,9 @@
  * A copy is sent when the real response begins. Only then is it known that no later filter has rejected the request,
  * and that identity headers have been removed or set.
  */
-import { type FilterRequest, type FilterResponse, hostText } from '@flotilla/shared';
+import { type FilterRequest, hostText } from '@flotilla/shared';
 import type { BuiltInFilter } from '../../filter/built-in.ts';
-import { cameFromBackend } from '../error-page/origin.ts';
+import type { ResponseView } from '../../filter/response.ts';
 import { Budget } from './budget.ts';
 import { compileCopyTarget, copyHeaders } from './copy.ts';
 
@@ -71,13 +71,13 @@ export const mirror: BuiltInFilter<'mirror', MirrorState> = (config, services, c
       copy(request, forwarded).then((event) => services.count(event), reportFailure);
       return undefined;
     },
-    onResponse: (_, response, state) => state.decide?.(wasForwarded(response)),
+    onResponse: (_, response, state) => state.decide?.(wasForwarded(response as ResponseView)),
     onComplete: (_, state) => state.decide?.(false),
   };
 };
 
-const wasForwarded = (response: FilterResponse): boolean =>
-  cameFromBackend(response) || BACKEND_FAILURE.test(response.reason);
+const wasForwarded = ({ original }: ResponseView): boolean =>
+  original.body === null || BACKEND_FAILURE.test(original.reason);
 
 /** An offer of h2c does not count. The proxy ignores it, and some clients add it to every request. */
 function isUpgrade({ headers }: FilterRequest): boolean {
