@@ -65,8 +65,15 @@ describe('new connections', () => {
 
 describe('established connections', () => {
   const update = (transition: Transition, backends: readonly KernelBackend[], nowMs: number) =>
-    transition.update({ backends }, nowMs);
+    transition.update({ backends, idleMs: 1_000 }, nowMs);
   const begin = (backends: readonly KernelBackend[]) => new Transition({ backends, idleMs: 1_000 }, 0);
+
+  it('keeps idle connections on their backend for an idle timeout that was raised', () => {
+    const transition = begin(three);
+    const service = { backends: [...three, backend(4)], idleMs: 5_000 };
+    transition.update(service, 0);
+    expect(shares(transition.update(service, 4_000).open)).not.toHaveProperty('4');
+  });
 
   it('tracks no flows while all backends are available and unchanged', () => {
     const transition = begin(three);

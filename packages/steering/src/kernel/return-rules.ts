@@ -28,7 +28,8 @@ export function returnRules(table: string, served: readonly ServedService[]): st
       ' chain untracked {',
       '  type filter hook prerouting priority raw;',
       // Conntrack never sees the forward direction of these connections, so it would consider the responses invalid.
-      ...rules.map(({ from }) => `  ${from} notrack`),
+      // Responses to this machine, as for health checks, stay tracked, or a stateful firewall would drop them.
+      ...rules.map(({ from }) => `  ${from} fib daddr type != local notrack`),
       ' }',
       ' chain answers {',
       '  type filter hook postrouting priority srcnat;',

@@ -41,6 +41,19 @@ describe('the rules of the kernel engine', () => {
     ).toMatchObject({ status: 0, stdout: '' });
   });
 
+  it("lets a gateway's stateful firewall accept the responses to its own health checks", () => {
+    const firewall = `table ip firewall { chain in { type filter hook input priority 0; policy drop;
+      ct state established accept; }; }\n`;
+    const check = `
+      unshare -n sleep 120 & other=$!
+      trap 'kill $other' EXIT
+      until [ "$(readlink /proc/$other/ns/net)" != "$(readlink /proc/self/ns/net)" ]; do :; done
+      ip link add back up type veth peer name eth0 netns $other; ip addr add 10.0.0.9/24 dev back
+      nsenter --target $other --net sh -ec 'ip addr add 10.0.0.1/24 dev eth0; ip link set eth0 up'
+      timeout 20 bash -c 'exec 3<>/dev/tcp/10.0.0.1/5432'`;
+    expect(load(returnRules(TABLE, [served({ isRouted: true })]) + firewall, check).stderr).toContain('refused');
+  });
+
   it('leaves VLAN-tagged packets to the VLAN interface', () => {
     const send = `
 import socket, struct, sys

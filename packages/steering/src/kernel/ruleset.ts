@@ -48,7 +48,8 @@ export function rulesetOf(devices: readonly string[], served: readonly ServedSer
     const tagged = 'vlan id 1-4094 accept';
     // A switch may also flood frames that are addressed to other hosts, which must be ignored.
     const ours = 'meta pkttype vmap { host : jump services, broadcast : jump told }';
-    return [`in_${device.replace(/[^A-Za-z0-9]/g, '_')}`, [hook, tagged, ours, ...safetyNets.map(({ rule }) => rule)]];
+    const escaped = device.replace(/[^A-Za-z0-9]/g, (character) => `_${character.charCodeAt(0)}_`);
+    return [`in_${escaped}`, [hook, tagged, ours, ...safetyNets.map(({ rule }) => rule)]];
   });
   // Keep the counters of backends that no longer get traffic, because their last counts may not have been read yet.
   const counters = served.flatMap(({ service }) =>

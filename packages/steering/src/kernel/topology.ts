@@ -26,30 +26,35 @@ export function forwardingObstacle(isRouted: boolean, isV6: boolean): string | n
   return `answers of the backends cannot pass this machine: sysctl ${setting} is 0`;
 }
 
+const isLocal = ({ addresses }: Machine, ip: string): boolean => addresses.some((address) => address.ip === ip);
+
 /** Finds the link to a backend. `name` identifies the backend in messages. */
 export function backendLink(
   machine: Machine,
   ip: string,
   name: string,
 ): { readonly device: Link | null; readonly obstacle: string | null } {
-  if (machine.addresses.some((address) => address.ip === ip))
-    return { device: null, obstacle: `backend ${name} is this machine itself` };
+  if (isLocal(machine, ip)) return { device: null, obstacle: `backend ${name} is this machine itself` };
   const device = linkFor(machine, hostCidr(ip));
   if (device === null) return { device, obstacle: `backend ${name} is not in a network of this machine` };
   return { device, obstacle: device.isUp ? null : `interface ${device.name} of backend ${name} is down` };
 }
 
-/** Finds the path to each backend. All must be reachable, because the other nodes send connections to all of them. */
-function pathsOf({ backends, isRouted, isV6 }: KernelService, machine: Machine): Reachability {
+/**
+ * Finds the path to each backend. An unreachable one is an obstacle, because the other nodes send connections to it.
+ * Unless the proxy can take over, the other backends keep their paths, since every node may have the same obstacle.
+ */
+function pathsOf({ backends, engine, isRouted, isV6 }: KernelService, machine: Machine): Reachability {
   const forwarding = forwardingObstacle(isRouted, isV6);
   if (forwarding !== null) return { paths: null, obstacle: forwarding };
   const paths: BackendPath[] = [];
   let obstacle: string | null = null;
   for (const { id, ip, port, slot, keepsOpen, takesNew } of backends) {
     const { device, obstacle: own } = backendLink(machine, ip, `${id} (${ip})`);
-    if (device === null) return { paths: null, obstacle: own };
+    // If this machine is a backend, rules would intercept the packets that other nodes forward to it.
+    if (device === null && (engine === 'auto' || isLocal(machine, ip))) return { paths: null, obstacle: own };
     obstacle ??= own;
-    if (keepsOpen || takesNew) paths.push({ slot, ip, port, device });
+    if (device !== null && (keepsOpen || takesNew)) paths.push({ slot, ip, port, device });
   }
   return { paths, obstacle };
 }

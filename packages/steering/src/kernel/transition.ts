@@ -12,7 +12,7 @@ import type { History } from './flow-table.ts';
 type Phase = 'new' | 'seen' | 'over';
 
 export class Transition {
-  readonly #idleMs: number;
+  #idleMs: number;
   /** The bucket table from before the recent changes. */
   #previous: Int32Array;
   #fresh: Int32Array;
@@ -29,7 +29,8 @@ export class Transition {
     this.#changedMs = this.#startedMs = nowMs;
   }
 
-  update({ backends }: Pick<KernelService, 'backends'>, nowMs: number): Buckets {
+  update({ backends, idleMs }: Pick<KernelService, 'backends' | 'idleMs'>, nowMs: number): Buckets {
+    this.#idleMs = idleMs;
     const { fresh } = bucketsOf(backends, null);
     if (!isSameTable(fresh, this.#fresh)) this.#changedMs = nowMs;
     this.#fresh = fresh;

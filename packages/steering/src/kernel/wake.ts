@@ -21,7 +21,7 @@ import {
   WAKE_RULE_S,
 } from './limits.ts';
 import { keyOf, openName } from './rule-names.ts';
-import type { ServedService } from './service-rules.ts';
+import type { BackendPath, ServedService } from './service-rules.ts';
 
 interface Connection {
   readonly host: string;
@@ -35,8 +35,8 @@ const ELEMENT = /([0-9a-f.:]+) \. (\d+) \. ([0-9a-f.:]+) \. (0x[0-9a-f]+)/g;
 export class Waker {
   readonly #table: string;
   #served = new Map<string, ServedService>();
-  /** Slots of backends whose clients are still to be woken, by listener. */
-  readonly #due = new Map<string, Set<number>>();
+  /** The backends whose clients are still to be woken, by listener. */
+  readonly #due = new Map<string, Set<BackendPath>>();
   #isWaking = false;
 
   constructor(table: string) {
@@ -49,22 +49,23 @@ export class Waker {
     const tcp = served.filter(({ service }) => service.protocol === 'tcp');
     this.#served = new Map(tcp.map((entry) => [keyOf(entry.service), entry]));
     for (const [key, now] of this.#served) {
-      const removed = slotsOf(before.get(key)).difference(slotsOf(now));
+      const removed = new Set(lostPaths(before.get(key)?.paths ?? [], now.paths));
       if (removed.size === 0) continue;
       for (const laterMs of WAKE_AFTER_MS) setTimeout(() => void this.#wake(key, removed), laterMs).unref();
     }
   }
 
-  async #wake(listener: string, removed: ReadonlySet<number>): Promise<void> {
-    this.#due.set(listener, removed.union(this.#due.get(listener) ?? new Set<number>()));
+  async #wake(listener: string, removed: ReadonlySet<BackendPath>): Promise<void> {
+    this.#due.set(listener, removed.union(this.#due.get(listener) ?? new Set<BackendPath>()));
     if (this.#isWaking) return;
     this.#isWaking = true;
     // The iteration also visits entries that are added while it runs.
-    for (const [key, slots] of this.#due) {
+    for (const [key, paths] of this.#due) {
       this.#due.delete(key);
       const served = this.#served.get(key);
       if (served === undefined) continue;
-      const open = await this.#list(served.service, slots.difference(slotsOf(served)));
+      const slots = new Set(lostPaths([...paths], served.paths).map(({ slot }) => slot));
+      const open = await this.#list(served.service, slots);
       for (const [address, all] of Map.groupBy(open, (connection) => connection.address))
         for (const batch of chunks(all, FLOWS_BATCH_COUNT)) await this.#send(served.service, address, batch);
     }
@@ -114,8 +115,11 @@ function nft(lines: readonly string[]): Promise<NftError | null> {
   return runNftScript(`${lines.join('\n')}\n`, LOAD_MAX_MS);
 }
 
-function slotsOf(served: ServedService | undefined): Set<number> {
-  return new Set(served?.paths.map(({ slot }) => slot));
+/** Returns the paths whose connections cannot continue. A backend keeps its slot when its address changes. */
+export function lostPaths(before: readonly BackendPath[], now: readonly BackendPath[]): BackendPath[] {
+  const identity = ({ slot, ip, port }: BackendPath): string => `${slot} ${ip} ${port}`;
+  const remaining = new Set(now.map(identity));
+  return before.filter((path) => !remaining.has(identity(path)));
 }
 
 function* chunks<T>(all: readonly T[], count: number): Generator<readonly T[]> {

@@ -93,6 +93,11 @@ describe('kernel services', () => {
     });
   });
 
+  it('keeps serving an empty pool, so that its connections are reset, unless the proxy can take over', () => {
+    expect(kernelServices(cluster({ backends: [] }, { engine: 'kernel' }).state)).toMatchObject([{ backends: [] }]);
+    expect(kernelServices(cluster({ backends: [] }).state)).toEqual([]);
+  });
+
   it('applies the configured connection limits, and none by default', () => {
     expect(kernelServices(cluster().state)).toMatchObject([{ maxConnections: 0, maxPerBackend: 0 }]);
     const { state } = cluster({ upstream: { maxConnections: 10 } }, { maxConnections: 15 });

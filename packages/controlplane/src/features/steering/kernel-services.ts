@@ -74,7 +74,9 @@ function servicesOf(
       pool,
       backends.filter(({ ip }) => isIpv6(ip) === isV6),
     );
-    return addresses.length === 0 || own.length === 0 ? [] : [{ ...common, isV6, addresses, backends: own }];
+    // The connections of the last backend can be reset only while the listener has rules.
+    const isServed = own.length > 0 || (engine === 'kernel' && backends.length === 0);
+    return addresses.length === 0 || !isServed ? [] : [{ ...common, isV6, addresses, backends: own }];
   });
 }
 
