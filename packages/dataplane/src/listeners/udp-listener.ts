@@ -18,7 +18,7 @@ import { UDP_ESTABLISHED_MS, UDP_LINGER_MS, UDP_REPLY_DUE_MS, UDP_SHARED_SOCKET_
 import type { ListenerEnvironment } from './stream-listener.ts';
 import { logStream } from './stream-log.ts';
 import { budgetOf, type UdpBudget } from './udp-budget.ts';
-import { chooseTarget, reviewTarget, type UdpClient, type UdpTarget } from './udp-target.ts';
+import { chooseTarget, FITNESS, fitnessOf, type UdpClient, type UdpTarget } from './udp-target.ts';
 import { UdpUpstream, type UpstreamFailure } from './udp-upstream.ts';
 
 /** The traffic between a client and one backend. It is counted as one request, with one access log entry. */
@@ -159,17 +159,17 @@ export class UdpListener {
       return;
     }
     const { target, repliesCount } = session.flow;
-    const review = reviewTarget(this.#context, this.#table, target, udp === undefined && repliesCount > 0);
-    if (review !== 'stay') {
+    const fitness = fitnessOf(this.#context, this.#table, target, udp === undefined && repliesCount > 0);
+    if (fitness !== FITNESS.good) {
       const next = chooseTarget(this.#context, this.#table, session);
       if (typeof next !== 'string') {
         // Otherwise each datagram would move the session between equally unusable backends.
         if (
-          reviewTarget(this.#context, this.#table, next, false) !== review &&
+          fitnessOf(this.#context, this.#table, next, false) > fitness &&
           next.backend.runtime !== target.backend.runtime
         )
           this.#move(session, next);
-      } else if (review === 'leave') {
+      } else if (fitness === FITNESS.gone) {
         this.#refuse(next, target.route);
         return this.#end(session, 'backend-down');
       }
@@ -283,7 +283,8 @@ export class UdpListener {
     flow.repliesCount++;
     const { udp } = this.#table.spec;
     if (udp !== undefined && flow.repliesCount >= flow.sentCount * udp.responses) this.#end(session);
-    else this.#markUsed(session);
+    // A backend that is gone can still deliver its last replies, but must not keep the session open with them.
+    else if (fitnessOf(this.#context, this.#table, flow.target, true) !== FITNESS.gone) this.#markUsed(session);
   }
 
   #markUsed({ idle, flow }: UdpSession): void {

@@ -2,6 +2,7 @@
 import { createSocket, type RemoteInfo } from 'node:dgram';
 import { once } from 'node:events';
 import type { BackendSpec, ListenerSpec, PoolSpec } from '@flotilla/shared';
+import { validateConfig } from '@flotilla/shared/schema';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { startProxyThreads } from '../testing/proxy-threads.ts';
@@ -124,3 +125,32 @@ test.each([{}, { udp: { responses: 0 } }])(
     await second.receive('next');
   },
 );
+
+test('moves a session from a backend that is down to the draining one that its client is pinned to', async () => {
+  const { client, first, second, port, change } = await start();
+  const validated = validateConfig({ pools: [{ name: 'app', affinity: { type: 'source-ip' } }] });
+  const affinity = validated.ok ? validated.config.pools[0]!.affinity : null;
+  client.send('before', port);
+  await first.receive('before');
+  await change({ verdict: 'down' }, { affinity });
+  (await openPeer()).send('pin', port);
+  await second.receive('pin');
+  const backends = [
+    backendSpec('b1', { port: first.port, verdict: 'down' }),
+    backendSpec('b2', { port: second.port, slot: 1, state: 'draining' }),
+  ];
+  await change(null, { affinity, backends });
+  client.send('after', port);
+  expect(await second.receive('after')).toBeGreaterThan(0);
+});
+
+test('ends a session in which only a removed backend still sends', async () => {
+  const timeouts = { ...listenerSpec('udp', { port: 1 }).timeouts, udpIdleMs: 300 };
+  const { client, first, port, change, sessions } = await start({ timeouts });
+  client.send('subscribe', port);
+  const source = await first.receive('subscribe');
+  const stream = setInterval(() => first.send('event', source), 10);
+  onTestFinished(() => clearInterval(stream));
+  await change(null);
+  await waitFor('the end of the session', async () => (await sessions()) === 0);
+});

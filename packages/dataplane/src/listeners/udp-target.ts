@@ -33,25 +33,30 @@ export function chooseTarget(
   return 'no-backend';
 }
 
+/** How well a backend suits a session, which moves only to a fitter one. If there is none, it ends only for `gone`. */
+export const FITNESS = { gone: 0, down: 1, draining: 2, good: 3 } as const;
+
 /**
- * Checks a session's backend against the current table. `move` applies only if another backend is available, and
- * `leave` in any case. A stateful session, such as a call or a tunnel, stays during a drain, as a TCP connection does.
+ * Returns the {@link FITNESS} of a session's backend in the current table. A stateful session, such as a call or a
+ * tunnel, stays during a drain, as a TCP connection does.
  */
-export function reviewTarget(
+export function fitnessOf(
   context: DataplaneContext,
   table: ListenerTable,
   { backend }: UdpTarget,
   isStateful: boolean,
-): 'stay' | 'move' | 'leave' {
+): number {
   const pool = context.table().pools.get(backend.pool);
   const current = pool?.backend(backend.id);
   if (pool === undefined || current?.runtime !== backend.runtime || current.spec.state === 'maintenance')
-    return 'leave';
-  if (!pool.servesPinned(current)) return pool.spec.closeWhenDown ? 'leave' : 'move';
-  if (current.runtime.locallyDown) return 'move';
-  if (isStateful) return 'stay';
+    return FITNESS.gone;
+  if (!pool.servesPinned(current)) return pool.spec.closeWhenDown ? FITNESS.gone : FITNESS.down;
+  if (current.runtime.locallyDown) return FITNESS.down;
+  if (isStateful) return FITNESS.good;
   const { state, weight } = current.spec;
-  return state === 'enabled' && weight > 0 && leadsTo(table.matchSni(''), backend.pool) ? 'stay' : 'move';
+  return state === 'enabled' && weight > 0 && leadsTo(table.matchSni(''), backend.pool)
+    ? FITNESS.good
+    : FITNESS.draining;
 }
 
 function leadsTo(route: RouteTable | null, name: string): boolean {
