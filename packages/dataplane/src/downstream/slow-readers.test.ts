@@ -65,3 +65,16 @@ test('completes an HTTP/2 download whose client has large windows and reads its 
   socket.pipe(readable);
   expect((await body).length).toBe(BODY.length);
 });
+
+test('completes a download that the client of a tcp listener reads slowly', async () => {
+  const app = await startApp((_, response) => void response.end(BODY));
+  let started: InProcessProxy | null = null;
+  const proxy = await startConfiguredProxy(
+    { protocol: 'tcp', timeouts: { tunnelMs: 20_000 }, routes: [{ pool: 'app' }] },
+    { pools: { app: app.port }, context: { nowMs: (): number => started?.timers.nowMs ?? 0 } },
+  );
+  started = proxy;
+  const outgoing = request({ host: '127.0.0.1', port: proxy.port, agent: false }).on('error', () => {});
+  const [response] = await once(outgoing.end(), 'response');
+  expect(await readSlowly(proxy, response)).toBe(BODY.length);
+});

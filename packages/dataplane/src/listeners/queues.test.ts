@@ -131,3 +131,30 @@ test('holds a stream while its backend restarts, for at most reconnectMs', async
   const backend = await startStreamBackend('', { port });
   expect(await (await backend.peer()).contains('early')).toBe('early');
 });
+
+test('sends the PROXY header that the pool has when a waiting client is connected', async () => {
+  const backend = await startStreamBackend('hello');
+  setPool([backend.port], { maxConnections: 1 });
+  await proxy.apply({});
+  await (await dial('')).contains('hello');
+  await dial('waiting');
+  await untilOpen(2);
+  setPool([backend.port], { proxyProtocol: 'v1' });
+  await proxy.apply({});
+  expect(await (await backend.peer(1)).contains('waiting')).toMatch(/^PROXY TCP4 /);
+});
+
+test('retries a failed connection with the current backends of the pool', async () => {
+  const [stuck, removed] = [await startStreamBackend(), await startStreamBackend()];
+  const unverified = { verify: false, ca: null, serverName: null, clientCertificate: null };
+  setPool([stuck.port, removed.port], { tls: unverified, connectTimeoutMs: LONG_MS });
+  await proxy.apply({});
+  const client = await dial('');
+  const handshake = await stuck.peer();
+  const { port } = await startStreamBackend('current');
+  setPool([port, port]);
+  await proxy.apply({});
+  handshake.socket.destroy();
+  await waitFor('the retry', () => client.received !== '' || removed.peers.length > 0);
+  expect(removed.peers).toHaveLength(0);
+});

@@ -7,7 +7,7 @@
 import type { Accepted, ClientConnection } from '../base/connection.ts';
 import type { Timer } from '../base/timers.ts';
 import { SocketWriter } from '../http1/socket-writer.ts';
-import type { Pool, RouteTable } from '../routing/table.ts';
+import type { RouteTable } from '../routing/table.ts';
 import { keepReadingOnWriteError } from '../wire/keep-reading.ts';
 import { receive } from '../wire/receive.ts';
 import type { DialedWire, Receiver, Wire } from '../wire/wire.ts';
@@ -16,6 +16,9 @@ import { parseClientHello } from './client-hello.ts';
 import { BACKEND_POLL_MS } from './limits.ts';
 import { logStream } from './stream-log.ts';
 import { connectUpstream, streamProxyHeader, type Upstream } from './stream-upstream.ts';
+
+/** How often per idle timeout the sockets are checked for a peer that is still reading buffered data. */
+const PROGRESS_POLLS_COUNT = 4;
 
 export class StreamProxy implements ClientConnection {
   readonly #accepted: Accepted;
@@ -119,11 +122,11 @@ export class StreamProxy implements ClientConnection {
     this.#poolName = pool.spec.name;
     this.#cancelConnect = connectUpstream(this.#accepted, pool, (upstream, reason = 'no-backend') => {
       if (upstream === null) this.#fail(reason);
-      else this.#established(upstream, pool);
+      else this.#established(upstream);
     });
   }
 
-  #established(upstream: Upstream, pool: Pool): void {
+  #established(upstream: Upstream): void {
     const { socket: client, context, listener } = this.#accepted;
     this.#cancelConnect = () => {};
     this.#upstream = upstream;
@@ -131,12 +134,14 @@ export class StreamProxy implements ClientConnection {
     keepReadingOnWriteError(upstream.socket);
     const toUpstream = (this.#toUpstream = new SocketWriter(upstream.socket));
     const toClient = new SocketWriter(client);
-    const { proxyProtocol, tls } = pool.spec.upstream;
+    const { proxyProtocol, tls } = upstream.spec.upstream;
     if (proxyProtocol !== 'none' && tls === null) toUpstream.text(streamProxyHeader(this.#accepted, proxyProtocol));
     this.#idleMs = listener.table().spec.timeouts.tunnelMs;
     this.#lastByteMs = context.nowMs();
-    this.#idle = context.timers.after(this.#idleMs, () => this.#checkIdle());
-    if (pool.spec.closeWhenDown)
+    this.#idle = context.timers.after(this.#idleMs / PROGRESS_POLLS_COUNT, () =>
+      this.#checkIdle([toClient, toUpstream]),
+    );
+    if ((context.table().pools.get(this.#poolName)?.spec ?? upstream.spec).closeWhenDown)
       this.#backendCheck = context.timers.after(BACKEND_POLL_MS, () => this.#checkBackend(upstream));
     const { stats } = listener;
     const fromClient = this.#forwarder(client, toUpstream, (length) => {
@@ -199,18 +204,22 @@ export class StreamProxy implements ClientConnection {
   }
 
   /** Activity only records a timestamp, so when the timer fires, check it and restart the timer if time remains. */
-  #checkIdle(): void {
+  #checkIdle(writers: readonly SocketWriter[]): void {
     const { context } = this.#accepted;
+    for (const writer of writers) if (writer.pollProgress()) this.#lastByteMs = context.nowMs();
     const leftMs = this.#lastByteMs + this.#idleMs - context.nowMs();
     if (leftMs <= 0 || this.#idle === null) this.#fail('stream-idle-timeout');
-    else context.timers.restart(this.#idle, leftMs);
+    else context.timers.restart(this.#idle, Math.min(leftMs, this.#idleMs / PROGRESS_POLLS_COUNT));
   }
 
   /** Closes the stream if its backend is down, in maintenance or no longer configured. */
   #checkBackend({ backend }: Upstream): void {
     const { context } = this.#accepted;
-    const current = context.table().pools.get(backend.pool)?.backend(backend.id);
-    const isUp = current?.runtime === backend.runtime && current.spec.verdict !== 'down';
+    const pool = context.table().pools.get(backend.pool);
+    const current = pool?.backend(backend.id);
+    // A pool that is failing open would only send the client to a backend that is down again.
+    const isUp =
+      current?.runtime === backend.runtime && (current.spec.verdict !== 'down' || pool?.servesPinned(current) === true);
     if (!isUp || current.spec.state === 'maintenance') this.#fail('backend-down');
     else if (this.#backendCheck !== null) context.timers.restart(this.#backendCheck, BACKEND_POLL_MS);
   }
@@ -221,9 +230,14 @@ export class StreamProxy implements ClientConnection {
     this.#accepted.socket.destroy();
   }
 
-  /** Sends the client's remaining data to the backend and then closes, waiting at most the idle timeout. */
+  /** Sends the client's remaining data to the backend and then closes, unless it reads nothing for the idle timeout. */
   #flushAndClose(upstream: DialedWire): void {
-    const deadline = this.#accepted.context.timers.after(this.#idleMs, () => upstream.destroy());
+    const { timers } = this.#accepted.context;
+    if (upstream.writableLength > 0) this.#toUpstream?.pollProgress();
+    const deadline: Timer = timers.after(this.#idleMs, () => {
+      if (this.#toUpstream?.pollProgress() === true) timers.restart(deadline, this.#idleMs);
+      else upstream.destroy();
+    });
     upstream.once('close', () => deadline.cancel());
     upstream.destroySoon();
   }

@@ -23,6 +23,8 @@ import { withTlsExtensions } from './tls-extensions.ts';
 
 export interface Upstream {
   readonly backend: Backend;
+  /** The pool's settings when the backend was dialed. They can be newer than those that the client was routed with. */
+  readonly spec: PoolSpec;
   readonly socket: DialedWire;
   /** Receives data from the backend. */
   receiver: Receiver | null;
@@ -91,7 +93,6 @@ class Connector implements QueuedRequest {
   }
 
   findBackend(): boolean {
-    this.#refreshPool();
     const backend = this.#choose();
     return backend === null || this.#reserve(backend);
   }
@@ -111,29 +112,20 @@ class Connector implements QueuedRequest {
     else this.#done(null, error.reason);
   }
 
-  /** Backends and limits can change while a stream waits. */
-  #refreshPool(): void {
-    this.#pool = this.#accepted.context.table().pools.get(this.#pool.spec.name) ?? this.#pool;
-  }
-
   get #hasAttemptsLeft(): boolean {
     return this.#pick.tried.length <= this.#pool.spec.retry.attempts;
   }
 
   #choose(): Backend | null {
+    // Backends and limits can change while a stream waits or connects.
+    this.#pool = this.#accepted.context.table().pools.get(this.#pool.spec.name) ?? this.#pool;
     this.#pick.waitsForPool = false;
     this.#backend = this.#hasAttemptsLeft ? chooseByAddress(this.#accepted.context, this.#pool, this.#pick) : null;
     return this.#backend;
   }
 
   #reserve({ runtime }: Backend): boolean {
-    const { upstream } = this.#pool.spec;
-    if (!runtime.hasRoom(upstream)) return false;
-    runtime.begin();
-    if (upstream.maxConnections === 0 || runtime.inFlight() <= upstream.maxConnections) return true;
-    // Another thread took the last slot at the same moment.
-    runtime.end();
-    return false;
+    return runtime.tryBegin(this.#pool.spec.upstream);
   }
 
   #connect(backend: Backend): void {
@@ -188,7 +180,6 @@ class Connector implements QueuedRequest {
     if (leftMs <= 0 || retry.attempts === 0 || this.#pick.tried.length === 0) return this.#done(null);
     this.#pause = timers.after(Math.min(leftMs, RECONNECT_PAUSE_MS), () => {
       this.#pick.tried = [];
-      this.#refreshPool();
       this.attempt();
     });
   }
@@ -227,6 +218,6 @@ function dial(accepted: Accepted, backend: Backend, port: number, spec: PoolSpec
     preface: proxyProtocol === 'none' ? null : () => streamProxyHeader(accepted, proxyProtocol),
   };
   const socket = secure === null ? dialPlain(address, receiver) : dialTls(address, secure, receiver);
-  const upstream: Upstream = { backend, socket, receiver: null };
+  const upstream: Upstream = { backend, spec, socket, receiver: null };
   return upstream;
 }

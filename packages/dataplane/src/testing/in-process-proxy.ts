@@ -13,6 +13,7 @@ import { LimitCounters } from '../base/limit-counters.ts';
 import { Timers } from '../base/timers.ts';
 import { Traces } from '../base/traces.ts';
 import { acceptHttp } from '../downstream/detect.ts';
+import { StreamProxy } from '../listeners/stream-proxy.ts';
 import { StatsRecorder } from '../metrics/stats-recorder.ts';
 import { engineOf, type HttpEngine } from '../request/engine.ts';
 import { buildTable } from '../routing/build-table.ts';
@@ -110,7 +111,8 @@ export class InProcessProxy {
       };
       const identity = { serverName: '', protocol: '', cipher: '', clientSubject: '', clientFingerprint: '' };
       const tls = alpn === null ? null : { ...identity, alpn };
-      const connection = acceptHttp({ socket, listener, endpoints, tls, context });
+      const accepted = { socket, listener, endpoints, tls, context };
+      const connection = listener.table().spec.protocol === 'tcp' ? new StreamProxy(accepted) : acceptHttp(accepted);
       this.connections.add(connection);
       socket.on('close', () => this.connections.delete(connection));
     };
