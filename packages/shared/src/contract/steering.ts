@@ -113,7 +113,7 @@ export interface AddressStatus {
   readonly interface: string | null;
   /** Another program has configured the address on this machine, so no node may take it. */
   readonly foreign: boolean;
-  /** The interface is up, but no longer receives anything from the network of the address. */
+  /** The interface is up, but receives nothing from the address's network, or no BGP session supports its family. */
   readonly isUnreachable?: boolean;
   /** This node was the previous holder, and has no connections through the address any more. */
   readonly isDrained?: boolean;

@@ -178,6 +178,26 @@ test('announces a single-holder address only if it is listed and on an interface
   expect(router.routes).toEqual(['announced', 'withdrawn', 'announced', 'withdrawn', 'announced']);
 });
 
+test('reports an announced address as unreachable if no session supports its family', () => {
+  const isUnreachable = (address: string, announce: string[]): boolean => {
+    anycast.update(withAddress(viewWith('none', { announce }, 'single'), address));
+    const status = { name: 'web', address, held: false, interface: 'lo', foreign: false, fault: '' };
+    return anycast.markUnreachable([status])[0]?.isUnreachable === true;
+  };
+  expect(isUnreachable('fd09::1/128', ['web'])).toBe(true);
+  expect(isUnreachable('fd09::1/128', [])).toBe(false);
+  expect(isUnreachable(ADDRESS, ['web'])).toBe(false);
+});
+
+test('keeps a route if only the prefix length of its address changes', () => {
+  anycast.update(withAddress(viewWith('hold'), '10.9.0.1/24'));
+  expect(anycast.neighbors[0]?.announced).toEqual(['10.9.0.1']);
+});
+
+function withAddress(view: SteeringView, address: string): SteeringView {
+  return { ...view, addresses: view.addresses.map((entry) => ({ ...entry, address })) };
+}
+
 test('overrides the shared route attributes with the settings for this node', async () => {
   const unset = { asn: null, med: null, localPreference: null, prependCount: null };
   const nodes = [

@@ -30,7 +30,7 @@ export class Anycast {
   readonly #speaker: Speaker;
   #view: SteeringView | null = null;
   #virtual = new Set<string>();
-  /** The addresses that are on an interface. */
+  /** The IP addresses that are on an interface, without the prefix length, which does not affect a route. */
   #held = new Set<string>();
   readonly #leaving = new Map<string, Leaving>();
   /** When the node's lease for anycast addresses expires. */
@@ -75,12 +75,31 @@ export class Anycast {
    * Records which addresses are on an interface; only those are announced. Call it after every link or address change.
    */
   setHeld(addresses: readonly AddressStatus[]): void {
-    const held = new Set(addresses.flatMap(({ address, held: isHeld }) => (isHeld ? [address] : [])));
+    const held = new Set(addresses.flatMap(({ address, held: isHeld }) => (isHeld ? [parseCidr(address).ip] : [])));
     if (held.symmetricDifference(this.#held).size > 0) {
       this.#held = held;
       this.#announce();
     }
     this.#speaker.checkMachine();
+  }
+
+  /**
+   * Marks the addresses with one holder whose family no session can announce, so that the cluster prefers other nodes.
+   * The cluster itself knows only whether a node has any session.
+   */
+  markUnreachable(addresses: readonly AddressStatus[]): readonly AddressStatus[] {
+    const { hasSession, families } = this.#speaker;
+    if (!hasSession) return addresses;
+    const single = new Set(this.#view?.addresses.flatMap(({ name, mode }) => (mode === 'single' ? [name] : [])));
+    const announced = single.intersection(new Set(this.#view?.bgp?.announce));
+    return addresses.map((status) => {
+      if (!announced.has(status.name) || families.has(familyOfIp(parseCidr(status.address).ip))) return status;
+      return {
+        ...status,
+        isUnreachable: true,
+        fault: status.fault || 'no BGP session can announce its address family',
+      };
+    });
   }
 
   renewed(untilMs: number): void {
@@ -112,7 +131,7 @@ export class Anycast {
       if (stage === 'withdrawn') leaving.timer = setTimeout(() => enter('off'), WITHDRAWN_MS);
       else this.#options.onStage();
     };
-    if (!this.#speaker.hasSession || !this.#held.has(address)) leaving.stage = 'off';
+    if (!this.#speaker.hasSession || !this.#held.has(parseCidr(address).ip)) leaving.stage = 'off';
     else leaving.timer = setTimeout(() => enter('withdrawn'), gracefulShutdownMs);
   }
 
@@ -127,7 +146,7 @@ export class Anycast {
   }
 
   #isAnnounced({ name, address, mode, task }: SteeredAddress): boolean {
-    if (task === 'none' || !this.#held.has(address)) return false;
+    if (task === 'none' || !this.#held.has(parseCidr(address).ip)) return false;
     // No expiry check is needed here: the address is removed from the interface when its lease ends.
     if (mode === 'single') return this.#view?.bgp?.announce.includes(name) === true;
     return this.#untilMs > this.#options.nowMs() && (this.#leaving.get(address)?.stage ?? 'graceful') === 'graceful';

@@ -148,7 +148,12 @@ export class Connection {
   #open(): void {
     if (this.#session !== null || this.#isClosed) return;
     const { node, localAsn, remoteAsn, holdMs } = this.#options;
-    const interfaces = networkInterfaces();
+    let interfaces: Interfaces;
+    try {
+      interfaces = networkInterfaces();
+    } catch (error) {
+      return this.end(`cannot list the network interfaces: ${errorText(error)}`);
+    }
     const [local = ''] = (this.#socket.localAddress ?? '').split('%');
     this.#localAddress = local;
     this.#interface = this.#options.interface ?? interfaceWith(local, interfaces);

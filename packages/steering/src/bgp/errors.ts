@@ -1,4 +1,4 @@
-/** The error codes of BGP NOTIFICATION messages (RFC 4271, 4486, 6608, 9003, 9384, 9687), and their descriptions. */
+/** The error codes of BGP NOTIFICATION messages (RFC 4271, 4486, 6608, 9003, 9234, 9384, 9687) and their texts. */
 
 export interface BgpError {
   readonly code: number;
@@ -28,6 +28,9 @@ const NAMES: Readonly<Record<number, readonly [name: string, ...subcodes: string
     'authentication failed',
     'unacceptable hold time',
     'unsupported capability',
+    'code 8',
+    'code 9',
+    'code 10',
     'role mismatch',
   ],
   3: [

@@ -14,6 +14,7 @@ test('distinguishes a replaced local address from a temporarily missing one', ()
   expect(isReplaced('10.0.0.1', ['10.0.0.2'])).toBe(true);
   expect(isReplaced('10.0.0.1', ['10.0.0.2', '10.0.0.1'])).toBe(false);
   expect(isReplaced('10.0.0.1', ['fd00::1'])).toBe(false);
+  expect(isReplaced('10.5.0.1', ['127.0.0.1'])).toBe(false);
   expect(isReplaced('fd00::1', ['fe80::1'])).toBe(false);
   expect(isReplaced('fe80::2', ['fe80::1'])).toBe(true);
 });
@@ -21,4 +22,10 @@ test('distinguishes a replaced local address from a temporarily missing one', ()
 test('counts labeled addresses as part of their interface', () => {
   const interfaces = { eth0: [{ address: 'fd00::1' }], 'eth0:1': [{ address: '10.0.0.1' }] };
   expect(addressesOn(interfaceWith('10.0.0.1', interfaces), interfaces)).toEqual(['fd00::1', '10.0.0.1']);
+});
+
+test('does not choose 127.0.0.1 or ::1 as the next hop of a session from the loopback interface', () => {
+  const onLoopback = ['127.0.0.1', '10.5.0.1', '::1', 'fd05::1'];
+  for (const local of ['10.5.0.1', 'fd05::1'])
+    expect(nextHops(local, onLoopback, NO_NEXT_HOPS)).toEqual({ ipv4: '10.5.0.1', ipv6: 'fd05::1' });
 });

@@ -27,6 +27,11 @@ function withoutLabel(label: string): string {
   return label.split(':')[0] ?? label;
 }
 
+/** A session can start from a routed address on `lo`, whose built-in addresses a router cannot reach. */
+function isLoopback(ip: string): boolean {
+  return ip === '::1' || ip.startsWith('127.');
+}
+
 /**
  * Chooses a next hop per family. `local` serves its own family. The other family uses one of `candidates`, the
  * machine's addresses on that interface. A `previous` choice is kept while it exists,
@@ -35,7 +40,7 @@ function withoutLabel(label: string): string {
 export function nextHops(local: string, candidates: readonly string[], previous: NextHops): NextHops {
   const choose = (isOfFamily: (ip: string) => boolean, before: string | null): string | null => {
     if (isOfFamily(local)) return local;
-    const usable = candidates.filter((ip) => isOfFamily(ip) && !isLinkLocal(ip));
+    const usable = candidates.filter((ip) => isOfFamily(ip) && !isLinkLocal(ip) && !isLoopback(ip));
     return usable.find((ip) => ip === before) ?? usable[0] ?? null;
   };
   return { ipv4: choose(isIPv4, previous.ipv4), ipv6: choose(isIPv6, previous.ipv6) };
@@ -46,5 +51,5 @@ export function nextHops(local: string, candidates: readonly string[], previous:
  */
 export function isReplaced(local: string, candidates: readonly string[]): boolean {
   const sameKind = candidates.filter((ip) => isIPv6(ip) === isIPv6(local) && isLinkLocal(ip) === isLinkLocal(local));
-  return sameKind.length > 0 && !sameKind.includes(local);
+  return sameKind.some((ip) => !isLoopback(ip)) && !sameKind.includes(local);
 }

@@ -5,6 +5,7 @@ import type { Announcement } from './connection.ts';
 import { CEASE_CONFIGURATION, CEASE_DECONFIGURED, CEASE_SHUTDOWN } from './errors.ts';
 import { Neighbor, type NeighborOptions } from './neighbor.ts';
 import type { Interfaces } from './next-hop.ts';
+import type { Family } from './open.ts';
 import type { Route } from './routes.ts';
 
 export type SpeakerOptions = Pick<NeighborOptions, 'node' | 'isVirtual' | 'onChange'>;
@@ -63,10 +64,13 @@ export class Speaker {
     return this.#all().some(({ isEstablished }) => isEstablished);
   }
 
+  /** The families that any session can announce. A router may have one session per family. */
+  get families(): ReadonlySet<Family> {
+    return new Set(this.#all().flatMap(({ families }) => families));
+  }
+
   get status(): BgpNeighborStatus[] {
-    // A router may have one session per family.
-    const covered = new Set(this.#all().flatMap(({ families }) => families));
-    const missing = new Set(this.#announcement.routes.map(({ family }) => family)).difference(covered);
+    const missing = new Set(this.#announcement.routes.map(({ family }) => family)).difference(this.families);
     return this.#all().map((neighbor) => neighbor.status([...missing]));
   }
 

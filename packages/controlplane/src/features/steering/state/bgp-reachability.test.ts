@@ -13,7 +13,8 @@ it.each([
   { connected: ['n1', 'n2'], holder: 'n1' },
   { connected: ['n2'], holder: 'n2' },
   { connected: [], holder: 'n1' },
-])('plans the announced address for $holder if $connected have a session', ({ connected, holder }) => {
+  { connected: ['n2', 'n1'], withoutFamily: 'n1', holder: 'n2' },
+])('plans the announced address for $holder if $connected have a session', ({ connected, withoutFamily, holder }) => {
   const log = new TestLog();
   log.join('n1', 'n2');
   expect(log.run({ type: 'config.replace', document: { steering: { addresses, bgp } } })).toMatchObject({ ok: true });
@@ -21,7 +22,17 @@ it.each([
     const established = connected.some((node) => node === id);
     const sessions = [{ neighbor: '10.0.0.1', asn: 65_000, established, since: 0, reason: '' }];
     const can = ['routed', 'local'];
-    log.run({ type: 'steerer.report', id, session: id, can, reasons: [], secretHash: 'aa', bgp: sessions });
+    const unreachable = id === withoutFamily ? ['routed'] : [];
+    log.run({
+      type: 'steerer.report',
+      id,
+      session: id,
+      can,
+      unreachable,
+      reasons: [],
+      secretHash: 'aa',
+      bgp: sessions,
+    });
   }
   expect(Object.fromEntries(planAddresses(log.state))).toEqual({ routed: holder, local: 'n1' });
 });

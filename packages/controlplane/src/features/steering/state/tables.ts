@@ -20,7 +20,7 @@ export interface SteeringAgentRow {
   readonly secretHash: string;
   /** Addresses that another program holds on the node's machine. Omitted if there are none. */
   readonly foreign?: readonly string[];
-  /** Addresses whose interface is up but receives nothing from their network. Omitted if there are none. */
+  /** Addresses whose interface receives nothing, or whose family no BGP session supports. Omitted if there are none. */
   readonly unreachable?: readonly string[];
   /** Addresses that the node has released and on which it has no connections left. Omitted if there are none. */
   readonly drained?: readonly string[];
