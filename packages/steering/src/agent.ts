@@ -17,7 +17,7 @@ import type {
 import { AddressLayer } from './addresses/address-layer.ts';
 import { Anycast } from './bgp/anycast.ts';
 import { DnsServer } from './dns/server.ts';
-import { HookRunner } from './hooks/hook-runner.ts';
+import { type HeldAddress, HookRunner, type HookState } from './hooks/hook-runner.ts';
 import { KernelEngine } from './kernel/engine.ts';
 import { SYNC_TIMEOUT_MS } from './kernel/limits.ts';
 import { notifyLeave } from './leave.ts';
@@ -31,7 +31,7 @@ export interface AgentOptions {
   /** The node's `addressHook`. */
   readonly hook: string | null;
   readonly nowMs: () => number;
-  readonly send: (message: FromSteering) => void;
+  readonly send: (message: FromSteering | HookState) => void;
 }
 
 /** The components that need the node's name, and are therefore created when the first view arrives. */
@@ -57,6 +57,8 @@ export class SteeringAgent {
   #dnsListening: Promise<void> | undefined;
   /** The last ports, until their message has been answered. */
   #unansweredPorts: { readonly id: number; readonly ports: PortsView } | null = null;
+  /** The addresses for which the previous steering process ran the hook. */
+  #inherited: readonly HeldAddress[] = [];
   #reported = '';
   #isStopping = false;
   readonly #pendingRequests = new Map<number, (response: FlowSyncResult) => void>();
@@ -66,10 +68,13 @@ export class SteeringAgent {
     this.#options = options;
   }
 
-  receive(message: Exclude<ToSteering, { type: 'stop' }>): void {
+  receive(message: Exclude<ToSteering, { type: 'stop' }> | HookState): void {
     if (this.#isStopping) return;
     const parts = this.#parts;
     switch (message.type) {
+      case 'hook-state':
+        this.#inherited = message.held;
+        return;
       case 'view':
         return void this.#prepare(message.view);
       case 'ports':
@@ -140,7 +145,10 @@ export class SteeringAgent {
       onStatus,
     });
     const anycast = new Anycast({ node, nowMs, onStage: () => this.#applyAddresses(), onStatus });
-    return { addresses, anycast, kernel, hook: command === null ? null : new HookRunner({ command, node, onStatus }) };
+    const onHeld = (held: readonly HeldAddress[]): void => send({ type: 'hook-state', held });
+    const hook = command === null ? null : new HookRunner({ command, node, onStatus, onHeld });
+    hook?.inherit(this.#inherited);
+    return { addresses, anycast, kernel, hook };
   }
 
   /** Applies a view. The kernel engine loads its rules first, so that they are in place before an address is added. */
@@ -188,7 +196,7 @@ export class SteeringAgent {
     const errors = [parts?.addresses.errors(), parts?.kernel.errors(), this.#dns?.errors, parts?.hook?.errors];
     const report: FromSteering = {
       type: 'status',
-      addresses: parts?.addresses.status() ?? [],
+      addresses: parts === null ? [] : parts.anycast.markUnreachable(parts.addresses.status()),
       faults: errors.flatMap((list) => list ?? []),
       secretHash: createHash('sha256').update(this.#secret).digest('hex'),
       neighbors: parts?.anycast.neighbors ?? [],

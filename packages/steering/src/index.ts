@@ -3,6 +3,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import type { CheckSteering, FromSteering, SteeringPort, SteeringReport, ToSteering } from '@flotilla/shared';
 import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
 import type { CheckedNode } from './check-needs.ts';
+import type { HookState } from './hooks/hook-runner.ts';
 import { isBusy, PING_EVERY_MS, UNRESPONSIVE_PINGS_COUNT, Watchdog } from './watchdog.ts';
 
 export { kernelChoice } from './kernel/choice.ts';
@@ -45,6 +46,7 @@ export function startSteering(
   let child: ChildProcess | null = null;
   /** The latest message of each type in `REPLAYED`. */
   const last = new Map<ToSteering['type'], ToSteering>();
+  let hookState: HookState | null = null;
   let restart: NodeJS.Timeout | undefined;
   let restartMs = RESTART_MIN_MS;
   let isClosed = false;
@@ -53,12 +55,16 @@ export function startSteering(
   /** Pings since the last message. A restart does not reset this, so it also covers a process that cannot start. */
   let pingsCount = 0;
 
-  const receive = (from: ChildProcess, message: FromSteering | 'pong'): void => {
+  const receive = (from: ChildProcess, message: FromSteering | HookState | 'pong'): void => {
     // The process reports only changes, so it would not correct the report that was made in its place.
     if (pingsCount > UNRESPONSIVE_PINGS_COUNT && report?.from === from) onMessage(report.status);
     pingsCount = 0;
     watchdog.responded();
     if (message === 'pong') return;
+    if (message.type === 'hook-state') {
+      hookState = message;
+      return;
+    }
     if (message.type === 'status') report = { from, status: message };
     onMessage(message);
   };
@@ -84,7 +90,7 @@ export function startSteering(
     const started = (child = fork(ENTRY, [], { detached: true, env, execArgv: ['--max-old-space-size=128'] }));
     const startedMs = performance.now();
     watchdog = new Watchdog();
-    started.on('message', (message: FromSteering | 'pong') => receive(started, message));
+    started.on('message', (message: FromSteering | HookState | 'pong') => receive(started, message));
     const onEnd = (reason: string): void => {
       if (child !== started) return;
       child = null;
@@ -97,6 +103,7 @@ export function startSteering(
     // A process that fails to spawn emits no 'exit' event.
     started.on('error', (error) => (started.pid === undefined ? onEnd(error.message) : undefined));
     started.on('exit', (code, signal) => onEnd(signal ?? `exit code ${code}`));
+    if (hookState !== null) started.send(hookState);
     for (const message of last.values()) started.send(message);
   };
 

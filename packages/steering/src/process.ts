@@ -5,6 +5,7 @@
 import type { ToSteering } from '@flotilla/shared';
 import { NICENESS, setThreadNiceness } from '@flotilla/shared/thread-priority';
 import { SteeringAgent } from './agent.ts';
+import type { HookState } from './hooks/hook-runner.ts';
 
 // Reset the priority: this process inherits it from the control thread, which lowers its own during long tasks.
 setThreadNiceness(NICENESS.control);
@@ -26,7 +27,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal
 // By default, Node.js answers this signal by opening a debugger that every local user can connect to.
 process.on('SIGUSR1', () => undefined);
 process.on('disconnect', () => stop(true));
-process.on('message', (message: ToSteering | 'ping') => {
+process.on('message', (message: ToSteering | HookState | 'ping') => {
   if (message === 'ping') process.send?.('pong', () => undefined);
   else if (message.type === 'stop') stop(false);
   else agent.receive(message);

@@ -9,7 +9,11 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { SteeringAgent } from '../agent.ts';
 
 const received: FromSteering[] = [];
-const agent = new SteeringAgent({ hook: null, nowMs: () => 0, send: (message) => received.push(message) });
+const agent = new SteeringAgent({
+  hook: null,
+  nowMs: () => 0,
+  send: (message) => received.push(message as FromSteering),
+});
 let view: DnsView;
 let id = 0;
 

@@ -10,7 +10,12 @@ const WEB = { name: 'web', address: '10.0.0.100/24', mode: 'single', interface: 
 
 function start(script: string) {
   const directory = mkdtempSync(join(tmpdir(), 'flotilla-hook-'));
-  const hook = new HookRunner({ command: `cd ${directory}; ${script}`, node: 'n1', onStatus: () => undefined });
+  const hook = new HookRunner({
+    command: `cd ${directory} || exit 0; ${script}`,
+    node: 'n1',
+    onStatus: () => undefined,
+    onHeld: () => undefined,
+  });
   onTestFinished(() => rmSync(directory, { recursive: true, force: true, maxRetries: 3 }));
   const log = join(directory, 'log');
   const lines = (): string[] => (existsSync(log) ? readFileSync(log, 'utf8').split('\n').slice(0, -1) : []);
@@ -57,4 +62,42 @@ it('kills a hanging hook and its children when the address is lost', async () =>
     existsSync(`/proc/${pid}`) && !/\) [ZX] /.test(readFileSync(`/proc/${pid}/stat`, 'utf8'));
   await waitFor('the child to end', () => !isRunning(), { timeoutMs: 20_000 });
   expect(hook.errors).toEqual([]);
+});
+
+it('retries a failing hook with the corrected name of its address', async () => {
+  const { hook, lines } = start('[ $FLOTILLA_ADDRESS_NAME = web ] && echo done >> log');
+  hook.update([{ ...WEB, name: 'typo' }]);
+  await waitFor('the failure', () => hook.errors.length > 0);
+  hook.update([WEB]);
+  await waitFor('the success', () => lines().length > 0);
+});
+
+it('reports a hook that the kernel refuses to start', async () => {
+  const { hook } = start('#'.repeat(3_000_000));
+  hook.update([WEB]);
+  expect(await waitFor('the failure', () => hook.errors[0])).toContain('E2BIG');
+  hook.close();
+});
+
+const numbered = (count: number) =>
+  Array.from({ length: count }, (_, at) => ({ ...WEB, name: `a${at}`, address: `10.0.1.${at}/24` }));
+/** Blocks a command until the test removes its directory. */
+const HANG = 'while [ -e log ]; do sleep 0.1; done';
+
+it('runs the hook for a gained address while the hooks of lost addresses hang', async () => {
+  const { hook, lines } = start(`echo $FLOTILLA_EVENT >> log; [ $FLOTILLA_EVENT = gained ] || ${HANG}`);
+  hook.update(numbered(4));
+  hook.update([]);
+  await waitFor('the hanging commands', () => lines().length >= 3);
+  hook.update([WEB]);
+  await waitFor('the new address', () => lines().includes('gained'));
+});
+
+it('runs a waiting hook before it retries a failed one', async () => {
+  const name = '$FLOTILLA_ADDRESS_NAME';
+  const { hook, lines } = start(
+    `echo ${name} >> log; case ${name} in a0) [ ! -e log ];; a4) sleep 1.1;; *) ${HANG};; esac`,
+  );
+  hook.update(numbered(6));
+  expect(await waitFor('the sixth command', () => lines()[5])).not.toBe('a0');
 });

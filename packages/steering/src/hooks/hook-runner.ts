@@ -6,6 +6,7 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { setPriority } from 'node:os';
+import { errorText } from '@flotilla/shared';
 import { parseCidr } from '../system/ip.ts';
 import {
   HOOK_OUTPUT_MAX_CHARS,
@@ -15,6 +16,18 @@ import {
   HOOKS_RUNNING_MAX_COUNT,
   LOST_ATTEMPTS_COUNT,
 } from './limits.ts';
+
+/**
+ * Runs the command in $1 after a line on standard input, and kills the process group when that input ends. A `gained`
+ * command thus cannot outlive a killed steering process, whose address goes to another node.
+ */
+const SUPERVISOR_SCRIPT = `read -r _ || exit
+exec 3<&0 </dev/null
+{ read -r _ <&3; kill -KILL 0; } &
+/bin/sh -c "$1" 3<&-
+status=$?
+{ kill -KILL $!; wait $!; } 2>/dev/null
+exit $status`;
 
 export interface HeldAddress {
   readonly name: string;
@@ -29,11 +42,19 @@ export interface HeldAddress {
   readonly addedMs: number;
 }
 
+/** The addresses that will need a `lost` event. The node passes this message from a steering process to its successor. */
+export interface HookState {
+  readonly type: 'hook-state';
+  readonly held: readonly HeldAddress[];
+}
+
 export interface HookOptions {
   /** The command, which is run by `/bin/sh -c`. */
   readonly command: string;
   readonly node: string;
   readonly onStatus: () => void;
+  /** Called when the addresses change, before their commands start. */
+  readonly onHeld: (held: readonly HeldAddress[]) => void;
 }
 
 interface Job {
@@ -46,7 +67,7 @@ interface Job {
 
 export class HookRunner {
   readonly #options: HookOptions;
-  /** The latest job and the running command, by IP address. */
+  /** The latest job and the running command, by IP address. Jobs start in the order of this map. */
   readonly #jobs = new Map<string, Job>();
   readonly #running = new Map<string, ChildProcess>();
   #starting: NodeJS.Immediate | undefined;
@@ -61,32 +82,50 @@ export class HookRunner {
     );
   }
 
+  /** Takes over the addresses of a previous process. The next `update` runs `gained` or `lost` for each of them. */
+  inherit(addresses: readonly HeldAddress[]): void {
+    for (const address of addresses) {
+      const held = { ...address, addedMs: Number.NaN };
+      this.#jobs.set(parseCidr(held.address).ip, {
+        event: 'gained',
+        held,
+        state: 'done',
+        failuresCount: 0,
+        error: null,
+      });
+    }
+  }
+
   /** Queues the hook for each address that was gained or lost. `held`: all addresses that the node has now. */
   update(held: readonly HeldAddress[]): void {
     const current = new Map(held.map((address) => [parseCidr(address.address).ip, address]));
-    for (const [ip, job] of this.#jobs)
-      if (job.event === 'gained' && !current.has(ip)) this.#enqueue(ip, 'lost', job.held);
-    for (const [ip, address] of current) {
+    const lost = [...this.#jobs].filter(([ip, { event }]) => event === 'gained' && !current.has(ip));
+    const gained = [...current].filter(([ip, address]) => {
       const job = this.#jobs.get(ip);
-      const isKnown =
-        job?.event === 'gained' && job.held.token === address.token && job.held.addedMs === address.addedMs;
-      if (!isKnown) this.#enqueue(ip, 'gained', address);
-    }
+      return job?.event !== 'gained' || !isSame(job.held, address);
+    });
+    for (const [ip, job] of lost) this.#enqueue(ip, 'lost', job.held);
+    for (const [ip, address] of gained) this.#enqueue(ip, 'gained', address);
+    if (lost.length + gained.length > 0) this.#options.onHeld(held);
   }
 
   /** Starts the outstanding `lost` commands, which outlive this process. They are not retried. */
   close(): void {
     this.update([]);
     clearImmediate(this.#starting);
-    for (const [ip, job] of this.#jobs)
-      if (job.state === 'waiting' || job.state === 'backoff')
-        this.#spawn(ip, job, 'ignore')
-          .on('error', () => undefined)
-          .unref();
+    for (const [ip, job] of this.#jobs) {
+      try {
+        const child = job.state === 'running' ? discardOutput(this.#running.get(ip)) : this.#spawn(ip, job, 'ignore');
+        child?.on('error', () => undefined).unref();
+      } catch {
+        // The rest of the shutdown must continue if the kernel refuses another process.
+      }
+    }
     this.#jobs.clear();
   }
 
   #enqueue(ip: string, event: Job['event'], held: HeldAddress): void {
+    this.#jobs.delete(ip);
     this.#jobs.set(ip, { event, held, state: 'waiting', failuresCount: 0, error: null });
     const running = this.#running.get(ip);
     if (running !== undefined) killGroup(running);
@@ -98,9 +137,10 @@ export class HookRunner {
     this.#starting ??= setImmediate(() => {
       this.#starting = undefined;
       const waiting = [...this.#jobs].filter(([ip, { state }]) => state === 'waiting' && !this.#running.has(ip));
-      // `gained` hooks go first, because clients are waiting for them.
+      // `gained` hooks go first and have a slot reserved, because clients are waiting for them.
       const next = waiting.find(([, { event }]) => event === 'gained') ?? waiting[0];
-      if (next === undefined || this.#running.size >= HOOKS_RUNNING_MAX_COUNT) return;
+      const reservedCount = next?.[1].event === 'lost' ? 1 : 0;
+      if (next === undefined || this.#running.size >= HOOKS_RUNNING_MAX_COUNT - reservedCount) return;
       this.#run(...next);
       this.#scheduleStart();
     });
@@ -120,10 +160,11 @@ export class HookRunner {
       FLOTILLA_INTERFACE: held.interface,
       FLOTILLA_FENCING_TOKEN: String(Math.max(0, held.token)),
     };
-    const child = spawn('/bin/sh', ['-c', this.#options.command], {
+    const isSupervised = event === 'gained';
+    const child = spawn('/bin/sh', ['-c', ...(isSupervised ? [SUPERVISOR_SCRIPT, 'sh'] : []), this.#options.command], {
       env,
       detached: true,
-      stdio: ['ignore', 'ignore', stderr],
+      stdio: [isSupervised ? 'pipe' : 'ignore', 'ignore', stderr],
     });
     try {
       // Reset the raised priority that the child inherits from this process.
@@ -131,11 +172,19 @@ export class HookRunner {
     } catch {
       // The child has exited, or its priority is already lower.
     }
+    // The command starts only now, so that it inherits the normal priority.
+    child.stdin?.on('error', () => undefined).write('\n');
     return child;
   }
 
   #run(ip: string, job: Job): void {
-    const child = this.#spawn(ip, job, 'pipe');
+    let child: ChildProcess;
+    try {
+      child = this.#spawn(ip, job, 'pipe');
+    } catch (error) {
+      // Node.js throws some errors, such as ENOMEM, instead of emitting them.
+      return this.#finish(ip, job, errorText(error));
+    }
     job.state = 'running';
     this.#running.set(ip, child);
     let output = '';
@@ -173,6 +222,10 @@ export class HookRunner {
     if (job.event === 'lost' && (error === null || job.failuresCount >= LOST_ATTEMPTS_COUNT)) this.#jobs.delete(ip);
     else if (error !== null) {
       const retry = (): void => {
+        if (this.#jobs.get(ip) !== job) return;
+        // A retry goes to the end of the queue, or commands that keep failing could occupy all slots.
+        this.#jobs.delete(ip);
+        this.#jobs.set(ip, job);
         job.state = 'waiting';
         this.#scheduleStart();
       };
@@ -180,6 +233,16 @@ export class HookRunner {
     }
     this.#options.onStatus();
   }
+}
+
+function isSame(a: HeldAddress, b: HeldAddress): boolean {
+  return a.token === b.token && a.addedMs === b.addedMs && a.name === b.name && a.address === b.address;
+}
+
+/** Gives a command's standard error a reader that outlives this process. Without one, a write would raise SIGPIPE. */
+function discardOutput(child: ChildProcess | undefined): ChildProcess | null {
+  const output = child?.stderr;
+  return output?.readable === true ? spawn('cat', { detached: true, stdio: [output, 'ignore', 'ignore'] }) : null;
 }
 
 function killGroup({ pid }: ChildProcess): void {
