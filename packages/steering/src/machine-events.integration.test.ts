@@ -84,6 +84,8 @@ describe.skipIf(!isPossible)('virtual addresses on a changing machine', () => {
     await poll('the move', () => machine.has('10.0.1.100', 'lo') && machine.has('fd01::101', 'lo'));
     await poll('the routes to go', () => machine.temporaryObjects().length === 0);
     expect(machine.addresses('eth1')).toEqual([]);
+    const route = machine.sh('ip route add 10.0.1.0/24 dev eth1; ip route get 10.0.1.2');
+    expect(route, 'an address on lo is not the source of outgoing connections').toContain('src 10.0.0.1 ');
   });
 
   it('reports an address error only while its interface is down or has IPv6 disabled', async () => {

@@ -42,7 +42,7 @@ export interface HeldAddress {
   readonly addedMs: number;
 }
 
-/** The addresses that will need a `lost` event. The node passes this message from a steering process to its successor. */
+/** The addresses that will need a `lost` event. The node passes them on to the next steering process. */
 export interface HookState {
   readonly type: 'hook-state';
   readonly held: readonly HeldAddress[];

@@ -9,7 +9,15 @@
 import { crc32 } from 'node:zlib';
 import { addressBytes } from '@flotilla/shared';
 import { type Cidr, hostCidr, ipFromBytes, isV6, macBytes, macFromBytes } from './ip.ts';
-import type { Address, Blackhole, Link, Neighbor, Route, Routing } from './machine.ts';
+import {
+  type Address,
+  type Blackhole,
+  type Link,
+  LOOPBACK_INDEX,
+  type Neighbor,
+  type Route,
+  type Routing,
+} from './machine.ts';
 import { attribute, dump, type Message, NLM_F, parseAttributes, request, stringOf, u32 } from './netlink.ts';
 
 /** The base message type of each kind of object. Add `NEW`, `DELETE` or `GET` to it. */
@@ -24,6 +32,7 @@ const NDA = { ip: 1, mac: 2, protocol: 12 } as const;
 const FRA = { source: 2, input: 3, priority: 6, protocol: 21, ipProtocol: 22, sourcePorts: 23 } as const;
 /** The routing table, scope and kernel route type for each kind of route. */
 const ROUTE_TYPES = { local: { table: 255, scope: 254, type: 2 }, link: { table: 254, scope: 253, type: 1 } } as const;
+const RT_SCOPE_HOST = 254;
 const IFF_UP_RUNNING = 0x41;
 const ARPHRD_ETHER = 1;
 const IFLA_INET6_CONF = 2;
@@ -140,7 +149,10 @@ export function readRouting(tag: number): Routing {
 }
 
 function addressMessage({ ip, prefix, linkIndex }: Cidr & { linkIndex: number }, ...more: Buffer[]): Buffer {
-  const header = Buffer.concat([Buffer.of(familyOf(ip), prefix, 0, 0), u32(linkIndex)]);
+  // On a link without an IPv4 address, Linux takes the source from the first global address of any interface, even a
+  // deprecated one, and `lo` comes first. The scope does not affect incoming packets, and IPv6 ignores it.
+  const scope = linkIndex === LOOPBACK_INDEX ? RT_SCOPE_HOST : 0;
+  const header = Buffer.concat([Buffer.of(familyOf(ip), prefix, 0, scope), u32(linkIndex)]);
   return Buffer.concat([
     header,
     attribute(IFA.local, addressBytes(ip)),
