@@ -52,7 +52,7 @@ test('completes an HTTP/2 download whose client has large windows and reads its 
   writable.pipe(socket).on('error', () => {});
   const session = connect('http://app.test', {
     settings: { initialWindowSize: BODY.length },
-    createConnection: () => Duplex.from({ readable, writable }),
+    createConnection: () => Duplex.from({ readable, writable } as unknown as Duplex),
   }).on('error', () => {});
   onTestFinished(() => void socket.destroy());
   session.setLocalWindowSize(BODY.length);

@@ -39,7 +39,7 @@ async function start() {
 it.each(['put', 'list', 'replace'] as const)('reports a store that serves reads but refuses %s', async (method) => {
   await using fixture = await start();
   const { n1, stores } = fixture;
-  stores[0][method] = () => Promise.reject(new StoreError('refused', 'no permission'));
+  stores[0][method] = (): Promise<never> => Promise.reject(new StoreError('refused', 'no permission'));
   if (method === 'replace') await expect(n1.propose(Buffer.from('x'), { timeoutMs: 300 })).rejects.toThrow();
   await waitFor('the error to outlast a read', async () => {
     await n1.readIndex();

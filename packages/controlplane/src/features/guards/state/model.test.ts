@@ -221,7 +221,7 @@ class Scenario {
     );
     const subjects = new Set(changed.map(([field]) => field.split(/[./]/)[0]));
     // A route that a later change moves to a changed pool belongs to that change, also if it moves the route back.
-    const versions = [model.current, ...[...this.#history].flatMap(([at, values]) => (at >= revision ? values : []))];
+    const versions = [model.current, ...[...this.#history].flatMap(([at, values]) => (at >= revision ? [values] : []))];
     const affected = HOSTS.filter(
       (host) =>
         subjects.has(host) || versions.every((values) => sharesOf(values, host).some(([pool]) => subjects.has(pool))),
