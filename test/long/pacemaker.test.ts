@@ -3,6 +3,7 @@
  * cannot fix are not failures, and `stop` always ends the node.
  */
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
 import {
   chmodSync,
   copyFileSync,
@@ -13,11 +14,13 @@ import {
   rmSync,
   writeFileSync,
 } from 'node:fs';
+import { createServer } from 'node:https';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BackendThread } from '@flotilla/cli/testing';
-import { NodeLog, waitFor } from '@flotilla/shared/testing';
+import { CERTIFICATE_ONE, NodeLog, waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster, type ClusterNode, TEST_SETTINGS } from '../harness/cluster.ts';
 import { MachineFaults } from '../harness/machine-faults.ts';
@@ -30,6 +33,7 @@ const SOURCE = join(REPOSITORY, 'deploy/pacemaker/flotilla-node');
 /** The agent is copied to a world-readable directory, which ocf-tester requires. */
 const INSTALLED = mkdtempSync(join(tmpdir(), 'flotilla-agent-'));
 const AGENT = join(INSTALLED, 'node');
+const ATTRIBUTE = join(INSTALLED, 'ready');
 const INSTANCE = `flotilla-test-${process.pid}`;
 const LOG = `/var/log/${INSTANCE}.log`;
 const NOT_RUNNING = 7;
@@ -61,9 +65,12 @@ describe.skipIf(!isPossible)('the Pacemaker resource agent', () => {
     const file = join(cluster.directory, 'node.env');
     const settings = Object.entries({ FLOTILLA_API_LISTEN: node.api, ...TEST_SETTINGS });
     const lines = settings.map(([name, value]) => `${name}=${value}\n`);
-    writeFileSync(file, `# As for systemd\nFLOTILLA_NODE_ID="n3"\n${lines.join('')}`);
+    writeFileSync(file, `# As for systemd\n FLOTILLA_NODE_ID = "n3" \r\n${lines.join('')}`);
     parameters = { binary: join(REPOSITORY, 'flotilla'), config: node.settingsFile, env_file: file, user: 'root' };
     mkdirSync(join(cluster.directory, 'run'));
+    writeFileSync(join(cluster.directory, 'attrd_updater'), `#!/bin/sh\nprintf %s "$4" >${ATTRIBUTE}\n`, {
+      mode: 0o755,
+    });
     await Promise.all(cluster.backends.map((backend) => backend.start()));
     for (const id of ['n1', 'n2']) cluster.node(id).process.start();
   });
@@ -77,7 +84,7 @@ describe.skipIf(!isPossible)('the Pacemaker resource agent', () => {
 
   /** Runs a program and resolves with its exit code and combined output. */
   function execute(program: string, args: readonly string[], env: Readonly<Record<string, string>> = {}) {
-    const path = `${process.env['PATH']}:/usr/sbin`;
+    const path = `${cluster.directory}:${process.env['PATH']}:/usr/sbin`;
     const options = { env: { ...process.env, PATH: path, HA_RSCTMP: join(cluster.directory, 'run'), ...env } };
     return new Promise<{ readonly code: number; readonly output: string }>((resolve) => {
       const child = execFile(program, args, options, (_error, stdout, stderr) =>
@@ -94,6 +101,7 @@ describe.skipIf(!isPossible)('the Pacemaker resource agent', () => {
     return execute(AGENT, [action], {
       ...Object.fromEntries(all.map(([name, value]) => [`OCF_RESKEY_${name}`, String(value)])),
       OCF_RESOURCE_INSTANCE: INSTANCE,
+      OCF_RESKEY_crm_feature_set: '3',
       OCF_RESKEY_CRM_meta_timeout: String(timeoutMs),
     });
   }
@@ -161,7 +169,8 @@ describe.skipIf(!isPossible)('the Pacemaker resource agent', () => {
   async function runWithoutQuorum(): Promise<void> {
     for (const id of ['n1', 'n2']) await cluster.node(id).process.end('SIGKILL');
     expect(await agent('monitor')).toMatchObject({ code: 0 });
-    expect(await agent('stop')).toMatchObject({ code: 0 });
+    expect(await agent('monitor', { ca: SOURCE }), 'a parameter for the next start').toMatchObject({ code: 0 });
+    expect(await agent('stop', { drain_timeout: '30s' })).toMatchObject({ code: 0 });
     expect(await agent('start', { timeoutMs: 4_000 })).toMatchObject({ code: 0 });
     expect(await node.isReady()).toBe(false);
     expect(await agent('monitor')).toMatchObject({ code: 0 });
@@ -177,7 +186,25 @@ describe.skipIf(!isPossible)('the Pacemaker resource agent', () => {
     // Restore the PID file to simulate a node that crashed.
     writeFileSync(pidFile(), identity);
     expect(await agent('monitor')).toMatchObject({ code: NOT_RUNNING });
+    writeFileSync(ATTRIBUTE, '1');
+    expect(await agent('stop')).toMatchObject({ code: 0 });
+    expect(readFileSync(ATTRIBUTE, 'utf8')).toBe('0');
   }
+
+  it('probes without trusting the certificate or sending the token, and starts no second node', async () => {
+    const tokens: unknown[] = [];
+    const tls = { cert: CERTIFICATE_ONE.certPem, key: CERTIFICATE_ONE.keyPem };
+    await using server = createServer(tls, (request, response) => {
+      tokens.push(request.headers.authorization);
+      response.end();
+    }).listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    const file = join(cluster.directory, 'taken.env');
+    writeFileSync(file, `FLOTILLA_NODE_ID=n3\nFLOTILLA_API_LISTEN=127.0.0.1:${(server.address() as AddressInfo).port}`);
+    const result = await agent('start', { binary: '/bin/false', env_file: file, ca: file, token_file: file });
+    expect(result).toMatchObject({ code: 1, output: expect.stringContaining('another process responds') });
+    expect(tokens).toEqual([undefined]);
+  });
 
   async function reportMissingBinaryAndInvalidSettings(): Promise<void> {
     const wrong = await agent('start', { binary: '/nowhere/flotilla' });
