@@ -74,5 +74,5 @@ HEALTHCHECK --interval=10s --timeout=3s --start-period=30s --retries=3 \
 # The process is PID 1 and handles its signals itself.
 # The launcher script explains the flags.
 ENTRYPOINT ["node", "--single-threaded-gc", "--no-allocation-site-pretenuring", "--compaction-max-evacuated-bytes-mb=1", \
-  "/opt/flotilla/packages/cli/src/main.js"]
+  "--disable-sigusr1", "/opt/flotilla/packages/cli/src/main.js"]
 CMD ["node"]

@@ -176,6 +176,21 @@ test('runs the Node.js that FLOTILLA_NODEJS names, and downloads nothing', async
   expect(downloadsCount).toBe(0);
 });
 
+test('finds its files through a linked directory, and with CDPATH', async () => {
+  writeProgram(installed, fakeNode(PINNED));
+  symlinkSync('../flotilla', join(directory, 'scripts/link'));
+  symlinkSync('../scripts', join(directory, 'package/linked'));
+  const result = await run('sh', ['-c', 'cd && CDPATH=. package/linked/link']);
+  expect(result).toEqual({ code: 0, output: `ran ${installed}\n` });
+});
+
+test('neither opens a debugger nor exits on a SIGUSR1 that arrives before any handler is installed', async () => {
+  const main = join(directory, 'dist/packages/cli/src/main.js');
+  writeProgram(main, `process.kill(process.pid, 'SIGUSR1'); setTimeout(() => {}, 200);`);
+  const env = { FLOTILLA_NODEJS: process.execPath, NODE_OPTIONS: '--inspect-port=0' };
+  expect(await launch(env)).toEqual({ code: 0, output: '' });
+});
+
 test.each([
   ['too old', () => writeProgram(join(directory, 'old/node'), fakeNode('22.1.0')), 'Flotilla needs 24 or later'],
   ['missing', () => join(directory, 'missing/node'), 'does not start'],

@@ -87,7 +87,8 @@ export function startSteering(
   const start = (): void => {
     // The child runs detached, so that Ctrl-C and signals to the node's process group do not reach it.
     const env = { ...process.env, FLOTILLA_ADDRESS_HOOK: hook ?? '' };
-    const started = (child = fork(ENTRY, [], { detached: true, env, execArgv: ['--max-old-space-size=128'] }));
+    const execArgv = ['--max-old-space-size=128', '--disable-sigusr1'];
+    const started = (child = fork(ENTRY, [], { detached: true, env, execArgv }));
     const startedMs = performance.now();
     watchdog = new Watchdog();
     started.on('message', (message: FromSteering | HookState | 'pong') => receive(started, message));

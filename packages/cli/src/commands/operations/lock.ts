@@ -146,7 +146,10 @@ interface Watchdog {
 }
 
 async function startWatchdog(): Promise<Watchdog> {
-  const child = fork(new URL('./lock-watchdog.ts', import.meta.url), { detached: true, execArgv: [] });
+  const child = fork(new URL('./lock-watchdog.ts', import.meta.url), {
+    detached: true,
+    execArgv: ['--disable-sigusr1'],
+  });
   let job: Job | undefined;
   let reported: Outcome | undefined;
   child.on('message', (report: WatchdogReport) => {
