@@ -29,10 +29,10 @@ async function ownApi() {
   const { parseEndpoint } = await import('../packages/node/src/settings/addresses.ts');
   const { collectSettings } = await import('../packages/node/src/settings/sources.ts');
   const { config: file, ...flags } = flagsOfNode();
-  const { apiListen, apiTlsCert } = collectSettings({ file, environment: process.env, flags }, []);
+  const { apiListen, apiTlsCert, tlsCaKey } = collectSettings({ file, environment: process.env, flags }, []);
   const { host, port } = parseEndpoint(apiListen?.text ?? '') ?? { host: '127.0.0.1', port: 7400 };
   const reachable = isWildcard(host) ? { '0.0.0.0': '127.0.0.1', '::': '::1' }[host] : host;
-  return `${apiTlsCert === undefined ? 'http' : 'https'}://${formatHostPort({ host: reachable, port })}`;
+  return `${(apiTlsCert ?? tlsCaKey) === undefined ? 'http' : 'https'}://${formatHostPort({ host: reachable, port })}`;
 }
 
 /** Reads the node's flags from PID 1, which is either the node or an init process with the same arguments. */
@@ -42,5 +42,10 @@ function flagsOfNode() {
     const at = words.findIndex((word) => word === flag || word.startsWith(`${flag}=`));
     return words[at] === flag ? words[at + 1] : words[at]?.slice(flag.length + 1);
   };
-  return { config: valueOf('--config'), apiListen: valueOf('--api-listen'), apiTlsCert: valueOf('--api-tls-cert') };
+  return {
+    config: valueOf('--config'),
+    apiListen: valueOf('--api-listen'),
+    apiTlsCert: valueOf('--api-tls-cert'),
+    tlsCaKey: valueOf('--tls-ca-key'),
+  };
 }

@@ -46,6 +46,7 @@ it('passes the health check over TLS on a custom address, and fails it after the
   await waitFor('the port of the listener', () => fetch(`http://127.0.0.1:${node!.webPort}/`));
   await waitFor('the node to be ready', () => exitCode('/ready', env) === 0, { timeoutMs: 30_000, everyMs: 200 });
   expect(exitCode('/live', env)).toBe(0);
+  expect(exitCode('/live', { FLOTILLA_API_LISTEN: address, FLOTILLA_TLS_CA_KEY: 'key' }), 'after init').toBe(0);
   expect(exitCode(`https://${address}/live`, {}), 'a whole URL').toBe(0);
   expect(exitCode('/nothing', env)).toBe(1);
   expect(exitCode('/live', { FLOTILLA_API_LISTEN: address }), 'without TLS').toBe(1);

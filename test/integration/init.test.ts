@@ -65,6 +65,11 @@ it('creates no second cluster after the data is lost, and restores a backup with
   expect(await run(['certs', 'list'])).toContain('site');
 });
 
+it('prepares the data directory that the environment names, as in the image', async () => {
+  await flotilla(init, { env: { FLOTILLA_DIR: directory, FLOTILLA_DATA_DIR: file('volume') } });
+  expect(readFileSync(file('flotilla.yaml'), 'utf8')).toContain(`dataDir: ${file('volume')}\n`);
+});
+
 it.for(WRONG_TIMES)('works after init ran with the clock at %s', async (time, context) => {
   const clock = clockVariables(time) ?? context.skip('needs libfaketime');
   await run(init, 0, ['env', ...clock]);

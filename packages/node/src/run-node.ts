@@ -3,6 +3,7 @@
  * process with the returned code.
  */
 import { flushCompileCache } from 'node:module';
+import { isatty } from 'node:tty';
 import { reserveFileTable } from '@flotilla/native';
 import { escapeControlCharacters, EXIT, errorText } from '@flotilla/shared';
 import { createLogger, type Logger } from '@flotilla/shared/runtime';
@@ -18,6 +19,8 @@ import { Supervisor } from './supervisor/index.ts';
 import { VERSION } from './version.ts';
 
 const OWNER_ONLY_MASK = 0o077;
+/** The terminal of a container's main process (`docker run --tty`, also with `--init`) is never closed. */
+const IS_INTERACTIVE = isatty(1) && process.pid !== 1 && process.ppid !== 1;
 
 /** Resolves with the exit code. `reload` is called on SIGHUP to read the settings again. */
 export async function runNode(
@@ -104,7 +107,7 @@ function superviseUntilStopped(
     process.on('SIGINT', onSignal);
     process.on('SIGHUP', () => {
       // On a terminal, SIGHUP means that it was closed, so stop the node gracefully.
-      if (reload === undefined || process.stdout.isTTY) return onSignal('SIGHUP');
+      if (reload === undefined || IS_INTERACTIVE) return onSignal('SIGHUP');
       supervisor.reopenAccessLog();
       return void reloader.reload();
     });

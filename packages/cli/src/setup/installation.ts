@@ -40,7 +40,10 @@ export function chooseInstallation(chosen: string | undefined): Installation {
   const settingsFile = join(directory, SETTINGS_FILE);
   const document = readDocument(settingsFile);
   const configured = document.get('dataDir');
-  const fallback = isSystem ? SYSTEM_DATA_DIRECTORY : join(directory, 'data');
+  // The image sets this variable, and the node prefers it to its settings file.
+  const fallback = resolve(
+    process.env['FLOTILLA_DATA_DIR'] || (isSystem ? SYSTEM_DATA_DIRECTORY : join(directory, 'data')),
+  );
   const dataDir = typeof configured === 'string' ? resolve(directory, configured) : fallback;
   const hasData = existsSync(join(dataDir, 'raft'));
   const isManual = hasNodeIdVariable(directory) || (!document.has('tlsCaKey') && (document.has('nodeId') || hasData));
