@@ -80,3 +80,15 @@ export async function expectRootToIgnoreLinks(node: Machine): Promise<void> {
   expect(await node.run('stat -c "%U %a %s" /run/private')).toBe('root 600 0');
   await node.run('rm -r /etc/flotilla && mv /run/original /etc/flotilla');
 }
+
+/** An upgrade fails unless the node returns to service. Needs a node that was set up by hand, and leaves it failed. */
+export async function expectUpgradeToFail(node: Machine): Promise<void> {
+  await node.run('mkdir /root/no-wait && ln -s /bin/true /root/no-wait/sleep');
+  const upgrade = () => node.run('PATH=/root/no-wait:$PATH dpkg-reconfigure --frontend noninteractive flotilla');
+  const settings = 'FLOTILLA_DATA_DIR=/var/cache/flotilla/empty FLOTILLA_PEERS=n1=127.0.0.1:7500,n2=127.0.0.1:7501';
+  await node.run(`printf '%s\\n' ${settings} > /etc/flotilla/node.env`);
+  await expect(upgrade(), 'without its peers').rejects.toThrow('not back in service');
+  await node.run('systemctl is-active flotilla && rm /etc/flotilla/node.env && chmod 600 /etc/flotilla/flotilla.yaml');
+  await expect(upgrade(), 'with unreadable settings').rejects.toThrow('not back in service');
+  await node.run('systemctl is-failed flotilla && chmod 644 /etc/flotilla/flotilla.yaml');
+}

@@ -13,7 +13,12 @@ import { parse } from 'yaml';
 import { IS_RELEASE_RUN, waitFor } from '@flotilla/shared/testing';
 import { REPOSITORY } from '../harness/process.ts';
 import { buildMachineImage, docker, Machine } from './machine.ts';
-import { expectRootToIgnoreLinks, expectToReplaceOnlyCredentials, maintainHolder } from './maintenance.ts';
+import {
+  expectRootToIgnoreLinks,
+  expectToReplaceOnlyCredentials,
+  expectUpgradeToFail,
+  maintainHolder,
+} from './maintenance.ts';
 import { ACME_OPTIONS, SITE, SiteNetwork } from './site-network.ts';
 import { COMMIT, copySources, FINAL_VERSION, STRAY_FILE, VERSION } from './sources.ts';
 
@@ -158,6 +163,16 @@ describe.skipIf(!hasTools)('a release', () => {
     expect(paths).not.toContain(STRAY_FILE);
   });
 
+  it('has an image whose node reloads on SIGHUP although it has a terminal', async ({ onTestFinished }) => {
+    const id = await docker('run', '--detach', '--tty', '--network=none', IMAGE, 'node', '--node-id=n1');
+    onTestFinished(async () => void (await docker('rm', '--force', id)));
+    const logged = (text: string) =>
+      waitFor(text, async () => (await docker('logs', id)).includes(text), { timeoutMs: 60_000, everyMs: 300 });
+    await logged('member of the cluster');
+    await docker('kill', '--signal=HUP', id);
+    await logged('certificates were reloaded');
+  });
+
   it('has a chart with the version, which renders the same objects as the chart of the checkout', async () => {
     expect(parse(await outputOf(HELM, 'show', 'chart', files.chart))).toMatchObject({
       name: 'flotilla',
@@ -206,7 +221,7 @@ describe.skipIf(!hasTools)('the Debian package', () => {
   async function configureAndStart(): Promise<void> {
     await inContainer(`cat > /etc/flotilla/first.yaml <<'END'\n${CONFIGURATION}END`);
     await inContainer(
-      `printf 'nodeId: n1\\ninitialConfig: /etc/flotilla/first.yaml\\n' >> /etc/flotilla/flotilla.yaml`,
+      `printf '"nodeId": n1\\ninitialConfig: /etc/flotilla/first.yaml\\n' >> /etc/flotilla/flotilla.yaml`,
     );
     expect(await inContainer('systemctl start flotilla')).toBe('');
     expect(await inContainer('curl --silent --output /dev/null --write-out "%{http_code}" http://127.0.0.1/')).toBe(
@@ -277,6 +292,7 @@ describe.skipIf(!hasTools)('the Debian package', () => {
     await expectSandboxed();
     await reloadInSameProcess();
     await upgradeKeepingData();
+    await expectUpgradeToFail(machine);
     await removeAndReinstall();
     await purgeAllFiles();
   });
