@@ -134,8 +134,8 @@ test('opens nothing outside the root while a directory is exchanged for a link',
   })().finally(() => (isDone = true));
   const read = async (): Promise<void> => {
     const file = await openBelow(root, '/raced/key', [root]);
-    const outcome =
-      typeof file === 'string' ? 'refused' : await file.handle.readFile('utf8').finally(() => file.handle.close());
+    const outcome = typeof file === 'string' ? 'refused' : await file.handle.readFile('utf8');
+    if (typeof file !== 'string') await file.handle.close();
     outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1);
     if (!isDone) await read();
   };
