@@ -306,13 +306,14 @@ test('returns 503 until a provider that is down at startup recovers, and limits 
   expect((await browser.visit(HOME)).status).toBe(200);
 });
 
-test('accepts sessions and logouts on a node that has never reached the provider', async () => {
+test('accepts sessions, and reports a logout as incomplete, on a node that has never reached the provider', async () => {
   const { browser, nodes } = await startOidcSite(provider);
   await browser.visit(HOME);
   provider.failingPath = '/';
   browser.ports['app.test'] = nodes[1].port;
   expect((await browser.visit(HOME)).text).toBe('app');
-  expect((await browser.visit(`${HOME}oauth2/logout`)).text).toBe('You are logged out.\n');
+  const { status, text } = await browser.visit(`${HOME}oauth2/logout`);
+  expect([status, text]).toEqual([503, expect.stringContaining('may still be logged in')]);
   expect([...browser.cookies().keys()]).toEqual([expect.stringMatching(/-logout$/)]);
 });
 

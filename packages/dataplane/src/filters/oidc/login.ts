@@ -18,6 +18,12 @@ const RANDOM_BYTES = 16;
 const TARGET_MAX_CHARS = 2_000;
 const POSTPONE_MS = 60_000;
 export const NO_STORE: HeaderField = ['Cache-Control', 'no-store'];
+/** The session at the provider would log the next user of the browser in without a password. */
+const LOGOUT_INCOMPLETE: LocalResponse = {
+  status: 503,
+  reason: 'provider-unavailable',
+  body: 'Your session here has ended, but you may still be logged in at the identity provider. Reload this page later.\n',
+};
 
 interface LoginState {
   readonly target: string;
@@ -131,17 +137,18 @@ export class LoginFlow {
     const presented = this.#cookies.readSession(request);
     const found = [await this.restore(request, presented), presented].filter((session) => session !== null);
     const sessions = await Promise.all(found.map((session) => this.#refresher.end(session, request.host)));
-    let url: string | null = null;
-    if (await this.#provider.isAvailable()) {
-      await Promise.all(sessions.map((session) => this.#provider.revoke(session)));
-      url = await this.#provider.logoutUrl(sessions[0]?.idToken).catch((error: unknown) => {
-        this.#services.warn(`the logout at the provider failed: ${describeError(error)}`);
-        return null;
-      });
-    }
-    url ??= this.#config.afterLogoutUrl;
     this.#services.count('logged-out');
     const cleared = this.#cookies.logOut(request);
+    const incomplete = { ...LOGOUT_INCOMPLETE, headers: [NO_STORE, ...cleared] };
+    if (!(await this.#provider.isAvailable())) return incomplete;
+    await Promise.all(sessions.map((session) => this.#provider.revoke(session)));
+    let url: string | null;
+    try {
+      url = (await this.#provider.logoutUrl(sessions[0]?.idToken)) ?? this.#config.afterLogoutUrl;
+    } catch (error) {
+      this.#services.warn(`the logout at the provider failed: ${describeError(error)}`);
+      return incomplete;
+    }
     if (url !== null) return redirect(url, cleared);
     return { status: 200, headers: [NO_STORE, ...cleared], body: 'You are logged out.\n' };
   }
