@@ -16,8 +16,8 @@ export interface ExchangeWait {
 }
 
 export function exchangeTimeout(pipeline: RequestPipeline, wait: ExchangeWait): HttpError | null {
-  pipeline.pollUpload();
-  const { exchange, lastByteMs } = pipeline;
+  const backendSinceMs = pipeline.pollBackendActivityMs();
+  const { exchange } = pipeline;
   const { timeouts } = exchange.listener.spec;
   const {
     idleMs = timeouts.idleMs,
@@ -25,7 +25,7 @@ export function exchangeTimeout(pipeline: RequestPipeline, wait: ExchangeWait): 
     uploadMs = timeouts.uploadMs ?? idleMs,
   } = exchange.route?.spec.timeouts ?? {};
   const { nowMs, clientSinceMs, readsBody } = wait;
-  const inactiveMs = nowMs - Math.max(clientSinceMs, lastByteMs, exchange.requestDoneMs);
+  const inactiveMs = nowMs - Math.max(clientSinceMs, backendSinceMs);
   if (exchange.responseSent) return inactiveMs >= idleMs ? ERROR.upstreamTimeout : null;
   // A client that is waiting for 100 (Continue) sends nothing more until the backend responds.
   const awaitsContinue = exchange.head.expectContinue && exchange.bytesIn === exchange.head.end;

@@ -294,6 +294,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     this.#sinceMs = this.#context.timers.nowMs;
     this.#pipeline.clientDrain();
     if (this.#state === STATE.head) this.#processRest();
+    if (this.#state === STATE.head && this.#rest === null) this.resumeReading();
   }
 
   /** Releases all state after the socket has closed or has been handed to the HTTP/2 handler. */
@@ -376,7 +377,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
         this.#checkExchange(nowMs);
         break;
       case STATE.tunnel:
-        if (nowMs - Math.max(this.#sinceMs, this.#pipeline.lastByteMs) >= tunnelMs) this.destroy();
+        if (nowMs - Math.max(this.#sinceMs, this.#pipeline.pollBackendActivityMs()) >= tunnelMs) this.destroy();
         break;
       default:
         // The linger period starts only after the whole response has left the kernel.

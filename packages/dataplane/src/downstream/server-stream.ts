@@ -306,11 +306,12 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
       } else if (this.#lingering().isOver(nowMs)) this.#stream.reset(CODE.noError);
       return;
     }
-    const { exchange, lastByteMs } = pipeline;
+    const { exchange } = pipeline;
     const deadlineMs = grpcDeadlineMs(exchange.head);
     if (this.#isTunnel || (isGrpc(exchange.head) && (exchange.responseSent || deadlineMs === 0))) {
       // Like tunnels, gRPC streams may be idle for a long time, and calls without a deadline have no request timeout.
-      if (nowMs - Math.max(this.#sinceMs, lastByteMs) < (exchange.route?.spec.timeouts?.tunnelMs ?? tunnelMs)) return;
+      const inactiveMs = nowMs - Math.max(this.#sinceMs, pipeline.pollBackendActivityMs());
+      if (inactiveMs < (exchange.route?.spec.timeouts?.tunnelMs ?? tunnelMs)) return;
       pipeline.cancel();
       this.#stream.reset(CODE.cancel);
       return;

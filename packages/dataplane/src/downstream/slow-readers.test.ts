@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { type IncomingMessage, request, type ServerResponse } from 'node:http';
 import { connect } from 'node:http2';
 import { createConnection } from 'node:net';
-import { Duplex, PassThrough } from 'node:stream';
+import { Duplex, PassThrough, type Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
 import { send, startApp, startConfiguredProxy } from '../testing/configured-proxy.ts';
@@ -15,7 +15,7 @@ const BODY = Buffer.alloc(16 * 1_048_576);
 const timeouts = { idleMs: 20_000, requestMs: 20_000 };
 
 /** Reads 40 kB per second for a minute of the proxy's time, and then the rest. Returns the total length. */
-async function readSlowly(proxy: InProcessProxy, body: IncomingMessage): Promise<number> {
+async function readSlowly(proxy: InProcessProxy, body: Readable): Promise<number> {
   body.on('error', () => {});
   let bytes = 0;
   for (let step = 0; step < 600; step++) {
@@ -77,4 +77,29 @@ test('completes a download that the client of a tcp listener reads slowly', asyn
   const outgoing = request({ host: '127.0.0.1', port: proxy.port, agent: false }).on('error', () => {});
   const [response] = await once(outgoing.end(), 'response');
   expect(await readSlowly(proxy, response)).toBe(BODY.length);
+});
+
+test('keeps a tunnel open while its backend reads slowly', async () => {
+  const app = await startApp();
+  const routes = [{ pool: 'app', timeouts: { tunnelMs: 20_000 } }];
+  const proxy = await startConfiguredProxy({ routes }, { pools: { app: app.port } });
+  const fields = 'Connection: upgrade\r\nUpgrade: websocket\r\n\r\n';
+  const client = createConnection(proxy.port, '127.0.0.1').on('error', () => {});
+  client.write(`GET / HTTP/1.1\r\nHost: a\r\n${fields}`);
+  const [, backend] = await once(app.server, 'upgrade');
+  onTestFinished(() => void backend.destroy());
+  backend.write(`HTTP/1.1 101 Switching Protocols\r\n${fields}`);
+  await once(client, 'data');
+  client.end(BODY);
+  expect(await readSlowly(proxy, backend)).toBe(BODY.length);
+});
+
+test('responds to all pipelined requests of a client that starts to read late', async () => {
+  const proxy = await startConfiguredProxy({ routes: [{ respond: { body: 'x'.repeat(4_000) } }] });
+  const client = createConnection(proxy.port, '127.0.0.1');
+  onTestFinished(() => void client.destroy());
+  const head = `GET / HTTP/1.1\r\nHost: a\r\nX-Padding: ${'y'.repeat(200)}\r\n`;
+  client.write(`${`${head}\r\n`.repeat(3_000)}${head}Connection: close\r\n\r\n`);
+  await passTime(proxy, 2_000);
+  expect((await buffer(client)).toString().match(/ 200 OK/g)).toHaveLength(3_001);
 });

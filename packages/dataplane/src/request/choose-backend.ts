@@ -2,16 +2,29 @@
  * Chooses a backend. Uses the backend that the session is pinned to. Otherwise the pool's algorithm picks an
  * eligible backend that has not been tried for this request.
  */
+import { isDeepStrictEqual } from 'node:util';
+import { drawPool } from '../affinity/split.ts';
 import { ERROR } from '../http1/errors.ts';
 import { errorReply, type Reply } from '../http1/reply.ts';
-import type { Backend, Pool } from '../routing/table.ts';
+import type { Backend, Pool, RouteTable } from '../routing/table.ts';
 import type { Exchange } from './exchange.ts';
 import { authenticatedBackend } from './connection-auth.ts';
 
+export function choosePool(exchange: Exchange, route: RouteTable): Pool | null {
+  const { context, affinity } = exchange.engine;
+  const shares = route.stickyShares();
+  if (shares === null) return route.pool(context.random);
+  return drawPool(affinity.narrowSplit(shares, { pick: exchange, affinityKey: context.affinityKey() }), context.random);
+}
+
 export function chooseBackend(exchange: Exchange): Reply | null {
-  if (exchange.tried.length > 0) refreshPool(exchange);
-  const { pool } = exchange;
-  if (pool === null) return errorReply(ERROR.noBackend);
+  const pool = currentPool(exchange);
+  if (pool === null) {
+    exchange.backend = null;
+    exchange.waitsForPool = false;
+    return errorReply(ERROR.noBackend);
+  }
+  exchange.pool = pool;
   const { affinity } = pool.spec;
   // A slot that another thread has freed goes to the requests that are already waiting.
   pool.waiting.queue?.serve();
@@ -34,7 +47,7 @@ export function chooseBackend(exchange: Exchange): Reply | null {
   }
   // If no other backend is left, wait in the queue of the last one tried, which may come back within reconnectMs.
   if (exchange.backend === null && pool.spec.upstream.reconnectMs > 0)
-    exchange.backend = stillConfigured(pool, exchange.tried.pop());
+    exchange.backend = stillConfigured(pool, exchange.tried.pop() ?? null);
   return exchange.backend === null ? errorReply(ERROR.noBackend) : null;
 }
 
@@ -43,7 +56,6 @@ export function chooseBackend(exchange: Exchange): Reply | null {
  * full.
  */
 export function chooseAgain(exchange: Exchange): boolean {
-  refreshPool(exchange);
   chooseBackend(exchange);
   return !exchange.waitsForPool;
 }
@@ -55,28 +67,45 @@ export function chooseAgain(exchange: Exchange): boolean {
 export function chooseAnotherBackend(exchange: Exchange, needsRoom = false): boolean {
   const { backend: previous, pool } = exchange;
   const backend = chooseBackend(exchange) === null ? exchange.backend : null;
-  if (backend !== null && !(needsRoom && (backend === previous || pool?.isFull(backend) === true))) return true;
+  if (backend !== null && !(needsRoom && (backend === previous || exchange.pool?.isFull(backend) === true)))
+    return true;
   exchange.backend = previous;
+  exchange.pool = pool;
   return false;
 }
 
 /** Keeps the backend for another attempt, or replaces it if it is out of service. Returns false if none is left. */
 export function keepOrReplaceBackend(exchange: Exchange): boolean {
-  refreshPool(exchange);
-  const { backend, pool } = exchange;
-  if (backend === null || pool === null) return false;
-  return stillConfigured(pool, backend) !== null || chooseAnotherBackend(exchange);
+  return !hasLostBackend(exchange) || chooseAnotherBackend(exchange);
 }
 
-/** The pool may have changed while the request waited, and the address of a removed backend may have a new owner. */
-function refreshPool(exchange: Exchange): void {
-  const { pool, engine } = exchange;
-  exchange.pool = engine.context.table().pools.get(pool?.spec.name ?? '') ?? pool;
+export function hasLostBackend(exchange: Exchange): boolean {
+  return stillConfigured(currentPool(exchange), exchange.backend) === null;
+}
+
+/**
+ * The pool may have changed while the request waited, and the address of a removed backend may have a new owner. If the
+ * pool was deleted, the route's new pool takes over, unless it has rules that the request has not passed.
+ */
+function currentPool(exchange: Exchange): Pool | null {
+  const { pool, route, listener, client, engine } = exchange;
+  if (pool === null) return null;
+  const current = engine.context.table().pools.get(pool.spec.name);
+  if (current !== undefined) return current;
+  const newest = client.listener();
+  // The connections of a removed listener keep their pools while they drain.
+  if (newest === listener) return pool;
+  const located = newest.locate(exchange);
+  if (typeof located === 'string' || located.route === null) return null;
+  const hasSameRules =
+    isDeepStrictEqual(newest.spec.filters, listener.spec.filters) &&
+    isDeepStrictEqual({ ...located.route.spec, action: null }, { ...route?.spec, action: null });
+  return hasSameRules ? choosePool(exchange, located.route) : null;
 }
 
 /** Returns the pool's version of a backend, or null if it was removed, moved or put into maintenance. */
-function stillConfigured(pool: Pool, backend: Backend | undefined): Backend | null {
-  const current = backend === undefined ? null : pool.backend(backend.id);
+export function stillConfigured(pool: Pool | null, backend: Backend | null): Backend | null {
+  const current = pool === null || backend === null ? null : pool.backend(backend.id);
   return current !== null && current.runtime === backend?.runtime && current.spec.state !== 'maintenance'
     ? current
     : null;

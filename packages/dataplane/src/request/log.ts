@@ -13,6 +13,9 @@ import { countRequest } from './route-counts.ts';
 import { spanOf } from './span.ts';
 import { traceId } from './trace-context.ts';
 
+/** A client's request, or a filter's own. */
+type BackendRequest = Pick<Exchange, 'backend' | 'pool'> & { readonly engine: { readonly context: DataplaneContext } };
+
 export function log(exchange: Exchange, bytesOut: number): void {
   // A retry that finds no other backend leaves none chosen, but the failure belongs to the last one that was tried.
   exchange.backend ??= exchange.tried.at(-1) ?? null;
@@ -89,7 +92,7 @@ export function observeLatency(exchange: Exchange): void {
 }
 
 /** Updates the backend's count of consecutive errors, and reports the backend if it reaches the outlier limit. */
-export function recordOutcome(exchange: Exchange, failed: boolean, hadResponded = false): void {
+export function recordOutcome(exchange: BackendRequest, failed: boolean, hadResponded = false): void {
   const { backend, pool } = exchange;
   if (backend === null || pool === null) return;
   const { runtime } = backend;

@@ -16,7 +16,7 @@ import type { Wire } from '../wire/wire.ts';
 import { accept } from './accept.ts';
 import { Attempt } from './attempt.ts';
 import { shouldBuffer } from './buffered-request.ts';
-import { chooseAgain } from './choose-backend.ts';
+import { chooseAgain, hasLostBackend } from './choose-backend.ts';
 import type { ClientSide } from './client.ts';
 import type { HttpEngine } from './engine.ts';
 import { Exchange } from './exchange.ts';
@@ -52,10 +52,6 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
     this.exchange = new Exchange(client, engine);
     this.#attempt = new Attempt(this, this.exchange, this.#replay, () => this.responseTimedOut());
     this.#sender = new ResponseSender(this.exchange, this.#attempt, this);
-  }
-
-  get lastByteMs(): number {
-    return this.#sender.lastByteMs;
   }
 
   /** True from the arrival of a request head until the request is logged. */
@@ -172,8 +168,10 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
     if (this.#active) countIfStalled(this.exchange, afterMs, untilMs);
   }
 
-  pollUpload(): void {
+  /** Returns when the backend last sent or read data. */
+  pollBackendActivityMs(): number {
     this.#attempt.pollUpload();
+    return Math.max(this.#sender.lastByteMs, this.exchange.requestDoneMs);
   }
 
   clientDrain(): void {
@@ -210,6 +208,10 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
     return chooseAgain(this.exchange);
   }
 
+  hasLostBackend(): boolean {
+    return hasLostBackend(this.exchange);
+  }
+
   leaveQueue(): void {
     this.#attempt.queue = null;
     if (this.exchange.backend === null) this.#sender.reply(errorReply(ERROR.noBackend));
@@ -228,9 +230,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
 
   connectFailed(error: HttpError): void {
     this.#attempt.connection = this.#attempt.queue = null;
-    const { exchange } = this;
-    if (error !== ERROR.queueFull && error !== ERROR.queueTimeout) recordOutcome(exchange, true);
-    if (afterConnectFailure(exchange, error)) this.#retry(false);
+    if (afterConnectFailure(this.exchange, error)) this.#retry(false);
     else this.#sender.reply(errorReply(error));
   }
 

@@ -18,6 +18,7 @@ import { ALGORITHMS } from '../routing/algorithms.ts';
 import { type Refusal, REUSE_CHECK, type ReuseCheck, type UpstreamHandle } from '../upstream/user.ts';
 import { chooseAnotherBackend, keepOrReplaceBackend } from './choose-backend.ts';
 import type { Exchange } from './exchange.ts';
+import { recordOutcome } from './log.ts';
 import type { ReplayBuffer } from './replay-buffer.ts';
 
 const IDEMPOTENT = new Set(['GET', 'HEAD', 'OPTIONS', 'TRACE', 'PUT', 'DELETE']);
@@ -32,9 +33,13 @@ type RetryOn = RetrySpec['on'][number];
 export function afterConnectFailure(exchange: Exchange, error: HttpError): boolean {
   const { backend, pool, engine } = exchange;
   if (backend === null || pool === null) return false;
+  // The backend left service while the request was in its queue, which does not count as an attempt.
+  if (error === ERROR.noBackend) return chooseAnotherBackend(exchange);
   exchange.tried.push(backend);
-  const queued = error === ERROR.queueFull || error === ERROR.queueTimeout;
-  if (!queued) backend.runtime.suspectUntilMs = engine.context.nowMs() + SUSPECT_MS;
+  if (error !== ERROR.queueFull && error !== ERROR.queueTimeout) {
+    recordOutcome(exchange, true);
+    backend.runtime.suspectUntilMs = engine.context.nowMs() + SUSPECT_MS;
+  }
   // A request that has timed out in a queue is not queued again.
   return tryAgain(exchange, 'connect-failure', error === ERROR.queueTimeout);
 }

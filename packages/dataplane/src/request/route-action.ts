@@ -2,12 +2,11 @@
 import type { ActionSpec, RouteSpec } from '@flotilla/shared';
 import type { Action, ActionHandler } from '../actions/action.ts';
 import { ACTIONS } from '../actions/index.ts';
-import { drawPool } from '../affinity/split.ts';
 import { compileTarget, type TargetTemplate } from '../filter/template.ts';
 import { ERROR } from '../http1/errors.ts';
 import { errorReply, type Reply } from '../http1/reply.ts';
 import { forwardableTarget } from '../routing/path-normalization.ts';
-import { chooseBackend } from './choose-backend.ts';
+import { chooseBackend, choosePool } from './choose-backend.ts';
 import type { Exchange } from './exchange.ts';
 import { checkFile } from './file-access.ts';
 import { requestView } from './filters.ts';
@@ -79,20 +78,12 @@ export function awaitAction(exchange: Exchange, pending: Promise<Reply | null>, 
 
 /** Selects the target, the pool and the backend of a request. Returns an error if it cannot be forwarded. */
 export function chooseUpstream(exchange: Exchange): Reply | null {
-  const { route, engine } = exchange;
+  const { route } = exchange;
   if (route === null) return errorReply(ERROR.noRoute);
-  const { rewrite, buffering } = route.spec;
+  const { rewrite } = route.spec;
   if ((rewrite.path !== undefined || exchange.view !== null) && !replaceTarget(exchange, rewrite))
     return errorReply(ERROR.ambiguousPath);
-  const { pools } = engine.context.table();
-  const shares = route.stickyShares();
-  if (shares === null) exchange.pool = route.pool(engine.context.random);
-  else {
-    const client = { pick: exchange, affinityKey: engine.context.affinityKey() };
-    exchange.pool = drawPool(engine.affinity.narrowSplit(shares, client), engine.context.random);
-  }
-  // The pool may have changed during the upload.
-  if (buffering?.request === true) exchange.pool = pools.get(exchange.pool?.spec.name ?? '') ?? exchange.pool;
+  exchange.pool = choosePool(exchange, route);
   return exchange.pool === null ? errorReply(ERROR.noRoute) : chooseBackend(exchange);
 }
 

@@ -14,6 +14,8 @@ import { SUSPECT_MS } from '../limits.ts';
 import type { Backend, Pool } from '../routing/table.ts';
 import { upstreamPoolOf } from '../upstream/pool-factory.ts';
 import { type Refusal, REUSE_CHECK, type UpstreamHandle, type Upstreams, type UpstreamUser } from '../upstream/user.ts';
+import { stillConfigured } from './choose-backend.ts';
+import { recordOutcome } from './log.ts';
 
 const METHOD = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS']);
@@ -65,7 +67,9 @@ class PendingSubrequest implements UpstreamUser {
     this.#request = request;
     this.method = request.method;
     this.reuseCheck = SAFE_METHODS.has(request.method) ? REUSE_CHECK.none : REUSE_CHECK.recent;
-    this.#timer = context.timers.after(request.timeoutMs, () => this.#fail(ERROR.upstreamTimeout));
+    this.#timer = context.timers.after(request.timeoutMs, () =>
+      this.#fail(ERROR.upstreamTimeout, this.#connection !== null),
+    );
     request.signal?.addEventListener('abort', this.#onAbort);
     this.#tryNextBackend(ERROR.noBackend);
   }
@@ -76,6 +80,10 @@ class PendingSubrequest implements UpstreamUser {
 
   proxiedAddresses(): ProxiedAddresses {
     return OWN_ADDRESSES;
+  }
+
+  hasLostBackend(): boolean {
+    return stillConfigured(this.#context.table().pools.get(this.#pool.spec.name) ?? null, this.#backend) === null;
   }
 
   assigned(connection: UpstreamHandle): void {
@@ -98,15 +106,18 @@ class PendingSubrequest implements UpstreamUser {
 
   connectFailed(error: HttpError): void {
     this.#connection = this.#queue = null;
-    if (this.#backend !== null && error !== ERROR.queueFull && error !== ERROR.queueTimeout)
+    if (error === ERROR.noBackend) this.#tried.pop();
+    else if (this.#backend !== null && error !== ERROR.queueFull && error !== ERROR.queueTimeout) {
       this.#backend.runtime.suspectUntilMs = this.#context.nowMs() + SUSPECT_MS;
+      this.#record(true);
+    }
     this.#tryNextBackend(error);
   }
 
   requestRefused(error: HttpError, refusal: Refusal): void {
     this.#connection = null;
     if ((refusal === 'connection-full' || refusal === 'busy') && this.#backend !== null)
-      this.#acquire(this.#backend, true);
+      this.#acquireAgain(this.#backend);
     else this.#reconnect(error);
   }
 
@@ -115,13 +126,12 @@ class PendingSubrequest implements UpstreamUser {
     this.#connection = null;
     const wasStale = connection?.isReused === true && !connection.hasResponse;
     if (wasStale && (connection.isUnread || SAFE_METHODS.has(this.method))) this.#reconnect(error);
-    else this.#fail(error);
+    else this.#fail(error, true);
   }
 
   responseHead(head: ResponseHead): boolean {
+    this.#record(head.status >= 500);
     this.#status = head.status;
-    if (head.status < 500) this.#backend?.runtime.penalty.responded();
-    else this.#backend?.runtime.penalty.failed(this.#context.nowMs());
     const fields = Array.from({ length: head.fieldCount }, (_, at): HeaderField => [head.name(at), head.value(at)]);
     this.#headers = fields.filter(([name]) => !isReservedHeader(name));
     return false;
@@ -153,8 +163,9 @@ class PendingSubrequest implements UpstreamUser {
 
   #tryNextBackend(error: HttpError): void {
     const tried = this.#tried;
-    this.#pool = this.#context.table().pools.get(this.#pool.spec.name) ?? this.#pool;
-    if (tried.length > this.#pool.spec.retry.attempts) return this.#fail(error);
+    const pool = this.#context.table().pools.get(this.#pool.spec.name);
+    if (pool === undefined || tried.length > pool.spec.retry.attempts) return this.#fail(error);
+    this.#pool = pool;
     // A random key spreads subrequests over a pool that hashes client addresses.
     const pick = { clientIp: String(this.#context.random()), path: '', query: '', header: () => undefined, tried };
     this.#backend = this.#pool.pick(pick);
@@ -164,9 +175,14 @@ class PendingSubrequest implements UpstreamUser {
   }
 
   #reconnect(error: HttpError): void {
-    if (this.#hasReconnected || this.#backend === null) return this.#fail(error);
+    if (this.#hasReconnected || this.#backend === null) return this.#fail(error, true);
     this.#hasReconnected = true;
-    this.#acquire(this.#backend, true);
+    this.#acquireAgain(this.#backend);
+  }
+
+  #acquireAgain(backend: Backend): void {
+    if (this.hasLostBackend()) this.connectFailed(ERROR.noBackend);
+    else this.#acquire(backend, true);
   }
 
   #acquire(backend: Backend, fresh: boolean): void {
@@ -175,8 +191,14 @@ class PendingSubrequest implements UpstreamUser {
     if (connection !== null) this.assigned(connection);
   }
 
-  #fail({ reason }: HttpError): void {
-    this.#backend?.runtime.penalty.failed(this.#context.nowMs(), this.#status !== 0);
+  #record(hasFailed: boolean): void {
+    const request = { backend: this.#backend, pool: this.#pool, engine: { context: this.#context } };
+    recordOutcome(request, hasFailed, this.#status !== 0);
+  }
+
+  #fail({ reason }: HttpError, isCausedByBackend = false): void {
+    // The head of a 5xx response has already been counted as a failure.
+    if (isCausedByBackend && this.#status < 500) this.#record(true);
     this.#reject(new Error(`the request to pool ${this.#pool.spec.name} failed: ${reason}`));
   }
 

@@ -85,6 +85,8 @@ export interface UpstreamUser extends BodySink {
   /** The protocols in the client's Upgrade header, or '' if it requests no upgrade. */
   readonly upgradeOffer: string;
   proxiedAddresses(): ProxiedAddresses;
+  /** True if the backend has left service. Its queue then calls `connectFailed` with `ERROR.noBackend`. */
+  hasLostBackend(): boolean;
   /** Called when a queued request gets a connection, which may still be connecting. */
   assigned(connection: UpstreamHandle): void;
   /** Called when the connection is established and the request can be sent. */

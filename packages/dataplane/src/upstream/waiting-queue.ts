@@ -91,8 +91,12 @@ export class WaitingQueue implements CountedQueue {
 
   #dispatch(): void {
     while (this.#waiting.length > 0) {
-      if (!this.#head.attempt((this.#waiting[0] as Waiting).ticket, () => this.#reserve())) return;
-      this.#options.serve((this.#waiting.shift() as Waiting).user);
+      const { user, ticket } = this.#waiting[0] as Waiting;
+      const hasLostBackend = user.hasLostBackend();
+      if (!hasLostBackend && !this.#head.attempt(ticket, () => this.#reserve())) return;
+      this.#waiting.shift();
+      if (hasLostBackend) user.connectFailed(ERROR.noBackend);
+      else this.#options.serve(user);
     }
     this.#head.leave();
   }
