@@ -250,7 +250,7 @@ export class Affinity {
       const isLocal = pinned.runtime.locallyDown && pinned.spec.state !== 'maintenance';
       return { backend: strict ? null : another(), keepsPin: strict || (isLocal && this.#pins.hasQuorum !== false) };
     }
-    const tried = pick.tried.some((backend) => backend.id === pinned.id);
+    const tried = pick.tried.some(({ runtime }) => runtime.key === pinned.runtime.key);
     if (strict) return { backend: tried ? null : pinned, keepsPin: true };
     const isSuspect = pinned.runtime.locallyDown || pinned.runtime.suspectUntilMs > this.#clock.nowMs();
     if (!tried && !isSuspect) return { backend: pinned, keepsPin: true };

@@ -1,15 +1,17 @@
 /** Tests that timeouts spare a peer that reads too slowly for the kernel to accept more data in time. */
 import { once } from 'node:events';
 import { type IncomingMessage, request, type ServerResponse } from 'node:http';
-import { connect } from 'node:http2';
-import { createConnection } from 'node:net';
+import { connect, performServerHandshake, type ServerHttp2Stream } from 'node:http2';
+import { type AddressInfo, createConnection, createServer } from 'node:net';
 import { Duplex, PassThrough, type Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
 import { send, startApp, startConfiguredProxy } from '../testing/configured-proxy.ts';
 import { startHttpBackend } from '../testing/http-backend.ts';
+import { startProxy } from '../testing/http-fixture.ts';
 import type { InProcessProxy } from '../testing/in-process-proxy.ts';
 import { passTime } from '../testing/skip-time.ts';
+import { listenerSpec } from '../testing/snapshots.ts';
 
 const BODY = Buffer.alloc(16 * 1_048_576);
 const timeouts = { idleMs: 20_000, requestMs: 20_000 };
@@ -102,4 +104,31 @@ test('responds to all pipelined requests of a client that starts to read late', 
   client.write(`${`${head}\r\n`.repeat(3_000)}${head}Connection: close\r\n\r\n`);
   await passTime(proxy, 2_000);
   expect((await buffer(client)).toString().match(/ 200 OK/g)).toHaveLength(3_001);
+});
+
+test('completes an upload to an HTTP/2 backend that has large windows and reads its socket slowly', async () => {
+  const server = createServer().listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  const listener = { timeouts: { ...listenerSpec('web').timeouts, ...timeouts } };
+  const proxy = await startProxy([(server.address() as AddressInfo).port], { listener, upstream: { protocol: 'h2c' } });
+  const sent = send(proxy.port, '/', { method: 'POST', body: BODY });
+  const [socket] = await once(server, 'connection');
+  onTestFinished(() => void socket.destroy());
+  const [readable, writable] = [new PassThrough(), new PassThrough()];
+  writable.pipe(socket).on('error', () => {});
+  const throttled = Duplex.from({ readable, writable } as unknown as Duplex);
+  performServerHandshake(throttled, { settings: { initialWindowSize: BODY.length } })
+    .on('error', () => {})
+    .on('stream', (stream: ServerHttp2Stream) => {
+      stream.session?.setLocalWindowSize(BODY.length);
+      stream.on('error', () => {}).resume();
+      stream.on('end', () => stream.closed || stream.respond({}, { endStream: true }));
+    });
+  for (let step = 0; step < 600; step++) {
+    readable.write(socket.read(Math.min(4_000, socket.readableLength)) ?? '');
+    await passTime(proxy, 100);
+  }
+  socket.pipe(readable);
+  expect((await sent).status).toBe(200);
 });

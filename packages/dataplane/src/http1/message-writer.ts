@@ -23,7 +23,7 @@ export interface MessageWriter {
   discard(): void;
   /** Returns the number of bytes flushed since the last call. */
   takeBytes(): number;
-  /** Returns whether the peer has read queued data since the last call. Absent for HTTP/2. */
+  /** Returns whether the peer has read queued data since the last call. Absent for HTTP/2 clients. */
   pollProgress?(): boolean;
   /** Returns the wire if data may bypass this writer, which is when it would overtake nothing. Absent for HTTP/2. */
   spliceTarget?(length: number): Wire | null;

@@ -141,6 +141,8 @@ export class Attempt implements ResponseSource {
   /** Restarts the timeouts if the backend has read more of the body, of which the kernel can hold megabytes. */
   pollUpload(): void {
     const exchange = this.#exchange;
+    // Each idle tunnel would otherwise cost a system call per second.
+    if (this.#request.tunnel !== null && this.connection?.out.isCongested !== true) return;
     if (exchange.bytesIn === exchange.head.end || this.connection?.out.pollProgress?.() !== true) return;
     exchange.requestDoneMs = exchange.engine.context.timers.nowMs;
     if (this.#timer !== null) this.startTimer();

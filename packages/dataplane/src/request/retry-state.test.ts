@@ -1,5 +1,6 @@
 /** Tests that a retry inherits neither the backends nor the timer of an earlier attempt. */
-import { expect, test } from 'vitest';
+import { assert, expect, test } from 'vitest';
+import { validateConfig } from '@flotilla/shared/schema';
 import { waitFor } from '@flotilla/shared/testing';
 import { send } from '../testing/configured-proxy.ts';
 import { fixtureSnapshot, startBackend, startProxy } from '../testing/http-fixture.ts';
@@ -47,5 +48,19 @@ test('stops the response timeout of a failed attempt while the retry waits for a
   await waitFor('the retry to be queued', () => runtime.waiting.queue !== null);
   await passTime(proxy, 11_000);
   runtime.end();
+  expect((await response).status).toBe(200);
+});
+
+test('retries a strict session on the new address of its backend', async () => {
+  const [previous, next] = [await startBackend(() => null), await startBackend()];
+  const validated = validateConfig({ pools: [{ name: 'app', affinity: { type: 'source-ip', strict: true } }] });
+  assert(validated.ok);
+  const options = { pool: { retry, affinity: validated.config.pools[0]!.affinity } };
+  const proxy = await startProxy([previous.port], options);
+  const response = send(proxy.port, '/');
+  const peer = await previous.peer();
+  await peer.contains('GET');
+  proxy.replace(fixtureSnapshot([next.port], options));
+  peer.socket.destroy();
   expect((await response).status).toBe(200);
 });

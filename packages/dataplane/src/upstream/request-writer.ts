@@ -12,11 +12,14 @@ import { loadText } from '../http2/head-text.ts';
 import { trailerFields } from '../http2/message-fields.ts';
 import type { Http2Stream } from '../http2/stream.ts';
 import { HEAD_CEILING_BYTES } from '../limits.ts';
+import { backlogBytes, deliveredBytes } from '../wire/delivery.ts';
+import type { Wire } from '../wire/wire.ts';
 
 const STATE = { head: 0, body: 1, tunnel: 2, trailers: 3, ended: 4 } as const;
 
 /** Opens the stream for a request. `open` returns null if that fails, after notifying the user. */
 export interface StreamOpener {
+  readonly wire: Wire | null;
   open(head: RequestHead, endStream: boolean): { readonly stream: Http2Stream; readonly isTunnel: boolean } | null;
   /** Called if the request head cannot be parsed, for example because it has grown too large. */
   invalidHead(): void;
@@ -33,6 +36,11 @@ export class RequestWriter implements MessageWriter, BodySink {
   #chunked: ChunkedDecoder | null = null;
   #remainingBytes = 0;
   #bytes = 0;
+  /** Whether data may have gone to the connection since the last poll. */
+  #hasNewData = false;
+  /** Positions in the connection's output at the last poll: what was delivered, and where this stream's data ends. */
+  #deliveredBytes = Infinity;
+  #endBytes = 0;
 
   constructor(opener: StreamOpener) {
     this.#opener = opener;
@@ -44,6 +52,19 @@ export class RequestWriter implements MessageWriter, BodySink {
 
   get isCongested(): boolean {
     return this.#stream?.isCongested ?? false;
+  }
+
+  /** Progress of the shared connection counts only while data of this stream waits in it. */
+  pollProgress(): boolean {
+    const { wire } = this.#opener;
+    const isWaiting = this.#stream?.isWaiting === true;
+    const previousBytes = this.#deliveredBytes;
+    const mayHaveGrown = this.#hasNewData || isWaiting;
+    if (wire === null || (!mayHaveGrown && previousBytes >= this.#endBytes)) return false;
+    this.#deliveredBytes = deliveredBytes(wire);
+    if (mayHaveGrown) this.#endBytes = this.#deliveredBytes + backlogBytes(wire);
+    this.#hasNewData = isWaiting;
+    return this.#deliveredBytes > previousBytes && this.#deliveredBytes < this.#endBytes;
   }
 
   text(latin1: string): void {
@@ -141,6 +162,7 @@ export class RequestWriter implements MessageWriter, BodySink {
 
   /** Receives body data without chunk framing. */
   bodyBytes(buffer: Buffer, start: number, end: number): void {
+    this.#hasNewData = true;
     this.#stream?.queue({ buffer, start, end, isBorrowed: false });
   }
 

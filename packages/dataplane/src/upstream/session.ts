@@ -82,6 +82,10 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
     socket.on('close', (hadError) => this.#lost(hadError ? failure : ERROR.connectFailure));
   }
 
+  get wire(): Wire {
+    return this.#socket;
+  }
+
   get isReady(): boolean {
     return this.#isReady;
   }

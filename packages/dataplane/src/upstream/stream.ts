@@ -15,6 +15,7 @@ import { trailerText } from '../http2/request-fields.ts';
 import { statusOf, writeResponse, writeSwitching } from '../http2/response-text.ts';
 import type { Http2Stream, StreamUser } from '../http2/stream.ts';
 import { HEAD_MAX_BYTES, INTERIM_MAX_COUNT } from '../limits.ts';
+import type { Wire } from '../wire/wire.ts';
 import { RequestWriter, type StreamOpener } from './request-writer.ts';
 import type { BodyFraming, Refusal, UpstreamHandle, UpstreamUser } from './user.ts';
 
@@ -24,6 +25,7 @@ const TUNNEL_FLUSH_MS = 10_000;
 /** The established connection that carries a stream. */
 export interface StreamCarrier {
   readonly scheme: 'http' | 'https';
+  readonly wire: Wire;
   /** True if new streams may be opened. */
   readonly takesStreams: boolean;
   /** True if the backend supports extended CONNECT (RFC 8441). */
@@ -75,6 +77,10 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   constructor(user: UpstreamUser, pool: StreamPool) {
     this.#user = user;
     this.#pool = pool;
+  }
+
+  get wire(): Wire | null {
+    return this.#carrier?.wire ?? null;
   }
 
   get isConnecting(): boolean {

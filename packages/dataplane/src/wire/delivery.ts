@@ -29,6 +29,9 @@ export function backlogBytes(wire: Wire): number {
   return wire.writableLength + Math.max(0, unsentBytes(fdOf(wire)) - CLOSING_MAX_BYTES);
 }
 
+/** The bytes that the peer has acknowledged so far. The result is constant if the system does not provide the count. */
+export const deliveredBytes = (wire: Wire): number => acknowledgedBytes(fdOf(wire));
+
 /** Resets a connection, also one with TLS, because many peers take a FIN without close_notify for a normal end. */
 export function resetNow(wire: Wire): void {
   if (wire.destroyed) return;
