@@ -72,7 +72,7 @@ it.each<readonly [directive: string, remark: string, run: Import]>([
   ['set-log-level', 'also has', logged('http-request set-log-level silent')],
   ['stick-table', 'number of sessions', haproxy('stick-table type ip size 1k | stick on src')],
   ['stick-table', 'counted', haproxy(`stick-table type ip size 1k store http_req_rate(10s) | ${COUNTING}`)],
-  ['dst_port', 'PROXY header', haproxy('http-request deny if { dst_port 443 }')],
+  ['dst_port', 'PROXY header', haproxy('http-request set-header X-A 1 if { dst_port 443 }')],
   ['env(', 'read once', haproxy('http-request deny if { env(STAGE) -m found }')],
   ['WAIT_END', 'at once', haproxy('tcp-request inspect-delay 5s | tcp-request content accept if WAIT_END')],
   ['silent-drop', 'notified', haproxy('tcp-request session silent-drop if { src 10.1.0.0/16 }')],

@@ -25,6 +25,8 @@ describe('the order of HAProxy rules', () => {
     ['replace-path (.*) /public\\1', ['set-query a=1'], 'unsafe'],
     ['replace-path ^/c/(.*) /d/\\1', ['replace-path ^/a/(.*) /b/\\1'], 'translated'],
     ['set-path /public%[path] unless { req.hdr_val(x-n) gt 5 }', [], 'unsafe'],
+    ['set-path /public%[path] if { path_beg /b }', ['replace-path ^/a/?(.*) /\\1'], 'unsafe'],
+    ['replace-path (.*)htm$ \\1html', ['set-path /index if { path / }'], 'translated'],
     ['set-header X-B %[base]', ['set-path /a'], 'unsupported'],
     ['set-header X-B %[query]', ['set-query a'], 'unsupported'],
     ['set-uri %[path,regsub(^/a,/b)]', [], 'different'],
@@ -32,6 +34,16 @@ describe('the order of HAProxy rules', () => {
   ])('reports `%s` after %j as %s', async (rule, earlier, outcome) => {
     expect((await haproxy(...earlier, rule)).outcomeOf(rule).split(':')[0]).toBe(outcome);
   });
+
+  it.each(['replace-path /N(/)?(.*) /\\2 if { path_beg /N }', 'replace-path /N/(.*) /\\1'])(
+    'closes only the paths that two rules like `%s` rewrite',
+    async (rule) => {
+      const { document } = await haproxy(...['a', 'b', 'c'].map((name) => rule.replaceAll('N', name)));
+      const closed = (document.listeners?.[0]?.filters ?? []).map(({ when }) => new RegExp(when?.pathRegex ?? ''));
+      const paths = ['/x', '/a/x', '/b/x', '/c/x', '/a/b/x', '/b/c/x'];
+      expect(paths.filter((path) => closed.some((regex) => regex.test(path)))).toEqual(['/a/b/x', '/b/c/x']);
+    },
+  );
 
   it('keeps a header for the backend out of an earlier redirect', async () => {
     const { document } = await haproxy('redirect location /%[hdr(x-k)] if { path /k }', 'set-header X-K secret');

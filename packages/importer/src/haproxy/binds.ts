@@ -82,8 +82,8 @@ export function readBinds(scope: Scope): BindGroup[] {
   for (const statement of bindStatements(scope)) {
     const at = statement.words[0] === 'bind' ? 1 : 2;
     const own = readOptions(statement, at + 1, WITH_VALUE);
-    const global = own.some(({ keyword }) => keyword === 'ssl') ? scope.useGlobal('ssl-default-bind-options') : null;
-    const options = new Options([...(global === null ? [] : readOptions(global, 1, WITH_VALUE)), ...own]);
+    const global = own.some(({ keyword }) => keyword === 'ssl') ? scope.useAllGlobal('ssl-default-bind-options') : [];
+    const options = new Options([...global.flatMap((line) => readOptions(line, 1, WITH_VALUE)), ...own]);
     const settings = own
       .filter(({ keyword }) => !IRRELEVANT.has(keyword))
       .map(({ keyword, value }) => [keyword, value]);

@@ -1,6 +1,6 @@
 /** Translates `option httpchk` and the `http-check` rules. */
-import { convertRegex, escapeRegex } from '../regex/pcre.ts';
-import { type Health, readExpect, sendStep } from './check-tcp.ts';
+import { escapeRegex } from '../regex/pcre.ts';
+import { type Health, readExpect, responseRegex, sendStep } from './check-tcp.ts';
 import type { Statement } from './parse.ts';
 import type { Scope } from './scope.ts';
 
@@ -14,7 +14,7 @@ interface Request {
 const STATUSES_MAX_COUNT = 100;
 const ALL_STATUSES = Array.from({ length: 400 }, (_, at) => 200 + at);
 /** A list cannot hold every status from 200 to 399, so wide ranges are reduced to the codes that are in use. */
-const COMMON_STATUS = /^(20[0-46]|30[1-478]|40\d|41[0-8]|42[1-69]|431|451|50[0-8]|51[01])$/;
+const COMMON_STATUS = /^(20[0-8]|30[1-478]|40\d|41[0-8]|42[1-69]|431|451|50[0-8]|51[01])$/;
 const SHORT_LIST_COUNT = 10;
 
 function readRequest(scope: Scope, option: Statement, rules: readonly Statement[]): Request {
@@ -41,6 +41,11 @@ function readRequest(scope: Scope, option: Statement, rules: readonly Statement[
     }
     if (request.headers.some(([, value]) => value.includes('%[')))
       scope.close(rule, 'Health checks have no variables.');
+    if (first !== undefined && scope.all().indexOf(option) > scope.all().indexOf(rule)) {
+      // A later `option httpchk` overrides the parts that it names.
+      request.path = second ?? first;
+      if (second !== undefined) request.method = first;
+    }
   }
   const [, host, path] = /^https?:\/\/([^/]+)(.*)$/.exec(request.path) ?? [];
   if (host !== undefined) request.headers.unshift(['Host', host]);
@@ -66,7 +71,7 @@ function readExpectations(scope: Scope, rules: readonly Statement[]): Health {
   for (const rule of rules) {
     const { negated, kind, pattern } = readExpect(rule);
     const test = /^r?status$/.test(kind) ? statusTest(kind, pattern) : null;
-    const text = kind === 'rstring' ? convertRegex(pattern) : { pattern };
+    const text = kind === 'rstring' ? responseRegex(pattern) : { pattern };
     const field = `${negated ? 'reject' : 'expect'}Body${kind === 'rstring' ? 'Regex' : ''}` as const;
     if (test !== null) {
       statuses = (statuses ?? ALL_STATUSES).filter((status: number) => test(status) !== negated);
@@ -100,7 +105,10 @@ function rawCheck(scope: Scope, source: Statement, request: Request, expected: H
   const status = { expectRegex: `^HTTP/1\\.[01] (?:${expectStatus.join('|')})` };
   const content = expectBody === undefined ? [] : [{ expectRegex: `(?s)\\r\\n\\r\\n.*${escapeRegex(expectBody)}` }];
   scope.report.different(source, 'Because of its headers or body, the check is sent with `steps`, as HTTP/1.0.');
-  return { protocol: 'tcp', steps: [{ ...sendStep(`${lines.join('\r\n')}\r\n\r\n${body}`), ...status }, ...content] };
+  return {
+    protocol: 'tcp',
+    steps: [{ ...sendStep(`${lines.join('\r\n')}\r\n\r\n${body}`, source), ...status }, ...content],
+  };
 }
 
 export function httpCheck(scope: Scope, option: Statement, rules: readonly Statement[]): Health {

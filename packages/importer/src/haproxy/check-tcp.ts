@@ -23,13 +23,21 @@ export function readExpect({ words }: Statement): { negated: boolean; kind: stri
   return { negated, kind: kind.replace(/^!/, ''), pattern };
 }
 
-function escapeStep(text: string): string {
-  const hex = (char: string): string => `\\x${char.charCodeAt(0).toString(16).padStart(2, '0')}`;
-  return text.replace(/[\p{Cc}\\]/gu, (char) => ESCAPES[char] ?? hex(char));
+/** Converts the expression of an `expect` rule, in which a dot does not match a line end, unlike in Flotilla. */
+export function responseRegex(pattern: string): ReturnType<typeof convertRegex> {
+  const regex = convertRegex(pattern);
+  return 'error' in regex || !pattern.includes('.') ? regex : { ...regex, pattern: `(?-s)${regex.pattern}` };
 }
 
-export function sendStep(text: string): Step {
-  return { send: escapeStep(text) };
+function escapeStep(text: string, source: Statement): string {
+  // A byte that was written as an escape must stay one, because steps encode other characters as UTF-8.
+  const special = /\\x[89a-f]/i.test(source.text) ? /[\p{Cc}\\\xa0-\xff]/gu : /[\p{Cc}\\]/gu;
+  const hex = (char: string): string => `\\x${char.charCodeAt(0).toString(16).padStart(2, '0')}`;
+  return text.replace(special, (char) => ESCAPES[char] ?? hex(char));
+}
+
+export function sendStep(text: string, source: Statement): Step {
+  return { send: escapeStep(text, source) };
 }
 
 function redisCheck(scope: Scope, rules: readonly Statement[]): Health | null {
@@ -46,6 +54,12 @@ function redisCheck(scope: Scope, rules: readonly Statement[]): Health | null {
   }
   const [isMaster, isReplica] = [replies.includes('role:master'), replies.some((reply) => /slave|link/.test(reply))];
   if (isMaster === isReplica && (isMaster || !replies.includes('+PONG'))) return null;
+  if (isReplica && !replies.includes('master_link_status:up')) {
+    // The role `replica` also requires the link, so all replicas would fail with their master. Steps cannot log in.
+    if (login === null) return null;
+    for (const rule of rules.filter((each) => readExpect(each).pattern.includes('slave')))
+      scope.report.different(rule, 'A replica is also down while it has no link to its master.');
+  }
   if (isMaster || isReplica) health.role = isMaster ? 'master' : 'replica';
   if (login !== null) {
     const { draft } = scope.shared.context;
@@ -61,15 +75,15 @@ function redisCheck(scope: Scope, rules: readonly Statement[]): Health | null {
 function stepOf(rule: Statement): Step | string {
   const [, action, data = ''] = rule.words;
   if (action === 'send' && /^(AUTH|PASS) /i.test(data)) return 'The `steps` of a check cannot hold a password.';
-  if (action === 'send') return sendStep(data);
+  if (action === 'send') return sendStep(data, rule);
   if (action === 'send-binary') return { sendHex: data };
   if (action !== 'expect') return `Health checks have no \`${action}\`.`;
   const { negated, kind, pattern } = readExpect(rule);
   if (negated) return 'A step can only wait for a string. Expect the response of a healthy server instead.';
-  if (kind === 'string') return { expect: escapeStep(pattern) };
+  if (kind === 'string') return { expect: escapeStep(pattern, rule) };
   if (kind === 'binary') return { expectHex: pattern };
   if (kind !== 'rstring') return `Health checks have no \`expect ${kind}\`. Use \`expectRegex\`.`;
-  const regex = convertRegex(pattern);
+  const regex = responseRegex(pattern);
   return 'error' in regex ? `Rewrite the expression: ${regex.error}.` : { expectRegex: regex.pattern };
 }
 
@@ -84,6 +98,8 @@ export function tcpCheck(scope: Scope, all: readonly Statement[]): Health {
     else steps.push(step);
     if (rule.words[1] === 'expect' && rules[at - 1]?.words[1] === 'expect') {
       scope.report.different(rule, 'This text must come after the previous one in the response.');
+    } else if (rule.words[1] === 'expect' && rules.slice(0, at).some(({ words }) => words[1] === 'expect')) {
+      scope.report.different(rule, 'The rest of the previous response is searched too, so it must not have this text.');
     }
   }
   return steps.length === 0 ? { protocol: 'tcp' } : { protocol: 'tcp', steps };

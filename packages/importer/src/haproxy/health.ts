@@ -36,8 +36,13 @@ function checkRules(scope: Scope, option: Statement | null): Statement[] {
   if (option !== null && !/^(httpchk|tcp-check)$/.test(option.words[1] ?? '')) return [];
   const own = scope.proxy.section.statements.filter(({ words }) => words[0] === keyword);
   const ownOption = option === null || scope.proxy.section.statements.includes(option);
-  if (option !== null && own.length > 0) return own;
-  if (!ownOption) return scope.all(keyword);
+  if (option !== null && own.length > 0) {
+    // Without the inherited request, the check would test `/`, which a replica can pass too.
+    const lacksRequest = keyword === 'http-check' && !ownOption && !own.some(({ words }) => words[1] === 'send');
+    return lacksRequest ? [...scope.all(keyword, 'send'), ...own] : own;
+  }
+  // Repeating `option tcp-check` keeps the inherited rules, unlike repeating `option httpchk`.
+  if (!ownOption || option?.words[1] === 'tcp-check') return scope.all(keyword);
   // Keeping these rules is the safe reading: they may be what selects a primary database.
   const disputed = option === null ? own : keyword === 'http-check' ? scope.all(keyword, 'expect') : [];
   for (const rule of disputed)

@@ -197,6 +197,8 @@ function listenerOf(frontends: Frontends, frontend: Scope, group: BindGroup, por
   if (bind.acceptsProxy) {
     listener.proxyProtocol = { accept: true, trusted: [...EVERYONE] };
     report.different(statements[0], 'As before, any peer may send a PROXY header. Narrow `proxyProtocol.trusted`.');
+    for (const { relative, statement } of backendsOf(listener, pools).flatMap(({ servers }) => servers))
+      if (relative) scope.close(statement, 'Its port cannot come from the PROXY header. Add a port and import again.');
   }
   applyTimeouts(scope, listener, pools);
   applyLimits(scope, listener, group);

@@ -28,7 +28,7 @@ it.each<[string, object]>([
   ],
   [
     `option httpchk /up | http-check expect ! rstatus ^[3-5] | ${A} check`,
-    { health: { expectStatus: [200, 201, 202, 203, 204, 206] } },
+    { health: { expectStatus: [200, 201, 202, 203, 204, 205, 206, 207, 208] } },
   ],
   [`option httpchk GET / | http-check expect ! string down | ${A} check`, { health: { rejectBody: 'down' } }],
   [
@@ -61,6 +61,21 @@ it.each<[string, object]>([
   [
     R`option tcp-check | tcp-check send ruok\n | tcp-check expect rstring ^imok | ${A} check`,
     { health: { steps: [{ send: R`ruok\n` }, { expectRegex: '^imok' }] } },
+  ],
+  [`http-check send uri /a | option httpchk GET /b | ${A} check`, { health: { path: '/b' } }],
+  [`option httpchk GET / | http-check expect rstring a.b | ${A} check`, { health: { expectBodyRegex: '(?-s)a.b' } }],
+  [R`option tcp-check | tcp-check send \xff | ${A} check`, { health: { steps: [{ send: R`\xff` }] } }],
+  [
+    R`option tcp-check | tcp-check send info\r\n | tcp-check expect string role:slave | ${A} check`,
+    { health: { steps: [{}, { expect: 'role:slave' }] } },
+  ],
+  [
+    `default_backend b | defaults | mode http | option httpchk | http-check send uri /primary | backend b | http-check expect status 200 | ${A} check`,
+    { health: { path: '/primary' } },
+  ],
+  [
+    `default_backend b | defaults | mode http | option tcp-check | tcp-check expect string primary | backend b | option tcp-check | ${A} check`,
+    { health: { steps: [{ expect: 'primary' }] } },
   ],
   [`option mysql-check user probe post-41 | ${A} check`, { health: { protocol: 'mysql', user: 'probe' } }],
   [`option pgsql-check user probe | ${A} check`, { health: { protocol: 'postgresql', user: 'probe' } }],

@@ -54,9 +54,18 @@ export class Scope {
   /** Like `use`, for the `global` section. */
   useGlobal(keyword: string): Statement | null {
     const statement = lastOf(this.shared.global, keyword);
-    const damage = statement === null ? undefined : this.shared.damaged.get(statement);
-    if (statement !== null && damage !== undefined) this.close(statement, damage);
-    if (statement !== null) this.report.translated(statement);
+    return statement && this.#used(statement);
+  }
+
+  /** Like `useGlobal`, for a keyword whose lines add up. */
+  useAllGlobal(keyword: string): Statement[] {
+    return allOf(this.shared.global, keyword).map((statement) => this.#used(statement));
+  }
+
+  #used(statement: Statement): Statement {
+    const damage = this.shared.damaged.get(statement);
+    if (damage !== undefined) this.close(statement, damage);
+    this.report.translated(statement);
     return statement;
   }
 

@@ -120,8 +120,8 @@ function readServer(scope: Scope, statement: Statement, defaults: readonly Optio
 
 export function readServers(scope: Scope): Server[] {
   const servers: Server[] = [];
-  const global = scope.useGlobal('ssl-default-server-options');
-  const defaults = global === null ? [] : readOptions(global, 1, WITH_VALUE);
+  const global = scope.useAllGlobal('ssl-default-server-options');
+  const defaults = global.flatMap((line) => readOptions(line, 1, WITH_VALUE));
   // A `default-server` line applies only to the servers below it.
   for (const statement of scope.all()) {
     const [keyword = ''] = statement.words;
@@ -133,6 +133,8 @@ export function readServers(scope: Scope): Server[] {
       if (server !== null) servers.push(server);
     }
   }
+  for (const statement of servers.length > 1 ? scope.all('dispatch') : [])
+    scope.close(statement, 'A pool would balance between this address and the servers. Remove one or the other.');
   return servers;
 }
 

@@ -62,7 +62,8 @@ function certificatesOfList(scope: Scope, { statement, value }: Option): string[
 
 function requiresTls13(options: Options): boolean {
   const off = options.all.some(({ keyword }) => keyword === 'no-tlsv12');
-  return (options.value('ssl-min-ver') ?? (off ? 'TLSv1.3' : '')) === 'TLSv1.3' || options.has('force-tlsv13');
+  const oldest = options.all.findLast(({ keyword }) => /^(ssl-min-ver|force-)/.test(keyword));
+  return oldest === undefined ? off : oldest.value === 'TLSv1.3' || oldest.keyword === 'force-tlsv13';
 }
 
 function verifyClients(scope: Scope, options: Options, tls: ListenerTls): void {
@@ -110,9 +111,9 @@ export function listenerTls(scope: Scope, bind: Statement, options: Options): Li
   return names.length === 0 ? null : tls;
 }
 
-function serverNameOf({ options }: Server, forChecks: boolean): string | undefined {
+function sniOf({ options }: Server, forChecks: boolean): string | undefined {
   const sni = forChecks ? options.value('check-sni') : undefined;
-  return sni ?? /^str\((.+)\)$/.exec(options.value('sni') ?? '')?.[1] ?? options.value('verifyhost');
+  return sni ?? /^str\((.+)\)$/.exec(options.value('sni') ?? '')?.[1];
 }
 
 /** Returns the settings for TLS connections to these servers, of which there is at least one. */
@@ -122,17 +123,20 @@ export function backendTls(scope: Scope, servers: readonly Server[], forChecks =
   const { options, statement } = first;
   const fallback = scope.useGlobal('ssl-server-verify')?.words[1];
   const verifies = (server: Server): boolean => (server.options.value('verify') ?? fallback) !== 'none';
+  const nameOf = (server: Server): string | undefined =>
+    sniOf(server, forChecks) ?? (verifies(server) ? server.options.value('verifyhost') : undefined);
   // Without `serverName`, Flotilla verifies each backend's own host name.
-  const ownNames = servers.length > 1 && servers.every((server) => serverNameOf(server, forChecks) === server.host);
+  const ownNames = servers.length > 1 && servers.every((server) => nameOf(server) === server.host);
   const settings = (server: Server): unknown[] => [
-    verifies(server) && [server.options.value('ca-file'), ownNames || serverNameOf(server, forChecks)],
+    verifies(server) && server.options.value('ca-file'),
+    ownNames || nameOf(server),
     server.options.value('crt'),
   ];
   for (const other of deviating(servers, settings)) {
     scope.close(other.statement, 'All backends of a pool share their TLS settings. Split the pool, or align them.');
   }
   const tls: BackendTls = verifies(first) ? {} : { verify: false };
-  const [serverName, ca, crt] = [serverNameOf(first, forChecks), options.get('ca-file'), options.get('crt')];
+  const [serverName, ca, crt] = [nameOf(first), options.get('ca-file'), options.get('crt')];
   if (serverName !== undefined && !ownNames) tls.serverName = serverName;
   if (verifies(first) && ca !== undefined && ca.value !== SYSTEM_CA) {
     tls.ca = addAuthority(scope.shared.context, ca.statement, globalPath(scope, 'ca-base', ca.value));

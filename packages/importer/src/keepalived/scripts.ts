@@ -8,7 +8,7 @@ import { testsOf } from './shell.ts';
 
 const SCRIPT_MAX_BYTES = 65_536;
 const BALANCER = /haproxy|nginx/i;
-const INTERPRETER = /(?:^|\/)(?:(?:ba|da|z|k)?sh|python[\d.]*|perl|ruby|php|sudo|env)$/;
+const INTERPRETER = /(?:^|\/)(?:(?:ba|da|z|k)?sh|python[\d.]*|perl|ruby|php|sudo|env|timeout|nice)$/;
 const DATABASE =
   /mysql|maria|galera|wsrep|clustercheck|postgres|psql|(?<![a-z])(?:pg|db)(?![a-z])|patroni|redis|valkey|keydb|mongo|oracle|primary|leader|replica|slave|read.?only|writable/i;
 const DATABASE_PORTS = new Set([1433, 1521, 3306, 5432, 5433, 6379, 6432, 27017]);
@@ -64,8 +64,10 @@ export function coverageOf(
 
 /** Returns '' if the command is not a readable script. The script can also be the argument of its interpreter. */
 function scriptText(line: string, from: string, files: Files): string {
-  const [first = '', second = ''] = line.split(/\s+/);
-  const name = INTERPRETER.test(first) ? second : first;
+  const [first = '', ...args] = line.split(/\s+/);
+  // After `-c` comes a command line, whose paths need not be scripts.
+  const script = args.find((word) => word === '-c' || (/^[^=]*\//.test(word) && !INTERPRETER.test(word)));
+  const name = INTERPRETER.test(first) ? (script ?? '') : first;
   const path = files.resolve(name, from);
   const file = name.includes('/') && isSmallFile(path) ? files.read(path) : null;
   return file !== null && 'text' in file && !file.text.includes('\0') ? significantLines(file.text).join('\n') : '';

@@ -47,7 +47,12 @@ function claimsOf(instance: Statement, machines: readonly [Machine, ...Machine[]
   const entries = lists.flatMap(({ children }) => children);
   if (entries.length === 0)
     report.unsupported(instance.directive, 'It has no address. If a script moves one, see docs/address-hook.md.');
-  const isWithheld = tracksDatabase(instance, machines, context);
+  // The instances of a sync group fail together, so the check of one decides about the addresses of all.
+  const groups = syncGroupsOf(instance, machines[0]);
+  const peers = machines[0].statements.filter(
+    (other) => other.keyword === 'vrrp_instance' && syncGroupsOf(other, machines[0]).some((it) => groups.includes(it)),
+  );
+  const isWithheld = [...new Set([instance, ...peers])].some((each) => tracksDatabase(each, machines, context));
   return entries.flatMap((entry) => {
     const [written = '', prefix] = entry.keyword.split('/');
     const ip = canonicalIp(written);
@@ -77,15 +82,19 @@ function translateTimers(instance: Statement, { statements }: Machine, { draft, 
     else report.notNeeded(directive, 'The default lease fails over at least as fast.');
 }
 
-function tracksDatabase(instance: Statement, machines: readonly Machine[], context: ImportContext): boolean {
-  const { report } = context;
-  const groups = (machines[0]?.statements ?? []).filter(
+function syncGroupsOf(instance: Statement, machine: Machine | undefined): Statement[] {
+  return (machine?.statements ?? []).filter(
     (group) =>
       group.keyword === 'vrrp_sync_group' &&
       childOf(group, 'group')?.children.some(({ keyword, args }) =>
         [keyword, ...args].includes(instance.args[0] ?? ''),
       ),
   );
+}
+
+function tracksDatabase(instance: Statement, machines: readonly Machine[], context: ImportContext): boolean {
+  const { report } = context;
+  const groups = syncGroupsOf(instance, machines[0]);
   const lists = [instance, ...groups].flatMap((block) =>
     childrenOf(block, 'track_script', 'track_process', 'track_file'),
   );

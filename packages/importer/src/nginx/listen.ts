@@ -13,14 +13,17 @@ export interface Socket {
   readonly address: string | null;
   readonly options: Set<string>;
   readonly servers: Set<Scope>;
-  defaultServer: Scope;
+  readonly defaultServer: Scope;
   /** The `listen` directives that were merged. */
   readonly binds: Bind[];
 }
 
+type Endpoint = Pick<Socket, 'address' | 'port' | 'lastPort'>;
+
 interface Bind {
   readonly statement: Statement;
   readonly server: Scope;
+  readonly options: readonly string[];
   readonly hasIpv4: boolean;
   readonly hasIpv6: boolean;
 }
@@ -28,8 +31,7 @@ interface Bind {
 /** The wildcard sockets for IPv4 and IPv6 are merged, because a listener uses the bind address of each node. */
 export function socketsOf(section: Section): Socket[] {
   const { scope, report } = section;
-  const sockets = new Map<string, Socket>();
-  const hasDefault = new Set<Socket>();
+  const groups = new Map<string, { endpoint: Endpoint; binds: Bind[] }>();
   for (const server of scope.own('server').map((statement) => scope.enter(statement))) {
     const listens = server.own('listen');
     for (const statement of listens.length > 0 ? listens : [{ ...server.statement, args: ['80'] }]) {
@@ -45,27 +47,32 @@ export function socketsOf(section: Section): Socket[] {
       }
       if (listens.length > 0) report.translated(statement);
       const key = JSON.stringify([endpoint, options.includes('udp')]);
-      const socket: Socket = sockets.get(key) ?? {
-        ...endpoint,
-        options: new Set(),
-        servers: new Set(),
-        defaultServer: server,
-        binds: [],
-      };
-      sockets.set(key, socket);
-      socket.servers.add(server);
       const hasIpv6 = text.startsWith('[');
-      socket.binds.push({ statement, server, hasIpv4: !hasIpv6 || options.includes('ipv6only=off'), hasIpv6 });
-      for (const option of server.value('ssl') === 'on' ? [...options, 'ssl'] : options) socket.options.add(option);
-      if (hasDefault.has(socket) || !options.some((option) => /^default(?:_server)?$/.test(option))) continue;
-      hasDefault.add(socket);
-      socket.defaultServer = server;
+      const hasIpv4 = !hasIpv6 || options.includes('ipv6only=off');
+      if (server.value('ssl') === 'on') options.push('ssl');
+      groups.getOrInsert(key, { endpoint, binds: [] }).binds.push({ statement, server, options, hasIpv4, hasIpv6 });
     }
   }
-  return [...sockets.values()];
+  return [...groups.values()].flatMap(({ endpoint, binds }) => merged(endpoint, binds, section) ?? []);
 }
 
-function parseEndpoint(text: string): Pick<Socket, 'address' | 'port' | 'lastPort'> | null {
+/** In nginx, each address family has its own protocol and default server. IPv4 decides, as nodes bind it by default. */
+function merged(endpoint: Endpoint, all: Bind[], { report }: Section): Socket | undefined {
+  const protocolOf = (family: readonly Bind[]): string =>
+    ['ssl', 'proxy_protocol'].filter((name) => family.some((bind) => bind.options.includes(name))).join();
+  const { ipv4, ipv6 = [] } = Object.groupBy(all, ({ hasIpv4 }) => (hasIpv4 ? 'ipv4' : 'ipv6'));
+  const main = ipv4 ?? ipv6;
+  const isAlike = protocolOf(main) === protocolOf(ipv6);
+  for (const { statement } of isAlike ? [] : ipv6)
+    report.omitted(statement, 'It was left out. Use ssl and proxy_protocol for both IPv4 and IPv6, or for neither.');
+  const binds = isAlike ? all : main;
+  const first = main.find((bind) => bind.options.some((option) => /^default(?:_server)?$/.test(option))) ?? main[0];
+  const options = new Set(binds.flatMap((bind) => bind.options));
+  const servers = new Set(binds.map(({ server }) => server));
+  return first && { ...endpoint, options, servers, defaultServer: first.server, binds };
+}
+
+function parseEndpoint(text: string): Endpoint | null {
   const withHost = /^[\d-]+$/.test(text) ? `*:${text}` : text;
   const [, host = '', first = '80', last] = /^(\[.*\]|[^:]+)(?::(\d+)(?:-(\d+))?)?$/.exec(withHost) ?? [];
   const ip = canonicalIp(host === 'localhost' ? '127.0.0.1' : host === '*' ? '::' : host.replace(/^\[|\]$/g, ''));
@@ -132,11 +139,14 @@ function tlsOf({ servers, defaultServer }: Socket, section: Section): NonNullabl
   }
   if (certificates.size === 0) return null;
   const tls: NonNullable<Listener['tls']> = { certificates: [...certificates] };
-  const protocols = defaultServer.use('ssl_protocols');
-  if (protocols?.args.join() === 'TLSv1.3') tls.minVersion = '1.3';
-  else if (protocols?.args.some((name) => !/^TLSv1\.[23]$/.test(name)))
-    report.different(protocols, 'Clients need TLS 1.2 or later.');
-  if (protocols?.args.includes('TLSv1.3') === false) report.different(protocols, 'Clients can also use TLS 1.3.');
+  const lines = defaultServer.all('ssl_protocols');
+  const protocols = lines.flatMap(({ args }) => args);
+  for (const line of lines) {
+    report.translated(line);
+    if (protocols.every((name) => name === 'TLSv1.3')) tls.minVersion = '1.3';
+    if (line.args.some((name) => !/^TLSv1\.[23]$/.test(name))) report.different(line, 'Clients need TLS 1.2 or later.');
+    if (!protocols.includes('TLSv1.3')) report.different(line, 'Clients can also use TLS 1.3.');
+  }
   const authority = defaultServer.one('ssl_client_certificate');
   const [mode] = verificationOf(defaultServer).split(' ');
   if (authority === undefined || mode === 'off' || !isUniform(servers)) return tls;

@@ -64,6 +64,11 @@ function routesOf(
   if (map === undefined) return [{ pool: pool(statement.args[0] ?? '') }];
   const hasName = options.has('ssl') ? map.args[0] === '$ssl_server_name' : readsServerName(map, server);
   if (!hasName) throw new Untranslatable(map, 'unsupported', 'Connections can be routed only by their server name.');
+  const assignment = server.own('set').find(({ args }) => args[0]?.toLowerCase() === statement.args[0]?.toLowerCase());
+  if (assignment !== undefined)
+    throw new Untranslatable(assignment, 'unsafe', 'It overrides a map. Remove one of them.');
+  if (!options.has('ssl'))
+    section.report.different(statement, 'Clients that do not begin with a TLS handshake are refused.');
   return nameRoutes(map, section).map(([sni, target]) => ({ match: { sni }, pool: pool(target) }));
 }
 

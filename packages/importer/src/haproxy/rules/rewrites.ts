@@ -1,4 +1,5 @@
 /** Translates the rules that change the path or the query. */
+import { hasAlternatives } from '../../regex/pcre.ts';
 import { ANY_REST, pathRegexAtom } from './atoms.ts';
 import { parseFormat, templateOf } from './formats.ts';
 import { and, certainly, type Formula, not, or, possibly, unknownsOf, Untranslatable, usually } from './formula.ts';
@@ -7,7 +8,7 @@ import { type Plan, settle } from './plan.ts';
 import type { Rule } from './rule-list.ts';
 import { evaluate, parseExpression } from './samples.ts';
 import { attempt, blame, differs, type Rewrite } from './scope.ts';
-import { termsOf } from './terms.ts';
+import { formulaOf, type Term, termsOf } from './terms.ts';
 import { testValue } from './values.ts';
 
 export const REWRITE_ACTION = /^(set-(path|pathq|uri|query)|replace-(path|pathq|uri))$/;
@@ -60,11 +61,49 @@ function prefixOf(regex: string | null, template: string): Rewrite['prefix'] {
   return isPrefix ? { from: literal, to: to[1] } : null;
 }
 
+function removedBy({ regex = null, template }: Rewrite): string | undefined {
+  if (regex === null || hasAlternatives(regex)) return undefined;
+  const keepsRest = /^[^%?]*%\{(\d)\}$/.exec(template)?.[1] === String(groupCount(regex));
+  return keepsRest ? /^(.*[^\\])\(\.[*+]\)\$?$/.exec(regex)?.[1] : undefined;
+}
+
 const canHold = (formula: Formula): boolean =>
   attempt(
     () => termsOf(possibly(formula)).length > 0,
     () => true,
   );
+
+/** Returns the requests whose current path may match the expression. */
+function mayMatch(regex: string, rule: Rule): Formula {
+  const path = evaluate([{ name: 'path', args: [] }], rule);
+  const test = (method: string, pattern: string): Formula =>
+    possibly(testValue(path, { method, patterns: [pattern], ignoresCase: false }, rule));
+  const { literal } = literalStart(regex);
+  return and(test('reg', regex), literal === '' || test(regex.startsWith('^') ? 'beg' : 'sub', literal));
+}
+
+/** Widens a term until a filter can express it: besides prefixes, it keeps one expression for the path. */
+function withOneRegex({ all, none }: Term): Formula {
+  const regexes = all.filter(({ fields, isPrefix }) => fields.pathRegex !== undefined && isPrefix !== true);
+  const kept = regexes.find(({ hasGroups }) => hasGroups !== true) ?? regexes[0];
+  const tests = all.filter((test) => test === kept || !regexes.includes(test));
+  return formulaOf({ all: tests.map((test) => ({ ...test, hasGroups: false })), none });
+}
+
+/** Closes the requests that may need this rule after the rewrite `before`, and for which the two were not combined. */
+function closeOverlap(before: Rewrite, regex: string | null, rule: Rule, plan: Plan): void {
+  const scope = { ...rule.scope, rewrites: [{ ...before, condition: true, removed: removedBy(before) }] };
+  const applies = usually(and(rule.condition(scope), plan.remaining));
+  if (regex === null && unknownsOf(applies).length === 0) return;
+  const isLost = regex === null ? not(certainly(applies)) : mayMatch(regex, { ...rule, scope });
+  const twice = and(before.condition, possibly(applies), isLost);
+  const message = `A path that line ${before.statement.line} has rewritten is not rewritten again.`;
+  const closed = attempt(
+    () => or(termsOf(twice).map(withOneRegex)),
+    () => twice,
+  );
+  if (closed !== false) plan.close(closed, rule, `${message} Combine both in the route's \`rewrite\`.`);
+}
 
 /** A rewrite can confine clients to a part of the backend, so the requests that would miss it are closed in `plan`. */
 export function rewrite(given: Formula, rule: Rule, plan: Plan): void {
@@ -78,7 +117,7 @@ export function rewrite(given: Formula, rule: Rule, plan: Plan): void {
   if (regex !== null && /%[0-9a-f]{2}|\/\//i.test(regex)) throw new Untranslatable('Rewrites see the normalized path.');
   const earlier = [...scope.rewrites];
   const match = regex === null || pathRegexAtom(checkedRegex(regex), { hasGroups: /%\{\d\}/.test(template) });
-  scope.rewrites.push({ condition: and(condition, match), template, prefix, statement });
+  scope.rewrites.push({ condition: and(condition, match), template, prefix, regex, statement });
   if (regex === null) {
     // The result of each earlier rewrite takes the place of the path.
     const composed = earlier.map((before, at): Rewrite => {
@@ -91,20 +130,6 @@ export function rewrite(given: Formula, rule: Rule, plan: Plan): void {
       return { condition: and(condition, before.condition, isFirst), template: text, prefix: both, statement };
     });
     scope.rewrites.unshift(...composed.filter((each) => canHold(each.condition)));
-    return;
   }
-  if (earlier.length === 0) return;
-  const { literal } = literalStart(regex);
-  const test = {
-    method: 'beg',
-    patterns: [regex.startsWith('^') && literal !== '' ? literal : '/'],
-    ignoresCase: false,
-  };
-  const path = evaluate([{ name: 'path', args: [] }], { ...rule, scope: { ...scope, rewrites: earlier } });
-  const again = earlier.find((before) => canHold(and(condition, before.condition, testValue(path, test, rule))));
-  if (again === undefined) return;
-  const message = `A path that line ${again.statement.line} has rewritten is not rewritten again.`;
-  const twice = certainly(and(condition, or(earlier.map((before) => before.condition)), testValue(path, test, rule)));
-  if (canHold(twice)) plan.close(twice, rule, `${message} Combine both in the route's \`rewrite\`.`);
-  else differs(rule, message);
+  for (const before of earlier) closeOverlap(before, regex, rule, plan);
 }

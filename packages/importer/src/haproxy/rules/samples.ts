@@ -1,10 +1,11 @@
 /** Evaluates sample expressions such as `req.hdr(host),lower`, taking earlier rules into account. */
+import { escapeRegex } from '../../regex/pcre.ts';
 import { allOf } from '../parse.ts';
-import { baseTest, pathTest } from './atoms.ts';
+import { baseTest, pathRegexAtom, pathTest } from './atoms.ts';
 import { counterValue } from './counters.ts';
-import { choose, type Formula, not, or, Untranslatable } from './formula.ts';
+import { and, choose, type Formula, not, or, Untranslatable } from './formula.ts';
 import { urlTest } from './lists.ts';
-import { matches, type Test } from './patterns.ts';
+import { checkedRegex, matches, type Test } from './patterns.ts';
 import { type Case, differs, type Rewrite, type Site, unknown, type Value } from './scope.ts';
 import { constant, convert, derived, firstOf, isPresent, request, testValue } from './values.ts';
 
@@ -15,6 +16,7 @@ export interface Call {
 
 const FOUND: Test = { method: 'found', patterns: [], ignoresCase: false };
 const IDENTITY = /^(ssl_c_|ssl_fc_has_crt|src|sc\d?_|http_auth|(req\.)?hdr_ip|fc_pp|lua\.)/;
+const ACCESS_RULE = /^(block|(http-\w+|tcp-\w+ \w+) (accept|allow|auth|deny|reject|silent-drop|tarpit)) /;
 const HTTP_FETCH = /^((req\.)?(f?hdr|cook)|path|url|base|method|query|capture\.req|http_auth)/;
 const ALWAYS = /^(always_true|wait_end)$/;
 const TEMPLATES: Readonly<Record<string, string>> = {
@@ -34,7 +36,7 @@ export function parseExpression(expression: string): Call[] {
 }
 
 /** Tests a rewritten path by testing the original one, as far as the rewrite allows. */
-function testRewritten({ template, prefix, statement }: Rewrite, test: Test, site: Site): Formula {
+function testRewritten({ template, prefix, removed, statement }: Rewrite, test: Test, site: Site): Formula {
   const [head = ''] = template.split(/%\{|\?/, 1);
   if (!/^[^?]*%\{/.test(template)) return matches(test, head);
   const fold = (text: string): string => (test.ignoresCase ? text.toLowerCase() : text);
@@ -42,6 +44,14 @@ function testRewritten({ template, prefix, statement }: Rewrite, test: Test, sit
     site,
     `It tests the path that line ${statement.line} rewrites, but routes are selected first.`,
   );
+  // The original path is tested in its normalized form, which has no escapes and no repeated slashes.
+  const isPlain = test.patterns.every((text) => !/%|\/[/.]/.test(text));
+  const onlyIfRest = (regex: string): Formula =>
+    removed === undefined || !isPlain
+      ? undecided
+      : and(pathRegexAtom(checkedRegex(`${test.ignoresCase ? '(?i)' : ''}${removed}${regex}`)), undecided);
+  if (test.method === 'sub' && head === '/')
+    return or(test.patterns.map((text) => onlyIfRest(escapeRegex(text).replace(/^(\\?\/)?/, '(?:.*$1)?'))));
   if (test.method !== 'beg' && test.method !== 'str') {
     const keepsEnd = prefix !== null && test.method === 'end' && test.patterns.every((text) => !text.includes('/'));
     return test.method === 'found' || (keepsEnd && /\/$|^$/.test(prefix.from) ? pathTest(test) : undecided);
@@ -50,7 +60,9 @@ function testRewritten({ template, prefix, statement }: Rewrite, test: Test, sit
     test.patterns.map((pattern) => {
       if (test.method === 'beg' && fold(head || '/').startsWith(fold(pattern))) return true;
       if (!fold(pattern).startsWith(fold(head))) return false;
-      return prefix === null ? undecided : pathTest({ ...test, patterns: [prefix.from + pattern.slice(head.length)] });
+      const rest = pattern.slice(head.length);
+      if (prefix !== null) return pathTest({ ...test, patterns: [prefix.from + rest] });
+      return onlyIfRest(escapeRegex(rest));
     }),
   );
 }
@@ -171,8 +183,11 @@ function connectionValue({ name, args }: Call, site: Site): Value | null {
     case 'dst_port':
       if (allOf(frontend.section, 'bind').some(({ words }) => /:\d+-\d+/.test(words[1] ?? '')))
         throw new Untranslatable('Flotilla cannot tell the ports of a range apart. Give each its own frontend.');
-      if (bind.acceptsProxy && site.statement.words[1] !== 'connection')
+      if (bind.acceptsProxy && site.statement.words[1] !== 'connection') {
+        if (ACCESS_RULE.test(site.statement.words.join(' ')))
+          throw new Untranslatable('Flotilla cannot test the port in the PROXY header.');
         differs(site, 'The port of the listener is used, not the one in the PROXY header.');
+      }
       return constant(String(bind.port));
     case 'fe_name':
       return constant(frontend.name);

@@ -42,6 +42,12 @@ export interface Rewrite {
   readonly template: string;
   /** Set if the rewrite only replaces the start of the path. */
   readonly prefix: { readonly from: string; readonly to: string } | null;
+  readonly regex?: string | null;
+  /**
+   * The new path is a fixed text followed by all that comes after a match of this expression. It is set only to find
+   * overlapping rewrites, because it adds an expression to each test, for which a route has no room.
+   */
+  readonly removed?: string | undefined;
   readonly statement: Statement;
 }
 
