@@ -31,6 +31,8 @@ export class Incoming {
   readonly #server: Server;
   /** Handshakes in progress, oldest first. */
   readonly #handshakes = new Set<PendingHandshake>();
+  /** TCP connections that are still in their TLS handshake, by their endpoints. */
+  readonly #securing = new Map<string, Socket>();
 
   constructor(local: LocalIdentity, handlers: IncomingHandlers) {
     this.#local = local;
@@ -39,6 +41,7 @@ export class Incoming {
       onSocket: (socket) => this.#connected(socket),
       onRefused: (remote, reason) => local.refusals.note('BAD_CERTIFICATE', 'in', { peer: remote, detail: reason }),
     });
+    if (local.tls) this.#server.prependListener('connection', (socket) => this.#trackUntilSecured(socket));
   }
 
   /** Starts listening and resolves with the bound port. */
@@ -56,20 +59,36 @@ export class Incoming {
     });
   }
 
+  /** Also aborts pending handshakes, because their peers are verified with the previous CAs. */
   renew(tls: TransportTls): void {
     renewListener(this.#server, tls);
+    this.#dropHandshakes();
   }
 
   /** Stops listening and aborts pending handshakes. Accepted connections are closed by their owners. */
   close(): Promise<void> {
-    for (const handshake of [...this.#handshakes]) handshake.drop();
+    this.#dropHandshakes();
     return new Promise((resolve) => {
       if (!this.#server.listening) return resolve();
       this.#server.close(() => resolve());
     });
   }
 
+  #dropHandshakes(): void {
+    for (const socket of this.#securing.values()) socket.destroy();
+    for (const handshake of [...this.#handshakes]) handshake.drop();
+  }
+
+  #trackUntilSecured(socket: Socket): void {
+    const key = endpointsOf(socket);
+    this.#securing.set(key, socket);
+    socket.once('close', () => {
+      if (this.#securing.get(key) === socket) this.#securing.delete(key);
+    });
+  }
+
   #connected(socket: Socket): void {
+    this.#securing.delete(endpointsOf(socket));
     // Evict the oldest handshake. A legitimate peer completes it within milliseconds.
     if (this.#handshakes.size >= HANDSHAKES_MAX_COUNT) this.#handshakes.values().next().value?.drop();
     const handshake = new PendingHandshake(this.#local, this.#handlers, socket, () =>
@@ -77,6 +96,11 @@ export class Incoming {
     );
     this.#handshakes.add(handshake);
   }
+}
+
+/** Node has no public link from a TLS socket to its TCP socket, but both have the same endpoints. */
+function endpointsOf({ localAddress, remoteAddress, remotePort }: Socket): string {
+  return `${localAddress} ${remoteAddress} ${remotePort}`;
 }
 
 class PendingHandshake {
@@ -173,6 +197,7 @@ class PendingHandshake {
       return this.#refuse('IDENTITY_IN_USE', hello.from, 'it has the identity of this node');
     }
     const isWelcome = this.#handlers.screen(hello);
+    if (this.#connection.closed) return;
     const mismatch = this.#mismatch(hello);
     if (mismatch !== null) return this.#refuse(mismatch.code, hello.from, mismatch.detail);
     const refused = isWelcome ? this.#handlers.admit(hello) : 'BUSY';

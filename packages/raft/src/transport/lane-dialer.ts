@@ -19,7 +19,7 @@ import {
   RESET_CHECK_TIMEOUT_MS,
   IDLE_TIMEOUT_MS,
 } from './limits.ts';
-import { DialError, dialPeer } from './outgoing.ts';
+import { DialError, dialPeer, type PendingDial } from './outgoing.ts';
 import type { PeerAddresses } from './peer-addresses.ts';
 
 export interface LaneDialerOptions {
@@ -37,7 +37,7 @@ export interface LaneDialerOptions {
 export class LaneDialer {
   readonly #options: LaneDialerOptions;
   #connection: Connection | null = null;
-  #cancelDial: (() => void) | null = null;
+  #pending: PendingDial | null = null;
   #retry: TimerHandle | null = null;
   #resetCheck: TimerHandle | null = null;
   #delayMs = RECONNECT_MIN_MS;
@@ -72,7 +72,8 @@ export class LaneDialer {
       this.#options.local.clock.nowMs() - this.#dialledMs > DIAL_STALE_MS ||
       this.#dialled !== this.#options.addresses.current
     ) {
-      this.#cancelDial?.();
+      // The peer cancels its own dial when it accepts this one. If both sides did, a slow link would never come up.
+      if (this.#pending?.hasResponse() === false) this.#pending.cancel();
     }
   }
 
@@ -92,7 +93,7 @@ export class LaneDialer {
     this.#closed = true;
     this.#retry?.cancel();
     this.#resetCheck?.cancel();
-    this.#cancelDial?.();
+    this.#pending?.cancel();
     const connection = this.#connection;
     this.#connection = null;
     connection?.end();
@@ -101,11 +102,10 @@ export class LaneDialer {
   #dial(): void {
     const { local, replica, addresses, channel } = this.#options;
     const address = addresses.current;
-    const { result, cancel } = dialPeer(local, { ...address, channel, expected: replica });
+    this.#pending = dialPeer(local, { ...address, channel, expected: replica });
     this.#dialledMs = local.clock.nowMs();
     this.#dialled = address;
-    this.#cancelDial = cancel;
-    result.then(
+    this.#pending.result.then(
       ({ connection }) => this.#connected(connection, address),
       (error: unknown) => this.#failed(error, address),
     );
@@ -113,7 +113,7 @@ export class LaneDialer {
 
   #connected(connection: Connection, address: Place): void {
     const { local, addresses, maxFrameBytes, maxQueueBytes, onUp, onDown } = this.#options;
-    this.#cancelDial = null;
+    this.#pending = null;
     if (this.#closed || connection.closed) {
       connection.close('local');
       if (!this.#closed) this.#failed(new DialError(null, 'reset'), address);
@@ -155,7 +155,7 @@ export class LaneDialer {
 
   #failed(error: unknown, address: Place): void {
     if (this.#closed) return;
-    this.#cancelDial = null;
+    this.#pending = null;
     const { local, replica, addresses, channel } = this.#options;
     const { refused, how } = error instanceof DialError ? error : new DialError(null, 'unreachable');
     if (refused !== null) {

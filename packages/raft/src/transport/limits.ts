@@ -17,7 +17,7 @@ export const HANDSHAKES_MAX_COUNT = 128;
 
 /** Timeout for connecting and completing the handshake. */
 export const DIAL_TIMEOUT_MS = 2_000;
-/** A dial older than this is restarted when the peer connects to this node, since the network has recovered. */
+/** A dial with no response for this long is restarted when the peer connects, since the network has recovered. */
 export const DIAL_STALE_MS = 200;
 export const RECONNECT_MIN_MS = 50;
 export const RECONNECT_MAX_MS = 1_000;

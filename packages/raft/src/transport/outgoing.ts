@@ -40,11 +40,15 @@ export interface Dialled {
   readonly peer: ReplicaId;
 }
 
-/** Starts dialing a peer. `cancel` aborts the attempt. */
-export function dialPeer(
-  local: LocalIdentity,
-  target: DialTarget,
-): { readonly result: Promise<Dialled>; readonly cancel: () => void } {
+export interface PendingDial {
+  readonly result: Promise<Dialled>;
+  readonly cancel: () => void;
+  /** Whether the expected peer has responded, so that only the last round trip remains. */
+  readonly hasResponse: () => boolean;
+}
+
+/** Starts dialing a peer. */
+export function dialPeer(local: LocalIdentity, target: DialTarget): PendingDial {
   const [first, ...untried] = local.secrets;
   let attempt = new Attempt(local, target, first);
   // While a secret is being replaced, the peer may have only the other one.
@@ -54,13 +58,18 @@ export function dialPeer(
     attempt = new Attempt(local, target, secret);
     return attempt.result.catch(retry);
   };
-  return { result: attempt.result.catch(retry), cancel: () => attempt.fail(null, 'local') };
+  return {
+    result: attempt.result.catch(retry),
+    cancel: () => attempt.fail(null, 'local'),
+    hasResponse: () => attempt.hasResponse,
+  };
 }
 
 class Attempt {
   readonly result: Promise<Dialled>;
   readonly #local: LocalIdentity;
   readonly #target: DialTarget;
+  readonly #tls: LocalIdentity['tls'];
   readonly #connection: Connection;
   readonly #timer: { cancel(): void };
   readonly #hello: Buffer;
@@ -73,6 +82,7 @@ class Attempt {
   constructor(local: LocalIdentity, target: DialTarget, secret: string) {
     this.#local = local;
     this.#target = target;
+    this.#tls = local.tls;
     this.result = new Promise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;
@@ -108,6 +118,10 @@ class Attempt {
     });
     this.#connection.secret = secret;
     this.#timer = clock.setTimer(clock.nowMs() + DIAL_TIMEOUT_MS, () => this.fail(null, 'unreachable'));
+  }
+
+  get hasResponse(): boolean {
+    return this.#challenge !== null;
   }
 
   fail(refused: RefusalCode | null, cause: CloseCause, detail = ''): void {
@@ -157,6 +171,10 @@ class Attempt {
   #finish(proof: Buffer, challenge: Challenge, challengeBytes: Buffer): void {
     if (!proofMatches(prove(this.#connection.secret, 'server', this.#hello, challengeBytes), proof)) {
       return this.fail('BAD_SECRET', 'local', 'wrong secret');
+    }
+    // A renewal checks only established connections, so this one would outlive the credentials that it used.
+    if (this.#tls !== this.#local.tls || !this.#local.secrets.includes(this.#connection.secret)) {
+      return this.fail(null, 'local', 'the credentials were renewed');
     }
     if (this.#settled) return;
     this.#settled = true;

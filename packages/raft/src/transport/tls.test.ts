@@ -1,6 +1,7 @@
 /** Runs the transport conformance suite over mutual TLS, and tests which certificates are rejected. */
 import { once } from 'node:events';
 import { connect } from 'node:net';
+import { connect as connectTls } from 'node:tls';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { silentLogger } from '../driver/system.ts';
@@ -124,6 +125,44 @@ describe('TLS', () => {
     (a.transport as TcpTransport).renewSecrets(['new']);
     await waitFor('the link to end', () => b.links.at(-1)?.startsWith('down'));
     expect((a.transport as TcpTransport).contacts).toMatchObject([{ reached: false, heard: false }]);
+  });
+
+  test.each([
+    ['secret', 'reached'],
+    ['CA', 'reached'],
+    ['CA', 'heard'],
+  ] as const)('drops a peer whose %s is removed just before it would be %s', async (removed, direction) => {
+    const [a, b] = [await node('n1#a'), await node('n2#b')];
+    const [own, peer] = [a.transport as TcpTransport, b.transport as TcpTransport];
+    const next = await (await TestAuthority.create('next authority')).issue('n1');
+    let isRemoved = false;
+    (direction === 'heard' ? own : peer).screenPeers(({ channel }) => {
+      if (isRemoved || channel !== 'control') return true;
+      isRemoved = true;
+      if (removed === 'CA') own.renewTls(next);
+      else own.renewSecrets(['new']);
+      return true;
+    });
+    own.setPeers([b.address]);
+    peer.setPeers([a.address]);
+    const dialer = direction === 'heard' ? peer : own;
+    await waitFor('the end of the dial', () =>
+      dialer.contacts.some(({ reached, faults }) => isRemoved && (reached || faults.length > 0)),
+    );
+    expect(own.contacts).toMatchObject([{ reached: false, heard: false }]);
+  });
+
+  test('does not continue with the previous CA on a connection from before a renewal', async () => {
+    const a = await node('n1#a');
+    const next = await (await TestAuthority.create('next authority')).issue('n1');
+    const options = { ...(await authority.issue('n2')), servername: 'n1' };
+    const socket = connect(a.address);
+    await once(socket, 'connect');
+    // Connections are accepted in order, so the first one was accepted when the second one has ended.
+    await once(connect(a.address).end().resume(), 'close');
+    (a.transport as TcpTransport).renewTls(next);
+    const secured = connectTls({ ...options, socket });
+    await expect(once(secured, 'secureConnect')).rejects.toThrow();
   });
 
   test('closes a connection that never starts the TLS handshake', async () => {
