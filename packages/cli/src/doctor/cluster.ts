@@ -4,7 +4,7 @@
  */
 import { isLoopback } from '@flotilla/node';
 import { errorText, type MemberStatus, type NodeStatus, parseHostPort } from '@flotilla/shared';
-import { type ApiClient, ApiError, LOCAL_READ } from '../client/index.ts';
+import { type ApiClient, ApiError, LOCAL_READ, type MayLack } from '../client/index.ts';
 import type { ApiContext } from '../command-base/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { describePoolsDown, findPoolsDown } from '../output/index.ts';
@@ -130,7 +130,11 @@ const isLocal = (address: string): boolean => isLoopback(parseHostPort(address)?
 
 export const reasonOf = (error: unknown): string => errorText(error).replace(/\n\s*/g, ' ');
 
-function rateStatus({ node, operational, reasons, warnings, draining }: NodeStatus, member: MemberStatus): Finding[] {
+/** Versions up to 0.2.0 do not send `operational`. */
+export function rateStatus(
+  { node, ready, operational = ready, reasons, warnings, draining }: MayLack<NodeStatus, 'operational'>,
+  member: MemberStatus,
+): Finding[] {
   const { ok, warning, failure } = findings('node', node.id);
   const logs = 'The log of the node has details: journalctl -u flotilla';
   const state = (): Finding => {
@@ -192,7 +196,8 @@ async function checkRestart(client: ApiClient): Promise<Finding[]> {
 async function checkPorts(client: ApiClient, members: readonly MemberStatus[], hasQuorum: boolean): Promise<Finding[]> {
   const { ok, skipped, warning } = findings('ports');
   const { items } = await client.get('GET /v1/listeners', { query: LOCAL_READ });
-  const isComplete = hasQuorum && members.every(({ alive, operational, witness }) => alive && (operational || witness));
+  const isComplete =
+    hasQuorum && members.every(({ alive, ready, operational, witness }) => alive && (ready || operational || witness));
   if (!isComplete) return [skipped('not all nodes are ready')];
   if (items.length > 0) return [ok('all configured listeners are open on all nodes')];
   const found: Finding[] = [];
