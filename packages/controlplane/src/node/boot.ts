@@ -151,7 +151,7 @@ export class Boot {
     // member.
     const activeIndex = this.unformed ? 0 : await this.#activeIndex();
     const replica = await replicaOf({ storage, recovered, name: settings.nodeId });
-    rejectDataOfOtherNode(nameOf(replica), settings);
+    reportDataOfOtherNode(nameOf(replica), settings, this.#log);
     if (this.#openLog !== undefined)
       return this.#openExternal(this.#openLog, { api, replica, storage, recovered, activeIndex, successor });
     if (this.unformed && recovered.faults.length === 0) assertMayCreateCluster(settings);
@@ -186,8 +186,14 @@ export class Boot {
     const known = withCommitted(formed, activeIndex);
     const machine = this.#createMachine();
     const raft = new RaftNode({ ...this.#parts(storage, machine), recovered: known, transport });
+    const own = { replica, clusterId: raft.clusterId, initialConf: formed.initialConf, members: [], view: new Map() };
+    // While the log is replayed, the transport lacks the members whose addresses are still to be applied. A member that
+    // is missing from this response would conclude that it was removed, and stop serving.
+    transport.answerFormation(() => ({
+      ...own,
+      members: [...new Set([...transport.members, ...replicasOf(raft.status().conf)])],
+    }));
     const membersBy = async ({ host, port }: HostPort): Promise<readonly string[]> => {
-      const own = { replica, clusterId: raft.clusterId, initialConf: formed.initialConf, members: [], view: new Map() };
       const response = await transport.askFormation(host, port, own);
       return response.clusterId === raft.clusterId ? response.members : [];
     };
@@ -331,11 +337,14 @@ function addressesOf({ members }: Successor): [string, HostPort][] {
   });
 }
 
-/** With another node's data, this process would vote as that node but act under its own name, and never be ready. */
-function rejectDataOfOtherNode(owner: string, { nodeId, dataDir }: ControlSettings): void {
+/**
+ * With another node's data, this process votes as that node but acts under its own name, and is never ready. It still
+ * serves traffic, so refusing to start would turn an upgrade into an outage.
+ */
+function reportDataOfOtherNode(owner: string, { nodeId, dataDir }: ControlSettings, log: Logger): void {
   if (owner === nodeId) return;
   const advice = `Set nodeId to ${owner} if this is that node; otherwise use its own data directory, or join with an empty one`;
-  throw new RaftError('CONF_INVALID', `${dataDir} belongs to ${owner}, not to ${nodeId}. ${advice}`);
+  log.error(`${dataDir} belongs to ${owner}, not to ${nodeId}, so this node cannot become ready. ${advice}`);
 }
 
 /** Rejects data that belongs to an external store. Without the store, the node would wait forever for its vote. */

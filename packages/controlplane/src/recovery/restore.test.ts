@@ -40,7 +40,8 @@ it('refuses to start from a truncated restore file and starts from a complete on
   await restored.whenReady();
   expect((await restored.request('/v1/pools/kept')).body.backends).toHaveLength(1);
   const renamed = await cluster.restart(restored, { nodeId: 'n2' });
-  expect(await waitFor('the refusal', () => renamed.fatal)).toContain('belongs to n1, not to n2');
+  await waitFor('the renamed node to serve', () => renamed.thread.snapshot);
+  expect(renamed.logLines.join()).toContain('belongs to n1, not to n2');
 });
 
 it('refuses to restore a backup with a newer feature level', () => {
