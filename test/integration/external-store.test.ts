@@ -179,7 +179,13 @@ describe.skipIf(!hasEtcd)('two nodes with their log in etcd', () => {
     await waitFor('both', async () => (await members()) === 2);
     await leaves.process.end('SIGKILL');
     await waitFor('it to be forgotten', async () => (await members()) === 1);
+    await stays.process.end('SIGTERM');
     leaves.process.start();
+    await waitFor('it to rejoin without a leader, and to forget the other', async () => {
+      const { items } = (await leaves.call('GET', '/v1/members')).body;
+      return items.length === 1 && items[0].id === leaves.id;
+    });
+    stays.process.start();
     await waitFor('both again', async () => (await members()) === 2);
     expect((await stays.call('DELETE', `/v1/members/${leaves.id}`)).status).toBeLessThan(300);
     const expectRemoved = async (): Promise<void> => {

@@ -56,10 +56,10 @@ export class NodeTasks {
     for (const feature of hooks) feature.onNodeRound?.();
     onRound();
     const status = host.status();
-    // The tasks need a leader for reads and proposals. A removed node runs no tasks.
-    if (status.leader === null) return;
     const isMember = replicasOf(status.conf).includes(status.self);
-    if (!isMember && status.store === undefined) return;
+    // The tasks need a leader for reads and proposals. A removed node runs none, but may rejoin through an external
+    // store, even if no member is left to lead.
+    if (isMember ? status.leader === null : status.store?.fault !== null) return;
     try {
       if (!isMember) {
         await host.read('linearizable');
@@ -70,6 +70,8 @@ export class NodeTasks {
         await host.read('linearizable');
         this.#caughtUp = true;
         this.#again = true;
+        // The read may have revealed a removal, which an announcement would partly undo.
+        if (!replicasOf(host.status().conf).includes(status.self)) return;
       }
       for (const task of hooks.flatMap((feature) => feature.nodeTasks ?? [])) await task();
     } catch (error) {

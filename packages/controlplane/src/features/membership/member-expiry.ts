@@ -3,12 +3,14 @@
  * majority of the nodes, so machines can come and go. An expired member rejoins when it returns, unlike one that an
  * operator removed.
  */
-import type { ClusterHost } from '../../host/cluster-host.ts';
+import { type ClusterHost, nameOf, replicasOf } from '../../host/cluster-host.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { Durations } from '../../host/durations.ts';
-import { changeMembers, remove } from './membership.ts';
+import { changeMembers } from './membership.ts';
 
 const NODE_AUTHOR = 'node:';
+/** How long an expired replica may stay in the configuration without a heartbeat or a row, as it does while it rejoins. */
+const REJOIN_MAX_MS = 10_000;
 
 export class MemberExpiry {
   readonly #host: ClusterHost;
@@ -23,20 +25,23 @@ export class MemberExpiry {
 
   /** Leader task that removes at most one expired member. Returns its id, or null. */
   async run(): Promise<string | null> {
-    const { state, nodeId } = this.#host;
-    if (this.#afterMs === 0 || this.#host.status().store === undefined) return null;
-    const down = [...state.members.entries()].filter(([id, row]) => !row.alive && !state.drains.has(id));
-    const replicas = new Map(down.map(([, { replica }]) => [replica, this.#afterMs]));
-    const overdue = this.#durations.overdue(replicas, this.#host.status().term, performance.now());
-    const expired = down.find(([, { replica }]) => overdue.includes(replica));
-    if (expired === undefined) return null;
-    const by = { author: `${NODE_AUTHOR}${nodeId}`, source: '' };
-    await remove(this.#host, expired[0], {
-      force: true,
-      pollLiveness: () => Promise.reject(new Error('not needed')),
-      by,
-    });
-    return expired[0];
+    const host = this.#host;
+    const { store, conf, linked, term } = host.status();
+    if (this.#afterMs === 0 || store === undefined) return null;
+    const timeoutsMs = new Map<string, number>();
+    for (const [id, { alive, replica }] of host.state.members.entries())
+      if (!alive && !host.state.drains.has(id)) timeoutsMs.set(replica, this.#afterMs);
+    for (const replica of replicasOf(conf))
+      if (!linked.includes(replica) && wasExpired(host.state, nameOf(replica))) timeoutsMs.set(replica, REJOIN_MAX_MS);
+    const [replica] = this.#durations.overdue(timeoutsMs, term, performance.now());
+    if (replica === undefined) return null;
+    const id = nameOf(replica);
+    // The row goes first, because that records the reason. If this leader died after the other step alone, the member
+    // would conclude that an operator had removed it.
+    if (host.state.members.has(id)) await host.proposeOwn({ type: 'member.remove', id, source: '' });
+    if (!host.state.members.has(id) && replicasOf(host.status().conf).includes(replica))
+      await changeMembers(host, [{ op: 'remove', id: replica }]);
+    return id;
   }
 }
 
