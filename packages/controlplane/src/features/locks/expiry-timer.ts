@@ -1,6 +1,6 @@
 /**
  * On the leader, commits a tick as soon as a lease expires. This advances log time, so the lease is freed without
- * delay.
+ * delay. With the log in a database, every node does so: replacing a dead leader takes longer than a lease.
  */
 import { errorText } from '@flotilla/shared';
 import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
@@ -11,6 +11,7 @@ import type { LeaseRow } from './state/tables.ts';
 
 export class LeaseExpiryTimer {
   readonly #host: ClusterHost;
+  readonly #isCaughtUp: () => boolean;
   readonly #log: Logger;
   readonly #unsubscribe: () => void;
   readonly #stopPolling: () => void;
@@ -20,7 +21,8 @@ export class LeaseExpiryTimer {
   #lastSeen = { logTimeMs: 0, atMs: 0 };
   #isClosed = false;
 
-  constructor(host: ClusterHost, log: Logger) {
+  constructor(host: ClusterHost, isCaughtUp: () => boolean, log: Logger) {
+    this.#isCaughtUp = isCaughtUp;
     this.#host = host;
     this.#log = log;
     // The leader's tick is committed just after a poll, so the next poll would see its time a whole interval late.
@@ -44,13 +46,22 @@ export class LeaseExpiryTimer {
     this.#isChecking = dueMs < LEASE_CHECK_MAX_MS;
     if (!this.#isChecking) return;
     const isExpired = dueMs <= 0 && this.#dueMs((row) => leaseEndMs(this.#host.state, row)) <= 0;
-    if (isExpired && this.#host.status().role === 'leader') {
-      await this.#host.proposeOwn({ type: 'tick' }).catch((error: unknown) => {
+    if (isExpired) {
+      await this.#tick().catch((error: unknown) => {
         this.#log.debug({ reason: errorText(error) }, 'cannot commit the expiry of a lease yet');
       });
     }
     if (this.#isClosed) return;
     this.#timer = setTimeout(() => void this.#check(), Math.max(dueMs, LEASE_CHECK_MIN_MS));
+  }
+
+  async #tick(): Promise<void> {
+    const host = this.#host;
+    const { role, store } = host.status();
+    if (role === 'leader') await host.proposeOwn({ type: 'tick' });
+    // The usual author would make the other nodes report this one as the leader.
+    else if (store?.fault === null && this.#isCaughtUp() && !host.isRemoved)
+      await host.propose({ type: 'tick', author: `follower:${host.nodeId}` });
   }
 
   #noteLogTime(): void {

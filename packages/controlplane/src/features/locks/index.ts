@@ -5,11 +5,28 @@
 import type { Feature } from '../../node/feature.ts';
 import { LeaseExpiryTimer } from './expiry-timer.ts';
 import { lockRoutes } from './routes.ts';
+import { TakeoverDelays } from './takeover-delays.ts';
 
-export const locks: Feature = ({ api, log }) => ({
-  routes: (app) => lockRoutes(app, api),
-  attach({ host }) {
-    const timer = new LeaseExpiryTimer(host, log);
-    return { close: () => timer.close() };
-  },
-});
+declare module '../../node/member-hooks.ts' {
+  interface MemberServices {
+    readonly takeoverDelays: TakeoverDelays;
+  }
+}
+
+export const locks: Feature = ({ api, log }) => {
+  const delays = new TakeoverDelays();
+  return {
+    routes: (app) => lockRoutes(app, api, delays),
+    attach(member) {
+      const { host } = member;
+      const timer = new LeaseExpiryTimer(host, () => member.tasks.caughtUp, log);
+      member.provide('takeoverDelays', delays);
+      // Not an `onChange` hook, because the delay must be known before the hook of any feature sees the new holder.
+      host.machine.onApplied(({ restored, changes: { notices } }) => {
+        if (restored) delays.reset();
+        else if (notices.leaseEvents && host.status().store !== undefined) delays.record(notices.leaseEvents);
+      });
+      return { close: () => timer.close() };
+    },
+  };
+};

@@ -13,6 +13,7 @@ import { INCARNATION_BYTES } from '../../limits.ts';
 import { LEASE_MAX_MS } from '../../state-machine/index.ts';
 import type { LeaseRow } from './state/tables.ts';
 import { tokenAt } from './state/tokens.ts';
+import type { TakeoverDelays } from './takeover-delays.ts';
 
 const tags = ['leases'];
 const NameParameters = closed({ name: idParameter });
@@ -28,7 +29,7 @@ const TakeBody = closed({
 const RenewBody = closed({ token });
 const ReleaseQuery = closed({ token });
 
-export function lockRoutes(app: FastifyInstance, context: ApiContext): void {
+export function lockRoutes(app: FastifyInstance, context: ApiContext, delays: TakeoverDelays): void {
   addRoute(
     app,
     'GET /v1/leases',
@@ -65,6 +66,7 @@ export function lockRoutes(app: FastifyInstance, context: ApiContext): void {
         ttlMs,
         ...auditFields(request),
       });
+      await delays.wait(name);
       return { name, holder, ttlMs, token: tokenAt(host.state, index) };
     },
   );

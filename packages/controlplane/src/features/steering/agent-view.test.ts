@@ -48,6 +48,14 @@ it('keeps the address of a running node that the leader has declared dead, unles
   ]);
 });
 
+it('does not hold an address while its previous holder may rely on the lease', () => {
+  const { log } = preferringN1();
+  const own = { nodeId: 'n1', session: 'n1', returned: new Set<number>(), leaving: false, takesOrphans: false };
+  const taskOf = (delayed: string) =>
+    steeredAddresses(log.state, { ...own, ready: true, isDelayed: (lease) => lease === delayed })[0]?.task;
+  expect([LEASE, 'other'].map(taskOf)).toEqual(['none', 'hold']);
+});
+
 it('restores the balance by moving a new address instead of an older one', () => {
   const { log, report } = preferringN1();
   const added = { name: 'new', address: '10.0.0.101/24' };

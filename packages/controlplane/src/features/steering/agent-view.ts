@@ -31,6 +31,8 @@ export interface LocalNode {
   readonly takesOrphans: boolean;
   /** Whether each lease of this node was renewed in time, by fencing token. */
   readonly leaseStatuses?: ReadonlyMap<number, LeaseStatus>;
+  /** Whether the previous holder of this lease may still rely on it. */
+  readonly isDelayed?: (lease: string) => boolean;
 }
 
 export function steeredAddresses(state: ReadonlyState, node: LocalNode): SteeredAddress[] {
@@ -52,6 +54,7 @@ export function steeredAddresses(state: ReadonlyState, node: LocalNode): Steered
       const isPreviousHolder = lease?.former?.node === nodeId;
       return { ...common, task: isPreviousHolder ? 'yield' : 'none', token: 0 };
     }
+    if (node.isDelayed?.(addressLease(address)) === true) return { ...common, task: 'none', token: 0 };
     const planned = plan.get(name) ?? (foreignHolder(state, name) === null ? nodeId : null);
     const next = planned !== null && isWronglyPresumedDead(state, node, name) ? nodeId : planned;
     const { former } = lease;

@@ -48,6 +48,10 @@ export const steering: Feature = (node) => ({
     return {
       onChange(changes) {
         if (changes.config) controller.portFeed.invalidate();
+        const delays = member.service('takeoverDelays');
+        const delayed = changes.notices.leases?.filter((name) => delays.remainingMs(name) > 0) ?? [];
+        if (delayed.length > 0)
+          void Promise.all(delayed.map((name) => delays.wait(name))).then(() => controller.reconcile());
         if (affectsReadiness(changes) || changes.notices.leases || changes.config) controller.reconcile();
       },
       watchEvents: ({ notices }) => watchEvents(host.state, notices),
@@ -83,6 +87,7 @@ function createSteering(node: NodeServices, member: Member): Steering {
     dns: new LocalDns({ host, settings, overlay, peers, accepts, ready: () => status.ready() }),
     ready: () => status.traffic().ready,
     accepts,
+    isDelayed: (lease) => member.service('takeoverDelays').remainingMs(lease) > 0,
     isOpen: () => member.opened,
     peers: () => member.peerApis(),
     callMember: (id, call) => api.callMember(id, call),

@@ -56,6 +56,7 @@ export interface SteeringOptions {
   readonly listen: Omit<DnsListenOptions, 'node'>;
   readonly dns: LocalDns;
   readonly ready: () => boolean;
+  readonly isDelayed: NonNullable<LocalNode['isDelayed']>;
   /** Whether the node has loaded all the state that it has locally. */
   readonly isOpen: () => boolean;
   /** False once a removed node has drained and closed its listeners. It must then attract no traffic. */
@@ -309,10 +310,10 @@ export class Steering {
   }
 
   #own(): LocalNode {
-    const { host, ready } = this.#options;
+    const { host, ready, isDelayed } = this.#options;
     const leaving = this.#leaving || host.isRemoved;
     const takesOrphans = !leaving && this.#orphanTimer.isDue(host);
-    const own = { nodeId: host.nodeId, session: this.session, returned: this.#released };
+    const own = { nodeId: host.nodeId, session: this.session, returned: this.#released, isDelayed };
     const shutdown = { leaving, areListenersClosing: this.#areListenersClosing };
     return { ...own, ...shutdown, ready: ready(), takesOrphans, leaseStatuses: this.#renewals.statuses };
   }

@@ -70,6 +70,7 @@ export function applyLeaseTake(context: Context, command: LeaseTake): CommandRes
   }
   if (present === undefined && state.leases.size >= LEASES_MAX_COUNT)
     return refuse(context, 'CONFLICT', `there are ${LEASES_MAX_COUNT} leases, which is the most`);
+  if (present !== undefined) noteEnd(context, name, present);
   grantLease(context, name, { holder, session, ttlMs });
   return ok(context, true, true);
 }
@@ -92,7 +93,8 @@ export function applyLeaseRenew(context: Context, { items }: LeaseRenew): Comman
   return ok(context, changed);
 }
 
-function renewed({ state, index, timeMs }: Context, name: string, row: LeaseRow): LeaseRow {
+function renewed({ state, index, timeMs, changes }: Context, name: string, row: LeaseRow): LeaseRow {
+  changes.notify('leaseEvents', { type: 'renewed', name });
   // Reducing `leaseMs` must not end the lease earlier than the holder was promised.
   const leftMs = row.renewedMs + row.ttlMs - timeMs;
   const ttlMs = isAddressLease(name) ? Math.max(steeringOf(state).leaseMs, leftMs) : row.ttlMs;
@@ -126,12 +128,20 @@ export function grantLease(
   const { former, ...rest } = row;
   const times = { token, grantedMs: timeMs, renewedMs: timeMs };
   state.leases.set(name, { ...rest, ...times, ...(former === undefined ? {} : { former }) });
+  changes.notify('leaseEvents', { type: 'renewed', name });
   notifyLease(changes, name);
 }
 
-export function dropLease({ state, changes }: Context, name: string): void {
-  state.leases.delete(name);
-  notifyLease(changes, name);
+/** Removes a lease. Pass its row as `expired` unless the holder has given it up. */
+export function dropLease(context: Context, name: string, expired?: LeaseRow): void {
+  noteEnd(context, name, expired);
+  context.state.leases.delete(name);
+  notifyLease(context.changes, name);
+}
+
+function noteEnd({ state, changes }: Context, name: string, expired: LeaseRow | undefined): void {
+  const validForMs = expired === undefined ? 0 : leaseEndMs(state, expired) - expired.renewedMs;
+  changes.notify('leaseEvents', { type: 'ended', name, validForMs });
 }
 
 export function isLeaseExpired({ state, timeMs }: Context, row: LeaseRow): boolean {

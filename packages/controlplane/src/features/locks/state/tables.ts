@@ -49,6 +49,11 @@ export interface PreviousHolder {
   readonly link: string;
 }
 
+/** A grant counts as a renewal. `validForMs` is how long the holder may rely on its last renewal: 0 after a release. */
+export type LeaseEvent =
+  | { readonly type: 'renewed'; readonly name: string }
+  | { readonly type: 'ended'; readonly name: string; readonly validForMs: number };
+
 export interface LocksTables {
   /** Leases by name. An address lease is named `address/<IP address>`. */
   readonly leases: Table<LeaseRow>;
@@ -64,5 +69,6 @@ declare module '../../../state/result.ts' {
   interface Notices {
     /** The name of a lease that was granted or has ended. */
     readonly leases: string;
+    readonly leaseEvents: LeaseEvent;
   }
 }

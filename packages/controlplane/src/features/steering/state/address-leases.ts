@@ -103,7 +103,7 @@ export function reviewAddresses(context: Context, ended = new Map<string, Ended>
   const wanted = new Set(addresses.map(({ address }) => addressLease(address)));
   for (const [name, row] of [...state.leases.entries()]) {
     if (!isLeaseExpired(context, row)) continue;
-    dropLease(context, name);
+    dropLease(context, name, row);
     ended.set(name, { why: `${row.holder} did not renew its lease` });
     // A holder that failed to renew is presumed gone, whatever its liveness status, and reports again when it is back.
     // That does not apply if the address was removed from the configuration, because such leases are never renewed.
