@@ -58,8 +58,6 @@ export class Heartbeats {
   lastSentMs = -Infinity;
   /** When the last successful poll of the peers' heartbeats began. */
   lastPollMs = -Infinity;
-  /** The duration of the latest read. */
-  roundTripMs = Infinity;
 
   constructor(options: HeartbeatsOptions) {
     this.#options = options;
@@ -200,9 +198,7 @@ export class Heartbeats {
     const sentMs = performance.now();
     const seen = new Map<ReplicaId, Peer>();
     for (let { from } = BEATS; ; ) {
-      const pageSentMs = performance.now();
       const pairs = await store.list({ from, to: BEATS.to });
-      this.roundTripMs = performance.now() - pageSentMs;
       const last = pairs.at(-1);
       if (last === undefined) break;
       for (const { key, value } of pairs) {

@@ -32,12 +32,8 @@ export const CONFLICT_PAUSE_MAX_MS = 60;
 export const STARVED_CONFLICTS_COUNT = 5;
 /** The longest such pause. A lease of the default length survives it without keep-alives. */
 export const YIELD_MAX_MS = 500;
-/** How often a node with delayed proposals checks whether it may write them. */
-export const DELAY_POLL_MS = 5;
-/** The lag of a node's log time that the slack of every lease covers. */
-export const LAG_TOLERATED_MS = 10;
-/** How fast that lag can grow, per millisecond: the rate at which the log's clock discounts earlier observations. */
-export const LAG_GROWTH_RATIO = 0.001;
+/** How often a node checks whether that pause is over. */
+export const YIELD_POLL_MS = 5;
 
 /** The interval of the Raft heartbeats that the local node expects from its leader. */
 export const HEARTBEAT_MS = 100;

@@ -1,14 +1,17 @@
-/** Tracks the log's clock on this node, so that a node with a wrong wall clock cannot shift it. */
+/**
+ * Tracks the log's clock on this node, so that a node with a wrong wall clock cannot shift it. Every node slews toward
+ * its wall clock, as the leader of the embedded log does, and skips ahead to later timestamps of its peers.
+ */
 import { type LogClock, nextStamp, noteStamp } from '@flotilla/raft/internals';
-import { LAG_GROWTH_RATIO, LAG_TOLERATED_MS } from './limits.ts';
+
+type Clocks = () => Pick<LogClock, 'nowMs' | 'wallMs'>;
 
 export class LogTime {
-  readonly #clock: LogClock;
-  #lag = { ms: Infinity, atMs: 0 };
+  readonly #clock: LogClock = { nowMs: 0, wallMs: 0, wallAtMs: 0, logLeadMs: null, stampedAtMs: 0 };
+  readonly #clocks: Clocks;
 
-  constructor() {
-    const nowMs = performance.now();
-    this.#clock = { nowMs, wallMs: Date.now(), wallAtMs: nowMs, logLeadMs: null, stampedAtMs: nowMs };
+  constructor(clocks: Clocks = () => ({ nowMs: performance.now(), wallMs: Date.now() })) {
+    this.#clocks = clocks;
   }
 
   /** The current log time, or null if this node has not learned it yet. */
@@ -19,18 +22,10 @@ export class LogTime {
 
   /** Records a recent timestamp from another node. */
   observe(stampMs: number): void {
-    noteStamp(this.#read(), { stampMs });
-  }
-
-  /**
-   * Records the duration of a read, and returns how long a proposal must wait for its timestamp. Timestamps reach this
-   * node up to a round trip late, so its log time lags. Without the wait, peers would count a lease from before the
-   * request of its holder, and end it early.
-   */
-  noteRoundTrip(roundTripMs: number): number {
-    const atMs = performance.now();
-    this.#lag = { ms: Math.min(roundTripMs, this.#lag.ms + (atMs - this.#lag.atMs) * LAG_GROWTH_RATIO), atMs };
-    return Math.max(0, this.#lag.ms - LAG_TOLERATED_MS);
+    const clock = this.#read();
+    // Slew up to now. Otherwise the elapsed time is discounted as on a Raft follower, and all nodes fall behind together.
+    if (clock.logLeadMs !== null) nextStamp(clock, undefined);
+    noteStamp(clock, { stampMs });
   }
 
   /** Returns the timestamp for the entry that follows one stamped `previousMs`. */
@@ -39,9 +34,7 @@ export class LogTime {
   }
 
   #read(): LogClock {
-    this.#clock.nowMs = performance.now();
-    this.#clock.wallMs = Date.now();
-    this.#clock.wallAtMs = this.#clock.nowMs;
-    return this.#clock;
+    const { nowMs, wallMs } = this.#clocks();
+    return Object.assign(this.#clock, { nowMs, wallMs, wallAtMs: nowMs });
   }
 }

@@ -147,23 +147,6 @@ it('lets a node write that loses every race against a busy peer', async () => {
   await waitFor('a write of the peer', () => overtaken > 0);
 });
 
-it('stamps a proposal only after the time by which the clock of a distant node can lag', async () => {
-  const database = new MemoryDatabase();
-  const store = database.client({ hold: (key) => (key.startsWith('nodes/') ? sleep(DISTANCE_MS) : undefined) });
-  const cluster = await StoreCluster.start({ names: ['n1'], open: () => Promise.resolve(store) });
-  const stamp = async (): Promise<number> => {
-    await cluster.member('n1').log.propose(Buffer.from('x'), TIMEOUT);
-    return decodeBatch(database.values.get(TAIL)!.value).entries[0]!.stampMs;
-  };
-  try {
-    await waitFor('a leader', () => cluster.member('n1').log.status().role === 'leader');
-    const firstMs = await stamp();
-    expect((await stamp()) - firstMs).toBeGreaterThan(DISTANCE_MS / 2);
-  } finally {
-    await cluster.close();
-  }
-});
-
 it('uploads a snapshot although the heartbeats of the leader are late', async () => {
   await using fixture = await start();
   const { n1, faults, stores } = fixture;
@@ -173,4 +156,25 @@ it('uploads a snapshot although the heartbeats of the leader are late', async ()
   await n1.saveSnapshot();
   late.resolve();
   await waitFor('the snapshot', () => stores[0].get(manifestKey(n1.clusterId)));
+});
+
+it('does not take the log time from the old timestamp with which a peer joins', async () => {
+  await using fixture = await start();
+  const { cluster, faults, stores } = fixture;
+  await cluster.kill('n2');
+  await cluster.kill('n1');
+  const firstPoll = Promise.withResolvers<void>();
+  for (const each of faults) each.hold = (key) => (key.startsWith('nodes/') ? firstPoll.promise : undefined);
+  await cluster.restart('n1');
+  const { log } = cluster.member('n1');
+  await log.readIndex(TIMEOUT);
+  await cluster.restart('n3');
+  await log.readIndex(TIMEOUT);
+  const beforeMs = Date.now();
+  faults[1].unreachable = true;
+  firstPoll.resolve();
+  await log.propose(Buffer.from('x'), TIMEOUT);
+  const [entry] = decodeBatch((await stores[0].get(TAIL))!.value).entries;
+  // Timestamps are rounded down.
+  expect(entry!.stampMs).toBeGreaterThanOrEqual(beforeMs - 2);
 });

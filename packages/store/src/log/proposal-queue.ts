@@ -26,8 +26,6 @@ type Proposal =
 export type QueuedProposal = Proposal & {
   readonly seq: number;
   readonly term: Term;
-  /** When it was first queued, on the monotonic clock. */
-  queuedMs?: number;
   /** Pieces that have already been written, for an entry at this index or later. */
   large?: { readonly folder: string; readonly pieces: number; readonly index: Index };
 };
@@ -59,8 +57,6 @@ export class ProposalQueue {
   readonly #reject: (seq: number, refused: NonNullable<Refusal>) => void;
   #waiting: QueuedProposal[] = [];
   #bytes = 0;
-  /** How long a proposal waits before it may enter a batch. */
-  delayMs = 0;
 
   constructor(store: Store, replica: ReplicaId, reject: (seq: number, refused: NonNullable<Refusal>) => void) {
     this.#store = store;
@@ -70,11 +66,6 @@ export class ProposalQueue {
 
   get isEmpty(): boolean {
     return this.#waiting.length === 0;
-  }
-
-  /** Whether the first proposal still has to wait at this time. */
-  isDelayed(nowMs = performance.now()): boolean {
-    return this.delayMs > 0 && nowMs - (this.#waiting[0]?.queuedMs ?? -Infinity) < this.delayMs;
   }
 
   /**
@@ -87,7 +78,6 @@ export class ProposalQueue {
         this.#reject(proposal.seq, 'overloaded');
         continue;
       }
-      proposal.queuedMs = performance.now();
       this.#waiting.push(proposal);
       this.#bytes += sizeOf(proposal);
     }
@@ -127,7 +117,6 @@ export class ProposalQueue {
     stampMs: number,
     taken: QueuedProposal[],
   ): Promise<{ head: Head; entries: readonly Entry[] }> {
-    const stampedAtMs = performance.now();
     const entries: Entry[] = [];
     const large: Large[] = [];
     let { members, leader, term } = tail;
@@ -135,7 +124,7 @@ export class ProposalQueue {
     const limitBytes = roomBytes;
     while (entries.length < BATCH_MAX_ENTRIES_COUNT && large.length < BATCH_MAX_LARGE_COUNT) {
       const waiting = this.#waiting[0];
-      if (waiting === undefined || this.isDelayed(stampedAtMs)) break;
+      if (waiting === undefined) break;
       const fields = { index: tail.last + 1 + entries.length, stampMs, origin: this.#replica, seq: waiting.seq };
       const built = waiting.term < term ? 'not-leader' : entryOf(waiting, { ...fields, term }, members);
       if (typeof built === 'string') {

@@ -9,6 +9,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type Entry,
+  EntryKind,
   type RaftLogger,
   type Recovered,
   type ReplicaId,
@@ -131,10 +132,6 @@ export class StoreLeader implements Transport {
     this.#lastResponseMs = Math.max(this.#lastResponseMs, sentMs);
   }
 
-  recordRoundTrip(roundTripMs: number): void {
-    this.#queue.delayMs = this.time.noteRoundTrip(roundTripMs);
-  }
-
   /** Makes the loop probe the store after a request outside the loop has failed. */
   check(): void {
     if (this.health.error !== null) return;
@@ -238,8 +235,8 @@ export class StoreLeader implements Transport {
       this.#pending = null;
     const last = fresh.at(-1);
     if (last !== undefined) this.contention.noteBatch(last.origin, last.index);
-    // Entries read during the initial catch-up are old, so their timestamps do not indicate the current log time.
-    if (last !== undefined && this.#tail !== null) this.time.observe(last.stampMs);
+    // Entries of the initial catch-up are old, and a joining node repeats the last timestamp, which can be as old.
+    if (last !== undefined && this.#tail !== null && last.kind !== EntryKind.conf) this.time.observe(last.stampMs);
   }
 
   async #install(delivery: Delivery): Promise<void> {
@@ -279,7 +276,7 @@ export class StoreLeader implements Transport {
       this.contention.reset();
       return false;
     }
-    if (this.contention.isYielding || this.#queue.isDelayed()) return sleep(limits.DELAY_POLL_MS, true);
+    if (this.contention.isYielding) return sleep(limits.YIELD_POLL_MS, true);
     const draft = await this.#draft(tail);
     if (draft === null) return sleep(0, true);
     const value = encodeBatch(draft.batch);

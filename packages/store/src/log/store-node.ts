@@ -87,7 +87,6 @@ export class StoreNode implements ReplicatedLog {
       }),
       onResponse: (sentMs) => {
         this.#leader.recordResponse(sentMs);
-        this.#leader.recordRoundTrip(this.#heartbeats.roundTripMs);
         this.#leader.contention.notePeers(this.#heartbeats.peers, sentMs);
       },
       onError: () => this.#leader.check(),
