@@ -59,7 +59,7 @@ export class NodeTasks {
     const isMember = replicasOf(status.conf).includes(status.self);
     // The tasks need a leader for reads and proposals. A removed node runs none, but may rejoin through an external
     // store, even if no member is left to lead.
-    if (isMember ? status.leader === null : status.store?.fault !== null) return;
+    if (isMember ? status.leader === null : status.store === undefined) return;
     try {
       if (!isMember) {
         await host.read('linearizable');

@@ -50,7 +50,7 @@ it.each(['put', 'list', 'replace'] as const)('reports a store that serves reads 
   await waitFor('the recovery', () => n1.status().store?.fault === null);
 });
 
-it('replaces a leader whose disk stalls', async () => {
+it.concurrent('replaces a leader whose disk stalls', async () => {
   await using fixture = await start();
   const resume = fixture.cluster.stallDisk('n1');
   try {
@@ -61,7 +61,7 @@ it('replaces a leader whose disk stalls', async () => {
   }
 });
 
-it('refuses to transfer leadership to a node without heartbeats', async () => {
+it.concurrent('refuses to transfer leadership to a node without heartbeats', async () => {
   await using fixture = await start();
   const { n1, n2, faults } = fixture;
   faults[1].unreachable = true;
@@ -71,7 +71,7 @@ it('refuses to transfer leadership to a node without heartbeats', async () => {
   expect(n1.status().term).toBe(term);
 });
 
-it('does not count the time in which the store was full against a peer', async () => {
+it.concurrent('does not count the time in which the store was full against a peer', async () => {
   await using fixture = await start();
   const { n1, n2, faults } = fixture;
   for (const each of faults) each.full = true;
@@ -81,7 +81,7 @@ it('does not count the time in which the store was full against a peer', async (
   expect(n1.status().linked).toEqual([n2.replica]);
 });
 
-it('records its secret again after another node has led', async () => {
+it.concurrent('records its secret again after another node has led', async () => {
   await using fixture = await start();
   const { n1, n2, secrets, recorded } = fixture;
   secrets.set('n2', 'new');
@@ -91,7 +91,7 @@ it('records its secret again after another node has led', async () => {
   await recorded('old');
 });
 
-it('lets a removed node rejoin only with the secret of the cluster', async () => {
+it.concurrent('lets a removed node rejoin only with the secret of the cluster', async () => {
   await using fixture = await start();
   const { n2, secrets } = fixture;
   const change = (op: 'remove' | 'add-voter') =>
@@ -103,7 +103,7 @@ it('lets a removed node rejoin only with the secret of the cluster', async () =>
   await change('add-voter');
 });
 
-it('waits for the log time of a peer whose heartbeat is late, and skips malformed heartbeats', async () => {
+it.concurrent('waits for the log time of a peer whose heartbeat is late, and skips malformed heartbeats', async () => {
   const database = new MemoryDatabase();
   const status = () => ({ appliedIndex: 1, logTimeMs: 5, checkpoints: [] });
   const beat = (count: number) => database.write(beatKey('n1#1'), Buffer.from(JSON.stringify({ count, ...status() })));
@@ -130,7 +130,7 @@ it('waits for the log time of a peer whose heartbeat is late, and skips malforme
   expect([...heartbeats.peers.keys()]).toEqual(['n1#1']);
 });
 
-it('lets a node write that loses every race against a busy peer', async () => {
+it.concurrent('lets a node write that loses every race against a busy peer', async () => {
   await using fixture = await start();
   const { n1, n2 } = fixture;
   let overtaken = 0;
@@ -147,7 +147,7 @@ it('lets a node write that loses every race against a busy peer', async () => {
   await waitFor('a write of the peer', () => overtaken > 0);
 });
 
-it('uploads a snapshot although the heartbeats of the leader are late', async () => {
+it.concurrent('uploads a snapshot although the heartbeats of the leader are late', async () => {
   await using fixture = await start();
   const { n1, faults, stores } = fixture;
   const late = Promise.withResolvers<void>();
@@ -158,7 +158,7 @@ it('uploads a snapshot although the heartbeats of the leader are late', async ()
   await waitFor('the snapshot', () => stores[0].get(manifestKey(n1.clusterId)));
 });
 
-it('does not take the log time from the old timestamp with which a peer joins', async () => {
+it.concurrent('does not take the log time from the old timestamp with which a peer joins', async () => {
   await using fixture = await start();
   const { cluster, faults, stores } = fixture;
   await cluster.kill('n2');

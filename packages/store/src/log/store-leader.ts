@@ -278,7 +278,7 @@ export class StoreLeader implements Transport {
     }
     if (this.contention.isYielding) return sleep(limits.YIELD_POLL_MS, true);
     const draft = await this.#draft(tail);
-    if (draft === null) return sleep(0, true);
+    if (draft === null) return false;
     const value = encodeBatch(draft.batch);
     return this.#write(
       { ...draft, value, version: tail.version, sinceMs: performance.now(), isIndeterminate: false },

@@ -57,10 +57,10 @@ export class LeaseExpiryTimer {
 
   async #tick(): Promise<void> {
     const host = this.#host;
-    const { role, store } = host.status();
+    const { role, store, quorum } = host.status();
     if (role === 'leader') await host.proposeOwn({ type: 'tick' });
     // The usual author would make the other nodes report this one as the leader.
-    else if (store?.fault === null && this.#isCaughtUp() && !host.isRemoved)
+    else if (store !== undefined && quorum && this.#isCaughtUp() && !host.isRemoved)
       await host.propose({ type: 'tick', author: `follower:${host.nodeId}` });
   }
 
