@@ -1,6 +1,6 @@
 /** Tests nodes that still reach the store, but are distant, or lack a permission, a working disk or the current cluster secret. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { it as base, expect } from 'vitest';
+import { expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { type Store, StoreError } from '../port.ts';
 import { MemoryDatabase, type MemoryFaults } from '../testing/memory-store.ts';
@@ -9,7 +9,6 @@ import { Heartbeats } from './heartbeats.ts';
 import { Ownership } from './ownership.ts';
 import { beatKey, decodeBatch, manifestKey, TAIL } from './records.ts';
 
-const it = base.concurrent;
 const DISTANCE_MS = 200;
 const TIMEOUT = { timeoutMs: 45_000 };
 
@@ -36,19 +35,22 @@ async function start() {
   return { faults, stores, secrets, cluster, n1, n2, recorded, [Symbol.asyncDispose]: () => cluster.close() };
 }
 
-it.each(['put', 'list', 'replace'] as const)('reports a store that serves reads but refuses %s', async (method) => {
-  await using fixture = await start();
-  const { n1, stores } = fixture;
-  stores[0][method] = (): Promise<never> => Promise.reject(new StoreError('refused', 'no permission'));
-  if (method === 'replace') await expect(n1.propose(Buffer.from('x'), { timeoutMs: 300 })).rejects.toThrow();
-  await waitFor('the error to outlast a read', async () => {
-    await n1.readIndex();
-    return n1.status().store?.fault === 'no permission';
-  });
-  Reflect.deleteProperty(stores[0], method);
-  await waitFor('a write', () => n1.propose(Buffer.from('y')));
-  await waitFor('the recovery', () => n1.status().store?.fault === null);
-});
+it.concurrent.each(['put', 'list', 'replace'] as const)(
+  'reports a store that serves reads but refuses %s',
+  async (method) => {
+    await using fixture = await start();
+    const { n1, stores } = fixture;
+    stores[0][method] = (): Promise<never> => Promise.reject(new StoreError('refused', 'no permission'));
+    if (method === 'replace') await expect(n1.propose(Buffer.from('x'), { timeoutMs: 300 })).rejects.toThrow();
+    await waitFor('the error to outlast a read', async () => {
+      await n1.readIndex();
+      return n1.status().store?.fault === 'no permission';
+    });
+    Reflect.deleteProperty(stores[0], method);
+    await waitFor('a write', () => n1.propose(Buffer.from('y')));
+    await waitFor('the recovery', () => n1.status().store?.fault === null);
+  },
+);
 
 it.concurrent('replaces a leader whose disk stalls', async () => {
   await using fixture = await start();
