@@ -2,6 +2,7 @@
  * Creates the route resources of a Gateway. The name and `order` of each depend only on its own route and listener, so
  * that a change to one object leaves the resources of the others alone.
  */
+import { hash } from 'node:crypto';
 import type { Resource, RouteInput } from '@flotilla/controlplane/provider';
 import type { Binding, Parent } from './attachment.ts';
 import { withRedirect } from './filters.ts';
@@ -17,6 +18,7 @@ export type RouteResource = Extract<Resource, { readonly kind: 'route' }>;
 const NOT_FOUND = { respond: { status: 404, body: 'No route matches the request.\n' } };
 /** Sorts after the rank of every match. */
 const LAST = 'z';
+const MATCH_HASH_CHARS = 8;
 
 export function routeResources({ kind, route }: Parent, binding: Binding, { entries }: Rules): RouteResource[] {
   const { listener, host } = binding;
@@ -25,7 +27,7 @@ export function routeResources({ kind, route }: Parent, binding: Binding, { entr
   const age = `${route.metadata.creationTimestamp} ${keyOf(route)} `;
   return entries.map(({ position, rank, route: input, redirect }) => ({
     kind: 'route',
-    name: `${object} ${position} ${listener.resource} ${listener.spec.name} ${host}`,
+    name: `${object} ${position} ${listener.resource} ${listener.spec.name} ${host} ${matchId(input)}`,
     object,
     value: {
       listener: listener.resource,
@@ -34,6 +36,13 @@ export function routeResources({ kind, route }: Parent, binding: Binding, { entr
     },
   }));
 }
+
+/**
+ * If rules change their positions, the new routes must not overwrite those with other conditions. A restricted path
+ * could otherwise have no route for a moment, and reach a less specific one.
+ */
+const matchId = ({ match }: RouteInput): string =>
+  hash('sha256', JSON.stringify(match ?? {})).slice(0, MATCH_HASH_CHARS);
 
 /** Ends the search for a host name on a listener, so that its requests do not reach less specific listeners or routes. */
 export function closingResource({ object }: CheckedGateway, binding: Binding): RouteResource {
