@@ -4,7 +4,7 @@ import { Worker } from 'node:worker_threads';
 import type { Outcome, Provider, ReadonlyState, Update } from '@flotilla/controlplane/provider';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { Applied, Report } from './controller.ts';
-import { servedKeyOf } from './served-hosts.ts';
+import { submittedHosts } from './served-hosts.ts';
 import type { KubernetesSettings } from './settings.ts';
 
 const THREAD = new URL('thread.ts', import.meta.url);
@@ -24,9 +24,7 @@ export class KubernetesProvider implements Provider {
   }
 
   async *watch(signal: AbortSignal): AsyncGenerator<Update> {
-    const served = new Set(
-      Array.from(this.#state().providedRoutes.entries(), ([, row]) => servedKeyOf(row, row.owner.object)),
-    );
+    const served = submittedHosts(Array.from(this.#state().submissions.entries(), ([, row]) => row));
     const plainPools = new Set<string>();
     for (const [name, { upstream }] of this.#state().pools.entries()) if (upstream.tls === null) plainPools.add(name);
     const worker = new Worker(THREAD, {

@@ -7,6 +7,11 @@ interface ServedRoute {
   readonly route: { readonly match?: { readonly host?: string | null } };
 }
 
+interface Submission {
+  readonly kind: string;
+  readonly claims: readonly { readonly object: string; readonly value: unknown }[];
+}
+
 export type ServedHosts = ReadonlySet<string>;
 
 /** `object` is like `Ingress shop/cart`, and its name is ignored. `host` is `*` for routes that match any host. */
@@ -15,3 +20,14 @@ export const servedKey = (listener: string, host: string, object: string): strin
 
 export const servedKeyOf = ({ listener, route }: ServedRoute, object: string): string =>
   servedKey(listener, route.match?.host ?? '*', object);
+
+/** Rejected routes count too, so that the record survives a change of leader while a class has no address. */
+export function submittedHosts(submissions: readonly Submission[]): ServedHosts {
+  const hosts = new Set<string>();
+  for (const { object, value } of submissions.flatMap(({ kind, claims }) => (kind === 'route' ? claims : []))) {
+    // A route whose conditions are invalid is stored as null.
+    const { listener = '', route } = (value ?? {}) as Partial<ServedRoute>;
+    if (route) hosts.add(servedKeyOf({ listener, route }, object));
+  }
+  return hosts;
+}

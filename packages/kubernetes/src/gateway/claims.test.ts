@@ -35,3 +35,16 @@ test('does not return a host name to a detached route once another namespace use
   const detached = [gateway(), site('blog/old', 'a.test', 'missing'), site('shop/new')];
   expect(servedAfter([gateway(), ...RIVALS], detached, [gateway(), ...RIVALS])).toEqual(['HTTPRoute shop/new']);
 });
+
+test('does not return a host name to a detached route once a wildcard of another namespace serves it', () => {
+  const [own, wildcard] = [site('blog/old'), site('shop/new', '*.test')];
+  const detached = [gateway(), site('blog/old', 'a.test', 'missing'), wildcard];
+  expect(servedAfter([gateway(), own], detached, [gateway(), own, wildcard])).toEqual(['HTTPRoute shop/new']);
+});
+
+test('keeps the owner of a host name whose route loses only one of its listeners', () => {
+  const withListener = (hostname: string) => gateway([{ hostname }, { hostname: 'b.test' }]);
+  const owner = route('shop/new', [to('a')], { hostnames: ['a.test', 'b.test'] });
+  const steps = ['typo.test', 'typo.test', 'a.test'].map((host) => [withListener(host), site('blog/old'), owner]);
+  expect(servedAfter([withListener('a.test'), owner], ...steps)).toEqual(['HTTPRoute shop/new', 'HTTPRoute shop/new']);
+});

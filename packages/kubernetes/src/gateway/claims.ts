@@ -4,7 +4,7 @@
  */
 import type { Binding, Parent } from './attachment.ts';
 import type { CheckedGateway } from './gateways.ts';
-import { widerPatterns } from './hosts.ts';
+import { intersect, widerPatterns } from './hosts.ts';
 import type { Listener } from './listeners.ts';
 import { keyOf, namespaceOf, type Route } from './types.ts';
 
@@ -20,7 +20,7 @@ export interface Claims {
   /** Host names whose unmatched requests would otherwise reach a wildcard route of another namespace. */
   readonly closed: readonly Binding[];
   /**
-   * Returns the names that stay on record while a route is attached to no listener. Without the record, a passing mistake
+   * Returns the names that stay on record while no listener of the route has them. Without the record, a passing mistake
    * in the Gateway would hand them to the oldest route. A name that another namespace now uses is dropped.
    */
   readonly retained: (route: Route) => readonly string[];
@@ -56,12 +56,14 @@ export function claimHosts(gateway: CheckedGateway, parents: readonly Parent[], 
   });
 
   const owners = new Map<string, string>();
+  const ownerOf = (patterns: readonly string[]): string | undefined =>
+    patterns.map((pattern) => owners.get(pattern)).find((found) => found !== undefined);
   const wildcardUsers = new Map<string, Map<Listener, string>>();
   // Age alone is not enough, because an old route could be edited to take a name from a newer one.
   for (const { binding, namespace, isFallback, isHeld } of claims.toSorted((a, b) => +b.isHeld - +a.isHeld)) {
     const { host, listener } = binding;
     const patterns = isHeld || isFallback ? [host] : [host, ...widerPatterns(host)];
-    const owner = patterns.map((pattern) => owners.get(pattern)).find((found) => found !== undefined);
+    const owner = ownerOf(patterns);
     const users = wildcardUsers.get(host) ?? new Map<Listener, string>();
     const rivals = [owner, ...(isFallback ? [users.get(listener)] : users.values())];
     if (rivals.some((rival) => rival !== undefined && rival !== namespace)) {
@@ -78,12 +80,18 @@ export function claimHosts(gateway: CheckedGateway, parents: readonly Parent[], 
       .filter(([, user]) => user !== owner && user !== home)
       .map(([listener]) => ({ listener, host })),
   );
-  const retained = (route: Route): string[] =>
-    [...new Set(heldHosts(route, gateway, controllerName))].filter((host) =>
-      [owners.get(host), ...(wildcardUsers.get(host)?.values() ?? [])].every(
-        (user) => user === undefined || user === namespaceOf(route),
-      ),
-    );
+  const byRoute = Map.groupBy(parents, ({ route }) => route);
+  const retained = (route: Route): string[] => {
+    const bound = new Set(byRoute.get(route)?.flatMap(({ bindings }) => bindings.map(({ host }) => host)));
+    return [...new Set(heldHosts(route, gateway, controllerName)).difference(bound)]
+      .filter((host) => intersect(host, route.spec.hostnames ?? []).includes(host))
+      .filter((host) => {
+        const owner = ownerOf([host, ...widerPatterns(host)]);
+        return [owner, ...(wildcardUsers.get(host)?.values() ?? [])].every(
+          (user) => user === undefined || user === namespaceOf(route),
+        );
+      });
+  };
   return { refused, closed, retained };
 }
 

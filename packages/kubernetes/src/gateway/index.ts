@@ -91,7 +91,7 @@ function serveGateway(
       parent,
       rules,
       granted,
-      retained: parent.problem === null ? [] : retained(parent.route),
+      retained: retained(parent.route),
       resources: usable.flatMap((binding) => routeResources(parent, binding, rulesOn(binding.listener))),
     };
   });

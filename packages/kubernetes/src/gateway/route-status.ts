@@ -13,7 +13,7 @@ export interface Attachment {
   readonly parent: Parent;
   readonly rules: Rules;
   readonly granted: readonly Binding[];
-  /** The host names that the route had before it lost its listeners. */
+  /** The host names that the route had before it lost their listeners. */
   readonly retained: readonly string[];
   readonly resources: readonly RouteResource[];
 }
@@ -48,15 +48,16 @@ function findingsOf(
   { rejection }: StatusContext,
 ): Finding[] {
   const resolved = holds('ResolvedRefs', rules.unresolved);
+  const record = retained.length === 0 ? '' : ` ${hostsMessage(retained)}`;
   if (parent.problem !== null) {
-    const message = parent.problem.message + (retained.length === 0 ? '' : ` ${hostsMessage(retained)}`);
+    const message = parent.problem.message + record;
     return [holds('Accepted', { ...parent.problem, message }), resolved];
   }
   const hostsOf = (bindings: readonly Binding[]): string[] => [...new Set(bindings.map(({ host }) => host))];
   const taken = hostsOf(parent.bindings.filter((binding) => !granted.includes(binding)));
   const conflict = `another namespace uses ${taken.join(', ')} on this Gateway; use other host names, or ask for the annotation ${SHARING_ANNOTATION} on the Gateway`;
   if (granted.length === 0)
-    return [holds('Accepted', { reason: 'HostnameConflict', message: `Not served: ${conflict}.` }), resolved];
+    return [holds('Accepted', { reason: 'HostnameConflict', message: `Not served: ${conflict}.${record}` }), resolved];
 
   // If the listener is rejected, so are its routes. The status of the Gateway reports that.
   const rejected = resources
@@ -67,7 +68,8 @@ function findingsOf(
       return poolsOf(resource).flatMap((name) => rejection({ kind: 'pool', name }) ?? [])[0] ?? reason;
     });
   const problems = [...new Set([...rules.invalid, ...rejected, ...(taken.length > 0 ? [conflict] : [])])].join('. ');
-  const hosts = hostsMessage(hostsOf(granted));
+  const detached = retained.length === 0 ? '' : `No longer served: ${retained.join(', ')}. `;
+  const hosts = detached + hostsMessage([...hostsOf(granted), ...retained]);
   const reason = 'UnsupportedValue';
   // An invalid route keeps its host names, so that a mistake does not hand them to another namespace.
   if (!rules.hasValidRule || (rejected.length > 0 && rejected.length === resources.length))

@@ -2,7 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 import { CERTIFICATE_ONE, CERTIFICATE_TWO } from '@flotilla/shared/testing';
 import { expect, test } from 'vitest';
-import { servedKeyOf } from '../served-hosts.ts';
+import { submittedHosts } from '../served-hosts.ts';
 import {
   ingressManifest as ingress,
   secretManifest,
@@ -97,8 +97,8 @@ test.each([
   ['has no paths', annotated('x.test', {}, { rules: [{ host: 'x.test' }] })],
   ['is a closed alias', annotated('y.test', { 'auth-tls-secret': 'ca', 'server-alias': 'x.test' })],
 ])('keeps a host that %s from an older Ingress of another namespace', (_, owner) => {
-  const routes = translate([owner]).resources.filter((resource) => resource.kind === 'route');
-  const served = new Set(routes.map(({ value, object }) => servedKeyOf(value, object)));
+  const invalid = { object: 'Ingress blog/old', value: { listener: 'http', route: null } };
+  const served = submittedHosts(translate([owner]).resources.map((it) => ({ kind: it.kind, claims: [it, invalid] })));
   const { warnings } = translate([ingress('old', ['x.test'], { namespace: 'blog' }), owner], served);
   expect(warnings[0]).toMatch(/^old HostConflict/);
 });
