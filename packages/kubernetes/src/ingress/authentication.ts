@@ -21,6 +21,8 @@ export interface BasicAuth {
 export interface AuthServer {
   /** Null if the server is behind a path of the requested host. */
   readonly host: string | null;
+  /** Whether the host was written with a dot at its end, which prevents its completion by search domains. */
+  readonly isAbsolute: boolean;
   readonly port: number;
   readonly usesTls: boolean;
   readonly filter: Omit<Extract<Filter, { readonly type: 'forward-auth' }>, 'pool'>;
@@ -77,7 +79,7 @@ export function authServerOf(annotations: Annotations): AuthServer | null {
     sendOriginalUrl: true,
     timeoutMs: SERVER_TIMEOUT_MS,
   } as const;
-  return { host, port: Number(port ?? (usesTls ? 443 : 80)), usesTls, filter };
+  return { host, isAbsolute: authority.endsWith('.'), port: Number(port ?? (usesTls ? 443 : 80)), usesTls, filter };
 }
 
 function signInUrl(annotations: Annotations): string | null {

@@ -180,6 +180,7 @@ describe('annotations', () => {
     ],
     [{ 'x-forwarded-prefix': '/app' }, { headers: { set: { 'X-Forwarded-Prefix': '/app' } } }],
     [{ 'auth-url': 'http://auth.blog' }, { filters: [{ pool: expect.stringMatching(/^blog-auth-80/) }] }],
+    [{ 'auth-url': 'http://auth.blog./' }, { filters: [{ pool: expect.stringMatching(/^ingress-auth/) }] }],
     [{ 'limit-rpm': '10' }, { filters: [{ requests: 10, perMs: 60_000, burst: 50 }] }],
   ])('translates %j to a route', (annotations, route) => {
     expect(annotated(annotations).config.listeners[0]?.routes[0]).toMatchObject(route);
@@ -197,6 +198,11 @@ describe('annotations', () => {
     expect(config.listeners[0]?.routes.flatMap(({ filters }) => filters ?? [])).toMatchObject([
       { type: 'forward-auth', host, path: '/oauth2/auth', pool: expect.stringMatching(/^shop-auth-80/) },
     ]);
+  });
+
+  test('authenticates with the backend of a path that begins with a dot', () => {
+    const app = ingress('app', ['x.test'], { annotations: { 'auth-url': 'https://$host/.auth/check' } });
+    expect(translate([app, ingress('proxy', ['x.test /.auth Prefix auth'])]).warnings).toEqual([]);
   });
 
   test.each<[string, Record<string, string>, string | undefined]>([

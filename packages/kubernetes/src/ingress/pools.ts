@@ -31,11 +31,16 @@ function withCookiePath(settings: Pool, path: IngressPath): Pool {
 }
 
 /** Resolves names of Services through the API, because the nodes may have no access to the cluster's DNS. */
-export function authPool(ingress: Ingress, host: string, { port, usesTls }: AuthServer, output: Output): string {
+export function authPool(
+  ingress: Ingress,
+  host: string,
+  { port, usesTls, isAbsolute }: AuthServer,
+  output: Output,
+): string {
   const [service = '', namespace = ingress.metadata.namespace ?? '', suffix] = host.split('.');
   // Like cluster DNS, read a name with two labels as a Service only if that Service exists.
   const exists = output.objects.get('Service', namespace, service) !== undefined;
-  const isShortName = isHostName(host) && (host === service || (suffix === undefined && exists));
+  const isShortName = isHostName(host) && (host === service || (suffix === undefined && exists && !isAbsolute));
   if (isShortName || suffix === 'svc') {
     const upstream = { tls: usesTls ? { verify: false } : null };
     return output.addPool({ namespace, service, port }, { upstream });

@@ -179,7 +179,8 @@ function servedRoute(entry: Entry, handling: Handling, entries: readonly Entry[]
 
 /** For `auth-url: https://$host/oauth2/auth`, uses the backend of that path directly, because a client chooses `$host`. */
 function poolOnHost({ filter }: AuthServer, entries: readonly Entry[], output: Output): string {
-  const prefixOf = ({ path }: Entry): string => literalPrefix(textOf(path));
+  const prefixOf = ({ path, condition }: Entry): string =>
+    condition.key.startsWith('~(?i)') ? literalPrefix(textOf(path)) : textOf(path);
   const [requested = ''] = filter.path.split('?');
   // An application that responds with 200 to any path must not be mistaken for the server.
   const server = entries
