@@ -86,9 +86,9 @@ export async function renderChart(values: object = {}, flags: readonly string[] 
     'flotilla',
     chart,
     ...versions,
-    ...flags,
     '-n',
     'default',
+    ...flags,
     '-f',
     '-',
   ]);

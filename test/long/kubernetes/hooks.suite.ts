@@ -42,6 +42,10 @@ describe('the hooks of the chart', () => {
     expect(job.metadata.annotations['helm.sh/hook']).toContain('pre-rollback');
   });
 
+  it('renders a namespace of digits as a string', async () => {
+    expect(JSON.stringify(await renderChart({}, ['-n', '2024']))).not.toContain('"namespace":2024');
+  });
+
   it('renders settings and address ranges that are null as empty ones', async () => {
     const objects = await renderChart({ settings: null, addressRanges: null });
     expect(objects.find(({ kind }) => kind === 'ConfigMap').data['initial-config']).toContain('addressRanges: []');

@@ -60,7 +60,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $name }}
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ quote $.Release.Namespace }}
   annotations:
     helm.sh/hook: {{ $events }}
     helm.sh/hook-weight: '1'
