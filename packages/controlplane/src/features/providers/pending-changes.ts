@@ -1,4 +1,5 @@
 /** Tracks what a provider wants and which of it may differ from the replicated state, and cuts that into batches. */
+import { byCodeUnit } from '../../state/table.ts';
 import { BATCH_MAX_BYTES, BATCH_MAX_COUNT, COMPARE_SLICE_MS } from './limits.ts';
 import type { Batch, ResourceStore } from './resource-store.ts';
 import type { ResourceKey } from './state/resources.ts';
@@ -44,7 +45,21 @@ export class PendingChanges<R extends ResourceKey> {
   /** Queues every wanted and every stored resource for comparison. */
   recheck(): void {
     for (const kind of PUT_ORDER) for (const name of this.#wanted[kind].keys()) this.#unchecked[kind].add(name);
-    for (const { kind, name } of this.#store.keys()) if (!this.#wanted[kind].has(name)) this.#unwanted[kind].add(name);
+    // A route may restrict access, so it must outlast the later routes that would get its requests.
+    const stale = [...this.#store.keys()]
+      .filter(({ kind, name }) => !this.#wanted[kind].has(name))
+      .map((key) => ({ ...key, order: this.#store.orderOf?.(key) ?? '' }))
+      .sort((a, b) => byCodeUnit(b.order, a.order));
+    for (const { kind, name } of stale) {
+      this.#unwanted[kind].delete(name);
+      this.#unwanted[kind].add(name);
+    }
+  }
+
+  /** Returns the additions of a failed batch to the front of the queue, so that later routes do not overtake them. */
+  putBack({ put }: Batch<R>): void {
+    for (const [kind, resources] of Map.groupBy(put, (resource): Kind => resource.kind))
+      this.#unchecked[kind] = new Set([...resources.map(({ name }) => name), ...this.#unchecked[kind]]);
   }
 
   isEmpty(mayRemove: boolean): boolean {

@@ -120,7 +120,12 @@ export class Reconciler<R extends ResourceKey> {
       await store.report?.({ condition: error === '' ? 'running' : 'failing', error, problems: this.#problems });
     signal.throwIfAborted();
     const batch = this.#pending.takeBatch(this.#mayRemove);
-    if (batch.put.length + batch.removed.length > 0) await store.commit(batch);
+    try {
+      if (batch.put.length + batch.removed.length > 0) await store.commit(batch);
+    } catch (failure) {
+      this.#pending.putBack(batch);
+      throw failure;
+    }
     signal.throwIfAborted();
     if (!this.#pending.isEmpty(this.#mayRemove)) this.#hasWork = true;
     else if (this.#isListed) this.#report();

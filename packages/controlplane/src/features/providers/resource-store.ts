@@ -22,6 +22,8 @@ export interface ResourceStore<R> {
   /** The stored resources of the provider, including rejected ones. */
   keys(): Iterable<ResourceKey>;
   has(key: ResourceKey): boolean;
+  /** The `order` of a stored route. */
+  orderOf?(key: ResourceKey): string | undefined;
   /** The approximate size of the change that would store the resource, or 0 if it is stored already. */
   pendingBytes(resource: R): number;
   /** Names the stored resource that has what this one asks for, such as its IP address. */

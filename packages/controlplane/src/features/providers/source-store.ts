@@ -39,6 +39,10 @@ export class SourceStore implements ResourceStore<Resource> {
     return this.#claim(key) !== undefined;
   }
 
+  orderOf({ kind, name }: ResourceKey): string | undefined {
+    return kind === 'route' ? this.#host.state.providedRoutes.get(name)?.order : undefined;
+  }
+
   pendingBytes(resource: Resource): number {
     if (this.#claim(resource)?.fingerprint === this.#seal(resource).fingerprint) return 0;
     return JSON.stringify(this.#check(resource)).length;
