@@ -6,7 +6,7 @@ import { storeError } from './data-dir.ts';
 import { listenErrors } from './listen-check.ts';
 import { type IssueCertificate, withOwnCertificate } from './own-certificate.ts';
 import type { ServiceManager } from './service-manager/index.ts';
-import { type NodeSettings, renewalError, type ResolvedSettings } from './settings/index.ts';
+import { type NodeSettings, renewalError, type ResolvedSettings, warnOfMalformedTokens } from './settings/index.ts';
 import type { Supervisor } from './supervisor/index.ts';
 import type { Inspection } from './threads/index.ts';
 
@@ -58,6 +58,7 @@ export class Reloader {
       };
       if (faults !== undefined) log.error({ faults }, 'invalid settings; tokens and certificates were not reloaded');
       else if (next.reloadError) log.error(`tokens and certificates were not reloaded: ${next.reloadError}`);
+      else warnOfMalformedTokens(next.apiTokens, log);
       if (manager === null) apply();
       else manager.reload(apply);
     });

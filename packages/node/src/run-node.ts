@@ -14,7 +14,7 @@ import { removePidFile, writePidFile } from './pid-file.ts';
 import { type ReadSettings, Reloader } from './reloader.ts';
 import { CONTROL_CLOSE_MS, STOP_GRACE_MS, WITHDRAW_MAX_MS } from './limits.ts';
 import { serviceManagerOf } from './service-manager/index.ts';
-import type { NodeSettings } from './settings/index.ts';
+import { type NodeSettings, warnOfMalformedTokens } from './settings/index.ts';
 import { Supervisor } from './supervisor/index.ts';
 import { VERSION } from './version.ts';
 
@@ -42,6 +42,7 @@ function superviseUntilStopped(
   const log = createLogger({ level: settings.logLevel, nodeId: settings.nodeId, thread: 'main' });
   logStart(settings, log);
   restrictPermissions(settings, log);
+  warnOfMalformedTokens(settings.apiTokens, log);
   const manager = serviceManagerOf(process.env, log);
   const stopMaxMs = settings.drainMs + WITHDRAW_MAX_MS + CONTROL_CLOSE_MS + STOP_GRACE_MS;
   return new Promise((settle) => {

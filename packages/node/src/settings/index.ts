@@ -5,4 +5,5 @@ export { configuredDataDir } from './configured-data-dir.ts';
 export { environmentName, flagName, isSwitch, SETTING_KEYS, type SettingKey, SETTINGS } from './definitions.ts';
 export { type ResolvedSettings, resolveSettings } from './resolve.ts';
 export { collectSettings, type SettingSources } from './sources.ts';
+export { warnOfMalformedTokens } from './tokens.ts';
 export type { NodeSettings, StoreSettings } from './types.ts';

@@ -4,6 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { ApiRole, ApiToken } from '@flotilla/controlplane';
+import type { Logger } from '@flotilla/shared/runtime';
 import type { SettingKey } from './definitions.ts';
 
 const ITEM = /^(admin|operator|viewer)(?:@([a-z0-9][a-z0-9._-]{0,39}))?[:=](\S+)$/;
@@ -43,6 +44,13 @@ export function readTokens(reader: SettingsReader): ReadTokens {
   for (const [at, item] of numbered(listed)) read('apiTokens', `item ${at}`, item);
   for (const [at, item] of numbered(lines)) read('apiTokensFile', `line ${at}`, item);
   return { hashed: tokens, firstAdmin };
+}
+
+/** A malformed hash is not an error, because it must not keep a node from starting after an upgrade. */
+export function warnOfMalformedTokens(tokens: readonly ApiToken[], log: Pick<Logger, 'warn'>): void {
+  for (const { hash, role, label } of tokens)
+    if (hash === UNMATCHED_HASH)
+      log.warn({ role, owner: label }, 'an API token cannot be used; write 64 hexadecimal digits after "sha256:"');
 }
 
 function numbered(items: readonly string[]): (readonly [number, string])[] {
