@@ -163,6 +163,15 @@ it.each(INVALID)('rejects an initial configuration with $title', async ({ docume
   expect((await node.request('/v1/config/history')).body.items).toEqual([]);
 });
 
+it('reports only the typo of an initial configuration that also has recent fields', async () => {
+  const cluster = new TestCluster({ ...SETTINGS, seedConfig: { settings: { guard: { watchMs: 60_000 } }, pols: [] } });
+  onTestFinished(() => cluster.close());
+  const [node] = (await cluster.start(1)) as [TestNode];
+  const line = await waitFor('a result', () => node.logLines.find((text) => text.includes('initial configuration')));
+  expect(line).toContain('pols');
+  expect(line).not.toContain('feature level');
+});
+
 it('accepts unrelated changes and new encryption while all kinds of errors are stored', async () => {
   const items = (wanted: List) =>
     IN_RESOURCES.filter(({ list }) => list === wanted).map(({ value }, at) => ({

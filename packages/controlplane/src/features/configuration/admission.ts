@@ -83,7 +83,10 @@ function checkPlan(state: ReadonlyState, { keyring }: Sealing, plan: ConfigPlan,
 function refuseUnsupportedFields(state: ReadonlyState, draft: Draft): void {
   const ahead = findUnsupportedFields(state, commandOf(draft));
   if (ahead === null) return;
-  const { message, details, isAll } = ahead;
+  const { message, details, isAll, isSoon, level } = ahead;
+  // The level is about to be raised, so only the errors that remain afterwards need to be corrected.
+  const later = isSoon && !isAll ? planConfigCommand(state, commandOf(draft), level) : null;
+  if (later?.ok === false) throw new FlotillaError(later.code, later.message, { details: later.details });
   throw new FlotillaError(isAll ? 'CONFLICT' : 'INVALID_CONFIG', message, {
     details,
     hint: 'Upgrade these members, or remove those that no longer exist (flotilla members). Until then, omit what is listed in details.',
