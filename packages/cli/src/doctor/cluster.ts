@@ -58,7 +58,9 @@ export async function checkCluster(context: ApiContext, status: NodeStatus): Pro
     );
     const { warning } = findings('backends');
     for (const text of await describePoolsDown(client, await findPoolsDown(client)))
-      found.push(warning(text, `Start the backends, or correct their addresses. See ${FLOTILLA} health`));
+      found.push(
+        warning(text, `Start the backends, return them to service, or correct their addresses. See ${FLOTILLA} health`),
+      );
   } catch (error) {
     const fix = 'Solve the problems above, or wait until the node has started. Then run this command again.';
     found.push(findings('node', status.node.id).failure(`cannot read the cluster: ${reasonOf(error)}`, fix));

@@ -10,10 +10,12 @@ type Health = MayLack<BackendHealth, 'state'>;
 /** Maps each pool that has no usable backend to the health of its backends. */
 export type PoolsDown = ReadonlyMap<string, readonly Health[]>;
 
+const isInService = ({ state = 'enabled', weight }: Health): boolean => state === 'enabled' && weight !== 0;
+
 export async function findPoolsDown(client: ApiClient): Promise<PoolsDown> {
   const { items } = await client.get('GET /v1/health', { query: LOCAL_READ });
   const pools = Map.groupBy(items, ({ pool }) => pool);
-  const isServing = ({ verdict, state = 'enabled' }: Health): boolean => verdict === 'up' && state !== 'maintenance';
+  const isServing = (item: Health): boolean => item.verdict === 'up' && isInService(item);
   return new Map([...pools].filter(([, backends]) => !backends.some(isServing)));
 }
 
@@ -31,12 +33,15 @@ export async function describePoolsDown(client: ApiClient, down: PoolsDown): Pro
     const rest = backends.length - reasons.length;
     const result = pool.failOpen ? 'they are tried anyway (failOpen)' : 'its requests get 503';
     const why = `${reasons.join(', ')}${rest > 0 ? ` and ${rest} more` : ''}`;
+    // `failOpen` ignores verdicts, but not states and weights.
+    if (!backends.some(isInService))
+      return [`no backend of pool ${pool.name} is in service, so new requests get 503: ${why}`];
     return [`no backend of pool ${pool.name} is up, so ${result}: ${why}${adviceOf(pool, backends)}`];
   });
 }
 
 function reasonOf({ verdict, state = 'enabled', reason, observers }: Health): string {
-  if (verdict === 'up') return state;
+  if (verdict === 'up') return state === 'enabled' ? 'weight 0' : state;
   return observers.find(({ ok }) => !ok)?.detail ?? reason;
 }
 

@@ -28,6 +28,7 @@ export const BackendHealthSchema = object({
   flapCount: integer(),
   ejectedUntilMs: logTime('An outlier stays ejected until then; otherwise 0.'),
   state: backendState,
+  weight: Type.Optional(integer('With 0, the backend gets no new requests.')),
   avoidedHere: boolean('This node avoids the backend because its own checks or requests fail.'),
   usedHere: Type.Optional(
     boolean('This node uses the backend despite the verdict, because its own checks pass or no other is left.'),

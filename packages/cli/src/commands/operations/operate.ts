@@ -55,6 +55,8 @@ function drainCommand(): Command {
         const response = await setBackendState(client, target, 'draining');
         if (options.deadline !== undefined)
           remark(colors.yellow('--deadline is for nodes; for backends, set drainDeadlineMs of the pool'));
+        if (options.wait || options.thenStop)
+          remark(colors.yellow(`--wait and --then-stop are for nodes; ${target} may still have requests and sessions`));
         return showDone(format, `${target} gets no new sessions`, response.body);
       }
       const params = { id: target };

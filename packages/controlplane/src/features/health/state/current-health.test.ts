@@ -41,4 +41,5 @@ it('shows which backends are draining', () => {
   const log = cluster();
   log.run({ type: 'backend.set', pool: 'api', id: 'b2', state: 'draining' });
   expect(readHealthNow(log.state).map(({ state }) => state)).toEqual(['enabled', 'draining']);
+  expect(readHealthNow(log.state).map(({ weight }) => weight)).toEqual([100, 100]);
 });

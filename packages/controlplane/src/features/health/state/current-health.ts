@@ -13,11 +13,15 @@ export type HealthNow = Omit<BackendHealth, 'avoidedHere' | 'usedHere'>;
 /** Returns the health of all backends, in configuration order. */
 export function readHealthNow(state: ReadonlyState): HealthNow[] {
   const voters = votersOf(state);
-  return readHealth(state).map((item) => ({
-    ...item,
-    reason: currentReason(state, item, voters),
-    state: state.backends.get(backendKey(item.pool, item.backend))?.config.state ?? 'enabled',
-  }));
+  return readHealth(state).map((item) => {
+    const config = state.backends.get(backendKey(item.pool, item.backend))?.config;
+    return {
+      ...item,
+      reason: currentReason(state, item, voters),
+      state: config?.state ?? 'enabled',
+      weight: config?.weight ?? 0,
+    };
+  });
 }
 
 function currentReason(
