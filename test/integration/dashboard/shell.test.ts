@@ -110,6 +110,22 @@ it.runIf(hasBrowser)('works below a path of a reverse proxy, with storage blocke
   await page.locator('.cm-content', { hasText: '/admin/' }).waitFor();
 });
 
+it.runIf(hasBrowser)('distinguishes the errors of a reverse proxy from those of the node', async () => {
+  const page = await dashboard.open('backends');
+  await page.route('**/backends/b1', (route) => route.fulfill({ status: 504 }));
+  await page.getByLabel('Weight of api/b1').fill('7');
+  await page.keyboard.press('Enter');
+  await dashboard.notification('The change may have been applied').waitFor();
+  for (const [status, hasText] of [
+    [429, 'The response has status 429'],
+    [502, 'This node is not responding'],
+  ] as const) {
+    await page.route('**/v1/status', (route) => route.fulfill({ status }));
+    await page.evaluate(`document.dispatchEvent(new Event('visibilitychange'))`);
+    await page.locator('#state', { hasText }).waitFor();
+  }
+});
+
 it.runIf(hasBrowser)('lets browsers cache the assets but not the page, and compresses only if asked', async () => {
   const page = await dashboard.call('GET', '/');
   expect(page.headers.get('cache-control')).toBe('no-cache');

@@ -5,6 +5,8 @@ import { token } from './token.ts';
 const TIMEOUT_MS = 10_000;
 /** Validating and applying a configuration with thousands of routes takes much longer than a read. */
 const WRITE_TIMEOUT_MS = 120_000;
+/** A reverse proxy responds with these if it gets no response from the node. */
+const GATEWAY_STATUSES = [502, 503, 504];
 
 type ErrorBody = ErrorResponse['error'];
 
@@ -84,17 +86,23 @@ export async function fetchText(path: string, init: RequestInit = {}): Promise<T
   const headers = new Headers(init.headers);
   if (!headers.has('accept')) headers.set('accept', 'application/json');
   if (token.peek() !== null) headers.set('authorization', `Bearer ${token.peek()}`);
-  const signal = AbortSignal.timeout((init.method ?? 'GET') === 'GET' ? TIMEOUT_MS : WRITE_TIMEOUT_MS);
+  const isRead = (init.method ?? 'GET') === 'GET';
+  const hint =
+    isRead || /[?&]dryRun=true/.test(path) ? '' : 'The change may have been applied, so check before you retry.';
+  const noResponse = () => new ApiError(0, { message: 'this node is not responding', hint });
+  const signal = AbortSignal.timeout(isRead ? TIMEOUT_MS : WRITE_TIMEOUT_MS);
   let result: TextResponse;
   try {
     // The URL is relative, because a proxy may publish the dashboard below a path.
     const response = await fetch(`.${path}`, { ...init, headers, cache: 'no-store', signal });
     result = { status: response.status, etag: response.headers.get('etag'), text: await response.text() };
   } catch {
-    throw new ApiError(0, { message: 'this node is not responding' });
+    throw noResponse();
   }
   if (result.status < 400) return result;
-  throw new ApiError(result.status, errorBody(result.text) ?? { message: `the response has status ${result.status}` });
+  const body = errorBody(result.text);
+  if (body === undefined && GATEWAY_STATUSES.includes(result.status)) throw noResponse();
+  throw new ApiError(result.status, body ?? { message: `the response has status ${result.status}` });
 }
 
 function errorBody(text: string): ErrorBody | undefined {

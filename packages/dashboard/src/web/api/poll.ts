@@ -82,7 +82,8 @@ class Poller {
     this.#isBusy = false;
     const { data, error } = this.result.peek();
     if (next.data !== data || next.error?.message !== error?.message) this.result.value = next;
-    if (next.error?.status === 401 || next.error?.status === 429) rejection.value = next.error;
+    // A 429 without the code comes from the rate limit of a reverse proxy, and is unrelated to the token.
+    if (next.error?.status === 401 || next.error?.code === 'TOO_MANY') rejection.value = next.error;
     if (this.#subscribers.size === 0) return;
     if (this.#isOutdated) return this.refresh();
     const wantedMs = Math.min(...[...this.#subscribers].map(({ everyMs }) => everyMs));
