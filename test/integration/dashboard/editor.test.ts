@@ -200,6 +200,15 @@ describe.runIf(hasBrowser)('the configuration editor', () => {
     expect(await stored()).not.toContain('flotilla-draft');
   });
 
+  it('asks before signing out with a draft, and leaves nothing of it for the next user', async () => {
+    await open();
+    await edit((text) => text.replace('weight: 10', 'weight: 11'));
+    dashboard.page.on('dialog', (dialog) => void dialog.dismiss());
+    await find('header button', 'Sign out').click();
+    await Promise.all([dashboard.page.waitForEvent('load'), dashboard.press('Sign out')]);
+    expect(await stored()).not.toContain('flotilla-draft');
+  });
+
   it('reports a concurrent change, and carries the edits over without reverting it', async () => {
     await open();
     await edit((text) => text.replace('weight: 10', 'weight: 11').replace('weight: 30', 'weight: 31'));

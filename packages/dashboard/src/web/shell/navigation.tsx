@@ -3,13 +3,20 @@ import { Fragment } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { setToken, token } from '../api/token.ts';
 import { type ClusterState, hasRole } from '../cluster/state.ts';
+import { hasUnappliedDraft, setHasDraft } from '../pages/config/draft-storage.ts';
+import { confirm } from '../ui/dialog.tsx';
 import { count, figure } from '../ui/format.ts';
 import { tabStorage } from '../ui/storage.ts';
 import { href, pageName } from './location.ts';
 import { type Page, PAGES } from './pages.ts';
 import { nextTheme, theme } from './theme.ts';
 
-function signOut(): void {
+async function signOut(): Promise<void> {
+  const body = <p>Your draft of the configuration will be lost.</p>;
+  if (hasUnappliedDraft() && (await confirm({ title: 'Sign out?', body, action: 'Sign out', danger: true })) === null)
+    return;
+  // The browser's own warning could cancel the reload, which would leave the draft and its secrets in memory.
+  setHasDraft(false);
   setToken(null);
   // Drafts and other data of this tab must not be left for the next user.
   tabStorage.clear();
@@ -60,7 +67,7 @@ export function Navigation({ cluster }: { cluster: ClusterState | null }) {
           Theme: {theme.value}
         </button>
         {token.value !== null && (
-          <button type="button" class="plain" onClick={signOut}>
+          <button type="button" class="plain" onClick={() => void signOut()}>
             Sign out{cluster !== null && <span class="role"> ({cluster.role})</span>}
           </button>
         )}

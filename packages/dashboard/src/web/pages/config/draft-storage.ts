@@ -28,6 +28,8 @@ window.addEventListener('beforeunload', (event) => {
   if (hasDraft) event.preventDefault();
 });
 
+export const hasUnappliedDraft = (): boolean => hasDraft;
+
 export function storedDraft(): StoredDraft | null {
   try {
     const draft = JSON.parse(tabStorage.get(KEY) ?? 'null') as StoredDraft | null;
