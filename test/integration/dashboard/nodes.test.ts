@@ -121,6 +121,17 @@ async function drainNode(): Promise<void> {
   await dashboard.undo('n2 is being drained');
   await waitForState('n2', 'ready');
 
+  // An undo must not end a drain that another user has taken over.
+  await button(row('n2'), 'Drain …').click();
+  await page.getByLabel('Drain it anyway').check();
+  await dashboard.press('Drain');
+  await dashboard.notification('n2 is being drained').waitFor();
+  await dashboard.call('PUT', '/v1/members/n2/drain?force=true', { body: { reason: 'new disk' } });
+  await dashboard.undo('n2 is being drained');
+  await dashboard.notification('drained for another reason').waitFor();
+  await button(row('n2'), 'Return to service').click();
+  await waitForState('n2', 'ready');
+
   await button(row('n3'), 'Return to service').dblclick();
   await waitForState('n3', 'ready');
   expect(await page.locator('dialog, .notification.failed').count()).toBe(0);

@@ -218,6 +218,28 @@ describe.runIf(hasBrowser)('tables', () => {
     expect((await stored('api', 'b2')).state).toBe('enabled');
   });
 
+  it('refuses a drain or an undo that a change by another user has made harmful', async () => {
+    await dashboard.restoreConfigAfterTest();
+    const page = await dashboard.open('backends?pool=api', 'operator');
+    const setState = (id: string, state: string) =>
+      dashboard.call('PATCH', `/v1/pools/api/backends/${id}`, { body: { state } });
+    await page.getByLabel('State of api/b2').selectOption('draining');
+    await dialog('1 backend remains: b10.').waitFor();
+    await setState('b10', 'maintenance');
+    await dashboard.press('Drain');
+    await dashboard.notification('api/b2 is now the last available backend').waitFor();
+    expect((await stored('api', 'b2')).state).toBe('enabled');
+
+    await page.getByLabel('State of api/b2').selectOption('draining');
+    await dialog('New requests will fail with 503').waitFor();
+    await dashboard.press('Drain');
+    await page.locator('#state', { hasText: 'Pool api has no backend in service' }).waitFor();
+    await setState('b2', 'maintenance');
+    await dashboard.undo('api/b2 is draining');
+    await dashboard.notification('has since been changed to maintenance').waitFor();
+    expect((await stored('api', 'b2')).state).toBe('maintenance');
+  });
+
   it('shows a viewer what is down, without controls or links that need a higher role', async () => {
     await pin(['alice']);
     const page = await dashboard.open('backends?show=down', 'viewer');

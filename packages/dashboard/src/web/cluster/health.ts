@@ -1,5 +1,5 @@
 /** How the states of nodes and backends are named, so that all pages agree with each other and with the banner. */
-import type { BackendHealth, MemberStatus } from '@flotilla/shared/api';
+import type { BackendHealth, MemberStatus, TopologyBackend } from '@flotilla/shared/api';
 import { compareNames } from '../ui/format.ts';
 import type { Tone } from '../ui/labels.tsx';
 
@@ -12,6 +12,9 @@ export const backendKey = (pool: string, backend: string): string => `${pool}/${
 
 export const isDown = (health: Pick<BackendHealth, 'verdict' | 'avoidedHere' | 'usedHere'>): boolean =>
   health.avoidedHere || (health.verdict !== 'up' && health.verdict !== 'unknown' && health.usedHere !== true);
+
+export const isInService = ({ state, weight }: Pick<TopologyBackend, 'state' | 'weight'>): boolean =>
+  state === 'enabled' && weight > 0;
 
 /** Returns the state of a backend. `health` is undefined if the backend was added after the last poll. */
 export function backendState(health: BackendHealth | undefined): State {

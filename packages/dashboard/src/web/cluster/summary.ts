@@ -1,7 +1,7 @@
 /** Summarizes the state of the cluster for the banner: what is wrong, what it means and what to do. */
-import type { ApiResponse, BackendHealth, MemberStatus } from '@flotilla/shared/api';
+import type { ApiResponse, BackendHealth, MemberStatus, Topology } from '@flotilla/shared/api';
 import { count, duration, listed } from '../ui/format.ts';
-import { isDown, poolsDown } from './health.ts';
+import { isDown, isInService, poolsDown } from './health.ts';
 import type { ClusterState } from './state.ts';
 
 /** These limit the height of the banner. The pages have the full lists. */
@@ -29,6 +29,13 @@ const shortened = (text: string): string =>
 /** Returns the pools whose settings `summary` needs. */
 export const namedPools = (health: readonly BackendHealth[]): string[] => poolsDown(health).slice(0, POOLS_NAMED_COUNT);
 
+/** Returns the pools that a route uses although they are empty, or all of their backends are out of service. */
+export function unservedPools({ listeners, pools }: Topology): string[] {
+  const targets = listeners.flatMap(({ routes }) => routes).flatMap((route) => route.pools);
+  const used = new Set(targets.filter(({ percent }) => percent > 0).map(({ pool }) => pool));
+  return pools.filter(({ name, backends }) => used.has(name) && !backends.some(isInService)).map(({ name }) => name);
+}
+
 /** Providers add resources without creating a revision. A node is ready only if it has a listener. */
 export const isUnconfigured = (cluster: {
   readonly status: { readonly revision: number };
@@ -43,7 +50,11 @@ function quorumLossCause({ node, store }: ClusterState['status'], gone: readonly
   return gone.length === 0 ? '' : `: ${node.id} cannot reach ${named(gone)}`;
 }
 
-export function summary({ status, members, health }: Omit<ClusterState, 'role'>, pools: readonly Pool[]): Summary {
+export function summary(
+  { status, members, health }: Omit<ClusterState, 'role'>,
+  pools: readonly Pool[],
+  unserved: readonly string[] = [],
+): Summary {
   const removal = status.reasons.find((reason) => reason.startsWith('removed from the cluster'));
   if (removal !== undefined)
     return {
@@ -58,7 +69,13 @@ export function summary({ status, members, health }: Omit<ClusterState, 'role'>,
     shortened,
     (rest) => `${count(rest, 'more warning')}. \`flotilla status\` lists all.`,
   );
-  const others = [...backendProblems(health, pools), ...warnings];
+  const unservedLines = firstOf(
+    unserved,
+    POOLS_NAMED_COUNT,
+    (name) => `Pool ${name} has no backend in service, so it cannot take new requests.`,
+    (rest) => `${count(rest, 'more pool')} without a backend in service`,
+  );
+  const others = [...unservedLines, ...backendProblems(health, pools), ...warnings];
   if (!status.quorum)
     return {
       tone: 'bad',
@@ -123,9 +140,7 @@ function poolDownText(name: string, pools: readonly Pool[], health: readonly Bac
   const pool = pools.find((item) => item.name === name);
   if (pool === undefined) return `${problem}.`;
   // `failOpen` ignores verdicts, but not states and weights.
-  const excluded = new Set(
-    pool.backends.filter(({ state, weight }) => state !== 'enabled' || weight === 0).map(({ id }) => id),
-  );
+  const excluded = new Set(pool.backends.filter((backend) => !isInService(backend)).map(({ id }) => id));
   return pool.failOpen && health.some((item) => item.pool === name && !excluded.has(item.backend))
     ? `${problem}; requests are still sent to them because failOpen is set.`
     : `${problem}; its requests fail with 503.`;

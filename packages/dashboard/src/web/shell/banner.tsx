@@ -1,9 +1,10 @@
 /** The banner above every page, which states the health of the cluster. The title of the tab repeats its problems. */
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useMemo, useState } from 'preact/hooks';
 import { LOCAL } from '../api/client.ts';
 import { usePoll } from '../api/poll.ts';
 import type { ClusterState } from '../cluster/state.ts';
-import { namedPools, type Summary, summary } from '../cluster/summary.ts';
+import { namedPools, type Summary, summary, unservedPools } from '../cluster/summary.ts';
+import { useTopology } from '../cluster/traffic.tsx';
 import { Sign } from '../ui/labels.tsx';
 import { pageName } from './location.ts';
 
@@ -48,7 +49,9 @@ function usePool(name: string | undefined) {
 export function ClusterBanner({ cluster, warning }: { cluster: ClusterState; warning: string | null }) {
   // Whether requests fail depends on a pool's `failOpen`. The list of all pools can be megabytes, so each is read alone.
   const [first, second, third] = namedPools(cluster.health);
-  const { tone, title, details } = summary(cluster, [usePool(first), usePool(second), usePool(third)].flat());
+  const topology = useTopology().data;
+  const unserved = useMemo(() => topology && unservedPools(topology), [topology]);
+  const { tone, title, details } = summary(cluster, [usePool(first), usePool(second), usePool(third)].flat(), unserved);
   if (warning === null) return <Banner tone={tone} title={title} details={details} />;
   return (
     <Banner

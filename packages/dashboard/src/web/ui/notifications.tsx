@@ -23,12 +23,14 @@ const failure = signal<{ readonly error: unknown } | null>(null);
 const slowCount = signal(0);
 let lastId = 0;
 
+type Message<T> = string | ((result: T) => string);
+
 export interface Change<T> {
   readonly run: () => Promise<T>;
   /** The message after a success. */
-  readonly done: string;
+  readonly done: Message<T>;
   readonly undo?: ((result: T) => Promise<unknown>) | undefined;
-  readonly undone?: string;
+  readonly undone?: Message<T>;
 }
 
 /** Runs a change and reports its result. Resolves to true if it succeeded. */
@@ -41,8 +43,11 @@ export async function perform<T>({ run, done, undo, undone = 'Undone.' }: Change
   }, SLOW_AFTER_MS);
   try {
     const result = await run();
-    const revert = undo && (() => perform({ run: () => undo(result), done: undone }));
-    successes.value = [...successes.peek(), { id: ++lastId, text: done, undo: revert }].slice(-SUCCESSES_MAX_COUNT);
+    const textOf = (message: Message<T>): string => (typeof message === 'string' ? message : message(result));
+    const revert = undo && (() => perform({ run: () => undo(result), done: textOf(undone) }));
+    successes.value = [...successes.peek(), { id: ++lastId, text: textOf(done), undo: revert }].slice(
+      -SUCCESSES_MAX_COUNT,
+    );
     return true;
   } catch (error) {
     showError(error);

@@ -4,12 +4,50 @@ import { LOCAL, request } from '../../api/client.ts';
 import { confirm } from '../../ui/dialog.tsx';
 import { count } from '../../ui/format.ts';
 import { perform, showError } from '../../ui/notifications.tsx';
-import { type BackendRow, impactOfRemoval, type PoolRow } from './rows.ts';
+import { type BackendRow, impactOfRemoval, isAvailable, type PoolRow, poolRows } from './rows.ts';
 
 type BackendState = TopologyBackend['state'];
 
-const patch = ({ pool, id }: BackendRow, body: { weight: number } | { state: BackendState }) =>
-  request('PATCH /v1/pools/:pool/backends/:name', { params: { pool, name: id }, body });
+type Setting = 'weight' | 'state';
+
+/** Reads the pool again, because the table can be outdated, and a dialog can stay open for any length of time. */
+async function currentPool(pool: PoolRow): Promise<PoolRow> {
+  const [backends, health] = await Promise.all([
+    request('GET /v1/pools/:name/backends', { params: { name: pool.name }, query: LOCAL }),
+    request('GET /v1/health', { query: { ...LOCAL, pool: pool.name, observers: 'failing' } }),
+  ]);
+  return poolRows([{ ...pool, backends: backends.items }], health.items)[0] ?? pool;
+}
+
+interface Write {
+  readonly setting: Setting;
+  readonly value: BackendRow[Setting];
+  /** For an undo: the value that the backend must still have. */
+  readonly expected?: BackendRow[Setting];
+  /** The user has been warned that no other backend is available. */
+  readonly mayBeLast?: boolean;
+}
+
+/** Returns the backend as it was before the write. Throws if the write has effects that the user has not seen. */
+async function write(
+  row: BackendRow,
+  pool: PoolRow,
+  { setting, value, expected, mayBeLast = false }: Write,
+): Promise<BackendRow> {
+  const current = await currentPool(pool);
+  const before = current.backends.find(({ id }) => id === row.id) ?? row;
+  const body = { [setting]: value };
+  if (expected !== undefined && before[setting] !== expected)
+    throw new Error(
+      `Nothing was undone, because the ${setting} of ${row.key} has since been changed to ${before[setting]}`,
+    );
+  if (!mayBeLast && current.availableCount === 1 && isAvailable(before) && !isAvailable({ ...before, ...body }))
+    throw new Error(
+      `Nothing was changed, because ${row.key} is now the last available backend of its pool. To take it out of service anyway, change it in the table`,
+    );
+  await request('PATCH /v1/pools/:pool/backends/:name', { params: { pool: row.pool, name: row.id }, body });
+  return before;
+}
 
 interface Removal {
   readonly title: string;
@@ -17,9 +55,14 @@ interface Removal {
   readonly action: string;
 }
 
-/** Asks whether to take a backend out of service. Resolves to true if the user agrees. */
-async function confirmRemoval(row: BackendRow, pool: PoolRow, { title, effect, action }: Removal): Promise<boolean> {
+/** Asks whether to take a backend out of service. Resolves to null if the user declines. */
+async function confirmRemoval(
+  row: BackendRow,
+  shown: PoolRow,
+  { title, effect, action }: Removal,
+): Promise<Pick<Write, 'mayBeLast'> | null> {
   try {
+    const pool = await currentPool(shown);
     // The settings of a large pool are megabytes, and `failOpen` matters only if no other backend is available.
     const failOpen =
       impactOfRemoval(pool, row.id, false).isLast &&
@@ -34,28 +77,29 @@ async function confirmRemoval(row: BackendRow, pool: PoolRow, { title, effect, a
         <p class={isLast ? 'bad' : ''}>{text}</p>
       </>
     );
-    return (await confirm({ title, body, action, danger: isLast })) !== null;
+    return (await confirm({ title, body, action, danger: isLast })) === null ? null : { mayBeLast: isLast };
   } catch (error) {
     showError(error);
-    return false;
+    return null;
   }
 }
 
 /** Resolves to true if the weight was changed. */
 export async function setWeight(row: BackendRow, pool: PoolRow, weight: number): Promise<boolean> {
-  const { key, weight: previous } = row;
+  const { key } = row;
   const removal = {
     title: `Stop sending requests to ${key}?`,
     effect: 'With weight 0, it will receive no new requests.',
     action: 'Set weight 0',
   };
   const isLastRemoved = weight === 0 && impactOfRemoval(pool, row.id, false).isLast;
-  if (isLastRemoved && !(await confirmRemoval(row, pool, removal))) return false;
+  const consent = isLastRemoved ? await confirmRemoval(row, pool, removal) : {};
+  if (consent === null) return false;
   return perform({
-    run: () => patch(row, { weight }),
-    done: `${key}: weight ${previous} → ${weight}.`,
-    undo: () => patch(row, { weight: previous }),
-    undone: `${key} has weight ${previous} again.`,
+    run: () => write(row, pool, { setting: 'weight', value: weight, ...consent }),
+    done: (before) => `${key}: weight ${before.weight} → ${weight}.`,
+    undo: (before) => write(row, pool, { setting: 'weight', value: before.weight, expected: weight }),
+    undone: (before) => `${key} has weight ${before.weight} again.`,
   });
 }
 
@@ -67,7 +111,7 @@ const STATE_TEXTS: Readonly<Record<BackendState, string>> = {
 
 /** Resolves to true if the state was changed. */
 export async function setState(row: BackendRow, pool: PoolRow, state: BackendState): Promise<boolean> {
-  const { key, state: previous } = row;
+  const { key } = row;
   const removals = {
     draining: {
       title: `Drain ${key}?`,
@@ -80,11 +124,12 @@ export async function setState(row: BackendRow, pool: PoolRow, state: BackendSta
       action: 'Start maintenance',
     },
   };
-  if (state !== 'enabled' && !(await confirmRemoval(row, pool, removals[state]))) return false;
+  const consent = state === 'enabled' ? {} : await confirmRemoval(row, pool, removals[state]);
+  if (consent === null) return false;
   return perform({
-    run: () => patch(row, { state }),
+    run: () => write(row, pool, { setting: 'state', value: state, ...consent }),
     done: `${key} is ${STATE_TEXTS[state]}.`,
-    undo: () => patch(row, { state: previous }),
-    undone: `${key} is ${STATE_TEXTS[previous]} again.`,
+    undo: (before) => write(row, pool, { setting: 'state', value: before.state, expected: state }),
+    undone: (before) => `${key} is ${STATE_TEXTS[before.state]} again.`,
   });
 }

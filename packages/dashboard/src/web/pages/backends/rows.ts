@@ -1,6 +1,6 @@
 /** Combines the topology and the health of the cluster into rows for the tables of backends and pools. */
 import type { BackendHealth, CurrentTraffic, ResourceOwner, TopologyBackend, TopologyPool } from '@flotilla/shared/api';
-import { backendKey, isDown, type State } from '../../cluster/health.ts';
+import { backendKey, isDown, isInService, type State } from '../../cluster/health.ts';
 import { abbreviated, count, figure } from '../../ui/format.ts';
 
 export interface BackendRow extends Omit<TopologyBackend, 'owner'> {
@@ -18,7 +18,6 @@ export interface PoolRow extends Omit<TopologyPool, 'backends'> {
 }
 
 export const isFailing = ({ health }: BackendRow): boolean => health !== undefined && isDown(health);
-const isInService = ({ state, weight }: BackendRow): boolean => state === 'enabled' && weight > 0;
 export const isAvailable = (row: BackendRow): boolean => isInService(row) && !isFailing(row);
 
 export function poolRows(pools: readonly TopologyPool[], health: readonly BackendHealth[]): PoolRow[] {

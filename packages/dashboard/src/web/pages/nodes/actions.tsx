@@ -20,6 +20,12 @@ interface Action {
 }
 
 const endDrain = (id: string) => () => request('DELETE /v1/members/:id/drain', { params: { id } });
+/** A drain with another reason belongs to another user or to a rolling restart, which may be about to stop the node. */
+const undoDrain = (id: string, ownReason: string) => async () => {
+  const { reason } = await request('GET /v1/members/:id/drain', { params: { id } });
+  if (reason !== ownReason) throw new Error(`Nothing was undone, because ${id} is now drained for another reason`);
+  return endDrain(id)();
+};
 const transferTo = (to: string) => () => request('POST /v1/leader/transfer', { body: { to } });
 const startDrain =
   (id: string, body: { deadlineMs: number; reason: string }, force = false) =>
@@ -39,7 +45,7 @@ export const ACTIONS: Readonly<Record<ActionName, Action>> = {
         form.has('force'),
       ),
       done: `${id} is being drained.`,
-      undo: endDrain(id),
+      undo: undoDrain(id, String(form.get('reason'))),
       undone: `${id} is back in service.`,
     }),
   },
