@@ -84,7 +84,9 @@ describe.skipIf(!isPossible)('the kernel engine of the steering process', () => 
     const { machine, steering, requests } = start();
     const { fresh } = bucketsOf([BACKEND], null);
     const flows = new Map(
-      [40_000, 65_535].map((port) => [flowKey(0xfeff_0001, port), { slot: 7, life: 30_000 }] as const),
+      [40_000, 65_535].map(
+        (port) => [flowKey(0xfeff_0001, port, port === 40_000 ? 0 : 0xfedc_ba98), { slot: 7, life: 30_000 }] as const,
+      ),
     );
     const flowTable = encodeFlowTable({ fresh, previous: fresh, unchangedMs: 5_000, followedMs: 5_000 }, flows);
     const responses: Readonly<Record<string, FlowSyncResult>> = {

@@ -83,6 +83,7 @@ export const FlowStateSchema = Type.Union([
     unchangedMs: number('Age of `fresh`.'),
     followedMs: number('How long the service has been tracked.'),
     flows: string('Connections whose backend is in neither table.'),
+    destinations: Type.Optional(string('A hash of the virtual address of each of those connections.')),
   }),
   oneOf(['none', 'silent']),
 ]);

@@ -75,6 +75,8 @@ export interface FlowTable {
   readonly followedMs: number;
   /** Connections whose backend matches neither `fresh` nor `former`. */
   readonly flows: string;
+  /** A hash of the virtual address of each entry in `flows`. Nodes up to version 0.4.0 neither send nor read it. */
+  readonly destinations?: string;
 }
 
 /**

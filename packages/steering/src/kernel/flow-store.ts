@@ -11,21 +11,24 @@ export interface FlowMap {
   readonly idleMs: number;
 }
 
-const ELEMENT = /([0-9a-fx.]+) \. (\d+)(?: timeout \w+)? expires (\w+) : (0x[0-9a-f]+)/g;
+const ELEMENT = /([0-9a-fx.]+) \. (\d+) \. ([\w:]+)(?: timeout \w+)? expires (\w+) : (0x[0-9a-f]+)/g;
 const UNIT_MS: Readonly<Record<string, number>> = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000, ms: 1 };
 
 /** Returns all entries of a flow table, or null if `nft` fails. */
 export async function listFlows({ table, name, idleMs }: FlowMap): Promise<Flows | null> {
-  const flows = new Map<number, Flow>();
+  const flows = new Map<bigint, Flow>();
   let rest = '';
   const read = (text: string): void => {
     const end = text.lastIndexOf('\n') + 1;
     const lines = rest + text.slice(0, end);
     rest = end === 0 ? rest + text : text.slice(end);
     if (end === 0) return;
-    for (const [, address = '', port, life = '', mark] of lines.matchAll(ELEMENT)) {
+    for (const [, address = '', port, destination = '', life = '', mark] of lines.matchAll(ELEMENT)) {
       const part = Math.min(LIFE_PARTS, Math.round((durationMs(life) / idleMs) * LIFE_PARTS));
-      flows.set(flowKey(numberOf(address), Number(port)), { slot: Number(mark) % 0x1_0000, life: part });
+      flows.set(flowKey(numberOf(address), Number(port), numberOf(destination)), {
+        slot: Number(mark) % 0x1_0000,
+        life: part,
+      });
     }
   };
   const error = await runNft(['list', 'map', 'netdev', table, name], { onOutput: read, timeoutMs: LIST_MAX_MS });
@@ -47,19 +50,22 @@ export async function putFlows(map: FlowMap, flows: Flows, known: Flows): Promis
   return true;
 }
 
-function keyText({ isV6 }: FlowMap, key: number): string {
-  const { address, port } = parseFlowKey(key);
+function keyText({ isV6 }: FlowMap, key: bigint): string {
+  const { address, port, destination } = parseFlowKey(key);
   const bytes = [24, 16, 8, 0].map((shift) => (address >>> shift) & 0xff);
-  return `${isV6 ? address : bytes.join('.')} . ${port}`;
+  return `${isV6 ? address : bytes.join('.')} . ${port} . ${destination}`;
 }
 
-function elementText(map: FlowMap, [key, { slot, life }]: readonly [number, Flow]): string {
+function elementText(map: FlowMap, [key, { slot, life }]: readonly [bigint, Flow]): string {
   const wholeS = Math.max(1, Math.ceil(map.idleMs / 1_000));
   const leftS = Math.max(1, Math.round((wholeS * life) / LIFE_PARTS));
   return `${keyText(map, key)} timeout ${wholeS}s expires ${leftS}s : ${slot}`;
 }
 
+/** Parses a mark, an IPv4 address, or a class ID, which `nft` prints as two hexadecimal halves or as `none`. */
 function numberOf(address: string): number {
+  if (address === 'none') return 0;
+  if (address.includes(':')) return address.split(':').reduce((sum, half) => sum * 0x1_0000 + Number(`0x${half}`), 0);
   if (!address.includes('.')) return Number(address);
   return address.split('.').reduce((sum, part) => sum * 256 + Number(part), 0);
 }

@@ -5,7 +5,7 @@
 import type { FlowSyncResult, KernelService } from '@flotilla/shared';
 import { type FlowMap, listFlows, putFlows } from './flow-store.ts';
 import { SYNC_INTERVAL_MIN_MS, SYNC_INTERVAL_RATIO, SYNCS_PER_IDLE_COUNT, CLOSING_S } from './limits.ts';
-import { type Flow, type Flows, isNewer, LIFE_PARTS, encodeFlowTable, decodeFlowTable } from './flow-table.ts';
+import { type Flow, type Flows, flowUpdates, LIFE_PARTS, encodeFlowTable, decodeFlowTable } from './flow-table.ts';
 import { flowsName, keyOf } from './rule-names.ts';
 import type { Transition } from './transition.ts';
 
@@ -46,7 +46,7 @@ export class FlowSync {
 
   /** Returns the flow table of a listener for a peer. */
   async exportFlows({ service, transition }: SyncedService): Promise<FlowSyncResult> {
-    const flows = transition.isLearning ? await this.#list(service) : new Map<number, Flow>();
+    const flows = transition.isLearning ? await this.#list(service) : new Map<bigint, Flow>();
     if (flows === null) return 'silent';
     return encodeFlowTable(transition.history(this.#options.nowMs()), withoutEnded(flows, service));
   }
@@ -107,8 +107,7 @@ export class FlowSync {
   async #merge(service: KernelService, received: Flows): Promise<boolean> {
     const known = await this.#list(service);
     if (known === null) return false;
-    const newer = new Map([...received].filter(([client, flow]) => isNewer(flow, known.get(client))));
-    return putFlows(this.#mapOf(service), newer, known);
+    return putFlows(this.#mapOf(service), flowUpdates(received, known), known);
   }
 
   #list(service: KernelService): Promise<Flows | null> {

@@ -22,23 +22,45 @@ export interface Flow {
   readonly life: number;
 }
 
-/** Flows by client address and port, as encoded by `flowKey`. */
-export type Flows = ReadonlyMap<number, Flow>;
+/** Flows by client address, client port and virtual address, as encoded by `flowKey`. */
+export type Flows = ReadonlyMap<bigint, Flow>;
 
 /** The value of `life` that equals a full idle timeout. */
 export const LIFE_PARTS = 0xffff;
-const PORTS_COUNT = 0x1_0000;
+/**
+ * The destination of a wildcard entry, which applies to the client's connections that have no entry of their own. Such
+ * entries come from nodes up to version 0.4.0, which do not record the virtual address.
+ */
+const ANY_DESTINATION = 0;
+const DESTINATION_BYTES = 4;
 const FLOW_BYTES = 10;
 /** A bucket needs four bytes, because slots use all 16-bit values and -1 means no backend. */
 const BUCKET_BYTES = 4;
 
-/** Combines a client's IPv4 address, or the 4-byte hash of its IPv6 address, with its port. */
-export function flowKey(address: number, port: number): number {
-  return address * PORTS_COUNT + port;
+/** Combines a client's IPv4 address or the hash of its IPv6 address, its port, and the hash of the virtual address. */
+export function flowKey(address: number, port: number, destination: number): bigint {
+  return (BigInt(destination) << 48n) | (BigInt(address) << 16n) | BigInt(port);
 }
 
-export function parseFlowKey(key: number): { readonly address: number; readonly port: number } {
-  return { address: Math.floor(key / PORTS_COUNT), port: key % PORTS_COUNT };
+export function parseFlowKey(key: bigint): Readonly<Record<'address' | 'port' | 'destination', number>> {
+  return { address: Number((key >> 16n) & 0xffff_ffffn), port: Number(key & 0xffffn), destination: Number(key >> 48n) };
+}
+
+function wildcardOf(key: bigint): bigint {
+  return BigInt.asUintN(48, key);
+}
+
+/** Returns the entries to write after a peer has sent its flows. */
+export function flowUpdates(received: Flows, known: Flows): Flows {
+  const updates = new Map([...received].filter(([key, flow]) => isNewer(flow, known.get(key))));
+  const covered = [...known].filter(([key]) => key !== wildcardOf(key) && updates.has(wildcardOf(key)));
+  for (const [wildcard, entries] of Map.groupBy(covered, ([key]) => wildcardOf(key))) {
+    const flow = updates.get(wildcard);
+    if (flow === undefined || entries.some(([, { slot }]) => slot === flow.slot)) continue;
+    // This node has missed that the client reused its port, and its outdated entries would hide the wildcard.
+    for (const [key, own] of entries) if (!received.has(key) && isNewer(flow, own)) updates.set(key, flow);
+  }
+  return updates;
 }
 
 /** Whether a flow that another node reports replaces this node's entry for the same client port. */
@@ -53,15 +75,24 @@ export function isNewer({ slot, life }: Flow, known: Flow | undefined): boolean 
 
 export function encodeFlowTable({ fresh, previous, ...ages }: History, flows: Flows): FlowTable {
   const bytes = Buffer.alloc(flows.size * FLOW_BYTES);
+  const destinations = Buffer.alloc(flows.size * DESTINATION_BYTES);
   let at = 0;
-  for (const [key, { slot, life }] of flows) {
-    const { address, port } = parseFlowKey(key);
+  // A node that ignores the destinations keeps the last entry of each client port, which should be the most recent.
+  for (const [key, { slot, life }] of [...flows].toSorted(([, a], [, b]) => a.life - b.life)) {
+    const { address, port, destination } = parseFlowKey(key);
+    destinations.writeUInt32BE(destination, (at / FLOW_BYTES) * DESTINATION_BYTES);
     bytes.writeUInt32BE(address, at);
     bytes.writeUInt16BE(port, at + 4);
     bytes.writeUInt16BE(slot, at + 6);
     at = bytes.writeUInt16BE(life, at + 8);
   }
-  return { ...ages, fresh: packTable(fresh), former: packTable(previous), flows: bytes.toString('base64') };
+  return {
+    ...ages,
+    fresh: packTable(fresh),
+    former: packTable(previous),
+    flows: bytes.toString('base64'),
+    destinations: destinations.toString('base64'),
+  };
 }
 
 /** Decodes a flow table from a peer. Returns null if the value is not a valid one. */
@@ -70,17 +101,21 @@ export function decodeFlowTable(value: unknown): { readonly history: History; re
   const { unchangedMs, followedMs } = fields;
   const fresh = readTable(fields.fresh);
   const previous = readTable(fields.former);
-  const flows = readFlows(fields.flows);
+  const flows = readFlows(fields.flows, fields.destinations);
   if (fresh === null || previous === null || flows === null || !isAge(unchangedMs) || !isAge(followedMs)) return null;
   return { history: { fresh, previous, unchangedMs, followedMs }, flows };
 }
 
-function readFlows(value: unknown): Flows | null {
+function readFlows(value: unknown, packedDestinations: unknown): Flows | null {
   const bytes = readBytes(value);
   if (bytes === null || bytes.length % FLOW_BYTES !== 0 || bytes.length > FLOWS_MAX_COUNT * FLOW_BYTES) return null;
-  const flows = new Map<number, Flow>();
+  const destinations = readBytes(packedDestinations);
+  if (packedDestinations !== undefined && destinations?.length !== (bytes.length / FLOW_BYTES) * DESTINATION_BYTES)
+    return null;
+  const flows = new Map<bigint, Flow>();
   for (let at = 0; at < bytes.length; at += FLOW_BYTES) {
-    const key = flowKey(bytes.readUInt32BE(at), bytes.readUInt16BE(at + 4));
+    const destination = destinations?.readUInt32BE((at / FLOW_BYTES) * DESTINATION_BYTES) ?? ANY_DESTINATION;
+    const key = flowKey(bytes.readUInt32BE(at), bytes.readUInt16BE(at + 4), destination);
     flows.set(key, { slot: bytes.readUInt16BE(at + 6), life: bytes.readUInt16BE(at + 8) });
   }
   return flows;

@@ -8,7 +8,7 @@
  */
 import type { KernelService } from '@flotilla/shared';
 import { COUNTED_S, HANDSHAKE_S, LIMIT_GC_INTERVAL_MS } from './limits.ts';
-import { BEGINS, type Block, counterNames, ENDS, keyOf } from './rule-names.ts';
+import { BEGINS, type Block, connectionKey, counterNames, ENDS, keyOf } from './rule-names.ts';
 
 export interface Limit {
   readonly set: Block;
@@ -29,7 +29,7 @@ export function limitsOf(service: KernelService, slot: number): Limit[] {
     if (count === 0) return [];
     // The size is part of the name, because the kernel cannot resize a set.
     const set = `${owner}_max_${count}`;
-    const type = `type ${service.isV6 ? 'ipv6_addr' : 'ipv4_addr'} . inet_service;`;
+    const type = `${connectionKey(service).type};`;
     const lines = [type, 'flags dynamic, timeout;', `size ${count};`, `gc-interval ${LIMIT_GC_INTERVAL_MS}ms;`];
     return [{ set: [set, lines], chain: [`${key}_${slot}_${kind}_limit`, rulesOf(service, slot, set)] }];
   });
@@ -39,8 +39,8 @@ export function limitsOf(service: KernelService, slot: number): Limit[] {
  * Renders the rules of one limit. If the set is full, a rule that adds to it does not match, and the next rule runs.
  */
 function rulesOf(service: KernelService, slot: number, set: string): string[] {
-  const { isV6, protocol, idleMs } = service;
-  const flow = `${isV6 ? 'ip6' : 'ip'} saddr . ${protocol} sport`;
+  const { protocol, idleMs } = service;
+  const flow = connectionKey(service).fields;
   const countedS = Math.min(COUNTED_S, Math.max(1, Math.ceil(idleMs / 1_000)));
   const count = `update @${set} { ${flow} timeout ${countedS}s }`;
   const drop = `counter name ${counterNames(service, slot).limited} drop`;

@@ -27,6 +27,18 @@ export function counterNames(service: KernelService, slot: number): Record<'all'
   return { all: name, begun: `${name}_begun`, limited: `${name}_limited` };
 }
 
+/**
+ * Returns the set key that identifies a connection of a listener. It includes the virtual address, because a client may
+ * use one port for connections to several addresses.
+ */
+export function connectionKey({ isV6, protocol }: KernelService): { readonly type: string; readonly fields: string } {
+  const [family, address] = isV6 ? ['ip6', 'ipv6_addr'] : ['ip', 'ipv4_addr'];
+  return {
+    type: `type ${address} . inet_service . ${address}`,
+    fields: `${family} saddr . ${protocol} sport . ${family} daddr`,
+  };
+}
+
 export function flowsName(service: Pick<KernelService, 'listener' | 'isV6'>): string {
   return `${keyOf(service)}_flows`;
 }

@@ -13,7 +13,17 @@ import { copyRules, NOTIFIED_SLOT } from './copy-rules.ts';
 import { limitsOf } from './limit-rules.ts';
 import { BUCKETS_COUNT, CLOSING_S, FLOWS_MAX_COUNT, HASH_SEED } from './limits.ts';
 import { openRules } from './tracking-rules.ts';
-import { BEGINS, type Block, counterNames, ENDS, flowsName, keyOf, MOVED, nameOfContent } from './rule-names.ts';
+import {
+  BEGINS,
+  type Block,
+  connectionKey,
+  counterNames,
+  ENDS,
+  flowsName,
+  keyOf,
+  MOVED,
+  nameOfContent,
+} from './rule-names.ts';
 
 /** How a backend is reached from this machine. */
 export interface BackendPath {
@@ -41,18 +51,18 @@ const NO_BACKEND = 2 * MOVED;
 const SHORT_ADDRESS = 'jhash ip6 saddr mod 4294967295 seed 7';
 
 /** Returns the flow table and the set of closing connections. Both survive reloads of the rules. */
-export function flowStateOf({ service: { isV6, idleMs, ...service } }: ServedService): {
+export function flowStateOf({ service }: ServedService): {
   readonly map: Block;
   readonly set: Block;
 } {
-  const type = `type ${isV6 ? 'ipv6_addr' : 'ipv4_addr'} . inet_service`;
-  const shortType = `type ${isV6 ? 'mark' : 'ipv4_addr'} . inet_service`;
+  const { isV6, idleMs } = service;
+  const shortType = isV6 ? 'type mark . inet_service . classid' : 'type ipv4_addr . inet_service . mark';
   const common = ['flags dynamic, timeout;', `size ${FLOWS_MAX_COUNT};`];
   const idle = `timeout ${Math.max(1, Math.ceil(idleMs / 1_000))}s;`;
-  const key = keyOf({ isV6, ...service });
+  const key = keyOf(service);
   return {
-    map: [flowsName({ isV6, ...service }), [`${shortType} : mark;`, ...common, idle]],
-    set: [`${key}_closing`, [`${type};`, ...common, `timeout ${CLOSING_S}s;`]],
+    map: [flowsName(service), [`${shortType} : mark;`, ...common, idle]],
+    set: [`${key}_closing`, [`${connectionKey(service).type};`, ...common, `timeout ${CLOSING_S}s;`]],
   };
 }
 
@@ -83,14 +93,43 @@ export function isRefusing({ service, buckets }: ServedService): boolean {
   return service.protocol === 'tcp' && buckets.fresh.some((slot) => slot < 0);
 }
 
+/**
+ * Returns the statements for a packet's flow table entry. The last part of its key is a hash of the virtual address,
+ * which is never 0, or else 0 for `ANY_DESTINATION`. That is also written as a hash, because nft 1.0.6 allows no constant
+ * in a key. Nodes exchange the keys, so the hashes must never change.
+ */
+function flowStatements(
+  service: KernelService,
+  destination: 'exact' | 'any',
+): Record<'known' | 'remember' | 'forget' | 'forgetSoon', string> {
+  const { isV6, protocol } = service;
+  const range = destination === 'any' ? 'mod 1 seed 7' : 'mod 4294967294 seed 7 offset 1';
+  const [port, hash] = [`${protocol} sport`, `jhash ${isV6 ? 'ip6' : 'ip'} daddr ${range}`];
+  const entry = `${isV6 ? SHORT_ADDRESS : 'ip saddr'} . ${port} . ${hash}`;
+  const map = `@${flowsName(service)}`;
+  // A lookup accepts a hash only through a typed field, and IPv6 has two hashes, so it borrows the packet's priority.
+  // That is 0 again before the packet leaves: a miss is followed by the lookup for the destination 0.
+  const known = isV6
+    ? `meta priority set ${hash} meta mark set ${SHORT_ADDRESS} ` +
+      `meta mark set meta mark . ${port} . meta priority map ${map} meta priority set 0 `
+    : `meta mark set ${hash} meta mark set ip saddr . ${port} . meta mark map ${map} `;
+  return {
+    known,
+    remember: `update ${map} { ${entry} : meta mark }`,
+    forget: `delete ${map} { ${entry} : meta mark }`,
+    forgetSoon: `update ${map} { ${entry} timeout ${CLOSING_S}s : meta mark }`,
+  };
+}
+
 export function serviceChains(served: ServedService): Block[] {
   const { service, paths } = served;
   const { protocol, isV6, isBySource } = service;
   const isTcp = protocol === 'tcp';
   const key = keyOf(service);
   const family = isV6 ? 'ip6' : 'ip';
-  const flow = `${family} saddr . ${protocol} sport`;
-  const hash = `meta mark set jhash ${isBySource ? `${family} saddr` : flow} mod ${BUCKETS_COUNT} seed ${HASH_SEED}`;
+  const flow = connectionKey(service).fields;
+  const client = isBySource ? `${family} saddr` : `${family} saddr . ${protocol} sport`;
+  const hash = `meta mark set jhash ${client} mod ${BUCKETS_COUNT} seed ${HASH_SEED}`;
   const tables = tablesOf(served);
   const choose = ([name]: Block): string => `${hash} meta mark set meta mark map @${name}`;
   const chooseFresh = choose(tables.fresh);
@@ -100,28 +139,28 @@ export function serviceChains(served: ServedService): Block[] {
   const slots = paths.map(({ slot }) => `${slot} : goto ${key}_${slot}`);
   const dispatch = slots.length === 0 ? [] : [`meta mark vmap { ${slots.join(', ')} }`];
   const exits = [...(isTcp ? [openRules(service).chain] : []), ...paths.flatMap((path) => exitOf(service, path))];
-  const shortFlow = isV6 ? `${SHORT_ADDRESS} . ${protocol} sport` : flow;
-  const remember = `update @${key}_flows { ${shortFlow} : meta mark }`;
-  const forget = `delete @${key}_flows { ${shortFlow} : meta mark }`;
-  const forgetSoon = `update @${key}_flows { ${shortFlow} timeout ${CLOSING_S}s : meta mark }`;
-  const found = isV6 ? `${SHORT_ADDRESS} meta mark set meta mark . ${protocol} sport` : flow;
-  const known = `meta mark set ${found} map @${key}_flows `;
+  const { known, remember, forget, forgetSoon } = flowStatements(service, 'exact');
+  const wildcard = flowStatements(service, 'any');
+  const endWildcard = `${ENDS}${wildcard.known}${wildcard.forgetSoon}`;
   const first: Block[] = [
     [
       key,
       [
-        ...(isTcp ? [`${BEGINS}goto ${key}_begin`] : []),
+        ...(isTcp ? [`${BEGINS}goto ${key}_begin`, endWildcard] : []),
         `${known}goto ${key}_known`,
+        `${wildcard.known}goto ${key}_wildcard`,
         `${choose(tables.open)} goto ${key}_unknown`,
       ],
     ],
+    // The wildcard entry is renewed too, because a full table has no room for the connection's own entry.
+    [`${key}_wildcard`, [...(isTcp ? [`${ENDS}goto ${key}_known`] : []), wildcard.remember, `goto ${key}_known`]],
     [`${key}_unknown`, [`${IS_MOVED} ${unmark} ${remember}`, `goto ${key}_to`]],
     // If the connection's backend is gone, choose another one, which does not know the connection and resets it.
     [`${key}_to`, [...dispatch, `${chooseFresh} ${unmark}`, ...dispatch, refuse]],
   ];
   if (!isTcp) return [...first, [`${key}_known`, [remember, `goto ${key}_to`]], ...exits];
   const closing = `@${key}_closing`;
-  const forgetAll = `delete ${closing} { ${flow} } ${forget}`;
+  const forgetAll = `delete ${closing} { ${flow} } ${forget} ${wildcard.forget}`;
   const copies = copyRules(paths);
   return [
     ...first,
@@ -130,6 +169,7 @@ export function serviceChains(served: ServedService): Block[] {
       [
         // The client is reusing a port, so all nodes must forget the backend of its previous connection.
         `${known}${chooseFresh} goto ${key}_tell`,
+        `${wildcard.known}${chooseFresh} goto ${key}_tell`,
         `${chooseFresh} ${IS_MOVED} goto ${key}_tell`,
         `goto ${key}_to`,
       ],
@@ -139,12 +179,16 @@ export function serviceChains(served: ServedService): Block[] {
       `${key}_known`,
       [
         `${ENDS}update ${closing} { ${flow} } ${forgetSoon} ${copies.ends}`,
-        `${flow} ${closing} goto ${key}_to`,
+        // A client that has closed only its sending side can keep receiving for any length of time.
+        `${flow} ${closing} update ${closing} { ${flow} } ${forgetSoon} goto ${key}_to`,
         remember,
         `goto ${key}_to`,
       ],
     ],
-    [`${key}_heard`, [`${BEGINS}${forgetAll} ${NOTIFIED_SLOT} ${remember}`, `${ENDS}${known}${forgetSoon}`, 'drop']],
+    [
+      `${key}_heard`,
+      [`${BEGINS}${forgetAll} ${NOTIFIED_SLOT} ${remember}`, `${ENDS}${known}${forgetSoon}`, endWildcard, 'drop'],
+    ],
     ...exits,
   ];
 }

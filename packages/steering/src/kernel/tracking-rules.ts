@@ -4,24 +4,23 @@
  */
 import type { KernelService } from '@flotilla/shared';
 import { ENDED_S, OPEN_MAX_COUNT } from './limits.ts';
-import { BEGINS, type Block, ENDS, keyOf, openName } from './rule-names.ts';
+import { BEGINS, type Block, connectionKey, ENDS, keyOf, openName } from './rule-names.ts';
 
 export function openSets(service: KernelService): Block[] {
   if (service.protocol !== 'tcp') return [];
-  const address = service.isV6 ? 'ipv6_addr' : 'ipv4_addr';
+  const { type } = connectionKey(service);
   const common = ['flags dynamic, timeout;', `size ${OPEN_MAX_COUNT};`];
   return [
-    [openName(service), [`type ${address} . inet_service . ${address} . mark;`, ...common]],
-    [`${keyOf(service)}_ended`, [`type ${address} . inet_service;`, ...common]],
+    [openName(service), [`${type} . mark;`, ...common]],
+    [`${keyOf(service)}_ended`, [`${type};`, ...common]],
   ];
 }
 
 /** Returns the tracking chain and the rule that jumps to it. The packet mark must be the backend's slot. */
 export function openRules(service: KernelService): { readonly rule: string; readonly chain: Block } {
-  const family = service.isV6 ? 'ip6' : 'ip';
   const [open, ended] = [`@${openName(service)}`, `@${keyOf(service)}_ended`];
-  const client = `${family} saddr . tcp sport`;
-  const connection = `${client} . ${family} daddr . meta mark`;
+  const client = connectionKey(service).fields;
+  const connection = `${client} . meta mark`;
   const idleS = Math.max(1, Math.ceil(service.idleMs / 1_000));
   const rules = [
     // The final ACK follows the FIN, and must not add the connection again.
