@@ -69,6 +69,8 @@ export interface FlowTable {
   /** Lookup tables by hash bucket: the backend for new connections, and the backend before the most recent changes. */
   readonly fresh: string;
   readonly former: string;
+  /** The service's `isBySource` at the time of `former`. */
+  readonly wasBySource?: boolean;
   /** Time since `fresh` last changed. */
   readonly unchangedMs: number;
   /** How long the service has been tracked, by this node or by the node that it synced from. */

@@ -2,6 +2,7 @@
 import type { KernelBackend } from '@flotilla/shared';
 import { describe, expect, it } from 'vitest';
 import { bucketsOf } from './buckets.ts';
+import { decodeFlowTable, encodeFlowTable } from './flow-table.ts';
 import { BUCKETS_COUNT, TRANSITION_GRACE_MS } from './limits.ts';
 import { Transition } from './transition.ts';
 
@@ -65,14 +66,28 @@ describe('new connections', () => {
 
 describe('established connections', () => {
   const update = (transition: Transition, backends: readonly KernelBackend[], nowMs: number) =>
-    transition.update({ backends, idleMs: 1_000 }, nowMs);
-  const begin = (backends: readonly KernelBackend[]) => new Transition({ backends, idleMs: 1_000 }, 0);
+    transition.update({ backends, idleMs: 1_000, isBySource: false }, nowMs);
+  const begin = (backends: readonly KernelBackend[]) =>
+    new Transition({ backends, idleMs: 1_000, isBySource: false }, 0);
 
   it('keeps idle connections on their backend for an idle timeout that was raised', () => {
     const transition = begin(three);
-    const service = { backends: [...three, backend(4)], idleMs: 5_000 };
+    const service = { backends: [...three, backend(4)], idleMs: 5_000, isBySource: false };
     transition.update(service, 0);
     expect(shares(transition.update(service, 4_000).open)).not.toHaveProperty('4');
+  });
+
+  it('keeps the previous hash for established connections, also on a node that starts after it changed', () => {
+    const service = { backends: three, idleMs: 1_000, isBySource: true };
+    const [transition, late] = [begin(three), new Transition(service, 900)];
+    transition.update(service, 500);
+    const { history } = decodeFlowTable(encodeFlowTable(transition.history(1_000), new Map()))!;
+    expect(late.adopt(history, 1_000)).toBe(true);
+    for (const node of [transition, late]) {
+      expect(node.isSettled).toBe(false);
+      const hashes = [1_500, 1_501, 1_501 + TRANSITION_GRACE_MS].map((nowMs) => node.update(service, nowMs).rehash);
+      expect(hashes).toEqual([{ isBySource: false }, { isBySource: true }, undefined]);
+    }
   });
 
   it('tracks no flows while all backends are available and unchanged', () => {
@@ -117,7 +132,7 @@ describe('established connections', () => {
     const transition = begin(three);
     const next = [backend(1), backend(2, { weight: 10 }), backend(3)];
     const { open } = update(transition, next, 500);
-    const late = new Transition({ backends: next, idleMs: 1_000 }, 900);
+    const late = new Transition({ backends: next, idleMs: 1_000, isBySource: false }, 900);
     expect(update(late, next, 900).open).not.toEqual(open);
     expect(late.adopt(transition.history(1_000), 1_000)).toBe(true);
     expect(update(late, next, 1_000).open).toEqual(open);

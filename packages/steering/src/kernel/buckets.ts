@@ -16,6 +16,11 @@ export interface Buckets {
   readonly open: Int32Array;
   /** The table from before the recent changes, which older connections may still follow. */
   readonly previous: Int32Array;
+  /**
+   * Set if the client's port was recently added to the hash or removed from it, which can move any connection. It gives
+   * the hash that selects the bucket in `open`.
+   */
+  readonly rehash?: { readonly isBySource: boolean };
 }
 
 /** Computes the bucket tables. `previous`: the table of established connections, or null for the configured one. */

@@ -11,6 +11,8 @@ import { SYNCS_PER_IDLE_COUNT, BUCKETS_COUNT, FLOWS_MAX_COUNT } from './limits.t
 export interface History {
   readonly fresh: Int32Array;
   readonly previous: Int32Array;
+  /** The hash of `previous`. Nodes up to version 0.4.0 do not report it. */
+  readonly wasBySource?: boolean;
   readonly unchangedMs: number;
   readonly followedMs: number;
 }
@@ -73,7 +75,7 @@ export function isNewer({ slot, life }: Flow, known: Flow | undefined): boolean 
   return life - known.life > LIFE_PARTS / SYNCS_PER_IDLE_COUNT / 2;
 }
 
-export function encodeFlowTable({ fresh, previous, ...ages }: History, flows: Flows): FlowTable {
+export function encodeFlowTable({ fresh, previous, ...rest }: History, flows: Flows): FlowTable {
   const bytes = Buffer.alloc(flows.size * FLOW_BYTES);
   const destinations = Buffer.alloc(flows.size * DESTINATION_BYTES);
   let at = 0;
@@ -87,7 +89,7 @@ export function encodeFlowTable({ fresh, previous, ...ages }: History, flows: Fl
     at = bytes.writeUInt16BE(life, at + 8);
   }
   return {
-    ...ages,
+    ...rest,
     fresh: packTable(fresh),
     former: packTable(previous),
     flows: bytes.toString('base64'),
@@ -98,12 +100,13 @@ export function encodeFlowTable({ fresh, previous, ...ages }: History, flows: Fl
 /** Decodes a flow table from a peer. Returns null if the value is not a valid one. */
 export function decodeFlowTable(value: unknown): { readonly history: History; readonly flows: Flows } | null {
   const fields = (value ?? {}) as Partial<Record<keyof FlowTable, unknown>>;
-  const { unchangedMs, followedMs } = fields;
+  const { unchangedMs, followedMs, wasBySource } = fields;
   const fresh = readTable(fields.fresh);
   const previous = readTable(fields.former);
   const flows = readFlows(fields.flows, fields.destinations);
   if (fresh === null || previous === null || flows === null || !isAge(unchangedMs) || !isAge(followedMs)) return null;
-  return { history: { fresh, previous, unchangedMs, followedMs }, flows };
+  const hash = typeof wasBySource === 'boolean' ? { wasBySource } : {};
+  return { history: { fresh, previous, unchangedMs, followedMs, ...hash }, flows };
 }
 
 function readFlows(value: unknown, packedDestinations: unknown): Flows | null {

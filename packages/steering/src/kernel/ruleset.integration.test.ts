@@ -79,6 +79,26 @@ send(b'')`;
     expect(stdout, stderr).toBe('2\n');
   });
 
+  it('forwards established connections that arrive on a bridge while all backends are draining', () => {
+    const send = `
+import socket
+link = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
+link.bind(('near', 0))
+ip, ack = '45000028 00010000 4006666a 0a000002 0a000064', '0fa01538 00000001 00000001 501003e8 00000000'
+link.send(bytes.fromhex('020000000010 020000000099 0800' + ip + ack))`;
+    const script = `
+      ip link add lan address 02:00:00:00:00:10 up type bridge
+      ip link add far master lan up type veth peer name near; ip link set near up
+      until bridge link | grep -q forwarding; do sleep 0.05; done
+      nft -f -
+      python3 -c "${send}"
+      nft list counters | grep -c 'packets 1'`;
+    const backends = served().service.backends.map((backend) => ({ ...backend, takesNew: false }));
+    const input = transaction(TABLE, rulesetOf(['lan'], [served({ backends })], 'alive'), null);
+    const { stdout, stderr } = spawnSync('unshare', ['-n', 'sh', '-ec', script], { input, encoding: 'utf8' });
+    expect(stdout, stderr).toBe('1\n');
+  });
+
   it('resets connections if no backend is available, instead of dropping them', () => {
     const rules = (['10.0.0.100', 'fd00::100'] as const).map((ip) =>
       served({ addresses: [ip], isV6: ip[0] === 'f', backends: [] }),

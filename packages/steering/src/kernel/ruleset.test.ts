@@ -15,6 +15,15 @@ describe('the rules of the kernel engine', () => {
     expect(text('eth0')).toContain('ip daddr . tcp dport vmap { 10.0.0.100 . 5432 : goto l_my_db_v4, 10.0.0.101');
   });
 
+  it('records all connections after a change of the hash, and finds established ones with the previous hash', () => {
+    const entry = served({ isBySource: true });
+    const buckets = { ...entry.buckets, rehash: { isBySource: false } };
+    const text = transaction(TABLE, rulesetOf(['lo'], [{ ...entry, buckets }], 'alive'), null);
+    expect(text).toMatch(/jhash ip saddr \. tcp sport mod .*_unknown/);
+    expect(text).toMatch(/jhash ip saddr mod .*_tell/);
+    expect(text).not.toMatch(/ 4092 : [123] /);
+  });
+
   it('hooks all interfaces, even if their names differ only in punctuation', () => {
     const text = transaction(TABLE, rulesetOf(['br-1', 'br_1', 'br.1'], [served()], 'alive'), null);
     expect(text.match(/hook ingress/g)).toHaveLength(3);

@@ -11,7 +11,7 @@ import { limitsOf } from './limit-rules.ts';
 import { REFUSALS_PRIORITY, RULES_PRIORITY } from './limits.ts';
 import { openSets } from './tracking-rules.ts';
 import { type Block, counterNames, keyOf, nameOfContent } from './rule-names.ts';
-import { isRefusing, flowStateOf, type ServedService, serviceChains, tablesOf } from './service-rules.ts';
+import { isRefusing, flowStateOf, NO_BACKEND, type ServedService, serviceChains, tablesOf } from './service-rules.ts';
 
 type Blocks = ReadonlyMap<string, readonly string[]>;
 
@@ -74,12 +74,16 @@ export function rulesetOf(devices: readonly string[], served: readonly ServedSer
   };
 }
 
-/** Renders the rules that reset connections. They only see packets that the ingress chains did not forward. */
+/**
+ * Renders the rules that reset the connections which the ingress chains have marked. With br_netfilter, a bridge runs
+ * the prerouting hook before its ingress hook. The rules then see the packets of draining backends too, and must run
+ * again at input.
+ */
 function refusalsOf(devices: readonly string[], served: ServedService): string[] {
   const { isV6, addresses, port } = served.service;
   if (!isRefusing(served)) return [];
   const to = `${isV6 ? 'ip6' : 'ip'} daddr { ${addresses.join(', ')} } tcp dport ${port}`;
-  return devices.map((device) => `iifname "${device}" ${to} reject with tcp reset`);
+  return devices.map((device) => `iifname "${device}" ${to} meta mark ${NO_BACKEND} reject with tcp reset`);
 }
 
 /**
@@ -137,9 +141,13 @@ export function transaction(table: string, next: Ruleset, previous: Ruleset | nu
     previous === null
       ? removal(table)
       : [`flush table netdev ${table}`, ...deletions, ...tableDeletion(`inet ${table}`)];
-  const hook = `type filter hook prerouting priority ${REFUSALS_PRIORITY};`;
-  const refusals =
-    next.refusals.length === 0 ? [] : [`table inet ${table} {`, 'chain refusals {', hook, ...next.refusals, '}', '}'];
+  const chains = ['prerouting', 'input'].flatMap((hook) => [
+    `chain refusals_${hook} {`,
+    `type filter hook ${hook} priority ${REFUSALS_PRIORITY};`,
+    ...next.refusals,
+    '}',
+  ]);
+  const refusals = next.refusals.length === 0 ? [] : [`table inet ${table} {`, ...chains, '}'];
   return `${[...begin, `table netdev ${table} {`, ...blocks, '}', ...refusals].join('\n')}\n`;
 }
 

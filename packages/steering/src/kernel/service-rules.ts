@@ -43,7 +43,7 @@ export interface ServedService {
 const IS_MOVED = `meta mark ${MOVED}-${2 * MOVED - 1}`;
 const NOT_MOVED = 0xfffe_ffff;
 /** The packet mark for a bucket without a backend. */
-const NO_BACKEND = 2 * MOVED;
+export const NO_BACKEND = 2 * MOVED;
 /**
  * Hashes an IPv6 address to 4 bytes, because nft 1.0.6 cannot write map keys longer than 16 bytes. Two clients with the
  * same port collide about once in a billion.
@@ -70,14 +70,14 @@ export function flowStateOf({ service }: ServedService): {
  * Returns the maps from bucket to packet mark, with `MOVED` set for buckets whose backend changed. The maps are named
  * by their content, so listeners share them and a reload skips unchanged ones.
  */
-export function tablesOf({ buckets: { fresh, open, previous } }: ServedService): {
+export function tablesOf({ buckets: { fresh, open, previous, rehash } }: ServedService): {
   open: Block;
   fresh: Block;
 } {
   const tableOf = (slots: Int32Array): Block => {
     const markOf = (slot: number, bucket: number): number => {
       if (slot < 0) return NO_BACKEND;
-      return fresh[bucket] !== previous[bucket] ? slot + MOVED : slot;
+      return rehash !== undefined || fresh[bucket] !== previous[bucket] ? slot + MOVED : slot;
     };
     const elements = [...slots].map((slot, bucket) => `${bucket} : ${markOf(slot, bucket)}`).join(', ');
     return [
@@ -95,8 +95,8 @@ export function isRefusing({ service, buckets }: ServedService): boolean {
 
 /**
  * Returns the statements for a packet's flow table entry. The last part of its key is a hash of the virtual address,
- * which is never 0, or else 0 for `ANY_DESTINATION`. That is also written as a hash, because nft 1.0.6 allows no constant
- * in a key. Nodes exchange the keys, so the hashes must never change.
+ * which is never 0, or else 0 for `ANY_DESTINATION`. That is also written as a hash, because nft 1.0.6 allows no
+ * constant in a key. Nodes exchange the keys, so the hashes must never change.
  */
 function flowStatements(
   service: KernelService,
@@ -123,19 +123,20 @@ function flowStatements(
 
 export function serviceChains(served: ServedService): Block[] {
   const { service, paths } = served;
-  const { protocol, isV6, isBySource } = service;
+  const { protocol, isV6 } = service;
   const isTcp = protocol === 'tcp';
   const key = keyOf(service);
   const family = isV6 ? 'ip6' : 'ip';
   const flow = connectionKey(service).fields;
-  const client = isBySource ? `${family} saddr` : `${family} saddr . ${protocol} sport`;
-  const hash = `meta mark set jhash ${client} mod ${BUCKETS_COUNT} seed ${HASH_SEED}`;
   const tables = tablesOf(served);
-  const choose = ([name]: Block): string => `${hash} meta mark set meta mark map @${name}`;
-  const chooseFresh = choose(tables.fresh);
+  const choose = ([name]: Block, { isBySource }: Pick<KernelService, 'isBySource'>): string => {
+    const client = isBySource ? `${family} saddr` : `${family} saddr . ${protocol} sport`;
+    return `meta mark set jhash ${client} mod ${BUCKETS_COUNT} seed ${HASH_SEED} meta mark set meta mark map @${name}`;
+  };
+  const chooseFresh = choose(tables.fresh, service);
   const unmark = `meta mark set meta mark & ${NOT_MOVED}`;
   // The reset comes from the `refusals` of the ruleset.
-  const refuse = isRefusing(served) ? 'meta mark set 0 accept' : 'drop';
+  const refuse = isRefusing(served) ? `meta mark set ${NO_BACKEND} accept` : 'drop';
   const slots = paths.map(({ slot }) => `${slot} : goto ${key}_${slot}`);
   const dispatch = slots.length === 0 ? [] : [`meta mark vmap { ${slots.join(', ')} }`];
   const exits = [...(isTcp ? [openRules(service).chain] : []), ...paths.flatMap((path) => exitOf(service, path))];
@@ -149,7 +150,7 @@ export function serviceChains(served: ServedService): Block[] {
         ...(isTcp ? [`${BEGINS}goto ${key}_begin`, endWildcard] : []),
         `${known}goto ${key}_known`,
         `${wildcard.known}goto ${key}_wildcard`,
-        `${choose(tables.open)} goto ${key}_unknown`,
+        `${choose(tables.open, served.buckets.rehash ?? service)} goto ${key}_unknown`,
       ],
     ],
     // The wildcard entry is renewed too, because a full table has no room for the connection's own entry.
