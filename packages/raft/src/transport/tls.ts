@@ -16,9 +16,26 @@ export interface ListenerEvents {
 }
 
 const MIN_VERSION = 'TLSv1.3';
-const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+const PEM = /-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----[^-]+-----END (?:X509 |TRUSTED )?CERTIFICATE-----/g;
 /** Maximum length of the chain from a node's certificate to the CA. */
 const CHAIN_MAX_COUNT = 8;
+
+/** The unfinished handshakes of each server, by address, because a TLS socket does not expose its underlying socket. */
+const handshakes = new WeakMap<Server, Map<string, Socket>>();
+const addressesOf = (socket: Socket): string => `${socket.remoteAddress}|${socket.remotePort}|${socket.localAddress}`;
+
+function trackHandshakes(server: TlsServer): void {
+  const pending = new Map<string, Socket>();
+  handshakes.set(server, pending);
+  server.prependListener('connection', (socket: Socket) => {
+    const key = addressesOf(socket);
+    pending.set(key, socket);
+    socket.once('close', () => {
+      if (pending.get(key) === socket) pending.delete(key);
+    });
+  });
+  server.on('secureConnection', (socket) => pending.delete(addressesOf(socket)));
+}
 
 export function listener(tls: TransportTls | undefined, { onSocket, onRefused }: ListenerEvents): Server {
   if (!tls) return createPlainServer({ noDelay: true }, onSocket);
@@ -29,6 +46,7 @@ export function listener(tls: TransportTls | undefined, { onSocket, onRefused }:
     minVersion: MIN_VERSION,
     handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
   });
+  trackHandshakes(server);
   server.on('secureConnection', onSocket);
   // A failed TLS handshake affects only one client. Node closes the socket, except after a handshake timeout.
   server.on('tlsClientError', (error: NodeJS.ErrnoException, socket) => {
@@ -41,10 +59,12 @@ export function listener(tls: TransportTls | undefined, { onSocket, onRefused }:
   return server;
 }
 
-/** Replaces the certificates for future connections. Existing connections are unaffected. */
+/** Replaces the certificates for future connections. Established connections are unaffected. */
 export function renewListener(server: Server, tls: TransportTls): void {
   if (!(server instanceof TlsServer)) throw new Error('a listener without TLS cannot be given certificates');
   server.setSecureContext({ ...tls, minVersion: MIN_VERSION });
+  // An unfinished handshake would still verify its peer against the previous CAs.
+  for (const socket of handshakes.get(server)?.values() ?? []) socket.destroy();
 }
 
 export function dial(
@@ -57,6 +77,9 @@ export function dial(
   return connectTls({ ...address, ...tls, ...identity }, onConnected);
 }
 
+const isIssuedBy = (certificate: X509Certificate, issuer: X509Certificate): boolean =>
+  certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
+
 /** Returns a predicate for whether these CAs trust an already connected peer. Throws if they cannot be parsed. */
 export function trustedBy({ ca }: TransportTls): (socket: Socket) => boolean {
   const authorities = (String(ca).match(PEM) ?? []).map((pem) => new X509Certificate(pem));
@@ -66,7 +89,9 @@ export function trustedBy({ ca }: TransportTls): (socket: Socket) => boolean {
     for (let depth = 0; certificate !== undefined && depth < CHAIN_MAX_COUNT; depth += 1) {
       const { issuerCertificate } = certificate;
       for (const authority of authorities)
-        if (certificate.checkIssued(authority) && certificate.verify(authority.publicKey)) return true;
+        if (certificate.raw.equals(authority.raw) || isIssuedBy(certificate, authority)) return true;
+      // Despite its name, `issuerCertificate` is merely the next certificate that the peer sent.
+      if (issuerCertificate?.ca !== true || !isIssuedBy(certificate, issuerCertificate)) return false;
       certificate = issuerCertificate;
     }
     return false;
