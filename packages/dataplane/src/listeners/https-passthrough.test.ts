@@ -68,3 +68,17 @@ test('chooses certificates only by certificateByName if it is set', async () => 
   const subjects = await Promise.all(names.map(async (name) => (await dial(name)).subject));
   expect(subjects).toEqual(['two', 'three', 'one', 'one']);
 });
+
+test('answers a pending challenge for a name that is passed through, and passes other validations on', async () => {
+  const secure = createServer({ cert: own.certPem, key: own.keyPem });
+  proxy.addPool('app', (await startStreamBackend('hello', { secure })).port);
+  const challenge = { type: 'tls-alpn-01', identifier: 'db.test', token: 't', keyAuthorization: 't.k' } as const;
+  for (const isPending of [true, false]) {
+    proxy.acmeChallenges = isPending ? [challenge] : [];
+    await apply({ routes: [PASSTHROUGH, TERMINATED] });
+    const socket = proxy.dialTls({ servername: 'db.test', ALPNProtocols: ['acme-tls/1'] });
+    await once(socket, 'secureConnect');
+    expect(socket.getPeerX509Certificate()?.subjectAltName).toBe(isPending ? 'DNS:db.test' : 'DNS:backend');
+    expect((await dial('db.test')).subject).toBe('backend');
+  }
+});

@@ -287,9 +287,10 @@ export class StreamListener implements ListenerHandle {
       this.#reject(socket, 'client-hello-timeout'),
     );
     socket.once('close', () => timeout.cancel());
-    peekServerName(socket, ({ serverName }) => {
+    peekServerName(socket, (hello) => {
       timeout.cancel();
-      if (this.#table.matchSni(serverName) === null) this.#terminate(tracked, endpoints);
+      const isChallenge = this.#tls.challengeFor(hello) !== undefined;
+      if (isChallenge || this.#table.matchSni(hello.serverName) === null) this.#terminate(tracked, endpoints);
       else this.#start(tracked, { socket, endpoints, tls: null });
     });
   }

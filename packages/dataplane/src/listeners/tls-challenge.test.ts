@@ -127,6 +127,7 @@ test('answers challenges for addresses and long names', async () => {
   await validate({ servername: '1.2.0.192.in-addr.arpa' }, { name: 'IP Address:192.0.2.1' });
   const servername = `f.1.${'0.'.repeat(22)}8.b.d.0.1.0.0.2.ip6.arpa`;
   await validate({ servername }, { name: 'IP Address:2001:DB8:0:0:0:0:0:1F' });
+  await validate({ servername: `${servername}.` }, { name: 'IP Address:2001:DB8:0:0:0:0:0:1F' });
   await validate({ servername: long }, { name: `DNS:${long}` });
 });
 

@@ -7,7 +7,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { TlsSettings } from '@flotilla/native';
-import { errorText, type ListenerSpec, type ListenerTls } from '@flotilla/shared';
+import { type AcmeChallenge, errorText, type ListenerSpec, type ListenerTls } from '@flotilla/shared';
 import type { TlsIdentity } from '../base/connection.ts';
 import type { Timers } from '../base/timers.ts';
 import type { Certificate, Certificates } from '../routing/certificate-store.ts';
@@ -15,6 +15,7 @@ import { type Challenges, NO_CHALLENGES } from '../routing/challenges.ts';
 import type { RoutingTable } from '../routing/table.ts';
 import type { Wire } from '../wire/wire.ts';
 import { CertificateSet } from './certificate-set.ts';
+import type { ClientHello } from './client-hello.ts';
 import { peekServerName } from './peek-server-name.ts';
 import { type Secured, TlsAcceptor } from './tls-acceptor.ts';
 import { answerTlsChallenge } from './tls-challenge.ts';
@@ -120,6 +121,11 @@ export class TlsTermination {
     this.#current?.set.clear();
   }
 
+  /** Returns the pending tls-alpn-01 challenge that a connection validates, if any. */
+  challengeFor({ isAcme, serverName }: ClientHello): AcmeChallenge | undefined {
+    return isAcme === true ? this.#challenges.byServerName.get(serverName.replace(/\.$/, '')) : undefined;
+  }
+
   /** `done` is not called if the connection only validates an ACME challenge. */
   handshake(socket: Wire, done: (outcome: HandshakeOutcome) => void): void {
     if (this.#current === null) return done({ type: 'error', reason: 'tls-not-configured' });
@@ -132,8 +138,9 @@ export class TlsTermination {
       else done({ type: 'error', reason: 'tls-not-configured' });
     };
     socket.on('close', failed);
-    peekServerName(socket, ({ serverName, isAcme, ticket }) => {
-      const challenge = isAcme === true ? this.#challenges.byServerName.get(serverName) : undefined;
+    peekServerName(socket, (hello) => {
+      const { serverName, ticket } = hello;
+      const challenge = this.challengeFor(hello);
       isChallenge = challenge !== undefined;
       if (challenge !== undefined) return answerTlsChallenge(socket, challenge, CIPHERS);
       const current = this.#current;
