@@ -213,6 +213,8 @@ async function reloadInvalidFiles(): Promise<void> {
   install('n1', previous);
   for (const file of ['', '-key']) copyFileSync(join(previous, `n2${file}.pem`), activePath(`n1${file}.pem`));
   await refused(/were not reloaded: the certificate is for CN=n2, not for n1/);
+  install('n1', next);
+  await refused(/were not reloaded: nodes with this tlsCa would reject tlsCert/);
   writeFileSync(activePath('n1.pem'), 'junk');
   await refused(/tlsCert.*has no complete PEM certificate/);
   install('n1', previous);

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type ErrorDetail, errorText, parseClusterSecrets } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
+import { replacementError } from './certificate-replacement.ts';
 import { storeError } from './data-dir.ts';
 import { listenErrors } from './listen-check.ts';
 import { type IssueCertificate, withOwnCertificate } from './own-certificate.ts';
@@ -97,7 +98,7 @@ export class Reloader {
       ...IDENTITY.map((key) => (changed.includes(key) ? `${key} is now ${settings[key]}, not ${running[key]}` : null)),
       storeError(running.dataDir),
       ...(await listenErrors(running, settings)),
-      renewalError(settings),
+      renewalError(settings) ?? (await replacementError(running, settings)),
     ];
     return { settings, errors: errors.filter((error) => error !== null), changed };
   }
@@ -115,7 +116,10 @@ export class Reloader {
     if (!resolved.ok)
       throw new Error(`invalid settings: ${resolved.errors.map(publicText).join('; ')}`, { cause: resolved.errors });
     const after = await withOwnCertificate(resolved.settings, issue, supervisor.settings);
-    const error = transitionError(supervisor.settings, after) ?? renewalError(after);
+    const error =
+      transitionError(supervisor.settings, after) ??
+      renewalError(after) ??
+      (await replacementError(supervisor.settings, resolved.settings));
     if (error !== null) throw new Error(error);
     return withCredentials(supervisor.settings, after);
   }
