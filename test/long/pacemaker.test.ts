@@ -128,7 +128,10 @@ describe.skipIf(!isPossible)('the Pacemaker resource agent', () => {
     expect((await node.call('PUT', '/v1/config', { body: slower })).status).toBe(200);
     const traffic = new Traffic({ targets: [{ id: 'n3', host: '127.0.0.1', port: node.webPort }] }).start();
     await waitFor('traffic', () => traffic.okCount > 50);
-    const stopped = agent('stop');
+    // The settings for the next start must not decide which node is drained.
+    const edited = join(cluster.directory, 'edited.env');
+    writeFileSync(edited, 'FLOTILLA_NODE_ID=n2\n');
+    const stopped = agent('stop', { env_file: edited });
     // Act as an upstream load balancer that polls /ready.
     await waitFor('the node to report not ready', async () => (await node.call('GET', '/ready')).status === 503);
     traffic.withdraw('n3');
@@ -204,6 +207,14 @@ describe.skipIf(!isPossible)('the Pacemaker resource agent', () => {
     const result = await agent('start', { binary: '/bin/false', env_file: file, ca: file, token_file: file });
     expect(result).toMatchObject({ code: 1, output: expect.stringContaining('another process responds') });
     expect(tokens).toEqual([undefined]);
+  });
+
+  it('starts no node whose PID it cannot record', async () => {
+    rmSync(pidFile(), { force: true });
+    mkdirSync(pidFile());
+    const result = await agent('start', { binary: '/bin/false' });
+    rmSync(pidFile(), { recursive: true });
+    expect(result).toMatchObject({ code: 1, output: expect.stringContaining('cannot write to') });
   });
 
   async function reportMissingBinaryAndInvalidSettings(): Promise<void> {
