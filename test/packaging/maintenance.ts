@@ -85,6 +85,9 @@ export async function expectRootToIgnoreLinks(node: Machine): Promise<void> {
 export async function expectUpgradeToFail(node: Machine): Promise<void> {
   await node.run('mkdir /root/no-wait && ln -s /bin/true /root/no-wait/sleep');
   const upgrade = () => node.run('PATH=/root/no-wait:$PATH dpkg-reconfigure --frontend noninteractive flotilla');
+  await node.run("printf '#!/bin/sh\\nexit 101' > /usr/sbin/policy-rc.d && chmod +x /usr/sbin/policy-rc.d");
+  expect(await node.output('dpkg-reconfigure --frontend noninteractive flotilla')).toContain('was not restarted');
+  await node.run('rm /usr/sbin/policy-rc.d');
   const settings = 'FLOTILLA_DATA_DIR=/var/cache/flotilla/empty FLOTILLA_PEERS=n1=127.0.0.1:7500,n2=127.0.0.1:7501';
   await node.run(`printf '%s\\n' ${settings} > /etc/flotilla/node.env`);
   await expect(upgrade(), 'without its peers').rejects.toThrow('not back in service');
