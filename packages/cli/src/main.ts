@@ -1,6 +1,5 @@
-/** Entry point of the `flotilla` command. */
-import { registerNode } from './commands/operations/node.ts';
-import { rootCommand } from './root-command.ts';
+/** Entry point of the `flotilla` command. It installs its signal handlers before it loads any other code. */
+import { constants } from 'node:os';
 
 // A closed pipe, as in `flotilla … | head`, is not a failure. The command continues without its output, because it may
 // be in the middle of a change, and its exit code must still report the result.
@@ -10,8 +9,18 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
 process.stderr.on('error', () => undefined);
 // By default, Node.js answers this signal by opening a debugger that every local user can connect to.
 process.on('SIGUSR1', () => undefined);
+// The kernel does not end the first process of a container for a signal that it does not handle.
+if (process.pid === 1) {
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) {
+    process.on(signal, () => {
+      if (process.listenerCount(signal) === 1) process.exit(128 + constants.signals[signal]);
+    });
+  }
+}
 
 try {
+  const { registerNode } = await import('./commands/operations/node.ts');
+  const { rootCommand } = await import('./root-command.ts');
   // Servers load only their own command, to keep the code of all other commands out of memory.
   const isServer = ['node', 'backend'].includes(process.argv[2] ?? '');
   const program = isServer ? rootCommand([registerNode]) : (await import('./program.ts')).buildProgram();
