@@ -2,6 +2,7 @@
  * Tests the sd_notify messages of nodes during start, reload and stop, with a socket in place of systemd.
  * test/packaging/release.test.ts covers a real systemd.
  */
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { canReceive, NotifyReceiver } from '@flotilla/node/testing';
@@ -22,6 +23,7 @@ describe.skipIf(!canReceive)('a node under a service manager', () => {
   beforeAll(async () => {
     const envOf = (id: string, directory: string) => ({
       NOTIFY_SOCKET: join(directory, `${id}.notify`),
+      RELOAD_RESULT_FILE: join(directory, `${id}.reload`),
       WATCHDOG_USEC: '2000000',
     });
     cluster = await Cluster.prepare({ backends: 1, envOf });
@@ -62,6 +64,21 @@ describe.skipIf(!canReceive)('a node under a service manager', () => {
     );
   }
 
+  async function reportReloadResults(): Promise<void> {
+    const file = join(cluster.directory, `${first.id}.reload`);
+    const reloadWith = async (settings: string): Promise<string> => {
+      const count = notifications.count(READY);
+      writeFileSync(first.settingsFile, settings);
+      writeFileSync(file, '');
+      first.process.signal('SIGHUP');
+      await waitFor('the end of the reload', () => notifications.count(READY) > count);
+      return readFileSync(file, 'utf8');
+    };
+    const valid = readFileSync(first.settingsFile, 'utf8');
+    expect(await reloadWith('proxyThreads: [')).toContain('invalid settings');
+    expect(await reloadWith(valid)).toBe('ok');
+  }
+
   /** Sends READY=1 after a restart only once the node is in service again. */
   async function restart(): Promise<void> {
     const before = notifications.messages.length;
@@ -87,6 +104,7 @@ describe.skipIf(!canReceive)('a node under a service manager', () => {
     await startBeforePeers();
     await waitForKeepAlives();
     await reload();
+    await reportReloadResults();
     await restart();
     await drain();
   });

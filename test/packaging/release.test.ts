@@ -250,7 +250,10 @@ describe.skipIf(!hasTools)('the Debian package', () => {
 
   async function reloadInSameProcess(): Promise<void> {
     const before = await show('MainPID');
-    expect(await inContainer('systemctl reload flotilla')).toBe('');
+    const reloadWithMode = (mode: string) =>
+      machine.run(`chmod ${mode} /etc/flotilla/flotilla.yaml && systemctl reload flotilla`);
+    await expect(reloadWithMode('600')).rejects.toThrow('Job for flotilla.service failed');
+    await reloadWithMode('644');
     await waitFor('the node to be in service', async () => (await show('SubState')) === 'running');
     expect(await inContainer('journalctl --unit flotilla --output cat')).toContain(
       'tokens and certificates were reloaded',

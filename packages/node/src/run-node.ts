@@ -13,7 +13,7 @@ import { type IssueCertificate, renewDaily, withOwnCertificate } from './own-cer
 import { removePidFile, writePidFile } from './pid-file.ts';
 import { type ReadSettings, Reloader } from './reloader.ts';
 import { CONTROL_CLOSE_MS, STOP_GRACE_MS, WITHDRAW_MAX_MS } from './limits.ts';
-import { serviceManagerOf } from './service-manager/index.ts';
+import { openReloadResult, serviceManagerOf } from './service-manager/index.ts';
 import { type NodeSettings, warnOfMalformedTokens } from './settings/index.ts';
 import { Supervisor } from './supervisor/index.ts';
 import { VERSION } from './version.ts';
@@ -110,8 +110,11 @@ function superviseUntilStopped(
       // On a terminal, SIGHUP means that it was closed, so stop the node gracefully.
       if (reload === undefined || IS_INTERACTIVE) return onSignal('SIGHUP');
       supervisor.reopenAccessLog();
-      return void reloader.reload();
+      const report = openReloadResult(log);
+      return void reloader.reload().then(() => report(supervisor.settings.reloadError ?? null));
     });
+    // The unit waits for results only if the file exists, because earlier versions report none.
+    openReloadResult(log)(null);
     if (process.env.FLOTILLA_DEBUG === '1') process.on('SIGUSR2', () => supervisor.crashControl());
     if (process.env.FLOTILLA_DEBUG === 'diverge') process.on('SIGUSR2', () => supervisor.divergeControl());
     if (settings.stopOnStdinClose) watchStdin(() => stopCode === null && onSignal('stdin closed'));
