@@ -1,8 +1,8 @@
 /** Runs the transport conformance suite over mutual TLS, and tests which certificates are rejected. */
 import { once } from 'node:events';
-import { type AddressInfo, connect } from 'node:net';
+import { connect } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { silentLogger } from '../driver/system.ts';
 import { TestAuthority } from '../testing/certificates.ts';
@@ -11,7 +11,6 @@ import type { Endpoint, TransportSubject } from '../testing/transport-suite.ts';
 import { replicaName } from '../core/conf-change.ts';
 import type { TransportTls } from './options.ts';
 import { TcpTransport } from './tcp-transport.ts';
-import { listener, renewListener } from './tls.ts';
 
 let authority: TestAuthority;
 const opened: TcpTransport[] = [];
@@ -126,28 +125,6 @@ describe('TLS', () => {
     await waitFor('both links', () => a.links.includes('up n2#b') && b.links.includes('up n1#a'));
     (a.transport as TcpTransport).renewTls(next);
     expect((a.transport as TcpTransport).contacts).toMatchObject([{ reached: false, heard: false }]);
-  });
-
-  test('rejects a peer that connects before its CA is removed and completes the handshake afterwards', async () => {
-    const [old, next] = [await authority.issue('n2'), await (await TestAuthority.create('next')).issue('n1')];
-    let acceptedCount = 0;
-    const server = listener(old, {
-      onSocket(socket) {
-        acceptedCount++;
-        socket.destroy();
-      },
-      onRefused: () => undefined,
-    });
-    onTestFinished(() => void server.close());
-    await once(server.listen(0, '127.0.0.1'), 'listening');
-    for (const isRemoved of [false, true]) {
-      const socket = connect((server.address() as AddressInfo).port, '127.0.0.1');
-      await Promise.all([once(server, 'connection'), once(socket, 'connect')]);
-      if (isRemoved) renewListener(server, next);
-      const client = connectTls({ ...old, socket, servername: 'n2' }).on('error', () => undefined);
-      await new Promise((resolve) => client.resume().once('close', resolve));
-      expect(acceptedCount).toBe(1);
-    }
   });
 
   test('connects peers that share any secret, and disconnects them when that secret is removed', async () => {

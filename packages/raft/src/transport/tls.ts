@@ -20,23 +20,6 @@ const PEM = /-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----[^-]+-----END (?:X509
 /** Maximum length of the chain from a node's certificate to the CA. */
 const CHAIN_MAX_COUNT = 8;
 
-/** The unfinished handshakes of each server, by address, because a TLS socket does not expose its underlying socket. */
-const handshakes = new WeakMap<Server, Map<string, Socket>>();
-const addressesOf = (socket: Socket): string => `${socket.remoteAddress}|${socket.remotePort}|${socket.localAddress}`;
-
-function trackHandshakes(server: TlsServer): void {
-  const pending = new Map<string, Socket>();
-  handshakes.set(server, pending);
-  server.prependListener('connection', (socket: Socket) => {
-    const key = addressesOf(socket);
-    pending.set(key, socket);
-    socket.once('close', () => {
-      if (pending.get(key) === socket) pending.delete(key);
-    });
-  });
-  server.on('secureConnection', (socket) => pending.delete(addressesOf(socket)));
-}
-
 export function listener(tls: TransportTls | undefined, { onSocket, onRefused }: ListenerEvents): Server {
   if (!tls) return createPlainServer({ noDelay: true }, onSocket);
   const server = createTlsServer({
@@ -46,7 +29,6 @@ export function listener(tls: TransportTls | undefined, { onSocket, onRefused }:
     minVersion: MIN_VERSION,
     handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
   });
-  trackHandshakes(server);
   server.on('secureConnection', onSocket);
   // A failed TLS handshake affects only one client. Node closes the socket, except after a handshake timeout.
   server.on('tlsClientError', (error: NodeJS.ErrnoException, socket) => {
@@ -63,8 +45,6 @@ export function listener(tls: TransportTls | undefined, { onSocket, onRefused }:
 export function renewListener(server: Server, tls: TransportTls): void {
   if (!(server instanceof TlsServer)) throw new Error('a listener without TLS cannot be given certificates');
   server.setSecureContext({ ...tls, minVersion: MIN_VERSION });
-  // An unfinished handshake would still verify its peer against the previous CAs.
-  for (const socket of handshakes.get(server)?.values() ?? []) socket.destroy();
 }
 
 export function dial(
