@@ -101,3 +101,10 @@ it('runs a waiting hook before it retries a failed one', async () => {
   hook.update(numbered(6));
   expect(await waitFor('the sixth command', () => lines()[5])).not.toBe('a0');
 });
+
+it('reports the result of a hook that sends a signal to its own process group', async () => {
+  const { hook } = start('trap "exit 3" TERM; kill 0; exit 4');
+  hook.update([WEB]);
+  expect(await waitFor('the result', () => hook.errors[0])).toContain('exit code 3');
+  hook.close();
+});

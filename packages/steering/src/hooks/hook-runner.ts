@@ -20,10 +20,15 @@ import {
 /**
  * Runs the command in $1 after a line on standard input, and kills the process group when that input ends. A `gained`
  * command thus cannot outlive a killed steering process, whose address goes to another node.
+ *
+ * Signals to the group, as from `kill 0`, are left to the command. The second trap keeps it from inheriting them as
+ * ignored.
  */
 const SUPERVISOR_SCRIPT = `read -r _ || exit
 exec 3<&0 </dev/null
+trap '' HUP INT QUIT TERM USR1 USR2
 { read -r _ <&3; kill -KILL 0; } &
+trap : HUP INT QUIT TERM USR1 USR2
 /bin/sh -c "$1" 3<&-
 status=$?
 { kill -KILL $!; wait $!; } 2>/dev/null
