@@ -74,7 +74,7 @@ describe.skipIf(!isPossible)('virtual addresses on a changing machine', () => {
   });
 
   it('serves addresses on an unnumbered interface, and moves them when the configured interface changes', async () => {
-    const { machine, steering, served } = await start();
+    const { machine, neighbor, steering, served } = await start();
     await steering.hold(...BOTH);
     machine.sh('ip addr flush dev eth1');
     const named = ['10.0.1.100/24', 'fd01::101/64'].map((address) => held(address, { interface: 'eth1' }));
@@ -86,6 +86,9 @@ describe.skipIf(!isPossible)('virtual addresses on a changing machine', () => {
     expect(machine.addresses('eth1')).toEqual([]);
     const route = machine.sh('ip route add 10.0.1.0/24 dev eth1; ip route get 10.0.1.2');
     expect(route, 'an address on lo is not the source of outgoing connections').toContain('src 10.0.0.1 ');
+    machine.sh('echo 3 > /proc/sys/net/ipv4/conf/all/arp_ignore');
+    neighbor.sh('ip neighbor flush all');
+    await served(['10.0.1.100']);
   });
 
   it('reports an address error only while its interface is down or has IPv6 disabled', async () => {

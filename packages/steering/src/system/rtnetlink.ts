@@ -32,7 +32,7 @@ const NDA = { ip: 1, mac: 2, protocol: 12 } as const;
 const FRA = { source: 2, input: 3, priority: 6, protocol: 21, ipProtocol: 22, sourcePorts: 23 } as const;
 /** The routing table, scope and kernel route type for each kind of route. */
 const ROUTE_TYPES = { local: { table: 255, scope: 254, type: 2 }, link: { table: 254, scope: 253, type: 1 } } as const;
-const RT_SCOPE_HOST = 254;
+const RT_SCOPE_LINK = 253;
 const IFF_UP_RUNNING = 0x41;
 const ARPHRD_ETHER = 1;
 const IFLA_INET6_CONF = 2;
@@ -150,8 +150,9 @@ export function readRouting(tag: number): Routing {
 
 function addressMessage({ ip, prefix, linkIndex }: Cidr & { linkIndex: number }, ...more: Buffer[]): Buffer {
   // On a link without an IPv4 address, Linux takes the source from the first global address of any interface, even a
-  // deprecated one, and `lo` comes first. The scope does not affect incoming packets, and IPv6 ignores it.
-  const scope = linkIndex === LOOPBACK_INDEX ? RT_SCOPE_HOST : 0;
+  // deprecated one, and `lo` comes first. Host scope would also prevent that, but stops ARP replies if `arp_ignore` is
+  // 3. IPv6 ignores the scope.
+  const scope = linkIndex === LOOPBACK_INDEX ? RT_SCOPE_LINK : 0;
   const header = Buffer.concat([Buffer.of(familyOf(ip), prefix, 0, scope), u32(linkIndex)]);
   return Buffer.concat([
     header,
