@@ -144,7 +144,8 @@ export class SteeringAgent {
       onLoad: () => addresses.schedule(),
       onStatus,
     });
-    const anycast = new Anycast({ node, nowMs, onStage: () => this.#applyAddresses(), onStatus });
+    const isTentative = (ip: string): boolean => addresses.isTentative(ip);
+    const anycast = new Anycast({ node, nowMs, isTentative, onStage: () => this.#applyAddresses(), onStatus });
     const onHeld = (held: readonly HeldAddress[]): void => send({ type: 'hook-state', held });
     const hook = command === null ? null : new HookRunner({ command, node, onStatus, onHeld });
     hook?.inherit(this.#inherited);
@@ -177,9 +178,9 @@ export class SteeringAgent {
   async #afterPass(): Promise<void> {
     if (this.#parts === null || this.#isStopping) return;
     const { addresses, anycast, hook } = this.#parts;
+    const current = addresses.machine().addresses;
     anycast.setHeld(addresses.status());
     hook?.update(addresses.held());
-    const current = addresses.machine().addresses;
     if (current !== this.#machineAddresses) this.#dnsListening = this.#dns?.reconcile();
     this.#machineAddresses = current;
     this.#report();

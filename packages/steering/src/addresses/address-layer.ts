@@ -94,6 +94,11 @@ export class AddressLayer {
     return this.#machine;
   }
 
+  /** Whether an address has not passed duplicate address detection, as of the last call of `machine`. */
+  isTentative(ip: string): boolean {
+    return this.#machine.addresses.some((address) => address.isTentative && address.ip === ip);
+  }
+
   status(): AddressStatus[] {
     return this.#reconciler.status();
   }

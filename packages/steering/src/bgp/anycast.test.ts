@@ -89,7 +89,13 @@ beforeEach(async () => {
   router = new Router();
   port = await router.listen();
   const record = (): void => void events.push(`${anycast.addresses()[0]?.task} ${router.routes.at(-1)}`);
-  anycast = new Anycast({ node: 'n1', nowMs: () => performance.now(), onStage: record, onStatus: () => undefined });
+  anycast = new Anycast({
+    node: 'n1',
+    nowMs: () => performance.now(),
+    isTentative: () => false,
+    onStage: record,
+    onStatus: () => undefined,
+  });
   anycast.renewed(performance.now() + 60_000);
   anycast.update(viewWith('hold'));
   anycast.setHeld([{ name: 'web', address: ADDRESS, held: true, interface: 'lo', foreign: false, fault: '' }]);

@@ -20,6 +20,8 @@ interface Leaving {
 export interface AnycastOptions {
   readonly node: string;
   readonly nowMs: () => number;
+  /** Whether duplicate address detection is still running, or has failed, for an address of the machine. */
+  readonly isTentative: (ip: string) => boolean;
   /** Called when the result of `addresses()` changes because a drain has finished. */
   readonly onStage: () => void;
   readonly onStatus: () => void;
@@ -39,8 +41,8 @@ export class Anycast {
 
   constructor(options: AnycastOptions) {
     this.#options = options;
-    const isVirtual = (ip: string): boolean => this.#virtual.has(ip);
-    this.#speaker = new Speaker({ node: options.node, isVirtual, onChange: options.onStatus });
+    const isUnusable = (ip: string): boolean => this.#virtual.has(ip) || options.isTentative(ip);
+    this.#speaker = new Speaker({ node: options.node, isUnusable, onChange: options.onStatus });
   }
 
   get neighbors(): readonly BgpNeighborStatus[] {

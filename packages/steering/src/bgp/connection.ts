@@ -38,10 +38,10 @@ export interface ConnectionOptions {
   readonly interface: string | null;
   /** The reason to report if the router does not accept the connection in time. */
   readonly timeoutReason: string;
-  /** Identifies virtual addresses, which can move to another machine and so must not be used as next hops. */
-  readonly isVirtual: (ip: string) => boolean;
+  /** Identifies addresses that may lead to another machine, and so must not be used as next hops. */
+  readonly isUnusable: (ip: string) => boolean;
   readonly announcement: () => Announcement;
-  readonly onEstablished: () => void;
+  readonly onEstablished: (localAddress: string) => void;
   /** Called when `announced` or `families` changes. */
   readonly onChange: () => void;
   /** Called when the connection ends, unless `close` ended it. */
@@ -172,7 +172,7 @@ export class Connection {
 
   #candidates(interfaces: Interfaces): string[] {
     const addresses = addressesOn(this.#interface, interfaces);
-    return addresses.filter((ip) => ip === this.#localAddress || !this.#options.isVirtual(ip));
+    return addresses.filter((ip) => ip === this.#localAddress || !this.#options.isUnusable(ip));
   }
 
   #advance(step: (session: SessionState) => Step): void {
@@ -193,7 +193,7 @@ export class Connection {
     if (state.phase === 'established' && !wasEstablished) {
       this.#writeRoutes();
       for (const family of state.open?.families ?? []) this.#socket.write(endOfRib(family));
-      this.#options.onEstablished();
+      this.#options.onEstablished(this.#localAddress);
     } else if (refresh.length > 0) {
       this.#sent = markForRefresh(this.#sent, refresh);
       this.#writeRoutes();

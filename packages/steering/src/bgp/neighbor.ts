@@ -11,7 +11,7 @@ import type { Family } from './open.ts';
 import { RouterDiscovery } from './router-discovery.ts';
 
 export interface NeighborOptions
-  extends Pick<ConnectionOptions, 'node' | 'localAsn' | 'isVirtual' | 'announcement' | 'onChange'> {
+  extends Pick<ConnectionOptions, 'node' | 'localAsn' | 'isUnusable' | 'announcement' | 'onChange'> {
   /** The fields that need a new session if they change. */
   readonly config: Omit<BgpNeighbor, 'nodes' | 'bfd'>;
   /** Read at the start of each session. */
@@ -155,27 +155,30 @@ export class Neighbor {
     if (this.#isClosed) return;
     const address = config.address ?? this.#discovery?.router ?? null;
     if (address === null) return this.#onEnd(this.#discovery?.problem ?? '');
-    this.#path = { address, localAddress: config.localAddress, interface: config.interface };
+    const path = (this.#path = { address, localAddress: config.localAddress, interface: config.interface });
     // Start BFD before connecting: routers in strict mode accept BGP only once BFD is up.
     this.#openBfd();
-    this.#connection = new Connection(connectToRouter(this.#path, config.port, password), {
+    this.#connection = new Connection(connectToRouter(path, config.port, password), {
       ...this.#options,
       remoteAsn: config.asn,
       holdMs: holdMs(),
       interface: config.interface,
       // TCP drops segments with a wrong signature silently.
       timeoutReason: password === null ? 'no answer' : 'no answer: check the password, and that the router runs BGP',
-      onEstablished: () => this.#onEstablished(),
+      onEstablished: (localAddress) => this.#onEstablished({ ...path, localAddress }),
       onEnd: (reason) => this.#onEnd(reason),
     });
     this.#connection.start();
   }
 
-  #onEstablished(): void {
+  #onEstablished(path: Path): void {
     this.#establishedMs = performance.now();
     this.#sinceMs = Date.now();
     this.#reason = '';
-    this.#openBfd();
+    // The kernel chooses the source of an unbound socket for each packet, and prefers the newest IPv6 address. Routers
+    // expect BFD from the address of the BGP session.
+    this.#path = path;
+    this.#bfd?.open(path);
     this.#options.onChange();
   }
 

@@ -8,7 +8,7 @@ import type { Interfaces } from './next-hop.ts';
 import type { Family } from './open.ts';
 import type { Route } from './routes.ts';
 
-export type SpeakerOptions = Pick<NeighborOptions, 'node' | 'isVirtual' | 'onChange'>;
+export type SpeakerOptions = Pick<NeighborOptions, 'node' | 'isUnusable' | 'onChange'>;
 
 export class Speaker {
   readonly #options: SpeakerOptions;
