@@ -10,10 +10,24 @@ const instance = (id: number, rest = ''): string =>
 it.each([
   ['server b 10.0.0.2:443 sni str(b)', 'bind :80 | default-server ssl verify none | server a 10.0.0.1:443 sni str(a)'],
   ['tcp-request content reject if { dst_port 22 }', 'bind :80 accept-proxy | server a 10.0.0.1:80'],
+  ['bind :443 ssl crt a.pem strict-sni', 'server a 10.0.0.1:80'],
+  ['http-request deny unless { method GET post }', 'mode http | bind :80 | server a 10.0.0.1:80'],
+  ['http-request deny unless { method purge }', 'mode http | bind :80 | server a 10.0.0.1:80'],
+  ['http-request deny unless { method -i post }', 'mode http | bind :80 | server a 10.0.0.1:80'],
+  [
+    'tcp-check expect string role:slave',
+    String.raw`bind :80 | server a 10.0.0.1:80 check | option tcp-check | tcp-check send AUTH\ a\r\n | tcp-check send info\r\n`,
+  ],
   ['dispatch 10.0.0.2:80', 'bind :80 | server a 10.0.0.1:80'],
   ['server a 10.0.0.1', 'bind :80 accept-proxy'],
 ])('reports `%s` after `%s` as unsafe', async (line, earlier) => {
   expect((await importHaproxy(`listen f | ${earlier} | ${line}`)).directives('unsafe')).toEqual([line]);
+});
+
+it('closes the overlaps of a rewrite with all later ones in one filter', async () => {
+  const rules = ['a', 'b', 'c'].map((it) => `http-request replace-path /${it}/?(.*) /\\1 if { path_beg /${it} }`);
+  const { document } = await importHaproxy(`listen f | bind :80 | server a 10.0.0.1:80 | ${rules.join(' | ')}`);
+  expect(document.listeners?.[0]?.filters?.map(({ when }) => when?.pathRegex)).toEqual(['(?:/a/?b)|/a/?c', '/b/?c']);
 });
 
 it('adds up the lines of ssl-default-bind-options', async () => {
@@ -33,9 +47,27 @@ it('adds up the lines of ssl_protocols', async () => {
   expect(yaml).not.toContain('minVersion');
 });
 
-it('keeps the default server of IPv4 if IPv6 has another one', async () => {
+const FAMILIES =
+  'server { listen 80; server_name a; return 403; } server { listen [::]:80; server_name a; return 204; }';
+
+it('keeps the servers of IPv4 and IPv6 apart', async () => {
+  const routes = (await nginx(FAMILIES)).document.listeners?.[0]?.routes ?? [];
+  expect(routes.map(({ match, respond }) => [match?.host, match?.not?.[0]?.clientIp, respond?.status])).toEqual([
+    ['a', ['::/0'], 403],
+    ['a', ['0.0.0.0/0'], 204],
+    [undefined, ['0.0.0.0/0'], 204],
+    [undefined, undefined, 403],
+  ]);
+});
+
+it('leaves out the IPv6 socket if it has other servers and clients come through a proxy', async () => {
+  const { directives } = await nginx(`http { set_real_ip_from 10.0.0.1; ${FAMILIES} }`);
+  expect(directives('unsupported')).toContain('listen [::]:80');
+});
+
+it('applies ipv6only=off to all servers of a socket', async () => {
   const { document } = await nginx(
-    'server { listen 80; server_name a; return 403; } server { listen [::]:80 default_server; server_name b; return 204; }',
+    'server { listen [::]:80; return 403; } server { listen [::]:80 ipv6only=off; server_name b; return 204; }',
   );
   expect(document.listeners?.[0]?.routes?.at(-1)?.respond?.status).toBe(403);
 });

@@ -22,7 +22,7 @@ const WITH_VALUE = wordSet(
 );
 const FLAG = new RegExp(
   '^(?:accept-proxy|allow-0rtt|defer-accept|(?:no|force)-(?:sslv3|tlsv1[0-3])|no-(?:alpn|ca-names|strict-sni)|' +
-    '(?:no-)?tls-tickets|prefer-client-ciphers|ssl|tfo|transparent|v4v6|v6only)$',
+    '(?:no-)?tls-tickets|prefer-client-ciphers|ssl|strict-sni|tfo|transparent|v4v6|v6only)$',
 );
 /** Lines that differ only in these options share a listener. */
 const IRRELEVANT = wordSet('name id label v4v6 v6only transparent process thread shards tfo defer-accept mss');
@@ -41,7 +41,6 @@ const REMARKS: readonly (readonly [RegExp, 'different' | 'unsupported' | 'close'
   [/^npn$/, 'different', 'Flotilla negotiates protocols only with ALPN.'],
   [/^proto$/, 'different', 'Clients are not limited to this HTTP version.'],
   [/^(mss|tfo|defer-accept|nice)$/, 'different', 'Flotilla ignores `mss`, `tfo`, `defer-accept` and `nice`.'],
-  [/^strict-sni$/, 'different', 'A client with an unknown server name gets the first certificate.'],
   [/^generate-certificates$/, 'unsupported', 'Flotilla does not sign certificates. Use `acme`.'],
   [/^accept-netscaler-cip$/, 'close', 'Make the NetScaler send the PROXY protocol.'],
   [/^(interface|namespace)$/, 'close', 'Listeners cannot be limited to an interface. List its IPs in `addresses`.'],

@@ -1,6 +1,7 @@
 /** Translates `tcp-check` sequences, and recognizes the one that selects a Redis master or replica. */
+import { TEXT_MAX_CHARS, unescapeStep } from '@flotilla/shared/schema';
 import type { Pool } from '../translation/draft.ts';
-import { convertRegex } from '../regex/pcre.ts';
+import { convertRegex, escapeRegex, tokensOf } from '../regex/pcre.ts';
 import type { Statement } from './parse.ts';
 import type { Scope } from './scope.ts';
 
@@ -9,6 +10,8 @@ type Step = NonNullable<Health['steps']>[number];
 
 const STEPS_MAX_COUNT = 32;
 const ESCAPES: Readonly<Record<string, string>> = { '\r': '\\r', '\n': '\\n', '\t': '\\t', '\\': '\\\\' };
+/** In a step, `^` and `$` match on each line. In HAProxy, they match only at the ends of the response. */
+const ANCHORS: Readonly<Record<string, string>> = { '^': '\\A', $: '\\n?\\z' };
 const REDIS_COMMAND = /^(?:PING|INFO(?: replication)?|QUIT|AUTH (?:(\S+) )?(\S+))\r?\n$/i;
 const REDIS_REPLY = /^(?:\+?OK|\+?PONG|role:master|role:slave|master_link_status:up)\s*$/;
 /** The options of an `expect` rule that only affect logs. Each has one argument. */
@@ -29,10 +32,11 @@ export function responseRegex(pattern: string): ReturnType<typeof convertRegex> 
   return 'error' in regex || !pattern.includes('.') ? regex : { ...regex, pattern: `(?-s)${regex.pattern}` };
 }
 
+const hex = (char: string): string => `\\x${char.charCodeAt(0).toString(16).padStart(2, '0')}`;
+
 function escapeStep(text: string, source: Statement): string {
   // A byte that was written as an escape must stay one, because steps encode other characters as UTF-8.
   const special = /\\x[89a-f]/i.test(source.text) ? /[\p{Cc}\\\xa0-\xff]/gu : /[\p{Cc}\\]/gu;
-  const hex = (char: string): string => `\\x${char.charCodeAt(0).toString(16).padStart(2, '0')}`;
   return text.replace(special, (char) => ESCAPES[char] ?? hex(char));
 }
 
@@ -58,7 +62,10 @@ function redisCheck(scope: Scope, rules: readonly Statement[]): Health | null {
     // The role `replica` also requires the link, so all replicas would fail with their master. Steps cannot log in.
     if (login === null) return null;
     for (const rule of rules.filter((each) => readExpect(each).pattern.includes('slave')))
-      scope.report.different(rule, 'A replica is also down while it has no link to its master.');
+      scope.close(
+        rule,
+        'Replicas would be down whenever their master is. To accept that, expect master_link_status:up.',
+      );
   }
   if (isMaster || isReplica) health.role = isMaster ? 'master' : 'replica';
   if (login !== null) {
@@ -84,7 +91,21 @@ function stepOf(rule: Statement): Step | string {
   if (kind === 'binary') return { expectHex: pattern };
   if (kind !== 'rstring') return `Health checks have no \`expect ${kind}\`. Use \`expectRegex\`.`;
   const regex = responseRegex(pattern);
-  return 'error' in regex ? `Rewrite the expression: ${regex.error}.` : { expectRegex: regex.pattern };
+  if ('error' in regex) return `Rewrite the expression: ${regex.error}.`;
+  if (/\(\?[a-z]*m/.test(pattern)) return { expectRegex: regex.pattern };
+  const tokens = tokensOf(regex.pattern).map((token) => ANCHORS[token] ?? token);
+  return { expectRegex: tokens.join('') };
+}
+
+/** Extends a step to the rest of the response, which HAProxy discards when it sends the next request. */
+function withRest(step: Step | string): Step | string {
+  if (typeof step === 'string') return step;
+  const bytes =
+    step.expectHex === undefined
+      ? unescapeStep(Buffer.from(step.expect ?? '').toString('latin1'))
+      : Buffer.from(step.expectHex, 'hex').toString('latin1');
+  const expectRegex = `(?:${step.expectRegex ?? escapeRegex(bytes).replace(/[^ -~]/g, hex)}).*`;
+  return expectRegex.length > TEXT_MAX_CHARS ? 'The text is too long. Expect a part of it.' : { expectRegex };
 }
 
 export function tcpCheck(scope: Scope, all: readonly Statement[]): Health {
@@ -92,14 +113,15 @@ export function tcpCheck(scope: Scope, all: readonly Statement[]): Health {
   const redis = redisCheck(scope, rules);
   if (redis !== null) return redis;
   const steps: Step[] = [];
+  const lastExpect = rules.findLastIndex(({ words }) => words[1] === 'expect');
   for (const [at, rule] of rules.entries()) {
-    const step = at < STEPS_MAX_COUNT ? stepOf(rule) : `A check has at most ${STEPS_MAX_COUNT} steps.`;
+    const own = at < STEPS_MAX_COUNT ? stepOf(rule) : `A check has at most ${STEPS_MAX_COUNT} steps.`;
+    const endsResponse = rule.words[1] === 'expect' && rules[at + 1]?.words[1] !== 'expect';
+    const step = endsResponse && at < lastExpect ? withRest(own) : own;
     if (typeof step === 'string') scope.close(rule, step);
     else steps.push(step);
     if (rule.words[1] === 'expect' && rules[at - 1]?.words[1] === 'expect') {
       scope.report.different(rule, 'This text must come after the previous one in the response.');
-    } else if (rule.words[1] === 'expect' && rules.slice(0, at).some(({ words }) => words[1] === 'expect')) {
-      scope.report.different(rule, 'The rest of the previous response is searched too, so it must not have this text.');
     }
   }
   return steps.length === 0 ? { protocol: 'tcp' } : { protocol: 'tcp', steps };

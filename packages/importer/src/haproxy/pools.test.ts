@@ -60,7 +60,11 @@ it.each<[string, object]>([
   ],
   [
     R`option tcp-check | tcp-check send ruok\n | tcp-check expect rstring ^imok | ${A} check`,
-    { health: { steps: [{ send: R`ruok\n` }, { expectRegex: '^imok' }] } },
+    { health: { steps: [{ send: R`ruok\n` }, { expectRegex: R`\Aimok` }] } },
+  ],
+  [
+    `option tcp-check | tcp-check expect binary ff2b | tcp-check send a | tcp-check expect string b | ${A} check`,
+    { health: { steps: [{ expectRegex: R`(?:\xff\+).*` }, { send: 'a' }, { expect: 'b' }] } },
   ],
   [`http-check send uri /a | option httpchk GET /b | ${A} check`, { health: { path: '/b' } }],
   [`option httpchk GET / | http-check expect rstring a.b | ${A} check`, { health: { expectBodyRegex: '(?-s)a.b' } }],

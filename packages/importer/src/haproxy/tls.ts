@@ -13,6 +13,8 @@ export type BackendTls = NonNullable<NonNullable<Pool['upstream']>['tls']>;
 
 const SYSTEM_CA = '@system-ca';
 const NO_CRL = 'Flotilla does not check revocation lists. Use a new CA that has no revoked certificates.';
+const NO_STRICT_SNI =
+  'Flotilla serves unknown server names with the first certificate. Replace `strict-sni` by a rule for `ssl_fc_sni`.';
 const LOAD_OPTIONS = wordSet('crt key alias ocsp issuer sctl ocsp-update acme domains');
 
 function below(base: string | undefined, path: string): string {
@@ -97,6 +99,8 @@ export function listenerTls(scope: Scope, bind: Statement, options: Options): Li
   );
   if (isStapled) scope.report.different(bind, 'Clients do not get the .ocsp and .sctl files of the certificates.');
   verifyClients(scope, options, tls);
+  const strict = options.get('strict-sni');
+  if (strict !== undefined) scope.close(strict.statement, NO_STRICT_SNI);
   const oldest = options.get('ssl-min-ver');
   if (requiresTls13(options)) tls.minVersion = '1.3';
   else if (oldest !== undefined && oldest.value !== 'TLSv1.2') {

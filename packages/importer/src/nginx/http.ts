@@ -21,12 +21,16 @@ interface ServerName {
   /** Lower ranks take precedence. */
   readonly rank: number;
   readonly problem?: Untranslatable;
+  /** The network of the address family to which the entry does not apply. */
+  readonly excluded?: string | undefined;
 }
 
 /** A lower limit would refuse browsers, because Flotilla also counts their idle connections. */
 const BROWSER_CONNECTIONS_COUNT = 6;
 /** The default of `client_header_timeout`, and of `proxy_read_timeout`, which also ends idle tunnels. */
 const TIMEOUT_DEFAULT_MS = 60_000;
+const ALL_IPV4 = '0.0.0.0/0';
+const ALL_IPV6 = '::/0';
 const HEADER_BUFFERS = [
   'large_client_header_buffers',
   'client_header_buffer_size',
@@ -56,7 +60,7 @@ export function translateHttp(section: Section): void {
       proxyProtocolPeers: listener.proxyProtocol?.trusted ?? [],
     };
     listener.routes = namesOf(socket, section).flatMap((name) =>
-      routesOf(name, socket, { ...shared, server: name.server, guards: new Map() }),
+      forFamily(name, routesOf(name, socket, { ...shared, server: name.server, guards: new Map() })),
     );
     limitConnections(listener, socket, section);
     limitHeaders(listener, socket, section);
@@ -140,30 +144,45 @@ function routesOf({ server, match, problem }: ServerName, socket: Socket, site: 
   });
 }
 
+function forFamily({ excluded }: ServerName, routes: Route[]): Route[] {
+  if (excluded === undefined) return routes;
+  for (const route of routes)
+    route.match = { ...route.match, not: [...(route.match?.not ?? []), { clientIp: [excluded] }] };
+  return routes;
+}
+
 /** Returns the names in the order of their precedence, followed by an entry for the default server. */
-function namesOf({ servers, defaultServer }: Socket, { report }: Section): ServerName[] {
+function namesOf({ servers, defaultServer, families }: Socket, { report }: Section): ServerName[] {
   const names = new Map<string, ServerName>();
   for (const server of servers) {
+    const lacks = (family: 'ipv4' | 'ipv6'): boolean => families?.[family].servers.has(server) === false;
+    const excluded = lacks('ipv4') ? ALL_IPV4 : lacks('ipv6') ? ALL_IPV6 : undefined;
+    const keyOf = ({ match }: ServerName): string => JSON.stringify([match, excluded]);
     if (server !== defaultServer && server.own('server_name').length === 0) {
       // The default of `server_name` is the empty name.
-      for (const name of parseName('', server.statement, server)) names.getOrInsert(JSON.stringify(name.match), name);
+      for (const name of parseName('', server.statement, server)) names.getOrInsert(keyOf(name), { ...name, excluded });
     }
     for (const statement of server.own('server_name')) {
       report.translated(statement);
       for (const name of statement.args.flatMap((text) => parseName(text, statement, server))) {
-        const key = JSON.stringify(name.match);
+        const key = keyOf(name);
         const owner = names.get(key)?.server;
-        if (owner === undefined) names.set(key, name);
+        if (owner === undefined) names.set(key, { ...name, excluded });
         else if (owner !== server)
           report.different(statement, 'An earlier server has one of these names, and gets it.');
       }
     }
   }
   const sorted = servers.size === 1 ? [] : [...names.values()].sort((a, b) => a.rank - b.rank);
+  const fallback = { server: defaultServer, match: {}, rank: 0 };
+  if (families !== null) {
+    const server = families.ipv6.defaultServer;
+    return [...sorted, ...(server === defaultServer ? [] : [{ ...fallback, server, excluded: ALL_IPV4 }]), fallback];
+  }
   // The default server needs its names only if a pattern of another server could take their requests.
   const lastPattern = sorted.findLastIndex(({ server, rank }) => server !== defaultServer && rank > 0);
   const needed = sorted.filter(({ server }, at) => server !== defaultServer || at < lastPattern);
-  return [...needed, { server: defaultServer, match: {}, rank: 0 }];
+  return [...needed, fallback];
 }
 
 /** Exact names come first, then longer leading wildcards, longer trailing wildcards, and expressions. */

@@ -2,6 +2,7 @@
 import { canonicalIp, PORT_MAX } from '@flotilla/shared';
 import { addAuthority, addCertificate } from '../translation/certificates.ts';
 import type { Listener } from '../translation/draft.ts';
+import { ALL_NETWORKS } from './client-ip.ts';
 import type { Statement } from './parse.ts';
 import { pathIn, present, type Scope } from './scope.ts';
 import { type Section, Untranslatable } from './site.ts';
@@ -14,10 +15,13 @@ export interface Socket {
   readonly options: Set<string>;
   readonly servers: Set<Scope>;
   readonly defaultServer: Scope;
+  /** Set if IPv4 and IPv6 differ in their servers. `defaultServer` is then that of IPv4. */
+  readonly families: { readonly ipv4: Family; readonly ipv6: Family } | null;
   /** The `listen` directives that were merged. */
   readonly binds: Bind[];
 }
 
+type Family = Pick<Socket, 'servers' | 'defaultServer'>;
 type Endpoint = Pick<Socket, 'address' | 'port' | 'lastPort'>;
 
 interface Bind {
@@ -56,20 +60,38 @@ export function socketsOf(section: Section): Socket[] {
   return [...groups.values()].flatMap(({ endpoint, binds }) => merged(endpoint, binds, section) ?? []);
 }
 
-/** In nginx, each address family has its own protocol and default server. IPv4 decides, as nodes bind it by default. */
-function merged(endpoint: Endpoint, all: Bind[], { report }: Section): Socket | undefined {
-  const protocolOf = (family: readonly Bind[]): string =>
-    ['ssl', 'proxy_protocol'].filter((name) => family.some((bind) => bind.options.includes(name))).join();
-  const { ipv4, ipv6 = [] } = Object.groupBy(all, ({ hasIpv4 }) => (hasIpv4 ? 'ipv4' : 'ipv6'));
+function familyOf(binds: readonly Bind[]): Family | undefined {
+  const first = binds.find((bind) => bind.options.some((option) => /^default(?:_server)?$/.test(option))) ?? binds[0];
+  return first && { servers: new Set(binds.map(({ server }) => server)), defaultServer: first.server };
+}
+
+/** In nginx, each address family has its own protocol and servers. IPv4 wins a conflict, as nodes bind it by default. */
+function merged(endpoint: Endpoint, given: Bind[], section: Section): Socket | undefined {
+  // `ipv6only=off` is written once, and applies to all servers of the socket.
+  const isDual = given.some(({ hasIpv4, hasIpv6 }) => hasIpv4 && hasIpv6);
+  const binds = isDual ? given.map((bind) => ({ ...bind, hasIpv4: true })) : given;
+  const { v4 = [], v6 = [] } = Object.groupBy(binds, ({ hasIpv4 }) => (hasIpv4 ? 'v4' : 'v6'));
+  const [ipv4, ipv6] = [familyOf(v4), familyOf(v6)];
   const main = ipv4 ?? ipv6;
-  const isAlike = protocolOf(main) === protocolOf(ipv6);
-  for (const { statement } of isAlike ? [] : ipv6)
-    report.omitted(statement, 'It was left out. Use ssl and proxy_protocol for both IPv4 and IPv6, or for neither.');
-  const binds = isAlike ? all : main;
-  const first = main.find((bind) => bind.options.some((option) => /^default(?:_server)?$/.test(option))) ?? main[0];
+  if (main === undefined) return undefined;
   const options = new Set(binds.flatMap((bind) => bind.options));
   const servers = new Set(binds.map(({ server }) => server));
-  return first && { ...endpoint, options, servers, defaultServer: first.server, binds };
+  const socket = { ...endpoint, options, servers, defaultServer: main.defaultServer, binds, families: null };
+  if (ipv4 === undefined || ipv6 === undefined) return socket;
+  const withoutIpv6 = (advice: string): Socket | undefined => {
+    for (const { statement } of v6) section.report.omitted(statement, `It was left out. ${advice}`);
+    return merged(endpoint, v4, section);
+  };
+  const protocolOf = (family: readonly Bind[]): string =>
+    ['ssl', 'proxy_protocol'].filter((name) => family.some((bind) => bind.options.includes(name))).join();
+  if (protocolOf(v4) !== protocolOf(v6))
+    return withoutIpv6('Use ssl and proxy_protocol for both IPv4 and IPv6, or for neither.');
+  if (ipv4.defaultServer === ipv6.defaultServer && ipv4.servers.symmetricDifference(ipv6.servers).size === 0)
+    return socket;
+  // Routes test the address of the client, whose family can differ from that of its proxy.
+  if (options.has('proxy_protocol') || [...servers].some((server) => server.one('set_real_ip_from') !== undefined))
+    return withoutIpv6('Behind a proxy, IPv4 and IPv6 need the same servers and the same default server.');
+  return { ...socket, families: { ipv4, ipv6 } };
 }
 
 function parseEndpoint(text: string): Endpoint | null {
@@ -87,13 +109,15 @@ function familiesOf({ address, binds, options }: Socket, { report }: Section): P
   const [ipv4, ipv6] = [binds.filter(({ hasIpv4 }) => hasIpv4), binds.filter(({ hasIpv6 }) => hasIpv6)];
   for (const { statement } of ipv6)
     report.different(statement, 'To accept IPv6 on all addresses, set `bindAddress` to "::" on the nodes.');
-  // With the PROXY protocol, `deny` would test the address in the header.
-  if (ipv4.length === 0 && !options.has('proxy_protocol')) return { deny: ['0.0.0.0/0'] };
-  for (const { statement, server } of ipv6.length > 0 ? binds : []) {
-    if (![ipv4, ipv6].every((family) => family.some((bind) => bind.server === server)))
-      report.different(statement, 'IPv4 and IPv6 share one listener, so clients of both reach this server.');
-  }
-  return {};
+  if (ipv4.length > 0) return {};
+  if (!options.has('proxy_protocol')) return { deny: ['0.0.0.0/0'] };
+  // With the PROXY protocol, `deny` tests the address in the header.
+  for (const { statement } of ipv6)
+    report.unsafe(
+      statement,
+      'IPv4 peers could connect too. The listener denies all clients until you change its `deny`.',
+    );
+  return { deny: ALL_NETWORKS };
 }
 
 /** Whether a server requests client certificates, and from which CA. */

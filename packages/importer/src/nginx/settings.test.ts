@@ -172,7 +172,7 @@ describe('nginx settings', () => {
     ['proxy_pass', 'server { location /api/ { proxy_pass http://a; } }', 'translated'],
     ['upstream', site('', '', 'upstream app { server a; server b backup; }'), 'different: .*5xx'],
     ['listen [', site('', 'listen 80; listen [::]:80;'), 'different: .*bindAddress'],
-    ['listen 80', `${site('', 'listen 80;')} server { listen [::]:80; }`, 'different: IPv4 and IPv6'],
+    ['listen [', site('', 'listen [::]:80 proxy_protocol;'), 'unsafe: .*IPv4 peers'],
     ['(defaults of http)', site(''), 'different: .*X-Request-Id'],
     ['client_max_body_size', site('client_max_body_size 0;'), 'different: .*bufferMaxBytes'],
     ['(server)', 'upstream a { server b; } location / { proxy_pass http://a; }', 'different'],

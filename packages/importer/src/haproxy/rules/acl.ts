@@ -19,6 +19,7 @@ const PREDEFINED: ReadonlyMap<string, string> = new Map([
 /** Keywords such as `path_beg` name a fetch and a method. */
 const WITH_METHOD = /^(path|url|base|hdr|cook|urlp|ssl_fc_sni)_(beg|end|sub|dir|dom|reg|len)$/;
 const BOOLEAN = /^(always_\w+|wait_end|req[._]proto_http|ssl_fc|http_auth|bool)$/;
+const STANDARD_METHOD = /^(CONNECT|DELETE|GET|HEAD|OPTIONS|POST|PUT|TRACE)$/i;
 const INTEGER = /^(dst_port|status|nbsrv|int|req[._]ssl_hello_type|.*_(cnt|rate|cur)|map\w*_int)$/;
 
 function parseTests(words: readonly string[], usualMethod: string, site: Site): Test[] {
@@ -54,6 +55,15 @@ function parseTests(words: readonly string[], usualMethod: string, site: Site): 
   return [{ method: 'reg', patterns: [`^.{${count}}$`], ignoresCase }];
 }
 
+/** Without `-m`, HAProxy compares the standard methods by number, so `-i` applies only to the others. */
+function methodTests(test: Test): Test[] {
+  if (!test.ignoresCase) return [test];
+  return [
+    { ...test, patterns: test.patterns.filter((name) => STANDARD_METHOD.test(name)), ignoresCase: false },
+    { ...test, patterns: test.patterns.filter((name) => !STANDARD_METHOD.test(name)) },
+  ];
+}
+
 /** `words` are an expression, its flags and its patterns. */
 export function compileAcl([expression = '', ...rest]: readonly string[], site: Site): Formula {
   return attempt(
@@ -63,7 +73,8 @@ export function compileAcl([expression = '', ...rest]: readonly string[], site: 
       const last = converters.at(-1)?.name ?? name;
       const usual =
         suffix ?? (BOOLEAN.test(last) ? 'bool' : INTEGER.test(last) ? 'int' : last === 'src' ? 'ip' : 'str');
-      const tests = parseTests(rest, usual, site);
+      const given = parseTests(rest, usual, site);
+      const tests = expression === 'method' && !rest.includes('-m') ? given.flatMap(methodTests) : given;
       const value = evaluate([{ name, args: fetch.args }, ...converters], site);
       return or(tests.map((test) => testValue(value, test, site)));
     },

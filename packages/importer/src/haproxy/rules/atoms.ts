@@ -15,11 +15,10 @@ import { escapeRegex } from '../../regex/pcre.ts';
 import { headerAtom, withDoubts } from './doubts.ts';
 import { and, type Atom, atom, type Formula, or, Untranslatable } from './formula.ts';
 import { coversMappedForms, embeddedFormsOf, parseNetwork } from './networks.ts';
-import { literalStart, matches, regexesOf, type Test } from './patterns.ts';
+import { literalStart, regexesOf, type Test } from './patterns.ts';
 import { differs, type Site, unknown } from './scope.ts';
 
 export const TOKEN = /^[\w!#$%&'*+.^`|~-]{1,128}$/;
-const METHODS = 'GET HEAD POST PUT PATCH DELETE OPTIONS TRACE CONNECT'.split(' ');
 /** The ends of a regular expression that accept any text. */
 export const ANY_REST = /^(\.\*|\(\.\*\))\$?$|^$/;
 
@@ -161,13 +160,22 @@ export function methodAtom(methods: readonly string[]): Formula {
   return atom('method', methods.length === 1 ? { method } : { methods: [...methods] }, { values: methods });
 }
 
-export function methodTest(test: Test): Formula {
+export function methodTest(test: Test, site: Site): Formula {
   if (test.method === 'found') return true;
   if (test.method !== 'str') throw new Untranslatable('Methods can only be matched by name.');
-  // HAProxy recognizes the standard methods in patterns regardless of their case.
-  const known = METHODS.filter((method) => matches({ ...test, ignoresCase: true }, method));
-  const others = test.patterns.filter((name) => TOKEN.test(name) && !METHODS.includes(name.toUpperCase()));
-  return methodAtom([...known, ...others.map((name) => (test.ignoresCase ? name.toUpperCase() : name))]);
+  const names = test.patterns
+    .filter((name) => TOKEN.test(name))
+    .map((name) => (test.ignoresCase ? name.toUpperCase() : name));
+  const exact = new Set(names.filter((name) => name === name.toUpperCase()));
+  const others = names.filter((name) => !exact.has(name.toUpperCase()));
+  if (others.length === 0) return methodAtom([...new Set(names)]);
+  // A condition for `post` also matches `POST`, which HAProxy's does not.
+  const reason = `In HAProxy, \`${others[0]}\` does not match the method in upper case. Write it in upper case.`;
+  const spellings = new Set(others.flatMap((name) => [name, name.toUpperCase()]));
+  return or([
+    methodAtom(names.filter((name) => !spellings.has(name))),
+    and(methodAtom([...spellings]), unknown(site, reason)),
+  ]);
 }
 
 export function clientTest({ method, patterns, forms }: Test, site: Site): Formula {

@@ -3,6 +3,7 @@
  * route before it runs filters. A filter that follows a responding rule is therefore attached only to later routes.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { TEXT_MAX_CHARS } from '@flotilla/shared/schema';
 import type { Filter, Route } from '../../translation/draft.ts';
 import type { Statement } from '../parse.ts';
 import { strictly, withoutEditedHeaders } from './doubts.ts';
@@ -121,6 +122,8 @@ export class Plan {
   /** Whether some requests are rejected or must authenticate. */
   isRestricted = false;
   #exitsCopyHeaders = false;
+  /** The filters of `closeOverlap` that no other restriction or response follows yet. */
+  #overlaps: Filter[] = [];
 
   /** Whether the rules respond to every request themselves. */
   get isFinal(): boolean {
@@ -129,6 +132,7 @@ export class Plan {
 
   add(filters: readonly Filter[]): void {
     for (const filter of filters) {
+      if (filter.type !== 'headers' && !this.#overlaps.includes(filter)) this.#overlaps = [];
       // Edits of request headers make no difference to the routes that respond themselves, unless those copy one.
       const isHarmless = filter.type === 'headers' && this.trailing.length === 0 && !this.#exitsCopyHeaders;
       this.isRestricted ||= filter.type !== 'headers';
@@ -141,10 +145,28 @@ export class Plan {
     if (this.isFinal || termsOf(condition).flatMap(conditionsOf).length === 0) return;
     this.isRestricted = true;
     this.#exitsCopyHeaders ||= /%\{(header|cookie)\./.test(JSON.stringify(action));
+    this.#overlaps = [];
     this.exits.push({ condition, action, filters: [...this.trailing] });
   }
 
   close(condition: Formula, site: Site, reason: string): void {
     this.add(closingFilters(condition, site, reason));
+  }
+
+  /** Like `close`, but joins filters that differ only in `pathRegex`. One for each pair of rewrites would be too many. */
+  closeOverlap(condition: Formula, site: Site, reason: string): void {
+    const rest = ({ when }: Filter): object => ({ ...when, pathRegex: when?.pathRegex !== undefined });
+    for (const filter of closingFilters(condition, site, reason)) {
+      const twin = this.#overlaps.findLast((other) => isDeepStrictEqual(rest(other), rest(filter)));
+      const [first, second] = [twin?.when?.pathRegex, filter.when?.pathRegex];
+      const pathRegex = `(?:${first})|${second}`;
+      if (twin !== undefined && first !== undefined && pathRegex.length <= TEXT_MAX_CHARS) {
+        twin.when = { ...twin.when, pathRegex };
+        site.scope.context.draft.comment(twin, closingComment(site.statement));
+      } else {
+        this.#overlaps.push(filter);
+        this.add([filter]);
+      }
+    }
   }
 }

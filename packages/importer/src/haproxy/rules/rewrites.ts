@@ -102,7 +102,7 @@ function closeOverlap(before: Rewrite, regex: string | null, rule: Rule, plan: P
     () => or(termsOf(twice).map(withOneRegex)),
     () => twice,
   );
-  if (closed !== false) plan.close(closed, rule, `${message} Combine both in the route's \`rewrite\`.`);
+  if (closed !== false) plan.closeOverlap(closed, rule, `${message} Combine both in the route's \`rewrite\`.`);
 }
 
 /** A rewrite can confine clients to a part of the backend, so the requests that would miss it are closed in `plan`. */

@@ -56,7 +56,7 @@ function testRequest(value: RequestValue, test: Test, site: Site): Formula {
     case 'path':
       return pathTest(test);
     case 'method':
-      return methodTest(test);
+      return methodTest(test, site);
     case 'client':
       return clientTest(test, site);
     case 'header':
