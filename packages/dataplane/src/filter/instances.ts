@@ -4,12 +4,13 @@
  * A filter is identified by its listener, route and configuration. It therefore keeps its caches if other routes change.
  */
 import { filterName, identityHeadersOf } from '@flotilla/shared';
-import type { FilterConfig, FilterServices, HttpFilter, RouteSpec } from '@flotilla/shared';
+import type { FilterConfig, FilterServices, HttpFilter, RouteSpec, Subrequest, Subresponse } from '@flotilla/shared';
 import type { DataplaneContext } from '../base/context.ts';
 import { PerSecond } from '../base/per-second.ts';
 import type { Timer } from '../base/timers.ts';
 import { foldName } from '../http1/field-names.ts';
 import { FilterCondition } from '../routing/filter-condition.ts';
+import type { Pool } from '../routing/table.ts';
 import type { BuiltInFilter, BuiltInFilters } from './built-in.ts';
 
 const IDLE_CLOSE_MS = 600_000;
@@ -19,6 +20,8 @@ const WARNINGS_PER_SECOND_COUNT = 5;
 const EVENTS_MAX_COUNT = 64;
 /** Alerts depend on these, so the events of a plug-in must not displace them. */
 const CHAIN_EVENTS = ['applied', 'responded', 'failed'];
+
+type SendSubrequest = (pool: Pool, request: Subrequest) => Promise<Subresponse>;
 
 export interface FilterInstance {
   readonly filter: HttpFilter;
@@ -40,13 +43,13 @@ export interface FilterStep {
 export class FilterInstances {
   readonly #context: DataplaneContext;
   readonly #types: BuiltInFilters;
-  readonly #subrequest: FilterServices['subrequest'];
+  readonly #subrequest: SendSubrequest;
   readonly #steps = new WeakMap<readonly FilterConfig[], readonly FilterStep[]>();
   readonly #instances = new Map<string, FilterInstance>();
   readonly #warnings: PerSecond;
   #sweep: Timer | null = null;
 
-  constructor(context: DataplaneContext, types: BuiltInFilters, subrequest: FilterServices['subrequest']) {
+  constructor(context: DataplaneContext, types: BuiltInFilters, subrequest: SendSubrequest) {
     this.#context = context;
     this.#types = types;
     this.#subrequest = subrequest;
@@ -63,7 +66,7 @@ export class FilterInstances {
         config,
         when: config.when === undefined ? null : new FilterCondition(config),
         identityHeaders: identityHeadersOf(config)?.map(foldName) ?? [],
-        services: this.#services(filterName(config), listener, route),
+        services: this.#services(config, listener, route),
       }));
       this.#steps.set(configs, steps);
     }
@@ -107,7 +110,19 @@ export class FilterInstances {
     }
   }
 
-  #services(filter: string, listener: string, route: string): FilterServices {
+  /** An authentication pool outlasts its deletion, for requests in progress and the connections of a removed listener. */
+  #subrequestOf(config: FilterConfig): FilterServices['subrequest'] {
+    let retained = config.type === 'forward-auth' ? this.#context.table().pools.get(config.pool) : undefined;
+    return (name, request) => {
+      const pool = this.#context.table().pools.get(name) ?? retained?.latest;
+      if (pool === undefined) return Promise.reject(new Error(`there is no pool "${name}"`));
+      if (config.type === 'forward-auth') retained = pool;
+      return this.#subrequest(pool, request);
+    };
+  }
+
+  #services(config: FilterConfig, listener: string, route: string): FilterServices {
+    const filter = filterName(config);
     const context = this.#context;
     const { filters } = context.stats.listener(listener);
     const events = filters.get(filter) ?? new Map<string, number>();
@@ -115,7 +130,7 @@ export class FilterInstances {
     return {
       listener,
       route,
-      subrequest: this.#subrequest,
+      subrequest: this.#subrequestOf(config),
       secret(name) {
         const { secrets } = context.table();
         if (!Object.hasOwn(secrets, name))

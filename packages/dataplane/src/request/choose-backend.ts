@@ -3,6 +3,7 @@
  * eligible backend that has not been tried for this request.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { type RouteSpec, routeSplit } from '@flotilla/shared';
 import { drawPool } from '../affinity/split.ts';
 import { ERROR } from '../http1/errors.ts';
 import { errorReply, type Reply } from '../http1/reply.ts';
@@ -85,7 +86,7 @@ export function hasLostBackend(exchange: Exchange): boolean {
 
 /**
  * The pool may have changed while the request waited, and the address of a removed backend may have a new owner. If the
- * pool was deleted, the route's new pool takes over, unless it has rules that the request has not passed.
+ * pool was deleted, the route's new pool takes over, unless it has both other backends and other rules.
  */
 function currentPool(exchange: Exchange): Pool | null {
   const { pool, route, listener, client, engine } = exchange;
@@ -94,14 +95,24 @@ function currentPool(exchange: Exchange): Pool | null {
   if (current !== undefined) return current;
   const newest = client.listener();
   // The connections of a removed listener keep their pools while they drain.
-  if (newest === listener) return pool;
+  if (newest === listener) return pool.latest;
   const located = newest.locate(exchange);
   if (typeof located === 'string' || located.route === null) return null;
   const hasSameRules =
     isDeepStrictEqual(newest.spec.filters, listener.spec.filters) &&
-    isDeepStrictEqual({ ...located.route.spec, action: null }, { ...route?.spec, action: null });
-  return hasSameRules ? choosePool(exchange, located.route) : null;
+    isDeepStrictEqual(rulesOf(located.route.spec), rulesOf(route?.spec));
+  if (hasSameRules) return choosePool(exchange, located.route)?.latest ?? null;
+  const addresses = new Set(pool.latest.backends.map(addressOf));
+  const renamed = routeSplit(located.route.spec)
+    .flatMap(({ pool: name, weight }) => (weight === 0 ? [] : (engine.context.table().pools.get(name) ?? [])))
+    .find(({ backends }) => backends.length > 0 && backends.every((backend) => addresses.has(addressOf(backend))));
+  return renamed ?? null;
 }
+
+/** Returns the parts of a route that decide what a backend may receive. */
+const rulesOf = (spec?: RouteSpec) => ({ ...spec, action: null, name: null, timeouts: null, buffering: null });
+
+const addressOf = ({ host, port }: Backend): string => `${host}:${port}`;
 
 /** Returns the pool's version of a backend, or null if it was removed, moved or put into maintenance. */
 export function stillConfigured(pool: Pool | null, backend: Backend | null): Backend | null {

@@ -28,9 +28,7 @@ const OWN_ADDRESSES = proxiedAddresses({
   extensions: NO_EXTENSIONS,
 });
 
-export async function sendSubrequest(context: DataplaneContext, name: string, request: Subrequest) {
-  const pool = context.table().pools.get(name);
-  if (pool === undefined) throw new Error(`there is no pool "${name}"`);
+export async function sendSubrequest(context: DataplaneContext, pool: Pool, request: Subrequest) {
   if (!METHOD.test(request.method)) throw new Error(`${JSON.stringify(request.method)} is not a valid method`);
   checkTarget(request.target);
   const fields = (request.headers ?? []).filter(([field]) => !isReservedHeader(field));
@@ -56,6 +54,7 @@ class PendingSubrequest implements UpstreamUser {
   #queue: Upstreams | null = null;
   #connection: UpstreamHandle | null = null;
   #hasReconnected = false;
+  #sentMs = Infinity;
   #status = 0;
   #headers: HeaderField[] = [];
   readonly #chunks: Buffer[] = [];
@@ -67,9 +66,7 @@ class PendingSubrequest implements UpstreamUser {
     this.#request = request;
     this.method = request.method;
     this.reuseCheck = SAFE_METHODS.has(request.method) ? REUSE_CHECK.none : REUSE_CHECK.recent;
-    this.#timer = context.timers.after(request.timeoutMs, () =>
-      this.#fail(ERROR.upstreamTimeout, this.#connection !== null),
-    );
+    this.#timer = context.timers.after(request.timeoutMs, () => this.#timeOut());
     request.signal?.addEventListener('abort', this.#onAbort);
     this.#tryNextBackend(ERROR.noBackend);
   }
@@ -83,7 +80,7 @@ class PendingSubrequest implements UpstreamUser {
   }
 
   hasLostBackend(): boolean {
-    return stillConfigured(this.#context.table().pools.get(this.#pool.spec.name) ?? null, this.#backend) === null;
+    return stillConfigured(this.#currentPool(), this.#backend) === null;
   }
 
   assigned(connection: UpstreamHandle): void {
@@ -101,6 +98,7 @@ class PendingSubrequest implements UpstreamUser {
     out.text(`${method} ${target} HTTP/1.1\r\n${host}${fieldLines(headers)}${length}\r\n`);
     if (body !== undefined && bodyBytes > 0)
       out.bytes(Buffer.from(body.buffer, body.byteOffset, bodyBytes), 0, bodyBytes);
+    this.#sentMs = this.#context.nowMs();
     out.flush();
   }
 
@@ -126,6 +124,8 @@ class PendingSubrequest implements UpstreamUser {
     this.#connection = null;
     const wasStale = connection?.isReused === true && !connection.hasResponse;
     if (wasStale && (connection.isUnread || SAFE_METHODS.has(this.method))) this.#reconnect(error);
+    // A healthy backend also closes the connection if a client's body is too large for it.
+    else if ((this.#request.body?.length ?? 0) > 0) this.#failWithoutEjection(error);
     else this.#fail(error, true);
   }
 
@@ -161,10 +161,15 @@ class PendingSubrequest implements UpstreamUser {
   switchedProtocols(): void {}
   upstreamDrain(): void {}
 
+  /** A deleted pool may only have been renamed, so it finishes the subrequests that it has accepted. */
+  #currentPool(): Pool {
+    return this.#context.table().pools.get(this.#pool.spec.name) ?? this.#pool.latest;
+  }
+
   #tryNextBackend(error: HttpError): void {
     const tried = this.#tried;
-    const pool = this.#context.table().pools.get(this.#pool.spec.name);
-    if (pool === undefined || tried.length > pool.spec.retry.attempts) return this.#fail(error);
+    const pool = this.#currentPool();
+    if (tried.length > pool.spec.retry.attempts) return this.#fail(error);
     this.#pool = pool;
     // A random key spreads subrequests over a pool that hashes client addresses.
     const pick = { clientIp: String(this.#context.random()), path: '', query: '', header: () => undefined, tried };
@@ -186,6 +191,7 @@ class PendingSubrequest implements UpstreamUser {
   }
 
   #acquire(backend: Backend, fresh: boolean): void {
+    this.#sentMs = Infinity;
     this.#queue = upstreamPoolOf(backend, this.#pool, this.#context);
     const connection = this.#queue.acquire(this, fresh);
     if (connection !== null) this.assigned(connection);
@@ -194,6 +200,19 @@ class PendingSubrequest implements UpstreamUser {
   #record(hasFailed: boolean): void {
     const request = { backend: this.#backend, pool: this.#pool, engine: { context: this.#context } };
     recordOutcome(request, hasFailed, this.#status !== 0);
+  }
+
+  /** A filter's timeout includes the time in the queue, which clients control, so only the pool's may eject a backend. */
+  #timeOut(): void {
+    const { responseTimeoutMs } = this.#pool.spec.upstream;
+    const isOverdue = responseTimeoutMs > 0 && this.#context.nowMs() - this.#sentMs >= responseTimeoutMs;
+    if (isOverdue || this.#connection === null) this.#fail(ERROR.upstreamTimeout, isOverdue);
+    else this.#failWithoutEjection(ERROR.upstreamTimeout);
+  }
+
+  #failWithoutEjection(error: HttpError): void {
+    if (this.#status < 500) this.#backend?.runtime.penalty.failed(this.#context.nowMs(), this.#status !== 0);
+    this.#fail(error);
   }
 
   #fail({ reason }: HttpError, isCausedByBackend = false): void {

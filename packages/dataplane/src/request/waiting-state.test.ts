@@ -35,6 +35,7 @@ test.each([
 
 test.each([
   { changes: {}, status: 200 },
+  { changes: { name: 'green', timeouts: { requestMs: 50_000 } }, status: 200 },
   { changes: { filters: [{ type: 'deny' as const }] }, status: 503 },
 ])('does not send a buffered upload to a pool that was deleted meanwhile: %j', async ({ changes, status }) => {
   const [blue, green] = [await startApp(), await startApp()];
@@ -47,4 +48,28 @@ test.each([
   proxy.replace(configuredSnapshot({ routes }, { pools: { green: green.port } }));
   const [response] = await once(upload.end('body'), 'response');
   expect([response.resume().statusCode, blue.seen.length]).toEqual([status, 0]);
+});
+
+test('completes a queued authentication and the next one if all pools are renamed meanwhile', async () => {
+  const [app, auth, removed] = [await startApp(), await startApp(), await startApp()];
+  const snapshot = (version: number, secondPort: number) => {
+    const names = [`first${version}`, `second${version}`] as const;
+    const filters = names.map((pool) => ({ type: 'forward-auth' as const, pool, path: '/', timeoutMs: 30_000 }));
+    const { pools, ...rest } = configuredSnapshot(
+      { routes: [{ pool: `app${version}`, filters }] },
+      { pools: { [`app${version}`]: app.port, [names[0]]: auth.port, [names[1]]: secondPort } },
+    );
+    const upstream = { ...poolSpec('app').upstream, maxConnections: 1, queueTimeoutMs: 50_000 };
+    return { ...rest, pools: pools.map((pool) => ({ ...pool, upstream })) };
+  };
+  const proxy = await startConfiguredProxy({ routes: [{ respond: {} }] });
+  proxy.replace(snapshot(1, removed.port));
+  const { runtime } = proxy.backend('first1', 'first11');
+  runtime.begin();
+  const response = send(proxy.port, '/');
+  await waitFor('the check to be queued', () => runtime.upstream !== null);
+  proxy.replace(snapshot(1, auth.port));
+  proxy.replace(snapshot(2, auth.port));
+  runtime.end();
+  expect([(await response).status, app.seen.length, auth.seen.length, removed.seen.length]).toEqual([200, 1, 2, 0]);
 });

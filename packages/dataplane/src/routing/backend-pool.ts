@@ -32,6 +32,11 @@ export class BackendPool implements Pool {
     this.#byId = new Map(backends.map((backend) => [backend.id, backend]));
     this.#inputs = options.inputs;
     this.#mark = options.mark;
+    this.#mark.latest = this;
+  }
+
+  get latest(): Pool {
+    return this.#mark.latest ?? this;
   }
 
   backend(id: string): Backend | null {

@@ -7,7 +7,7 @@
 import { BACKEND_SLOTS_MAX, sharedClockMs } from '@flotilla/shared';
 import type { BackendSpec, Quotas, SharedMemory, UpstreamSpec } from '@flotilla/shared';
 import { FailurePenalty } from '../balancing/failure-penalty.ts';
-import type { BackendRuntime, PoolWaiting } from './table.ts';
+import type { BackendRuntime, Pool, PoolWaiting } from './table.ts';
 import { Reservation } from './waiting-order.ts';
 
 /** Time constant of the latency average. Older samples have a weight below 1/e. */
@@ -19,6 +19,7 @@ export interface PoolMark extends PoolWaiting {
   /** The latest `suspectUntilMs` of any backend in the pool. */
   suspectUntilMs: number;
   locallyDownCount: number;
+  latest: Pool | null;
 }
 
 export interface InFlightCounts {
@@ -79,7 +80,7 @@ export class RuntimeRegistry {
   }
 
   mark(pool: string): PoolMark {
-    return this.#marks.getOrInsert(pool, { suspectUntilMs: 0, locallyDownCount: 0, queue: null });
+    return this.#marks.getOrInsert(pool, { suspectUntilMs: 0, locallyDownCount: 0, queue: null, latest: null });
   }
 
   /**

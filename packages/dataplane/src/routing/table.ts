@@ -88,6 +88,8 @@ export interface Pool {
   isFull(backend: Backend): boolean;
   /** The queue of requests that wait for any backend of this pool. It survives table swaps. */
   readonly waiting: PoolWaiting;
+  /** The newest version of this pool, or its last one if it has been deleted. */
+  readonly latest: Pool;
   /** Whether sessions that are pinned to this backend may keep using it. This includes a draining backend. */
   servesPinned(backend: Backend): boolean;
 }
