@@ -9,6 +9,7 @@ import type { DataplaneContext } from '../base/context.ts';
 import { PerSecond } from '../base/per-second.ts';
 import type { Timer } from '../base/timers.ts';
 import { foldName } from '../http1/field-names.ts';
+import { retainedAuthPool } from '../routing/auth-pools.ts';
 import { FilterCondition } from '../routing/filter-condition.ts';
 import type { Pool } from '../routing/table.ts';
 import type { BuiltInFilter, BuiltInFilters } from './built-in.ts';
@@ -112,7 +113,7 @@ export class FilterInstances {
 
   /** An authentication pool outlasts its deletion, for requests in progress and the connections of a removed listener. */
   #subrequestOf(config: FilterConfig): FilterServices['subrequest'] {
-    let retained = config.type === 'forward-auth' ? this.#context.table().pools.get(config.pool) : undefined;
+    let retained = retainedAuthPool(config);
     return (name, request) => {
       const pool = this.#context.table().pools.get(name) ?? retained?.latest;
       if (pool === undefined) return Promise.reject(new Error(`there is no pool "${name}"`));

@@ -73,3 +73,14 @@ test('completes a queued authentication and the next one if all pools are rename
   runtime.end();
   expect([(await response).status, app.seen.length, auth.seen.length, removed.seen.length]).toEqual([200, 1, 2, 0]);
 });
+
+test('serves the first request of a removed listener from the last backends of its deleted pools', async () => {
+  const [last, removed] = [await startApp(), await startApp()];
+  const filters = [{ type: 'forward-auth' as const, pool: 'app', path: '/' }];
+  const listener = { filters, routes: [{ pool: 'app', filters }] };
+  const proxy = await startConfiguredProxy(listener, { pools: { app: removed.port } });
+  const snapshot = { ...configuredSnapshot(listener, { pools: { app: last.port } }), listeners: [] };
+  proxy.replace(snapshot);
+  proxy.replace({ ...snapshot, pools: [] });
+  expect([(await send(proxy.port, '/')).status, last.seen.length, removed.seen.length]).toEqual([200, 3, 0]);
+});

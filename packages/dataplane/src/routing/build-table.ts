@@ -12,6 +12,7 @@ import type {
   RoutingSnapshot,
   RoutingUpdate,
 } from '@flotilla/shared';
+import { retainAuthPools } from './auth-pools.ts';
 import { BackendPool } from './backend-pool.ts';
 import { CertificateStore } from './certificate-store.ts';
 import { indexChallenges, NO_CHALLENGES } from './challenges.ts';
@@ -115,6 +116,7 @@ export class TableBuilder {
     for (const [name, listener] of this.#listeners) {
       for (const route of listener.spec.routes)
         listener.addRoute(routeKey(route), new CompiledRoute(route, this.#newest));
+      retainAuthPools(listener.spec.filters, this.#pools);
       listeners.set(name, listener);
     }
     for (const name of removed?.listeners ?? []) listeners.delete(name);

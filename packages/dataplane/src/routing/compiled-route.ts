@@ -2,6 +2,7 @@
 import { routeReadsPath, type RouteSpec, routeSplit } from '@flotilla/shared';
 import { weightedRandom } from '../balancing/weighted-random.ts';
 import type { RouteCounters } from '../metrics/route-counters.ts';
+import { retainAuthPools } from './auth-pools.ts';
 import { Conditions } from './conditions.ts';
 import { FilterCondition } from './filter-condition.ts';
 import { isAmbiguousPath } from './path-normalization.ts';
@@ -47,6 +48,7 @@ export class CompiledRoute implements RouteTable {
       const pool = weight === 0 ? undefined : newest.pools.get(name);
       return pool === undefined ? [] : [{ name, weight, pool, isOwn: at === 0 }];
     });
+    retainAuthPools(spec.filters, newest.pools);
     this.#newest = newest;
     this.#choose = this.#shares.length > 1 ? chooserFor(this.#shares.map(({ weight }) => weight)) : null;
   }

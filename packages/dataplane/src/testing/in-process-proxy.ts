@@ -51,6 +51,8 @@ export class InProcessProxy {
     retireUpstream,
   );
   readonly #listenerName: string;
+  /** As in a node, the connections of a removed listener keep its last table. */
+  #lastListener: ListenerTable | undefined;
   #table: LiveTable;
   #server: WireServer | null = null;
   #engine: HttpEngine | null = null;
@@ -86,6 +88,7 @@ export class InProcessProxy {
   }
 
   replace(snapshot: RoutingSnapshot): void {
+    this.#lastListener = this.#table.listeners.get(this.#listenerName) ?? this.#lastListener;
     this.#table = this.#build(snapshot);
     const backends = this.#table.pools.entries.values().flatMap(({ built }) => built?.backends ?? []);
     this.#registry.sweep(new Set(backends.map(({ runtime }) => runtime)));
@@ -97,7 +100,7 @@ export class InProcessProxy {
     const listener: ListenerHandle = {
       name: this.#listenerName,
       stats: this.stats.listener(this.#listenerName),
-      table: () => this.#table.listeners.get(this.#listenerName) as ListenerTable,
+      table: () => this.#table.listeners.get(this.#listenerName) ?? (this.#lastListener as ListenerTable),
       closing: () => this.isDraining,
     };
     /** `alpn` is null for a plaintext connection. */
