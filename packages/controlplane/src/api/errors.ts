@@ -4,6 +4,7 @@
  */
 import { RaftError, type RaftErrorCode } from '@flotilla/raft';
 import { type ErrorCode, type ErrorResponse, errorText, FlotillaError, reword, rewordMessage } from '@flotilla/shared';
+import { ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
 import type { FastifyError, FastifyReply } from 'fastify';
 
 const FROM_RAFT: Readonly<Record<RaftErrorCode, ErrorCode>> = {
@@ -54,11 +55,14 @@ function fromValidation(error: FastifyError): FlotillaError {
   // alternative.
   const isChoice = ({ keyword }: { keyword: string }): boolean => keyword === 'anyOf' || keyword === 'oneOf';
   const specific = errors.some(isChoice) ? errors.filter((item) => !isChoice(item) && item.keyword !== 'type') : errors;
-  const details = (specific.length > 0 ? specific : errors).map(({ instancePath, message, params }) => {
+  const relevant = specific.length > 0 ? specific : errors;
+  const details = relevant.slice(0, ERRORS_MAX_COUNT).map(({ instancePath, message, params }) => {
     const named = params['additionalProperty'] ?? params['allowedValues'];
     const extra = named === undefined ? '' : ` (${[named].flat().join(', ')})`;
     return { path: `${where}${instancePath.replaceAll('/', '.')}`, message: `${message ?? 'is invalid'}${extra}` };
   });
+  const omittedCount = relevant.length - details.length;
+  if (omittedCount > 0) details.push({ path: '', message: `and ${omittedCount} more errors` });
   const first = details[0];
   const text = first === undefined ? 'the request is invalid' : `${first.path} ${first.message}`;
   return new FlotillaError('BAD_REQUEST', text, { details });

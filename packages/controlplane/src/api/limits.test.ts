@@ -111,6 +111,12 @@ describe('limits', () => {
     expect((await request('/v1/config')).text).toBe(before);
   });
 
+  it('truncates the errors of a request with many unknown fields', async () => {
+    const fields = Object.fromEntries(Array.from({ length: 1_005 }, (_, at) => [`field${at}`, 1]));
+    const { body } = await request('/v1/traces', 'POST', fields);
+    expect(body.error.details.slice(1_000)).toEqual([{ path: '', message: 'and 5 more errors' }]);
+  });
+
   it('rejects YAML whose aliases expand exponentially', async () => {
     const lines = Array.from({ length: 12 }, (_, at) => `a${at + 1}: &a${at + 1} [*a${at}, *a${at}, *a${at}, *a${at}]`);
     const bomb = `a0: &a0 [x, x, x, x]\n${lines.join('\n')}\n`;
