@@ -90,6 +90,7 @@ it('hides the value of a learned cookie behind an alias that also identifies the
   const pools = [{ name: 'app', affinity, health: { protocol: 'none' }, backends }];
   const node = await start({ seedConfig: { pools } });
   await waitFor('the pool', () => node.thread.snapshot?.pools.length === 1);
+  await node.whenLevelRaised();
   const seen: string[] = [];
   const request = async (path: string, method = 'GET') => {
     const response = await node.request(path, { method });
@@ -126,6 +127,12 @@ it('hides the value of a learned cookie behind an alias that also identifies the
   expect((await request(`/v1/sessions/app/${user}`, 'DELETE')).status).toBe(200);
   expect((await request('/v1/audit')).body.items[0].target).toMatch(/^session app\/#[0-9a-f]{32}$/);
   await waitFor('the events', () => seen.join('').split('event: session').length === 3);
+  // Pins and audit entries outlive the affinity that created them.
+  for (const next of [{ type: 'source-ip' }, { type: 'header', name: 'x-user' }]) {
+    const changed = await node.request('/v1/pools/app', { method: 'PUT', body: { ...pools[0], affinity: next } });
+    expect(changed.status).toBe(200);
+    for (const list of ['sessions', 'audit', 'events']) expect((await request(`/v1/${list}`)).text).toContain('#');
+  }
   expect(seen.join('\n')).not.toMatch(/alice|bob|carol/);
   // The key must not appear in the encoding of page cursors either.
   for (const item of users) expect(seen.join('\n')).not.toContain(Buffer.from(item).reverse().toString('hex'));

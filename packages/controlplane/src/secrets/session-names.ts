@@ -4,8 +4,10 @@
  * but any node can map it back to look up or delete the pin.
  */
 import { createCipheriv, createDecipheriv, createHash } from 'node:crypto';
+import { isIP } from 'node:net';
 import { encodeDisplayKey, keyText, LITERAL_KEY_MAX_BYTES, newPinKey } from '@flotilla/shared';
 import type { ReadonlyState } from '../state-machine/index.ts';
+import { callHooks } from '../state/feature.ts';
 
 /** ECB is adequate: a pin key is a single block, and equal keys must have equal names. */
 const CIPHER = 'aes-128-ecb';
@@ -15,15 +17,17 @@ const DISPLAY_NAME = /^#[0-9a-f]{32}$/;
 const TARGET = /^session ([^/]+)\/(.*)$/s;
 const scratch = newPinKey();
 
-export type SessionState = Pick<ReadonlyState, 'pools' | 'meta'>;
+export type SessionState = Pick<ReadonlyState, 'meta'>;
 
 /**
  * Returns the display name of a session key. The key is hidden unless the pool exists and uses source IP or header
- * affinity.
+ * affinity. If the pool has learned cookies before, any key other than a client's address may still be a cookie.
  */
-export function sessionName(state: SessionState, pool: string, key: string): string {
+export function sessionName(state: ReadonlyState, pool: string, key: string): string {
   const type = state.pools.get(pool)?.affinity?.type;
-  if (key === '' || type === 'source-ip' || type === 'header') return key;
+  if (key === '' || (type === 'source-ip' && isIP(key) !== 0)) return key;
+  if ((type === 'source-ip' || type === 'header') && !callHooks(state, 'hasSecretSessions', state, pool).includes(true))
+    return key;
   if (DISPLAY_NAME.test(key)) return key;
   encodeDisplayKey(pool, key, scratch);
   // Long keys are stored only as a hash, which is safe to show.
@@ -42,7 +46,7 @@ export function sessionKeyOf(state: SessionState, name: string): string {
 }
 
 /** Replaces the session key in an audit log target with its display name. */
-export function auditTarget(state: SessionState, target: string): string {
+export function auditTarget(state: ReadonlyState, target: string): string {
   const [, pool, key] = TARGET.exec(target) ?? [];
   return pool === undefined || key === undefined ? target : `session ${pool}/${sessionName(state, pool, key)}`;
 }

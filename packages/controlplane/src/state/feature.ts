@@ -50,6 +50,8 @@ export interface StateHooks {
   readonly onMemberRemoved?: (context: Context, id: string) => void;
   /** The names of the addresses that a member must hand over before its connections are drained. */
   readonly heldAddresses?: (state: ReadonlyState, id: string) => string[];
+  /** Whether the session keys of a pool may be secret, whatever its current affinity is. */
+  readonly hasSecretSessions?: (state: ReadonlyState, pool: string) => boolean;
   /** The feature's own fields of a routing snapshot. Set `changes.routingPart` to publish them again. */
   readonly routingPart?: (state: ReadonlyState) => Partial<RoutingSnapshot>;
 }

@@ -16,8 +16,9 @@ export const sessionsState: StateFeature<SessionsFeatureCommand, SessionsTables>
   tables: () => ({
     restingSlots: new Table('restingSlots'),
     pinSweeps: new Table('pinSweeps'),
+    cookiePools: new Table('cookiePools'),
   }),
-  secrecy: { restingSlots: 'public', pinSweeps: 'public' },
+  secrecy: { restingSlots: 'public', pinSweeps: 'public', cookiePools: 'public' },
   commands: {
     'pins.put': {
       level: 2,
@@ -42,6 +43,7 @@ export const sessionsState: StateFeature<SessionsFeatureCommand, SessionsTables>
       apply: applyPinsClear,
     },
   },
+  hasSecretSessions: ({ cookiePools }, pool) => cookiePools.has(pool),
   onTick: sweepPins,
   onBackendRemoved: (state, _key, slot) => retireSlot(state, slot),
   onSlotsExhausted: (state) => releaseAllSlots(state, state.meta.logTimeMs),

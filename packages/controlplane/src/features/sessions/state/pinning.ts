@@ -9,6 +9,7 @@
  * Sweeping pauses after an outage, and a full table makes room for the smaller pools.
  */
 import { encodeDisplayKey, hashWords, newPinKey, PIN_MERGE_FLAGS, PIN_MOVED, type StoredPin } from '@flotilla/shared';
+import { POOLS_MAX_COUNT } from '@flotilla/shared/schema';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import type { SlotOwner } from '../../../state/derived.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
@@ -54,6 +55,10 @@ function pin({ state, timeMs, index }: Context, word: number, isMerging: boolean
   const pool = owner === null ? undefined : state.pools.get(owner.pool);
   const ttlMs = pool === undefined ? 0 : pinTtlMs(pool);
   if (pool === undefined || ttlMs === 0) return false;
+  if (isMerging && pool.affinity?.type === 'cookie-learn' && !state.cookiePools.has(pool.name)) {
+    state.cookiePools.set(pool.name, { index });
+    if (state.cookiePools.size > POOLS_MAX_COUNT) state.cookiePools.deleteOldest();
+  }
   const nowS = pinSeconds(timeMs);
   const fresh = { backend: slot, expiresS: pinSeconds(timeMs + ttlMs + SECOND_MS - 1), revision: index };
   const before = state.pins.get(key);

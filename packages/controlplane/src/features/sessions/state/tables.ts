@@ -20,6 +20,11 @@ export interface SessionsTables {
   readonly restingSlots: Table<RestingSlotRow>;
   /** Has a single row while there are pins, and none otherwise. */
   readonly pinSweeps: Table<PinSweepRow>;
+  /**
+   * The pools that have learned a cookie, by name, with the log index at which they first did. A row outlives the
+   * affinity and the pool, as do the cookies in pins and audit entries. Since level 7.
+   */
+  readonly cookiePools: Table<{ readonly index: number }>;
 }
 
 declare module '../../../state/state.ts' {
