@@ -8,6 +8,7 @@ import { drawPool } from '../affinity/split.ts';
 import { ERROR } from '../http1/errors.ts';
 import { errorReply, type Reply } from '../http1/reply.ts';
 import type { Backend, Pool, RouteTable } from '../routing/table.ts';
+import { stillConfigured } from './backend-state.ts';
 import type { Exchange } from './exchange.ts';
 import { authenticatedBackend } from './connection-auth.ts';
 
@@ -113,11 +114,3 @@ function currentPool(exchange: Exchange): Pool | null {
 const rulesOf = (spec?: RouteSpec) => ({ ...spec, action: null, name: null, timeouts: null, buffering: null });
 
 const addressOf = ({ host, port }: Backend): string => `${host}:${port}`;
-
-/** Returns the pool's version of a backend, or null if it was removed, moved or put into maintenance. */
-export function stillConfigured(pool: Pool | null, backend: Backend | null): Backend | null {
-  const current = pool === null || backend === null ? null : pool.backend(backend.id);
-  return current !== null && current.runtime === backend?.runtime && current.spec.state !== 'maintenance'
-    ? current
-    : null;
-}

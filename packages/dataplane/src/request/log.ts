@@ -5,6 +5,7 @@
 import type { AccessRecord } from '@flotilla/shared';
 import type { DataplaneContext } from '../base/context.ts';
 import type { RequestHead } from '../http1/head.ts';
+import { recordOutcome } from './backend-state.ts';
 import type { ClientSide } from './client.ts';
 import { combinedLine } from './combined-line.ts';
 import type { Exchange } from './exchange.ts';
@@ -12,9 +13,6 @@ import { identify } from './request-id.ts';
 import { countRequest } from './route-counts.ts';
 import { spanOf } from './span.ts';
 import { traceId } from './trace-context.ts';
-
-/** A client's request, or a filter's own. */
-type BackendRequest = Pick<Exchange, 'backend' | 'pool'> & { readonly engine: { readonly context: DataplaneContext } };
 
 export function log(exchange: Exchange, bytesOut: number): void {
   // A retry that finds no other backend leaves none chosen, but the failure belongs to the last one that was tried.
@@ -89,23 +87,6 @@ export function observeLatency(exchange: Exchange): void {
   if (exchange.tried.length > 0) return;
   const nowMs = exchange.engine.context.nowMs();
   exchange.backend?.runtime.observeLatency(nowMs - exchange.startedMs, nowMs);
-}
-
-/** Updates the backend's count of consecutive errors, and reports the backend if it reaches the outlier limit. */
-export function recordOutcome(exchange: BackendRequest, failed: boolean, hadResponded = false): void {
-  const { backend, pool } = exchange;
-  if (backend === null || pool === null) return;
-  const { runtime } = backend;
-  if (!failed) {
-    runtime.penalty.responded();
-    runtime.countSuccess();
-    return;
-  }
-  runtime.penalty.failed(exchange.engine.context.nowMs(), hadResponded);
-  runtime.countError(hadResponded);
-  const { outlier } = pool.spec;
-  if (outlier !== null && runtime.consecutiveErrors >= outlier.consecutiveErrors)
-    exchange.engine.context.reportOutlier(backend);
 }
 
 /**

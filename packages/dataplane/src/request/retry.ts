@@ -18,7 +18,7 @@ import { ALGORITHMS } from '../routing/algorithms.ts';
 import { type Refusal, REUSE_CHECK, type ReuseCheck, type UpstreamHandle } from '../upstream/user.ts';
 import { chooseAnotherBackend, keepOrReplaceBackend } from './choose-backend.ts';
 import type { Exchange } from './exchange.ts';
-import { recordOutcome } from './log.ts';
+import { recordOutcome } from './backend-state.ts';
 import type { ReplayBuffer } from './replay-buffer.ts';
 
 const IDEMPOTENT = new Set(['GET', 'HEAD', 'OPTIONS', 'TRACE', 'PUT', 'DELETE']);

@@ -14,8 +14,7 @@ import { SUSPECT_MS } from '../limits.ts';
 import type { Backend, Pool } from '../routing/table.ts';
 import { upstreamPoolOf } from '../upstream/pool-factory.ts';
 import { type Refusal, REUSE_CHECK, type UpstreamHandle, type Upstreams, type UpstreamUser } from '../upstream/user.ts';
-import { stillConfigured } from './choose-backend.ts';
-import { recordOutcome } from './log.ts';
+import { recordOutcome, stillConfigured } from './backend-state.ts';
 
 const METHOD = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS']);
