@@ -2,25 +2,21 @@
 import type { Resource } from '@flotilla/controlplane/provider';
 import { byCodeUnit } from '@flotilla/controlplane/testing';
 import { expect, test } from 'vitest';
-import { Cache } from './cache.ts';
-import { DesiredState } from './desired-state.ts';
 import { gatewayApi } from './testing/gateway.ts';
 import { ingressManifest, translateIngressManifests } from './testing/ingress.ts';
 
 const { gateway, route, to, translate } = gatewayApi;
-const OPTIONS = { controllerName: 'flotilla.dev/controller', isDefault: false, targets: 'pods' } as const;
 
+const routesOf = (resources: readonly Resource[]) =>
+  resources.filter((resource) => resource.kind === 'route').sort((a, b) => byCodeUnit(a.value.order, b.value.order));
+
+/** Like the reconciler, adds routes from first to last, and then removes the unwanted ones in reverse. */
 function* statesOf(...translations: (readonly Resource[])[]): Generator<Resource[]> {
-  const next = () => ({ resources: translations.shift() ?? [], endpointSources: [], updates: () => [] });
-  const code = { translators: { next }, endpointsOf: () => [] };
-  const desired = new DesiredState(code, new Cache(() => undefined), OPTIONS);
   const stored = new Map<string, Resource>();
-  while (translations.length > 0) {
-    const update = desired.translate();
-    if (update === null || update.type === 'error') throw new Error('the translation changes nothing');
-    for (const resource of update.resources) yield [...stored.set(resource.kind + resource.name, resource).values()];
-    for (const { kind, name } of update.type === 'changed' ? update.removed : []) {
-      stored.delete(kind + name);
+  for (const wanted of translations.map(routesOf)) {
+    for (const resource of wanted) yield [...stored.set(resource.name, resource).values()];
+    for (const resource of routesOf([...stored.values()]).toReversed()) {
+      if (!wanted.includes(resource)) stored.delete(resource.name);
       yield [...stored.values()];
     }
   }
@@ -49,16 +45,4 @@ test('sends no request to a less specific rule while the rules of an HTTPRoute c
   const rules = [to('b', { path: { value: '/admin' } }), to('a'), to('c', { path: { value: '/products' } })];
   const steps = [rules, rules.toReversed()].map((it) => translate(gateway(), route('shop/app', it)).resources);
   expect(receiversOf(statesOf(...steps))).toEqual(['shop-b']);
-});
-
-test('requests particular addresses before arbitrary ones', () => {
-  const requests = Object.entries({
-    any: {},
-    preferred: { preferred: '10.0.0.1' },
-    required: { required: '10.0.0.2' },
-  });
-  const resources = requests.map(
-    ([name, value]): Resource => ({ kind: 'address', name, object: name, value: { family: 'ipv4', ...value } }),
-  );
-  expect([...statesOf(resources)].at(-1)?.map(({ name }) => name)).toEqual(['required', 'preferred', 'any']);
 });

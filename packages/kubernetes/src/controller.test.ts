@@ -90,7 +90,7 @@ it('sends only differences, and runs no translator for a change of endpoints', a
   expect(await next()).toMatchObject({ resources: [{ name: 'b', value: [] }] });
   expect(counts.translations).toBe(1);
   server.change('services', 'DELETED', service('a'));
-  const removed = ['endpoints', 'pool'].map((kind) => ({ kind, name: 'a' }));
+  const removed = ['pool', 'endpoints'].map((kind) => ({ kind, name: 'a' }));
   expect(await next()).toEqual({ type: 'changed', resources: [], removed });
 });
 

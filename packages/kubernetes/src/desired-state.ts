@@ -3,7 +3,6 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Endpoint, Outcome, Resource, Update } from '@flotilla/controlplane/provider';
 import { errorText } from '@flotilla/shared';
 import { keyOf } from './cache.ts';
-import { inCommitOrder } from './commit-order.ts';
 import { type ServedHosts, servedKeyOf } from './served-hosts.ts';
 import type { IndexedObjects } from './services/endpoints.ts';
 import type { EndpointSource, ObjectUpdate, Translation, Translator, TranslatorOptions } from './translator.ts';
@@ -62,11 +61,11 @@ export class DesiredState {
     this.#sent = next;
     const routes = next.values().filter((resource) => resource.kind === 'route');
     this.#served = new Set(routes.map(({ value, object }) => servedKeyOf(value, object)));
-    if (sent === null) return { type: 'complete', resources: inCommitOrder(next.values()) };
-    const resources = inCommitOrder(next.values().filter((it) => !isDeepStrictEqual(sent.get(idOf(it)), it)));
-    const removed = inCommitOrder(sent.values().filter((it) => !next.has(idOf(it))))
-      .map(({ kind, name }) => ({ kind, name }))
-      .toReversed();
+    if (sent === null) return { type: 'complete', resources: [...next.values()] };
+    const resources = [...next].flatMap(([id, resource]) =>
+      isDeepStrictEqual(sent.get(id), resource) ? [] : resource,
+    );
+    const removed = [...sent].flatMap(([id, { kind, name }]) => (next.has(id) ? [] : { kind, name }));
     return resources.length + removed.length === 0 ? null : { type: 'changed', resources, removed };
   }
 

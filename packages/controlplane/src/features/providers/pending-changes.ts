@@ -1,4 +1,8 @@
-/** Tracks what a provider wants and which of it may differ from the replicated state, and cuts that into batches. */
+/**
+ * Tracks what a provider wants and which of it may differ from the replicated state, and cuts that into batches. Each
+ * batch takes effect by itself. Routes are therefore added from first to last and removed in reverse, so that a route
+ * never exists without those that take precedence, which may restrict access.
+ */
 import { byCodeUnit } from '../../state/table.ts';
 import { BATCH_MAX_BYTES, BATCH_MAX_COUNT, COMPARE_SLICE_MS } from './limits.ts';
 import type { Batch, ResourceStore } from './resource-store.ts';
@@ -9,6 +13,8 @@ type Kind = ResourceKey['kind'];
 /** A kind comes after those that it refers to. A pool has its endpoints before a route sends it traffic. */
 const PUT_ORDER: readonly Kind[] = ['address', 'certificate', 'secret', 'pool', 'endpoints', 'listener', 'route'];
 export const REMOVAL_ORDER = PUT_ORDER.toReversed();
+/** Other kinds keep their order of arrival, so that a resource that changes often cannot delay the rest. */
+const RANKED_KINDS: readonly Kind[] = ['address', 'route'];
 
 function byKind<T>(create: () => T): Record<Kind, T> {
   return Object.fromEntries(PUT_ORDER.map((kind) => [kind, create()])) as Record<Kind, T>;
@@ -20,6 +26,8 @@ export class PendingChanges<R extends ResourceKey> {
   /** Only names are queued, so a resource that changes many times is written once, with its latest value. */
   readonly #unchecked = byKind(() => new Set<string>());
   readonly #unwanted = byKind(() => new Set<string>());
+  /** The queues to sort before the next batch. */
+  readonly #unsorted = new Set<Set<string>>();
 
   constructor(store: ResourceStore<R>) {
     this.#store = store;
@@ -27,39 +35,35 @@ export class PendingChanges<R extends ResourceKey> {
 
   replace(resources: readonly R[]): void {
     this.#wanted = byKind(() => new Map<string, R>());
-    for (const resource of resources) this.#wanted[resource.kind].set(resource.name, resource);
+    for (const kind of RANKED_KINDS) this.#unchecked[kind].clear();
+    // The periodic comparison inherits this order, so it need not sort all routes each time.
+    for (const [kind, group] of Map.groupBy(resources, (resource): Kind => resource.kind))
+      for (const resource of RANKED_KINDS.includes(kind) ? byRank(group, (it) => this.#store.rankOf?.(it)) : group)
+        this.#wanted[kind].set(resource.name, resource);
     this.recheck();
   }
 
   change(resources: readonly R[], removed: readonly ResourceKey[]): void {
     for (const { kind, name } of removed) {
       this.#wanted[kind].delete(name);
-      this.#unwanted[kind].add(name);
+      this.#enqueue(this.#unwanted[kind], name);
     }
     for (const resource of resources) {
       this.#wanted[resource.kind].set(resource.name, resource);
-      this.#unchecked[resource.kind].add(resource.name);
+      this.#enqueue(this.#unchecked[resource.kind], resource.name);
     }
   }
 
   /** Queues every wanted and every stored resource for comparison. */
   recheck(): void {
     for (const kind of PUT_ORDER) for (const name of this.#wanted[kind].keys()) this.#unchecked[kind].add(name);
-    // A route may restrict access, so it must outlast the later routes that would get its requests.
-    const stale = [...this.#store.keys()]
-      .filter(({ kind, name }) => !this.#wanted[kind].has(name))
-      .map((key) => ({ ...key, order: this.#store.orderOf?.(key) ?? '' }))
-      .sort((a, b) => byCodeUnit(b.order, a.order));
-    for (const { kind, name } of stale) {
-      this.#unwanted[kind].delete(name);
-      this.#unwanted[kind].add(name);
-    }
+    for (const { kind, name } of this.#store.keys())
+      if (!this.#wanted[kind].has(name)) this.#enqueue(this.#unwanted[kind], name);
   }
 
-  /** Returns the additions of a failed batch to the front of the queue, so that later routes do not overtake them. */
+  /** Queues the additions of a failed batch again, so that later routes do not overtake them. */
   putBack({ put }: Batch<R>): void {
-    for (const [kind, resources] of Map.groupBy(put, (resource): Kind => resource.kind))
-      this.#unchecked[kind] = new Set([...resources.map(({ name }) => name), ...this.#unchecked[kind]]);
+    for (const { kind, name } of put) this.#enqueue(this.#unchecked[kind], name);
   }
 
   isEmpty(mayRemove: boolean): boolean {
@@ -70,6 +74,7 @@ export class PendingChanges<R extends ResourceKey> {
 
   /** Removals come after all additions, except in a handover. The batch may be empty if the time for comparing has run out. */
   takeBatch(mayRemove: boolean): Batch<R> {
+    for (const kind of RANKED_KINDS) this.#sortQueues(kind);
     const { put, removed } = this.#withHandovers(this.#takePuts());
     if (!mayRemove || !this.isEmpty(false)) return { put, removed };
     for (const key of drain(this.#unwanted, REMOVAL_ORDER)) {
@@ -77,6 +82,26 @@ export class PendingChanges<R extends ResourceKey> {
       if (removed.length >= BATCH_MAX_COUNT) break;
     }
     return { put, removed };
+  }
+
+  #enqueue(queue: Set<string>, name: string): void {
+    this.#unsorted.add(queue.add(name));
+  }
+
+  #sortQueues(kind: Kind): void {
+    if (this.#unsorted.delete(this.#unchecked[kind])) {
+      const resources = Array.from(this.#unchecked[kind], (name) => this.#wanted[kind].get(name));
+      const sorted = byRank(
+        resources.filter((it): it is R => it !== undefined),
+        (it) => this.#store.rankOf?.(it),
+      );
+      this.#unchecked[kind] = new Set(sorted.map(({ name }) => name));
+    }
+    if (this.#unsorted.delete(this.#unwanted[kind])) {
+      const keys = Array.from(this.#unwanted[kind], (name) => ({ kind, name }));
+      const sorted = byRank(keys, (key) => this.#store.orderOf?.(key));
+      this.#unwanted[kind] = new Set(sorted.map(({ name }) => name).toReversed());
+    }
   }
 
   /**
@@ -109,6 +134,14 @@ export class PendingChanges<R extends ResourceKey> {
     }
     return put;
   }
+}
+
+/** Names decide between equal ranks, as they do between the routes of a listener. */
+function byRank<K extends ResourceKey>(keys: readonly K[], rankOf: (key: K) => string | undefined): K[] {
+  return keys
+    .map((key) => ({ key, rank: rankOf(key) ?? '' }))
+    .sort((a, b) => byCodeUnit(a.rank, b.rank) || byCodeUnit(a.key.name, b.key.name))
+    .map(({ key }) => key);
 }
 
 function* drain(names: Record<Kind, Set<string>>, order: readonly Kind[]): Generator<ResourceKey> {

@@ -11,6 +11,7 @@ import type { Source, Submission } from './state/commands.ts';
 import { readListenerFailures } from './state/listener-failures.ts';
 import { isSameSource, readRejections, readSubmissions, resourceKey } from './state/reads.ts';
 import { LISTING_LEVEL, type Report, sourceKey } from './state/reports.ts';
+import { addressRank } from './state/requested-addresses.ts';
 import type { Resource, ResourceKey } from './state/resources.ts';
 import type { Claim } from './state/tables.ts';
 import { checkSubmission, sealResource } from './submission.ts';
@@ -37,6 +38,11 @@ export class SourceStore implements ResourceStore<Resource> {
 
   has(key: ResourceKey): boolean {
     return this.#claim(key) !== undefined;
+  }
+
+  rankOf({ kind, value }: Resource): string {
+    if (kind === 'address') return String(addressRank(value));
+    return kind === 'route' ? value.order : '';
   }
 
   orderOf({ kind, name }: ResourceKey): string | undefined {
