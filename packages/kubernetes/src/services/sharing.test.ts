@@ -6,6 +6,7 @@ import { translateServices } from './index.ts';
 const OPTIONS = { controllerName: 'flotilla.dev/controller', isDefault: true, targets: 'pods' } as const;
 const KEY = { 'flotilla.dev/shared-address': 'mail' };
 const METALLB = { 'metallb.io/allow-shared-ip': 'mail' };
+const PRIVATE = { ...METALLB, 'flotilla.dev/address-range': 'private' };
 const admitting = (list: string) => ({ ...KEY, 'flotilla.dev/shared-address-namespaces': list });
 
 /** `id` is namespace/name:port. */
@@ -54,6 +55,16 @@ it.each<[string, Manifest[], string[]]>([
     ['a/x 10.9.0.1 25', 'a/y 10.9.0.2 993', 'a/z any 143'],
   ],
   [
+    'does not draw a Service that has an address into the range of an older one that has none',
+    [service('a/x:25', PRIVATE), service('a/y:993', METALLB, '10.9.0.2')],
+    ['a/x any 25', 'a/y 10.9.0.2 993'],
+  ],
+  [
+    'does not add a Service with a range to an address that may be outside it',
+    [service('a/x:25', PRIVATE, '10.9.0.1'), service('a/y:993', METALLB, '10.9.0.1'), service('a/z:143', PRIVATE)],
+    ['a/x 10.9.0.1 25,993', 'a/z any 143'],
+  ],
+  [
     'shares between namespaces only if both consent',
     [
       service('a/x:25', admitting('b, c')),
@@ -80,4 +91,27 @@ it('gives a contested port to the older Service, and reports that on the newer o
       status: { loadBalancer: { ingress: [{ ip: '10.9.0.1', ports: [{ error: 'flotilla.dev/PortConflict' }] }] } },
     },
   ]);
+});
+
+it.each<[string, Record<string, string>, boolean]>([
+  ["keeps a shared address if the other Service has MetalLB's annotation", METALLB, true],
+  ['keeps a shared address that the other Service requires', { ...KEY, 'flotilla.dev/addresses': '10.9.0.1' }, true],
+  ['moves a shared address if the other Service names the range too', PRIVATE, false],
+  ['moves a shared address if the other Service accepts any', KEY, false],
+])('after the oldest Service gets a range, %s', (_title, annotations, stays) => {
+  const manifests = [service('a/x:25', PRIVATE, '10.9.0.1'), service('a/y:993', annotations, '10.9.0.1')];
+  const { resources, updates } = translateServices(objectsOf(manifests), OPTIONS);
+  expect(resources.filter(({ kind }) => kind === 'address').map(({ value }) => value)).toEqual([
+    { family: 'ipv4', ...(stays ? { required: '10.9.0.1' } : { preferred: '10.9.0.1', range: 'private' }) },
+  ]);
+  expect(updates({ rejected: [], addresses: {} }, '')).toMatchObject([
+    { warnings: stays ? [{ reason: 'RangeIgnored' }] : [] },
+    { warnings: [] },
+  ]);
+});
+
+it('gives a Service no other address while the status of an older one is not written yet', () => {
+  const manifests = [service('a/x:25', PRIVATE), service('a/y:993', METALLB, '10.9.0.1')];
+  const { resources } = translateServices(objectsOf(manifests), OPTIONS);
+  expect(resources.findLast(({ kind }) => kind === 'address')?.value).toEqual({ family: 'ipv4', required: '10.9.0.1' });
 });

@@ -14,6 +14,8 @@ export interface Address {
   /** The name of the address resource. */
   readonly name: string;
   request: AddressRequest;
+  /** The IP that a Service must keep, although the oldest one names a range that may not contain it. */
+  keptIp?: string;
   /** Oldest first. */
   readonly services: Service[];
 }
@@ -36,6 +38,11 @@ export function assignAddresses(services: readonly Service[]): Map<Service, Addr
     const candidates = byKey.getOrInsertComputed(keyOf(service) ?? '', () => []);
     assigned.set(service, assign(service, candidates));
   }
+  // If the IP cannot be allocated, the statuses lose it, and each Service then gets an address from its own range.
+  for (const address of [...byKey.values()].flat())
+    if (address.keptIp !== undefined) address.request = { family: address.request.family, required: address.keptIp };
+  for (const [service, { addresses, warnings }] of assigned)
+    assigned.set(service, { addresses, warnings: [...warnings, ...rangeWarnings(service, addresses)] });
   return new Map(services.map((service) => [service, assigned.get(service) ?? assign(service, [])]));
 }
 
@@ -51,6 +58,13 @@ export function portOwner(
     .find(({ spec }) => spec?.ports?.some((other) => other.port === port && (other.protocol ?? 'TCP') === protocol));
 }
 
+function rangeWarnings(service: Service, addresses: readonly Address[]): Warning[] {
+  const range = addressRequests(service).requests[0]?.range;
+  if (range === undefined || addresses.every(({ request }) => request.range === range)) return [];
+  const message = `The range "${range}" is ignored, because another Service keeps the shared address. Give all its Services that range, or require an address from it.`;
+  return [{ reason: 'RangeIgnored', message }];
+}
+
 function keyOf({ metadata: { annotations = {} } }: Service): string | undefined {
   return [KEY_ANNOTATION, ...METALLB_ANNOTATIONS].map((name) => annotations[name] ?? '').find((key) => key !== '');
 }
@@ -62,15 +76,17 @@ function assign(service: Service, candidates: Address[]): Addressing {
   const warnings: Warning[] = problem === undefined ? [] : [{ reason: 'InvalidAddress', message: problem }];
   // MetalLB's annotation only permits sharing, so a Service that has an address keeps it.
   const mayMove = (annotations[KEY_ANNOTATION] ?? '') !== '' && problem === undefined;
+  const hasAddress = (service.status?.loadBalancer?.ingress ?? []).length > 0;
   const addresses = requests.map((request): Address => {
     const fixedIp = mayMove ? request.required : ipOf(request);
     const permitted = candidates.filter(
       (other) => other.request.family === request.family && other.services.every((it) => mayShare(it, service)),
     );
-    const shared = permitted.find((other) => fits(other.request, request, fixedIp));
+    const shared = permitted.find((other) => fits(other, request, fixedIp, hasAddress));
     if (shared !== undefined) {
       shared.services.push(service);
       if (ipOf(shared.request) === undefined) shared.request = { ...request, ...shared.request };
+      if (fixedIp !== undefined && hasAddress && imposesRange(shared, request)) shared.keptIp = fixedIp;
       return shared;
     }
     const older = permitted[0]?.services[0];
@@ -78,7 +94,10 @@ function assign(service: Service, candidates: Address[]): Addressing {
       const message = `The ${request.family} address is not shared with ${labelOf(older)}, which has another address or range.`;
       warnings.push({ reason: 'AddressNotShared', message });
     }
-    const own = { name: resourceName(namespace, name, request.family), request, services: [service] };
+    const own: Address = { name: resourceName(namespace, name, request.family), request, services: [service] };
+    // An older Service may have this IP without showing it in its status yet. That must not displace this one.
+    if (fixedIp !== undefined && hasAddress && permitted.some((other) => ipOf(other.request) === undefined))
+      own.keptIp = fixedIp;
     candidates.push(own);
     return own;
   });
@@ -86,10 +105,16 @@ function assign(service: Service, candidates: Address[]): Addressing {
 }
 
 /** A Service that asks for a private range must not end up on a public address. */
-function fits(existing: AddressRequest, request: AddressRequest, fixedIp: string | undefined): boolean {
-  const ip = ipOf(existing);
+function fits(address: Address, request: AddressRequest, fixedIp: string | undefined, hasAddress: boolean): boolean {
+  const ip = ipOf(address.request);
   if (fixedIp !== undefined && ip !== undefined) return fixedIp === ip;
-  return request.range === undefined || request.range === existing.range;
+  if (fixedIp !== undefined && hasAddress && imposesRange(address, request)) return false;
+  if (request.range === undefined) return true;
+  return request.range === address.request.range && (address.keptIp === undefined || request.preferred === ip);
+}
+
+function imposesRange({ request: { range } }: Address, request: AddressRequest): boolean {
+  return range !== undefined && range !== request.range;
 }
 
 /** Both must consent. Otherwise a tenant could open a port on another's address, or draw another's Service to its own. */
