@@ -1,9 +1,10 @@
-/** Tests the order in which changes of a Service and of its endpoints take effect. */
+/** Tests what is preserved from one translation to the next. */
 import { expect, it } from 'vitest';
 import { Cache } from './cache.ts';
 import { DesiredState } from './desired-state.ts';
 import { endpointsOf } from './services/endpoints.ts';
 import type { Service } from './services/types.ts';
+import { classManifest, ingressManifest, translateIngressManifests } from './testing/ingress.ts';
 import type { Translator } from './translator.ts';
 
 const translate: Translator = (objects) => {
@@ -29,4 +30,18 @@ it('keeps the endpoints of a Service whose port is renamed', () => {
   expect(desired.translate()).toMatchObject({ resources: [{ value: [{ address: '10.244.0.1:80' }] }] });
   namePort('new');
   expect([desired.refreshEndpoints(), desired.translate()]).toEqual([null, null]);
+});
+
+it('keeps the owner of a host while its IngressClass is deleted and created again', () => {
+  const owner = ingressManifest('new', ['x.test']);
+  const rivals = [ingressManifest('old', ['x.test'], { namespace: 'blog' }), owner];
+  const withoutClass = [{ ...classManifest(), metadata: { name: 'other' } }, ...rivals];
+  const steps = [[owner], withoutClass, withoutClass, rivals];
+  const next: Translator = (_objects, _options, served) => translateIngressManifests(steps.shift() ?? [], served);
+  const options = { controllerName: 'flotilla.dev/controller', isDefault: false, targets: 'pods' } as const;
+  const desired = new DesiredState({ translators: { next }, endpointsOf }, new Cache(() => undefined), options);
+  while (steps.length > 1) desired.translate();
+  expect(desired.translate()).toMatchObject({
+    resources: expect.arrayContaining([expect.objectContaining({ kind: 'route', object: 'Ingress shop/new' })]),
+  });
 });

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Endpoint, Outcome, Resource, Update } from '@flotilla/controlplane/provider';
 import { errorText } from '@flotilla/shared';
 import { keyOf } from './cache.ts';
-import { type ServedHosts, servedKeyOf } from './served-hosts.ts';
+import { type ServedHosts, translatedHosts } from './served-hosts.ts';
 import type { IndexedObjects } from './services/endpoints.ts';
 import type { EndpointSource, ObjectUpdate, Translation, Translator, TranslatorOptions } from './translator.ts';
 
@@ -59,8 +59,7 @@ export class DesiredState {
     const sent = this.#sent;
     if (sent === null && this.#errors.size > 0) return null;
     this.#sent = next;
-    const routes = next.values().filter((resource) => resource.kind === 'route');
-    this.#served = new Set(routes.map(({ value, object }) => servedKeyOf(value, object)));
+    this.#served = translatedHosts([...next.values()], this.#served);
     if (sent === null) return { type: 'complete', resources: [...next.values()] };
     const resources = [...next].flatMap(([id, resource]) =>
       isDeepStrictEqual(sent.get(id), resource) ? [] : resource,

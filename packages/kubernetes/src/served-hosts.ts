@@ -2,6 +2,8 @@
  * Records which namespaces have routes for which hosts. Kubernetes stores only when an object was created, not when it
  * got a host, so without this record a tenant could take a host by adding it to an older object.
  */
+import type { Resource } from '@flotilla/controlplane/provider';
+
 interface ServedRoute {
   readonly listener: string;
   readonly route: { readonly match?: { readonly host?: string | null } };
@@ -18,8 +20,20 @@ export type ServedHosts = ReadonlySet<string>;
 export const servedKey = (listener: string, host: string, object: string): string =>
   `${listener} ${host} ${object.split('/', 1)[0]}`;
 
-export const servedKeyOf = ({ listener, route }: ServedRoute, object: string): string =>
+const servedKeyOf = ({ listener, route }: ServedRoute, object: string): string =>
   servedKey(listener, route.match?.host ?? '*', object);
+
+/** The hosts of a deleted IngressClass stay on record, so that they keep their owners if it is created again. */
+export function translatedHosts(resources: readonly Resource[], previous: ServedHosts): ServedHosts {
+  const routes = resources.filter((resource) => resource.kind === 'route');
+  const hosts = new Set(routes.map(({ value, object }) => servedKeyOf(value, object)));
+  const listeners = new Set(routes.map(({ value }) => value.listener));
+  for (const key of previous.difference(hosts)) {
+    const [listener = '', , kind] = key.split(' ');
+    if (kind === 'Ingress' && !listeners.has(listener)) hosts.add(key);
+  }
+  return hosts;
+}
 
 /** Rejected routes count too, so that the record survives a change of leader while a class has no address. */
 export function submittedHosts(submissions: readonly Submission[]): ServedHosts {

@@ -104,7 +104,7 @@ describe.skipIf(!hasGatewayApi)('Gateway API', () => {
     await waitFor('one attached route', async () => (await server.get(web)).status.listeners[0].attachedRoutes === 1);
 
     await server.delete(web);
-    await waitForReasons(guest);
+    await waitForReasons(guest, 'NoMatchingParent');
   });
 
   it('terminates TLS with the certificate of each listener, and passes TLS through', async () => {

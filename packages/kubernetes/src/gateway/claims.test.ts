@@ -48,3 +48,11 @@ test('keeps the owner of a host name whose route loses only one of its listeners
   const steps = ['typo.test', 'typo.test', 'a.test'].map((host) => [withListener(host), site('blog/old'), owner]);
   expect(servedAfter([withListener('a.test'), owner], ...steps)).toEqual(['HTTPRoute shop/new', 'HTTPRoute shop/new']);
 });
+
+test.each<[string, Manifest[]]>([
+  ['keeps the owner of a host name while the Gateway is deleted', []],
+  ['keeps the owner of a host name while the class is missing', [gateway([{}], { gatewayClassName: 'gone' })]],
+])('%s', (_, gateways) => {
+  const steps = [gateways, gateways, [gateway()]].map((it) => [...it, ...RIVALS]);
+  expect(servedAfter([gateway(), site('shop/new')], ...steps)).toEqual(['HTTPRoute shop/new']);
+});

@@ -6,7 +6,7 @@ import type { Binding, Parent } from './attachment.ts';
 import type { CheckedGateway } from './gateways.ts';
 import { intersect, widerPatterns } from './hosts.ts';
 import type { Listener } from './listeners.ts';
-import { keyOf, namespaceOf, type Route } from './types.ts';
+import { type Condition, keyOf, namespaceOf, type Route } from './types.ts';
 
 export const SHARING_ANNOTATION = 'flotilla.dev/share-hostnames';
 const HOSTS_AT_END = /Host names: ([-a-z0-9.*, ]+)$/;
@@ -102,9 +102,12 @@ function onlyRedirects({ spec }: Route): boolean {
 function heldHosts(route: Route, gateway: CheckedGateway, controllerName: string): string[] {
   return (route.status?.parents ?? []).flatMap(({ parentRef, controllerName: writer, conditions }) => {
     const parent = `${parentRef.namespace ?? namespaceOf(route)}/${parentRef.name}`;
-    if (writer !== controllerName || parent !== keyOf(gateway.object)) return [];
-    const message = conditions.find(({ type }) => type === 'Accepted')?.message ?? '';
-    // Errors come first in the message, and can quote the route. Only the end is entirely our own text.
-    return HOSTS_AT_END.exec(message)?.[1]?.split(', ') ?? [];
+    return writer === controllerName && parent === keyOf(gateway.object) ? recordedHosts(conditions) : [];
   });
+}
+
+export function recordedHosts(conditions: readonly Condition[]): string[] {
+  const message = conditions.find(({ type }) => type === 'Accepted')?.message ?? '';
+  // Errors come first in the message, and can quote the route. Only the end is entirely our own text.
+  return HOSTS_AT_END.exec(message)?.[1]?.split(', ') ?? [];
 }

@@ -243,7 +243,9 @@ describe('route statuses', () => {
     const parents = [...statusOf(translate(gateway(), manifest), 'HTTPRoute r').parents, foreign];
     const written = { ...manifest, status: { parents } };
     expect(statusOf(translate(gateway(), written), 'HTTPRoute r', {}, 'later')).toEqual({ parents });
-    expect(statusOf(translate(written), 'HTTPRoute r')).toEqual({ parents: [foreign] });
+    expect(statusOf(translate({ ...written, spec: { parentRefs: [] } }), 'HTTPRoute r')).toEqual({
+      parents: [foreign],
+    });
     expect(statusOf(translate({ ...manifest, status: { parents: [foreign] } }), 'HTTPRoute r')).toBeUndefined();
   });
 

@@ -57,7 +57,9 @@ export const translateGateways: Translator = (objects, options) => {
           ...gatewayUpdate(gateway, routeCounter(attachments), context),
           warnings,
         })),
-        ...routes.flatMap((it) => routeUpdate(it, byRoute.get(it.route) ?? [], controllerName, context)),
+        ...routes.flatMap((it) =>
+          routeUpdate(it, byRoute.get(it.route) ?? [], controllerName, { ...context, objects }),
+        ),
         ...policyUpdates(references.policies, { ...context, objects, controllerName, users: references.users }),
       ];
     },

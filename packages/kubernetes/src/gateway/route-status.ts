@@ -1,12 +1,19 @@
 /** Computes the statuses of routes. The entries of other controllers stay unchanged, and in their positions. */
-import type { ObjectUpdate } from '../translator.ts';
+import type { Objects, ObjectUpdate } from '../translator.ts';
 import type { Binding, Parent } from './attachment.ts';
-import { hostsMessage, SHARING_ANNOTATION } from './claims.ts';
+import { hostsMessage, recordedHosts, SHARING_ANNOTATION } from './claims.ts';
 import { conditionsOf, type Finding, holds } from './conditions.ts';
 import type { StatusContext } from './gateway-status.ts';
 import { poolsOf, type RouteResource } from './routes.ts';
 import type { Rules } from './rules.ts';
-import type { ParentReference, ParentStatus, Route, RouteKind } from './types.ts';
+import {
+  type Gateway,
+  namespaceOf,
+  type ParentReference,
+  type ParentStatus,
+  type Route,
+  type RouteKind,
+} from './types.ts';
 
 /** What has become of one parentRef. */
 export interface Attachment {
@@ -18,12 +25,14 @@ export interface Attachment {
   readonly resources: readonly RouteResource[];
 }
 
+type RouteContext = StatusContext & { readonly objects: Objects };
+
 /** Returns nothing for a route that neither has nor needs an entry of ours. */
 export function routeUpdate(
   { kind, route }: { readonly kind: RouteKind; readonly route: Route },
   attachments: readonly Attachment[],
   controllerName: string,
-  context: StatusContext,
+  context: RouteContext,
 ): ObjectUpdate[] {
   const previous = route.status?.parents ?? [];
   const isOurs = (entry: ParentStatus): boolean => entry.controllerName === controllerName;
@@ -36,8 +45,23 @@ export function routeUpdate(
     const conditions = conditionsOf(findingsOf(attachment, context), route, before, context.now);
     own.set(key, { parentRef, controllerName, conditions });
   }
-  const kept = previous.flatMap((entry) => (isOurs(entry) ? (own.get(referenceKey(entry.parentRef)) ?? []) : entry));
+  const kept = previous.flatMap((entry) =>
+    isOurs(entry) ? (own.get(referenceKey(entry.parentRef)) ?? orphaned(route, entry, context)) : entry,
+  );
   return [{ kind, object: route, status: { parents: [...new Set([...kept, ...own.values()])] } }];
+}
+
+/** Keeps a route's host names on record while its Gateway or the class is missing, since either may return. */
+function orphaned(route: Route, entry: ParentStatus, { objects, now }: RouteContext): ParentStatus[] {
+  const { parentRef, conditions } = entry;
+  const gateway = objects.get<Gateway>('Gateway', parentRef.namespace ?? namespaceOf(route), parentRef.name);
+  const gatewayClass = gateway && objects.get('GatewayClass', undefined, gateway.spec.gatewayClassName);
+  const isWanted = (route.spec.parentRefs ?? []).some((it) => referenceKey(it) === referenceKey(parentRef));
+  const hosts = recordedHosts(conditions);
+  if (gatewayClass !== undefined || !isWanted || hosts.length === 0) return [];
+  const message = `The Gateway or its class does not exist. ${hostsMessage(hosts)}`;
+  const finding = holds('Accepted', { reason: 'NoMatchingParent', message });
+  return [{ ...entry, conditions: conditionsOf([finding], route, conditions, now) }];
 }
 
 const referenceKey = ({ namespace, name, sectionName, port }: ParentReference): string =>
