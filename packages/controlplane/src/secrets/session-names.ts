@@ -26,13 +26,28 @@ export type SessionState = Pick<ReadonlyState, 'meta'>;
 export function sessionName(state: ReadonlyState, pool: string, key: string): string {
   const type = state.pools.get(pool)?.affinity?.type;
   if (key === '' || (type === 'source-ip' && isIP(key) !== 0)) return key;
-  if ((type === 'source-ip' || type === 'header') && !callHooks(state, 'hasSecretSessions', state, pool).includes(true))
-    return key;
+  if ((type === 'source-ip' || type === 'header') && !mayHaveCookies(state, pool)) return key;
   if (DISPLAY_NAME.test(key)) return key;
   encodeDisplayKey(pool, key, scratch);
   // Long keys are stored only as a hash, which is safe to show.
   if ((scratch.bytes[BLOCK_BYTES - 1] ?? 0) > LITERAL_KEY_MAX_BYTES) return keyText(scratch.words);
   return `#${encrypted(state, scratch.bytes).toString('hex')}`;
+}
+
+/** Caches the pools that had `cookie-learn` affinity in a stored revision, because a list can have 10,000 keys. */
+const previousPools = new WeakMap<object, { readonly revision: number; readonly names: ReadonlySet<string> }>();
+
+/** Only the history shows that cookies were learned below feature level 7. */
+function mayHaveCookies(state: ReadonlyState, pool: string): boolean {
+  if (callHooks(state, 'hasSecretSessions', state, pool).includes(true)) return true;
+  const { history, meta } = state;
+  const cached = previousPools.get(history);
+  if (cached?.revision === meta.revision) return cached.names.has(pool);
+  const names = new Set<string>();
+  for (const [, { undo }] of history.entries())
+    for (const row of Object.values(undo.pools ?? {})) if (row?.affinity?.type === 'cookie-learn') names.add(row.name);
+  previousPools.set(history, { revision: meta.revision, names });
+  return names.has(pool);
 }
 
 /** The inverse of `sessionName`. Any text that is not a display name is treated as a raw session key. */
