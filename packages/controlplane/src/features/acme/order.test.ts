@@ -1,6 +1,7 @@
 /** Tests orders whose completion is delayed, or whose result must not be used. */
+import { X509Certificate } from 'node:crypto';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { storedKeys } from './state/reads.ts';
+import { issuedCertificate, storedKeys } from './state/reads.ts';
 import { AcmeFixture } from './testing/fixture.ts';
 import { LIFETIME_MS, type StubCa, type StubReply } from './testing/stub-ca.ts';
 import { acmeWarnings } from './views.ts';
@@ -60,4 +61,29 @@ it('does not use the key of a failed attempt for a requested renewal', async () 
   acme.log.run({ type: 'acme.renew', name: 'shop' });
   await acme.after(5_000);
   expect([acme.view()?.status, keysOf().includes(orderKey!)]).toEqual(['valid', false]);
+});
+
+const servedFromMs = (): number =>
+  new X509Certificate(issuedCertificate(acme.log.state, 'shop')!.certPem).validFromDate.getTime();
+
+it.each([
+  ['a renewal', () => acme.log.run({ type: 'acme.renew', name: 'shop' })],
+  ['a change of the domains', () => acme.put('shop', { domains: ['shop.test', 'www.shop.test'] })],
+])('serves the previous certificate after %s until the new one is valid', async (_name, change) => {
+  await acme.after();
+  const previousMs = servedFromMs();
+  ca.nowMs += HOUR_MS;
+  acme.replaceIssuer({ nowMs: () => ca.nowMs - HOUR_MS });
+  change();
+  await acme.after();
+  expect([servedFromMs(), acme.view()?.fault]).toEqual([previousMs, expect.stringContaining('not valid before')]);
+  await acme.after(HOUR_MS);
+  expect([servedFromMs(), acme.view()?.status, ca.orders.length]).toEqual([previousMs + HOUR_MS, 'valid', 2]);
+});
+
+it('renews before the expiry if the clock of the leader is far behind', async () => {
+  acme.replaceIssuer({ nowMs: () => ca.nowMs - 0.2 * LIFETIME_MS });
+  await acme.after();
+  await acme.after(0.9 * LIFETIME_MS);
+  expect([acme.view()?.status, ca.orders.length]).toEqual(['valid', 2]);
 });

@@ -12,8 +12,9 @@ import { AcmeError, type Problem, problemCode, problemText, retryAfterMs } from 
 import type { Job } from './job.ts';
 import { createKey, openKey } from './keys.ts';
 import { ATTEMPT_MAX_MS, NOT_FOUND_RETRIES_COUNT, POLL_DELAY_MAX_MS, POLL_FIRST_MS, POLL_MAX_MS } from './limits.ts';
-import { initialSchedule } from './renewal.ts';
+import { canWaitFor, initialSchedule, type Validity } from './renewal.ts';
 import type { AcmeStep } from './state/commands.ts';
+import { issuedCertificate } from './state/reads.ts';
 
 interface Order {
   readonly status: string;
@@ -198,7 +199,7 @@ export class OrderAttempt {
   }
 
   async #download({ certificate = '' }: Order): Promise<void> {
-    const { sealing, acme, propose, id, nowMs, state } = this.#job;
+    const { sealing, acme, propose, id, nowMs } = this.#job;
     // These errors keep the order, because another one would count as a duplicate. A replica of the CA may lag.
     const { text } = await this.#post(certificate).catch((error: unknown) => {
       throw error instanceof AcmeError ? new AcmeError(error.message, { ...error.facts, isTemporary: true }) : error;
@@ -217,12 +218,27 @@ export class OrderAttempt {
       isIP(domain) === 0 ? !facts.dnsNames.includes(domain) : leaf.checkIP(domain) === undefined,
     );
     if (missing !== undefined) throw new AcmeError(`the CA sent a certificate without ${missing}`);
-    // If the present certificate seems expired too, the wrong clock may be that of this node.
-    if (facts.notAfterMs < nowMs() && nowMs() < (state().acmeCertificates.get(id)?.issued?.notAfterMs ?? 0))
-      throw new AcmeError('the CA sent an expired certificate; check its clock');
     const validity = { notBeforeMs: facts.notBeforeMs, notAfterMs: facts.notAfterMs };
+    await this.#requireValidity(validity);
     const schedule = initialSchedule(validity, nowMs());
     await propose({ type: 'acme.issued', id, attempt: this.#attempt, certPem, ...validity, ...schedule });
+  }
+
+  /** Keeps a certificate that clients would reject from replacing one that works. */
+  async #requireValidity(next: Validity): Promise<void> {
+    const { id, state, signal } = this.#job;
+    const nowMs = this.#job.nowMs();
+    // If the present certificate seems invalid too, the wrong clock may be that of this node.
+    const working = (state().acmeCertificates.get(id)?.names ?? [])
+      .flatMap((name) => certificateFacts(issuedCertificate(state(), name)?.certPem ?? '') ?? [])
+      .filter(({ notBeforeMs, notAfterMs }) => notBeforeMs <= nowMs && nowMs < notAfterMs);
+    if (working.length > 0 && next.notAfterMs < nowMs)
+      throw new AcmeError('the CA sent an expired certificate; check its clock');
+    const waitMs = next.notBeforeMs - nowMs;
+    if (waitMs <= 0 || !working.some((present) => canWaitFor(present, next, nowMs))) return;
+    if (waitMs <= POLL_MAX_MS) return sleep(waitMs, undefined, { signal });
+    const problem = `the new certificate is not valid before ${new Date(next.notBeforeMs).toISOString()}`;
+    throw new AcmeError(`${problem}; check the clocks of the CA and the leader`, { isTemporary: true });
   }
 
   /** The reason for a failed validation is in the challenge, not in the order. */

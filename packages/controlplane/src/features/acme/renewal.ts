@@ -14,7 +14,7 @@ import {
 import type { AcmeIssued, AcmeSchedule } from './state/commands.ts';
 import type { IssuedCertificate } from './state/tables.ts';
 
-type Validity = Pick<IssuedCertificate, 'notBeforeMs' | 'notAfterMs'>;
+export type Validity = Pick<IssuedCertificate, 'notBeforeMs' | 'notAfterMs'>;
 
 interface Schedule extends Pick<AcmeSchedule, 'renewAtMs' | 'checkInMs' | 'explanationUrl'> {
   /** Set if the next request is an early retry. */
@@ -48,6 +48,14 @@ export function initialSchedule(validity: Validity, nowMs: number): Pick<AcmeIss
   // If a new certificate is already due, a clock is wrong, and the next certificate would be due too.
   const holdMs = renewAtMs <= nowMs ? Math.max(shareMs, CHECK_MIN_MS) : Math.min(shareMs, REORDER_MIN_MS);
   return { renewAtMs, holdMs };
+}
+
+/**
+ * Whether the present certificate outlasts the wait for one that is not valid yet, with a margin for the backoff.
+ * The wait is counted from the time of the CA, because the clock that is wrong may be that of this node.
+ */
+export function canWaitFor(present: Validity, { notBeforeMs }: Validity, nowMs: number): boolean {
+  return notBeforeMs + (notBeforeMs - nowMs) < timeAt(present, 1 - OVERDUE_RATIO);
 }
 
 /** A window in the past may have become known only a moment ago, so it does not count. */
