@@ -75,6 +75,7 @@ describe('invalid input', () => {
       Buffer.concat([hello.subarray(0, 5), Buffer.from([1, 0, 0x3f, 0x00]), Buffer.alloc(16_000)]),
       1,
     );
+    expect(parseClientHello(tiny.subarray(0, 20_000))).toMatchObject({ reason: 'client-hello-too-large' });
     expect(tiny.length).toBeGreaterThan(CLIENT_HELLO_MAX_BYTES);
     expect(parseClientHello(tiny)).toMatchObject({ reason: 'client-hello-too-large' });
   });

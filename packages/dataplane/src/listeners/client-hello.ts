@@ -5,7 +5,7 @@
  * The parser is pure and takes all bytes received so far. It strictly validates the structures that it traverses and
  * leaves the rest to the backend.
  */
-import { CLIENT_HELLO_MAX_BYTES } from './limits.ts';
+import { CLIENT_HELLO_MAX_BYTES, CLIENT_HELLO_RECORDS_MAX_COUNT } from './limits.ts';
 
 export interface ClientHello {
   readonly type: 'hello';
@@ -46,7 +46,7 @@ const NAME_TYPE_HOST = 0;
 const HOST_MAX_BYTES = 255;
 
 const MALFORMED: ClientHelloResult = { type: 'error', reason: 'client-hello-malformed' };
-const TOO_LARGE: ClientHelloResult = { type: 'error', reason: 'client-hello-too-large' };
+export const TOO_LARGE: ClientHelloResult = { type: 'error', reason: 'client-hello-too-large' };
 const MORE: ClientHelloResult = { type: 'more' };
 
 export function parseClientHello(bytes: Buffer): ClientHelloResult {
@@ -106,7 +106,7 @@ function handshakeBytes(bytes: Buffer): Buffer | ClientHelloResult {
     const start = offset + RECORD_HEADER_BYTES;
     const part = bytes.subarray(start, start + contentBytes);
     if (offset === 0 && part.length > 0 && part[0] !== CLIENT_HELLO) return MALFORMED;
-    parts.push(part);
+    if (parts.push(part) > CLIENT_HELLO_RECORDS_MAX_COUNT) return TOO_LARGE;
     receivedBytes += part.length;
     if (messageBytes === null && receivedBytes >= HANDSHAKE_HEADER_BYTES) {
       messageBytes = HANDSHAKE_HEADER_BYTES + joined(parts).readUIntBE(1, 3);
@@ -116,8 +116,7 @@ function handshakeBytes(bytes: Buffer): Buffer | ClientHelloResult {
     if (part.length < contentBytes) break;
     offset = start + contentBytes;
   }
-  // Record headers count toward the limit, in case a client sends many tiny records.
-  return bytes.length > CLIENT_HELLO_MAX_BYTES ? TOO_LARGE : MORE;
+  return MORE;
 }
 
 /**

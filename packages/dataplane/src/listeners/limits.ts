@@ -15,8 +15,10 @@ export const REPLACED_SOCKET_LINGER_MS = 4_000;
 export const PROXY_V1_MAX_BYTES = 107;
 /** Maximum size of a PROXY v2 header with extensions. Real headers are much smaller. */
 export const PROXY_V2_MAX_BYTES = 4_096;
-/** Maximum size of a ClientHello, including record headers. Typical ones are 0.5 to 2 KiB. */
-export const CLIENT_HELLO_MAX_BYTES = 16_384;
+/** Maximum size of a ClientHello. Typical ones are 0.5 to 2 KiB, but a ticket contains the client's certificate. */
+export const CLIENT_HELLO_MAX_BYTES = 65_536;
+/** Bounds the work for a ClientHello in tiny records, which are parsed again whenever more bytes arrive. */
+export const CLIENT_HELLO_RECORDS_MAX_COUNT = 2_800;
 /** How often a stream checks that its backend is still up, if the pool sets `closeWhenDown`. */
 export const BACKEND_POLL_MS = 500;
 /** A UDP session is established if it has had a reply and carries a datagram at this age. It is then never evicted. */

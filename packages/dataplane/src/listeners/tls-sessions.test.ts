@@ -1,10 +1,12 @@
 /** Tests which TLS sessions resume on real proxy threads, with every I/O implementation. */
 import { randomUUID } from 'node:crypto';
+import { connect } from 'node:net';
 import { TICKET_ROTATION_MS, type TicketSecret } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { describe, expect, test } from 'vitest';
 import { TestAuthority } from '../testing/certificates.ts';
 import { describeEachIo } from '../testing/each-io.ts';
+import { listenerSpec } from '../testing/snapshots.ts';
 import { type Dial, presenting, root, TARGETS, TlsSite } from '../testing/tls-site.ts';
 
 const other = await TestAuthority.create('other');
@@ -117,6 +119,26 @@ describeEachIo((io) => {
       const visit = pool(target);
       expect([await visit(site, mallory), await visit(site, alice)]).toEqual(['refused', 'full as user-alice']);
     });
+  });
+
+  test('reads the server name of a ClientHello as large as one with a client certificate in its ticket', async () => {
+    const site = await TlsSite.start(io);
+    // The client of Node.js discards large tickets, so protocol names take their space.
+    const padded = (count: number): Dial => ({
+      servername: 'two.example.com',
+      ALPNProtocols: ['http/1.1', ...Array.from({ length: count }, () => 'x'.repeat(255))],
+    });
+    expect((await site.dial(padded(200))).getPeerCertificate().subject.CN).toBe('two.example.com');
+  });
+
+  test('closes a connection whose ClientHello is too large to read its server name', async () => {
+    const site = await TlsSite.start(io, {
+      listener: { timeouts: { ...listenerSpec('').timeouts, headerMs: 600_000 } },
+    });
+    const socket = connect(site.ports.https, '127.0.0.1').on('error', () => {});
+    socket.resume().write(Buffer.from([22, 3, 1, 0, 4, 1, 1, 0, 0]));
+    await waitFor('the connection to close', () => socket.closed);
+    expect(socket.bytesRead).toBe(0);
   });
 
   test('resumes a session after a HelloRetryRequest', async () => {
