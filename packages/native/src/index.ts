@@ -25,5 +25,6 @@ export * from './splice-pipe.ts';
 export { acceptDescriptor, type IpEndpoint, TcpSocket, TRANSFER_BYTES, transferBuffers } from './tcp-socket.ts';
 export { TlsClientContext, type TlsClientOptions } from './tls-client.ts';
 export type { KeyPair } from './tls-context.ts';
+export * from './tls-identity.ts';
 export * from './tls-server.ts';
 export type { TlsSession } from './tls-session.ts';

@@ -67,6 +67,9 @@ const DEFINITIONS = {
   SSL_CIPHER_get_name: { arguments: [P], return: P },
   SSL_get_verify_result: { arguments: [P], return: INT },
   SSL_get0_peer_certificate: { arguments: [P], return: P },
+  SSL_get0_verified_chain: { arguments: [P], return: P },
+  OPENSSL_sk_num: { arguments: [P], return: INT },
+  OPENSSL_sk_value: { arguments: [P, INT], return: P },
 } as const;
 
 /** The ALPN state of the handshake that is running. Callbacks run only during `SSL_accept`. */

@@ -7,6 +7,7 @@ import { derRegion, openssl, succeeded, toDer } from './openssl.ts';
 import type { Resources } from './resources.ts';
 import type { TcpSocket } from './tcp-socket.ts';
 import { type KeyPair, TlsContext, trust, useKeyPair, VERIFY_PEER } from './tls-context.ts';
+import { serverIdentityError } from './tls-identity.ts';
 import { TlsSession } from './tls-session.ts';
 
 const CTRL = { renegotiations: 12, serverName: 55 } as const;
@@ -91,7 +92,8 @@ class ClientSession extends TlsSession {
     const der = this.verifiedCertificate();
     if (der === null) return -EPROTO;
     if (this.protocol !== 'TLSv1.3') this.#certificate = der;
-    const mismatch = tls.checkServerIdentity(this.#options.name, new X509Certificate(der).toLegacyObject());
+    const certificate = new X509Certificate(der).toLegacyObject();
+    const mismatch = serverIdentityError(this.#options.name, certificate, () => this.#issuers());
     return mismatch === undefined ? result : -EPROTO;
   }
 
@@ -104,6 +106,15 @@ class ClientSession extends TlsSession {
     if (!this.#hasData) this.#save();
     this.#hasData = true;
     return result;
+  }
+
+  /** A resumed session has no chain, but it was saved only after its full handshake had passed all checks. */
+  #issuers(): Buffer[] {
+    const ssl = openssl();
+    const chain = ssl.SSL_get0_verified_chain(this.live);
+    const length = chain === 0n ? 0 : ssl.OPENSSL_sk_num(chain) - 1;
+    const issuers = Array.from({ length }, (_, at) => toDer(ssl.i2d_X509, ssl.OPENSSL_sk_value(chain, at + 1)));
+    return issuers.filter((der) => der !== null);
   }
 
   #offer(der: Buffer): void {

@@ -5,6 +5,7 @@ import { webcrypto } from 'node:crypto';
 import { isIP } from 'node:net';
 import {
   BasicConstraintsExtension,
+  Extension,
   SubjectAlternativeNameExtension,
   X509CertificateGenerator,
   cryptoProvider,
@@ -18,6 +19,13 @@ const VALID = { notBefore: new Date('2020-01-01'), notAfter: new Date('2120-01-0
 export interface TestCertificate {
   readonly certPem: string;
   readonly keyPem: string;
+}
+
+/** Permits a CA to issue only names in a domain of at most 120 characters (RFC 5280 §4.2.1.10). */
+export function nameConstraint(domain: string): Extension {
+  const { length } = domain;
+  const headers = [0x30, length + 6, 0xa0, length + 4, 0x30, length + 2, 0x82, length];
+  return new Extension('2.5.29.30', true, Uint8Array.from([...headers, ...Buffer.from(domain)]));
 }
 
 export class TestAuthority {
@@ -47,7 +55,7 @@ export class TestAuthority {
   }
 
   /** Issues an intermediate CA. */
-  async issueAuthority(name: string): Promise<TestAuthority> {
+  async issueAuthority(name: string, extensions: readonly Extension[] = []): Promise<TestAuthority> {
     const keys = await webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']);
     const certificate = await X509CertificateGenerator.create({
       ...VALID,
@@ -56,7 +64,7 @@ export class TestAuthority {
       publicKey: keys.publicKey,
       signingKey: this.#keys.privateKey,
       signingAlgorithm: ALGORITHM,
-      extensions: [new BasicConstraintsExtension(true, 0, true)],
+      extensions: [new BasicConstraintsExtension(true, 0, true), ...extensions],
     });
     return new TestAuthority(certificate, keys);
   }

@@ -7,7 +7,7 @@ import { bytesWritten } from '@flotilla/native';
 import type { BackendTls, UpstreamSpec } from '@flotilla/shared';
 import { forgetNames, resolveName, skipWithout, waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, onTestFinished, test } from 'vitest';
-import { TestAuthority, type TestCertificate } from '../testing/certificates.ts';
+import { nameConstraint, TestAuthority, type TestCertificate } from '../testing/certificates.ts';
 import { fixtureSnapshot, get, type HttpFixtureOptions, response, startProxy } from '../testing/http-fixture.ts';
 import { rawRequest } from '../testing/raw-tcp.ts';
 import { backendSpec } from '../testing/snapshots.ts';
@@ -17,11 +17,13 @@ import { NativeWire } from '../wire/native-wire.ts';
 
 const root = await TestAuthority.create();
 const intermediate = await root.issueAuthority('Intermediate');
+const team = await root.issueAuthority('Team', [nameConstraint('team.test')]);
 const other = await TestAuthority.create('Other');
 const app = await root.issue('app.test', ['app.test', '127.0.0.1']);
 const certificates = [
   { name: 'root', certPem: root.certPem, keyPem: '' },
   { name: 'intermediate', certPem: intermediate.certPem, keyPem: '' },
+  { name: 'team', certPem: team.certPem, keyPem: '' },
   { name: 'other', certPem: other.certPem, keyPem: '' },
   { name: 'bundle', certPem: `${other.certPem}\n${root.certPem}`, keyPem: '' },
   { name: 'unissued', certPem: '', keyPem: '' },
@@ -207,4 +209,21 @@ test('ends a close-delimited body at a FIN without close_notify', async () => {
   const server = tlsServer(app, {}, (socket) => socket.write('HTTP/1.1 200 OK\r\n\r\nall', () => socket.destroy()));
   const proxy = await startProxy([], fixture(await listen(server), {}));
   expect(await rawRequest(proxy.port, get())).toMatch(/\r\n(all|all\r\n0\r\n\r\n)$/);
+});
+
+test.each([
+  ['db.team.test', [], 'db.team.test', 'ok'],
+  ['any', ['*.team.test'], 'db.team.test', 'ok'],
+  ['db.corp.test', [], 'db.corp.test', REFUSED],
+  ['db.corp.test.', [], 'db.corp.test', REFUSED],
+  ['*.corp.test', [], 'db.corp.test', REFUSED],
+  ['db', [], 'db', REFUSED],
+])('applies the name constraints of a CA to CN=%s with the DNS names %j', async (name, names, serverName, result) => {
+  const through = async (issuer: TestAuthority, ca: string) => {
+    const { certPem, keyPem } = await issuer.issue(name, [...names, '127.0.0.9']);
+    const chain = ca === 'root' ? `${certPem}\n${issuer.certPem}` : certPem;
+    return request(tlsServer({ certPem: chain, keyPem }), { ca, serverName });
+  };
+  expect([await through(team, 'root'), await through(team, 'team')]).toEqual([result, result]);
+  expect(await through(intermediate, 'root')).toBe('ok');
 });

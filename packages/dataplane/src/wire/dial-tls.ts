@@ -1,11 +1,24 @@
 /** Opens a TLS connection to a backend, optionally sending a plaintext PROXY header before the handshake. */
+import type { X509Certificate } from 'node:crypto';
 import { connect, isIP, type Socket } from 'node:net';
 import { constants } from 'node:os';
 import { Duplex } from 'node:stream';
-import { checkServerIdentity, connect as connectTls, type ConnectionOptions, TLSSocket } from 'node:tls';
-import { type Resources, type TcpSocket, TlsClientContext, type TlsClientOptions } from '@flotilla/native';
+import { connect as connectTls, type ConnectionOptions, getCACertificates, TLSSocket } from 'node:tls';
+import {
+  type Resources,
+  serverIdentityError,
+  type TcpSocket,
+  TlsClientContext,
+  type TlsClientOptions,
+} from '@flotilla/native';
 import { isSocketPath } from '@flotilla/shared';
-import { type BackendCredentials, backendTlsContext, publicAuthorities, UnixSocket } from '@flotilla/shared/runtime';
+import {
+  type BackendCredentials,
+  backendTlsContext,
+  certificatesOf,
+  publicAuthorities,
+  UnixSocket,
+} from '@flotilla/shared/runtime';
 import type { DialTarget } from './dial-lookup.ts';
 import { dialNative, fail } from './dial-plain.ts';
 import { currentLoop } from './io-loop.ts';
@@ -22,6 +35,7 @@ interface TlsOptions extends TlsClientOptions {
 }
 
 const contexts = new WeakMap<BackendCredentials, TlsClientContext>();
+const trustedCertificates = new WeakMap<object, readonly X509Certificate[]>();
 const unusedContexts = new FinalizationRegistry<TlsClientContext>((context) => context.close());
 /** Loading the public CAs takes tens of milliseconds, so all contexts share one copy. */
 let publicContext: TlsClientContext | undefined;
@@ -82,14 +96,26 @@ function dialWithNode(target: DialTarget, options: TlsOptions, receiver: Receive
     secureContext: backendTlsContext(options.credentials),
     rejectUnauthorized: options.verify,
     // Without SNI, Node.js would expect `localhost` on a socket that it is given.
-    checkServerIdentity: (_host, certificate) => checkServerIdentity(name, certificate),
+    checkServerIdentity: (_host, certificate) =>
+      serverIdentityError(name, certificate, () => possibleIssuers(socket, options.credentials)),
     ...(isIP(name) === 0 && { servername: name }),
     ...(alpn !== '' && { ALPNProtocols: [alpn] }),
     ...(resumption?.session && { session: resumption.session }),
   };
-  const socket = openSocket(target, settings, options.preface).setNoDelay(true);
+  const socket: TLSSocket = openSocket(target, settings, options.preface).setNoDelay(true);
   if (resumption !== undefined) socket.on('session', (session: Buffer) => (resumption.session = session));
   return socket.on('data', (chunk: Buffer) => receiver.received(chunk, chunk.length));
+}
+
+/** Returns the CAs that the backend sent and their trusted issuers, because Node.js hides the verified chain. */
+function possibleIssuers(socket: TLSSocket, { ca }: BackendCredentials): Buffer[] {
+  const trusted = trustedCertificates.getOrInsertComputed(ca ?? backendTlsContext({ ca, client: undefined }), () =>
+    certificatesOf(ca?.certPem ?? getCACertificates('default').join('\n')),
+  );
+  const chain = new Set<X509Certificate>();
+  for (let sent = socket.getPeerX509Certificate(); sent !== undefined; sent = sent.issuerCertificate) chain.add(sent);
+  for (const certificate of chain) for (const issuer of trusted) if (certificate.checkIssued(issuer)) chain.add(issuer);
+  return Array.from(chain, ({ raw }) => raw).slice(1);
 }
 
 function openSocket(target: DialTarget, options: ConnectionOptions, preface: (() => string) | null): TLSSocket {
