@@ -176,6 +176,27 @@ test.each([
   expect([await opened(copy), await opened(copy)]).toMatchObject([{ outcome }, { outcome }]);
 });
 
+test.each([
+  { damage: 'a wrong length', from: 4, to: 5, value: 1, lastBytes: 10 },
+  { damage: 'a length beyond the file', from: 5, to: 6, value: 0x70, lastBytes: 10 },
+  { damage: 'a zeroed header', from: 0, to: 30, value: 0, lastBytes: 10 },
+  { damage: 'wrong data before a large batch', from: 30, to: 34, value: 0xff, lastBytes: 100_000 },
+])('refuses a journal that lost acknowledged entries to $damage', async ({ damage, from, to, value, lastBytes }) => {
+  const directory = join(root, damage);
+  await cp(original, directory, { recursive: true });
+  const { storage } = await openStorage({ directory });
+  await storage.persist(batch({ hard: hard(6, 120), append: entries(121, 122, 6) }));
+  const append = [{ ...entries(123, 123, 6)[0]!, data: Buffer.alloc(lastBytes, 'last') }];
+  await storage.persist(batch({ hard: hard(6, 122), append }));
+  await storage.close();
+  // After a crash, the witness file is as old as it was before these writes.
+  await cp(join(original, 'identity.json'), join(directory, 'identity.json'));
+  const database = join(directory, 'db');
+  const journal = join(database, (await readdir(database)).find((name) => name.endsWith('.log'))!);
+  await writeFile(journal, (await readFile(journal)).fill(value, from, to));
+  expect(await opened(directory)).toMatchObject({ outcome: 'refused' });
+});
+
 test('keeps the data of a database whose file CURRENT is missing', async () => {
   const copy = join(root, 'no-current');
   await cp(original, copy, { recursive: true });
