@@ -18,7 +18,7 @@ const HINTS: Record<RefusalCode, string> = {
   IDENTITY_IN_USE: 'another running process has the same identity: was a data directory copied?',
   WRONG_PEER: 'another replica uses this address: was a data directory lost or an address reused?',
   BUSY: 'it is still starting',
-  PROTOCOL: 'it does not use the protocol of this version',
+  PROTOCOL: 'it does not use the protocol of this version, or only one of the two nodes uses TLS',
 };
 
 const REMEMBERED_MAX_COUNT = 1_000;
