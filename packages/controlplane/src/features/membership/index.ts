@@ -59,6 +59,7 @@ function attach(node: NodeServices, member: Member): MemberHooks {
     host,
     dataDir: settings.dataDir,
     contacts,
+    peers,
     membersBy,
     caughtUp: () => member.tasks.caughtUp || hasReadStore,
     isJoining: () => (member.blank && !member.tasks.caughtUp) || healing.isCatchingUp,

@@ -9,10 +9,11 @@ import { join } from 'node:path';
 import type { PeerContact } from '@flotilla/raft';
 import { DATA_FILES, errorText, type HostPort } from '@flotilla/shared';
 import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
-import { type ClusterHost, replicasOf } from '../../host/cluster-host.ts';
+import { type ClusterHost, nameOf, replicasOf } from '../../host/cluster-host.ts';
 import { REMOVAL_QUERIED_COUNT, SEARCH_EVERY_MS } from '../../limits.ts';
 import { readSuccessor } from '../../recovery/successor.ts';
-import { DRAIN_DEADLINE_DEFAULT_MS, type DrainRow } from '../../state-machine/index.ts';
+import type { Peers } from '../../rpc/peers.ts';
+import { clusterLevel, DRAIN_DEADLINE_DEFAULT_MS, type DrainRow } from '../../state-machine/index.ts';
 import { REMOVED } from '../../views/readiness.ts';
 import { propagationMs } from '../configuration/state/index.ts';
 
@@ -20,6 +21,7 @@ export interface RemovalOptions {
   readonly host: ClusterHost;
   readonly dataDir: string;
   readonly contacts: () => readonly PeerContact[];
+  readonly peers: Peers;
   /** Asks the node at `address` for the replicas in its configuration. Empty if it belongs to another cluster. */
   readonly membersBy: (address: HostPort) => Promise<readonly string[]>;
   /**
@@ -121,14 +123,30 @@ export class Removal {
    * this node's; one that merely lags behind accepts it.
    */
   async #confirmWithPeers(): Promise<boolean> {
-    const { host, contacts, membersBy, isJoining } = this.#options;
+    const { host, membersBy, isJoining } = this.#options;
     const { leader } = host.status();
     if (host.isRemoved || leader !== null || isJoining()) return false;
-    const rejections = contacts().flatMap(({ faults }) => faults.filter(({ why }) => why === 'NOT_MEMBER'));
-    const requests = rejections
+    const requests = (await this.#rejections())
       .slice(0, REMOVAL_QUERIED_COUNT)
       .map(({ place }) => membersBy(place).catch((): readonly string[] => []));
     const responses = (await Promise.all(requests)).filter((members) => members.length > 0);
     return responses.length > 0 && responses.every((members) => !this.#isAmong(members));
+  }
+
+  /**
+   * The peers that reject this node and whose member list can be trusted. While versions below feature level 7 replay
+   * their log, they omit the members whose addresses are still to be applied. They count only once they have applied
+   * everything that this node knows to be committed.
+   */
+  async #rejections(): Promise<{ readonly place: HostPort }[]> {
+    const { host, contacts, peers } = this.#options;
+    const rejections = contacts().flatMap(({ replica, faults }) =>
+      faults.filter(({ why }) => why === 'NOT_MEMBER').map(({ place }) => ({ id: nameOf(replica), place })),
+    );
+    if (rejections.length === 0 || clusterLevel(host.state) >= 7) return rejections;
+    // An earlier poll may describe the peer before its restart.
+    const views = new Map(await peers.pollAll());
+    const { commit } = host.status();
+    return rejections.filter(({ id }) => (views.get(id)?.appliedIndex ?? 0) >= commit);
   }
 }
