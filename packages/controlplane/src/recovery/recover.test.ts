@@ -1,9 +1,11 @@
 /** Tests that an interrupted recovery leaves the old or the new store, never a directory that looks like a new node. */
-import { readdirSync, renameSync } from 'node:fs';
+import { once } from 'node:events';
+import { readdirSync, renameSync, watch } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, describe, expect, it } from 'vitest';
+import { LevelStorage } from '@flotilla/raft';
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import { TestCluster, type TestNode } from '../testing/index.ts';
-import { recoverDataDir } from './recover.ts';
+import { finishRecovery, recoverDataDir } from './recover.ts';
 
 let cluster: TestCluster | null = null;
 afterEach(async () => {
@@ -40,6 +42,20 @@ describe('a recovery interrupted after the old store was moved aside', () => {
     expect(formerClusterId).toBe(clusterId);
     expect(revision).toBeGreaterThan(0);
   });
+});
+
+it('keeps a starting node from opening the old store while the new one is written', async () => {
+  const { node, clusterId } = await interruptedRecovery();
+  const { dataDir } = node.settings;
+  finishRecovery(dataDir);
+  const watcher = watch(dataDir);
+  onTestFinished(() => watcher.close());
+  const recovery = recoverDataDir(dataDir);
+  expect(await once(watcher, 'change')).toContain('raft.recovering');
+  const store = new LevelStorage({ directory: join(dataDir, 'raft') });
+  const [opening] = await Promise.allSettled([store.open(), recovery]);
+  await store.close();
+  expect(opening).not.toMatchObject({ value: { identity: { clusterId } } });
 });
 
 it('does not adopt a temporary store if the old store is missing', async () => {

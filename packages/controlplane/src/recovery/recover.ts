@@ -58,14 +58,20 @@ export async function recoverDataDir(dataDir: string): Promise<Recovery> {
   finishRecovery(dataDir);
   if (!existsSync(store)) throw new RaftError('DAMAGED', `${dataDir} is not the data directory of a node`);
   const previous = new LevelStorage({ directory: store });
+  const fresh = join(dataDir, FRESH_STORE);
+  // The old store stays locked meanwhile. A node that opened it would write into the new one after the renames.
+  const recovery = await writeRecovered(previous, dataDir).finally(() => previous.close());
+  const formerStore = join(dataDir, `${PREVIOUS_STORE}${Date.now()}`);
+  renameSync(store, formerStore);
+  renameSync(fresh, store);
+  return { ...recovery, formerStore };
+}
+
+/** Opens the old store, and writes the store of the new cluster next to it. */
+async function writeRecovered(previous: LevelStorage, dataDir: string): Promise<Omit<Recovery, 'formerStore'>> {
   const machine = new ClusterStateMachine();
-  let recovered: Recovered;
-  try {
-    recovered = await previous.open();
-    await replay(previous, recovered, machine);
-  } finally {
-    await previous.close();
-  }
+  const recovered = await previous.open();
+  await replay(previous, recovered, machine);
   const { identity, hard, entries, snapshot } = recovered;
   if (identity === null)
     throw new RaftError('DAMAGED', `${dataDir} does not belong to a cluster yet; start the node normally`);
@@ -82,9 +88,6 @@ export async function recoverDataDir(dataDir: string): Promise<Recovery> {
   const fresh = join(dataDir, FRESH_STORE);
   rmSync(fresh, { recursive: true, force: true });
   await writeStore(fresh, { clusterId, replica, term, index }, machine);
-  const formerStore = join(dataDir, `${PREVIOUS_STORE}${Date.now()}`);
-  renameSync(store, formerStore);
-  renameSync(fresh, store);
   const uncommittedCount = Math.max(0, (end?.index ?? 0) - hard.commit);
   const { revision } = machine.state.meta;
   const formerClusterId = identity.clusterId;
@@ -97,7 +100,6 @@ export async function recoverDataDir(dataDir: string): Promise<Recovery> {
     revision,
     uncommittedCount,
     removed,
-    formerStore,
     wasFenced,
     isDrained,
   };
