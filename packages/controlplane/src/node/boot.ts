@@ -164,9 +164,11 @@ export class Boot {
     const raftAddress = formatHostPort(settings.raftAdvertise ?? this.raftAddress);
     const learnedAddresses = new Map(successor === null ? [] : addressesOf(successor));
     rejectExternalStoreData(recovered);
-    await checkPreviousMembers(settings.dataDir, (previous) =>
-      assertOnlyRestoredNode({ settings, transport, recovered }, previous),
-    );
+    // With a port offset, the node only tries a backup and holds no virtual addresses, so the check stays pending.
+    if (settings.portOffset === 0)
+      await checkPreviousMembers(settings.dataDir, (previous) =>
+        assertOnlyRestoredNode({ settings, transport, recovered }, previous),
+      );
     const peers =
       recovered.identity === null
         ? await this.#firstContacts({ api, raft: raftAddress, replica, learnedAddresses })

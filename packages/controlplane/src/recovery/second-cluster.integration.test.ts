@@ -114,7 +114,10 @@ it('starts a restored node only if no member in the backup runs a cluster', asyn
     const { raftListen, apiListen } = node.settings;
     const failed = await cluster.restart(node, { raftListen: apiListen });
     expect(await refusalOf(failed)).toContain('EADDRINUSE');
-    return cluster.restart(failed, { raftListen });
+    // The second start only tries the backup, which is allowed beside a running cluster.
+    const trial = await cluster.restart(failed, { raftListen, portOffset: 20_000 });
+    await trial.whenReady();
+    return cluster.restart(trial, { portOffset: 0 });
   };
   n1 = await restore(n1);
   expect(await refusalOf(n1)).toContain('restored from a backup, but n2 runs cluster');

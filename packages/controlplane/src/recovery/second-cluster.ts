@@ -112,8 +112,6 @@ function lastConf({ entries, snapshot }: Recovered): ConfState | undefined {
  */
 export async function assertOnlyRestoredNode(node: Node, previous: readonly string[]): Promise<void> {
   const { settings, transport, recovered } = node;
-  // With a port offset, the node only tries the backup, and holds no virtual addresses.
-  if (settings.portOffset !== 0) return;
   const { replica } = transport;
   const clusterId = recovered.identity?.clusterId ?? '';
   const own = { replica, clusterId, initialConf: recovered.initialConf, members: [replica], view: new Map() };
