@@ -34,7 +34,9 @@ export function proxiedAddresses(endpoints: Endpoints): ProxiedAddresses {
   return {
     sourceAddress: endpoints.clientIp,
     sourcePort: endpoints.clientPort,
-    destinationAddress: endpoints.localIp,
+    // A closed socket no longer reports its local address. A header without addresses would attribute the request to
+    // this node, which the backend may trust more than the client.
+    destinationAddress: endpoints.localIp || '0.0.0.0',
     destinationPort: endpoints.localPort,
     extensions: endpoints.extensions,
   };

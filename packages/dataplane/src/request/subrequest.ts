@@ -18,14 +18,7 @@ import { recordOutcome, stillConfigured } from './backend-state.ts';
 
 const METHOD = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS']);
-/** For a pool that uses the PROXY protocol. A subrequest comes from the node itself. */
-const OWN_ADDRESSES = proxiedAddresses({
-  clientIp: '127.0.0.1',
-  clientPort: 0,
-  localIp: '127.0.0.1',
-  localPort: 0,
-  extensions: NO_EXTENSIONS,
-});
+const OWN_IP = '127.0.0.1';
 
 export async function sendSubrequest(context: DataplaneContext, pool: Pool, request: Subrequest) {
   if (!METHOD.test(request.method)) throw new Error(`${JSON.stringify(request.method)} is not a valid method`);
@@ -75,7 +68,8 @@ class PendingSubrequest implements UpstreamUser {
   }
 
   proxiedAddresses(): ProxiedAddresses {
-    return OWN_ADDRESSES;
+    const { clientIp = OWN_IP } = this.#request;
+    return proxiedAddresses({ clientIp, clientPort: 0, localIp: OWN_IP, localPort: 0, extensions: NO_EXTENSIONS });
   }
 
   hasLostBackend(): boolean {

@@ -141,6 +141,8 @@ export interface Subrequest {
   /** Reserved headers are left out. The default Host is the backend's address. */
   readonly headers?: readonly HeaderField[];
   readonly body?: Uint8Array;
+  /** The source address in the PROXY header, if the pool sends one. The default is 127.0.0.1. */
+  readonly clientIp?: string;
   readonly timeoutMs: number;
   /** A longer response body is an error. With 0, the body is discarded. */
   readonly maxBodyBytes: number;

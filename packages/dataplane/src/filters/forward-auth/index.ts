@@ -50,12 +50,18 @@ export const forwardAuth: BuiltInFilter<'forward-auth', State> = (config, servic
         withConfigured([...fields, ...describingFields(request, resource, config.sendOriginalUrl)], request, resource),
       );
       for (const name of replacedCredentials) consumeHeader(request, name);
-      const { signal } = request;
+      const { signal, clientIp } = request;
       const limits = { timeoutMs: config.timeoutMs, maxBodyBytes: BODY_MAX_BYTES, signal };
       const responses: Subresponse[] = [];
       try {
         for (const headers of requests) {
-          const response = await services.subrequest(config.pool, { method: 'GET', target, headers, ...limits });
+          const response = await services.subrequest(config.pool, {
+            method: 'GET',
+            target,
+            headers,
+            clientIp,
+            ...limits,
+          });
           if (response.status >= 300) return refusal(request, response);
           responses.push(response);
         }

@@ -48,8 +48,16 @@ export const mirror: BuiltInFilter<'mirror', MirrorState> = (config, services, c
       const headers = copyHeaders(request, context.viaName());
       if (host !== null) headers.set('Host', host);
       if (!config.includeBody) headers.remove('Content-Encoding');
-      const { method } = request;
-      await services.subrequest(pool, { method, target, headers: headers.entries(), body, timeoutMs, maxBodyBytes: 0 });
+      const { method, clientIp } = request;
+      await services.subrequest(pool, {
+        method,
+        target,
+        headers: headers.entries(),
+        body,
+        clientIp,
+        timeoutMs,
+        maxBodyBytes: 0,
+      });
       isFailing = false;
       return 'sent';
     } finally {
