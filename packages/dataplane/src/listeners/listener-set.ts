@@ -142,8 +142,10 @@ export class ListenerSet {
     return [...this.#states.values()];
   }
 
-  connectionCount(): number {
-    return this.#all().reduce((sum, listener) => sum + listener.connectionCount, 0);
+  /** Whether no connection remains. A stopping thread also waits until it may close its UDP sockets. */
+  isDrained(): boolean {
+    if (this.#isStopped && this.#environment.udpSockets.isWaiting) return false;
+    return this.#all().every((listener) => listener.connectionCount === 0);
   }
 
   stopAccepting(): void {
@@ -167,6 +169,7 @@ export class ListenerSet {
 
   /** Destroys the remaining connections and returns their number. */
   destroyConnections(): number {
+    if (this.#isStopped) this.#environment.udpSockets.stopWaiting();
     return this.#all().reduce((sum, listener) => sum + listener.destroyConnections(), 0);
   }
 
@@ -268,7 +271,7 @@ export class ListenerSet {
       ? new PortGroup<UdpListener>({
           ...common,
           listener: this.#finder(UdpListener),
-          createEndpoint: (address, target) => new UdpEndpoint(address, target, this.#environment.context),
+          createEndpoint: (address, target) => new UdpEndpoint(address, target, this.#environment),
         })
       : new PortGroup<StreamListener>({
           ...common,

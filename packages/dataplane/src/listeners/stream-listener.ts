@@ -24,12 +24,14 @@ import type { Protocols } from './protocols.ts';
 import { readProxyHeader } from './proxy-header-reader.ts';
 import { TlsTermination } from './tls-termination.ts';
 import type { SessionTickets } from './tls-tickets.ts';
+import type { UdpSocketUse } from './udp-socket-use.ts';
 
 export interface ListenerEnvironment {
   readonly context: DataplaneContext;
   readonly admission: Admission;
   readonly protocols: Protocols;
   readonly tickets: SessionTickets;
+  readonly udpSockets: UdpSocketUse;
 }
 
 interface Tracked extends RosterItem {

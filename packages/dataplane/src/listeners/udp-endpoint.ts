@@ -15,22 +15,28 @@ import {
 } from '../wire/datagram-socket.ts';
 import { hasPktinfo, openPktinfoSocket } from '../wire/pktinfo-socket.ts';
 import type { Endpoint, EndpointAddress, Target } from './endpoint.ts';
+import type { ListenerEnvironment } from './stream-listener.ts';
 import type { UdpListener, UdpSession } from './udp-listener.ts';
+import { slotOf, type UdpSocketUse } from './udp-socket-use.ts';
 
 export class UdpEndpoint implements Endpoint<UdpListener>, DatagramReceiver {
   target: Target<UdpListener>;
   readonly #address: EndpointAddress;
   readonly #context: DataplaneContext;
+  readonly #use: UdpSocketUse;
+  readonly #slot: number | null;
   readonly #sessions = new Map<string, UdpSession>();
   #socket: DatagramSocket | null = null;
   #isClosing = false;
   /** The listener that last got a datagram. Drops are known only per socket, which listeners can share. */
   #listenerName = '';
 
-  constructor(address: EndpointAddress, target: Target<UdpListener>, context: DataplaneContext) {
+  constructor(address: EndpointAddress, target: Target<UdpListener>, { context, udpSockets }: ListenerEnvironment) {
     this.#address = address;
     this.target = target;
     this.#context = context;
+    this.#use = udpSockets;
+    this.#slot = slotOf(address);
   }
 
   async open(): Promise<string> {
@@ -83,16 +89,19 @@ export class UdpEndpoint implements Endpoint<UdpListener>, DatagramReceiver {
     if (listener === null) return this.#context.stats.dropped('', 'no-listener', 1);
     this.#listenerName = listener.name;
     const onEnd = (): void => {
-      this.#sessions.delete(key);
+      if (this.#sessions.delete(key) && this.#sessions.size === 0) this.#use.count(this.#slot, -1);
       this.#closeIfUnused();
     };
     const session = listener.accept(datagram, peer, this.#address.configuredPort, onEnd);
-    if (session !== null) this.#sessions.set(key, session);
+    if (session === null) return;
+    if (this.#sessions.size === 0) this.#use.count(this.#slot, 1);
+    this.#sessions.set(key, session);
   }
 
-  #closeIfUnused(): void {
-    if (!this.#isClosing || this.#sessions.size > 0) return;
-    this.#socket?.close();
+  readonly #closeIfUnused = (): void => {
+    if (!this.#isClosing || this.#sessions.size > 0 || this.#socket === null) return;
+    if (this.#use.defersClose(this.#slot, this.#closeIfUnused)) return;
+    this.#socket.close();
     this.#socket = null;
-  }
+  };
 }

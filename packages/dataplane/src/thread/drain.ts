@@ -38,7 +38,7 @@ export class Drain {
     this.#onStopped = onStopped;
     const { timers } = this.#context;
     const check: Timer = timers.after(0, () => {
-      if (this.#listeners.connectionCount() === 0) this.#finish(0);
+      if (this.#listeners.isDrained()) this.#finish(0);
       else timers.restart(check, DRAIN_CHECK_MS);
     });
     const idle = timers.after(deadlineMs * DRAIN_CLOSE_IDLE_RATIO, () => this.#listeners.closeConnections());

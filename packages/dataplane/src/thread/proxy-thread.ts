@@ -31,6 +31,7 @@ import { STALLED_CHECK_MS } from '../limits.ts';
 import { OUTLIER_REPORT_MS, REBIND_MS } from '../listeners/limits.ts';
 import { ListenerSet } from '../listeners/listener-set.ts';
 import { SessionTickets } from '../listeners/tls-tickets.ts';
+import { UdpSocketUse } from '../listeners/udp-socket-use.ts';
 import { StatsRecorder } from '../metrics/stats-recorder.ts';
 import { engineOf, type HttpEngine } from '../request/engine.ts';
 import { CurrentTable, isOutlier } from '../routing/current-table.ts';
@@ -126,8 +127,10 @@ class ProxyThread {
     });
     const context = this.#context();
     this.#engine = engineOf(context);
+    const admission = new Admission(data.memory.connections, data.threadId);
+    const udpSockets = new UdpSocketUse(data.memory.udpSockets, data.threadId, this.#timers);
     this.#listeners = new ListenerSet(
-      { context, admission: new Admission(data.memory.connections, data.threadId), protocols, tickets: this.#tickets },
+      { context, admission, udpSockets, protocols, tickets: this.#tickets },
       data,
       (state) => this.#link.send({ type: 'listener', ...state }),
     );

@@ -54,10 +54,13 @@ export interface SharedMemory {
   readonly inFlightByThread?: SharedArrayBuffer;
   /** Int32 per proxy thread: open client connections. */
   readonly connections: SharedArrayBuffer;
+  /** One row of UDP_SOCKET_SLOTS_COUNT bytes per proxy thread, which count its UDP sockets that have sessions. */
+  readonly udpSockets?: SharedArrayBuffer;
   /** The state of cluster-wide limits: see `openQuotas`. The supervisors of older versions do not provide it. */
   readonly quotas?: SharedArrayBuffer;
 }
 
+export const UDP_SOCKET_SLOTS_COUNT = 1_048_576;
 export const BUFFER_DISK_DEFAULT_BYTES = 1_073_741_824;
 
 /** Where routes with `buffering` keep large bodies. */
