@@ -54,6 +54,8 @@ export class Connection {
   #session: SessionState | null = null;
   #localAddress = '';
   #interface: string | null = null;
+  /** Whether the session started from a virtual address while the interface had no other, as after a link flap. */
+  #isProvisional = false;
   #hops = NO_NEXT_HOPS;
   #sent: SentRoutes = new Map();
   #timer: NodeJS.Timeout | undefined;
@@ -112,6 +114,8 @@ export class Connection {
     const candidates = this.#candidates(interfaces);
     if (isReplaced(this.#localAddress, candidates))
       return this.end(`this node no longer has the address ${this.#localAddress}`, CEASE_CONFIGURATION);
+    if (this.#isProvisional && this.#hasOtherSource(interfaces))
+      return this.end(`the session started from the virtual address ${this.#localAddress}`, CEASE_CONFIGURATION);
     // Routes stay as they are while the interface is down or being reconfigured: no message could be sent.
     if (!candidates.includes(this.#localAddress)) return;
     const hops = nextHops(this.#localAddress, candidates, this.#hops);
@@ -158,6 +162,7 @@ export class Connection {
     this.#localAddress = local;
     this.#interface = this.#options.interface ?? interfaceWith(local, interfaces);
     this.#hops = nextHops(local, this.#candidates(interfaces), NO_NEXT_HOPS);
+    this.#isProvisional = this.#options.isUnusable(local) && !this.#hasOtherSource(interfaces);
     const own = {
       asn: localAsn,
       holdSeconds: holdMs / 1_000,
@@ -173,6 +178,11 @@ export class Connection {
   #candidates(interfaces: Interfaces): string[] {
     const addresses = addressesOn(this.#interface, interfaces);
     return addresses.filter((ip) => ip === this.#localAddress || !this.#options.isUnusable(ip));
+  }
+
+  #hasOtherSource(interfaces: Interfaces): boolean {
+    const others = this.#candidates(interfaces).filter((ip) => ip !== this.#localAddress);
+    return isReplaced(this.#localAddress, others);
   }
 
   #advance(step: (session: SessionState) => Step): void {

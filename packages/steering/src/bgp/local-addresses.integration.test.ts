@@ -11,7 +11,7 @@ const OPEN = { asn: 65_000, holdSeconds: 0, routerId: 9, families: FAMILIES, ext
 const GREETING = Buffer.concat([message('open', openBody(OPEN)), message('keepalive')]).toString('hex');
 
 describe.skipIf(!isPossible)('a BGP session on a changing machine', () => {
-  it('uses no duplicate IPv6 address as next hop, and keeps the source address of BFD', async () => {
+  it('avoids duplicate and virtual IPv6 addresses as next hop, and keeps the source address of BFD', async () => {
     const lan = new TestLan();
     const [machine, router] = [lan.add(), lan.add().python()];
     // The router has this address too.
@@ -35,5 +35,17 @@ describe.skipIf(!isPossible)('a BGP session on a changing machine', () => {
     machine.sh('ip addr add 10.0.0.9/24 dev eth0; ip route add 10.0.0.2 dev eth0 src 10.0.0.9');
     await router("(bfd := socket.socket(type=socket.SOCK_DGRAM)).bind(('', 3784))");
     expect(await router('bfd.recvfrom(99)[1][0]')).toBe('10.0.0.1');
+
+    await steering.hold(held('fd01::100/64', { interface: 'eth1' }));
+    machine.sh('ip addr del fd01::1/64 dev eth1; ip addr del fd00::1/64 dev eth0');
+    await router("(server := socket.create_server(('fd01::2', 179), family=socket.AF_INET6)).settimeout(20)");
+    const { bgp } = steering.view;
+    steering.update({
+      bgp: bgp && { ...bgp, neighbors: bgp.neighbors.map((old) => ({ ...old, address: 'fd01::2' })) },
+    });
+    expect(await router('(peer := server.accept())[1][0]')).toBe('fd01::100');
+    await router(`peer[0].recv(99), peer[0].sendall(bytes.fromhex('${GREETING}'))`);
+    machine.sh('ip addr add fd01::1/64 dev eth1');
+    expect(await router('server.accept()[1][0]')).toBe('fd01::1');
   });
 });
