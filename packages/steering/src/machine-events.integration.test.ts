@@ -91,7 +91,7 @@ describe.skipIf(!isPossible)('virtual addresses on a changing machine', () => {
     await served(['10.0.1.100']);
   });
 
-  it('reports an address error only while its interface is down or has IPv6 disabled', async () => {
+  it('reports an address error only while its interface is down, has IPv6 disabled or has a failed duplicate', async () => {
     const { machine, steering } = await start();
     machine.sh('echo 1 > /proc/sys/net/ipv6/conf/eth1/disable_ipv6');
     steering.want(held('10.0.0.100/24'), held('fd01::101/64', { interface: 'eth1' }));
@@ -104,6 +104,15 @@ describe.skipIf(!isPossible)('virtual addresses on a changing machine', () => {
     machine.sh('echo 0 > /proc/sys/net/ipv6/conf/eth1/disable_ipv6; ip link set eth0 down');
     await waitFor('the next report', () => states() === 'null true interface eth0 is down; eth1 true ');
     expect(machine.has('fd01::101', 'eth1')).toBe(true);
+
+    // The neighbor has this address. A conflict would make all nodes give it up, although this copy serves no client.
+    machine.sh('echo 1 > /proc/sys/net/ipv6/conf/eth1/accept_dad; ip addr add fd01::2/64 dev eth1');
+    await poll('the duplicate to be detected', () => machine.sh('ip addr').includes('dadfailed'));
+    steering.want(held('fd01::2/64', { task: 'none', token: 0 }));
+    await waitFor('the last report', () => steering.status?.addresses.length === 1);
+    expect(steering.status?.addresses).toMatchObject([
+      { foreign: false, interface: null, fault: expect.stringContaining('dadfailed') },
+    ]);
   });
 
   it('leaves an address to another program that has it, and takes it once that program removes it', async () => {
@@ -137,23 +146,26 @@ describe.skipIf(!isPossible)('virtual addresses on a changing machine', () => {
       SteeringProcess,
       SteeringProcess,
     ];
-    const address = held('10.0.0.100/24');
+    // Each family is on its own link, so that ARP proves nothing about the IPv6 address.
+    const addresses = [held('10.0.0.100/24'), held('fd01::101/64')];
     const counter = 'type filter hook ingress device eth0 priority 0; ether type 0x88b5 counter';
     for (const machine of machines) machine.sh(`nft 'table netdev beacons { chain in { ${counter}; }; }'`);
-    second.want({ ...address, task: 'none', token: 0 });
-    await first.hold(address);
+    second.want(...addresses.map(({ address }) => held(address, { task: 'none', token: 0 })));
+    await first.hold(...addresses);
     await poll('beacons', () =>
       machines.every((machine) => Number(/packets (\d+)/.exec(machine.sh('nft list table netdev beacons'))?.[1]) > 2),
     );
     const client = lan.add().python();
-    lan.switch.sh('ip link set p1-0 nomaster');
-    const unreachable = () => [first, second].map(({ status }) => status?.addresses[0]?.isUnreachable).join();
+    lan.switch.sh('ip link set p1-0 nomaster; ip link set p1-1 nomaster');
+    const unreachable = () =>
+      [first, second].map(({ status }) => status?.addresses.map((address) => address.isUnreachable).join()).join(' ');
     await waitFor('only the node with the dead port to report it', async () => {
       await client("dial('10.0.0.100', timeout=0.3)");
-      return unreachable() === 'true,false';
+      await client("dial('fd01::101', timeout=0.3)");
+      return unreachable() === 'true,true false,false';
     });
     expect(first.status?.addresses[0]?.fault).toContain('check its switch port');
-    lan.switch.sh('ip link set p1-0 master lan0');
-    await waitFor('the recovery', () => unreachable() === 'false,false');
+    lan.switch.sh('ip link set p1-0 master lan0; ip link set p1-1 master lan1');
+    await waitFor('the recovery', () => unreachable() === 'false,false false,false');
   });
 });

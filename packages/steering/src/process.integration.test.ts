@@ -137,14 +137,16 @@ describe.skipIf(!isPossible)('the steering process', () => {
     await poll('more announcements', () => announced() > before, BEFORE_ROUTINE);
   });
 
-  it('takes an address without a lease only if no other machine answers ARP for it', async () => {
+  it('takes an address without a lease only if no other machine answers for it', async () => {
     const { machine, neighbor, steering } = start();
-    neighbor.sh('ip addr add 10.0.0.100/24 dev eth0');
-    steering.want({ ...V4, token: ORPHAN_TOKEN, isOrphan: true });
+    neighbor.sh('ip addr add 10.0.0.100/24 dev eth0; ip addr add fd00::101/64 dev eth0');
+    // Test machines have no duplicate address detection, so the agent must probe both addresses itself.
+    steering.want(...[V4, V6].map((address) => ({ ...address, token: ORPHAN_TOKEN, isOrphan: true })));
     await waitFor('the conflict', () => steering.status?.addresses[0]?.fault === 'another machine answers on it');
-    expect(machine.has('10.0.0.100')).toBe(false);
-    neighbor.sh('ip addr del 10.0.0.100/24 dev eth0');
-    await poll('the address', () => machine.has('10.0.0.100'));
+    expect([machine.has('10.0.0.100'), machine.has('fd00::101')]).toEqual([false, false]);
+    await waitFor('the IPv6 conflict', () => steering.status?.addresses[1]?.fault === 'another machine answers on it');
+    neighbor.sh('ip addr del 10.0.0.100/24 dev eth0; ip addr del fd00::101/64 dev eth0');
+    await poll('the addresses', () => machine.has('10.0.0.100') && machine.has('fd00::101'));
   });
 
   it('keeps addresses after losing quorum, until another node announces them', async () => {

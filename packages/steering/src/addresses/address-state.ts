@@ -23,6 +23,7 @@ import {
 import { type DesiredAddress, lifetimeSeconds } from '../system/plan.ts';
 import type { Adopted, Released } from './handover-rules.ts';
 import {
+  DENIED_GRACE_MS,
   EXTEND_AT_ONCE_GAIN_MS,
   EXTEND_LEAD_MS,
   FOREIGN_GONE_MS,
@@ -103,6 +104,10 @@ export class AddressState {
     readonly delayMs: number;
     readonly untilMs: number;
   } | null = null;
+  /** Since when the kernel has returned EACCES although the link appears to have IPv6. */
+  #deniedSinceMs: number | null = null;
+  /** Whether another program's copy of the address has failed duplicate address detection on the link. */
+  #hasDuplicate = false;
   #rulesObstacle: string | null = null;
   #hasGate = false;
   #needsGate = false;
@@ -167,14 +172,14 @@ export class AddressState {
   }
 
   /**
-   * Whether ARP probes must precede adding the address because it has no lease. IPv6 uses duplicate address detection.
+   * Whether probes must precede adding the address because it has no lease. For IPv6, the kernel normally sends them.
    */
   get needsProbe(): boolean {
     return (
       this.#wantsHold &&
       this.entry.isOrphan &&
       this.present === null &&
-      !isV6(this.entry.address) &&
+      (!isV6(this.entry.address) || this.link?.skipsDad === true) &&
       this.link?.mac !== ''
     );
   }
@@ -196,6 +201,7 @@ export class AddressState {
     if (hasLease && leaseEndMs !== undefined && (this.#wantsHold || this.present !== null))
       this.#validUntilMs = Math.max(this.#validUntilMs ?? 0, leaseEndMs);
     if (this.#refusal?.linkIndex !== this.link?.index) this.#refusal = null;
+    if (!this.#wantsHold || (isV6(this.cidr.ip) && this.link?.hasIpv6 !== true)) this.#deniedSinceMs = null;
     const isIdle = this.handover !== null && this.present === null && nowMs - this.handover.busyMs > handoverIdleMs;
     const isMovedOn = mode === 'single' && (task === 'none' || (this.present !== null && !hasLease));
     if (this.#wantsHold || isIdle || isMovedOn || this.foreign !== null) this.handover = null;
@@ -267,6 +273,8 @@ export class AddressState {
   /** Records the result of adding or extending the address. */
   applied(action: 'add' | 'extend', address: DesiredAddress, error: SystemError | null): void {
     const { linkIndex, isGated = false } = address;
+    this.#deniedSinceMs = error?.code === 'EACCES' ? (this.#deniedSinceMs ?? this.#nowMs) : null;
+    if (this.#deniedSinceMs !== null && this.#nowMs - this.#deniedSinceMs < DENIED_GRACE_MS) return;
     if (error === null) {
       this.#expiresMs = this.#nowMs + lifetimeSeconds(address, this.#nowMs) * 1_000;
       this.#isGated = isGated;
@@ -328,6 +336,7 @@ export class AddressState {
       return `another program has it on ${foreign.link.name}: ${remedy}`;
     }
     if (link === null) return `no interface ${entry.interface ?? `has a network that contains ${entry.address}`}`;
+    if (this.#hasDuplicate) return `another program added it to ${link.name}, where it is dadfailed: remove it there`;
     if (this.#rulesObstacle !== null) return this.#rulesObstacle;
     if (!link.isUp) return `interface ${link.name} is down`;
     if (isV6(entry.address) && !link.hasIpv6) return `IPv6 is disabled on ${link.name} (sysctl disable_ipv6)`;
@@ -345,18 +354,25 @@ export class AddressState {
 
   /**
    * Detects address conflicts. An address on the loopback interface is not one:
-   * direct server return backends have it there.
+   * direct server return backends have it there. Nor is a failed duplicate, which serves no client.
    */
   #observeOtherPrograms({ links }: Machine, instances: readonly Address[]): void {
     const isSingle = this.entry.mode === 'single';
-    const others = instances.filter(({ owner }) => owner === 'machine');
+    const configured = instances.filter(({ owner }) => owner === 'machine');
+    const others = configured.filter(({ isDuplicate }) => isDuplicate !== true);
+    this.#hasDuplicate = configured.some((copy) => copy.isDuplicate === true && copy.linkIndex === this.link?.index);
     const other = others.find(({ linkIndex }) => linkIndex !== LOOPBACK_INDEX || linkIndex === this.link?.index);
     const link = links.find(({ index }) => index === other?.linkIndex);
     this.#isPreinstalled = !isSingle && others.some(({ linkIndex }) => linkIndex === LOOPBACK_INDEX);
-    const { foreign } = this;
+    const foreign = this.#hasDuplicate && other === undefined ? null : this.foreign;
     const nowMs = this.#nowMs;
     if (isSingle && link !== undefined)
-      this.foreign = { link, sinceMs: foreign?.sinceMs ?? nowMs, seenMs: nowMs, isPresent: true };
+      this.foreign = {
+        link,
+        sinceMs: foreign?.sinceMs ?? nowMs,
+        seenMs: nowMs,
+        isPresent: other?.isTentative === false,
+      };
     else
       this.foreign =
         foreign === null || nowMs - foreign.seenMs >= FOREIGN_GONE_MS ? null : { ...foreign, isPresent: false };

@@ -15,7 +15,7 @@ export function describeFrameError(error: SystemError | null): string | null {
 export function announce(ip: string, { index, mac }: Pick<Link, 'index' | 'mac'>): string | null {
   if (mac === '') return null;
   if (!isV6(ip)) return describeFrameError(sendFrames(index, [gratuitousArp(ip, mac)]));
-  // Peers listen for ARP but not for advertisements, which would mean reading all IPv6 traffic. They get a claim frame.
+  // Peers rarely listen for advertisements, which means filtering all IPv6 traffic. They get a claim frame.
   return describeFrameError(
     sendFrames(index, [neighborAdvertisement(ip, mac, isForwardingEnabled(true)), nodeFrame('claim', ip, mac)]),
   );

@@ -4,6 +4,8 @@ import { internetChecksum } from '../system/checksum.ts';
 import { ipFromBytes, macBytes, macFromBytes } from '../system/ip.ts';
 
 export const ETHER_TYPE_ARP = 0x0806;
+export const ETHER_TYPE_IPV6 = 0x86dd;
+export const [NEIGHBOR_SOLICITATION, NEIGHBOR_ADVERTISEMENT] = [135, 136];
 /** The EtherType of frames between nodes. IEEE 802 reserves it for local use. */
 export const ETHER_TYPE_NODE = 0x88b5;
 
@@ -49,14 +51,36 @@ export function arpSender(frame: Buffer): { readonly mac: string; readonly ip: s
  */
 export function neighborAdvertisement(ip: string, mac: string, isRouter: boolean): Buffer {
   const [source, address] = [macBytes(mac), addressBytes(ip)];
-  const ethernet = [hex('333300000001'), source, hex('86dd')];
-  // IPv6 header: 32 bytes of ICMPv6, and a hop limit of 255, which proves that no router forwarded the packet.
-  const header = hex('60000000 0020 3a ff');
   // The override flag is set, and the only option is the target link-layer address.
   const message = Buffer.concat([hex(`88 00 0000 ${isRouter ? 'a0' : '20'}000000`), address, hex('02 01'), source]);
-  const pseudoHeader = [address, ALL_NODES, hex('00000020 0000003a')];
+  return discoveryFrame(mac, address, ALL_NODES, message);
+}
+
+/** Builds the solicitation of duplicate address detection, which changes no cache (RFC 4862 section 5.4.2). */
+export function neighborProbe(ip: string, mac: string): Buffer {
+  const message = Buffer.concat([hex('87 00 0000 00000000'), addressBytes(ip)]);
+  return discoveryFrame(mac, Buffer.alloc(16), solicitedNodeGroup(ip), message);
+}
+
+/** The multicast group to which solicitations for an address are sent. */
+export function solicitedNodeGroup(ip: string): Buffer {
+  return Buffer.concat([addressBytes('ff02::1:ff00:0').subarray(0, 13), addressBytes(ip).subarray(13)]);
+}
+
+/** The target of a neighbor solicitation or advertisement. Null if the frame is truncated or comes from `ownMac`. */
+export function discoveryTarget(frame: Buffer, ownMac: string): string | null {
+  const target = frame.subarray(ETHERNET_HEADER_BYTES + 48, ETHERNET_HEADER_BYTES + 64);
+  return target.length < 16 || macFromBytes(frame.subarray(6, 12)) === ownMac ? null : ipFromBytes(target);
+}
+
+function discoveryFrame(mac: string, source: Buffer, group: Buffer, message: Buffer): Buffer {
+  const ethernet = [hex('3333'), group.subarray(12), macBytes(mac), hex('86dd')];
+  const length = Buffer.of(0, message.length);
+  // A hop limit of 255 proves that no router forwarded the packet.
+  const header = [hex('60000000'), length, hex('3a ff')];
+  const pseudoHeader = [source, group, hex('0000'), length, hex('0000003a')];
   message.writeUInt16BE(internetChecksum(Buffer.concat([...pseudoHeader, message])), 2);
-  return Buffer.concat([...ethernet, header, address, ALL_NODES, message]);
+  return Buffer.concat([...ethernet, ...header, source, group, message]);
 }
 
 /**

@@ -24,6 +24,8 @@ export const GATE_FAILING_MAX_MS = 1_000;
 export const EXTEND_AT_ONCE_GAIN_MS = 200;
 /** A scheduled extension runs this much early, because timers can be late. */
 export const EXTEND_LEAD_MS = 30;
+/** The backoff for EACCES starts only after this long, because network managers disable IPv6 briefly. */
+export const DENIED_GRACE_MS = 1_000;
 /** Bounds of the exponential backoff after the kernel rejects an address. */
 export const REFUSED_MIN_MS = 60_000;
 export const REFUSED_MAX_MS = 3_600_000;
@@ -60,7 +62,7 @@ export const HANDSHAKE_S = 3;
 /** During a handover, closed connections are remembered for this long, which covers FIN_WAIT2 and TIME_WAIT. */
 export const CLOSING_S = 60;
 export const HANDSHAKES_MAX_COUNT = 262_144;
-/** An address without a lease is taken after this many unanswered ARP probes (RFC 5227). */
+/** An address without a lease is taken after this many unanswered probes (RFC 5227). */
 export const PROBES_COUNT = 3;
 export const PROBE_EVERY_MS = 1_000;
 /** While an address is held without a lease, another machine's claim to it is noticed within this time. */

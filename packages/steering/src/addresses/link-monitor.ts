@@ -3,10 +3,21 @@
  * up, and that another machine answers for an address.
  */
 import { randomInt } from 'node:crypto';
-import { type Cidr, contains } from '../system/ip.ts';
+import { type Cidr, contains, isV6 } from '../system/ip.ts';
 import type { Link } from '../system/machine.ts';
 import { FrameReceiver, sendFrames } from '../system/packet-socket.ts';
-import { arpProbe, arpSender, ETHER_TYPE_ARP, ETHER_TYPE_NODE, nodeFrame, nodeFrameText } from './frames.ts';
+import { DiscoveryReceiver } from './discovery-receiver.ts';
+import {
+  arpProbe,
+  arpSender,
+  ETHER_TYPE_ARP,
+  ETHER_TYPE_NODE,
+  NEIGHBOR_ADVERTISEMENT,
+  NEIGHBOR_SOLICITATION,
+  neighborProbe,
+  nodeFrame,
+  nodeFrameText,
+} from './frames.ts';
 import { BEACON_EVERY_MS, BEACON_TIMEOUT_MS, PROBE_EVERY_MS, PROBES_COUNT } from './limits.ts';
 
 export type ProbeResult = 'pending' | 'free' | 'taken';
@@ -30,6 +41,8 @@ export class LinkMonitor {
   claimed: ReadonlySet<string> = new Set();
   readonly #arp: FrameReceiver | null;
   readonly #beacons: FrameReceiver | null;
+  readonly #solicitations: DiscoveryReceiver;
+  readonly #advertisements: DiscoveryReceiver;
   #probes = new Map<string, Probe>();
   #beaconSentMs = -Infinity;
   /**
@@ -40,6 +53,8 @@ export class LinkMonitor {
   constructor(linkIndex: number) {
     this.#arp = FrameReceiver.open(linkIndex, ETHER_TYPE_ARP);
     this.#beacons = FrameReceiver.open(linkIndex, ETHER_TYPE_NODE);
+    this.#solicitations = new DiscoveryReceiver(linkIndex, NEIGHBOR_SOLICITATION);
+    this.#advertisements = new DiscoveryReceiver(linkIndex, NEIGHBOR_ADVERTISEMENT);
   }
 
   isSilent(nowMs: number): boolean {
@@ -55,12 +70,17 @@ export class LinkMonitor {
     const { link, addresses } = watched;
     const senders = (this.#arp?.receive() ?? []).flatMap((frame) => arpSender(frame) ?? []);
     const ips = new Set(senders.flatMap(({ ip, mac }) => (mac === link.mac ? [] : [ip])));
+    for (const ip of this.#advertisements.targets(link.mac)) ips.add(ip);
+    const solicited = this.#solicitations.targets(link.mac);
     const texts = new Set(this.#beacons?.receive().map(nodeFrameText));
     this.claimed = new Set(addresses.flatMap(({ ip }) => (ips.has(ip) || texts.has(`claim ${ip}`) ? [ip] : [])));
     if (addresses.some(({ ip }) => texts.has(`beacon ${ip}`))) this.#receivedMs = nowMs;
-    // With two nodes, both miss the other's beacons. ARP of other machines then shows which one is still connected.
+    // With two nodes, both miss the other's beacons. ARP and neighbor discovery of other machines then show which one
+    // is still connected.
     const isQuiet = this.#receivedMs !== null && nowMs - this.#receivedMs > 2 * BEACON_EVERY_MS;
-    if (isQuiet && ips.values().some((ip) => addresses.some((network) => contains(network, ip))))
+    const ipv6 = isQuiet ? addresses.map(({ ip }) => ip).filter(isV6) : [];
+    if (ipv6.length > 0 && this.#solicitations.open()) this.#solicitations.join(ipv6);
+    if (isQuiet && [...ips, ...solicited].some((ip) => addresses.some((network) => contains(network, ip))))
       this.#receivedMs = nowMs;
     const [first] = addresses;
     if (first !== undefined && link.isUp && nowMs - this.#beaconSentMs >= BEACON_EVERY_MS) {
@@ -73,6 +93,8 @@ export class LinkMonitor {
   close(): void {
     this.#arp?.close();
     this.#beacons?.close();
+    this.#solicitations.close();
+    this.#advertisements.close();
   }
 
   #probe({ link, probed }: Watched, nowMs: number): void {
@@ -85,7 +107,9 @@ export class LinkMonitor {
       if (probe.unansweredCount >= PROBES_COUNT) probe.result = 'free';
       probe.sentMs = nowMs;
       // A probe that could not be sent, or whose reply could not be received, proves nothing.
-      const isSent = this.#arp !== null && link.isUp && sendFrames(link.index, [arpProbe(ip, link.mac)]) === null;
+      const canReceive = isV6(ip) ? this.#advertisements.open() : this.#arp !== null;
+      const frame = isV6(ip) ? neighborProbe(ip, link.mac) : arpProbe(ip, link.mac);
+      const isSent = canReceive && link.isUp && sendFrames(link.index, [frame]) === null;
       probe.unansweredCount = isSent ? probe.unansweredCount + 1 : 0;
     }
   }

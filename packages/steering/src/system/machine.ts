@@ -15,6 +15,8 @@ export interface Link {
   /** Whether the link is enabled and has a carrier. */
   readonly isUp: boolean;
   readonly hasIpv6: boolean;
+  /** Whether the link's sysctls turn IPv6 duplicate address detection off. */
+  readonly skipsDad?: boolean;
 }
 
 export interface Address extends Cidr {
@@ -26,6 +28,8 @@ export interface Address extends Cidr {
   readonly owner: 'self' | 'node' | 'machine';
   /** IPv6 duplicate address detection has not finished. */
   readonly isTentative: boolean;
+  /** Duplicate address detection has failed, so the kernel lists the address but does not use it. */
+  readonly isDuplicate?: boolean;
 }
 
 /** `local` delivers packets to this machine; `link` sends them directly on an interface. */

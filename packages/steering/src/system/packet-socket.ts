@@ -37,11 +37,12 @@ export class FrameReceiver {
     this.#socket = socket;
   }
 
-  /** Returns null without the capability, or if the interface is gone. */
-  static open(linkIndex: number, etherType: number): FrameReceiver | null {
+  /** Returns null without the capability, or if the interface is gone. `prepare` can attach a filter. */
+  static open(linkIndex: number, etherType: number, prepare?: (socket: NativeSocket) => void): FrameReceiver | null {
     let socket: NativeSocket | undefined;
     try {
       socket = NativeSocket.open('packet', 'raw');
+      prepare?.(socket);
       socket.bind(linkAddress(linkIndex, etherType));
       return new FrameReceiver(socket);
     } catch (error) {

@@ -26,7 +26,7 @@ const [NEW, DELETE, GET] = [0, 1, 2];
 const [AF_INET, AF_INET6] = [2, 10];
 const IFLA = { mac: 1, name: 3, families: 26 } as const;
 const IFA = { address: 1, local: 2, lifetimes: 6, flags: 8, metric: 9 } as const;
-const IFA_F = { noDad: 0x2, deprecated: 0x20, tentative: 0x40, noPrefixRoute: 0x200 } as const;
+const IFA_F = { noDad: 0x2, dadFailed: 0x8, deprecated: 0x20, tentative: 0x40, noPrefixRoute: 0x200 } as const;
 const RTA = { destination: 1, link: 4, metric: 6 } as const;
 const NDA = { ip: 1, mac: 2, protocol: 12 } as const;
 const FRA = { source: 2, input: 3, priority: 6, protocol: 21, ipProtocol: 22, sourcePorts: 23 } as const;
@@ -36,7 +36,7 @@ const RT_SCOPE_LINK = 253;
 const IFF_UP_RUNNING = 0x41;
 const ARPHRD_ETHER = 1;
 const IFLA_INET6_CONF = 2;
-const DEVCONF_DISABLE_IPV6 = 26;
+const DEVCONF = { dadTransmits: 6, disableIpv6: 26, acceptDad: 27 } as const;
 const NUD_PERMANENT = 0x80;
 const NTF_USE = 0x1;
 const FR_ACT_BLACKHOLE = 6;
@@ -74,7 +74,8 @@ export function readLinks(): Link[] {
       name: stringOf(attributes.get(IFLA.name)),
       mac: mac === undefined ? '' : macFromBytes(mac),
       isUp: (body.readUInt32LE(8) & IFF_UP_RUNNING) === IFF_UP_RUNNING,
-      hasIpv6: ipv6?.readInt32LE(4 * DEVCONF_DISABLE_IPV6) === 0,
+      hasIpv6: ipv6?.readInt32LE(4 * DEVCONF.disableIpv6) === 0,
+      skipsDad: [DEVCONF.acceptDad, DEVCONF.dadTransmits].some((at) => (ipv6?.readInt32LE(4 * at) ?? 0) < 1),
     };
   });
 }
@@ -93,6 +94,7 @@ function parseAddress(body: Buffer, tag: number): Address | null {
     linkIndex: body.readUInt32LE(4),
     owner: isTagged ? 'self' : isVirtual ? 'node' : 'machine',
     isTentative: (flags & IFA_F.tentative) !== 0,
+    isDuplicate: (flags & IFA_F.dadFailed) !== 0,
   };
 }
 
