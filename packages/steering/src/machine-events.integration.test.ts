@@ -32,9 +32,10 @@ describe.skipIf(!isPossible)('virtual addresses on a changing machine', () => {
     await poll('the first announcements', () => counts.every((count) => count() >= ANNOUNCE_AFTER_MS.length));
     const isCached = (): boolean => IPS.every((ip) => neighbor.sh(`ip neighbor show ${ip}`).includes(machine.mac()));
     // Without traffic, only an announcement can change the neighbor's cache. The routine one comes after 30 s.
-    machine.sh('ip link set eth0 address 02:00:00:00:00:77');
+    // It must not need a free file descriptor.
+    machine.sh(`prlimit -p ${steering.child.pid} --nofile=3:; ip link set eth0 address 02:00:00:00:00:77`);
     await poll('the new MAC address', isCached, { timeoutMs: 20_000 });
-    machine.sh('ip link del eth0');
+    machine.sh(`prlimit -p ${steering.child.pid} --nofile=1024:; ip link del eth0`);
     await waitFor('the report', () =>
       steering.status?.addresses.every((address) => address.interface === null && !address.held),
     );

@@ -2,7 +2,6 @@
 import type { SystemError } from '@flotilla/native';
 import { isV6 } from '../system/ip.ts';
 import { type Link, LOOPBACK_INDEX } from '../system/machine.ts';
-import { isForwardingEnabled } from '../system/network.ts';
 import { sendFrames } from '../system/packet-socket.ts';
 import { gratuitousArp, neighborAdvertisement, nodeFrame } from './frames.ts';
 import { ANNOUNCE_EVERY_MS } from './limits.ts';
@@ -12,13 +11,11 @@ export function describeFrameError(error: SystemError | null): string | null {
 }
 
 /** Announces `ip` on a link, even if the machine does not have the address. Returns an error message, or null. */
-export function announce(ip: string, { index, mac }: Pick<Link, 'index' | 'mac'>): string | null {
+export function announce(ip: string, { index, mac, isRouter = false }: Link): string | null {
   if (mac === '') return null;
   if (!isV6(ip)) return describeFrameError(sendFrames(index, [gratuitousArp(ip, mac)]));
   // Peers rarely listen for advertisements, which means filtering all IPv6 traffic. They get a claim frame.
-  return describeFrameError(
-    sendFrames(index, [neighborAdvertisement(ip, mac, isForwardingEnabled(true)), nodeFrame('claim', ip, mac)]),
-  );
+  return describeFrameError(sendFrames(index, [neighborAdvertisement(ip, mac, isRouter), nodeFrame('claim', ip, mac)]));
 }
 
 /** Checks that announcements can be sent, so that a missing capability is reported before the first failover. */

@@ -17,6 +17,8 @@ export interface Link {
   readonly hasIpv6: boolean;
   /** Whether the link's sysctls turn IPv6 duplicate address detection off. */
   readonly skipsDad?: boolean;
+  /** Whether the kernel sets the router flag in its neighbor advertisements on this link. */
+  readonly isRouter?: boolean;
 }
 
 export interface Address extends Cidr {

@@ -36,7 +36,7 @@ const RT_SCOPE_LINK = 253;
 const IFF_UP_RUNNING = 0x41;
 const ARPHRD_ETHER = 1;
 const IFLA_INET6_CONF = 2;
-const DEVCONF = { dadTransmits: 6, disableIpv6: 26, acceptDad: 27 } as const;
+const DEVCONF = { forwarding: 0, dadTransmits: 6, disableIpv6: 26, acceptDad: 27 } as const;
 const NUD_PERMANENT = 0x80;
 const NTF_USE = 0x1;
 const FR_ACT_BLACKHOLE = 6;
@@ -75,6 +75,7 @@ export function readLinks(): Link[] {
       mac: mac === undefined ? '' : macFromBytes(mac),
       isUp: (body.readUInt32LE(8) & IFF_UP_RUNNING) === IFF_UP_RUNNING,
       hasIpv6: ipv6?.readInt32LE(4 * DEVCONF.disableIpv6) === 0,
+      isRouter: (ipv6?.readInt32LE(4 * DEVCONF.forwarding) ?? 0) !== 0,
       skipsDad: [DEVCONF.acceptDad, DEVCONF.dadTransmits].some((at) => (ipv6?.readInt32LE(4 * at) ?? 0) < 1),
     };
   });
