@@ -11,7 +11,7 @@ import type { ReadonlyState } from '../../state-machine/index.ts';
 import { activeSteering } from '../configuration/state/index.ts';
 import { isAddressLease } from '../locks/state/index.ts';
 import { KeepAliveLink, type KeepAliveSetup, monotonicMs } from './keep-alive/link.ts';
-import { isLogRenewalDue, MISSED_RATIO } from './keep-alive/schedule.ts';
+import { fallbackFields, isKeepAliveMissed, isLogRenewalDue, MISSED_RATIO } from './keep-alive/schedule.ts';
 import { type OwnLease, renewedUntil, type LeaseStatus } from './agent-view.ts';
 
 /** The leases and addresses that the node wants renewed. */
@@ -54,6 +54,8 @@ export class Renewals {
   #statuses: ReadonlyMap<number, LeaseStatus> = new Map();
   #proposing = 0;
   #updatedMs = NEVER;
+  /** When the timer last sent keep-alives. */
+  #sentMs = NEVER;
   #isClosed = false;
 
   constructor(options: RenewalsOptions) {
@@ -79,10 +81,14 @@ export class Renewals {
   #restartTimer(): void {
     this.#stopTimer();
     const timer = setInterval(() => {
-      if (this.#isRoutine()) return this.keepAlives.repeat();
-      this.renew();
-      // If this thread was blocked, renewals from that period are still queued as messages. Process them first.
-      setImmediate(() => this.#updateStatuses());
+      if (this.#isRoutine()) {
+        this.keepAlives.repeat();
+      } else {
+        this.renew();
+        // If this thread was blocked, renewals from that period are still queued as messages. Process them first.
+        setImmediate(() => this.#updateStatuses());
+      }
+      this.#sentMs = monotonicMs();
     }, this.#everyMs);
     this.#stopTimer = () => clearInterval(timer);
   }
@@ -137,9 +143,12 @@ export class Renewals {
   async #renewInLog(leases: readonly OwnLease[], atMs: number): Promise<void> {
     const { host, session, send, log } = this.#options;
     const items = leases.map(({ name, token }) => ({ name, token }));
+    const isMissed = this.#times.values().some((times) => isKeepAliveMissed(times, this.#sentMs, this.#everyMs, atMs));
+    const fallback = isMissed ? fallbackFields(host.state, host.status().store !== undefined) : undefined;
+    const timeoutMs = Math.max(fallback?.minTtlMs ?? 0, Math.min(...leases.map(({ ttlMs }) => ttlMs)));
     this.#proposing++;
     try {
-      await host.proposeOwn({ type: 'lease.renew', items }, Math.min(...leases.map(({ ttlMs }) => ttlMs)));
+      await host.proposeOwn({ type: 'lease.renew', items, ...fallback }, timeoutMs);
       const requested = items.map(({ token }) => token);
       const renewed = renewedUntil(host.state, { nodeId: host.nodeId, session }, { requested, atMs });
       if (renewed === null) return;

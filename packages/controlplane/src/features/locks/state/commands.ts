@@ -12,6 +12,8 @@ export interface LeaseTake extends Envelope, Pick<LeaseRow, 'holder' | 'session'
 export interface LeaseRenew extends Envelope {
   readonly type: 'lease.renew';
   readonly items: readonly Pick<LeaseRelease, 'name' | 'token'>[];
+  /** Renews address leases for at least this long, even if `leaseMs` is shorter. Needs feature level 7. */
+  readonly minTtlMs?: number;
 }
 
 /**

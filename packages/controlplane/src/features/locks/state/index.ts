@@ -1,5 +1,5 @@
 /** Registers the lock service's tables and commands with the replicated state machine. */
-import { closed, LEASE_DEFAULT_MS, leaseDuration } from '@flotilla/shared/schema';
+import { closed, LEASE_DEFAULT_MS, leaseDuration, since } from '@flotilla/shared/schema';
 import Type from 'typebox';
 import { commandSchema, countField, textField } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
@@ -39,6 +39,7 @@ export const locksState: StateFeature<LocksFeatureCommand, LocksTables> = {
       level: 4,
       schema: commandSchema({
         items: Type.Array(closed({ name: leaseName, token: countField }), { maxItems: LEASES_MAX_COUNT }),
+        minTtlMs: since(7, Type.Optional(Type.Integer({ minimum: 0, maximum: LEASE_MAX_MS }))),
       }),
       apply: applyLeaseRenew,
     },

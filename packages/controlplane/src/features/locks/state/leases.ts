@@ -81,23 +81,23 @@ export function isAddressLease(name: string): boolean {
 }
 
 /** Renews each lease independently, skipping those that were lost. `changed` is false if none was renewed. */
-export function applyLeaseRenew(context: Context, { items }: LeaseRenew): CommandResult {
+export function applyLeaseRenew(context: Context, { items, minTtlMs }: LeaseRenew): CommandResult {
   const { state } = context;
   let changed = false;
   for (const { name, token } of items) {
     const row = state.leases.get(name);
     if (row?.token !== token) continue;
-    state.leases.set(name, renewed(context, name, row));
+    state.leases.set(name, renewed(context, name, row, minTtlMs));
     changed = true;
   }
   return ok(context, changed);
 }
 
-function renewed({ state, index, timeMs, changes }: Context, name: string, row: LeaseRow): LeaseRow {
+function renewed({ state, index, timeMs, changes }: Context, name: string, row: LeaseRow, minTtlMs = 0): LeaseRow {
   changes.notify('leaseEvents', { type: 'renewed', name });
-  // Reducing `leaseMs` must not end the lease earlier than the holder was promised.
+  // A shorter renewal, or a reduced `leaseMs`, must not end the lease earlier than the holder was promised.
   const leftMs = row.renewedMs + row.ttlMs - timeMs;
-  const ttlMs = isAddressLease(name) ? Math.max(steeringOf(state).leaseMs, leftMs) : row.ttlMs;
+  const ttlMs = isAddressLease(name) ? Math.max(steeringOf(state).leaseMs, leftMs, minTtlMs) : row.ttlMs;
   const nextRound = row.keepAlive && { keepAlive: { ...row.keepAlive, round: index, votes: [] } };
   return { ...row, ttlMs, renewedMs: timeMs, ...nextRound };
 }

@@ -1,5 +1,8 @@
-/** Decides which renewals also go through the log. Pure, so that the simulation uses the same rule. */
+/** Decides which renewals also go through the log, and for how long. Pure, so that the simulation can use it. */
+import { LEASE_DEFAULT_MS } from '@flotilla/shared/schema';
 import { RENEW_EVERY_MS } from '../../../limits.ts';
+import { clusterLevel, type ReadonlyState } from '../../../state-machine/index.ts';
+import { steeringOf } from '../../configuration/state/index.ts';
 
 /** A keep-alive is missing after this many intervals. */
 export const MISSED_RATIO = 1.5;
@@ -17,4 +20,26 @@ export interface LastRenewals {
  */
 export function isLogRenewalDue({ proposedMs, keptAliveMs }: LastRenewals, everyMs: number, nowMs: number): boolean {
   return nowMs - proposedMs > RENEW_EVERY_MS - everyMs || nowMs - keptAliveMs > MISSED_RATIO * everyMs;
+}
+
+/**
+ * Whether the keep-alive sent at `sentMs` has failed. The time since the last success is not enough to decide that,
+ * because it also grows if the holder's timer is late.
+ */
+export function isKeepAliveMissed(
+  { keptAliveMs }: LastRenewals,
+  sentMs: number,
+  everyMs: number,
+  nowMs: number,
+): boolean {
+  return keptAliveMs < sentMs && nowMs - keptAliveMs > MISSED_RATIO * everyMs;
+}
+
+/**
+ * Returns the additional fields of a renewal that replaces a missed keep-alive. With a database, one unresponsive voter
+ * makes all keep-alives fail, and commits are too uneven to sustain a short lease, so it gets the default length.
+ */
+export function fallbackFields(state: ReadonlyState, hasStore: boolean): { readonly minTtlMs?: number } {
+  const isShort = steeringOf(state).leaseMs < LEASE_DEFAULT_MS;
+  return hasStore && isShort && clusterLevel(state) >= 7 ? { minTtlMs: LEASE_DEFAULT_MS } : {};
 }

@@ -7,7 +7,7 @@ import { ClusterStateMachine } from '../../../state-machine/index.ts';
 import { TEST_PINS_MAX_COUNT, type TestCommand } from '../../../state-machine/testing/log.ts';
 import { Holder } from '../keep-alive/holder.ts';
 import type { KeepAlive } from '../keep-alive/protocol.ts';
-import { isLogRenewalDue } from '../keep-alive/schedule.ts';
+import { fallbackFields, isKeepAliveMissed, isLogRenewalDue } from '../keep-alive/schedule.ts';
 import { leaseView } from '../keep-alive/view.ts';
 import { Voter } from '../keep-alive/voter.ts';
 import { ownLeases, renewedUntil, steeredAddresses } from '../agent-view.ts';
@@ -38,6 +38,7 @@ export class LeaseNode {
   readonly #awaited: (() => void)[] = [];
   #renewingUntilMs: number[] = [];
   #isApplying = false;
+  #sentMs = -Infinity;
   #everyMs = RENEW_EVERY_MS;
   readonly #last = { proposedMs: -Infinity, keptAliveMs: -Infinity };
 
@@ -107,6 +108,7 @@ export class LeaseNode {
       this.#report();
       this.#yield();
       this.#renew();
+      this.#sentMs = this.#clockMs;
       this.#world.after(this.#everyMs, () => this.#tick());
     });
   }
@@ -158,8 +160,10 @@ export class LeaseNode {
     if (!isLogRenewalDue(this.#last, this.#everyMs, atMs)) return;
     this.#last.proposedMs = atMs;
     const { name, token, ttlMs } = lease;
-    this.#renewingUntilMs.push(nowMs + ttlMs);
-    this.#propose({ type: 'lease.renew', items: [{ name, token }] }, () => {
+    const isMissed = isKeepAliveMissed(this.#last, this.#sentMs, this.#everyMs, atMs);
+    const fallback = isMissed ? fallbackFields(state, hasStore) : undefined;
+    this.#renewingUntilMs.push(nowMs + Math.max(ttlMs, fallback?.minTtlMs ?? 0));
+    this.#propose({ type: 'lease.renew', items: [{ name, token }], ...fallback }, () => {
       this.#renewingUntilMs.shift();
       const renewed = renewedUntil(this.#machine.state, this, { requested: [token], atMs });
       if (renewed === null) return;

@@ -8,7 +8,7 @@ import { ADDRESS, SeededRandom, LEASE, LeaseWorld } from './lease-world.ts';
 
 const FAULTS_MS = 30_000;
 const LEASE_MS = 1_500;
-const LATEST_LEVEL = 6;
+const LATEST_LEVEL = 7;
 const LONG_LEASE_MS = 6_000;
 
 class Schedule {
@@ -245,6 +245,16 @@ class Schedule {
   }
 }
 
+/** With a database, a paused peer makes all keep-alives fail. The lease must then survive a slow commit. */
+function checkPausedPeer(world: LeaseWorld<LeaseNode>, holder: LeaseNode): void {
+  const peer = world.running.find((node) => node !== holder && world.isMember(node));
+  if (!world.hasStore || peer === undefined) return;
+  peer.pausedUntilMs = world.nowMs + 1_200;
+  world.after(300, () => (world.stalledUntilMs = world.nowMs + 700));
+  if (world.run(2_000, () => world.nowMs >= holder.reliesUntilMs))
+    throw new Error('the lease lapses while a peer is paused');
+}
+
 /** Throws if a check fails. Returns the number of runs that held the address during the faults. */
 export function playSchedule(seed: number, hasStore: boolean, leaseMs: number): number {
   const schedule = new Schedule(seed, hasStore, leaseMs);
@@ -255,6 +265,8 @@ export function playSchedule(seed: number, hasStore: boolean, leaseMs: number): 
   const { holder } = world;
   if (holder === undefined) throw new Error('no node holds the address after the faults');
   if (world.log.state.members.size === 1) return holderCount;
+
+  checkPausedPeer(world, holder);
 
   world.stalledUntilMs = world.nowMs + 5_000;
   // As in the kernel, the address gets the whole seconds that are left of the lease.
