@@ -70,6 +70,21 @@ async function relay() {
   return state;
 }
 
+it('runs the command even if the grant has taken most of the TTL', async () => {
+  const front = await relay();
+  front.intercept = (socket) =>
+    socket.once('data', (request) => {
+      const upstream = connect(Number(server().FLOTILLA_SERVER.split(':').at(-1)), '127.0.0.1');
+      socket.pause().unshift(request);
+      const forward = () => socket.pipe(upstream).pipe(socket);
+      upstream.on('error', () => socket.destroy());
+      setTimeout(forward, String(request).startsWith('POST') ? 3_400 : 0);
+    });
+  const env = { FLOTILLA_SERVER: front.api };
+  const ran = await flotilla(['lock', 'late', '--ttl', '5s', '--no-wait', '--', 'true'], { env });
+  expect(ran).toMatchObject({ code: 0, stderr: '' });
+});
+
 it('keeps waiting for a lock while its requests get no response', async () => {
   const { body } = await cluster.nodes[0]!.call('POST', '/v1/leases/four', {
     body: { holder: 'test', ttlMs: 600_000 },

@@ -73,7 +73,12 @@ async function acquire(client: ApiClient, name: string, { ttl, wait }: LockOptio
     const atMs = monotonicMs();
     try {
       const { body: lease } = await client.call('POST /v1/leases/:name', call);
-      return { token: lease.token, atMs };
+      const { token } = lease;
+      const grantedMs = monotonicMs();
+      if (grantedMs - atMs < ttl * RENEW_AT) return { token, atMs };
+      // A grant can wait for the previous holder. The first regular renewal would then come too late for the command.
+      await client.call('PUT /v1/leases/:name', { params: { name }, body: { token }, repeatAfterMs: ttl * RENEW_AT });
+      return { token, atMs: grantedMs };
     } catch (error) {
       // Wait through outages, except on the first attempt, when the server address may simply be wrong.
       if (!wait || !(isHeld(error) || (reason !== null && isOutage(error)))) throw error;
