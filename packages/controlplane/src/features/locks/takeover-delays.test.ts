@@ -42,3 +42,15 @@ it('does not wait for a whole lease whose expiry it has replayed', () => {
   log.wait(61_000);
   expect(delays.remainingMs('job')).toBe(2_000);
 });
+
+it('waits for a long renewal even if a later, shorter one has expired', () => {
+  let clockMs = 0;
+  const successor = new TakeoverDelays(() => clockMs);
+  successor.record([{ type: 'renewed', name: 'web', validForMs: 1_550 }]);
+  // The holder's log time has caught up by 200 ms, which the log deducts from the rest of the lease.
+  clockMs = 250;
+  successor.record([{ type: 'renewed', name: 'web', validForMs: 1_070 }]);
+  clockMs = 1_320;
+  successor.record([{ type: 'ended', name: 'web', validForMs: 1_070 }]);
+  expect(successor.remainingMs('web')).toBe(230);
+});

@@ -1,7 +1,7 @@
 /**
  * Delays the use of a lease until its previous holder has really lost it. With the log in a database, each node stamps
  * its own entries, and its log time lags by an unknown amount, so the log can end a lease early. The next holder
- * therefore also counts the lease on its own clock, from when it applied the last renewal.
+ * therefore also counts the lease on its own clock, from when it applied each renewal.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { LeaseEvent } from './state/tables.ts';
@@ -11,7 +11,8 @@ const LAG_MAX_MS = 2_000;
 
 export class TakeoverDelays {
   readonly #nowMs: () => number;
-  readonly #renewedMs = new Map<string, number>();
+  /** The last renewal of each lease, and the latest end of any renewal: a long one can outlast the short ones after it. */
+  readonly #renewals = new Map<string, { readonly lastMs: number; readonly promisedMs: number }>();
   readonly #untilMs = new Map<string, number>();
   #restoredMs: number;
 
@@ -26,20 +27,21 @@ export class TakeoverDelays {
     const nowMs = this.#nowMs();
     for (const [name, untilMs] of this.#untilMs) if (untilMs <= nowMs) this.#untilMs.delete(name);
     for (const event of events) {
-      const { name } = event;
+      const { name, validForMs } = event;
+      const { lastMs, promisedMs } = this.#renewals.get(name) ?? { lastMs: this.#restoredMs, promisedMs: 0 };
       if (event.type === 'renewed') {
-        this.#renewedMs.set(name, nowMs);
+        this.#renewals.set(name, { lastMs: nowMs, promisedMs: Math.max(promisedMs, nowMs + validForMs) });
         continue;
       }
-      const endMs = (this.#renewedMs.get(name) ?? this.#restoredMs) + event.validForMs;
+      const endMs = validForMs === 0 ? 0 : Math.max(promisedMs, lastMs + validForMs);
       this.#untilMs.set(name, Math.max(this.#untilMs.get(name) ?? 0, Math.min(endMs, nowMs + LAG_MAX_MS)));
-      this.#renewedMs.delete(name);
+      this.#renewals.delete(name);
     }
   }
 
   /** Call this when a snapshot has replaced the state. Its leases may have just been renewed. */
   reset(): void {
-    this.#renewedMs.clear();
+    this.#renewals.clear();
     this.#restoredMs = this.#nowMs();
   }
 

@@ -94,10 +94,10 @@ export function applyLeaseRenew(context: Context, { items, minTtlMs }: LeaseRene
 }
 
 function renewed({ state, index, timeMs, changes }: Context, name: string, row: LeaseRow, minTtlMs = 0): LeaseRow {
-  changes.notify('leaseEvents', { type: 'renewed', name });
   // A shorter renewal, or a reduced `leaseMs`, must not end the lease earlier than the holder was promised.
   const leftMs = row.renewedMs + row.ttlMs - timeMs;
   const ttlMs = isAddressLease(name) ? Math.max(steeringOf(state).leaseMs, leftMs, minTtlMs) : row.ttlMs;
+  changes.notify('leaseEvents', { type: 'renewed', name, validForMs: withSlackMs(ttlMs) });
   const nextRound = row.keepAlive && { keepAlive: { ...row.keepAlive, round: index, votes: [] } };
   return { ...row, ttlMs, renewedMs: timeMs, ...nextRound };
 }
@@ -128,7 +128,7 @@ export function grantLease(
   const { former, ...rest } = row;
   const times = { token, grantedMs: timeMs, renewedMs: timeMs };
   state.leases.set(name, { ...rest, ...times, ...(former === undefined ? {} : { former }) });
-  changes.notify('leaseEvents', { type: 'renewed', name });
+  changes.notify('leaseEvents', { type: 'renewed', name, validForMs: withSlackMs(row.ttlMs) });
   notifyLease(changes, name);
 }
 

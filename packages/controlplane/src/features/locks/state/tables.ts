@@ -50,9 +50,11 @@ export interface PreviousHolder {
 }
 
 /** A grant counts as a renewal. `validForMs` is how long the holder may rely on its last renewal: 0 after a release. */
-export type LeaseEvent =
-  | { readonly type: 'renewed'; readonly name: string }
-  | { readonly type: 'ended'; readonly name: string; readonly validForMs: number };
+export interface LeaseEvent {
+  readonly type: 'renewed' | 'ended';
+  readonly name: string;
+  readonly validForMs: number;
+}
 
 export interface LocksTables {
   /** Leases by name. An address lease is named `address/<IP address>`. */
