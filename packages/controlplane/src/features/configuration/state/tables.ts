@@ -35,6 +35,8 @@ export interface ProvidedRouteRow {
   readonly order: string;
   readonly route: StoredListener['routes'][number];
   readonly owner: Owner;
+  /** Since level 7: the row refuses the requests of a route that waits for room under the limit. */
+  readonly isOverLimit?: true;
 }
 
 export interface Allocation {

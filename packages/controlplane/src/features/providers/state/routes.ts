@@ -29,6 +29,11 @@ import type { Claim } from './tables.ts';
 type Placed = Omit<ProvidedRouteRow, 'owner'>;
 type Given = Omit<Placed, 'route'> & { readonly route: unknown };
 
+interface Decision {
+  readonly after: ProvidedRouteRow | undefined;
+  readonly reasons: readonly (string | null)[];
+}
+
 const GivenSchema = closed({ listener: id('Listener.'), order: textField, route: Type.Unknown() });
 const ANY_CERTIFICATE = { name: 'any', certPem: '-----BEGIN CERTIFICATE-----', keyPem: '-----BEGIN PRIVATE KEY-----' };
 const ANY_LISTENER = (
@@ -43,23 +48,35 @@ const UNAVAILABLE = { status: 503, headers: {}, body: 'Service Unavailable\n' };
 
 export const reviewRoute: Reviewer = ({ state, changes }, { name, claims }) => {
   const before = state.providedRoutes.get(name);
-  if (before === undefined && state.providedRoutes.size >= ROUTES_TOTAL_MAX_COUNT) {
-    const reason = `the cluster already has ${ROUTES_TOTAL_MAX_COUNT} provided routes; remove some`;
-    return { reasons: claims.map(() => reason), needs: [roomFor('route')], changed: [] };
-  }
+  const othersCount = state.providedRoutes.size - (before === undefined ? 0 : 1);
+  const isOverLimit = (before === undefined || before.isOverLimit === true) && othersCount >= ROUTES_TOTAL_MAX_COUNT;
   const needs: string[] = [];
-  const { winner, reasons } = selectClaim(claims, ({ value }) => {
-    const given = readGiven(value);
-    return 'reason' in given ? given : validate(state, given.value, needs);
-  });
-  const after = winner === undefined ? refusal(state, claims, needs) : { ...winner.value, owner: winner.owner };
+  const { after, reasons } = isOverLimit ? waitForRoom(state, claims, needs) : selectRoute(state, claims, needs);
   if (isSameJson(before, after)) return { reasons, needs, changed: [] };
   if (after === undefined) state.providedRoutes.delete(name);
   else state.providedRoutes.set(name, after);
   for (const row of [before, after]) if (row !== undefined) changes.items.listeners.add(row.listener);
   changes.config = true;
-  return { reasons, needs, changed: after === undefined ? [roomFor('route')] : [] };
+  const makesRoom = after === undefined && othersCount <= ROUTES_TOTAL_MAX_COUNT;
+  return { reasons, needs, changed: makesRoom ? [roomFor('route')] : [] };
 };
+
+function selectRoute(state: ReadonlyState, claims: readonly Claim[], needs: string[]): Decision {
+  const { winner, reasons } = selectClaim(claims, ({ value }) => {
+    const given = readGiven(value);
+    return 'reason' in given ? given : validate(state, given.value, needs);
+  });
+  const after = winner === undefined ? refusal(state, claims, needs) : { ...winner.value, owner: winner.owner };
+  return { after, reasons };
+}
+
+/** Refusals may exceed the limit of routes. The limit of submissions bounds their number. */
+function waitForRoom(state: ReadonlyState, claims: readonly Claim[], needs: string[]): Decision {
+  needs.push(roomFor('route'));
+  const row = clusterLevel(state) >= 7 ? refusal(state, claims, needs) : undefined;
+  const reason = `the cluster already has ${ROUTES_TOTAL_MAX_COUNT} provided routes; remove some`;
+  return { after: row && { ...row, isOverLimit: true }, reasons: claims.map(() => reason) };
+}
 
 function readGiven(value: unknown): Attempt<Given> {
   const errors = new ErrorCollector();

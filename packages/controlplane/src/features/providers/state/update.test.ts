@@ -1,4 +1,5 @@
 /** Tests how the state machine validates provided resources, and keeps them apart from the configuration. */
+import { ROUTES_TOTAL_MAX_COUNT } from '@flotilla/shared/schema';
 import { expect, it } from 'vitest';
 import { hashHex } from '../../../state/hash.ts';
 import type { State } from '../../../state/state.ts';
@@ -305,4 +306,27 @@ it('marks only one pool as changed when one of many gets new endpoints', () => {
   const routing = compileRouting(log.state, log.applied.at(-1)?.changes.items);
   expect([routing.listeners, routing.pools.map(({ name }) => name)]).toEqual([[], ['p7']]);
   expect(checkState(log.state)).toEqual([]);
+});
+
+it.each([
+  [7, [503, 'api', 'api']],
+  [6, ['api', 'api']],
+])('at level %i, serves %j while a route exceeds the limit, and that route once there is room', (level, expected) => {
+  const log = new TestLog(level);
+  log.join('n1');
+  log.run({ type: 'config.replace', document: sampleDocument(1) });
+  const spare = route('spare', { pool: 'api' }, 'other');
+  update(log, [listener('other', 9_999), spare, route('public', { match: { host: 'a.test' }, pool: 'api' })]);
+  // Submitting this many routes would take seconds.
+  log.isChecked = false;
+  const { providedRoutes } = log.state as State;
+  const row = { ...providedRoutes.get('spare')!, listener: 'unused' };
+  while (providedRoutes.size < ROUTES_TOTAL_MAX_COUNT) providedRoutes.set(`filler ${providedRoutes.size}`, row);
+  for (const status of [401, 403]) {
+    update(log, [route('admin', { match: { host: 'a.test', pathPrefix: '/admin' }, respond: { status } })]);
+    expect(actions(log)).toEqual(expected);
+    expect(reasons(log)).toEqual({ 'route/admin': expect.stringContaining('already has 50000') });
+  }
+  update(log, [], [spare]);
+  expect([actions(log), reasons(log)]).toEqual([[403, 'api', 'api'], {}]);
 });
