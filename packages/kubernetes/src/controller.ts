@@ -46,6 +46,7 @@ export class Controller {
   readonly #configMaps: ConfigMapWatch;
   readonly #options: TranslatorOptions;
   readonly #plainPools: Set<string>;
+  readonly #allocatedIps: Map<string, string>;
   readonly #desired: DesiredState;
   readonly #writer: StatusWriter;
   readonly #abort = new AbortController();
@@ -66,7 +67,8 @@ export class Controller {
     this.#client = client;
     this.#report = report;
     this.#plainPools = new Set(options.plainPools);
-    this.#options = { ...options, plainPools: this.#plainPools };
+    this.#allocatedIps = new Map(options.allocatedIps);
+    this.#options = { ...options, plainPools: this.#plainPools, allocatedIps: this.#allocatedIps };
     this.#configMaps = new ConfigMapWatch(client, this.#cache, () => this.#onChange({ type: 'objects' }));
     this.#desired = new DesiredState(code, this.#cache, this.#options, served);
     const warn = (message: string): void => report({ type: 'warning', message });
@@ -81,6 +83,8 @@ export class Controller {
     // Endpoint changes are committed often, and rarely change the outcome.
     this.#areStatusesDue ||= JSON.stringify(applied.outcome) !== JSON.stringify(this.#applied?.outcome);
     this.#applied = applied;
+    this.#allocatedIps.clear();
+    for (const [name, ip] of Object.entries(applied.outcome.addresses)) this.#allocatedIps.set(name, ip);
     this.#writeStatuses();
     this.#sendError();
   }

@@ -27,9 +27,12 @@ export class KubernetesProvider implements Provider {
     const served = submittedHosts(Array.from(this.#state().submissions.entries(), ([, row]) => row));
     const plainPools = new Set<string>();
     for (const [name, { upstream }] of this.#state().pools.entries()) if (upstream.tls === null) plainPools.add(name);
+    const allocatedIps = new Map<string, string>();
+    for (const [, { allocated }] of this.#state().allocations.entries())
+      for (const { name, ip } of allocated) allocatedIps.set(name, ip);
     const worker = new Worker(THREAD, {
       name: 'kubernetes',
-      workerData: { ...this.#settings, served, plainPools },
+      workerData: { ...this.#settings, served, plainPools, allocatedIps },
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB },
     });
     // An error while the thread is being terminated must not crash the control thread.

@@ -15,6 +15,7 @@ const port = parentPort;
 const { kubeconfig, served, ...options } = workerData as KubernetesSettings & {
   readonly served: ServedHosts;
   readonly plainPools: ReadonlySet<string>;
+  readonly allocatedIps: ReadonlyMap<string, string>;
 };
 // A thread inherits the raised priority of the control thread.
 setThreadNiceness(NICENESS.longWork);

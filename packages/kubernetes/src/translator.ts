@@ -87,6 +87,8 @@ export interface TranslatorOptions {
   readonly annotationPrefix?: string;
   /** The names of the pools that are in use without TLS. They stay in use if BackendTLSPolicies may not be listed. */
   readonly plainPools?: ReadonlySet<string>;
+  /** The IP of each address resource, by its name. The statuses of objects show it only later, and one at a time. */
+  readonly allocatedIps?: ReadonlyMap<string, string>;
 }
 
 /** An invalid object must affect only its own resources and status. */

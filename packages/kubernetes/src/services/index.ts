@@ -15,7 +15,7 @@ export const translateServices: Translator = (objects, options) => {
     if (isServed(service, options)) selected.push(service);
     else if (service.metadata.finalizers?.includes(finalizer) === true) released.push(service);
   }
-  const served = Array.from(assignAddresses(selected), ([service, addressing]) => ({
+  const served = Array.from(assignAddresses(selected, options.allocatedIps), ([service, addressing]) => ({
     service,
     ...translateBalancer(service, addressing, objects, options),
   }));

@@ -115,3 +115,12 @@ it('gives a Service no other address while the status of an older one is not wri
   const { resources } = translateServices(objectsOf(manifests), OPTIONS);
   expect(resources.findLast(({ kind }) => kind === 'address')?.value).toEqual({ family: 'ipv4', required: '10.9.0.1' });
 });
+
+it("keeps all ports on a shared address that only the newer Service's status shows", () => {
+  const translate = (oldestIp?: string, allocatedIps = new Map<string, string>()) => {
+    const objects = objectsOf([service('a/x:25', PRIVATE, oldestIp), service('a/y:993', METALLB, '10.9.0.1')]);
+    return translateServices(objects, { ...OPTIONS, allocatedIps }).resources;
+  };
+  const settled = translate('10.9.0.1');
+  expect(translate(undefined, new Map([[settled[0]!.name, '10.9.0.1']]))).toEqual(settled);
+});

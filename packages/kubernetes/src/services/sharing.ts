@@ -30,20 +30,23 @@ export const labelOf = ({ metadata }: Service): string => `Service ${metadata.na
 const ipOf = ({ required, preferred }: AddressRequest): string | undefined => required ?? preferred;
 const ageOf = (service: Service): string => `${service.metadata.creationTimestamp} ${labelOf(service)}`;
 
-export function assignAddresses(services: readonly Service[]): Map<Service, Addressing> {
+export function assignAddresses(
+  services: readonly Service[],
+  allocatedIps: ReadonlyMap<string, string> = new Map(),
+): Map<Service, Addressing> {
   const byKey = new Map<string, Address[]>();
   const assigned = new Map<Service, Addressing>();
   const sharing = services.filter((service) => keyOf(service) !== undefined);
   for (const service of sharing.toSorted((a, b) => (ageOf(a) < ageOf(b) ? -1 : 1))) {
     const candidates = byKey.getOrInsertComputed(keyOf(service) ?? '', () => []);
-    assigned.set(service, assign(service, candidates));
+    assigned.set(service, assign(service, candidates, allocatedIps));
   }
   // If the IP cannot be allocated, the statuses lose it, and each Service then gets an address from its own range.
   for (const address of [...byKey.values()].flat())
     if (address.keptIp !== undefined) address.request = { family: address.request.family, required: address.keptIp };
   for (const [service, { addresses, warnings }] of assigned)
     assigned.set(service, { addresses, warnings: [...warnings, ...rangeWarnings(service, addresses)] });
-  return new Map(services.map((service) => [service, assigned.get(service) ?? assign(service, [])]));
+  return new Map(services.map((service) => [service, assigned.get(service) ?? assign(service, [], allocatedIps)]));
 }
 
 /** Returns the older Service that declares the same port on the address, if there is one. */
@@ -70,7 +73,7 @@ function keyOf({ metadata: { annotations = {} } }: Service): string | undefined 
 }
 
 /** `candidates` are the addresses of older Services with the same key. Those that the Service requests are appended. */
-function assign(service: Service, candidates: Address[]): Addressing {
+function assign(service: Service, candidates: Address[], allocatedIps: ReadonlyMap<string, string>): Addressing {
   const { namespace = '', name, annotations = {} } = service.metadata;
   const { requests, problem } = addressRequests(service);
   const warnings: Warning[] = problem === undefined ? [] : [{ reason: 'InvalidAddress', message: problem }];
@@ -82,7 +85,12 @@ function assign(service: Service, candidates: Address[]): Addressing {
     const permitted = candidates.filter(
       (other) => other.request.family === request.family && other.services.every((it) => mayShare(it, service)),
     );
-    const shared = permitted.find((other) => fits(other, request, fixedIp, hasAddress));
+    // The status of the older Service may not show its IP yet.
+    const holder = permitted.find(
+      (other) =>
+        fixedIp !== undefined && other.request.required === undefined && allocatedIps.get(other.name) === fixedIp,
+    );
+    const shared = holder ?? permitted.find((other) => fits(other, request, fixedIp, hasAddress));
     if (shared !== undefined) {
       shared.services.push(service);
       if (ipOf(shared.request) === undefined) shared.request = { ...request, ...shared.request };
@@ -95,7 +103,7 @@ function assign(service: Service, candidates: Address[]): Addressing {
       warnings.push({ reason: 'AddressNotShared', message });
     }
     const own: Address = { name: resourceName(namespace, name, request.family), request, services: [service] };
-    // An older Service may have this IP without showing it in its status yet. That must not displace this one.
+    // An older Service without an address may be given this IP at the same time. That must not displace this one.
     if (fixedIp !== undefined && hasAddress && permitted.some((other) => ipOf(other.request) === undefined))
       own.keptIp = fixedIp;
     candidates.push(own);
