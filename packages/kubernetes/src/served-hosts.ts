@@ -23,7 +23,7 @@ export const servedKey = (listener: string, host: string, object: string): strin
 const servedKeyOf = ({ listener, route }: ServedRoute, object: string): string =>
   servedKey(listener, route.match?.host ?? '*', object);
 
-/** The hosts of a deleted IngressClass stay on record, so that they keep their owners if it is created again. */
+/** The hosts of an IngressClass without routes stay on record, for example while its controller name is mistyped. */
 export function translatedHosts(resources: readonly Resource[], previous: ServedHosts): ServedHosts {
   const routes = resources.filter((resource) => resource.kind === 'route');
   const hosts = new Set(routes.map(({ value, object }) => servedKeyOf(value, object)));

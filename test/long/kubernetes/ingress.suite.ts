@@ -155,6 +155,19 @@ describe('Ingress', () => {
     await waitForResponse('http://names.test/?b', '302 http://names.test/ui');
   });
 
+  it('removes the address from an Ingress while its class is deleted', async () => {
+    const { server } = sharedKubernetes();
+    const spec = { controller: 'flotilla.dev/controller' };
+    const ingressClass = { kind: 'IngressClass', metadata: { name: 'temporary' }, spec };
+    const site = ingress('orphan', 'orphan.test / Prefix ingress-web', {}, { ingressClassName: 'temporary' });
+    await create(ingressClass, site);
+    const ip = await waitForAddress(site);
+    await server.delete(ingressClass);
+    await waitFor('the status to lose its address', async () => (await addressesOf(site)).length === 0);
+    await server.apply(ingressClass);
+    expect(await waitForAddress(site)).toBe(ip);
+  });
+
   it('refuses an ExternalName by default, and names the setting', async () => {
     await create(externalService('ingress-refused'), ingress('external', 'external.test / Prefix ingress-refused'));
     await waitForResponse('http://external.test/', '503');

@@ -4,6 +4,7 @@ import { CERTIFICATE_ONE, CERTIFICATE_TWO } from '@flotilla/shared/testing';
 import { expect, test } from 'vitest';
 import { submittedHosts } from '../served-hosts.ts';
 import {
+  classManifest,
   ingressManifest as ingress,
   secretManifest,
   translateIngressManifests as translate,
@@ -101,4 +102,34 @@ test.each([
   const served = submittedHosts(translate([owner]).resources.map((it) => ({ kind: it.kind, claims: [it, invalid] })));
   const { warnings } = translate([ingress('old', ['x.test'], { namespace: 'blog' }), owner], served);
   expect(warnings[0]).toMatch(/^old HostConflict/);
+});
+
+const OTHER_CLASS = classManifest({}, 'other');
+/** What a new leader reads from the replicated state. */
+const storedHosts = ({ resources }: ReturnType<typeof translate>) =>
+  submittedHosts(resources.map((it) => ({ kind: it.kind, claims: [it] })));
+
+test.each([
+  ['a host', 'x.test', ingress('app', ['x.test'])],
+  ['the rules without a host', '-', ingress('app', ['-'])],
+  ['an alias', 'x.test', annotated('y.test', { 'server-alias': 'x.test' })],
+  ['a host of the default class', 'x.test', annotated('x.test', {}, { ingressClassName: undefined })],
+])('keeps the owner of %s if leaders change while the IngressClass is deleted', (_, host, owner) => {
+  const own = classManifest({ 'ingressclass.kubernetes.io/is-default-class': 'true' });
+  const rival = ingress('old', [host], { namespace: 'blog' });
+  let served = storedHosts(translate([own, owner]));
+  for (let leader = 0; leader < 2; leader++) served = storedHosts(translate([OTHER_CLASS, rival, owner], served));
+  expect(translate([own, rival, owner], served).warnings[0]).toMatch(/^old HostConflict/);
+  expect(translate([OTHER_CLASS, rival], served).resources).toEqual(translate([OTHER_CLASS]).resources);
+});
+
+test.each([
+  ['removes the released address of a deleted class', OTHER_CLASS, '10.0.0.1', [{ loadBalancer: {} }]],
+  ["keeps another controller's address", OTHER_CLASS, '10.0.0.2', []],
+  ['keeps a released address that another controller took over', classManifest({}, 'flotilla', 'x'), '10.0.0.1', []],
+])('%s in the status of an Ingress', (_, ingressClass, ip, expected) => {
+  const site = { ...ingress('app', ['x.test']), status: { loadBalancer: { ingress: [{ ip }] } } };
+  const translation = translate([ingressClass, site], storedHosts(translate([site])));
+  const updates = translation.updates({ addresses: {}, rejected: [], releasedIps: ['10.0.0.1'] }, '');
+  expect(updates.flatMap(({ status }) => status ?? [])).toEqual(expected);
 });

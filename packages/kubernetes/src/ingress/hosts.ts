@@ -92,6 +92,11 @@ function hasOnlyChallenges({ spec }: Ingress, host: string): boolean {
   return spec?.defaultBackend === undefined && paths.length > 0 && paths.every((path) => ACME_PATH.test(textOf(path)));
 }
 
+/** Returns the hosts and the aliases that an Ingress claims. */
+export function namesOf(ingress: Ingress): string[] {
+  return [...hostsOf(ingress), ...aliasesOf(ingress).map(({ name }) => name)];
+}
+
 function aliasesOf(ingress: Ingress): Alias[] {
   const { aliases, redirectsWww, isCanary } = settingsOf(ingress);
   if (isCanary || (aliases.length === 0 && !redirectsWww)) return [];

@@ -2,6 +2,7 @@
 import type { Outcome } from '@flotilla/controlplane/provider';
 import type { KubernetesObject, ObjectUpdate, Translator } from '../translator.ts';
 import { translateClass } from './ingress-class.ts';
+import { reserveHosts } from './orphans.ts';
 import { labelOf, Output } from './output.ts';
 import type { Ingress, IngressClass } from './types.ts';
 
@@ -25,8 +26,13 @@ export const translateIngresses: Translator = (objects, options, served = new Se
       byClass.delete(ingressClass.metadata.name);
       return { ingressClass, ingresses, ...translateClass(ingressClass, ingresses, output, served) };
     });
+  const orphans = new Set(
+    [...byClass]
+      .filter(([name]) => allClasses.every(({ metadata }) => metadata.name !== name))
+      .flatMap(([name, ingresses]) => reserveHosts(name, ingresses, output, served)),
+  );
 
-  function updates({ addresses, rejected }: Outcome): ObjectUpdate[] {
+  function updates({ addresses, rejected, releasedIps = [] }: Outcome): ObjectUpdate[] {
     const rejections = Map.groupBy(rejected, ({ object }) => object);
     const warningsOf = (object: KubernetesObject, label: string) => [
       ...output.warningsOf(object),
@@ -48,11 +54,12 @@ export const translateIngresses: Translator = (objects, options, served = new Se
         })),
       ];
     });
-    // An Ingress that has moved to another controller must not keep advertising our address.
+    // An Ingress that has moved to another controller or lost its class must not keep advertising our address.
     const ips = new Set(classes.flatMap(({ address }) => addresses[address] ?? []));
     const moved = [...byClass.values()].flat().flatMap((object): ObjectUpdate[] => {
       const listed = object.status?.loadBalancer?.ingress ?? [];
-      const isStale = listed.length > 0 && listed.every(({ ip = '' }) => ips.has(ip));
+      const isOurs = (ip: string): boolean => ips.has(ip) || (orphans.has(object) && releasedIps.includes(ip));
+      const isStale = listed.length > 0 && listed.every(({ ip = '' }) => isOurs(ip));
       return isStale ? [{ kind: 'Ingress', object, status: { loadBalancer: {} } }] : [];
     });
     return [...own, ...moved];

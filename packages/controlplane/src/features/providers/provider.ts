@@ -27,6 +27,8 @@ export interface Outcome {
   })[];
   /** The IP address of each `address` resource that has one, by its name. */
   readonly addresses: Readonly<Record<string, string>>;
+  /** The IP addresses that any provider has recently released and that are still free, if there are any. */
+  readonly releasedIps?: readonly string[];
 }
 
 export interface Provider<R = Resource> {

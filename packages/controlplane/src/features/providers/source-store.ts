@@ -96,10 +96,12 @@ export class SourceStore implements ResourceStore<Resource> {
       const object = this.#claim({ kind: 'listener', name })?.object;
       return object === undefined ? [] : ({ kind: 'listener', name, object, reason, isUnbound: true } as const);
     });
-    const own = allocationsOf(state).allocated.filter(({ name }) => this.has({ kind: 'address', name }));
+    const { allocated, released } = allocationsOf(state);
+    const own = allocated.filter(({ name }) => this.has({ kind: 'address', name }));
     return {
       rejected: [...rejected, ...unbound],
       addresses: Object.fromEntries(own.map(({ name, ip }) => [name, ip])),
+      ...(released.length === 0 ? {} : { releasedIps: released.map(({ ip }) => ip) }),
     };
   }
 
