@@ -37,7 +37,7 @@ export function sessionName(state: ReadonlyState, pool: string, key: string): st
 /** Caches the pools that had `cookie-learn` affinity in a stored revision, because a list can have 10,000 keys. */
 const previousPools = new WeakMap<object, { readonly revision: number; readonly names: ReadonlySet<string> }>();
 
-/** Only the history shows that cookies were learned below feature level 7. */
+/** Until the cluster reaches feature level 7, only the history shows that cookies were learned. */
 function mayHaveCookies(state: ReadonlyState, pool: string): boolean {
   if (callHooks(state, 'hasSecretSessions', state, pool).includes(true)) return true;
   const { history, meta } = state;

@@ -6,6 +6,7 @@
  */
 import type { FeaturesRaise } from './commands.ts';
 import { type Context, ok, refuse } from './context.ts';
+import { callHooks } from './feature.ts';
 import { recordAudit } from './journal.ts';
 import type { CommandResult } from './result.ts';
 import type { ReadonlyState } from './state.ts';
@@ -43,13 +44,15 @@ export function clusterLevel(state: LevelState): number {
 
 export function applyRaise(context: Context, { level }: FeaturesRaise): CommandResult {
   const { state } = context;
-  if (level <= clusterLevel(state)) return ok(context, false);
+  const previous = clusterLevel(state);
+  if (level <= previous) return ok(context, false);
   const rows = [...state.members.entries()].map(([, row]) => row);
   const behind = rows.filter((row) => row.featureLevel < level).map((row) => row.id);
   if (rows.length === 0 || behind.length > 0) {
     return refuse(context, 'CONFLICT', `not every member speaks feature level ${level}: ${behind.join(', ')}`);
   }
   state.features.set(ROW, { level, index: context.index });
+  callHooks(state, 'onLevelRaised', context, previous);
   recordAudit(context, 'cluster', `feature level ${level}`);
   return ok(context, true);
 }

@@ -40,6 +40,8 @@ export interface StateHooks {
   readonly onNewCluster?: (state: State, nowMs: number) => void;
   /** Called after every command that could be decoded, even if it was rejected. */
   readonly afterCommand?: (state: State, changes: ChangeSet) => void;
+  /** Called after the feature level has risen from `previous`, possibly by several levels. */
+  readonly onLevelRaised?: (context: Context, previous: number) => void;
   /** Called about once a second. `isAfterGap` is true if ticks were missing, for example because there was no leader. */
   readonly onTick?: (context: Context, isAfterGap: boolean) => void;
   /** Recomputes the feature's part of `state.derived` after a snapshot or backup was restored. */

@@ -7,7 +7,15 @@ import { PIN_PARTITIONS_COUNT, SESSION_KEY_MAX_CHARS } from '../../../state/limi
 import { Table } from '../../../state/table.ts';
 import type { SessionsFeatureCommand } from './commands.ts';
 import { decodePinsPut, encodePinsPut, PIN_WORDS, PINS_PUT_BYTE } from './pin-codec.ts';
-import { applyPinsClear, applyPinsDelete, applyPinsPut, releaseAllSlots, retireSlot, sweepPins } from './pinning.ts';
+import {
+  applyPinsClear,
+  applyPinsDelete,
+  applyPinsPut,
+  recordEarlierCookiePools,
+  releaseAllSlots,
+  retireSlot,
+  sweepPins,
+} from './pinning.ts';
 import type { SessionsTables } from './tables.ts';
 
 export { readSession } from './pin-reads.ts';
@@ -44,6 +52,7 @@ export const sessionsState: StateFeature<SessionsFeatureCommand, SessionsTables>
     },
   },
   hasSecretSessions: ({ cookiePools }, pool) => cookiePools.has(pool),
+  onLevelRaised: recordEarlierCookiePools,
   onTick: sweepPins,
   onBackendRemoved: (state, _key, slot) => retireSlot(state, slot),
   onSlotsExhausted: (state) => releaseAllSlots(state, state.meta.logTimeMs),

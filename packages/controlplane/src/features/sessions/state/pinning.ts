@@ -55,10 +55,7 @@ function pin({ state, timeMs, index }: Context, word: number, isMerging: boolean
   const pool = owner === null ? undefined : state.pools.get(owner.pool);
   const ttlMs = pool === undefined ? 0 : pinTtlMs(pool);
   if (pool === undefined || ttlMs === 0) return false;
-  if (isMerging && pool.affinity?.type === 'cookie-learn' && !state.cookiePools.has(pool.name)) {
-    state.cookiePools.set(pool.name, { index });
-    if (state.cookiePools.size > POOLS_MAX_COUNT) state.cookiePools.deleteOldest();
-  }
+  if (isMerging && pool.affinity?.type === 'cookie-learn') recordCookiePool(state, pool.name, index);
   const nowS = pinSeconds(timeMs);
   const fresh = { backend: slot, expiresS: pinSeconds(timeMs + ttlMs + SECOND_MS - 1), revision: index };
   const before = state.pins.get(key);
@@ -74,6 +71,22 @@ function pin({ state, timeMs, index }: Context, word: number, isMerging: boolean
   const writtenMs = (before.expiresS - 1) * SECOND_MS - ttlMs;
   const replaces = slot !== word && ((word & PIN_MOVED) === 0 || mayHaveFailed(state, holder, writtenMs, timeMs));
   return (replaces || isDisplaced(state, holder, pool)) && state.pins.set(key, fresh);
+}
+
+function recordCookiePool({ cookiePools }: State, name: string, index: number): void {
+  if (cookiePools.has(name)) return;
+  cookiePools.set(name, { index });
+  if (cookiePools.size > POOLS_MAX_COUNT) cookiePools.deleteOldest();
+}
+
+/** Records the pools that may have learned cookies below `MERGE_LEVEL`, while the bounded history still shows them. */
+export function recordEarlierCookiePools({ state, index }: Context, previousLevel: number): void {
+  if (previousLevel >= MERGE_LEVEL || clusterLevel(state) < MERGE_LEVEL) return;
+  const names = new Set<string>();
+  for (const [name, row] of state.pools.entries()) if (row.affinity?.type === 'cookie-learn') names.add(name);
+  for (const [, { undo }] of state.history.entries())
+    for (const row of Object.values(undo.pools ?? {})) if (row?.affinity?.type === 'cookie-learn') names.add(row.name);
+  for (const name of [...names].sort()) recordCookiePool(state, name, index);
 }
 
 function isDisplaced(state: ReadonlyState, holder: SlotOwner, pool: PoolRow): boolean {

@@ -21,7 +21,7 @@ export interface SessionsTables {
   /** Has a single row while there are pins, and none otherwise. */
   readonly pinSweeps: Table<PinSweepRow>;
   /**
-   * The pools that have learned a cookie, by name, with the log index at which they first did. A row outlives the
+   * The pools that may have learned a cookie, by name, with the log index that recorded it. A row outlives the
    * affinity and the pool, as do the cookies in pins and audit entries. Since level 7.
    */
   readonly cookiePools: Table<{ readonly index: number }>;
