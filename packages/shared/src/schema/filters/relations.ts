@@ -1,6 +1,7 @@
 /** Validates lists of filters, and finds the pools and secrets that they refer to. */
 import { FILTER_DEFINITIONS, type FilterConfig } from './index.ts';
 import { checkPoolName, type RelationContext } from '../language/relation-context.ts';
+import { warnOfWildcards } from '../routes/path-wildcards.ts';
 import { checkConditions } from '../routes/relations-conditions.ts';
 
 interface AnyDefinition {
@@ -20,6 +21,7 @@ export function checkFilters(filters: readonly (FilterConfig | null)[], path: st
     if (filter === null) continue;
     const filterPath = `${path}[${at}]`;
     if (filter.when !== undefined) checkConditions(filter.when, `${filterPath}.when`, errors);
+    warnOfWildcards(filter.when, `${filterPath}.when`, context);
     for (const [field, name] of references(filter, 'pools')) checkPoolName(name, `${filterPath}.${field}`, context);
     for (const [field, name] of references(filter, 'secrets'))
       if (secrets?.has(name) === false) errors.add(`${filterPath}.${field}`, `there is no secret "${name}"`);

@@ -6,6 +6,7 @@ import type { ListenerConfig } from '../listeners/listener.ts';
 import type { RelationContext } from '../language/relation-context.ts';
 import { checkExtendedConditions, checkTemplate, isHostPattern } from './relations-conditions.ts';
 import { checkFilters } from '../filters/relations.ts';
+import { warnOfWildcards } from './path-wildcards.ts';
 import type { RouteConfig } from './route.ts';
 
 const CONDITION_NAMES = [...Object.keys(EXTENDED_CONDITIONS), 'not'];
@@ -95,6 +96,7 @@ function checkHttpRoute(route: RouteConfig, path: string, context: RelationConte
   }
   checkHeaderText(route, path, context);
   checkExtendedConditions(match, `${path}.match`, errors);
+  warnOfWildcards(match, `${path}.match`, context);
   checkTemplates(route, path, context);
   for (const action of ACTION_DEFINITIONS) action.checkHttp?.(route, path, context);
   if (route.filters !== undefined) checkFilters(route.filters, `${path}.filters`, { ...context, match });
