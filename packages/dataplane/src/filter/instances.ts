@@ -133,7 +133,8 @@ export class FilterInstances {
       route,
       subrequest: this.#subrequestOf(config),
       secret(name) {
-        const { secrets } = context.table();
+        const table = context.table();
+        const { secrets } = table.removedListeners.get(listener) ?? table;
         if (!Object.hasOwn(secrets, name))
           throw new Error(`secret "${name}" is missing, or this node cannot decrypt it`);
         return secrets[name] as string;

@@ -20,6 +20,7 @@ import { CompiledListener } from './compiled-listener.ts';
 import { CompiledRoute, type NewestPools } from './compiled-route.ts';
 import type { PickInputs } from './pick-plan.ts';
 import { BuiltPool, EncodedPool, type PoolEntry, PoolStore } from './pool-store.ts';
+import { removedListeners } from './removed-listeners.ts';
 import type { RuntimeRegistry } from './runtime-registry.ts';
 import type { Backend, ListenerTable, RoutingTable } from './table.ts';
 
@@ -122,12 +123,14 @@ export class TableBuilder {
     for (const name of removed?.listeners ?? []) listeners.delete(name);
     const { index, revision, settings, virtualAddresses, acmeChallenges } = snapshot;
     const challenges = acmeChallenges && indexChallenges(acmeChallenges);
+    const secrets = snapshot.secrets ?? (removed && this.#previous?.secrets) ?? {};
     return {
       index,
       revision,
       settings,
       virtualAddresses,
-      secrets: snapshot.secrets ?? (removed && this.#previous?.secrets) ?? {},
+      secrets,
+      removedListeners: removedListeners(this.#previous, { listeners, secrets }),
       challenges: challenges ?? (removed && this.#previous?.challenges) ?? NO_CHALLENGES,
       listeners,
       pools: this.#pools,

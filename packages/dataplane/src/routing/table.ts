@@ -20,6 +20,8 @@ export interface RoutingTable {
   readonly virtualAddresses: readonly string[];
   readonly certificates: Certificates;
   readonly secrets: Readonly<Record<string, string>>;
+  /** The removed listeners that may still have connections, by name. */
+  readonly removedListeners: ReadonlyMap<string, RemovedListener>;
   readonly challenges: Challenges;
   readonly listeners: ReadonlyMap<string, ListenerTable>;
   readonly pools: Pools;
@@ -152,4 +154,11 @@ export interface BackendRuntime {
   countSuccess(): void;
   /** `hadSucceeded` takes back the last success, for a response that broke off. */
   countError(hadSucceeded: boolean): void;
+}
+
+export interface RemovedListener {
+  /** Weak, so that the entry can be dropped once the listener has drained. */
+  readonly listener: WeakRef<ListenerTable>;
+  /** The last value of each secret that existed when the listener was removed. */
+  readonly secrets: RoutingTable['secrets'];
 }

@@ -18,6 +18,7 @@ import { StatsRecorder } from '../metrics/stats-recorder.ts';
 import { engineOf, type HttpEngine } from '../request/engine.ts';
 import { buildTable } from '../routing/build-table.ts';
 import type { LiveTable } from '../routing/build-table.ts';
+import { removedListeners } from '../routing/removed-listeners.ts';
 import { privateCounts, RuntimeRegistry } from '../routing/runtime-registry.ts';
 import type { Backend, ListenerTable, Pool } from '../routing/table.ts';
 import { retireUpstream } from '../upstream/pool-factory.ts';
@@ -89,7 +90,8 @@ export class InProcessProxy {
 
   replace(snapshot: RoutingSnapshot): void {
     this.#lastListener = this.#table.listeners.get(this.#listenerName) ?? this.#lastListener;
-    this.#table = this.#build(snapshot);
+    const table = this.#build(snapshot);
+    this.#table = { ...table, removedListeners: removedListeners(this.#table, table) };
     const backends = this.#table.pools.entries.values().flatMap(({ built }) => built?.backends ?? []);
     this.#registry.sweep(new Set(backends.map(({ runtime }) => runtime)));
   }

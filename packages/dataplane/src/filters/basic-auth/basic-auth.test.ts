@@ -172,3 +172,17 @@ test.each(['Host', 'Authorization', 'Content_Length'])('refuses %s as the user h
   const options = { pools: { app: 1 }, secrets: { users: USERS } };
   expect(() => configuredSnapshot(listenerWith({ userHeader }), options)).toThrow(/userHeader: .*cannot be/);
 });
+
+test('checks the requests of a removed listener against the last value of its deleted secret', async () => {
+  const options = { pools: { app: (await startApp()).port }, secrets: { users: USERS } };
+  const proxy = await startConfiguredProxy(listenerWith({}), options);
+  const snapshot = configuredSnapshot(listenerWith({}), options);
+  const statusOf = async (user: string) =>
+    (await send(proxy.port, '/', { headers: { authorization: basic(`${user}:open sesame`) } })).status;
+  proxy.replace({ ...snapshot, listeners: [] });
+  proxy.replace({ ...snapshot, listeners: [], secrets: { users: `bob:${SESAME}` } });
+  proxy.replace({ ...snapshot, listeners: [], secrets: {} });
+  expect([await statusOf('bob'), await statusOf('alice')]).toEqual([200, 401]);
+  proxy.replace({ ...snapshot, secrets: {} });
+  expect(await statusOf('bob')).toBe(500);
+});
