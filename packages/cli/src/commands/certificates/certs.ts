@@ -3,7 +3,7 @@
  * rest. Only `put`, `list`, `renew` and `reseal` call the API; the other subcommands work on local files.
  */
 import { randomBytes } from 'node:crypto';
-import { existsSync, readdirSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { join, resolve } from 'node:path';
 import { Command, InvalidArgumentError, Option } from 'commander';
@@ -189,7 +189,8 @@ function keyCommand(): Command {
       if (rotate !== true && existsSync(file))
         throw new CliError(EXIT.failure, `${file} already exists; use --rotate to add a new key to it`);
       const mode = rotate === true ? statSync(file).mode & PERMISSION_BITS : SECRET_MODE;
-      writeAtomically(file, `${randomBytes(KEY_BYTES).toString('base64')}\n${old}`, mode);
+      const target = rotate === true ? realpathSync(file) : file;
+      writeAtomically(target, `${randomBytes(KEY_BYTES).toString('base64')}\n${old}`, mode);
       show(`FLOTILLA_KEY_FILE=${resolve(file)}`);
       remark(
         rotate === true
