@@ -7,7 +7,7 @@ import { readTextFile } from '@flotilla/shared/runtime';
 import { CliError } from '../cli-error.ts';
 import { ApiClient, DEFAULT_SERVERS, parseServers } from '../client/index.ts';
 import { RETRY_FOR_DEFAULT_MS } from '../limits.ts';
-import { OUTPUT_FORMATS, type OutputFormat } from '../output/index.ts';
+import { OUTPUT_FORMATS, type OutputFormat, remark } from '../output/index.ts';
 import { findContainerNode } from './container-node.ts';
 import { duration } from './duration.ts';
 import { findLocalNode, localTokens } from './local-node.ts';
@@ -69,6 +69,10 @@ export function apiContext(command: Command): ApiContext {
   const contained = isDefault && local === null ? findContainerNode() : null;
   const own = local ?? contained;
   const servers = own === null ? options.server : [own.server];
+  // A path is neither used nor rejected, because scripts may pass the URL of the dashboard or of `/v1`.
+  for (const { origin, pathname } of servers)
+    if (pathname !== '/' && options.output === 'table')
+      remark(`warning: ignoring the path ${pathname} of the server; requests go to ${origin}/v1`);
   // Not checked in an argument parser, because commander would print the rejected token.
   if (token !== null && !/^[\x21-\x7e]*$/.test(token))
     throw new CliError(

@@ -20,3 +20,12 @@ it('shows the same role for the queried node in the summary and in the table', a
   const { stdout } = await runInThread({ args: ['status', '--server', server], env: {} });
   expect(stdout).toMatch(/^role +candidate$[^]*^n1 +candidate /m);
 });
+
+it.each([
+  ['/', false],
+  ['/flotilla', true],
+])('warns only if the server URL has a path, which is ignored: %s', async (path, warns) => {
+  const server = await serve((_, response) => response.end('{"live":true,"items":[]}'));
+  const { stderr } = await runInThread({ args: ['health', '--server', `http://${server}${path}`], env: {} });
+  expect(stderr.includes(`ignoring the path ${path}`)).toBe(warns);
+});
