@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { apiCommand, apiContext } from '../command-base/index.ts';
 import { serveLists } from '../testing/stub-api.ts';
-import { describePoolsDown, findPoolsDown } from './pools-down.ts';
+import { canRecover, describePoolsDown, findPoolsDown } from './pools-down.ts';
 
 it.each([
   [{}, []],
@@ -16,4 +16,19 @@ it.each([
   });
   const { client } = apiContext(apiCommand('status', '').parse(['--server', server], { from: 'user' }));
   expect(await describePoolsDown(client, await findPoolsDown(client))).toEqual(warnings);
+});
+
+it('reports empty pools on request, and expects health checks to help only backends in service', async () => {
+  const server = await serveLists({
+    health: [
+      { pool: 'discovered', verdict: 'up' },
+      { pool: 'new', verdict: 'unknown', observers: [] },
+      { pool: 'idle', verdict: 'up', weight: 0 },
+    ],
+    pools: ['discovered', 'empty'].map((name) => ({ name, backends: [] })),
+  });
+  const { client } = apiContext(apiCommand('status', '').parse(['--server', server], { from: 'user' }));
+  const down = await findPoolsDown(client, { includesEmpty: true });
+  expect(await describePoolsDown(client, down)).toEqual(['pool empty has no backends, so its requests get 503']);
+  expect(['discovered', 'new', 'idle', 'empty'].filter((pool) => canRecover(down, pool))).toEqual(['new']);
 });

@@ -12,12 +12,18 @@ export type PoolsDown = ReadonlyMap<string, readonly Health[]>;
 
 const isInService = ({ state = 'enabled', weight }: Health): boolean => state === 'enabled' && weight !== 0;
 
-export async function findPoolsDown(client: ApiClient): Promise<PoolsDown> {
+export async function findPoolsDown(client: ApiClient, { includesEmpty = false } = {}): Promise<PoolsDown> {
   const { items } = await client.get('GET /v1/health', { query: LOCAL_READ });
   const pools = Map.groupBy(items, ({ pool }) => pool);
+  if (includesEmpty)
+    for (const { name, backends } of (await client.get('GET /v1/pools', { query: LOCAL_READ })).items)
+      if (!pools.has(name) && backends.length === 0) pools.set(name, []);
   const isServing = (item: Health): boolean => item.verdict === 'up' && isInService(item);
   return new Map([...pools].filter(([, backends]) => !backends.some(isServing)));
 }
+
+/** Whether the pool is down, and a successful health check would change that. */
+export const canRecover = (down: PoolsDown, pool: string): boolean => down.get(pool)?.some(isInService) === true;
 
 /** Maximum number of backends to list in a warning. */
 const NAMED_COUNT = 3;
@@ -29,6 +35,7 @@ export async function describePoolsDown(client: ApiClient, down: PoolsDown): Pro
   return items.flatMap((pool) => {
     const backends = down.get(pool.name);
     if (backends === undefined) return [];
+    if (backends.length === 0) return [`pool ${pool.name} has no backends, so its requests get 503`];
     const reasons = backends.slice(0, NAMED_COUNT).map((item) => `${item.backend}: ${reasonOf(item)}`);
     const rest = backends.length - reasons.length;
     const result = pool.failOpen ? 'they are tried anyway (failOpen)' : 'its requests get 503';

@@ -33,7 +33,16 @@ import {
 } from '../../guards/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
 import { FIRST_CHECKS_MS, FIRST_CHECKS_POLL_MS } from '../../limits.ts';
-import { colors, describePoolsDown, findPoolsDown, remark, renderValue, show, showDone } from '../../output/index.ts';
+import {
+  canRecover,
+  colors,
+  describePoolsDown,
+  findPoolsDown,
+  remark,
+  renderValue,
+  show,
+  showDone,
+} from '../../output/index.ts';
 
 interface ApplyOptions extends GuardOptions {
   readonly expandEnv?: boolean;
@@ -230,7 +239,7 @@ async function warnOfPoolsDown(client: ApiClient, diff: ConfigDiff): Promise<voi
   const deadlineMs = performance.now() + FIRST_CHECKS_MS;
   try {
     let down = await findPoolsDown(client);
-    while (performance.now() < deadlineMs && [...down.keys()].some((pool) => changed.has(pool))) {
+    while (performance.now() < deadlineMs && [...changed].some((pool) => canRecover(down, pool))) {
       await sleep(FIRST_CHECKS_POLL_MS);
       down = await findPoolsDown(client);
     }

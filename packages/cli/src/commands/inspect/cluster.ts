@@ -144,7 +144,7 @@ function statusCommand(): Command {
           ['proxy I/O', [...new Set(status.proxyThreads.map(({ io }) => io ?? 'node'))].join(', ') || 'none'],
         ]),
       );
-      const down = await describePoolsDown(client, await findPoolsDown(client));
+      const down = await describePoolsDown(client, await findPoolsDown(client, { includesEmpty: true }));
       for (const warning of [...warnings, ...down]) show(colors.yellow(`warning: ${warning}`));
       const rows = members.items.map((member) => (member.id === node.id ? { ...member, role: status.role } : member));
       return show(`\n${renderList<MemberRow>(format, { value: members, rows, columns: MEMBER_COLUMNS })}`);
