@@ -97,11 +97,10 @@ describe.skipIf(!isPossible)('the Pacemaker resource agent', () => {
     action: string,
     { timeoutMs = 90_000, ...more }: { timeoutMs?: number; [name: string]: unknown } = {},
   ) {
-    const all = Object.entries({ ...parameters, ...more });
+    const all = Object.entries({ crm_feature_set: '3', ...parameters, ...more });
     return execute(AGENT, [action], {
       ...Object.fromEntries(all.map(([name, value]) => [`OCF_RESKEY_${name}`, String(value)])),
       OCF_RESOURCE_INSTANCE: INSTANCE,
-      OCF_RESKEY_crm_feature_set: '3',
       OCF_RESKEY_CRM_meta_timeout: String(timeoutMs),
     });
   }
@@ -154,6 +153,16 @@ describe.skipIf(!isPossible)('the Pacemaker resource agent', () => {
     expect((await drainOf()).status).toBe(404);
     const restored = await cluster.node('n1').call('PUT', '/v1/config', { body: document(cluster.backends) });
     expect(restored.status).toBe(200);
+  }
+
+  async function reportFailedReload(): Promise<void> {
+    const settings = readFileSync(node.settingsFile);
+    const output = expect.stringContaining('the reload failed');
+    writeFileSync(node.settingsFile, 'nodeId: [');
+    expect(await agent('reload', { crm_feature_set: '' }), 'by hand').toEqual({ code: 1, output });
+    expect(await agent('reload'), 'by Pacemaker').toEqual({ code: 0, output });
+    writeFileSync(node.settingsFile, settings);
+    expect(await agent('reload', { crm_feature_set: '' })).toMatchObject({ code: 0 });
   }
 
   async function keepDrainOfOperator(): Promise<void> {
@@ -230,6 +239,7 @@ describe.skipIf(!isPossible)('the Pacemaker resource agent', () => {
   }, async () => {
     await passOcfTester();
     await drainOnStopAndUndrainOnStart();
+    await reportFailedReload();
     await keepDrainOfOperator();
     await runWithoutQuorum();
     await distinguishUnresponsiveFromDead();
