@@ -125,6 +125,12 @@ if (existsSync(chaos)) {
 const dashboard = [join(root, 'packages/dashboard/src/build.ts'), join(dist, 'packages/dashboard/dist')];
 execFileSync(process.execPath, dashboard, { stdio: 'inherit' });
 
+// A running node of 0.4.0 imports this path at the first request for the API's documentation.
+write(
+  'packages/controlplane/src/api/openapi-documents.js',
+  "export { buildPages as buildDocuments } from './openapi/pages.js';\n",
+);
+
 writeManifest('.', manifest);
 writeManifest('packages/raft', readJson('packages/raft/package.json'), { exports: { '.': './src/index.js' } });
 const plugin = { name: '@flotilla/plugin', description: 'Types for plug-ins of Flotilla', types: './index.d.ts' };

@@ -32,9 +32,12 @@ const OLDEST_NODE_HASHES: Record<string, string> = {
   arm64: 'sha512-FpJRPEz2OvvTLfjIOlNGFY9JLPMKgl5m+d4oGYBLg24kJ1mmvN1Zl/HPJgF4HDaJ51ISev1l1cRZ/DM+keXW5g==',
 };
 const RELEASED_ENTRIES = [
+  'controlplane/src/api/openapi-documents.js',
   'controlplane/src/api/yaml-thread.js',
+  'controlplane/src/features/docker/provider.js',
   'controlplane/src/features/steering/keep-alive/thread.js',
   'dataplane/src/filters/basic-auth/hash-thread.js',
+  'kubernetes/src/provider.js',
   'node/src/threads/control-thread.js',
   'node/src/threads/proxy-thread.js',
   'steering/src/process.js',
@@ -99,9 +102,16 @@ describe.skipIf(!hasRegistry())('an installation by npm', () => {
     expect(spawnSync('grep', search, { encoding: 'utf8' })).toMatchObject({ status: 1, stdout: '' });
   });
 
-  it('keeps the paths at which running nodes of earlier releases start threads and processes', () => {
+  it('keeps the paths from which running nodes of earlier releases load code', () => {
     const missing = RELEASED_ENTRIES.filter((path) => !existsSync(join(dist, 'packages', path)));
     expect(missing).toEqual([]);
+    const script = "import { buildDocuments } from './packages/controlplane/src/api/openapi-documents.js'";
+    run(dist, process.execPath, '--input-type=module', '--eval', script);
+  });
+
+  it('runs in a working directory that was deleted', () => {
+    const script = 'mkdir deleted && cd deleted && rmdir ../deleted && "$0" --version';
+    expect(run(directory, 'sh', '-c', script, join(folder, 'node_modules/.bin/flotilla'))).toMatch(/^\d+\.\d+/);
   });
 
   it('ships the licenses of bundled libraries, and does not install those libraries', () => {

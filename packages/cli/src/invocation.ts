@@ -15,7 +15,16 @@ const isInPath = launcher !== '' && (process.env['PATH'] ?? '').split(delimiter)
 export const FLOTILLA = IS_CLONE && !isInPath ? './flotilla' : installed;
 
 /** The root of the clone, or else the current directory. Ends with a slash. */
-export const HERE = IS_CLONE ? fileURLToPath(new URL('../../../', import.meta.url)) : join(process.cwd(), '/');
+export const HERE = IS_CLONE ? fileURLToPath(new URL('../../../', import.meta.url)) : join(currentDirectory(), '/');
+
+function currentDirectory(): string {
+  try {
+    return process.cwd();
+  } catch {
+    // The directory was deleted. Only the commands that use it should fail.
+    return '.';
+  }
+}
 
 /** Formats the examples section of a `--help` text. */
 export function examples(...lines: readonly string[]): string {
