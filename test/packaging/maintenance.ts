@@ -5,6 +5,13 @@ import type { Machine } from './machine.ts';
 import { SITE, type SiteNetwork } from './site-network.ts';
 
 const WAIT = { everyMs: 300, timeoutMs: 120_000 };
+const HOOK_FILE = '/var/lib/flotilla/hook';
+/** While that file exists, the `lost` command outlives the node. */
+const SLOW_HOOK = [
+  `test $FLOTILLA_EVENT = lost -a -e ${HOOK_FILE} || exit 0`,
+  'while kill -0 $SYSTEMD_EXEC_PID; do sleep 0.1; done',
+  `sleep 0.5 && echo finished > ${HOOK_FILE}`,
+].join('; ');
 
 /** Stops, restarts and upgrades the first node, which the virtual address must prefer, while requests are open. */
 export async function maintainHolder(network: SiteNetwork): Promise<void> {
@@ -22,6 +29,7 @@ export async function maintainHolder(network: SiteNetwork): Promise<void> {
     await Promise.all([holder.run(command), finished]);
   }
 
+  await holder.run(`echo 'addressHook: ${SLOW_HOOK}' >> /etc/flotilla/flotilla.yaml`);
   await withOpenRequests('systemctl restart flotilla');
   // The owners and modes that version 0.3.0 left.
   await holder.run('cd /etc/flotilla && rm node.env && chown root:root . ca.pem && chmod 00755 .');
@@ -32,7 +40,9 @@ export async function maintainHolder(network: SiteNetwork): Promise<void> {
   expect(await holder.run('flotilla rotate all 2>&1')).toMatch(/3\/3 retired[^]*ACME account \S+ has a new key/);
   await requests('finish', 'the rotation');
   await expectDoctorToReadAsService(holder);
+  await holder.run(`install -o flotilla /dev/null ${HOOK_FILE}`);
   await withOpenRequests('systemctl stop flotilla');
+  expect(await holder.run(`cat ${HOOK_FILE} && rm ${HOOK_FILE}`), 'the address hook').toBe('finished');
   const leftovers = 'pgrep -u flotilla; nft list tables | grep flotilla; ip route show table all proto 117';
   expect(await holder.output(`systemctl show --value -p Result flotilla; ${leftovers}`)).toBe('success');
 

@@ -227,7 +227,8 @@ describe.skipIf(!hasTools)('the Debian package', () => {
     expect(await inContainer('curl --silent --output /dev/null --write-out "%{http_code}" http://127.0.0.1/')).toBe(
       '308',
     );
-    expect(await show('StatusText')).toBe('in service');
+    // On a slow disk, the status can add that the configuration is the last known one.
+    expect(await show('StatusText')).toMatch(/^in service/);
     expect(await inContainer('systemctl is-active flotilla')).toBe('active');
     expect(await inContainer('ps -o user= -p $(systemctl show --value -p MainPID flotilla)')).toBe('flotilla');
     const ports = await inContainer('ss -Hltn');
@@ -263,7 +264,7 @@ describe.skipIf(!hasTools)('the Debian package', () => {
 
   async function upgradeKeepingData(): Promise<void> {
     const [before, revision] = [await show('MainPID'), await inContainer('flotilla get config | head -n 1')];
-    expect(await install('next/*.deb')).toMatch(/^flotilla: in service$/m);
+    expect(await install('next/*.deb')).toMatch(/^flotilla: in service/m);
     expect(await show('MainPID')).not.toBe(before);
     expect(await inContainer('flotilla get config | head -n 1')).toBe(revision);
     expect(await inContainer('systemctl is-active flotilla')).toBe('active');
@@ -274,7 +275,7 @@ describe.skipIf(!hasTools)('the Debian package', () => {
     expect(await inContainer('pgrep -u flotilla; ls /etc/flotilla /var/lib/flotilla')).toMatch(
       /^\/etc[^]*flotilla.yaml[^]*data$/,
     );
-    expect(await install('next/*.deb')).toMatch(/^flotilla: in service$/m);
+    expect(await install('next/*.deb')).toMatch(/^flotilla: in service/m);
   }
 
   async function purgeAllFiles(): Promise<void> {
