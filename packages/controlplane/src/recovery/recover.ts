@@ -60,7 +60,12 @@ export async function recoverDataDir(dataDir: string): Promise<Recovery> {
   const previous = new LevelStorage({ directory: store });
   const fresh = join(dataDir, FRESH_STORE);
   // The old store stays locked meanwhile. A node that opened it would write into the new one after the renames.
-  const recovery = await writeRecovered(previous, dataDir).finally(() => previous.close());
+  let recovery: Omit<Recovery, 'formerStore'>;
+  try {
+    recovery = await writeRecovered(previous, dataDir);
+  } finally {
+    await previous.close();
+  }
   const formerStore = join(dataDir, `${PREVIOUS_STORE}${Date.now()}`);
   renameSync(store, formerStore);
   renameSync(fresh, store);
