@@ -6,6 +6,7 @@ import { type AddressInfo, createConnection, createServer } from 'node:net';
 import { Duplex, PassThrough, type Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
+import { waitFor } from '@flotilla/shared/testing';
 import { send, startApp, startConfiguredProxy } from '../testing/configured-proxy.ts';
 import { startHttpBackend } from '../testing/http-backend.ts';
 import { startProxy } from '../testing/http-fixture.ts';
@@ -16,12 +17,22 @@ import { listenerSpec } from '../testing/snapshots.ts';
 const BODY = Buffer.alloc(16 * 1_048_576);
 const timeouts = { idleMs: 20_000, requestMs: 20_000 };
 
+/** Waits for data if there is none. A delayed TCP acknowledgment would otherwise take a minute of the proxy's time. */
+async function readPart(source: Readable): Promise<Buffer> {
+  await waitFor('data or its end', () => {
+    // A paused stream fills its buffer only when it is read.
+    source.read(0);
+    return source.readableLength > 0 || source.destroyed;
+  });
+  return source.read(Math.min(4_000, source.readableLength)) ?? Buffer.alloc(0);
+}
+
 /** Reads 40 kB per second for a minute of the proxy's time, and then the rest. Returns the total length. */
 async function readSlowly(proxy: InProcessProxy, body: Readable): Promise<number> {
   body.on('error', () => {});
   let bytes = 0;
   for (let step = 0; step < 600; step++) {
-    bytes += body.read(4_000)?.length ?? 0;
+    bytes += (await readPart(body)).length;
     await passTime(proxy, 100);
   }
   return bytes + (await buffer(body)).length;
@@ -61,7 +72,7 @@ test('completes an HTTP/2 download whose client has large windows and reads its 
   const body = buffer(session.request());
   await once(app.server, 'request');
   for (let step = 0; step < 600; step++) {
-    readable.write(socket.read(4_000) ?? '');
+    readable.write(await readPart(socket));
     await passTime(proxy, 100);
   }
   socket.pipe(readable);
@@ -126,7 +137,7 @@ test('completes an upload to an HTTP/2 backend that has large windows and reads 
       stream.on('end', () => stream.closed || stream.respond({}, { endStream: true }));
     });
   for (let step = 0; step < 600; step++) {
-    readable.write(socket.read(Math.min(4_000, socket.readableLength)) ?? '');
+    readable.write(await readPart(socket));
     await passTime(proxy, 100);
   }
   socket.pipe(readable);
