@@ -87,7 +87,7 @@ export interface TranslatorOptions {
   readonly annotationPrefix?: string;
   /** The names of the pools that are in use without TLS. They stay in use if BackendTLSPolicies may not be listed. */
   readonly plainPools?: ReadonlySet<string>;
-  /** The IP of each address resource, by its name. The statuses of objects show it only later, and one at a time. */
+  /** The allocated IP addresses, by resource name. The status of a Service can lag behind its allocation. */
   readonly allocatedIps?: ReadonlyMap<string, string>;
 }
 

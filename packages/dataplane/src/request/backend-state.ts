@@ -1,4 +1,4 @@
-/** Reads and updates the state of a chosen backend, for the requests of clients and for those of filters. */
+/** Counts the errors of a backend and checks that it is still in service, for client requests and subrequests. */
 import type { DataplaneContext } from '../base/context.ts';
 import type { Backend, Pool } from '../routing/table.ts';
 
@@ -25,7 +25,7 @@ export function recordOutcome(request: BackendRequest, failed: boolean, hadRespo
     request.engine.context.reportOutlier(backend);
 }
 
-/** Returns the pool's version of a backend, or null if it was removed, moved or put into maintenance. */
+/** Looks up a previously chosen backend. Returns null if it was removed, changed address or is in maintenance. */
 export function stillConfigured(pool: Pool | null, backend: Backend | null): Backend | null {
   const current = pool === null || backend === null ? null : pool.backend(backend.id);
   return current !== null && current.runtime === backend?.runtime && current.spec.state !== 'maintenance'

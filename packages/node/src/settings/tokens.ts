@@ -9,7 +9,7 @@ import type { SettingKey } from './definitions.ts';
 
 const ITEM = /^(admin|operator|viewer)(?:@([a-z0-9][a-z0-9._-]{0,39}))?[:=](\S+)$/;
 const HASHED = /^sha256:([0-9a-fA-F]{64})$/;
-/** Replaces a malformed hash, whose text may be public. No token matches it, and the API still requires one. */
+/** Stands in for a malformed `sha256:` entry and matches no token. Dropping the entry could disable authentication. */
 const UNMATCHED_HASH = '0'.repeat(64);
 
 /** Reads settings and collects their errors. */

@@ -14,7 +14,7 @@ export function describeFrameError(error: SystemError | null): string | null {
 export function announce(ip: string, { index, mac, isRouter = false }: Link): string | null {
   if (mac === '') return null;
   if (!isV6(ip)) return describeFrameError(sendFrames(index, [gratuitousArp(ip, mac)]));
-  // Peers rarely listen for advertisements, which means filtering all IPv6 traffic. They get a claim frame.
+  // Other nodes learn of the new holder from a separate frame, so that they need not filter all IPv6 traffic.
   return describeFrameError(sendFrames(index, [neighborAdvertisement(ip, mac, isRouter), nodeFrame('claim', ip, mac)]));
 }
 

@@ -1,4 +1,4 @@
-/** Tests which backend the rules choose from flow table entries, also after these have been sent to a peer. */
+/** Tests that nftables sends a recorded connection to its backend, also on a peer that has copied the record. */
 import { spawnSync } from 'node:child_process';
 import { beforeEach, expect, it } from 'vitest';
 import { skipWithoutNftables } from '../testing/nftables.ts';

@@ -26,7 +26,7 @@ async function committed(before: readonly Resource[], ...updates: Update[]): Pro
     level: 1,
     keys: () => stored.values(),
     has: ({ name }) => stored.has(name),
-    rankOf: (resource) => SourceStore.prototype.rankOf(resource),
+    sortKeyOf: (resource) => SourceStore.prototype.sortKeyOf(resource),
     orderOf: ({ name }) => ROUTES.find((route) => route.name === name)?.value.order,
     pendingBytes: ({ name }) => Number(!stored.has(name)),
     outcome: () => ({ addresses: {}, rejected: [] }),

@@ -14,7 +14,7 @@ type Kind = ResourceKey['kind'];
 const PUT_ORDER: readonly Kind[] = ['address', 'certificate', 'secret', 'pool', 'endpoints', 'listener', 'route'];
 export const REMOVAL_ORDER = PUT_ORDER.toReversed();
 /** Other kinds keep their order of arrival, so that a resource that changes often cannot delay the rest. */
-const RANKED_KINDS: readonly Kind[] = ['address', 'route'];
+const SORTED_KINDS: readonly Kind[] = ['address', 'route'];
 
 function byKind<T>(create: () => T): Record<Kind, T> {
   return Object.fromEntries(PUT_ORDER.map((kind) => [kind, create()])) as Record<Kind, T>;
@@ -35,10 +35,10 @@ export class PendingChanges<R extends ResourceKey> {
 
   replace(resources: readonly R[]): void {
     this.#wanted = byKind(() => new Map<string, R>());
-    for (const kind of RANKED_KINDS) this.#unchecked[kind].clear();
+    for (const kind of SORTED_KINDS) this.#unchecked[kind].clear();
     // The periodic comparison inherits this order, so it need not sort all routes each time.
     for (const [kind, group] of Map.groupBy(resources, (resource): Kind => resource.kind))
-      for (const resource of RANKED_KINDS.includes(kind) ? byRank(group, (it) => this.#store.rankOf?.(it)) : group)
+      for (const resource of SORTED_KINDS.includes(kind) ? sortedBy(group, (it) => this.#store.sortKeyOf?.(it)) : group)
         this.#wanted[kind].set(resource.name, resource);
     this.recheck();
   }
@@ -74,7 +74,7 @@ export class PendingChanges<R extends ResourceKey> {
 
   /** Removals come after all additions, except in a handover. The batch may be empty if the time for comparing has run out. */
   takeBatch(mayRemove: boolean): Batch<R> {
-    for (const kind of RANKED_KINDS) this.#sortQueues(kind);
+    for (const kind of SORTED_KINDS) this.#sortQueues(kind);
     const { put, removed } = this.#withHandovers(this.#takePuts());
     if (!mayRemove || !this.isEmpty(false)) return { put, removed };
     for (const key of drain(this.#unwanted, REMOVAL_ORDER)) {
@@ -91,15 +91,15 @@ export class PendingChanges<R extends ResourceKey> {
   #sortQueues(kind: Kind): void {
     if (this.#unsorted.delete(this.#unchecked[kind])) {
       const resources = Array.from(this.#unchecked[kind], (name) => this.#wanted[kind].get(name));
-      const sorted = byRank(
+      const sorted = sortedBy(
         resources.filter((it): it is R => it !== undefined),
-        (it) => this.#store.rankOf?.(it),
+        (it) => this.#store.sortKeyOf?.(it),
       );
       this.#unchecked[kind] = new Set(sorted.map(({ name }) => name));
     }
     if (this.#unsorted.delete(this.#unwanted[kind])) {
       const keys = Array.from(this.#unwanted[kind], (name) => ({ kind, name }));
-      const sorted = byRank(keys, (key) => this.#store.orderOf?.(key));
+      const sorted = sortedBy(keys, (key) => this.#store.orderOf?.(key));
       this.#unwanted[kind] = new Set(sorted.map(({ name }) => name).toReversed());
     }
   }
@@ -136,11 +136,11 @@ export class PendingChanges<R extends ResourceKey> {
   }
 }
 
-/** Names decide between equal ranks, as they do between the routes of a listener. */
-function byRank<K extends ResourceKey>(keys: readonly K[], rankOf: (key: K) => string | undefined): K[] {
+/** Names decide between equal sort keys, as they do between the routes of a listener. */
+function sortedBy<K extends ResourceKey>(keys: readonly K[], sortKeyOf: (key: K) => string | undefined): K[] {
   return keys
-    .map((key) => ({ key, rank: rankOf(key) ?? '' }))
-    .sort((a, b) => byCodeUnit(a.rank, b.rank) || byCodeUnit(a.key.name, b.key.name))
+    .map((key) => ({ key, sortKey: sortKeyOf(key) ?? '' }))
+    .sort((a, b) => byCodeUnit(a.sortKey, b.sortKey) || byCodeUnit(a.key.name, b.key.name))
     .map(({ key }) => key);
 }
 

@@ -22,8 +22,8 @@ export interface ResourceStore<R> {
   /** The stored resources of the provider, including rejected ones. */
   keys(): Iterable<ResourceKey>;
   has(key: ResourceKey): boolean;
-  /** Of two routes or two addresses, the one with the lower rank is committed first. */
-  rankOf?(resource: R): string;
+  /** Routes and addresses are committed in ascending order of this key. */
+  sortKeyOf?(resource: R): string;
   /** The `order` of a stored route. */
   orderOf?(key: ResourceKey): string | undefined;
   /** The approximate size of the change that would store the resource, or 0 if it is stored already. */

@@ -40,7 +40,7 @@ export class SourceStore implements ResourceStore<Resource> {
     return this.#claim(key) !== undefined;
   }
 
-  rankOf({ kind, value }: Resource): string {
+  sortKeyOf({ kind, value }: Resource): string {
     if (kind === 'address') return String(addressRank(value));
     return kind === 'route' ? value.order : '';
   }
