@@ -34,7 +34,7 @@ export const RELEASES = {
 } as const;
 
 /** The feature level that a cluster reaches when all its nodes are upgraded. */
-export const CURRENT_FEATURE_LEVEL = 7;
+export const CURRENT_FEATURE_LEVEL = 8;
 
 /** Returns whether the git history contains the commit. If not, logs what is skipped and how to fetch it. */
 export function hasRelease(commit: string): boolean {

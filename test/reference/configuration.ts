@@ -28,7 +28,13 @@ interface Schema {
   readonly 'x-before'?: { readonly level: number; readonly schema: Schema };
 }
 
-const RELEASE_BY_FEATURE_LEVEL: Readonly<Record<number, string>> = { 4: '0.2.0', 5: '0.3.0', 6: '0.4.0', 7: '0.5.0' };
+const RELEASE_BY_FEATURE_LEVEL: Readonly<Record<number, string>> = {
+  4: '0.2.0',
+  5: '0.3.0',
+  6: '0.4.0',
+  7: '0.5.0',
+  8: '0.6.0',
+};
 
 const INTRODUCTION = `Every field of the cluster configuration. [Configuration](../configuration.md) explains how to change it and has
 complete examples.
