@@ -1,9 +1,11 @@
 /** The metric that shows whether this node can serve the pools that clients depend on. */
 import {
   type FilterConfig,
+  gradeBackend,
   type HealthOverlay,
   type ListenerSpec,
   overlayVerdicts,
+  poolFallback,
   routeSplit,
   type RoutingSnapshot,
 } from '@flotilla/shared';
@@ -24,10 +26,12 @@ export function poolFamily(
   const localVerdict = overlayVerdicts(overlay);
   const lines = pools.flatMap(({ name: pool, backends }) => {
     if (!used.has(pool)) return [];
-    const available = backends.filter(({ id, state, weight, verdict }) => {
-      const here = localVerdict(pool, id) ?? verdict;
-      return state === 'enabled' && weight > 0 && (here === 'up' || here === 'unknown');
-    });
+    const here = backends.map((backend) => ({
+      ...backend,
+      verdict: localVerdict(pool, backend.id) ?? backend.verdict,
+    }));
+    const fallback = poolFallback(here, false);
+    const available = here.filter((backend) => gradeBackend(backend, fallback).takesNew);
     return sample(name, { pool }, available.length);
   });
   return { name, type: 'gauge', help: 'Backends that can take new requests from this node, for pools in use.', lines };

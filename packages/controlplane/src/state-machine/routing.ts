@@ -30,7 +30,7 @@ import {
   servedNames,
   virtualAddressesOf,
 } from '../features/configuration/state/index.ts';
-import type { VerdictRow } from '../features/health/state/index.ts';
+import { routedVerdict, type VerdictRow } from '../features/health/state/index.ts';
 import { callHooks } from '../state/feature.ts';
 import type { Changes } from '../state/result.ts';
 import type { PoolRow } from '../state/rows.ts';
@@ -73,12 +73,14 @@ export function backendDelta(state: ReadonlyState, pool: string, id: string): Ba
   const verdict = state.verdicts.get(key);
   if (row === undefined || verdict === undefined) return undefined;
   const { weight, state: admin } = row.config;
-  return { pool, id, weight, state: admin, verdict: routedVerdict(row, verdict), upSinceMs: upSinceMs(row, verdict) };
-}
-
-/** Each node decides for itself whether a Unix socket is down, and passes that to its proxy threads in the overlay. */
-function routedVerdict(row: BackendRow, { verdict }: VerdictRow): VerdictRow['verdict'] {
-  return verdict === 'down' && isSocketAddress(row.config.address) ? 'up' : verdict;
+  return {
+    pool,
+    id,
+    weight,
+    state: admin,
+    verdict: routedVerdict(verdict, isSocketAddress(row.config.address)),
+    upSinceMs: upSinceMs(row, verdict),
+  };
 }
 
 /** The time since which the backend has been both healthy and enabled with a nonzero weight. */
@@ -149,7 +151,7 @@ function backendSpec(state: ReadonlyState, pool: string, id: string): BackendSpe
     ...(healthPort === undefined ? {} : { healthPort }),
     weight,
     state: admin,
-    verdict: routedVerdict(row, verdict),
+    verdict: routedVerdict(verdict, isSocketAddress(row.config.address)),
     upSinceMs: upSinceMs(row, verdict),
     priority,
     tags,

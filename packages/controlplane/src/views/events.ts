@@ -4,7 +4,7 @@
  * agree as far back as they reach. After a restart, a node has the events since its snapshot, plus older ones whose
  * condition still holds.
  */
-import type { ClusterEvent } from '@flotilla/shared';
+import { type ClusterEvent, isHealthy } from '@flotilla/shared';
 import type { EVENT_KINDS } from '@flotilla/shared/api';
 import { EVENTS_KEPT_COUNT, EVENTS_SUMMED_COUNT, QUORUM_MISSED_MS } from '../limits.ts';
 import { auditTarget } from '../secrets/session-names.ts';
@@ -66,8 +66,7 @@ export class EventList {
     this.#record(this.#recoveries(state, [...this.#failed]));
     const found: StateEvent[] = [];
     for (const [target, { verdict, sinceMs: timeMs, reason }] of state.verdicts.entries()) {
-      if (verdict !== 'up' && verdict !== 'unknown')
-        found.push({ index, timeMs, kind: 'backend', target, summary: `${verdict}: ${reason}` });
+      if (!isHealthy(verdict)) found.push({ index, timeMs, kind: 'backend', target, summary: `${verdict}: ${reason}` });
     }
     for (const [target, { alive, aliveSinceMs: timeMs }] of state.members.entries()) {
       if (!alive) found.push({ index, timeMs, kind: 'node', target, summary: 'does not respond' });

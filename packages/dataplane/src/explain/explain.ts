@@ -7,13 +7,15 @@
  */
 import {
   type BackendCandidate,
+  exclusionReason,
   type ExplainRequest,
   filterName,
   type ListenerSpec,
   type PoolExplanation,
+  reportedVerdict,
   type RouteExplanation,
-  type RoutingSnapshot,
   routeSplit,
+  type RoutingSnapshot,
 } from '@flotilla/shared';
 import { explainAction } from '@flotilla/shared/schema';
 import { Affinity } from '../affinity/affinity.ts';
@@ -22,7 +24,6 @@ import { isPlainName } from '../message/underscore-fields.ts';
 import type { BackendPool } from '../routing/backend-pool.ts';
 import { buildTable, type LiveTable } from '../routing/build-table.ts';
 import { hashKey } from '../routing/hash-key.ts';
-import { ineligibleReason } from '../routing/pick-plan.ts';
 import { privateCounts, RuntimeRegistry } from '../routing/runtime-registry.ts';
 import type { PickContext, RouteTable } from '../routing/table.ts';
 import { decideRoute, routeQuery } from './decide.ts';
@@ -83,18 +84,18 @@ interface DecisionInput {
 
 function explainPool(pool: BackendPool, splitRatio: number, input: DecisionInput): PoolExplanation {
   const { spec } = pool;
-  const { tiers, failingOpen } = pool.plan();
+  const { tiers, fallback } = pool.plan();
   const [first] = tiers;
   const total = first?.weights.reduce((sum, weight) => sum + weight, 0) ?? 0;
   const candidates = pool.backends.map((backend): BackendCandidate => {
     const at = first?.backends.indexOf(backend) ?? -1;
     const { priority, weight, state, verdict } = backend.spec;
     const reason =
-      ineligibleReason(backend, failingOpen) ?? (at < 0 ? 'backends with a lower priority number are available' : '');
+      exclusionReason(backend.spec, fallback) || (at < 0 ? 'backends with a lower priority number are available' : '');
     const shareRatio = at < 0 ? 0 : (first?.weights[at] ?? 0) / total;
-    return { backend: backend.id, priority, weight, state, verdict, shareRatio, reason };
+    return { backend: backend.id, priority, weight, state, verdict: reportedVerdict(verdict), shareRatio, reason };
   });
-  const open = failingOpen ? '; all backends are down, and failOpen is set' : '';
+  const open = fallback === 'all' ? '; all backends are down, and failOpen is set' : '';
   const common = { pool: spec.name, splitRatio, algorithm: spec.algorithm, candidates };
   const decided = decide(pool, input);
   return { ...common, ...decided, why: decided.why + open };

@@ -4,7 +4,14 @@
  * {@link BackendPool.update} only discards the pool's plan, and the next pick rebuilds it. Retries, suspect backends
  * and local reachability are handled here, so that the choosers need not know about them.
  */
-import { type BackendDelta, hash32, type PoolSpec, type Verdict } from '@flotilla/shared';
+import {
+  type BackendDelta,
+  gradeBackend,
+  hash32,
+  type PoolSpec,
+  type RoutedVerdict,
+  type Verdict,
+} from '@flotilla/shared';
 import type { Skip } from '../balancing/chooser.ts';
 import { hashKey } from './hash-key.ts';
 import { type AlgorithmKind, ALGORITHMS } from './algorithms.ts';
@@ -23,7 +30,7 @@ export class BackendPool implements Pool {
   readonly #mark: PoolMark;
   #plan: PickPlan | null = null;
   /** The cluster's verdicts on the backends that have a local one in their spec. */
-  #overridden: Map<string, Verdict> | null = null;
+  #overridden: Map<string, RoutedVerdict> | null = null;
 
   constructor(spec: PoolSpec, backends: readonly Backend[], options: { inputs: PickInputs; mark: PoolMark }) {
     this.spec = spec;
@@ -142,16 +149,14 @@ export class BackendPool implements Pool {
     // If no health check covers the traffic port, failed connections are the only sign that no other backend is left.
     if (this.#mark.suspectUntilMs > nowMs) {
       const hasFailed = (backend: Backend): boolean => wasTried(backend) || backend.runtime.suspectUntilMs > nowMs;
-      const ejected = pickFrom(plan.lastResort[kind], keyHash, hasFailed);
-      if (ejected !== null) return ejected;
+      const lastResort = pickFrom(plan.lastResort[kind], keyHash, hasFailed);
+      if (lastResort !== null) return lastResort;
     }
     return pickFrom(tiers, keyHash, wasTried);
   }
 
   servesPinned(backend: Backend): boolean {
-    const { state, verdict } = backend.spec;
-    if (state === 'maintenance') return false;
-    return verdict === 'up' || verdict === 'unknown' || this.plan().failingOpen;
+    return gradeBackend(backend.spec, this.plan().fallback).keepsSessions;
   }
 }
 

@@ -1,11 +1,5 @@
-/**
- * Groups a pool's eligible backends into priority tiers, each with its own chooser. Rebuilt when the pool changes.
- *
- * A backend is eligible for new requests if it is enabled, has a positive weight, and its verdict is `up` or `unknown`.
- * `unknown` counts so that traffic continues if the cluster lacks a quorum of observers. If no backend is eligible and
- * the pool fails open, verdicts are ignored, but states and weights still apply.
- */
-import type { PoolSpec } from '@flotilla/shared';
+/** Groups the backends that take new work into priority tiers, each with its own chooser. Rebuilt when the pool changes. */
+import { type Fallback, gradeBackend, poolFallback, type PoolSpec } from '@flotilla/shared';
 import { boundedSkip } from '../balancing/bounded-load.ts';
 import type { Chooser, Skip } from '../balancing/chooser.ts';
 import { rendezvous } from '../balancing/rendezvous.ts';
@@ -38,25 +32,17 @@ export interface PickPlan {
   readonly tiers: readonly Tier[];
   /** The same backends with a rendezvous chooser, used to place new and displaced sticky sessions. */
   readonly sessionTiers: readonly Tier[];
-  /** The ejected backends, for requests that cannot connect to any eligible one. */
+  /** The backends for requests that cannot connect to any eligible one. */
   readonly lastResort: Pick<PickPlan, TierKind>;
-  readonly failingOpen: boolean;
+  readonly fallback: Fallback;
   /** Log time of the next slow start step, or Infinity if no backend is ramping. */
   readonly validUntilLogMs: number;
 }
 
-/** Returns the reason why a backend is not eligible for new requests, or null if it is eligible. */
-export function ineligibleReason(backend: Backend, failingOpen: boolean): string | null {
-  const { state, weight, verdict } = backend.spec;
-  if (state !== 'enabled') return state;
-  if (weight <= 0) return 'weight 0';
-  return failingOpen || verdict === 'up' || verdict === 'unknown' ? null : verdict;
-}
-
 export function buildPlan(spec: PoolSpec, backends: readonly Backend[], inputs: PickInputs): PickPlan {
-  let usable = backends.filter((backend) => ineligibleReason(backend, false) === null);
-  const failingOpen = usable.length === 0 && spec.failOpen;
-  if (failingOpen) usable = backends.filter((backend) => ineligibleReason(backend, true) === null);
+  const specs = backends.map((backend) => backend.spec);
+  const fallback = poolFallback(specs, spec.failOpen);
+  const usable = backends.filter((backend) => gradeBackend(backend.spec, fallback).takesNew);
   const logNowMs = inputs.logNowMs();
   const { hashes } = ALGORITHMS[spec.algorithm];
   const slowStartMs = hashes ? 0 : spec.slowStartMs;
@@ -80,8 +66,8 @@ export function buildPlan(spec: PoolSpec, backends: readonly Backend[], inputs: 
     return { tiers, sessionTiers };
   };
   const { tiers, sessionTiers } = tiersOf(usable);
-  const lastResort = tiersOf(backends.filter((backend) => ineligibleReason(backend, failingOpen) === 'ejected'));
-  return { tiers, sessionTiers, lastResort, failingOpen, validUntilLogMs };
+  const lastResort = tiersOf(backends.filter((backend) => gradeBackend(backend.spec, fallback).isLastResort));
+  return { tiers, sessionTiers, lastResort, fallback, validUntilLogMs };
 }
 
 function zonedBackend({ spec: { tags, weight } }: Backend): Zoned {

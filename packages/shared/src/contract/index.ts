@@ -1,4 +1,5 @@
 /** The messages between the threads and processes of a node, and the interface of filters. */
+export * from './backend-grade.ts';
 export type * from './bgp.ts';
 export type * from './explain.ts';
 export type * from './filter.ts';

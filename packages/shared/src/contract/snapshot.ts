@@ -11,6 +11,11 @@ export type ListenerProtocol = 'http' | 'https' | 'tcp' | 'tls' | 'udp';
 export type Algorithm = 'round-robin' | 'least-connections' | 'p2c' | 'ewma' | 'random' | 'rendezvous' | 'maglev';
 export type BackendState = 'enabled' | 'draining' | 'maintenance';
 export type Verdict = 'up' | 'down' | 'unknown' | 'ejected';
+/**
+ * Routing distinguishes two more kinds of `unknown`, for a backend that joins the traffic of a pool and awaits its check.
+ * It is `resuming` if it has served its sticky sessions until now, as during a drain, and `starting` otherwise.
+ */
+export type RoutedVerdict = Verdict | 'starting' | 'resuming';
 export type HashSource =
   | { readonly on: 'source-ip' }
   | { readonly on: 'path' }
@@ -210,7 +215,7 @@ export interface BackendSpec {
   /** From 0 to 1000. A backend with weight 0 gets no new requests. */
   readonly weight: number;
   readonly state: BackendState;
-  readonly verdict: Verdict;
+  readonly verdict: RoutedVerdict;
   /** Log time at which the backend last became available. Slow start is measured from this time. */
   readonly upSinceMs: number;
   /** Backends with a higher number are used only if none with a lower number is available. */
@@ -237,6 +242,6 @@ export interface BackendDelta {
   readonly id: string;
   readonly weight: number;
   readonly state: BackendState;
-  readonly verdict: Verdict;
+  readonly verdict: RoutedVerdict;
   readonly upSinceMs: number;
 }

@@ -21,8 +21,8 @@ export function allowsCname(
 }
 
 /**
- * Returns either endpoints with IP addresses or endpoints with host names, all of one priority. The address family is
- * ignored: clients prefer IPv6, so an IPv6 backup would otherwise draw them away from an IPv4 primary.
+ * Returns either endpoints with IP addresses or endpoints with host names, normally all of one priority. The address
+ * family is ignored: clients prefer IPv6, so an IPv6 backup would otherwise draw them away from an IPv4 primary.
  */
 export function selectEndpoints(endpoints: readonly DnsEndpoint[], mayBeAlias: boolean): DnsEndpoint[] {
   const candidates = mayBeAlias ? endpoints : endpoints.filter((endpoint) => !hasHostName(endpoint));
@@ -30,7 +30,7 @@ export function selectEndpoints(endpoints: readonly DnsEndpoint[], mayBeAlias: b
   // If only host names are available and cannot be used, an address that may work is better than an empty answer.
   const usable = available.length > 0 ? available : candidates.filter(({ weight }) => weight > 0);
   const best = usable.reduce((lowest, { priority }) => Math.min(lowest, priority), Infinity);
-  const preferred = usable.filter(({ priority }) => priority === best);
+  const preferred = usable.filter(({ priority, isFailingOpen }) => priority === best || isFailingOpen === true);
   const withAddresses = preferred.filter((endpoint) => !hasHostName(endpoint));
   return withAddresses.length > 0 ? withAddresses : preferred;
 }

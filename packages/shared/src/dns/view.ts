@@ -20,6 +20,8 @@ export interface DnsEndpoint {
    * either way.
    */
   readonly available: boolean;
+  /** Set if no endpoint of the name is healthy. Priorities then do not apply, because only a backup may still work. */
+  readonly isFailingOpen?: true;
   /** Why the endpoint should get no traffic. It can still be available if there is no better endpoint. */
   readonly reason?: string;
 }

@@ -2,7 +2,7 @@
  * Decides which backends this node uses. The cluster's verdict applies while the observers reach a decision and can
  * commit it. Otherwise, and always for a Unix socket, the node's own check applies in both directions.
  */
-import { isSocketAddress, type Verdict } from '@flotilla/shared';
+import { isHealthy, isInService, isSocketAddress, type Verdict } from '@flotilla/shared';
 import { backendKey, type PoolRow, type ReadonlyState } from '../../state-machine/index.ts';
 import { backendIds } from '../configuration/state/index.ts';
 import { lostBackends } from './state/machines.ts';
@@ -35,7 +35,7 @@ export interface LocalVerdict {
   readonly isEnabled: boolean;
 }
 
-export const isUsable = (verdict: LocalVerdict['here']): boolean => verdict === 'up' || verdict === 'unknown';
+export const isUsable = (verdict: LocalVerdict['here']): boolean => verdict !== 'held' && isHealthy(verdict);
 
 export function localVerdicts(facts: LocalFacts, pool: PoolRow): LocalVerdict[] {
   const { state } = facts;
@@ -55,7 +55,7 @@ export function localVerdicts(facts: LocalFacts, pool: PoolRow): LocalVerdict[] 
       id,
       routed: isSocket ? 'up' : row.verdict,
       here: isUsable(checked) && facts.isEjectedHere(key) ? 'ejected' : checked,
-      isEnabled: config.state === 'enabled' && config.weight > 0,
+      isEnabled: isInService(config),
     });
   }
   const works = ({ id, here, isEnabled }: LocalVerdict): boolean =>

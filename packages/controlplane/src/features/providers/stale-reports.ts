@@ -5,6 +5,7 @@
  * A node that recovers submits its resources again.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { isInService } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import { markAdmitted } from '../../host/admitted.ts';
 import type { ClusterHost } from '../../host/cluster-host.ts';
@@ -79,7 +80,5 @@ function passesChecks(state: ReadonlyState, pool: string, address: string): bool
 function isUsable(state: ReadonlyState, pool: string, address: string): boolean {
   const id = discoveredId(address) ?? '';
   const backend = readBackend(state, pool, id);
-  return (
-    backend?.state === 'enabled' && backend.weight > 0 && state.verdicts.get(backendKey(pool, id))?.verdict === 'up'
-  );
+  return backend !== undefined && isInService(backend) && state.verdicts.get(backendKey(pool, id))?.verdict === 'up';
 }

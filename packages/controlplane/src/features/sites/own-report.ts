@@ -1,11 +1,12 @@
 /** Describes what this node's site can serve. Without a quorum, it uses the node's own checks. */
-import { canonicalIp, overlayVerdicts } from '@flotilla/shared';
+import { canonicalIp, gradeBackend, overlayVerdicts } from '@flotilla/shared';
 import { SERIES_STEP_MS } from '../../limits.ts';
 import { Load } from '../../metrics/load.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
 import { backendKey } from '../../state-machine/index.ts';
 import { backendIds } from '../configuration/state/index.ts';
+import { backendFacts } from '../health/state/index.ts';
 import { isNodeAvailable } from '../steering/index.ts';
 import type { Knowledge } from './knowledge.ts';
 import type { SiteReport } from './message.ts';
@@ -65,13 +66,11 @@ function shortageOf({ node, member }: ReportSources, { pool, minHealthy }: SiteN
   const here = overlayVerdicts(node.publisher.overlay);
   let count = 0;
   for (const id of row === undefined ? [] : backendIds(state, row)) {
-    const key = backendKey(pool, id);
-    const config = state.backends.get(key)?.config;
     // With a quorum, one node's own failures must not take the whole site out.
     const local = member.service('healthOverlay').isActive ? here(pool, id) : undefined;
-    const verdict = local ?? state.verdicts.get(key)?.verdict;
-    const isHealthy = config?.state === 'enabled' && config.weight > 0 && (verdict === 'up' || verdict === 'unknown');
-    if (isHealthy && ++count >= minHealthy) return '';
+    // A backend that awaits its check counts, so that the moment between two steps of a deployment moves no clients.
+    const { takesNew } = gradeBackend(backendFacts(state, backendKey(pool, id), local), 'unchecked');
+    if (takesNew && ++count >= minHealthy) return '';
   }
   return `pool ${pool} has ${count} healthy ${count === 1 ? 'backend' : 'backends'} and needs ${minHealthy}`;
 }

@@ -3,10 +3,14 @@
  * forwards a connection's packets to the same backend, except while a node's health overlay deviates from the verdicts.
  */
 import {
+  type BackendFacts,
+  type Grade,
+  gradeBackend,
   type KernelBackend,
   type KernelService,
   NO_HEALTH_OVERLAY,
   overlayVerdicts,
+  poolFallback,
   type StoredListener,
 } from '@flotilla/shared';
 import {
@@ -20,6 +24,7 @@ import {
 import type { Withheld } from '../../publish/publisher.ts';
 import { backendKey, type PoolRow, type ReadonlyState } from '../../state-machine/index.ts';
 import { activeSteering, backendIds } from '../configuration/state/index.ts';
+import { backendFacts } from '../health/state/index.ts';
 
 type LocalVerdicts = (pool: string, id: string) => ReturnType<ReturnType<typeof overlayVerdicts>> | 'withheld';
 
@@ -70,7 +75,7 @@ function servicesOf(
   const config = { listeners: [...state.listeners.entries()].map(([, item]) => item), steering: activeSteering(state) };
   return [false, true].flatMap((isV6) => {
     const addresses = kernelAddresses(config, listener, isV6);
-    const own = applyFailOpen(
+    const own = graded(
       pool,
       backends.filter(({ ip }) => isIpv6(ip) === isV6),
     );
@@ -88,17 +93,15 @@ function isBySource({ algorithm, affinity }: PoolRow): boolean {
   return affinity?.type === 'source-ip' || algorithm === 'rendezvous' || algorithm === 'maglev';
 }
 
-/** If the pool fails open and no backend is available, uses all enabled backends regardless of their health. */
-function applyFailOpen({ failOpen }: PoolRow, backends: readonly Candidate[]): KernelBackend[] {
-  const isOpen = failOpen && !backends.some(({ takesNew }) => takesNew);
-  return backends.map(({ isEnabled, ...item }) =>
-    isOpen && isEnabled ? { ...item, takesNew: true, keepsOpen: true } : item,
-  );
+function graded({ failOpen }: PoolRow, backends: readonly Candidate[]): KernelBackend[] {
+  const fallback = poolFallback(backends, failOpen);
+  return backends.map(({ state, verdict, ...item }) => {
+    const { takesNew, keepsOpen } = gradeBackend({ state, verdict, weight: item.weight }, fallback);
+    return { ...item, takesNew, keepsOpen };
+  });
 }
 
-interface Candidate extends KernelBackend {
-  readonly isEnabled: boolean;
-}
+type Candidate = Omit<KernelBackend, keyof Grade> & BackendFacts;
 
 function kernelBackends(
   state: ReadonlyState,
@@ -110,22 +113,11 @@ function kernelBackends(
     const row = state.backends.get(backendKey(pool.name, id));
     const endpoint = row === undefined ? null : kernelEndpoint(row.config.address, listener);
     if (row === undefined || endpoint === null) return [];
-    const { weight, priority, state: admin } = row.config;
-    const verdict = here(pool.name, id) ?? state.verdicts.get(backendKey(pool.name, id))?.verdict ?? 'unknown';
-    const isEnabled = admin === 'enabled' && weight > 0 && verdict !== 'withheld';
-    const takesNew = isEnabled && (verdict === 'up' || verdict === 'unknown');
-    return [
-      {
-        id,
-        ip: endpoint.host,
-        port: endpoint.port,
-        slot: row.slot,
-        weight,
-        priority,
-        takesNew,
-        keepsOpen: verdict !== 'down' && admin !== 'maintenance',
-        isEnabled,
-      },
-    ];
+    const local = here(pool.name, id);
+    const facts = backendFacts(state, backendKey(pool.name, id), local === 'withheld' ? 'up' : local);
+    // A withheld endpoint keeps its connections, but gets no new ones even if its pool fails open.
+    const admin = local === 'withheld' && facts.state === 'enabled' ? 'draining' : facts.state;
+    const { host: ip, port } = endpoint;
+    return { id, ip, port, slot: row.slot, priority: row.config.priority, ...facts, state: admin };
   });
 }

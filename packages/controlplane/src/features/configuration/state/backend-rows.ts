@@ -1,14 +1,10 @@
 /** Writes and removes backend rows, and assigns each backend a slot in the nodes' shared memory. */
-import { BACKEND_SLOTS_MAX, type StoredBackend } from '@flotilla/shared';
+import { BACKEND_SLOTS_MAX, isInService, type StoredBackend } from '@flotilla/shared';
 import type { Context } from '../../../state/context.ts';
 import { emptyDerived, type SlotOwner, slotOwner } from '../../../state/derived.ts';
 import { callHooks } from '../../../state/feature.ts';
 import type { State } from '../../../state/state.ts';
 import type { BackendRow } from './tables.ts';
-
-function acceptsTraffic(config: StoredBackend): boolean {
-  return config.state === 'enabled' && config.weight > 0;
-}
 
 /**
  * Returns an existing backend's row with a new configuration. Resets the slow start time if the backend starts
@@ -16,7 +12,7 @@ function acceptsTraffic(config: StoredBackend): boolean {
  */
 export function updatedRow(before: BackendRow, config: StoredBackend, timeMs: number): BackendRow {
   const { pool, slot, enabledSinceMs, discovered } = before;
-  const becameActive = acceptsTraffic(config) && !acceptsTraffic(before.config);
+  const becameActive = isInService(config) && !isInService(before.config);
   const row = { pool, config, slot, enabledSinceMs: becameActive ? timeMs : enabledSinceMs };
   return discovered === undefined ? row : { ...row, discovered };
 }

@@ -6,7 +6,7 @@
  * rendezvous hashing and for the initial backend of a session. Maglev moves slightly more. Health is ignored, and
  * pinned sessions do not move.
  */
-import type { Config, ConfigImpact, PoolConfig } from '@flotilla/shared';
+import { type Config, type ConfigImpact, isInService, type PoolConfig } from '@flotilla/shared';
 
 type KeysMoved = ConfigImpact['keysMoved'][number];
 
@@ -48,7 +48,7 @@ function methodOf({ algorithm, affinity, hash }: PoolConfig): string | null {
 
 /** Returns the weights of the backends in the first priority tier that accept new traffic. */
 function weightsOf({ backends }: PoolConfig): Map<string, number> {
-  const usable = backends.filter(({ state, weight }) => state === 'enabled' && weight > 0);
+  const usable = backends.filter(isInService);
   const first = usable.reduce((least, { priority }) => Math.min(least, priority), Infinity);
   return new Map(usable.filter(({ priority }) => priority === first).map(({ id, weight }) => [id, weight]));
 }

@@ -16,6 +16,7 @@ import { reviewBackend } from './verdict-review.ts';
 import { UNKNOWN_VERDICT } from './verdict-rule.ts';
 import { dropReplaced, rebuildHealth, reviewVoters } from './voting.ts';
 
+export { backendFacts, routedVerdict } from './backend-facts.ts';
 export { reviewOutages } from './machines.ts';
 export { dropObservations, forgetObserver, recordHeartbeat } from './observations.ts';
 export { observersOf } from './observer-sets.ts';

@@ -1,5 +1,5 @@
 /** Applies the health commands: probe observations, and outlier ejections that nodes propose after failed requests. */
-import { isSocketAddress } from '@flotilla/shared';
+import { isInService, isSocketAddress } from '@flotilla/shared';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { EJECTION_FORGET_MS, EJECTION_MAX_MS, OBSERVATION_DELAY_MAX_MS } from '../../../state/limits.ts';
 import { incarnationOf } from '../../../state/members.ts';
@@ -213,7 +213,7 @@ export function ejectionCap(backends: number, ratio: number): number {
 
 function isServing(state: State, key: string): boolean {
   const backend = state.backends.get(key);
-  return backend !== undefined && backend.config.state === 'enabled' && backend.config.weight > 0;
+  return backend !== undefined && isInService(backend.config);
 }
 
 function countBackends(state: State, pool: string, predicate: (row: VerdictRow, serving: boolean) => boolean): number {

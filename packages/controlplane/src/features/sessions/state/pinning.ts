@@ -8,7 +8,16 @@
  * From `MERGE_LEVEL` on, a learned pin wins over an earlier one, as does a moved pin unless the cluster knows better.
  * Sweeping pauses after an outage, and a full table makes room for the smaller pools.
  */
-import { encodeDisplayKey, hashWords, newPinKey, PIN_MERGE_FLAGS, PIN_MOVED, type StoredPin } from '@flotilla/shared';
+import {
+  encodeDisplayKey,
+  gradeBackend,
+  hashWords,
+  newPinKey,
+  PIN_MERGE_FLAGS,
+  PIN_MOVED,
+  poolFallback,
+  type StoredPin,
+} from '@flotilla/shared';
 import { POOLS_MAX_COUNT } from '@flotilla/shared/schema';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import type { SlotOwner } from '../../../state/derived.ts';
@@ -19,6 +28,7 @@ import type { CommandResult } from '../../../state/result.ts';
 import type { PoolRow } from '../../../state/rows.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
 import { backendIds } from '../../configuration/state/index.ts';
+import { backendFacts } from '../../health/state/index.ts';
 import type { PinsClear, PinsDelete, PinsPut } from './commands.ts';
 import { PIN_WORDS } from './pin-codec.ts';
 
@@ -213,19 +223,12 @@ function isDead(state: State, stored: StoredPin, nowS: number): boolean {
   return pool === undefined || pinTtlMs(pool) === 0;
 }
 
-/** Whether a backend may keep its pinned sessions, as a draining one does. Must match the rule in the proxy threads. */
+/** Whether a backend may keep its pinned sessions, as a draining one does. */
 function mayServe(state: ReadonlyState, owner: SlotOwner, pool: PoolRow): boolean {
-  if (state.backends.get(owner.key)?.config.state === 'maintenance') return false;
-  if (isUp(state, owner.key)) return true;
-  return pool.failOpen && !backendIds(state, pool).some((id) => takesNewWork(state, `${pool.name}/${id}`));
-}
-
-function takesNewWork(state: ReadonlyState, backend: string): boolean {
-  const config = state.backends.get(backend)?.config;
-  return config?.state === 'enabled' && config.weight > 0 && isUp(state, backend);
-}
-
-function isUp(state: ReadonlyState, backend: string): boolean {
-  const verdict = state.verdicts.get(backend)?.verdict;
-  return verdict === 'up' || verdict === 'unknown';
+  const facts = backendFacts(state, owner.key);
+  if (gradeBackend(facts).keepsSessions) return true;
+  // Reading the whole pool for each pin is expensive, so it is done only if a fallback could apply to this backend.
+  if (!gradeBackend(facts, poolFallback([], pool.failOpen)).keepsSessions) return false;
+  const all = backendIds(state, pool).map((id) => backendFacts(state, `${pool.name}/${id}`));
+  return gradeBackend(facts, poolFallback(all, pool.failOpen)).keepsSessions;
 }

@@ -1,9 +1,9 @@
 /** Decides which nodes, virtual addresses and backends are available to DNS records, and why the others are not. */
-import type { DnsEndpoint, DnsRecordConfig } from '@flotilla/shared';
+import { type DnsEndpoint, type DnsRecordConfig, exclusionReason, isInService, poolFallback } from '@flotilla/shared';
 import { absolute, isAlias, parseAddress } from '@flotilla/shared/schema';
 import { backendKey, type ReadonlyState } from '../../../state-machine/index.ts';
 import { backendIds, steeringOf } from '../../configuration/state/index.ts';
-import { isIsolated } from '../../health/state/index.ts';
+import { backendFacts, isIsolated } from '../../health/state/index.ts';
 import { addressLease } from '../state/address-plan.ts';
 import type { SiteAnswers } from './sites.ts';
 
@@ -51,7 +51,7 @@ export function endpoint(fields: Pick<DnsEndpoint, 'id' | 'hosts'> & Partial<Dns
 function failOpen(endpoints: readonly DnsEndpoint[]): readonly DnsEndpoint[] {
   return endpoints.some(({ available }) => available)
     ? endpoints
-    : endpoints.map((item) => ({ ...item, available: item.weight > 0 }));
+    : endpoints.map((item) => ({ ...item, available: item.weight > 0, isFailingOpen: true }));
 }
 
 /**
@@ -113,14 +113,16 @@ function isRejectedByAllNodes(state: ReadonlyState, name: string): boolean {
 
 function backendEndpoints(state: ReadonlyState, pool: string, used: ReadonlySet<string>): DnsEndpoint[] {
   const row = state.pools.get(pool);
-  return (row === undefined ? [] : backendIds(state, row)).flatMap((id) => {
-    const config = state.backends.get(backendKey(pool, id))?.config;
+  const backends = (row === undefined ? [] : backendIds(state, row)).flatMap((id) => {
+    const key = backendKey(pool, id);
+    const config = state.backends.get(key)?.config;
     const address = config === undefined ? null : parseAddress(config.address);
     if (config === undefined || address === null) return [];
     const fields = { id, hosts: [address.host], port: address.port, priority: config.priority };
-    if (config.state !== 'enabled') return [endpoint({ ...fields, weight: 0 }, config.state)];
-    if (config.weight === 0) return [endpoint({ ...fields, weight: 0 }, 'weight 0')];
-    const verdict = used.has(id) ? 'up' : (state.verdicts.get(backendKey(pool, id))?.verdict ?? 'down');
-    return [endpoint({ ...fields, weight: config.weight }, verdict === 'up' || verdict === 'unknown' ? '' : verdict)];
+    return { ...backendFacts(state, key, used.has(id) ? 'up' : undefined), fields };
   });
+  const fallback = poolFallback(backends, false);
+  return backends.map((item) =>
+    endpoint({ ...item.fields, weight: isInService(item) ? item.weight : 0 }, exclusionReason(item, fallback)),
+  );
 }

@@ -1,0 +1,19 @@
+/** Reads from the replicated state what `gradeBackend` needs to know about a backend. */
+import type { BackendFacts, RoutedVerdict, Verdict } from '@flotilla/shared';
+import type { ReadonlyState } from '../../../state/state.ts';
+import type { VerdictRow } from './tables.ts';
+
+const REMOVED: BackendFacts = { state: 'maintenance', weight: 0, verdict: 'down' };
+
+/** `local` is a node's own verdict, which replaces that of the cluster. */
+export function backendFacts({ backends, verdicts }: ReadonlyState, key: string, local?: Verdict): BackendFacts {
+  const config = backends.get(key)?.config;
+  const row = verdicts.get(key);
+  if (config === undefined || row === undefined) return REMOVED;
+  return { state: config.state, weight: config.weight, verdict: local ?? routedVerdict(row) };
+}
+
+/** Each node decides for itself whether a Unix socket is down, and passes that to its proxy threads in the overlay. */
+export function routedVerdict({ verdict }: VerdictRow, isSocket = false): RoutedVerdict {
+  return verdict === 'down' && isSocket ? 'up' : verdict;
+}

@@ -1,0 +1,80 @@
+/**
+ * Decides which work a backend may get. The proxy, the kernel engine, DNS, sites and the pin table all use this rule.
+ * Results for the verdicts of released feature levels must not change, because the state machine depends on them.
+ */
+import type { BackendState, RoutedVerdict, Verdict } from './snapshot.ts';
+
+export interface BackendFacts {
+  readonly state: BackendState;
+  readonly weight: number;
+  readonly verdict: RoutedVerdict;
+}
+
+export interface Grade {
+  /** The backend gets new requests, connections and sessions. */
+  readonly takesNew: boolean;
+  /** The backend gets a new request that cannot connect to any backend with `takesNew`. */
+  readonly isLastResort: boolean;
+  /** The backend gets further requests of its sticky sessions. */
+  readonly keepsSessions: boolean;
+  /** The backend's connections stay open even if its pool has `closeWhenDown`. */
+  readonly keepsOpen: boolean;
+}
+
+/** The further backends that a pool uses because it has no healthy one: those that await a check, or all of them. */
+export type Fallback = 'none' | 'unchecked' | 'all';
+
+const NO_WORK: Grade = { takesNew: false, isLastResort: false, keepsSessions: false, keepsOpen: false };
+const OPEN_WORK: Grade = { ...NO_WORK, keepsOpen: true };
+const SESSIONS: Grade = { ...OPEN_WORK, keepsSessions: true };
+const ALL_WORK: Grade = { ...SESSIONS, takesNew: true };
+
+/** A backend is leaving if it is draining or has weight 0. */
+const GRADES: Readonly<Record<RoutedVerdict, { readonly inService: Grade; readonly leaving: Grade }>> = {
+  up: { inService: ALL_WORK, leaving: SESSIONS },
+  // A new pool must carry traffic even if too few observers report.
+  unknown: { inService: ALL_WORK, leaving: SESSIONS },
+  resuming: { inService: { ...SESSIONS, isLastResort: true }, leaving: SESSIONS },
+  starting: { inService: { ...OPEN_WORK, isLastResort: true }, leaving: OPEN_WORK },
+  ejected: { inService: { ...OPEN_WORK, isLastResort: true }, leaving: OPEN_WORK },
+  down: { inService: NO_WORK, leaving: NO_WORK },
+};
+
+/** Grades a backend. Pass the result of {@link poolFallback} to learn what it gets, given the rest of its pool. */
+export function gradeBackend(backend: BackendFacts, fallback: Fallback = 'none'): Grade {
+  if (backend.state === 'maintenance') return NO_WORK;
+  const isExcused = fallback === 'all' || (fallback === 'unchecked' && awaitsCheck(backend.verdict));
+  const grades = GRADES[isExcused ? 'up' : backend.verdict];
+  return isInService(backend) ? grades.inService : grades.leaving;
+}
+
+export function poolFallback(backends: readonly BackendFacts[], failOpen: boolean): Fallback {
+  if (backends.some((backend) => gradeBackend(backend).takesNew)) return 'none';
+  return failOpen && !backends.some((backend) => gradeBackend(backend, 'unchecked').takesNew) ? 'all' : 'unchecked';
+}
+
+/** Explains why a backend gets no new work, or returns '' if it does. */
+export function exclusionReason(backend: BackendFacts, fallback: Fallback = 'none'): string {
+  if (gradeBackend(backend, fallback).takesNew) return '';
+  if (!isInService(backend)) return backend.state === 'enabled' ? 'weight 0' : backend.state;
+  return awaitsCheck(backend.verdict) ? 'waiting for its health check' : backend.verdict;
+}
+
+/** True if the configuration lets a backend take new work, whatever its health. */
+export function isInService({ state, weight }: Omit<BackendFacts, 'verdict'>): boolean {
+  return state === 'enabled' && weight > 0;
+}
+
+/** True if a verdict lets a backend take new work, whatever its configuration. */
+export function isHealthy(verdict: RoutedVerdict): boolean {
+  return GRADES[verdict].inService.takesNew;
+}
+
+export function awaitsCheck(verdict: RoutedVerdict): verdict is Exclude<RoutedVerdict, Verdict> {
+  return verdict === 'starting' || verdict === 'resuming';
+}
+
+/** The verdict as the API and the metrics report it. */
+export function reportedVerdict(verdict: RoutedVerdict): Verdict {
+  return awaitsCheck(verdict) ? 'unknown' : verdict;
+}
