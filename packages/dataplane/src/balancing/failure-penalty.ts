@@ -35,6 +35,10 @@ export class FailurePenalty {
     this.postponeTrial(nowMs);
   }
 
+  reset(): void {
+    this.#count = this.#countBeforeResponse = 0;
+  }
+
   /** A single failure has no effect. */
   get isActive(): boolean {
     return this.#count > 1;

@@ -170,6 +170,11 @@ class SharedRuntime implements BackendRuntime {
     this.consecutiveErrors++;
   }
 
+  forgetFailures(): void {
+    this.#suspectUntilMs = this.consecutiveErrors = this.#errorsBeforeSuccess = 0;
+    this.penalty.reset();
+  }
+
   inFlight(): number {
     return this.#counts[this.#slot] as number;
   }

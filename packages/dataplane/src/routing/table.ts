@@ -154,6 +154,8 @@ export interface BackendRuntime {
   countSuccess(): void;
   /** `hadSucceeded` takes back the last success, for a response that broke off. */
   countError(hadSucceeded: boolean): void;
+  /** Ends the suspicion, the penalty and the consecutive errors, so that planned downtime has no lasting effect. */
+  forgetFailures(): void;
 }
 
 export interface RemovedListener {
