@@ -3,6 +3,7 @@
  * because it replaces the global clocks and timers.
  */
 import { SeededRandom } from '../harness/random.ts';
+import { DEPLOYMENT_SITUATIONS, playDeployment } from './deployment.ts';
 import { CHANGES, FAULTS, REPAIRS } from './events.ts';
 import { LARGE_SITUATIONS } from './observers.ts';
 import { Scenario, SITUATIONS } from './scenario.ts';
@@ -21,6 +22,7 @@ for (const shape of Object.keys(LARGE_SHAPES) as Setup['shape'][])
   for (const observers of POLICIES.filter((each) => each === 'majority' || shape === 'seven nodes'))
     setups.push({ shape, observers, affinity: AFFINITIES[(seed + setups.length) % AFFINITIES.length]! });
 const required = [
+  ...DEPLOYMENT_SITUATIONS,
   ...LARGE_SITUATIONS,
   ...Object.keys({ ...FAULTS, ...CHANGES, ...REPAIRS }),
   ...POLICIES.flatMap((policy) => SITUATIONS.map((situation) => `${policy}: ${situation}`)),
@@ -33,6 +35,14 @@ function fail(text: string): void {
   process.exitCode = 1;
 }
 const seeds = new SeededRandom(seed);
+
+for (const [at, shape] of (Object.keys({ ...SHAPES, ...LARGE_SHAPES }) as Setup['shape'][]).entries()) {
+  const observers = POLICIES[(seed + at) % POLICIES.length]!;
+  const world = new World({ shape, observers, affinity: 'cookie' }, seeds.fork());
+  await playDeployment(world, count).catch((error: unknown) =>
+    fail(`seed ${seed}, ${shape}, ${observers}, at ${world.time.nowMs / 1_000} s: ${String(error)}`),
+  );
+}
 
 for (let at = 0; at < SCENARIOS_MAX_COUNT; at++) {
   const random = seeds.fork();

@@ -168,6 +168,20 @@ export class CheckPlan {
     if (!checksAll && nowMs >= this.#spotDueMs) this.#spotCheck(nowMs);
   }
 
+  /** Discards this node's results for the backends with these keys, which have new check IDs, and checks them now. */
+  renew(keys: readonly string[]): void {
+    const { state } = this.#options.host;
+    const renewed = new Set(keys);
+    const pools = new Set(keys.flatMap((key) => this.#pools.get(state.backends.get(key)?.pool ?? '') ?? []));
+    for (const pool of pools) {
+      pool.targets = pool.targets.map((target) => {
+        const key = backendKey(pool.name, target.backend);
+        return renewed.has(key) ? { ...target, check: checkId(state, key) } : target;
+      });
+    }
+    this.#apply([...pools]);
+  }
+
   close(): void {
     for (const cancel of this.#running.values()) cancel();
     this.#running.clear();

@@ -17,8 +17,9 @@ import { observeFields, Observer } from './observer.ts';
 import { shareEjection } from './outliers.ts';
 import { Overlay } from './overlay.ts';
 import { probe } from './probe.ts';
-import { type Opinion, Prober } from './prober.ts';
+import { type Opinion, Prober, type ProberOptions } from './prober.ts';
 import { healthRoutes } from './routes.ts';
+import { isStarting } from './state/admission.ts';
 import { observes } from './state/observer-sets.ts';
 import { storedReach } from './state/reads.ts';
 import { probeTargets } from './target.ts';
@@ -44,8 +45,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
   const { api, settings, publisher, metrics, log } = node;
   const isProbing = settings.witness !== true;
   let onOpinion: ((opinion: Opinion) => void) | undefined;
-  let isKnownDown: ((pool: string, id: string, hadFailed: boolean) => boolean) | undefined;
-  let isKnownUp: ((key: string) => boolean) | undefined;
+  let attached: Member['host'] | undefined;
   let secrets: Readonly<Record<string, string>> = {};
   const secret = (name: string): string | undefined => (Object.hasOwn(secrets, name) ? secrets[name] : undefined);
   const access = { socketDirs: settings.socketDirs, log };
@@ -54,8 +54,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
   const prober = new Prober({
     probe: probeHere,
     onOpinion: (opinion) => onOpinion?.(opinion),
-    isKnownDown: (pool, id, hadFailed) => isKnownDown?.(pool, id, hadFailed) === true,
-    isKnownUp: (pool, id) => isKnownUp?.(backendKey(pool, id)) === true,
+    ...previousHealth(() => attached),
     onFailure: (pool, id) => failedChecks?.emit('failure', pool, id),
     onProbe: (pool, seconds) => metrics.probed(pool, seconds),
     onPoolRemoved: (pool) => metrics.forgetProbes(pool),
@@ -74,11 +73,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
       member.provide('failedChecks', failedChecks);
       // A witness must not even send heartbeats, which would give it a vote.
       if (!isProbing) return {};
-      // If a wrong check has taken a whole pool down, correcting it must end the outage at once.
-      isKnownDown = (pool, id, hadFailed) =>
-        wasDown(host.state, backendKey(pool, id), host.nodeId, hadFailed) &&
-        !(hadFailed && isInDeadPool(host.state, pool, id));
-      isKnownUp = (key) => wasUp(host.state, key);
+      attached = host;
       const isOwn = (pool: string, id: string): boolean => observes(host.state, host.nodeId, backendKey(pool, id));
       const updates = overlayUpdates(overlay, member);
       publisher.subscribe({
@@ -112,6 +107,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
           if (replaced === undefined || !overlay.staysIdle(host.state, replaced, performance.now())) updates.request();
         },
         onChange(changes) {
+          if (changes.notices.returned !== undefined) plan.renew(changes.notices.returned);
           // The state has no observations from a node that was partitioned, or for a backend that was re-added.
           if (changes.notices.forgotten?.includes(host.nodeId)) repeatAll();
           else if (changes.config) observer.repeat(changes.backends.filter(({ pool, id }) => isOwn(pool, id)));
@@ -135,6 +131,26 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
       };
     },
     close: () => prober.close(),
+  };
+}
+
+/** What the replicated state knows about a backend for which this node has no result yet. */
+function previousHealth(
+  attached: () => Member['host'] | undefined,
+): Pick<ProberOptions, 'isKnownDown' | 'isKnownUp' | 'isStarting'> {
+  const fromState = (test: typeof wasUp) => (pool: string, id: string) => {
+    const host = attached();
+    return host !== undefined && test(host.state, backendKey(pool, id));
+  };
+  return {
+    isKnownDown(pool, id, hadFailed) {
+      const host = attached();
+      if (host === undefined || !wasDown(host.state, backendKey(pool, id), host.nodeId, hadFailed)) return false;
+      // If a wrong check has taken a whole pool down, correcting it must end the outage at once.
+      return !(hadFailed && isInDeadPool(host.state, pool, id));
+    },
+    isKnownUp: fromState(wasUp),
+    isStarting: fromState(isStarting),
   };
 }
 

@@ -2,9 +2,10 @@
  * Decides which backends this node uses. The cluster's verdict applies while the observers reach a decision and can
  * commit it. Otherwise, and always for a Unix socket, the node's own check applies in both directions.
  */
-import { isHealthy, isInService, isSocketAddress, type Verdict } from '@flotilla/shared';
+import { awaitsCheck, isHealthy, isInService, isSocketAddress, type RoutedVerdict } from '@flotilla/shared';
 import { backendKey, type PoolRow, type ReadonlyState } from '../../state-machine/index.ts';
 import { backendIds } from '../configuration/state/index.ts';
+import { routedVerdict } from './state/backend-facts.ts';
 import { lostBackends } from './state/machines.ts';
 import { observersOf } from './state/observer-sets.ts';
 import type { VerdictRow } from './state/tables.ts';
@@ -28,9 +29,9 @@ export interface LocalFacts {
 export interface LocalVerdict {
   readonly id: string;
   /** The verdict in the routing snapshot. */
-  readonly routed: Verdict;
+  readonly routed: RoutedVerdict;
   /** `held` is a hold-down of a backend whose checks pass. */
-  readonly here: Verdict | 'held';
+  readonly here: RoutedVerdict | 'held';
   /** True if the backend's state and weight allow new requests. */
   readonly isEnabled: boolean;
 }
@@ -48,12 +49,14 @@ export function localVerdicts(facts: LocalFacts, pool: PoolRow): LocalVerdict[] 
     if (config === undefined || row === undefined) continue;
     const isSocket = isSocketAddress(config.address);
     const own = facts.passes(pool.name, id);
-    const checked = isSocket
+    const routed = routedVerdict(row, isSocket);
+    const result = isSocket
       ? socketVerdict(facts, pool.name, id)
       : checkedVerdict(facts, pool, { key, row, own, isLost: lost.has(id) });
+    const checked = own === undefined && awaitsCheck(routed) && isUsable(result) ? routed : result;
     verdicts.push({
       id,
-      routed: isSocket ? 'up' : row.verdict,
+      routed,
       here: isUsable(checked) && facts.isEjectedHere(key) ? 'ejected' : checked,
       isEnabled: isInService(config),
     });
@@ -68,7 +71,9 @@ export function localVerdicts(facts: LocalFacts, pool: PoolRow): LocalVerdict[] 
       isUsable(item.routed) && facts.isUnreachable(pool.name, item.id) ? { ...item, here: item.routed } : item,
     );
   // A backend that is unreliable but passes its checks is better than none.
-  return verdicts.map((item) => (item.isEnabled && item.here !== 'down' ? { ...item, here: 'up' } : item));
+  return verdicts.map((item) =>
+    item.isEnabled && (item.here === 'held' || item.here === 'ejected') ? { ...item, here: 'up' } : item,
+  );
 }
 
 /** Whether a backend was last known to be down. For a Unix socket, the node's own earlier result also counts. */

@@ -8,6 +8,9 @@
  * A failure of a healthy backend is rechecked after a fifth of the interval (a
  * soft state, in Nagios terms), so detection takes about one interval instead of several. Recovery uses the full
  * interval, because operators rely on its duration. Jitter keeps the nodes from probing in lockstep.
+ *
+ * A backend that is starting has not failed, so one pass brings it up. Its probes back off from `STARTING_RETRY_MS` to
+ * the interval, which adds at most a fifth to the time of its start.
  */
 import { PROBE_JITTER_RATIO, PROBE_LATE_MS } from '../../limits.ts';
 import { type Deadline, Deadlines } from './deadlines.ts';
@@ -35,6 +38,7 @@ export interface ProberOptions {
   readonly isKnownDown?: (pool: string, backend: string, hadFailed: boolean) => boolean;
   /** True if a backend needs `unhealthyAfter` failures even for its first opinion. */
   readonly isKnownUp?: (pool: string, backend: string) => boolean;
+  readonly isStarting?: (pool: string, backend: string) => boolean;
   /** Replaces the function that runs one probe. */
   readonly probe?: typeof probe;
   /** Uniform in [0, 1). */
@@ -44,6 +48,8 @@ export interface ProberOptions {
 interface TargetState {
   /** True if the last opinion from a previous check of the same address was a failure. */
   hadFailed: boolean;
+  /** When this node began to check a starting backend; null after its first pass, and for other backends. */
+  startingSinceMs: number | null;
   target: ProbeTarget;
   opinion: Opinion | null;
   /** True from a pause of this node until new results have confirmed or changed the opinion. */
@@ -72,6 +78,7 @@ const UNREACHABLE_CODES = new Set([
   'ENOTFOUND',
 ]);
 const softIntervalRatio = 0.2;
+const STARTING_RETRY_MS = 200;
 
 export class Prober {
   readonly #options: ProberOptions;
@@ -167,6 +174,7 @@ export class Prober {
         target,
         opinion: null,
         hadFailed: false,
+        startingSinceMs: this.#startingSince(target),
         isStale: false,
         reportedDetail: '',
         streak: 0,
@@ -181,7 +189,9 @@ export class Prober {
       if (entry.target === target || JSON.stringify(entry.target) === JSON.stringify(target)) return entry;
       const hasMoved = entry.target.host !== target.host || entry.target.port !== target.port;
       if (hasMoved || entry.target.check !== target.check) {
-        entry.hadFailed = !hasMoved && (entry.opinion === null ? entry.hadFailed : !entry.opinion.ok);
+        entry.startingSinceMs = this.#startingSince(target);
+        const hadFailed = entry.opinion === null ? entry.hadFailed : !entry.opinion.ok;
+        entry.hadFailed = hadFailed && !hasMoved && entry.startingSinceMs === null;
         entry.opinion = null;
         this.#unprobed.add(entry);
       }
@@ -191,6 +201,10 @@ export class Prober {
     }
     this.#queue.add(target.pool, entry);
     return entry;
+  }
+
+  #startingSince({ pool, backend }: ProbeTarget): number | null {
+    return this.#options.isStarting?.(pool, backend) === true ? performance.now() : null;
   }
 
   #restart(entry: TargetState): void {
@@ -241,8 +255,10 @@ export class Prober {
     if (isFalling && ++entry.streak < health.unhealthyAfter)
       return this.#schedule(entry, intervalMs * softIntervalRatio);
     this.#unprobed.delete(entry);
+    const healthyAfter = entry.startingSinceMs === null ? health.healthyAfter : 1;
+    if (ok) entry.startingSinceMs = null;
     const isRecovering = before === null && ok && this.isKnownDown(pool, backend);
-    if (isRecovering && ++entry.streak < health.healthyAfter) return this.#schedule(entry, intervalMs);
+    if (isRecovering && ++entry.streak < healthyAfter) return this.#schedule(entry, intervalMs);
     const opinion: Opinion = {
       pool,
       backend,
@@ -256,7 +272,7 @@ export class Prober {
     };
     const contradicts = before !== null && before.ok !== result.ok;
     entry.streak = contradicts ? entry.streak + 1 : 0;
-    const needed = result.ok ? health.healthyAfter : health.unhealthyAfter;
+    const needed = result.ok ? healthyAfter : health.unhealthyAfter;
     const decided = before === null || (contradicts ? entry.streak >= needed : entry.isStale);
     if (decided || !contradicts) entry.opinion = opinion;
     if (decided) {
@@ -273,6 +289,8 @@ export class Prober {
 
   #schedule(entry: TargetState, intervalMs: number): void {
     const jitter = 1 + (this.#random() * 2 - 1) * PROBE_JITTER_RATIO;
-    entry.next = this.#intervals.add(entry, Math.max(10, intervalMs * jitter));
+    const startingMs = performance.now() - (entry.startingSinceMs ?? -Infinity);
+    const delayMs = Math.min(intervalMs, Math.max(STARTING_RETRY_MS, startingMs * softIntervalRatio));
+    entry.next = this.#intervals.add(entry, Math.max(10, delayMs * jitter));
   }
 }

@@ -10,7 +10,7 @@ import type { BackendRow } from './tables.ts';
  * Returns an existing backend's row with a new configuration. Resets the slow start time if the backend starts
  * accepting traffic.
  */
-export function updatedRow(before: BackendRow, config: StoredBackend, timeMs: number): BackendRow {
+function updatedRow(before: BackendRow, config: StoredBackend, timeMs: number): BackendRow {
   const { pool, slot, enabledSinceMs, discovered } = before;
   const becameActive = isInService(config) && !isInService(before.config);
   const row = { pool, config, slot, enabledSinceMs: becameActive ? timeMs : enabledSinceMs };
@@ -18,7 +18,7 @@ export function updatedRow(before: BackendRow, config: StoredBackend, timeMs: nu
 }
 
 /** Creates or updates a backend. Returns true if its health verdict must be recomputed. */
-export function writeBackend(context: Context, key: string, config: StoredBackend): boolean {
+export function writeBackend(context: Context, key: string, config: StoredBackend, isPoolNew = false): boolean {
   const { state, timeMs, changes } = context;
   const pool = key.slice(0, key.indexOf('/'));
   const before = state.backends.get(key);
@@ -28,9 +28,10 @@ export function writeBackend(context: Context, key: string, config: StoredBacken
       : updatedRow(before, config, timeMs);
   state.backends.set(key, row);
   changes.backend(key, pool, config.id);
-  if (before?.config.address === config.address && before.config.healthPort === config.healthPort) return false;
-  callHooks(state, 'onBackendReset', context, key, before === undefined);
-  return true;
+  const hasMoved = before?.config.address !== config.address || before.config.healthPort !== config.healthPort;
+  if (hasMoved || before.config.state !== config.state)
+    callHooks(state, 'onBackendChanged', context, key, { before: before?.config, after: config, hasMoved, isPoolNew });
+  return hasMoved;
 }
 
 export function removeBackend({ state }: Context, key: string): void {

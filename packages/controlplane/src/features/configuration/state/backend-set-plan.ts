@@ -8,7 +8,7 @@ import type { Context } from '../../../state/context.ts';
 import type { RowHash } from '../../../state/hash.ts';
 import { recordAudit, recordRevision } from '../../../state/journal.ts';
 import type { UndoRow } from '../../../state/rows.ts';
-import { updatedRow } from './backend-rows.ts';
+import { writeBackend } from './backend-rows.ts';
 import { emptyPlan } from './config-plan.ts';
 import type { ConfigPlan, PlannedOk } from './plan-result.ts';
 import type { BackendRow } from './tables.ts';
@@ -102,9 +102,7 @@ export class BackendSetPlan implements PlannedOk, ChangeDescription {
 
   /** A conditional write always creates a revision, so that only one of several concurrent writers succeeds. */
   commit(context: Context, isConditional: boolean): void {
-    const { pool, config } = this.#row;
-    context.state.backends.set(this.#key, updatedRow(this.#row, this.#config, context.timeMs));
-    context.changes.backend(this.#key, pool, config.id);
+    writeBackend(context, this.#key, this.#config);
     if (this.#isDiscovered && !isConditional) recordAudit(context, this.target, this.summary);
     else recordRevision(context, this);
   }

@@ -121,7 +121,7 @@ function same(a: unknown, b: unknown): boolean {
 export function commitPlan(context: Context, plan: ConfigPlan, target: string, summary: string): void {
   const undo = undoOf(context.state, plan);
   const weightOrStateOnly = isWeightOrStateOnly(context.state, plan);
-  // Fast path: weights and states do not affect health verdicts.
+  // Weights and states need no new snapshot of their pool.
   if (weightOrStateOnly)
     for (const key in plan.backends) writeBackend(context, key, plan.backends[key] as StoredBackend);
   const toReview = weightOrStateOnly ? NOTHING : commitStructure(context, plan);
@@ -136,6 +136,7 @@ const NOTHING: readonly string[] = [];
 function commitStructure(context: Context, plan: ConfigPlan): Iterable<string> {
   const { state, changes } = context;
   const toReview = new Set<string>();
+  const newPools = new Set(Object.keys(plan.pools).filter((name) => !state.pools.has(name)));
   for (const [name, row] of Object.entries(plan.pools)) {
     callHooks(state, 'beforePoolChanges', context, name, row);
     if (row !== null && !same(state.pools.get(name)?.health, row.health)) {
@@ -155,7 +156,8 @@ function commitStructure(context: Context, plan: ConfigPlan): Iterable<string> {
   // Remove backends first to free their slots.
   for (const [key, config] of Object.entries(plan.backends)) if (config === null) removeBackend(context, key);
   for (const [key, config] of Object.entries(plan.backends)) {
-    if (config !== null && writeBackend(context, key, config)) toReview.add(key);
+    const isPoolNew = newPools.has(key.slice(0, key.indexOf('/')));
+    if (config !== null && writeBackend(context, key, config, isPoolNew)) toReview.add(key);
   }
   for (const name of Object.keys(plan.pools)) callHooks(state, 'onPoolChanged', context, name);
   if (plan.settings !== null) state.settings.set('settings', plan.settings);

@@ -1,11 +1,20 @@
 /** The hooks through which other features take part in changes of the configuration, in the same log entry. */
-import type { ErrorDetail, StoredCertificate } from '@flotilla/shared';
+import type { ErrorDetail, StoredBackend, StoredCertificate } from '@flotilla/shared';
 import type { DiscoverConfig } from '@flotilla/shared/schema';
 import type { Context } from '../../../state/context.ts';
 import type { PoolRow, UndoRow } from '../../../state/rows.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
 import type { ConfigCommand, ConfigPlan, PlannedOk, ResourceCommand } from './plan-result.ts';
 import type { ServedCertificate } from './tables.ts';
+
+export interface BackendChange {
+  /** Undefined for a new backend. */
+  readonly before: StoredBackend | undefined;
+  readonly after: StoredBackend;
+  /** True if the backend is new, or its address or the port of its check has changed. */
+  readonly hasMoved: boolean;
+  readonly isPoolNew: boolean;
+}
 
 export interface ConfigurationHooks {
   /** Returns why a command may not write to its target, or null. Called before planning. */
@@ -22,9 +31,9 @@ export interface ConfigurationHooks {
   readonly onPoolChanged?: (context: Context, name: string) => void;
   /** Called before the row of a certificate is written, or removed if `next` is null. */
   readonly beforeCertificateChanges?: (context: Context, name: string, next: StoredCertificate | null) => void;
-  /** Called after a backend was added or has got a new address. */
-  readonly onBackendReset?: (context: Context, key: string, isNew: boolean) => void;
-  /** Called at the end of a plan for each backend that was reset or whose health check changed. */
+  /** Called after a backend was added, or has got a new address or state. */
+  readonly onBackendChanged?: (context: Context, key: string, change: BackendChange) => void;
+  /** Called at the end of a plan for each backend that has moved or whose health check changed. */
   readonly reviewBackend?: (context: Context, key: string) => void;
   /** Called before the row of a backend is deleted. Its slot stays in use until a feature frees it. */
   readonly onBackendRemoved?: (state: State, key: string, slot: number) => void;

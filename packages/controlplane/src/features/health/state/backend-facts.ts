@@ -14,6 +14,7 @@ export function backendFacts({ backends, verdicts }: ReadonlyState, key: string,
 }
 
 /** Each node decides for itself whether a Unix socket is down, and passes that to its proxy threads in the overlay. */
-export function routedVerdict({ verdict }: VerdictRow, isSocket = false): RoutedVerdict {
+export function routedVerdict({ verdict, joining }: VerdictRow, isSocket = false): RoutedVerdict {
+  if (verdict === 'unknown') return joining ?? verdict;
   return verdict === 'down' && isSocket ? 'up' : verdict;
 }

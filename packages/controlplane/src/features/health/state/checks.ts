@@ -18,10 +18,11 @@ export function checkText({ health, upstream }: PoolRow): string {
   return JSON.stringify([request, upstream.protocol, tls, health.proxyProtocol ? upstream.proxyProtocol : 'none']);
 }
 
-/** A hash of a backend's check and address, or 0 if the backend does not exist. */
+/** A hash of a backend's check, address and last return to service, or 0 if the backend does not exist. */
 export function checkId(state: ReadonlyState, key: string): number {
   const backend = state.backends.get(key);
   const pool = state.pools.get(backend?.pool ?? '');
   if (backend === undefined || pool === undefined) return 0;
-  return hash32(`${backend.config.address} ${backend.config.healthPort ?? ''} ${checkText(pool)}`, 0) >>> 0;
+  const { address, healthPort = '' } = backend.config;
+  return hash32(`${address} ${healthPort} ${checkText(pool)}${state.verdicts.get(key)?.returnIndex ?? ''}`, 0) >>> 0;
 }

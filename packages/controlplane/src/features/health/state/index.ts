@@ -5,6 +5,7 @@ import { commandSchema, countField, nodeIdField, textField } from '../../../stat
 import type { StateFeature } from '../../../state/feature.ts';
 import { OBSERVATIONS_MAX_COUNT } from '../../../state/limits.ts';
 import { Table } from '../../../state/table.ts';
+import { admitBackend } from './admission.ts';
 import { STRICT_OBSERVATIONS_LEVEL } from './checks.ts';
 import type { HealthFeatureCommand } from './commands.ts';
 import { applyObserveMachines } from './machines.ts';
@@ -13,7 +14,6 @@ import { OBSERVER_SETS_LEVEL } from './observer-sets.ts';
 import type { HealthTables } from './tables.ts';
 import { reviewHealth } from './tick.ts';
 import { reviewBackend } from './verdict-review.ts';
-import { UNKNOWN_VERDICT } from './verdict-rule.ts';
 import { dropReplaced, rebuildHealth, reviewVoters } from './voting.ts';
 
 export { backendFacts, routedVerdict } from './backend-facts.ts';
@@ -77,11 +77,7 @@ export const healthState: StateFeature<HealthFeatureCommand, HealthTables> = {
   onLevelRaised: reviewVoters,
   onTick: reviewHealth,
   rebuildDerived: rebuildHealth,
-  onBackendReset({ state, timeMs }, key, isNew) {
-    if (!isNew) forgetBackend(state, key);
-    state.verdicts.set(key, { ...UNKNOWN_VERDICT, sinceMs: timeMs, reason: isNew ? 'new' : 'its address is new' });
-    state.derived.timed.delete(key);
-  },
+  onBackendChanged: admitBackend,
   beforePoolChanges: forgetPreviousCheck,
   reviewBackend(context, key) {
     dropReplaced(context.state, key);

@@ -44,6 +44,10 @@ export interface VerdictRow {
   readonly ejectedBy: string;
   /** Present while the backend is down because its machine is. It gives the reason. */
   readonly outage?: string;
+  /** Present from when the backend joins the traffic until it is first up. Routing uses it in place of `unknown`. */
+  readonly joining?: 'starting' | 'resuming';
+  /** The log index at which the backend last returned from a drain or maintenance. It is part of the check's ID. */
+  readonly returnIndex?: number;
 }
 
 export interface MachineRow {
@@ -98,5 +102,7 @@ declare module '../../../state/result.ts' {
   interface Notices {
     /** A node whose observations were dropped. It must report all of them again. */
     readonly forgotten: string;
+    /** A backend, as `pool/id`, that has returned to service and must be checked again. */
+    readonly returned: string;
   }
 }

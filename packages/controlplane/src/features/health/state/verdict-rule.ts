@@ -78,6 +78,7 @@ export function nextVerdict(
   const stable = row.flapCount > 0 && verdict === 'up' && isStable(row, timeMs);
   if (verdict === previous.verdict && probe === previous.probe && flap === null && !stable) return previous;
   const next = { ...row, probe, verdict, ...(stable ? { flapCount: 0, holdUntilMs: 0 } : {}) };
+  if (probe === 'up') delete next.joining;
   if (verdict === previous.verdict) return next;
   return {
     ...next,

@@ -1,0 +1,72 @@
+/**
+ * Starts the health of a backend afresh when it joins the traffic of its pool: when it is added, gets a new address, or
+ * returns from a drain or maintenance. Its server has probably been restarted, so earlier results prove nothing in
+ * either direction. Until its next check, the backend gets new work only if no other can take it.
+ */
+import { gradeBackend } from '@flotilla/shared';
+import type { Context } from '../../../state/context.ts';
+import { clusterLevel } from '../../../state/feature-level.ts';
+import type { PoolRow } from '../../../state/rows.ts';
+import type { ReadonlyState } from '../../../state/state.ts';
+import type { BackendChange } from '../../configuration/state/index.ts';
+import { routedVerdict } from './backend-facts.ts';
+import { forgetBackend } from './observations.ts';
+import type { VerdictRow } from './tables.ts';
+import { reviewBackend } from './verdict-review.ts';
+import { UNKNOWN_VERDICT } from './verdict-rule.ts';
+
+const ADMISSION_LEVEL = 8;
+const NO_PENALTIES = { flapCount: 0, holdUntilMs: 0, ejectionCount: 0, ejectedUntilMs: 0 };
+
+export function admitBackend(context: Context, key: string, change: BackendChange): void {
+  const { state, index, timeMs, changes } = context;
+  const { before, after, hasMoved, isPoolNew } = change;
+  const row = state.verdicts.get(key);
+  const pool = poolOf(state, key);
+  const isSupported = clusterLevel(state) >= ADMISSION_LEVEL;
+  const isChecked = pool !== undefined && pool.health.protocol !== 'none';
+  const hadSessions = before && row && gradeBackend({ ...before, verdict: routedVerdict(row) }).keepsSessions;
+  const joining = hadSessions === true ? 'resuming' : 'starting';
+  const restart = (reason: string, fields: Partial<VerdictRow>): void => {
+    forgetBackend(state, key);
+    state.verdicts.set(key, { ...UNKNOWN_VERDICT, sinceMs: timeMs, reason, ...fields });
+    state.derived.timed.delete(key);
+  };
+  if (hasMoved) {
+    // In a new pool, the first backend to pass its check would otherwise get all traffic, even if it is a backup.
+    const awaitsCheck = isSupported && isChecked && !isPoolNew;
+    return restart(before === undefined ? 'new' : 'its address is new', awaitsCheck ? { joining } : {});
+  }
+  const returns = after.state === 'enabled' || before?.state === 'maintenance';
+  if (!isSupported || !returns || row === undefined || pool === undefined) return;
+  if (!isChecked || row.outage !== undefined || (checksForMaster(pool) && row.probe === 'down')) {
+    // A new check ID also ends the nodes' own ejections, but it would restart the count of a running check.
+    state.verdicts.set(key, { ...row, ...NO_PENALTIES, ...(!isChecked && { returnIndex: index }) });
+    state.derived.timed.delete(key);
+    return reviewBackend(context, key);
+  }
+  const reason = 'returned to service, and waits for its health check';
+  restart(reason, { joining, returnIndex: index });
+  changes.notify('returned', key);
+  if (row.verdict !== 'unknown')
+    changes.verdict(key, { pool: pool.name, id: after.id, from: row.verdict, to: 'unknown', reason });
+}
+
+/** True if a backend has not been up since it joined the traffic, so that one passed check brings it up. */
+export function isStarting(state: ReadonlyState, key: string): boolean {
+  const pool = state.verdicts.get(key)?.joining === undefined ? undefined : poolOf(state, key);
+  return pool !== undefined && !checksForMaster(pool);
+}
+
+function poolOf({ backends, pools }: ReadonlyState, key: string): PoolRow | undefined {
+  return pools.get(backends.get(key)?.pool ?? '');
+}
+
+/**
+ * A demoted Redis master that restarts claims its previous role until Sentinel reconfigures it, and would lose the writes
+ * that it accepts. Only the full `healthyAfter` protects against that, whether or not the restart was planned.
+ */
+function checksForMaster({ health }: PoolRow): boolean {
+  const expected = (health.steps ?? []).map(({ expect, expectRegex }) => expect ?? expectRegex ?? '');
+  return health.role === 'master' || expected.some((text) => text.includes('master'));
+}
