@@ -8,10 +8,11 @@ import type { Accepted, ClientConnection } from '../base/connection.ts';
 import type { Timer } from '../base/timers.ts';
 import { SocketWriter } from '../http1/socket-writer.ts';
 import type { RouteTable } from '../routing/table.ts';
+import { OUTCOME, recordOutcome } from '../upstream/outcome.ts';
 import { keepReadingOnWriteError } from '../wire/keep-reading.ts';
 import { receive } from '../wire/receive.ts';
 import type { DialedWire, Receiver, Wire } from '../wire/wire.ts';
-import { poolByAddress } from './choose-by-address.ts';
+import { StreamSelector } from './choose-by-address.ts';
 import { parseClientHello } from './client-hello.ts';
 import { BACKEND_POLL_MS } from './limits.ts';
 import { logStream } from './stream-log.ts';
@@ -109,18 +110,21 @@ export class StreamProxy implements ClientConnection {
   }
 
   #route(serverName: string): void {
-    const { socket, context, listener } = this.#accepted;
+    const { socket, listener } = this.#accepted;
     this.#serverName = serverName;
     // Stop reading until the backend connection is established.
     socket.pause();
     this.#matchedRoute = listener.table().matchSni(serverName);
-    const pool = poolByAddress(context, this.#matchedRoute, this.#accepted.endpoints.clientIp);
+    const selector = new StreamSelector(this.#accepted, serverName);
+    const pool = selector.poolOf(this.#matchedRoute);
     if (pool === null) {
       this.#fail('no-route');
       return;
     }
     this.#poolName = pool.spec.name;
-    this.#cancelConnect = connectUpstream(this.#accepted, pool, (upstream, reason = 'no-backend') => {
+    selector.start(pool);
+    this.#cancelConnect = connectUpstream(this.#accepted, selector, (upstream, reason = 'no-backend') => {
+      this.#poolName = (selector.pool ?? pool).spec.name;
       if (upstream === null) this.#fail(reason);
       else this.#established(upstream);
     });
@@ -154,7 +158,7 @@ export class StreamProxy implements ClientConnection {
     toUpstream.flush();
     receive(client, fromClient);
     upstream.receiver = this.#forwarder(upstream.socket, toClient, (length) => {
-      if (this.#bytesOut === 0) upstream.backend.runtime.penalty.responded();
+      if (this.#bytesOut === 0) recordOutcome(context, upstream.backend, OUTCOME.streamResponded);
       stats.bytesOut += length;
       this.#bytesOut += length;
     });
@@ -182,7 +186,7 @@ export class StreamProxy implements ClientConnection {
   #onBackendEnded({ backend }: Upstream): void {
     if (this.#bytesOut > 0 || this.#clientEnded) return;
     this.#hasBackendFailed = true;
-    backend.runtime.penalty.failed(this.#accepted.context.nowMs());
+    recordOutcome(this.#accepted.context, backend, OUTCOME.possiblyFailed);
   }
 
   #forwarder(from: Wire, to: SocketWriter, count: (length: number) => void): Receiver {
@@ -215,12 +219,7 @@ export class StreamProxy implements ClientConnection {
   /** Closes the stream if its backend is down, in maintenance or no longer configured. */
   #checkBackend({ backend }: Upstream): void {
     const { context } = this.#accepted;
-    const pool = context.table().pools.get(backend.pool);
-    const current = pool?.backend(backend.id);
-    // A pool that is failing open would only send the client to a backend that is down again.
-    const isUp =
-      current?.runtime === backend.runtime && (current.spec.verdict !== 'down' || pool?.servesPinned(current) === true);
-    if (!isUp || current.spec.state === 'maintenance') this.#fail('backend-down');
+    if (context.table().pools.get(backend.pool)?.grade(backend).keepsOpen !== true) this.#fail('backend-down');
     else if (this.#backendCheck !== null) context.timers.restart(this.#backendCheck, BACKEND_POLL_MS);
   }
 

@@ -7,18 +7,18 @@ import { backendTlsName, type PoolSpec } from '@flotilla/shared';
 import { type Accepted, proxiedAddresses } from '../base/connection.ts';
 import type { Timer } from '../base/timers.ts';
 import type { HttpError } from '../message/errors.ts';
-import { SUSPECT_MS } from '../limits.ts';
-import type { Backend, BackendRuntime, PickContext, Pool } from '../routing/table.ts';
+import type { Backend, BackendRuntime, Pool } from '../routing/table.ts';
 import { credentialsOf } from '../upstream/dial.ts';
+import { OUTCOME, recordOutcome } from '../upstream/outcome.ts';
 import { poolQueueOf } from '../upstream/pool-factory.ts';
 import { PoolQueue, type QueuedRequest } from '../upstream/pool-queue.ts';
 import { proxyHeader } from '../upstream/proxy-header-out.ts';
+import type { Selector } from '../upstream/selector.ts';
 import { rotatingLookup } from '../wire/dial-lookup.ts';
 import { dialPlain } from '../wire/dial-plain.ts';
 import { dialTls } from '../wire/dial-tls.ts';
 import type { DialedWire, Receiver } from '../wire/wire.ts';
 import { FIXED_PORT } from './backend-port.ts';
-import { chooseByAddress, pickByAddress } from './choose-by-address.ts';
 import { withTlsExtensions } from './tls-extensions.ts';
 
 export interface Upstream {
@@ -41,10 +41,10 @@ const lookups = new WeakMap<BackendRuntime, LookupFunction>();
 
 /**
  * Calls `done` once, with a connected upstream that counts as in flight on its backend, or with null. Returns a
- * function that cancels the attempt.
+ * function that cancels the attempt. The selector must have made its first choice.
  */
-export function connectUpstream(accepted: Accepted, pool: Pool, done: Done): () => void {
-  const connector = new Connector(accepted, pool, done);
+export function connectUpstream(accepted: Accepted, selector: Selector, done: Done): () => void {
+  const connector = new Connector(accepted, selector, done);
   connector.attempt();
   return () => connector.cancel();
 }
@@ -52,10 +52,8 @@ export function connectUpstream(accepted: Accepted, pool: Pool, done: Done): () 
 class Connector implements QueuedRequest {
   readonly exchange = {};
   readonly #accepted: Accepted;
-  readonly #pick: PickContext;
+  readonly #selector: Selector;
   readonly #done: Done;
-  #pool: Pool;
-  #backend: Backend | null = null;
   #queue: PoolQueue | null = null;
   #socket: DialedWire | null = null;
   #pause: Timer | null = null;
@@ -63,22 +61,19 @@ class Connector implements QueuedRequest {
   #reconnectUntilMs: number | null = null;
   #isCanceled = false;
 
-  constructor(accepted: Accepted, pool: Pool, done: Done) {
+  constructor(accepted: Accepted, selector: Selector, done: Done) {
     this.#accepted = accepted;
-    this.#pick = pickByAddress(accepted.endpoints.clientIp);
-    this.#pool = pool;
+    this.#selector = selector;
     this.#done = done;
   }
 
   attempt(): void {
     const { context } = this.#accepted;
+    const { backend, pool, waitsForPool: takesAny } = this.#selector;
+    if (backend === null || pool === null) return this.#reconnectOrGiveUp();
     // A slot that another thread has freed goes to the streams that are already waiting.
-    this.#pool.waiting.queue?.serve();
-    const backend = this.#choose();
-    if (backend !== null) backendQueues.get(backend.runtime)?.serve();
-    if (backend === null || this.#reserve(backend)) return this.leaveQueue();
-    const pool = this.#pool;
-    const takesAny = this.#pick.waitsForPool === true;
+    backendQueues.get(backend.runtime)?.serve();
+    if (reserve(backend, pool)) return this.#connect(backend, pool);
     this.#queue = takesAny
       ? poolQueueOf(pool, context)
       : backendQueues.getOrInsertComputed(backend.runtime, () => new PoolQueue(context.timers, true));
@@ -93,49 +88,32 @@ class Connector implements QueuedRequest {
   }
 
   findBackend(): boolean {
-    const backend = this.#choose();
-    return backend === null || this.#reserve(backend);
+    this.#selector.chooseFromQueue();
+    const { backend, pool } = this.#selector;
+    return backend === null || pool === null || reserve(backend, pool);
   }
 
   leaveQueue(): void {
     this.#queue = null;
-    if (this.#backend === null) this.#reconnectOrGiveUp();
-    else this.#connect(this.#backend);
+    const { backend, pool } = this.#selector;
+    if (backend === null || pool === null) this.#reconnectOrGiveUp();
+    else this.#connect(backend, pool);
   }
 
   /** A stream that could not get its own backend may use another one that has room now. Backups take no overflow. */
   fail(error: HttpError): void {
-    const full = this.#backend;
-    if (full !== null) this.#pick.tried.push(full);
-    const other = this.#choose();
-    if (other !== null && other.spec.priority === full?.spec.priority && this.#reserve(other)) this.leaveQueue();
+    const priority = this.#selector.backend?.spec.priority;
+    const accepts = (other: Backend, pool: Pool): boolean => other.spec.priority === priority && reserve(other, pool);
+    if (this.#selector.retry('connect-failure', accepts)) this.leaveQueue();
     else this.#done(null, error.reason);
   }
 
-  get #hasAttemptsLeft(): boolean {
-    return this.#pick.tried.length <= this.#pool.spec.retry.attempts;
-  }
-
-  #choose(): Backend | null {
-    // Backends and limits can change while a stream waits or connects.
-    this.#pool = this.#accepted.context.table().pools.get(this.#pool.spec.name) ?? this.#pool;
-    this.#pick.waitsForPool = false;
-    this.#backend = this.#hasAttemptsLeft ? chooseByAddress(this.#accepted.context, this.#pool, this.#pick) : null;
-    return this.#backend;
-  }
-
-  #reserve({ runtime }: Backend): boolean {
-    return runtime.tryBegin(this.#pool.spec.upstream);
-  }
-
-  #connect(backend: Backend): void {
+  #connect(backend: Backend, { spec }: Pool): void {
     const { context, backendPort = FIXED_PORT } = this.#accepted;
-    const { spec } = this.#pool;
-    this.#pick.tried.push(backend);
     const port = backendPort(backend.port);
     if (port === null) {
       backend.runtime.end();
-      return this.attempt();
+      return this.#retry();
     }
     const upstream = dial(this.#accepted, backend, port, spec);
     const { socket } = upstream;
@@ -144,46 +122,52 @@ class Connector implements QueuedRequest {
     const failed = (): void => {
       timer.cancel();
       backend.runtime.end();
-      if (!this.#isCanceled) this.#onConnectFailed(backend, port);
+      if (!this.#isCanceled) this.#onConnectFailed(upstream, port);
     };
     socket.on('error', () => socket.destroy());
     socket.once('close', failed);
     socket.once(spec.upstream.tls === null ? 'connect' : 'secureConnect', () => {
       timer.cancel();
       socket.off('close', failed);
-      backend.runtime.countSuccess();
+      recordOutcome(context, backend, OUTCOME.streamConnected);
       socket.once('close', () => release(backend.runtime));
       this.#done(upstream);
     });
   }
 
-  #onConnectFailed(backend: Backend, port: number): void {
-    const { context } = this.#accepted;
-    const { spec } = this.#pool;
+  #onConnectFailed({ backend, spec }: Upstream, port: number): void {
     // Any client can connect to a port of a range that the backend does not use at the moment. That must not eject the
     // backend, or move the client's session to one where the port belongs to another client.
     if (port === backend.port) {
-      backend.runtime.suspectUntilMs = context.nowMs() + SUSPECT_MS;
       // The repeated attempts of one stream must not eject the backend that it is waiting for.
-      if (this.#reconnectUntilMs === null) backend.runtime.countError(false);
-      context.reportOutlier(backend);
+      const outcome = this.#reconnectUntilMs === null ? OUTCOME.streamConnectFailed : OUTCOME.unreachable;
+      recordOutcome(this.#accepted.context, backend, outcome);
     } else if (spec.affinity !== null) return this.#done(null);
-    if (this.#hasAttemptsLeft) context.stats.retry(spec.name, 'connect-failure');
-    this.attempt();
+    this.#retry();
+  }
+
+  #retry(): void {
+    if (this.#selector.retry('connect-failure')) this.attempt();
+    else this.#reconnectOrGiveUp();
   }
 
   #reconnectOrGiveUp(): void {
     const { timers } = this.#accepted.context;
-    const { upstream, retry } = this.#pool.spec;
-    this.#reconnectUntilMs ??= timers.nowMs + Math.min(upstream.reconnectMs, upstream.queueTimeoutMs);
+    const { pool, tried } = this.#selector;
+    // No backend counts as tried if none was available, or if the pool allows no retries.
+    if (pool === null || tried.length === 0) return this.#done(null);
+    const { reconnectMs, queueTimeoutMs } = pool.latest.spec.upstream;
+    this.#reconnectUntilMs ??= timers.nowMs + Math.min(reconnectMs, queueTimeoutMs);
     const leftMs = this.#reconnectUntilMs - timers.nowMs;
-    if (leftMs <= 0 || retry.attempts === 0 || this.#pick.tried.length === 0) return this.#done(null);
+    if (leftMs <= 0) return this.#done(null);
     this.#pause = timers.after(Math.min(leftMs, RECONNECT_PAUSE_MS), () => {
-      this.#pick.tried = [];
+      this.#selector.startOver();
       this.attempt();
     });
   }
 }
+
+const reserve = ({ runtime }: Backend, { spec }: Pool): boolean => runtime.tryBegin(spec.upstream);
 
 function release(runtime: BackendRuntime): void {
   runtime.end();

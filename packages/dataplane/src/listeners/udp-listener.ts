@@ -12,6 +12,7 @@ import type { Timer } from '../base/timers.ts';
 import type { DropReason, ListenerStats } from '../metrics/stats-recorder.ts';
 import { canonicalAddress, clientNetwork } from '../routing/address.ts';
 import type { ListenerTable, RouteTable } from '../routing/table.ts';
+import { OUTCOME, recordOutcome } from '../upstream/outcome.ts';
 import type { DatagramPeer } from '../wire/datagram-socket.ts';
 import type { Admission } from './admission.ts';
 import { UDP_ESTABLISHED_MS, UDP_LINGER_MS, UDP_REPLY_DUE_MS, UDP_SHARED_SOCKET_MS } from './limits.ts';
@@ -318,7 +319,7 @@ export class UdpListener {
   #suspect({ backend, port }: UdpTarget, reason: UpstreamFailure): void {
     // Any client can send to a port of a range that the backend does not use at the moment.
     if (reason === 'backend-unreachable' && port === backend.port)
-      backend.runtime.suspectUntilMs = this.#context.nowMs() + this.#table.spec.timeouts.udpIdleMs;
+      recordOutcome(this.#context, backend, OUTCOME.unreachable, { suspectMs: this.#table.spec.timeouts.udpIdleMs });
   }
 
   readonly #drop = (reason: DropReason, count = 1): null => {

@@ -2,8 +2,9 @@
 import type { DataplaneContext } from '../base/context.ts';
 import { routeSplit } from '@flotilla/shared';
 import type { Backend, ListenerTable, RouteTable } from '../routing/table.ts';
+import { stillConfigured } from '../upstream/selector.ts';
 import { portMapping } from './backend-port.ts';
-import { chooseByAddress, pickByAddress, poolByAddress } from './choose-by-address.ts';
+import { AddressSelector } from './choose-by-address.ts';
 
 export interface UdpClient {
   readonly client: string;
@@ -24,9 +25,10 @@ export function chooseTarget(
   onNoBackend?: (route: RouteTable, pool: string) => void,
 ): UdpTarget | 'no-route' | 'no-backend' {
   const route = table.matchSni('');
-  const pool = poolByAddress(context, route, from.client);
+  const selector = new AddressSelector(context, from.client);
+  const pool = selector.poolOf(route);
   if (route === null || pool === null) return 'no-route';
-  const backend = chooseByAddress(context, pool, pickByAddress(from.client));
+  const backend = selector.start(pool);
   const port = backend === null ? null : portMapping(table.spec, from.port)(backend.port);
   if (backend !== null && port !== null) return { route, backend, port };
   onNoBackend?.(route, pool.spec.name);
@@ -47,16 +49,11 @@ export function fitnessOf(
   isStateful: boolean,
 ): number {
   const pool = context.table().pools.get(backend.pool);
-  const current = pool?.backend(backend.id);
-  if (pool === undefined || current?.runtime !== backend.runtime || current.spec.state === 'maintenance')
-    return FITNESS.gone;
-  if (!pool.servesPinned(current)) return pool.spec.closeWhenDown ? FITNESS.gone : FITNESS.down;
-  if (current.runtime.locallyDown) return FITNESS.down;
-  if (isStateful) return FITNESS.good;
-  const { state, weight } = current.spec;
-  return state === 'enabled' && weight > 0 && leadsTo(table.matchSni(''), backend.pool)
-    ? FITNESS.good
-    : FITNESS.draining;
+  if (pool === undefined || stillConfigured(pool, backend) === null) return FITNESS.gone;
+  const { takesNew, keepsSessions, keepsOpen } = pool.grade(backend);
+  if (!keepsOpen && pool.spec.closeWhenDown) return FITNESS.gone;
+  if (!keepsSessions || backend.runtime.locallyDown) return FITNESS.down;
+  return isStateful || (takesNew && leadsTo(table.matchSni(''), backend.pool)) ? FITNESS.good : FITNESS.draining;
 }
 
 function leadsTo(route: RouteTable | null, name: string): boolean {

@@ -8,22 +8,21 @@ import { ERROR, type HttpError } from '../message/errors.ts';
 import type { Field } from '../message/field.ts';
 import type { ResponseHead } from '../message/head.ts';
 import { errorReply } from '../message/reply.ts';
+import { OUTCOME, type Outcome, recordOutcome } from '../upstream/outcome.ts';
 import { poolQueueOf, upstreamPoolOf } from '../upstream/pool-factory.ts';
 import type { QueuedRequest } from '../upstream/pool-queue.ts';
 import type { BodyFraming, Refusal, ReuseCheck, UpstreamHandle, Upstreams, UpstreamUser } from '../upstream/user.ts';
 import type { Wire } from '../wire/wire.ts';
-import { recordOutcome } from './backend-state.ts';
 import { BufferedRequest } from './buffered-request.ts';
-import { chooseAgain, hasLostBackend } from './choose-backend.ts';
 import { noteConnectionAuth, releaseConnection } from './connection-auth.ts';
 import type { Exchange } from './exchange.ts';
 import { backendHead, writeRequestEnd } from './forward.ts';
 import { adaptToHttp10, missedBody } from './http10.ts';
-import { noteAssigned, noteResponseHead, noteSent, observeLatency, recordBrokenResponse } from './log.ts';
+import { noteAssigned, noteResponseHead, noteSent, observeLatency } from './log.ts';
 import { ReplayBuffer } from './replay-buffer.ts';
 import { discardUnflushed, writeInterim } from './respond.ts';
 import type { BackendSource, ResponseSender, SenderHost } from './response-sender.ts';
-import { afterConnectFailure, afterFailure, afterRefusal, afterStale, afterStatus, proofFor } from './retry.ts';
+import { afterFailure, afterRefusal, afterStale, afterStatus, proofFor } from './retry.ts';
 import { STATE } from './states.ts';
 import { Tunnel } from './tunnel.ts';
 
@@ -83,7 +82,7 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
     const { exchange } = this;
     const { backend, pool, engine } = exchange;
     if (backend === null || pool === null || !exchange.enter(STATE.connecting)) return;
-    if (exchange.waitsForPool) {
+    if (exchange.selector.waitsForPool) {
       const queue = (this.#queue = poolQueueOf(pool, engine.context));
       return queue.add(this, pool.spec.upstream, pool.backends.length);
     }
@@ -98,11 +97,12 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
   }
 
   findBackend(): boolean {
-    return chooseAgain(this.exchange);
+    const { selector } = this.exchange;
+    return selector.chooseFromQueue() === null || !selector.waitsForPool;
   }
 
   hasLostBackend(): boolean {
-    return hasLostBackend(this.exchange);
+    return this.exchange.selector.hasLostBackend();
   }
 
   leaveQueue(): void {
@@ -173,7 +173,7 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
       return true;
     }
     const failed = head.status >= 500;
-    recordOutcome(exchange, failed);
+    this.#record(failed ? OUTCOME.failed : OUTCOME.responded);
     if (failed && afterStatus(exchange, head.status, this.#canReplay)) {
       this.cancel();
       this.#retry(false);
@@ -214,7 +214,7 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
     const { exchange } = this;
     const { sender } = this.#host;
     this.cancelTimer();
-    recordOutcome(exchange, false);
+    this.#record(OUTCOME.responded);
     if (!sender.switchingHead(head) || !exchange.enter(STATE.tunneling)) return;
     this.#tunnel = new Tunnel(exchange, this, sender);
     exchange.client.startTunnel();
@@ -256,7 +256,7 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
 
   connectFailed(error: HttpError): void {
     this.#connection = this.#queue = null;
-    if (afterConnectFailure(this.exchange, error)) this.#retry(false);
+    if (this.exchange.selector.afterConnectFailure(error)) this.#retry(false);
     else this.#giveUp(error);
   }
 
@@ -279,7 +279,7 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
     if (this.#tunnel !== null) return host.tunnelClosed(this.#tunnel.hasBackendEnded);
     const isStale = connection !== null && !headSeen && afterStale(exchange, connection, this.#canReplay);
     // Any client can request a response that exceeds the limit, so that must not eject the backend.
-    if (!isStale && error !== ERROR.responseTooLarge) recordBrokenResponse(exchange, host.sender.wasCongested);
+    if (!isStale && error !== ERROR.responseTooLarge) this.#recordBrokenResponse();
     if (exchange.state === STATE.streaming) {
       if (error === ERROR.responseTooLarge) host.abort(error.reason);
       else host.sender.afterBacklog(() => host.abort(error.reason));
@@ -295,7 +295,7 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
     if (this.exchange.state !== STATE.forwarding) return;
     if (this.#routeTimeLeftMs() <= 0) return this.fail(ERROR.upstreamTimeout);
     this.cancel();
-    recordOutcome(this.exchange, true);
+    this.#record(OUTCOME.failed);
     this.#tryAnother('timeout', ERROR.upstreamTimeout);
   }
 
@@ -318,6 +318,27 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
 
   #giveUp(error: HttpError): void {
     this.#host.sender.reply(errorReply(error));
+  }
+
+  // ---- outcomes ----
+
+  /** Records that the wait for a response head ended with a timeout or the client's disconnect. */
+  recordNoResponse(hasTimedOut: boolean): void {
+    const { route, requestDone, responded } = this.exchange;
+    if (this.#connection === null || !requestDone || responded) return;
+    const isListenerTimeout = hasTimedOut && route?.spec.timeouts?.requestMs === undefined;
+    this.#record(isListenerTimeout ? OUTCOME.failed : OUTCOME.possiblyFailed);
+  }
+
+  /** A healthy backend also closes the connection if a client stalls or sends too much. */
+  #recordBrokenResponse(): void {
+    const { engine, backend, requestDone, responded, status } = this.exchange;
+    const outcome = requestDone && !this.#host.sender.wasCongested ? OUTCOME.failed : OUTCOME.possiblyFailed;
+    recordOutcome(engine.context, backend, outcome, { afterStatus: responded ? status : 0 });
+  }
+
+  #record(outcome: Outcome): void {
+    recordOutcome(this.exchange.engine.context, this.exchange.backend, outcome);
   }
 
   // ---- the response timer ----

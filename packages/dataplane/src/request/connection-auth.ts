@@ -29,8 +29,8 @@ export function releaseConnection(exchange: Exchange, connection: UpstreamHandle
 }
 
 /** Returns the backend that the client is authenticated to, if it can still serve pinned sessions. */
-export function authenticatedBackend({ own, tried }: Exchange, pool: Pool): Backend | null {
-  if (own === null || own.backend.pool !== pool.spec.name || tried.length > 0) return null;
+export function authenticatedBackend({ own, selector }: Exchange, pool: Pool): Backend | null {
+  if (own === null || own.backend.pool !== pool.spec.name || selector.tried.length > 0) return null;
   const backend = pool.backend(own.backend.id);
   return backend !== null && pool.servesPinned(backend) ? backend : null;
 }

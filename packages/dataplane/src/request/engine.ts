@@ -1,7 +1,4 @@
-/**
- * State shared by all HTTP connections of a proxy thread: cached fields, request IDs, filters and retry
- * budgets.
- */
+/** State shared by all HTTP connections of a proxy thread: cached fields, request IDs and filters. */
 import { randomBytes } from 'node:crypto';
 import { FILTERS } from '../filters/index.ts';
 import { Affinity } from '../affinity/affinity.ts';
@@ -11,8 +8,6 @@ import { SpoolDisk } from '../base/spool-disk.ts';
 import { FilterInstances } from '../filter/instances.ts';
 import { ERRORS_LOGGED_PER_SECOND_COUNT, FAILURES_REPORTED_PER_SECOND_COUNT } from '../limits.ts';
 import { type Field, fieldOf, retained } from '../message/field.ts';
-import type { Pool } from '../routing/table.ts';
-import { RetryBudget } from '../upstream/retry-budget.ts';
 import { sendSubrequest } from './subrequest.ts';
 
 const SECOND_MS = 1000;
@@ -37,7 +32,6 @@ export class HttpEngine {
   #idCount = 0;
   /** The current request ID without its last three digits. */
   #idHigh = '';
-  readonly #budgets = new Map<string, RetryBudget>();
   #date = fieldOf('Date', '');
   #dateUntilMs = 0;
   /** Limits the logging of unsampled requests that the proxy failed. A few per second are enough during an outage. */
@@ -92,15 +86,6 @@ export class HttpEngine {
       this.#date = retained(fieldOf('Date', new Date(wall).toUTCString()));
     }
     return this.#date;
-  }
-
-  budget(pool: Pool): RetryBudget {
-    let budget = this.#budgets.get(pool.spec.name);
-    if (budget === undefined) {
-      budget = new RetryBudget();
-      this.#budgets.set(pool.spec.name, budget);
-    }
-    return budget;
   }
 }
 

@@ -13,8 +13,9 @@ import { type Field, NO_FIELDS } from '../message/field.ts';
 import type { RequestHead } from '../message/head.ts';
 import { withoutFields } from '../message/select-fields.ts';
 import type { RouteQuery } from '../routing/readings.ts';
-import type { Backend, ListenerTable, PickContext, Pool, RouteTable } from '../routing/table.ts';
+import type { Backend, ListenerTable, Pool, RouteTable } from '../routing/table.ts';
 import type { BodyFraming } from '../upstream/user.ts';
+import { RequestSelector } from './choose-backend.ts';
 import type { Dedicated } from './client-history.ts';
 import type { ClientSide } from './client.ts';
 import type { HttpEngine } from './engine.ts';
@@ -24,14 +25,11 @@ const CLIENT_CERTIFICATE = 'x-forwarded-client-cert';
 /** In a list of schemes, the first is the client's. Traefik reports WebSockets as `wss`. */
 const SECURE_PROTO = /^(?:https|wss)[ \t]*(?:,|$)/i;
 
-/** Most requests are never retried, so they share these values. */
-const NONE_TRIED: Backend[] = [];
-Object.freeze(NONE_TRIED);
-const NO_RETRIES: Retries = { count: 0, wasStale: false, goawayCount: 0 };
+/** Most requests are never retried, so they share this value. */
+const NO_RETRIES: Retries = { wasStale: false, goawayCount: 0 };
 
+/** The retries that do not count toward the pool's limit. */
 interface Retries {
-  /** The retries that count toward the pool's limit. */
-  readonly count: number;
   /** True if the request was sent again because a pooled connection was stale. */
   readonly wasStale: boolean;
   /** How often the request was sent again because an HTTP/2 connection was closing. */
@@ -47,11 +45,12 @@ interface Timing {
   responseHeadMs: number;
 }
 
-export class Exchange implements PickContext, RouteQuery {
+export class Exchange implements RouteQuery {
   readonly client: ClientSide;
   readonly engine: HttpEngine;
   readonly listener: ListenerTable;
   readonly head: RequestHead;
+  readonly selector: RequestSelector;
   /** Lowercase and without the port. */
   readonly host: string;
   /** When the request head was complete, by `performance.now` and by the coarse clock. */
@@ -99,12 +98,7 @@ export class Exchange implements PickContext, RouteQuery {
   /** The pool that was chosen before the filters ran, because some of them apply to only one pool of the split. */
   drawnPool: Pool | null = null;
 
-  // ---- request/choose-backend.ts: the backend ----
-  pool: Pool | null = null;
-  backend: Backend | null = null;
-  tried = NONE_TRIED;
-  /** A result of `Pool.pick`. */
-  waitsForPool = false;
+  // ---- request/choose-backend.ts: the session ----
   /** The Set-Cookie value for session affinity, or '' if there is none. */
   setCookie = '';
 
@@ -149,6 +143,7 @@ export class Exchange implements PickContext, RouteQuery {
     this.engine = engine;
     this.listener = client.listener();
     this.head = head;
+    this.selector = new RequestSelector(this);
     this.host = client.history.hostName(head.host);
     this.path = head.path;
     this.startedMs = engine.context.nowMs();
@@ -190,6 +185,14 @@ export class Exchange implements PickContext, RouteQuery {
     this.trailers = trailers;
     this.requestDone = true;
     this.noteUploadProgress();
+  }
+
+  get pool(): Pool | null {
+    return this.selector.pool;
+  }
+
+  get backend(): Backend | null {
+    return this.selector.backend;
   }
 
   get method(): string {

@@ -1,11 +1,7 @@
-/**
- * Phase 6, log: updates the counters, writes the access log for sampled requests, and tracks errors for outlier
- * detection.
- */
+/** Phase 6, log: updates the counters, and writes the access log for sampled requests. */
 import type { AccessRecord } from '@flotilla/shared';
 import type { DataplaneContext } from '../base/context.ts';
 import type { RequestHead } from '../message/head.ts';
-import { recordOutcome } from './backend-state.ts';
 import type { ClientSide } from './client.ts';
 import { combinedLine } from './combined-line.ts';
 import type { Exchange } from './exchange.ts';
@@ -104,32 +100,9 @@ const clientOf = ({ clientIp, client }: Exchange): string => (clientIp === '' ? 
 export function observeLatency(exchange: Exchange): void {
   if (exchange.pool?.kind.usesLatency !== true) return;
   // The time that another backend took to fail must not count against the one that took over.
-  if (exchange.tried.length > 0) return;
+  if (exchange.selector.tried.length > 0) return;
   const nowMs = exchange.engine.context.nowMs();
   exchange.backend?.runtime.observeLatency(nowMs - exchange.startedMs, nowMs);
-}
-
-/**
- * Records that the wait for a response head ended with a timeout or the client's disconnect. Neither a client nor the
- * timeout of a single route may eject a backend, so those only affect the load-aware algorithms.
- */
-export function recordNoResponse(exchange: Exchange, hasTimedOut: boolean): void {
-  const { backend, engine, route, requestDone, responded } = exchange;
-  if (!requestDone || responded) return;
-  if (hasTimedOut && route?.spec.timeouts?.requestMs === undefined) recordOutcome(exchange, true);
-  else backend?.runtime.penalty.failed(engine.context.nowMs());
-}
-
-/**
- * Records a response that was invalid or ended early. A healthy backend also closes the connection if a client stalls
- * or sends too much, so a failure during an upload or a slow download only affects the load-aware algorithms.
- */
-export function recordBrokenResponse(exchange: Exchange, isClientSlow: boolean): void {
-  const { backend, engine, requestDone, responded } = exchange;
-  // The head of a 5xx response has already been counted as a failure.
-  if (responded && exchange.status >= 500) return;
-  if (requestDone && !isClientSlow) recordOutcome(exchange, true, responded);
-  else backend?.runtime.penalty.failed(engine.context.nowMs(), responded);
 }
 
 const UNTIMED = { assignedMs: 0, sentMs: 0, responseHeadMs: 0 };
@@ -148,7 +121,7 @@ function accessLine(exchange: Exchange, durationMs: number, bytesOut: number): A
     reason: exchange.reason,
     pool: pool?.spec.name ?? '',
     backend: backend?.id ?? '',
-    attempts: exchange.retries.count,
+    attempts: exchange.selector.retriesCount,
     requestId: exchange.requestId,
     ...(exchange.clientRequestId === '' ? {} : { clientRequestId: exchange.clientRequestId }),
     traceId: traceId(exchange),

@@ -14,14 +14,13 @@ import { areValidTrailers } from '../message/trailers.ts';
 import { accept } from './accept.ts';
 import { Attempt, type AttemptHost } from './attempt.ts';
 import { BufferedRequest, shouldBuffer } from './buffered-request.ts';
-import { settleBackend } from './choose-backend.ts';
 import type { ClientSide } from './client.ts';
 import type { HttpEngine } from './engine.ts';
 import { Exchange } from './exchange.ts';
 import { createChain, endFilters, hasFilters } from './filters.ts';
 import { writeRequestEnd } from './forward.ts';
 import { challengeReply } from './http-challenge.ts';
-import { log, recordNoResponse, sample, warn } from './log.ts';
+import { log, sample, warn } from './log.ts';
 import { matchRoute } from './match-route.ts';
 import { ReplayBuffer } from './replay-buffer.ts';
 import { sendContinue } from './respond.ts';
@@ -124,8 +123,6 @@ export class RequestPipeline implements AttemptHost {
     const { exchange } = this;
     const reply = response ?? chooseUpstream(exchange);
     if (reply !== null) return this.sender.reply(reply);
-    const { engine, pool } = exchange;
-    if (pool !== null) engine.budget(pool).request(engine.context.timers.nowMs);
     this.attempt.start(false);
   }
 
@@ -141,7 +138,7 @@ export class RequestPipeline implements AttemptHost {
     this.#body?.close();
     this.#body = null;
     this.sender.stop();
-    settleBackend(exchange);
+    exchange.selector.settle();
     log(exchange, exchange.client.out.takeBytes());
     endFilters(exchange);
   }
@@ -153,7 +150,7 @@ export class RequestPipeline implements AttemptHost {
     if (!this.isActive) return;
     const { exchange, attempt } = this;
     const isTimeout = error === ERROR.upstreamTimeout;
-    if (isTimeout && attempt.connection !== null) recordNoResponse(exchange, true);
+    if (isTimeout) attempt.recordNoResponse(true);
     attempt.cancel();
     if (exchange.responseSent) return this.abort(error.reason);
     const cause = isTimeout && exchange.state === STATE.filtering ? ERROR.filterTimeout : error;
@@ -171,7 +168,7 @@ export class RequestPipeline implements AttemptHost {
     if (!this.isActive) return;
     const { exchange, attempt } = this;
     if (exchange.state !== STATE.tunneling) {
-      if (attempt.connection !== null) recordNoResponse(exchange, false);
+      attempt.recordNoResponse(false);
       this.sender.interrupt('client-abort');
     } else if (isOrderly) attempt.connection?.finish();
     attempt.cancel();

@@ -1,5 +1,5 @@
 /**
- * The retry rules, based on RFC 9110 §9.2.2:
+ * Decides whether a request is safe to repeat (RFC 9110 §9.2.2). The selector applies the pool's policy.
  *
  * - If nothing was sent, any method is retried immediately on another backend.
  * - If a pooled connection closed before the backend read anything, any method is retried once on a new connection.
@@ -10,38 +10,15 @@
  * A request with an `Idempotency-Key` counts as idempotent regardless of its method, because the sender asserts that
  * the backend detects duplicates (draft-ietf-httpapi-idempotency-key-header).
  */
-import type { RetrySpec } from '@flotilla/shared';
-import { REPLAY_MAX_BYTES, SUSPECT_MS } from '../limits.ts';
-import { ERROR, type HttpError } from '../message/errors.ts';
+import { REPLAY_MAX_BYTES } from '../limits.ts';
 import type { RequestHead } from '../message/head.ts';
-import { ALGORITHMS } from '../routing/algorithms.ts';
+import type { Failure } from '../upstream/selector.ts';
 import { type Refusal, REUSE_CHECK, type ReuseCheck, type UpstreamHandle } from '../upstream/user.ts';
-import { recordOutcome } from './backend-state.ts';
-import { chooseAnotherBackend, keepOrReplaceBackend, markTried, preferAnotherBackend } from './choose-backend.ts';
 import type { Exchange } from './exchange.ts';
 
 const IDEMPOTENT = new Set(['GET', 'HEAD', 'OPTIONS', 'TRACE', 'PUT', 'DELETE']);
 /** Limits the retries after connections that closed without accepting any request. */
 const GOAWAY_RETRIES_MAX_COUNT = 5;
-
-type RetryOn = RetrySpec['on'][number];
-
-/**
- * Marks the backend as suspect, unless the error came from the queue, and chooses another one if a retry is allowed.
- */
-export function afterConnectFailure(exchange: Exchange, error: HttpError): boolean {
-  const { backend, pool, engine } = exchange;
-  if (backend === null || pool === null) return false;
-  // The backend left service while the request was in its queue, which does not count as an attempt.
-  if (error === ERROR.noBackend) return chooseAnotherBackend(exchange);
-  markTried(exchange, backend);
-  if (error !== ERROR.queueFull && error !== ERROR.queueTimeout) {
-    recordOutcome(exchange, true);
-    backend.runtime.suspectUntilMs = engine.context.nowMs() + SUSPECT_MS;
-  }
-  // A request that has timed out in a queue is not queued again.
-  return tryAgain(exchange, 'connect-failure', error === ERROR.queueTimeout);
-}
 
 /**
  * Returns how much evidence is needed that a pooled connection is alive. A request that cannot be retried would be lost
@@ -63,7 +40,7 @@ export function afterStale(exchange: Exchange, connection: UpstreamHandle, canRe
   const { isReused, hasResponse: isAnswered, isUnread } = connection;
   if (!isReused || isAnswered || exchange.retries.wasStale) return false;
   if (isUnread ? !canReplay : !isRepeatable(exchange, canReplay)) return false;
-  if (!keepOrReplaceBackend(exchange)) return false;
+  if (!exchange.selector.keepOrReplace()) return false;
   exchange.retries = { ...exchange.retries, wasStale: true };
   exchange.engine.context.stats.retry(exchange.pool?.spec.name ?? '', 'stale-connection');
   return true;
@@ -78,7 +55,7 @@ export function afterStale(exchange: Exchange, connection: UpstreamHandle, canRe
 export function afterRefusal(exchange: Exchange, refusal: Refusal, canReplay: boolean): boolean {
   const { backend, pool, engine } = exchange;
   if (backend === null || pool === null || exchange.responseSent || !canReplay) return false;
-  if (refusal === 'busy') leaveBusyBackend(exchange);
+  if (refusal === 'busy') exchange.selector.leaveBusyBackend();
   if (refusal === 'going-away')
     exchange.retries = { ...exchange.retries, goawayCount: exchange.retries.goawayCount + 1 };
   if (
@@ -86,49 +63,22 @@ export function afterRefusal(exchange: Exchange, refusal: Refusal, canReplay: bo
     refusal === 'connection-full' ||
     (refusal === 'going-away' && exchange.retries.goawayCount <= GOAWAY_RETRIES_MAX_COUNT)
   ) {
-    if (!keepOrReplaceBackend(exchange)) return false;
+    if (!exchange.selector.keepOrReplace()) return false;
     engine.context.stats.retry(pool.spec.name, 'stale-connection');
     return true;
   }
-  markTried(exchange, backend);
-  return tryAgain(exchange, 'connect-failure');
-}
-
-/**
- * Prefers another backend of the same priority, if the retry policy allows it. The busy one has not failed, so it keeps
- * its sessions and hash keys, and the request can return to it if the other one is down.
- */
-function leaveBusyBackend(exchange: Exchange): void {
-  const { backend, pool } = exchange;
-  if (backend === null || pool === null || pool.spec.affinity !== null) return;
-  if (ALGORITHMS[pool.spec.algorithm].hashes) return;
-  const { retry } = pool.spec;
-  if (!allows(retry, 'connect-failure') || exchange.retries.count >= retry.attempts) return;
-  preferAnotherBackend(exchange, backend);
+  return exchange.selector.retry('connect-failure');
 }
 
 /** Chooses another backend if a retry is allowed after some or all of the request was sent. */
-export function afterFailure(exchange: Exchange, on: RetryOn, canReplay: boolean): boolean {
-  const { pool, backend, engine } = exchange;
-  if (pool === null || backend === null || exchange.responseSent) return false;
-  if (!allows(pool.spec.retry, on) || !isRepeatable(exchange, canReplay)) return false;
-  if (exchange.retries.count >= pool.spec.retry.attempts) return false;
-  const { budgetRatio, budgetMinCount } = pool.spec.retry;
-  if (!engine.budget(pool).tryRetry(engine.context.timers.nowMs, budgetRatio, budgetMinCount)) return false;
-  markTried(exchange, backend);
-  return tryAgain(exchange, on);
+export function afterFailure(exchange: Exchange, failure: Failure, canReplay: boolean): boolean {
+  return !exchange.responseSent && isRepeatable(exchange, canReplay) && exchange.selector.retry(failure);
 }
 
 /** Chooses another backend if this status is retried. If there is none, the original response is forwarded. */
 export function afterStatus(exchange: Exchange, status: number, canReplay: boolean): boolean {
   if (status !== 502 && status !== 503 && status !== 504) return false;
   return afterFailure(exchange, status, canReplay);
-}
-
-/** The proxy reports a reset as 502 and a timeout as 504, so a policy that retries those statuses covers them too. */
-function allows({ on }: RetrySpec, failure: RetryOn): boolean {
-  if (on.includes(failure)) return true;
-  return (failure === 'reset' && on.includes(502)) || (failure === 'timeout' && on.includes(504));
 }
 
 function isRepeatable(exchange: Exchange, canReplay: boolean): boolean {
@@ -139,15 +89,4 @@ function isIdempotent(head: RequestHead): boolean {
   if (IDEMPOTENT.has(head.method)) return true;
   const key = head.field('idempotency-key');
   return key !== undefined && key !== '';
-}
-
-/** Chooses another backend if the policy allows it. A retry is counted only if there is one. */
-function tryAgain(exchange: Exchange, on: RetryOn, needsRoom = false): boolean {
-  const { pool, engine } = exchange;
-  if (pool === null || !allows(pool.spec.retry, on)) return false;
-  if (exchange.retries.count >= pool.spec.retry.attempts) return false;
-  if (!chooseAnotherBackend(exchange, needsRoom)) return false;
-  exchange.retries = { ...exchange.retries, count: exchange.retries.count + 1 };
-  engine.context.stats.retry(pool.spec.name, String(on));
-  return true;
 }

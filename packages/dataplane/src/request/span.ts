@@ -45,7 +45,7 @@ export function spanOf(exchange: Exchange, ids: SpanIds, durationMs: number): ob
 
 function attributes(exchange: Exchange, method: string, routePath: string): Attribute[] {
   const { head, client, listener, pool, backend, status, reason } = exchange;
-  const attempts = exchange.retries.count;
+  const attempts = exchange.selector.retriesCount;
   if (exchange.requestId === '') identify(exchange);
   const failure = reason === '' && status >= FAILURE_STATUS ? String(status) : reason;
   return [

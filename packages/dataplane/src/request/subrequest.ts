@@ -8,16 +8,16 @@ import type { DataplaneContext } from '../base/context.ts';
 import type { Timer } from '../base/timers.ts';
 import { checkField, isReservedHeader, toFields, toPairs } from '../filter/headers.ts';
 import { checkTarget } from '../filter/request.ts';
-import { SUSPECT_MS } from '../limits.ts';
 import { BodyParts } from '../message/body-parts.ts';
 import { ERROR, type HttpError } from '../message/errors.ts';
 import { CONTENT_LENGTH, HOST_NAME, NO_FIELDS } from '../message/field.ts';
 import type { ResponseHead } from '../message/head.ts';
 import { FIELD } from '../message/known-fields.ts';
 import type { Backend, Pool } from '../routing/table.ts';
+import { OUTCOME, type Outcome, recordOutcome } from '../upstream/outcome.ts';
 import { upstreamPoolOf } from '../upstream/pool-factory.ts';
+import { Selector } from '../upstream/selector.ts';
 import { type Refusal, REUSE_CHECK, type UpstreamHandle, type Upstreams, type UpstreamUser } from '../upstream/user.ts';
-import { recordOutcome, stillConfigured } from './backend-state.ts';
 
 const METHOD = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS']);
@@ -32,6 +32,22 @@ export async function sendSubrequest(context: DataplaneContext, pool: Pool, requ
   return new PendingSubrequest(context, pool, { ...request, headers: fields }).result;
 }
 
+class SubrequestSelector extends Selector {
+  /** A random key spreads subrequests over a pool that hashes client addresses. */
+  get clientIp(): string {
+    return String(this.context.random());
+  }
+
+  protected pick(pool: Pool): Backend | null {
+    return pool.pick(this);
+  }
+
+  /** A deleted pool may only have been renamed, so it finishes the subrequests that it has accepted. */
+  protected successorOf(deleted: Pool): Pool {
+    return deleted.latest;
+  }
+}
+
 class PendingSubrequest implements UpstreamUser {
   readonly exchange = { own: null };
   readonly upgradeOffer = '';
@@ -39,13 +55,11 @@ class PendingSubrequest implements UpstreamUser {
   readonly method: string;
   readonly reuseCheck;
   readonly #context: DataplaneContext;
-  #pool: Pool;
+  readonly #selector: Selector;
   readonly #request: Subrequest;
   readonly #outcome = Promise.withResolvers<Subresponse>();
   readonly #timer: Timer;
-  readonly #tried: Backend[] = [];
   readonly #onAbort = (): void => this.#reject(this.#request.signal?.reason);
-  #backend: Backend | null = null;
   #queue: Upstreams | null = null;
   #connection: UpstreamHandle | null = null;
   #hasReconnected = false;
@@ -56,13 +70,14 @@ class PendingSubrequest implements UpstreamUser {
 
   constructor(context: DataplaneContext, pool: Pool, request: Subrequest) {
     this.#context = context;
-    this.#pool = pool;
+    this.#selector = new SubrequestSelector(context);
     this.#request = request;
     this.method = request.method;
     this.reuseCheck = SAFE_METHODS.has(request.method) ? REUSE_CHECK.none : REUSE_CHECK.recent;
     this.#timer = context.timers.after(request.timeoutMs, () => this.#timeOut());
     request.signal?.addEventListener('abort', this.#onAbort);
-    this.#tryNextBackend(ERROR.noBackend);
+    this.#selector.start(pool);
+    this.#acquire(false);
   }
 
   get result(): Promise<Subresponse> {
@@ -75,7 +90,7 @@ class PendingSubrequest implements UpstreamUser {
   }
 
   hasLostBackend(): boolean {
-    return stillConfigured(this.#currentPool(), this.#backend) === null;
+    return this.#selector.hasLostBackend();
   }
 
   assigned(connection: UpstreamHandle): void {
@@ -87,8 +102,9 @@ class PendingSubrequest implements UpstreamUser {
   upstreamReady({ out }: UpstreamHandle): void {
     const { method, target, headers = [], body } = this.#request;
     const fields = toFields(headers);
-    if (this.#backend !== null && !fields.some(({ id }) => id === FIELD.host))
-      fields.unshift(HOST_NAME.with(backendAuthority(this.#backend)));
+    const { backend } = this.#selector;
+    if (backend !== null && !fields.some(({ id }) => id === FIELD.host))
+      fields.unshift(HOST_NAME.with(backendAuthority(backend)));
     const bodyBytes = body?.length ?? 0;
     if (bodyBytes > 0 || !SAFE_METHODS.has(method)) fields.push(CONTENT_LENGTH.with(String(bodyBytes)));
     out.requestHead({ method, target, fields });
@@ -101,18 +117,13 @@ class PendingSubrequest implements UpstreamUser {
 
   connectFailed(error: HttpError): void {
     this.#connection = this.#queue = null;
-    if (error === ERROR.noBackend) this.#tried.pop();
-    else if (this.#backend !== null && error !== ERROR.queueFull && error !== ERROR.queueTimeout) {
-      this.#backend.runtime.suspectUntilMs = this.#context.nowMs() + SUSPECT_MS;
-      this.#record(true);
-    }
-    this.#tryNextBackend(error);
+    if (this.#selector.afterConnectFailure(error)) this.#acquire(false);
+    else this.#fail(error);
   }
 
   requestRefused(error: HttpError, refusal: Refusal): void {
     this.#connection = null;
-    if ((refusal === 'connection-full' || refusal === 'busy') && this.#backend !== null)
-      this.#acquireAgain(this.#backend);
+    if (refusal === 'connection-full' || refusal === 'busy') this.#acquireAgain();
     else this.#reconnect(error);
   }
 
@@ -122,12 +133,12 @@ class PendingSubrequest implements UpstreamUser {
     const wasStale = connection?.isReused === true && !connection.hasResponse;
     if (wasStale && (connection.isUnread || SAFE_METHODS.has(this.method))) this.#reconnect(error);
     // A healthy backend also closes the connection if a client's body is too large for it.
-    else if ((this.#request.body?.length ?? 0) > 0) this.#failWithoutEjection(error);
-    else this.#fail(error, true);
+    else if ((this.#request.body?.length ?? 0) > 0) this.#fail(error, OUTCOME.possiblyFailed);
+    else this.#fail(error, OUTCOME.failed);
   }
 
   responseHead(head: ResponseHead): boolean {
-    this.#record(head.status >= 500);
+    this.#record(head.status >= 500 ? OUTCOME.failed : OUTCOME.responded);
     this.#status = head.status;
     this.#headers = toPairs(head.fields).filter(([name]) => !isReservedHeader(name));
     return false;
@@ -156,64 +167,42 @@ class PendingSubrequest implements UpstreamUser {
   switchedProtocols(): void {}
   upstreamDrain(): void {}
 
-  /** A deleted pool may only have been renamed, so it finishes the subrequests that it has accepted. */
-  #currentPool(): Pool {
-    return this.#context.table().pools.get(this.#pool.spec.name) ?? this.#pool.latest;
-  }
-
-  #tryNextBackend(error: HttpError): void {
-    const tried = this.#tried;
-    const pool = this.#currentPool();
-    if (tried.length > pool.spec.retry.attempts) return this.#fail(error);
-    this.#pool = pool;
-    // A random key spreads subrequests over a pool that hashes client addresses.
-    const pick = { clientIp: String(this.#context.random()), path: '', query: '', header: () => undefined, tried };
-    this.#backend = this.#pool.pick(pick);
-    if (this.#backend === null) return this.#fail(error);
-    tried.push(this.#backend);
-    this.#acquire(this.#backend, false);
-  }
-
   #reconnect(error: HttpError): void {
-    if (this.#hasReconnected || this.#backend === null) return this.#fail(error, true);
+    if (this.#hasReconnected) return this.#fail(error, OUTCOME.failed);
     this.#hasReconnected = true;
-    this.#acquireAgain(this.#backend);
+    this.#acquireAgain();
   }
 
-  #acquireAgain(backend: Backend): void {
-    if (this.hasLostBackend()) this.connectFailed(ERROR.noBackend);
-    else this.#acquire(backend, true);
+  #acquireAgain(): void {
+    if (this.#selector.keepOrReplace()) this.#acquire(true);
+    else this.#fail(ERROR.noBackend);
   }
 
-  #acquire(backend: Backend, fresh: boolean): void {
+  #acquire(fresh: boolean): void {
+    const { backend, pool } = this.#selector;
+    if (backend === null || pool === null) return this.#fail(ERROR.noBackend);
     this.#sentMs = Infinity;
-    this.#queue = upstreamPoolOf(backend, this.#pool, this.#context);
+    this.#queue = upstreamPoolOf(backend, pool, this.#context);
     const connection = this.#queue.acquire(this, fresh);
     if (connection !== null) this.assigned(connection);
   }
 
-  #record(hasFailed: boolean): void {
-    const request = { backend: this.#backend, pool: this.#pool, engine: { context: this.#context } };
-    recordOutcome(request, hasFailed, this.#status !== 0);
+  #record(outcome: Outcome): void {
+    recordOutcome(this.#context, this.#selector.backend, outcome, { afterStatus: this.#status });
   }
 
   /** A filter's timeout includes the time in the queue, which clients control, so only the pool's may eject a backend. */
   #timeOut(): void {
-    const { responseTimeoutMs } = this.#pool.spec.upstream;
+    const responseTimeoutMs = this.#selector.pool?.spec.upstream.responseTimeoutMs ?? 0;
     const isOverdue = responseTimeoutMs > 0 && this.#context.nowMs() - this.#sentMs >= responseTimeoutMs;
-    if (isOverdue || this.#connection === null) this.#fail(ERROR.upstreamTimeout, isOverdue);
-    else this.#failWithoutEjection(ERROR.upstreamTimeout);
+    if (isOverdue) this.#record(OUTCOME.failed);
+    else if (this.#connection !== null) this.#record(OUTCOME.possiblyFailed);
+    this.#fail(ERROR.upstreamTimeout);
   }
 
-  #failWithoutEjection(error: HttpError): void {
-    if (this.#status < 500) this.#backend?.runtime.penalty.failed(this.#context.nowMs(), this.#status !== 0);
-    this.#fail(error);
-  }
-
-  #fail({ reason }: HttpError, isCausedByBackend = false): void {
-    // The head of a 5xx response has already been counted as a failure.
-    if (isCausedByBackend && this.#status < 500) this.#record(true);
-    this.#reject(new Error(`the request to pool ${this.#pool.spec.name} failed: ${reason}`));
+  #fail({ reason }: HttpError, outcome?: Outcome): void {
+    if (outcome !== undefined) this.#record(outcome);
+    this.#reject(new Error(`the request to pool ${this.#selector.pool?.spec.name} failed: ${reason}`));
   }
 
   #reject(error: unknown): void {

@@ -6,6 +6,8 @@
  */
 import {
   type BackendDelta,
+  type BackendState,
+  type Grade,
   gradeBackend,
   hash32,
   type PoolSpec,
@@ -20,6 +22,7 @@ import type { PoolMark } from './runtime-registry.ts';
 import type { Backend, PickContext, Pool, PoolWaiting } from './table.ts';
 
 const KEY_SEED = 0x464c4f54;
+const REMOVED = gradeBackend({ state: 'maintenance', weight: 0, verdict: 'down' });
 
 export class BackendPool implements Pool {
   readonly spec: PoolSpec;
@@ -39,6 +42,13 @@ export class BackendPool implements Pool {
     this.#byId = new Map(backends.map((backend) => [backend.id, backend]));
     this.#inputs = options.inputs;
     this.#mark = options.mark;
+    const previous = this.#mark.latest;
+    if (previous !== null)
+      for (const {
+        id,
+        spec: { state },
+      } of backends)
+        forgetIfEnabled(previous.backend(id), state);
     this.#mark.latest = this;
   }
 
@@ -54,6 +64,7 @@ export class BackendPool implements Pool {
   update({ id, weight, state, verdict, upSinceMs }: BackendDelta): void {
     const backend = this.#byId.get(id);
     if (backend === undefined) return;
+    forgetIfEnabled(backend, state);
     const isOverridden = this.#overridden?.has(id) === true;
     if (isOverridden) this.#overridden?.set(id, verdict);
     backend.spec = {
@@ -155,9 +166,19 @@ export class BackendPool implements Pool {
     return pickFrom(tiers, keyHash, wasTried);
   }
 
+  grade({ id, runtime }: Backend): Grade {
+    const current = this.#byId.get(id);
+    return current?.runtime === runtime ? gradeBackend(current.spec, this.plan().fallback) : REMOVED;
+  }
+
   servesPinned(backend: Backend): boolean {
     return gradeBackend(backend.spec, this.plan().fallback).keepsSessions;
   }
+}
+
+/** Failures during a drain or maintenance were probably planned, so they must not count once the backend is back. */
+function forgetIfEnabled(before: Backend | null, state: BackendState): void {
+  if (state === 'enabled' && before !== null && before.spec.state !== 'enabled') before.runtime.forgetFailures();
 }
 
 function isSuspect(backend: Backend, nowMs: number): boolean {

@@ -4,7 +4,6 @@ import {
   type HealthOverlay,
   NO_HEALTH_OVERLAY,
   overlayVerdicts,
-  type PoolSpec,
   type RoutingSnapshot,
   type RoutingUpdate,
 } from '@flotilla/shared';
@@ -14,7 +13,7 @@ import type { LogClock } from './log-clock.ts';
 import type { PickInputs } from './pick-plan.ts';
 import { prepareListener } from './prepare-listener.ts';
 import type { RuntimeRegistry } from './runtime-registry.ts';
-import type { Backend, BackendRuntime, Pool } from './table.ts';
+import type { BackendRuntime, Pool } from './table.ts';
 
 const RETIRED_POOLS_PER_STEP_COUNT = 256;
 
@@ -97,10 +96,4 @@ export class CurrentTable {
     for (const { down, up = [] } of [previous, this.#overlay])
       for (const { pool, id } of [...down, ...up]) pools.get(pool)?.override(id, here(pool, id), upSinceMs);
   }
-}
-
-/** Whether the backend's consecutive errors have reached the limit in its pool's outlier policy. */
-export function isOutlier(backend: Backend, spec: PoolSpec | undefined): boolean {
-  const limit = spec?.outlier?.consecutiveErrors ?? 0;
-  return limit > 0 && backend.runtime.consecutiveErrors >= limit;
 }

@@ -4,7 +4,7 @@
  * A request keeps its route until it ends, and its pool for one attempt, so it never sees a partial change. State
  * that must survive a change (in-flight counts, pooled connections, suspicion) lives in {@link BackendRuntime}.
  */
-import type { BackendSpec, ListenerSpec, PoolSpec, RoutingSnapshot, UpstreamSpec } from '@flotilla/shared';
+import type { BackendSpec, Grade, ListenerSpec, PoolSpec, RoutingSnapshot, UpstreamSpec } from '@flotilla/shared';
 import type { FailurePenalty } from '../balancing/failure-penalty.ts';
 import type { CountedRoute } from '../metrics/route-counters.ts';
 import type { AlgorithmKind } from './algorithms.ts';
@@ -92,6 +92,8 @@ export interface Pool {
   readonly waiting: PoolWaiting;
   /** The newest version of this pool, or its last one if it has been deleted. */
   readonly latest: Pool;
+  /** Returns what work a backend of any version of this pool may get now. One that was removed or moved gets none. */
+  grade(backend: Backend): Grade;
   /** Whether sessions that are pinned to this backend may keep using it. This includes a draining backend. */
   servesPinned(backend: Backend): boolean;
 }
@@ -102,12 +104,12 @@ export interface PoolWaiting {
 }
 
 export interface PickContext {
-  clientIp: string;
-  path: string;
-  query: string;
+  readonly clientIp: string;
+  readonly path: string;
+  readonly query: string;
   header(lowerName: string): string | undefined;
   /** Backends already tried for this request. */
-  tried: Backend[];
+  readonly tried: readonly Backend[];
   /** Set by `pick` if all backends are full and the request can wait for any of them. */
   waitsForPool?: boolean;
 }

@@ -2,11 +2,11 @@
 import type { BackendSpec, ControlToProxy, ProxyToControl } from '@flotilla/shared';
 import { Affinity } from '../affinity/affinity.ts';
 import { SharedPinTable } from '../affinity/shared-pin-table.ts';
-import { SUSPECT_MS } from '../limits.ts';
-import { CurrentTable, isOutlier } from '../routing/current-table.ts';
+import { CurrentTable } from '../routing/current-table.ts';
 import { LogClock } from '../routing/log-clock.ts';
 import { privateCounts, RuntimeRegistry } from '../routing/runtime-registry.ts';
 import type { Backend } from '../routing/table.ts';
+import { OUTCOME, type Outcome, recordOutcome } from '../upstream/outcome.ts';
 
 const SLOTS_COUNT = 1_024;
 
@@ -65,19 +65,27 @@ export class ModelProxy {
     while (pool?.spec.affinity) {
       const { backend, setCookie } = this.#affinity.choose(pool, pool.spec.affinity, session);
       if (backend === null) break;
-      const { id, runtime } = backend;
+      const { id } = backend;
       attempts.push(id);
       const response = send(backend.spec);
-      runtime.suspectUntilMs = response === null ? performance.now() + SUSPECT_MS : 0;
-      runtime.consecutiveErrors = response?.status === 200 ? 0 : runtime.consecutiveErrors + 1;
-      if (isOutlier(backend, pool.spec))
-        this.#post({ type: 'outlier', pool: name, backend: id, consecutiveErrors: runtime.consecutiveErrors });
+      this.#record(backend, response === null ? OUTCOME.connectFailed : OUTCOME.connected);
       if (response !== null) {
+        this.#record(backend, response.status === 200 ? OUTCOME.responded : OUTCOME.failed);
         if (response.setCookie !== '') this.#affinity.learn(pool, backend, [response.setCookie]);
         return { backend: id, attempts, cookie: /^([^;]+)/.exec(setCookie)?.[1] ?? response.setCookie };
       }
       tried.push(backend);
     }
     return { backend: null, attempts, cookie: '' };
+  }
+
+  #record(backend: Backend, outcome: Outcome): void {
+    const reportOutlier = ({ pool, id, runtime: { consecutiveErrors } }: Backend): void =>
+      this.#post({ type: 'outlier', pool, backend: id, consecutiveErrors });
+    recordOutcome(
+      { nowMs: () => performance.now(), table: () => this.#routing.table(), reportOutlier },
+      backend,
+      outcome,
+    );
   }
 }

@@ -34,7 +34,7 @@ import { SessionTickets } from '../listeners/tls-tickets.ts';
 import { UdpSocketUse } from '../listeners/udp-socket-use.ts';
 import { StatsRecorder } from '../metrics/stats-recorder.ts';
 import { engineOf, type HttpEngine } from '../request/engine.ts';
-import { CurrentTable, isOutlier } from '../routing/current-table.ts';
+import { CurrentTable } from '../routing/current-table.ts';
 import { LogClock } from '../routing/log-clock.ts';
 import { RuntimeRegistry, sharedCounts } from '../routing/runtime-registry.ts';
 import type { Backend } from '../routing/table.ts';
@@ -345,7 +345,6 @@ class ProxyThread {
 
   #reportOutlier(backend: Backend): void {
     const { runtime } = backend;
-    if (!isOutlier(backend, this.#routing.table().pools.get(backend.pool)?.spec)) return;
     // Rate-limit reports, because every further error also exceeds the limit.
     const nowMs = performance.now();
     if (nowMs - (this.#reported.get(runtime) ?? -Infinity) < OUTLIER_REPORT_MS) return;

@@ -163,7 +163,7 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
   }
 
   #connect(user: UpstreamUser): UpstreamConnection {
-    const { runtime, timers } = this.#options;
+    const { timers } = this.#options;
     const { spec, dialer } = this.#settings;
     const queue = this.#queue;
     const addresses = spec.proxyProtocol === 'none' ? null : user.proxiedAddresses();
@@ -172,7 +172,6 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
       addresses: () => addresses,
       connected() {
         timeout.cancel();
-        if (runtime.suspectUntilMs !== 0) runtime.suspectUntilMs = 0;
         queue.reached();
         if (spec.proxyProtocol !== 'none' && spec.tls === null && addresses !== null)
           connection.out.text(proxyHeader(spec.proxyProtocol, addresses));

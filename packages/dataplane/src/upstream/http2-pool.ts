@@ -101,8 +101,6 @@ export class Http2Pool implements Upstreams, SessionPool, StreamPool {
   }
 
   reached(): void {
-    const { runtime } = this.#options;
-    if (runtime.suspectUntilMs !== 0) runtime.suspectUntilMs = 0;
     this.#queue.reached();
   }
 

@@ -8,6 +8,7 @@ import type { Backend, BackendRuntime, Pool } from '../routing/table.ts';
 import { credentialsOf } from './dial.ts';
 import { Http1Pool } from './http1-pool.ts';
 import { Http2Pool } from './http2-pool.ts';
+import { recordOutcome } from './outcome.ts';
 import { PoolQueue } from './pool-queue.ts';
 
 export function upstreamPoolOf(backend: Backend, pool: Pool, context: DataplaneContext): Http1Pool | Http2Pool {
@@ -25,7 +26,8 @@ export function upstreamPoolOf(backend: Backend, pool: Pool, context: DataplaneC
   }
   // If the protocol has changed, retire the old pool. Its requests in flight finish normally.
   retireUpstream(runtime);
-  const options = { host: backend.host, port: backend.port, access: context, runtime, timers: context.timers };
+  const record = recordOutcome.bind(null, context, backend);
+  const options = { host: backend.host, port: backend.port, access: context, runtime, timers: context.timers, record };
   const upstreams = new PoolClass(options, spec, tls);
   runtime.upstream = upstreams;
   return upstreams;

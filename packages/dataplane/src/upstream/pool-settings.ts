@@ -9,10 +9,12 @@ import type { Timers } from '../base/timers.ts';
 import type { BackendRuntime } from '../routing/table.ts';
 import type { DialTarget } from '../wire/dial-lookup.ts';
 import { Dialer } from './dial.ts';
+import type { Outcome } from './outcome.ts';
 
 export interface UpstreamPoolOptions extends DialTarget {
   readonly runtime: BackendRuntime;
   readonly timers: Timers;
+  readonly record: (outcome: Outcome) => void;
 }
 
 export class PoolSettings {

@@ -53,11 +53,7 @@ test.each(['http1', 'h2c'] as const)(
 test('waits only once per backend outage', () => {
   let nowMs = 1;
   const timers = new Timers(() => nowMs);
-  const probe = new ReconnectProbe(
-    { host: '127.0.0.1', port: 9, runtime: { suspectUntilMs: 0 } },
-    timers,
-    () => undefined,
-  );
+  const probe = new ReconnectProbe({ host: '127.0.0.1', port: 9, record: () => {} }, timers, () => undefined);
   probe.refused(200);
   expect(probe.isWaiting).toBe(true);
   nowMs += 1_000;

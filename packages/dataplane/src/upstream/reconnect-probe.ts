@@ -7,12 +7,12 @@ import { connect } from 'node:net';
 import { isSocketPath } from '@flotilla/shared';
 import { UnixSocket } from '@flotilla/shared/runtime';
 import type { Timers } from '../base/timers.ts';
-import { RECONNECT_PROBE_MS, SUSPECT_MS } from '../limits.ts';
-import type { BackendRuntime } from '../routing/table.ts';
+import { RECONNECT_PROBE_MS } from '../limits.ts';
 import type { DialTarget } from '../wire/dial-lookup.ts';
+import { OUTCOME, type Outcome } from './outcome.ts';
 
 interface Target extends DialTarget {
-  readonly runtime: Pick<BackendRuntime, 'suspectUntilMs'>;
+  readonly record: (outcome: Outcome) => void;
 }
 
 export class ReconnectProbe {
@@ -41,6 +41,7 @@ export class ReconnectProbe {
 
   reached(): void {
     this.#untilMs = 0;
+    this.#target.record(OUTCOME.connected);
   }
 
   #scheduleProbe(): void {
@@ -51,9 +52,9 @@ export class ReconnectProbe {
   }
 
   #probe(): void {
-    const { host, port, runtime } = this.#target;
+    const { host, port, record } = this.#target;
     // Requests that can use another backend must not choose this one and wait.
-    runtime.suspectUntilMs = this.#timers.nowMs + SUSPECT_MS;
+    record(OUTCOME.unreachable);
     const socket = isSocketPath(host) ? new UnixSocket(this.#target) : connect({ host, port });
     const timeout = this.#timers.after(this.#untilMs - this.#timers.nowMs, () => socket.destroy());
     // Errors are handled by the `close` event that follows.

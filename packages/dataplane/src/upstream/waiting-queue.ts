@@ -2,14 +2,11 @@
  * A FIFO queue of requests that need one specific backend, which is full or briefly unreachable. Its length and waiting
  * time are bounded. These requests have priority over those in the pool's queue, which can use any backend.
  */
-import type { Timers } from '../base/timers.ts';
 import { ERROR } from '../message/errors.ts';
 import { PENDING_DEFAULT_MAX_COUNT, QUEUE_POLL_MS } from '../limits.ts';
-import type { BackendRuntime } from '../routing/table.ts';
 import { QueueHead, takeTicket } from '../routing/waiting-order.ts';
-import type { DialTarget } from '../wire/dial-lookup.ts';
 import { ReconnectProbe } from './reconnect-probe.ts';
-import type { PoolSettings } from './pool-settings.ts';
+import type { PoolSettings, UpstreamPoolOptions } from './pool-settings.ts';
 import { type CountedQueue, type RequestPath, trackQueue } from './queue-lengths.ts';
 import { Sweeper } from './sweeper.ts';
 import type { UpstreamUser } from './user.ts';
@@ -20,9 +17,7 @@ interface Waiting {
   readonly deadlineMs: number;
 }
 
-export interface WaitingQueueOptions extends DialTarget {
-  readonly runtime: BackendRuntime;
-  readonly timers: Timers;
+export interface WaitingQueueOptions extends UpstreamPoolOptions {
   /** Assigns a connection to a user that has reached the front of the queue, and already counts as in flight. */
   serve(user: UpstreamUser): void;
 }

@@ -1,0 +1,223 @@
+/**
+ * Selects the backends for one request, subrequest, TCP connection or UDP session. It owns the current pool, the
+ * backends that were tried and the pool's retry policy. A subclass identifies the client and its route.
+ */
+import { gradeBackend, type RetrySpec, routeSplit } from '@flotilla/shared';
+import type { DataplaneContext } from '../base/context.ts';
+import { ERROR, type HttpError } from '../message/errors.ts';
+import type { Backend, PickContext, Pool, PoolWaiting, RouteTable } from '../routing/table.ts';
+import { OUTCOME, recordOutcome } from './outcome.ts';
+import { RetryBudget } from './retry-budget.ts';
+
+export type Failure = RetrySpec['on'][number];
+type Accepts = (backend: Backend, pool: Pool) => boolean;
+
+/** Most requests are never retried, so they share this list. */
+const NONE_TRIED: readonly Backend[] = [];
+/** The key is the part of a pool that survives table swaps. */
+const budgets = new WeakMap<PoolWaiting, RetryBudget>();
+
+export abstract class Selector implements PickContext {
+  abstract readonly clientIp: string;
+  waitsForPool = false;
+  protected readonly context: DataplaneContext;
+  #pool: Pool | null = null;
+  #backend: Backend | null = null;
+  #tried = NONE_TRIED;
+  #retriesCount = 0;
+
+  constructor(context: DataplaneContext) {
+    this.context = context;
+  }
+
+  get pool(): Pool | null {
+    return this.#pool;
+  }
+
+  get backend(): Backend | null {
+    return this.#backend;
+  }
+
+  get tried(): readonly Backend[] {
+    return this.#tried;
+  }
+
+  /** The retries that count toward `retry.attempts`. */
+  get retriesCount(): number {
+    return this.#retriesCount;
+  }
+
+  // ---- what differs between protocols ----
+
+  get path(): string {
+    return '';
+  }
+
+  get query(): string {
+    return '';
+  }
+
+  header(_lowerName: string): string | undefined {
+    return undefined;
+  }
+
+  /** Whether the connections to a backend have a queue that waits for its restart. If not, use {@link startOver}. */
+  protected get queuesForRestart(): boolean {
+    return true;
+  }
+
+  /** Returns the backend of the client's session, or the choice of the pool's algorithm. */
+  protected abstract pick(pool: Pool): Backend | null;
+
+  /** Returns the pool that takes over from a deleted one, or null if the work must fail. */
+  protected abstract successorOf(deleted: Pool): Pool | null;
+
+  // ---- choosing ----
+
+  /** Makes the first choice. Returns null if no backend is available. */
+  start(pool: Pool): Backend | null {
+    this.#pool = pool;
+    return this.#choose(false);
+  }
+
+  /** Chooses again for work that has reached the front of a queue. */
+  chooseFromQueue(): Backend | null {
+    return this.#choose(true);
+  }
+
+  /** Whether the chosen backend was removed, has changed its address or is in maintenance. */
+  hasLostBackend(): boolean {
+    return stillConfigured(this.#currentPool(), this.#backend) === null;
+  }
+
+  /** Keeps the backend for another attempt, or replaces it if it is out of service. Returns false if none is left. */
+  keepOrReplace(): boolean {
+    return !this.hasLostBackend() || this.#chooseAnother();
+  }
+
+  /**
+   * Prefers another backend of the same priority, if the retry policy allows it. The busy one has not failed, so it
+   * keeps its sessions and hash keys, and the request can return to it if the other one is down.
+   */
+  leaveBusyBackend(): void {
+    const { pool, backend, tried } = this;
+    if (pool === null || backend === null || pool.spec.affinity !== null || pool.kind.hashes) return;
+    if (!allows(pool.spec.retry, 'connect-failure', this.#retriesCount)) return;
+    this.#tried = [...tried, backend];
+    this.#chooseAnother(({ spec }) => spec.priority === backend.spec.priority);
+    this.#tried = tried;
+  }
+
+  /** A queued retry can be left without a backend. Its failure then belongs to the last one that was tried. */
+  settle(): void {
+    this.#backend ??= this.#tried.at(-1) ?? null;
+  }
+
+  // ---- retrying ----
+
+  /** Adds a request to those of which the retry budget allows a fraction. */
+  countRequest(): void {
+    if (this.#pool !== null) budgetOf(this.#pool).request(this.context.timers.nowMs);
+  }
+
+  /** Chooses another backend if the pool's policy allows it. The caller must know that repeating the work is safe. */
+  retry(failure: Failure, accepts?: Accepts): boolean {
+    const { pool, backend, context } = this;
+    if (pool === null || backend === null) return false;
+    const policy = pool.latest.spec.retry;
+    if (!allows(policy, failure, this.#retriesCount)) return false;
+    // A failed connection has put no load on the pool, so it needs no budget.
+    const isFree = failure === 'connect-failure';
+    if (!isFree && !budgetOf(pool).tryRetry(context.timers.nowMs, policy.budgetRatio, policy.budgetMinCount))
+      return false;
+    this.#tried = [...this.#tried, backend];
+    if (!this.#chooseAnother(accepts)) return false;
+    this.#retriesCount++;
+    context.stats.retry(pool.spec.name, String(failure));
+    return true;
+  }
+
+  /** Handles an error of a backend's HTTP connections or of their queue. Returns true if there is a backend to try. */
+  afterConnectFailure(error: HttpError): boolean {
+    const failed = this.#backend;
+    // The backend left service while the request was in its queue, which does not count as an attempt.
+    if (error === ERROR.noBackend) return this.#chooseAnother();
+    // A request that has timed out in a queue is not queued again.
+    if (error === ERROR.queueTimeout)
+      return this.retry('connect-failure', (other, pool) => other.runtime !== failed?.runtime && !pool.isFull(other));
+    if (error !== ERROR.queueFull) recordOutcome(this.context, failed, OUTCOME.connectFailed);
+    return this.retry('connect-failure');
+  }
+
+  /** Begins a new round of attempts, in which the backends that have failed are candidates again. */
+  startOver(): void {
+    this.#tried = NONE_TRIED;
+    this.#retriesCount = 0;
+    const backend = this.#choose(false);
+    if (backend !== null) this.context.stats.retry(backend.pool, 'connect-failure');
+  }
+
+  /** If there is no acceptable backend, keeps the previous one for the log and returns false. */
+  #chooseAnother(accepts?: Accepts): boolean {
+    const { pool, backend, waitsForPool } = this;
+    const other = this.#choose(false);
+    if (other !== null && this.#pool !== null && accepts?.(other, this.#pool) !== false) return true;
+    this.#pool = pool;
+    this.#backend = backend;
+    this.waitsForPool = waitsForPool;
+    return false;
+  }
+
+  #choose(isQueued: boolean): Backend | null {
+    const pool = this.#currentPool();
+    this.waitsForPool = false;
+    if (pool === null) return (this.#backend = null);
+    // A slot that another thread has freed goes to the work that is already waiting for this pool.
+    if (!isQueued || pool.waiting !== this.#pool?.waiting) pool.waiting.queue?.serve();
+    this.#pool = pool;
+    this.#backend = this.pick(pool);
+    // If no other backend is left, wait in the queue of the last one tried, which may come back within reconnectMs.
+    if (this.#backend === null && pool.spec.upstream.reconnectMs > 0 && this.queuesForRestart) {
+      this.#backend = stillConfigured(pool, this.#tried.at(-1) ?? null);
+      this.#tried = this.#tried.slice(0, -1);
+    }
+    return this.#backend;
+  }
+
+  /** The pool may have changed while the work waited, and the address of a removed backend may have a new owner. */
+  #currentPool(): Pool | null {
+    const pool = this.#pool;
+    return pool === null ? null : (this.context.table().pools.get(pool.spec.name) ?? this.successorOf(pool));
+  }
+}
+
+/** Returns a pool of the route that has only backends of the deleted pool. Work that has passed older rules may use it. */
+export function renamedPool(context: DataplaneContext, deleted: Pool, route: RouteTable): Pool | null {
+  const addresses = new Set(deleted.latest.backends.map(addressOf));
+  const renamed = routeSplit(route.spec)
+    .flatMap(({ pool, weight }) => (weight === 0 ? [] : (context.table().pools.get(pool) ?? [])))
+    .find(({ backends }) => backends.length > 0 && backends.every((backend) => addresses.has(addressOf(backend))));
+  return renamed ?? null;
+}
+
+function allows({ on, attempts }: RetrySpec, failure: Failure, retriesCount: number): boolean {
+  if (retriesCount >= attempts) return false;
+  // This retry is always safe, and the only one that TCP has. A list such as [503] must not turn off its failover.
+  if (failure === 'connect-failure') return on.length > 0;
+  if (on.includes(failure)) return true;
+  // The proxy reports a reset as 502 and a timeout as 504, so a policy that retries those statuses covers them too.
+  return (failure === 'reset' && on.includes(502)) || (failure === 'timeout' && on.includes(504));
+}
+
+/** Returns the current version of a backend if the configuration allows it any work, whatever its health. */
+export function stillConfigured(pool: Pool | null, backend: Backend | null): Backend | null {
+  const current = pool === null || backend === null ? null : pool.backend(backend.id);
+  return current !== null && current.runtime === backend?.runtime && gradeBackend(current.spec, 'all').keepsOpen
+    ? current
+    : null;
+}
+
+const budgetOf = ({ waiting }: Pool): RetryBudget =>
+  budgets.get(waiting) ?? budgets.getOrInsert(waiting, new RetryBudget());
+
+const addressOf = ({ host, port }: Backend): string => `${host}:${port}`;
