@@ -64,6 +64,10 @@ it('prints one snapshot of top if there is no terminal', async () => {
   expect(stdout).toContain('3 of 3 nodes ready');
   for (const id of ['n1', 'n2', 'n3']) expect(stdout).toMatch(new RegExp(`${id} +(leader|follower) +yes +yes`));
   for (const id of ['b1', 'b2', 'b3']) expect(stdout).toMatch(new RegExp(`api +${id} +up +100 +\\d`));
+  await waitFor('the latency of a backend', async () => {
+    await (await fetch(`http://127.0.0.1:${cluster.node('n1').webPort}/`)).text();
+    return /api +b\d .*\d m?s +[\d.]+ m?s +n1/.test((await run('top', '--every', '200')).stdout);
+  });
 });
 
 it('returns the status of one node through another', async () => {
@@ -358,6 +362,7 @@ it('continues watching through another node when the first one dies', async () =
   await cluster.leader();
   expect((await run('weight', 'api/b1', '99')).code).toBe(0);
   await watching.waitForOutput(/config +revision \d+ by anonymous: backend api\/b1: weight \d+ → 99/);
+  expect(watching.output).toMatch(/^\d{4}-\d\d-\d\dT[\d:.]+Z .* config /m);
   expect(watching.output).toContain('reconnecting');
   expect(await watching.end('SIGINT')).toMatchObject({ code: 0 });
 });

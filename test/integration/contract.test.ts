@@ -221,6 +221,7 @@ describe('metrics', () => {
   it.each([
     ['flotilla_requests_total', 'listener,pool,backend,code_class'],
     ['flotilla_request_duration_seconds_bucket', 'listener,pool,le'],
+    ['flotilla_backend_request_duration_seconds_bucket', 'pool,backend,le'],
     ['flotilla_connections', 'listener'],
     ['flotilla_backend_connections', 'pool,backend'],
     ['flotilla_backend_up', 'pool,backend'],

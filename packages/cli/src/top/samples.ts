@@ -7,6 +7,8 @@ export interface Sample {
 
 export function parseSamples(text: string): Sample[] {
   return text.split('\n').flatMap((line) => {
+    // Histogram buckets make up most of the text, and `top` does not use them.
+    if (line.includes('_bucket{')) return [];
     const match = /^([a-zA-Z_:][\w:]*)(?:\{(.*)\})?\s+(\S+)/.exec(line);
     if (match === null) return [];
     const labels: Record<string, string> = {};

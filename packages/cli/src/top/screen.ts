@@ -3,7 +3,7 @@ import { colors, compareIds, duration, nodesText, renderList } from '../output/i
 import type { TopBackend, TopNode, TopView } from './source.ts';
 
 /** Sort orders for backends. The `s` key cycles through them. */
-export const SORTS = ['name', 'requests', 'errors'] as const;
+export const SORTS = ['name', 'requests', 'errors', 'latency'] as const;
 export type TopSort = (typeof SORTS)[number];
 
 /** On terminals narrower than this, names are shortened to leave room for the other columns. */
@@ -44,7 +44,12 @@ function nodeTable(nodes: readonly TopNode[], maxCount: number): string {
 }
 
 function sorted(backends: readonly TopBackend[], sort: TopSort): TopBackend[] {
-  const by = { name: () => 0, requests: (row: TopBackend) => row.perSecond ?? 0, errors: errorsOf }[sort];
+  const by = {
+    name: () => 0,
+    requests: (row: TopBackend) => row.perSecond ?? 0,
+    errors: errorsOf,
+    latency: (row: TopBackend) => row.p99Ms ?? 0,
+  }[sort];
   const name = ({ pool, backend }: TopBackend): string => `${pool}/${backend}`;
   return backends.toSorted((a, b) => by(b) - by(a) || (name(a) < name(b) ? -1 : 1));
 }
@@ -61,6 +66,7 @@ const short = (name: string): string =>
     : `${name.slice(0, NAME_SHOWN_CHARS / 2)}…${name.slice(1 - NAME_SHOWN_CHARS / 2)}`;
 
 const errorsOf = (row: TopBackend): number => row.errorsPerSecond ?? 0;
+const latency = (ms: number | null): string => (ms !== null && ms < 10 ? `${ms.toFixed(1)} ms` : duration(ms));
 const rate = (perSecond: number | null): string | null => perSecond?.toFixed(1) ?? null;
 
 const NODE_COLUMNS = [
@@ -84,6 +90,8 @@ const BACKEND_COLUMNS = [
   { title: 'weight', get: (row: TopBackend) => row.weight },
   { title: 'req/s', get: (row: TopBackend) => rate(row.perSecond) },
   { title: '5xx/s', get: (row: TopBackend) => rate(row.errorsPerSecond) },
+  { title: 'p50', get: (row: TopBackend) => latency(row.p50Ms) },
+  { title: 'p99', get: (row: TopBackend) => latency(row.p99Ms) },
   { title: 'observers', get: (row: TopBackend) => row.observers },
   { title: 'reason', get: (row: TopBackend) => row.reason },
 ];

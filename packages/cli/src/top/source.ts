@@ -30,6 +30,9 @@ export interface TopBackend {
   /** Requests per second, summed over all reachable nodes. */
   readonly perSecond: number | null;
   readonly errorsPerSecond: number | null;
+  /** Percentiles of the recent response times on all nodes, or null without responses. */
+  readonly p50Ms: number | null;
+  readonly p99Ms: number | null;
 }
 
 export interface TopView {
@@ -61,6 +64,8 @@ export class TopSource {
       client.get('GET /v1/members', { query: LOCAL_READ }),
       client.get('GET /v1/health', { query: LOCAL_READ }),
     ]);
+    // Old versions lack this route.
+    const traffic = client.once('GET /v1/traffic').catch(() => null);
     const statuses = await Promise.all(
       members.items.map(({ id }) => client.once('GET /v1/members/:id/status', { params: { id } }).catch(() => null)),
     );
@@ -68,6 +73,7 @@ export class TopSource {
     this.#rates.update(counted, performance.now());
     const [anyCounted = []] = counted.values();
     const weights = sumOf(anyCounted, 'flotilla_backend_weight', () => true);
+    const usages = new Map((await traffic)?.backends.map((usage) => [`${usage.pool}/${usage.backend}`, usage]));
     return {
       server: own.server,
       counted: [...counted.keys()],
@@ -89,6 +95,8 @@ export class TopSource {
           weight: weights.get(key) ?? null,
           perSecond: this.#rates.ofBackend(key)?.perSecond ?? null,
           errorsPerSecond: this.#rates.ofBackend(key)?.errorsPerSecond ?? null,
+          p50Ms: usages.get(key)?.p50Ms ?? null,
+          p99Ms: usages.get(key)?.p99Ms ?? null,
         };
       }),
     };

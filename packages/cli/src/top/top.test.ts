@@ -15,6 +15,8 @@ const backend = (id: string, perSecond: number, errorsPerSecond: number): TopBac
   weight: 100,
   perSecond,
   errorsPerSecond,
+  p50Ms: id === 'b1' ? null : 0.4,
+  p99Ms: id === 'b1' ? null : 2_000 / perSecond,
 });
 
 const view: TopView = {
@@ -115,6 +117,8 @@ describe('top', () => {
     expect(order(text)).toEqual(['b1', 'b2', 'b3']);
     expect(order(renderTop(view, 'requests'))).toEqual(['b2', 'b1', 'b3']);
     expect(order(renderTop(view, 'errors'))).toEqual(['b3', 'b1', 'b2']);
+    expect(order(renderTop(view, 'latency'))).toEqual(['b3', 'b2', 'b1']);
+    expect(text).toMatch(/b3 .* 0\.4 ms +2\.0 s/);
   });
 
   it('shows NO QUORUM when the quorum is lost', () => {

@@ -130,6 +130,8 @@ describe('the watch stream', () => {
     const stopAgain = watch(first, resumed);
     await waitFor('what was missed', () => resumed.includes(`id: ${second}`));
     expect(resumed).not.toContain(`id: ${first}`);
+    const [{ timeMs }] = (await node.request('/v1/events?kind=config')).body.items;
+    expect(resumed.find((line) => line.includes(`"revision":${second}`))).toContain(`"timeMs":${timeMs}`);
     stopAgain();
   });
 

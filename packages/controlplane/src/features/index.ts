@@ -2,6 +2,7 @@
 import type { Feature } from '../node/feature.ts';
 import { acme } from './acme/index.ts';
 import { certificates } from './certificates/index.ts';
+import { changeLog } from './change-log/index.ts';
 import { commits } from './commits/index.ts';
 import { configuration } from './configuration/index.ts';
 import { credentials } from './credentials/index.ts';
@@ -54,4 +55,5 @@ export const FEATURES: readonly Feature[] = [
   providers,
   guards,
   commits,
+  changeLog,
 ];

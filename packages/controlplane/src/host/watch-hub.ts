@@ -14,6 +14,8 @@ export type WatchEvent = WatchChange & {
   readonly id: string;
   /** A watcher that is up to date with this log index has seen the event. */
   readonly index: number;
+  /** Applies unless `data` has a more exact time. */
+  readonly timeMs: number;
 };
 
 export type Watcher = (event: WatchEvent) => void;
@@ -75,11 +77,11 @@ export class WatchHub {
   }
 
   /** Publishes the changes, if any, made by the log entries up to `index`. */
-  applied(index: number, changes: readonly WatchChange[]): void {
+  applied(index: number, changes: readonly WatchChange[], timeMs = Date.now()): void {
     for (const [at, change] of changes.entries()) {
       if (at < changes.length - 1) this.#extraCount += 1;
       else this.#moveTo(index);
-      this.#publish({ ...change, id: this.#id(), index });
+      this.#publish({ ...change, id: this.#id(), index, timeMs });
     }
     this.#moveTo(index);
   }
@@ -90,7 +92,7 @@ export class WatchHub {
    */
   noticed(change: WatchChange, logIndex: number): void {
     this.#extraCount += 1;
-    this.#publish({ ...change, id: this.#id(), index: Math.max(logIndex, this.#index) + 1 }, true);
+    this.#publish({ ...change, id: this.#id(), index: Math.max(logIndex, this.#index) + 1, timeMs: Date.now() }, true);
   }
 
   #moveTo(index: number): void {

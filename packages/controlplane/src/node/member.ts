@@ -221,7 +221,7 @@ export class Member {
     this.learnerFlush.changed(changes, this.host.state);
     this.#publishPins();
     const ofFeatures = this.hooks.flatMap((hooks) => hooks.watchEvents?.(changes) ?? []);
-    watch.applied(index, watchEvents(this.host.state, changes, ofFeatures));
+    watch.applied(index, watchEvents(this.host.state, changes, ofFeatures), this.host.state.meta.logTimeMs);
     if (changes.members.length > 0) {
       this.#connect();
       // Fetch the status of new and replaced members at once.

@@ -6,6 +6,7 @@ import { activeSteering } from '../features/configuration/state/index.ts';
 import { nameOf } from '../host/cluster-host.ts';
 import { COLLECT_TIMEOUT_MS, SHARE_FIRST_SAMPLE_MS } from '../limits.ts';
 import { backendFamilies, backendLoads } from '../metrics/backend-families.ts';
+import { BackendLatencies } from '../metrics/backend-latencies.ts';
 import type { ControlMetrics, RaftGauges } from '../metrics/control-metrics.ts';
 import { currentStats } from '../metrics/current-stats.ts';
 import { trafficFamilies } from '../metrics/exposition.ts';
@@ -29,6 +30,7 @@ export interface ScrapeOptions {
 export class Scrape {
   readonly #options: ScrapeOptions;
   readonly #shares = new Shares();
+  readonly #latencies = new BackendLatencies();
 
   constructor(options: ScrapeOptions) {
     this.#options = options;
@@ -57,6 +59,7 @@ export class Scrape {
     const state = member?.host.state;
     const pools = poolFamily(settings.witness === true ? null : snapshot, publisher.overlay, dnsPools(member));
     const traffic = trafficFamilies(state === undefined ? stats : stats.map((thread) => currentStats(thread, state)));
+    const latencies = this.#latencies.families(stats, (key) => state?.backends.has(key) ?? true);
     const node = nodeFamilies({
       ready: settings.witness === true ? null : ready,
       operational: settings.witness === true ? null : operational,
@@ -65,7 +68,7 @@ export class Scrape {
       freeBytes: await freeBytesOf(settings.dataDir),
     });
     const features = this.#options.features().flatMap((feature) => feature.metrics?.(member) ?? []);
-    const families = [...traffic, ...backends, pools, ...features];
+    const families = [...traffic, ...backends, ...latencies, pools, ...features];
     return metrics.text(raftGauges(member), [...node, ...families]);
   }
 }

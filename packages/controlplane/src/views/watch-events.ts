@@ -1,6 +1,6 @@
 /** Converts changes of the replicated state into watch events, which are the same on every node. */
 import type { WatchChange } from '@flotilla/shared';
-import type { Changes, ReadonlyState } from '../state-machine/index.ts';
+import { backendKey, type Changes, type ReadonlyState } from '../state-machine/index.ts';
 import { drainView, healedView } from './status.ts';
 
 /**
@@ -17,11 +17,19 @@ function* changesOf(state: ReadonlyState, changes: Changes): Generator<WatchChan
   if (changes.revision) {
     const row = state.history.get(String(state.meta.revision));
     const { revision } = state.meta;
-    const { author = '', summary = '', action = '' } = row ?? {};
-    yield { type: 'config', data: { revision, author, action, summary } };
+    const { author = '', summary = '', action = '', timeMs = state.meta.logTimeMs } = row ?? {};
+    yield { type: 'config', data: { revision, author, action, summary, timeMs } };
   }
-  for (const { pool, id, from, to, reason } of changes.verdicts)
-    yield { type: 'verdict', data: { pool, backend: id, from, verdict: to, reason } };
+  // A batch that is replayed after a restart can span hours, so each verdict needs the time of its own entry.
+  const events = Map.groupBy(changes.events, ({ target }) => target);
+  for (const { pool, id, from, to, reason } of changes.verdicts) {
+    const key = backendKey(pool, id);
+    const own = events.get(key) ?? [];
+    // The first success of a new backend has no event.
+    const event = own[0]?.summary.startsWith(`${to}:`) === true ? own.shift() : own[0];
+    const timeMs = event?.timeMs ?? state.verdicts.get(key)?.sinceMs ?? state.meta.logTimeMs;
+    yield { type: 'verdict', data: { pool, backend: id, from, verdict: to, reason, timeMs } };
+  }
   for (const id of changes.members) {
     const row = state.members.get(id);
     const data =

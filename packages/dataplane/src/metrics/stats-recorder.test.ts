@@ -39,6 +39,7 @@ test('reports counters by listener, pool, backend and status class', () => {
   expect(row?.[2]?.[0]).toBe(1);
   expect(row?.[2]?.at(-1)).toBe(1);
   expect(row?.[3]).toBeCloseTo(70.0084);
+  expect(snapshot.latencies.map((latency) => latency[3])).toEqual([expect.closeTo(0.0034, 6), 70]);
   expect(stats.snapshot()).toEqual(snapshot);
 });
 

@@ -18,8 +18,10 @@ import { type CountedRoute, countersOf, type RouteCounters, takeCounts } from '.
 const CODE_CLASSES = ['none', '1xx', '2xx', '3xx', '4xx', '5xx'] as const;
 /** The index of the first duration bucket in a backend's counts, which start with the status classes. */
 const FIRST_BUCKET = CODE_CLASSES.length;
+/** The index of the total duration in milliseconds, which follows the buckets. */
+const DURATION_SUM = FIRST_BUCKET + DURATION_BUCKETS_SECONDS.length + 1;
 
-const newCounts = (): number[] => Array.from({ length: FIRST_BUCKET + DURATION_BUCKETS_SECONDS.length + 1 }, () => 0);
+const newCounts = (): number[] => Array.from({ length: DURATION_SUM + 1 }, () => 0);
 
 /** The errors of connections that a wrong certificate, protocol or limit causes. Denying a client is not one of them. */
 const CONNECTION_FAILURE = /^(tls-|client-hello-|proxy-header-|max-connections$|bad-method$|bad-request-line$)/;
@@ -50,7 +52,6 @@ class PoolStats {
   readonly backends = new Map<string, number[]>();
   /** Duration buckets for upgrades, streams and pruned backends. They count only toward the pool. */
   readonly streams = newCounts();
-  sumMs = 0;
 }
 
 export class ListenerStats {
@@ -93,7 +94,7 @@ export class ListenerStats {
     const bucket = bucketOf(durationMs);
     const timed = status < FINAL_STATUS_MIN ? stats.streams : counts;
     timed[FIRST_BUCKET + bucket] = (timed[FIRST_BUCKET + bucket] as number) + 1;
-    stats.sumMs += durationMs;
+    timed[DURATION_SUM] = (timed[DURATION_SUM] as number) + durationMs;
   }
 
   /** Returns the counters of one of the listener's routes, and includes them in the next report. */
@@ -193,7 +194,8 @@ export class StatsRecorder {
       for (const [filter, events] of listener.filters)
         for (const [event, count] of events) part.filters.push([name, filter, event, count]);
       for (const [pool, stats] of listener.pools) {
-        const all = stats.streams.slice(FIRST_BUCKET);
+        const all = stats.streams.slice(FIRST_BUCKET, DURATION_SUM);
+        let allMs = stats.streams[DURATION_SUM] as number;
         for (const [backend, counts] of stats.backends) {
           if (part.requests.length >= STATS_PART_BACKENDS_COUNT) {
             yield { stats: part, hasMore: true };
@@ -203,11 +205,14 @@ export class StatsRecorder {
             const count = counts[at] as number;
             if (count > 0) part.requests.push([name, pool, backend, codeClass, count]);
           }
-          const buckets = counts.slice(FIRST_BUCKET);
+          const buckets = counts.slice(FIRST_BUCKET, DURATION_SUM);
+          const sumMs = counts[DURATION_SUM] as number;
+          allMs += sumMs;
           for (let at = 0; at < buckets.length; at++) all[at] = (all[at] as number) + (buckets[at] as number);
-          if (backend !== '' && buckets.some((count) => count > 0)) part.latencies.push([pool, backend, buckets]);
+          if (backend !== '' && buckets.some((count) => count > 0))
+            part.latencies.push([pool, backend, buckets, sumMs / 1000]);
         }
-        part.durations.push([name, pool, all, stats.sumMs / 1000]);
+        part.durations.push([name, pool, all, allMs / 1000]);
       }
     }
     for (const [pool, reasons] of this.#retries)

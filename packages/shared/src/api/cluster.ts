@@ -82,7 +82,7 @@ export const StatusSchema = object({
   uptimeMs: number(),
 });
 
-export const DrainSchema = object({
+export const drainFields = {
   id: string('The node.'),
   phase: oneOf(['withdrawing', 'draining', 'drained']),
   since: logTime('Start of the current phase.'),
@@ -105,7 +105,8 @@ export const DrainSchema = object({
     }),
     'Set if the node was drained automatically because its state differs from that of its peers.',
   ),
-});
+};
+export const DrainSchema = object(drainFields);
 
 export const healed = nullable(
   object({ at: logTime('When the node returned.'), index: integer('Log index at which the state differed.') }),

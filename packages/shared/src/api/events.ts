@@ -2,8 +2,8 @@
 import Type, { type Static } from 'typebox';
 import { oneOf } from '../schema/index.ts';
 import { verdict } from './backends.ts';
-import { DrainSchema, healed } from './cluster.ts';
-import { boolean, integer, logTime, nullable, object, string, strings } from './fields.ts';
+import { drainFields, healed } from './cluster.ts';
+import { boolean, integer, logTime, nullable, object, optional, string, strings } from './fields.ts';
 import { bgpSessionFields } from './steering.ts';
 
 export const EVENT_KINDS = [
@@ -40,23 +40,24 @@ export const ClusterEventSchema = object({
   previousRevision: nullable(integer()),
 });
 
+const timeMs = optional(logTime('Time of the change; absent up to version 0.5.0.'));
 const membershipChange = { added: strings(), removed: strings() };
 
 /** The `data` of each server-sent event, by its `event` name. */
 export const WATCH_EVENTS = {
-  config: object({ revision: integer(), author: string(), action: string(), summary: string() }),
-  discovery: object({ pool: string(), ...membershipChange }),
-  verdict: object({ pool: string(), backend: string(), from: verdict, verdict, reason: string() }),
+  config: object({ revision: integer(), author: string(), action: string(), summary: string(), timeMs }),
+  discovery: object({ pool: string(), ...membershipChange, timeMs }),
+  verdict: object({ pool: string(), backend: string(), from: verdict, verdict, reason: string(), timeMs }),
   member: Type.Union([
-    object({ id: string(), alive: boolean(), ready: boolean(), reasons: strings(), healed }),
-    object({ id: string(), removed: Type.Literal(true) }),
+    object({ id: string(), alive: boolean(), ready: boolean(), reasons: strings(), healed, timeMs }),
+    object({ id: string(), removed: Type.Literal(true), timeMs }),
   ]),
-  leader: object({ id: nullable(string()), term: integer() }),
-  drain: Type.Union([DrainSchema, object({ id: string(), phase: Type.Null() })]),
-  session: object({ pool: string(), key: string(), backend: Type.Null() }),
-  steering: object({ name: string(), address: string(), holder: nullable(string()) }),
-  bgp: object({ node: string(), ...bgpSessionFields }),
-  dns: object({ names: strings(), ...membershipChange }),
+  leader: object({ id: nullable(string()), term: integer(), timeMs }),
+  drain: Type.Union([object({ ...drainFields, timeMs }), object({ id: string(), phase: Type.Null(), timeMs })]),
+  session: object({ pool: string(), key: string(), backend: Type.Null(), timeMs }),
+  steering: object({ name: string(), address: string(), holder: nullable(string()), timeMs }),
+  bgp: object({ node: string(), ...bgpSessionFields, timeMs }),
+  dns: object({ names: strings(), ...membershipChange, timeMs }),
 } as const;
 
 export type AuditEntry = Static<typeof AuditEntrySchema>;

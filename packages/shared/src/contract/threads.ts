@@ -244,7 +244,12 @@ export interface ProxyStats {
    * Response time histograms, with the same buckets, for each backend that has responded. Exchanges whose duration
    * depends on the client, such as WebSockets and TCP connections, are excluded.
    */
-  readonly latencies: readonly (readonly [pool: string, backend: string, buckets: readonly number[]])[];
+  readonly latencies: readonly (readonly [
+    pool: string,
+    backend: string,
+    buckets: readonly number[],
+    sumSeconds: number,
+  ])[];
   readonly retries: readonly (readonly [pool: string, reason: string, count: number])[];
   readonly errors: readonly (readonly [listener: string, reason: string, count: number])[];
   /** The sum of the rows that have left `requests` because their backend or pool is gone. */

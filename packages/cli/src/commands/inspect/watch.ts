@@ -77,7 +77,10 @@ const isTransient = (error: unknown): boolean =>
 
 const lineOf = ({ event, data, id }: ServerEvent): string => {
   const text = eventText(event, data);
-  return `${colors.dim(id.padStart(8))}  ${colors.bold(event.padEnd(8))} ${text}`;
+  // Servers up to version 0.5.0 send no time, and the time of arrival would be wrong for a replayed event.
+  const { timeMs } = parseResponse<{ timeMs?: number }>(data);
+  const time = timeMs === undefined ? '' : `${new Date(timeMs).toISOString()} `;
+  return `${time}${colors.dim(id.padStart(8))}  ${colors.bold(event.padEnd(8))} ${text}`;
 };
 
 const dataOf = ({ event, data, id }: ServerEvent): object => ({ event, data: parseResponse<unknown>(data), id });

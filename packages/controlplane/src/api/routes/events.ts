@@ -99,8 +99,8 @@ function watch(context: ApiContext, request: FastifyRequest, reply: FastifyReply
     'x-accel-buffering': 'no',
   });
   stream.write('retry: 1000\n\n');
-  send = ({ id, type, data }) => {
-    stream.write(`id: ${id}\nevent: ${type}\ndata: ${JSON.stringify(data)}\n\n`);
+  send = ({ id, type, data, timeMs }) => {
+    stream.write(`id: ${id}\nevent: ${type}\ndata: ${JSON.stringify({ ...data, timeMs: data.timeMs ?? timeMs })}\n\n`);
     // Disconnect a slow watcher. It can resume from its last id.
     if (stream.writableLength > WATCH_BACKLOG_MAX_BYTES) stream.destroy();
   };

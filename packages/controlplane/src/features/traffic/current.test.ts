@@ -127,7 +127,10 @@ it('counts 5xx responses and the errors of streams, and sums queues and filter e
 it('sums the rates of nodes with different windows, and merges their histograms', async () => {
   const node = (seconds: number, count: number, windowMs: number) =>
     nodeTraffic(
-      { requests: [['web', 'api', 'b1', '2xx', count]], latencies: [['api', 'b1', histogram(seconds, count)]] },
+      {
+        requests: [['web', 'api', 'b1', '2xx', count]],
+        latencies: [['api', 'b1', histogram(seconds, count), seconds * count]],
+      },
       windowMs,
     );
   const [backend] = (await merged([node(0.001, 980, 10_000), node(1, 20, 2_000)])).backends;

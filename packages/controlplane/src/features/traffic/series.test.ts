@@ -26,6 +26,7 @@ function counted(requests: Readonly<Record<string, number>>, errors = 0): ProxyS
       'api',
       id,
       Array.from({ length: BUCKETS_COUNT }, (_, at) => (FAST[at] ?? 0) * count),
+      0,
     ]),
   };
 }

@@ -109,6 +109,7 @@ export function reviewAddresses(context: Context, ended = new Map<string, Ended>
     // That does not apply if the address was removed from the configuration, because such leases are never renewed.
     if (wanted.has(name) && state.steerers.get(row.holder)?.session === row.session) state.steerers.delete(row.holder);
   }
+  for (const [name, { why }] of ended) if (wanted.has(name)) context.changes.notify('leaseEnds', [name, why]);
   const free = addresses.filter(({ address }) => !state.leases.has(addressLease(address)));
   if (free.length === 0) return;
   const plan = planAddresses(state);

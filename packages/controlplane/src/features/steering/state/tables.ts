@@ -41,6 +41,8 @@ declare module '../../../state/state.ts' {
 
 declare module '../../../state/result.ts' {
   interface Notices {
+    /** A lease that has expired or was released. */
+    readonly leaseEnds: readonly [name: string, reason: string];
     /** A BGP session that was established or has ended. */
     readonly bgp: BgpSession & { readonly node: string };
   }

@@ -1,0 +1,21 @@
+/** Tests the lines about the holders of addresses. */
+import { expect, it } from 'vitest';
+import { TestLog } from '../../state-machine/testing/log.ts';
+import { ClusterChanges } from './cluster-changes.ts';
+
+it('logs each holder of an address once, with the reason why the previous one lost it', () => {
+  const log = new TestLog();
+  for (const id of ['n1', 'n2']) log.join(id);
+  log.run({ type: 'config.replace', document: { steering: { addresses: [{ name: 'web', address: '10.0.0.1/24' }] } } });
+  const lines: string[] = [];
+  const cluster = new ClusterChanges('n1', ({ text, reason }) => lines.push(`${text}: ${reason}`));
+  log.machine.onApplied(({ changes }) => cluster.apply(log.state, changes));
+  for (const id of ['n1', 'n2'])
+    log.run({ type: 'steerer.report', id, session: id, can: ['web'], reasons: [], secretHash: 'aa' });
+  for (const id of ['n1', 'n2']) log.run({ type: 'steerer.leave', id, session: id });
+  expect(lines).toEqual([
+    'address 10.0.0.1/24 (web) is assigned to n1: it had no holder',
+    'address 10.0.0.1/24 (web) is assigned to n2: the process of n1 ended',
+    'address 10.0.0.1/24 (web) has no holder: the process of n2 ended',
+  ]);
+});
