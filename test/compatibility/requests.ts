@@ -39,6 +39,8 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ['GET', '/v1/listeners/{web}', 200],
   ['GET', '/v1/pools/{api}', 200],
   ['GET', '/v1/pools/{api}/backends', 200],
+  ['GET', `${BACKEND}/usage`, 200],
+  ['GET', `${BACKEND}/usage/own`, 200],
   ['GET', BACKEND, 200],
   ['GET', '/v1/certificates/{site}', 200],
   ['GET', '/v1/certificate-status', 200],

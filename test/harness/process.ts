@@ -16,7 +16,7 @@ const LAUNCHER_FLAGS = [
 const CRASH_SIGNALS = new Set<string | null>(['SIGSEGV', 'SIGABRT', 'SIGBUS', 'SIGILL', 'SIGTRAP']);
 /** Commands that cannot run in a thread: they handle signals, spawn, open a data directory or call `process.exit`. */
 const PROCESS_COMMANDS = new Set(
-  'node backend proxy demo lock top trace watch sim bench restore recover log'.split(' '),
+  'node backend proxy demo deploy lock top trace watch sim bench restore recover log'.split(' '),
 );
 /** Environment variables that a command reads on each run. Others are read once, when its code is loaded. */
 const COMMAND_VARIABLES = new Set(['FLOTILLA_SERVER', 'FLOTILLA_TOKEN', 'FLOTILLA_CA']);

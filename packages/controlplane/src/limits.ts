@@ -11,6 +11,10 @@ export const LARGE_BODY_BYTES = 262_144;
 /** The largest `timeoutMs` that a client may request. */
 export const WAIT_MAX_MS = 60_000;
 export const WAIT_DEFAULT_MS = 10_000;
+/** How long a node may take to confirm the state of a backend. A hung node delays a change by this much until it counts as dead. */
+export const CONFIRM_TIMEOUT_MS = 2_000;
+/** From this feature level on, nodes confirm log indexes, report their use of a backend, and check one that returns. */
+export const BACKEND_USAGE_LEVEL = 8;
 /** Delay before retrying a failed request that checks whether a peer serves a revision. */
 export const SERVED_RETRY_MS = 50;
 /** The timeout of that request exceeds the time that the peer may wait by this margin. */

@@ -9,6 +9,9 @@ import { respond } from './respond.ts';
 // An import would also load Node's WebSocket client, which doubles the startup time.
 const { createServer } = process.getBuiltinModule('node:http');
 
+const BACKLOG_COUNT = 4096;
+const RESTART_MS = 1_000;
+
 export interface SampleBackend {
   readonly id: string;
   readonly host: string;
@@ -25,7 +28,14 @@ export async function startSampleBackend(options: {
   /** Use 0 to pick a free port. */
   readonly port: number;
 }): Promise<SampleBackend> {
-  const state = { id: options.id, failing: false };
+  let restarting: NodeJS.Timeout | undefined;
+  const restart = (): void => {
+    if (!server.listening) return;
+    server.close().closeAllConnections();
+    state.failing = false;
+    restarting = setTimeout(() => server.listen({ host: options.host, port, backlog: BACKLOG_COUNT }), RESTART_MS);
+  };
+  const state = { id: options.id, failing: false, restart };
   let requestCount = 0;
   const server = createServer({ keepAliveTimeout: SAMPLE_KEEP_ALIVE_MS, requestTimeout: 0 }, (request, response) => {
     requestCount += 1;
@@ -34,7 +44,7 @@ export async function startSampleBackend(options: {
   server.maxRequestsPerSocket = 0;
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject);
-    server.listen({ host: options.host, port: options.port, backlog: 4096 }, resolve);
+    server.listen({ host: options.host, port: options.port, backlog: BACKLOG_COUNT }, resolve);
   });
   const { port } = server.address() as AddressInfo;
   return {
@@ -44,7 +54,10 @@ export async function startSampleBackend(options: {
     get requestCount() {
       return requestCount;
     },
-    close: () => closeServer(server),
+    close() {
+      clearTimeout(restarting);
+      return closeServer(server);
+    },
   };
 }
 

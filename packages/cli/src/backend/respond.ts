@@ -7,6 +7,8 @@ import { SAMPLE_BODY_MAX_BYTES, SAMPLE_BYTES_MAX, SAMPLE_CHUNK_BYTES, SAMPLE_WAI
 export interface SampleState {
   readonly id: string;
   failing: boolean;
+  /** Acts like a restart of the process: breaks all connections, and refuses new ones for a moment. */
+  readonly restart: () => void;
 }
 
 const CHUNK = Buffer.alloc(SAMPLE_CHUNK_BYTES, 'flotilla');
@@ -22,6 +24,9 @@ export async function respond(state: SampleState, request: IncomingMessage, resp
     case '/fail':
     case '/recover':
       if (request.method === 'POST') state.failing = path === '/fail';
+      break;
+    case '/restart':
+      if (request.method === 'POST') response.once('close', state.restart);
       break;
     case '/slow':
       await sleep(numberParameter(url, 'ms', SAMPLE_WAIT_MAX_MS));

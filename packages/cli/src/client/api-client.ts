@@ -37,6 +37,9 @@ export interface CallOptions {
   readonly retryForMs?: number;
   /** Marks a write as safe to repeat. If there is no definite response within this time, the next server is tried. */
   readonly repeatAfterMs?: number;
+  readonly idempotencyKey?: string;
+  /** Tries the next server after a 404, for a route that older nodes lack. */
+  readonly skipsNotFound?: boolean;
 }
 
 interface ApiCall extends CallOptions {
@@ -125,6 +128,12 @@ export class ApiClient {
   get #ca(): string | null {
     const { ca = null } = this.#options;
     return typeof ca === 'function' ? ca() : ca;
+  }
+
+  /** Adds a server to try after the others. */
+  addServer(server: URL): void {
+    if (this.#servers.some(({ origin }) => origin === server.origin)) return;
+    this.#servers = [...this.#servers, server];
   }
 
   /** Returns a client that uses `token`, and that also trusts `caPem` if this one has its own list of CAs. */
@@ -227,6 +236,7 @@ export class ApiClient {
   /** Tries the servers in order until one returns a definite response. */
   async #tryServers(call: ApiCall): Promise<{ response: HttpResponse; server: URL } | { failure: Error }> {
     const errors: string[] = [];
+    let notFound: { response: HttpResponse; server: URL } | null = null;
     const isRepeatable = call.repeatAfterMs !== undefined;
     let apiError: ApiError | null = null;
     for (const server of this.#servers) {
@@ -241,8 +251,15 @@ export class ApiClient {
           if (result.status === 401) throw new ApiError(result.status, result.text);
           return result;
         });
+        if (call.skipsNotFound === true && response.status === 404) {
+          notFound = { response, server };
+          continue;
+        }
         if (!isRetryable(response) && !(isRepeatable && response.status === 504)) {
-          this.#servers = [server, ...this.#options.servers.filter((other) => other !== server)];
+          this.#servers = [
+            server,
+            ...new Set([...this.#options.servers, ...this.#servers].filter((other) => other !== server)),
+          ];
           return { response, server };
         }
         apiError = new ApiError(response.status, response.text);
@@ -254,6 +271,7 @@ export class ApiClient {
         errors.push(error.message);
       }
     }
+    if (notFound !== null && apiError === null) return notFound;
     return { failure: apiError ?? new UnreachableError(errors) };
   }
 
@@ -296,6 +314,7 @@ export class ApiClient {
   #request(call: ApiCall, extraHeaders: Record<string, string>): ExchangeRequest {
     const headers: Record<string, string> = { accept: 'application/json', ...extraHeaders };
     if (call.ifMatch !== undefined) headers['if-match'] = `"${call.ifMatch}"`;
+    if (call.idempotencyKey !== undefined) headers['idempotency-key'] = call.idempotencyKey;
     if (call.yaml !== undefined) headers['content-type'] = 'application/yaml';
     else if (call.body !== undefined) headers['content-type'] = 'application/json';
     const body = call.yaml ?? (call.body === undefined ? null : JSON.stringify(call.body));

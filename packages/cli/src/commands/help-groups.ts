@@ -8,7 +8,8 @@ const GROUPS: Readonly<Record<string, string>> = {
   'Find requests:': 'explain trace failures',
   'Change the configuration:': 'get apply diff validate schema delete route weight shift certs secrets',
   'Review and undo changes:': 'history audit rollback guards confirm abort',
-  'Operate nodes and backends:': 'node drain undrain maintenance rolling-restart rotate transfer voters backend-setup',
+  'Operate nodes and backends:':
+    'node deploy drain undrain maintenance rolling-restart rotate transfer voters backend-setup',
   'Back up and recover:': 'backup restore recover log',
   'Develop Flotilla:': 'sim bench',
   'Other commands:': 'lock backend version completion man help',

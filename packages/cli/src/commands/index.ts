@@ -24,6 +24,7 @@ import { registerTrace } from './inspect/trace.ts';
 import { registerWatch } from './inspect/watch.ts';
 import { addOldSpellings } from './old-spellings.ts';
 import { registerBackendSetup } from './operations/backend-setup.ts';
+import { registerDeploy } from './operations/deploy.ts';
 import { registerLock } from './operations/lock.ts';
 import { registerMembers } from './operations/members.ts';
 import { registerNode } from './operations/node.ts';
@@ -54,6 +55,7 @@ export const COMMANDS = [
   registerValidate,
   registerSchema,
   registerOperate,
+  registerDeploy,
   registerExplain,
   registerWatch,
   registerTrace,

@@ -30,6 +30,8 @@ const VALUES: Readonly<Record<string, Values>> = {
   '--pool': { names: ['pools'] },
   'certs <name>': { names: ['certificates'] },
   'delete <kind>': { choices: KINDS },
+  'deploy <command>': { paths: 'files' },
+  'deploy <pool>': { names: ['pools'] },
   'drain <target>': { names: ['members', 'backends'] },
   'get <kind>': { choices: ['config', ...KINDS] },
   'lock <command>': { paths: 'files' },

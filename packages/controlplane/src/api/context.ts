@@ -39,6 +39,8 @@ export interface ServingStatus {
   servesAtOnce(revision: number): boolean;
   /** Resolves when the revision is active on the nodes that `wait` selects. Throws NOT_SERVED otherwise. */
   whenServed(query: ServedQuery, wait: Wait, caller: Caller): Promise<void>;
+  /** Waits briefly until a change is in force on these nodes. Returns those that have not confirmed it. */
+  unconfirmed(ids: readonly string[], change: { revision: number; index: number }, caller: Caller): Promise<string[]>;
   /** Reports whether the revision and the given listeners are active on this node. */
   served(query: ServedQuery): Promise<ServedResponse>;
   /** Returns an error for each of the ports that this node cannot open. */

@@ -1,6 +1,7 @@
 /** The runtime parts of all features. Features with replicated state are also listed in `state.ts`. */
 import type { Feature } from '../node/feature.ts';
 import { acme } from './acme/index.ts';
+import { backendUsage } from './backend-usage/index.ts';
 import { certificates } from './certificates/index.ts';
 import { changeLog } from './change-log/index.ts';
 import { commits } from './commits/index.ts';
@@ -42,6 +43,7 @@ export const FEATURES: readonly Feature[] = [
   steeringChecks,
   sites,
   locks,
+  backendUsage,
   explain,
   topology,
   traces,

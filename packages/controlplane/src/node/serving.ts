@@ -1,7 +1,9 @@
 /** Checks whether a revision is being served and whether ports are free, on this node or on all live nodes. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { isWildcard, type PortError, type ServedResponse } from '@flotilla/shared';
 import { canBindTransparently } from '@flotilla/shared/runtime';
 import type { ServingStatus, Wait } from '../api/context.ts';
+import { BACKEND_USAGE_LEVEL, CONFIRM_TIMEOUT_MS } from '../limits.ts';
 import type { Caller } from '../rpc/delegated-call.ts';
 import type { PeerClient, NodePortError } from '../rpc/peer-client.ts';
 import { checkPorts, type PortQuery } from '../rpc/port-check.ts';
@@ -9,6 +11,8 @@ import { refuseUnserved, servedHere, type ServedQuery } from '../rpc/served.ts';
 import type { ControlSettings } from '../ports.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import type { StartupGate } from './startup-gate.ts';
+
+const INDEX_POLL_MS = 5;
 
 export interface ServingOptions {
   readonly settings: ControlSettings;
@@ -36,9 +40,53 @@ export class Serving implements ServingStatus {
     refuseUnserved(revision, [own, ...others]);
   }
 
-  served(query: ServedQuery): Promise<ServedResponse> {
-    this.#options.gate.member?.feed.flush();
-    return servedHere(this.#options.publisher, this.#options.settings.nodeId, query);
+  async unconfirmed(
+    ids: readonly string[],
+    { revision, index }: { revision: number; index: number },
+    caller: Caller,
+  ): Promise<string[]> {
+    const { gate, peerClient } = this.#options;
+    const { state, nodeId } = gate.host();
+    const timeoutMs = CONFIRM_TIMEOUT_MS;
+    const confirms = async (id: string): Promise<boolean> => {
+      if (id === nodeId) return this.#reaches(index, timeoutMs);
+      const row = state.members.get(id);
+      if (row?.alive !== true) return false;
+      const position = `revision=${revision}${row.featureLevel >= BACKEND_USAGE_LEVEL ? `&index=${index}` : ''}`;
+      const path = `/v1/served?${position}&timeoutMs=${timeoutMs}`;
+      const response = await peerClient
+        .call(id, { method: 'GET', path, caller, timeoutMs, keepAlive: true })
+        .catch(() => null);
+      return (response as ServedResponse | null)?.served === true;
+    };
+    const results = await Promise.all(ids.map(confirms));
+    return ids.filter((_id, at) => results[at] !== true);
+  }
+
+  async served(query: ServedQuery): Promise<ServedResponse> {
+    const { gate, publisher, settings } = this.#options;
+    if (query.index !== undefined && !(await this.#reaches(query.index, query.timeoutMs)))
+      return { id: settings.nodeId, served: false, faults: [] };
+    gate.member?.feed.flush();
+    return servedHere(publisher, settings.nodeId, query);
+  }
+
+  /** Resolves to true once all proxy threads route by a state that includes the log entry `index`. */
+  async #reaches(index: number, timeoutMs: number): Promise<boolean> {
+    const { gate, publisher } = this.#options;
+    const endMs = performance.now() + timeoutMs;
+    let published: number | null = null;
+    // Non-voters receive entries in batches unless they read. If the read fails, the wait below times out.
+    if (gate.member !== null && gate.member.host.state.meta.index < index)
+      gate.member.host.read('linearizable').catch(() => undefined);
+    for (;;) {
+      const { member } = gate;
+      if (member !== null && member.host.state.meta.index >= index) published ??= member.feed.flushedIndex();
+      const active = Math.min(...publisher.threads.map(({ activeIndex }) => activeIndex));
+      if (published !== null && active >= published) return true;
+      if (performance.now() >= endMs) return false;
+      await sleep(INDEX_POLL_MS);
+    }
   }
 
   portErrors(query: PortQuery): Promise<readonly PortError[]> {

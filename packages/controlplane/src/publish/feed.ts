@@ -58,6 +58,7 @@ export class Feed {
   readonly #backends = new Map<string, BackendKey>();
   #cached: RoutingSnapshot | null = null;
   #accepts = true;
+  #publishedIndex = 0;
 
   constructor(options: FeedOptions) {
     this.#options = options;
@@ -165,6 +166,12 @@ export class Feed {
     this.#publishDelta();
   }
 
+  /** Publishes what is pending, and returns the index that a thread with the current state has, or null if it is not known yet. */
+  flushedIndex(): number | null {
+    this.flush();
+    return this.#opened && this.#due === null ? this.#publishedIndex : null;
+  }
+
   /** A restarted node begins with the log time on its disk, and would issue cookies that have already expired. */
   #isClockBehind(): boolean {
     return this.#options.state().meta.logTimeMs - performance.now() > this.#clockOffsetMs + PUBLISH_CLOCK_LAG_MS;
@@ -199,6 +206,7 @@ export class Feed {
     const snapshot = this.#compile(due === 'all' ? undefined : due);
     this.#arePartsDue = false;
     const removed = due === 'all' ? undefined : missingFrom(snapshot, due);
+    this.#publishedIndex = snapshot.index;
     this.#clockOffsetMs = snapshot.logTimeMs - performance.now();
     this.#options.publisher.publishSnapshot(this.#withoutWithheld(snapshot), removed);
     this.#options.onSnapshot(snapshot, removed);
@@ -215,6 +223,7 @@ export class Feed {
     }
     this.#backends.clear();
     const { index, revision, logTimeMs } = state.meta;
+    this.#publishedIndex = index;
     this.#clockOffsetMs = logTimeMs - performance.now();
     this.#options.publisher.publishDelta({ index, revision, logTimeMs, backends });
   }

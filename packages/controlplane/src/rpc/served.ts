@@ -9,6 +9,8 @@ import { joinNodeErrors } from './node-errors.ts';
 
 export interface ServedQuery {
   readonly revision: number;
+  /** A log index that must be in force too. Verdicts and the states of provided backends change without a revision. */
+  readonly index?: number | undefined;
   /** The listeners to check, which are those affected by the change. */
   readonly listeners: readonly string[];
   readonly timeoutMs: number;

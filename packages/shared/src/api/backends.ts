@@ -52,6 +52,33 @@ export const BackendLoadSchema = object({
   open: integer('Open requests and tunnels.'),
 });
 
+export const NodeUsageSchema = object({
+  node: string(),
+  status: oneOf(
+    ['seen', 'pending', 'dead'],
+    'A pending node has not confirmed the state. A dead one is not waited for.',
+  ),
+  reason: string('Why the node was not seen, or gives the backend no new work; otherwise empty.'),
+  open: nullable(integer(), 'Requests, tunnels, TCP connections and UDP sessions; if there are none, queued requests.'),
+  othersInService: nullable(integer(), 'The other backends of the pool that this node can use.'),
+});
+
+export const BackendUsageSchema = object({
+  pool: string(),
+  backend: string(),
+  address: string(),
+  state: backendState,
+  enabledSince: logTime('When the backend was last enabled.'),
+  verdict,
+  idle: boolean('The backend is draining or in maintenance, and no live node has work open there.'),
+  used: boolean('The backend is enabled, and healthy for all live nodes that are not drained.'),
+  waitsFor: string('Why the backend is neither idle nor used; otherwise empty.'),
+  sticky: boolean('The pool has sticky sessions, which still reach a draining backend.'),
+  checkedOnReturn: boolean('After it is enabled, the backend must pass a health check before it is used.'),
+  othersInService: integer('The lowest count among the nodes.'),
+  nodes: array(NodeUsageSchema),
+});
+
 export const SessionSchema = object({
   pool: string(),
   key: string('The session key, or a hash of it if it is long or secret.'),
@@ -63,4 +90,6 @@ export const SessionSchema = object({
 export type BackendHealth = Static<typeof BackendHealthSchema>;
 export type DiscoveryStatus = Static<typeof DiscoverySchema>;
 export type BackendLoad = Static<typeof BackendLoadSchema>;
+export type NodeUsage = Static<typeof NodeUsageSchema>;
+export type BackendUsage = Static<typeof BackendUsageSchema>;
 export type StickySession = Static<typeof SessionSchema>;

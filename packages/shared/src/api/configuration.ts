@@ -65,6 +65,10 @@ export const WriteSchema = object({
   created: boolean('The resource did not exist before.'),
   replayed: boolean('This is the stored result of an earlier request with the same `Idempotency-Key`.'),
   index: integer('Log index of the write.'),
+  unconfirmed: Type.Optional(
+    array(string('After a change of the state of a backend: a node that may not have it yet.')),
+  ),
+  warnings: Type.Optional(array(string('For example, that the pool has no usable backend left.'))),
   guarded: optional(boolean('Present if a guard watches the change: see `GET /v1/guards/{revision}`.')),
 });
 

@@ -6,7 +6,14 @@ import Type, { type Static } from 'typebox';
 import { ERROR_CODES, type ErrorCode } from '../errors.ts';
 import { oneOf } from '../schema/index.ts';
 import { ACME_RESPONSES } from './acme.ts';
-import { BackendHealthSchema, BackendLoadSchema, DiscoverySchema, SessionSchema } from './backends.ts';
+import {
+  BackendHealthSchema,
+  BackendLoadSchema,
+  BackendUsageSchema,
+  DiscoverySchema,
+  NodeUsageSchema,
+  SessionSchema,
+} from './backends.ts';
 import { CERTIFICATE_RESPONSES } from './certificates.ts';
 import * as cluster from './cluster.ts';
 import * as config from './configuration.ts';
@@ -105,6 +112,8 @@ export const RESPONSES = {
   'PATCH /v1/secrets/:name': writeOrDryRun,
   'DELETE /v1/secrets/:name': writeOrDryRun,
 
+  'GET /v1/pools/:pool/backends/:name/usage': BackendUsageSchema,
+  'GET /v1/pools/:pool/backends/:name/usage/own': NodeUsageSchema,
   'GET /v1/health': listOf(BackendHealthSchema),
   'GET /v1/discoveries': listOf(DiscoverySchema),
   'GET /v1/explain': ExplanationSchema,

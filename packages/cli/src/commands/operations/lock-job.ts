@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 export const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
 /** Shells report death by a signal as this value plus the signal number. */
-const SIGNALLED = 128;
+export const SIGNALLED = 128;
 const POLL_MS = 100;
 
 /** Unlike `performance.now()`, this clock is the same in all processes of a machine. */

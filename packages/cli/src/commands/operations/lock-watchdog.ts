@@ -12,8 +12,15 @@ export interface Deadlines {
   readonly killAtMs: number;
 }
 
+export interface JobSpec {
+  readonly args: readonly string[];
+  readonly env: NodeJS.ProcessEnv;
+  /** If the command ends by itself, its background processes leave the job. They may be a server that it has started. */
+  readonly leavesBackground?: boolean;
+}
+
 export type WatchdogRequest =
-  | ({ readonly type: 'start'; readonly args: readonly string[]; readonly env: NodeJS.ProcessEnv } & Deadlines)
+  | ({ readonly type: 'start' } & JobSpec & Deadlines)
   | ({ readonly type: 'renewed' } & Deadlines)
   | { readonly type: 'signal'; readonly signal: NodeJS.Signals }
   | { readonly type: 'lost' };
@@ -69,6 +76,10 @@ async function run(request: Extract<WatchdogRequest, { type: 'start' }>): Promis
     void report({ type: 'started', pid: child.pid });
   }
   const code = await waitForExit(child);
+  if (request.leavesBackground === true && lastSignal === undefined && !isLost) {
+    job = undefined;
+    return { type: 'ended', code };
+  }
   // A shell's background processes ignore SIGINT and SIGQUIT.
   if (lastSignal === 'SIGINT' || lastSignal === 'SIGQUIT') job?.signal('SIGTERM');
   if (lastSignal === undefined && !isLost && job?.signal(0)) void report({ type: 'lingering' });

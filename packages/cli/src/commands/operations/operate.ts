@@ -1,7 +1,7 @@
 /** Commands that operate a running cluster: `drain`, `undrain`, `maintenance`, `transfer` and `backup`. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { type BackendConfig, type Config, type DrainStatus, errorText, EXIT } from '@flotilla/shared';
+import { type Config, type DrainStatus, errorText, EXIT } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
 import { type ApiClient, ApiError, type MayLack } from '../../client/index.ts';
 import { apiCommand, apiContext, duration, readWithLocalFallback } from '../../command-base/index.ts';
@@ -19,7 +19,8 @@ import {
   showStep,
   writeOut,
 } from '../../output/index.ts';
-import { backendParams, poolAndBackend } from '../configuration/config.ts';
+import { poolAndBackend } from '../configuration/config.ts';
+import { changeBackend, timeoutOption, type WaitOptions } from './backend-state.ts';
 
 export function registerOperate(program: Command): void {
   program.addCommand(drainCommand());
@@ -47,18 +48,19 @@ function drainCommand(): Command {
     )
     .option('--reason <text>', 'reason to show to other operators (nodes only)')
     .option('--force', 'drain even if that leaves no ready node, no quorum or no BGP route (nodes only)')
-    .option('--wait', 'show progress until the node is drained (nodes only)')
+    .option('--wait', 'show progress until the node is drained, or no node has work open at the backend')
+    .addOption(timeoutOption('how long --wait may take (backends only)'))
     .option('--then-stop', 'wait until the node is drained, then stop it (nodes only)')
     .action(async (target: string, options: DrainOptions, command: Command) => {
-      const { client, format } = apiContext(command);
       if (target.includes('/')) {
-        const response = await setBackendState(client, target, 'draining');
         if (options.deadline !== undefined)
           remark(colors.yellow('--deadline is for nodes; for backends, set drainDeadlineMs of the pool'));
-        if (options.wait || options.thenStop)
-          remark(colors.yellow(`--wait and --then-stop are for nodes; ${target} may still have requests and sessions`));
-        return showDone(format, `${target} gets no new sessions`, response.body);
+        if (options.thenStop) remark(colors.yellow(`--then-stop is for nodes; ${target} keeps running`));
+        return changeBackend(apiContext(command), target, 'draining', options);
       }
+      if (command.getOptionValueSource('timeout') === 'cli')
+        throw new CliError(EXIT.usage, '--timeout is for backends; for nodes, use --deadline');
+      const { client, format } = apiContext(command);
       const params = { id: target };
       const body = {
         ...(options.propagation !== undefined && { propagationMs: options.propagation }),
@@ -74,10 +76,6 @@ function drainCommand(): Command {
       showStep(format, sentence, stop.body);
     })
     .addHelpText('after', examples('drain n2 --wait --reason "kernel update"', 'drain n2 --then-stop', 'drain api/b1'));
-}
-
-function setBackendState(client: ApiClient, target: string, state: BackendConfig['state']) {
-  return client.call('PATCH /v1/pools/:pool/backends/:name', { params: backendParams(target), body: { state } });
 }
 
 /** Prints the drain phase and the number of remaining connections until the node is drained. */
@@ -111,8 +109,7 @@ function progressText({
   return text === undefined ? phase : `${phase}: ${text}`;
 }
 
-interface DrainOptions {
-  readonly wait?: boolean;
+interface DrainOptions extends WaitOptions {
   readonly thenStop?: boolean;
   readonly propagation?: number;
   readonly deadline?: number;
@@ -123,15 +120,17 @@ interface DrainOptions {
 function undrainCommand(): Command {
   return apiCommand('undrain', 'Return a node or a backend to service')
     .argument('<target>', 'node (n1) or backend (api/b1)')
-    .action(async (target: string, _options, command: Command) => {
+    .option('--wait', 'wait until all nodes use the backend (backends only)')
+    .addOption(timeoutOption('how long --wait may take'))
+    .action(async (target: string, options: WaitOptions, command: Command) => {
+      if (target.includes('/')) return changeBackend(apiContext(command), target, 'enabled', options);
+      if (options.wait) throw new CliError(EXIT.usage, '--wait is for backends, such as api/b1');
       const { client, format } = apiContext(command);
-      const result = await (target.includes('/')
-        ? setBackendState(client, target, 'enabled')
-        : endDrain(client, target));
+      const result = await endDrain(client, target);
       if (result === null) showDone(format, `${target} has no drain to end`, { changed: false });
       else showDone(format, `${target} is in service again`, result.body);
     })
-    .addHelpText('after', examples('undrain n2', 'undrain api/b1'));
+    .addHelpText('after', examples('undrain n2', 'undrain api/b1 --wait'));
 }
 
 /**
@@ -153,19 +152,14 @@ function maintenanceCommand(): Command {
   return apiCommand('maintenance', 'Stop all requests to a backend, including those of sticky sessions')
     .argument('<pool/backend>', 'backend, e.g. api/b1', poolAndBackend)
     .option('--end', 'return the backend to service')
-    .action(async (target: string, options: { end?: boolean }, command: Command) => {
-      const { client, format } = apiContext(command);
-      const state = options.end === true ? 'enabled' : 'maintenance';
-      const { body } = await setBackendState(client, target, state);
-      const sentence =
-        options.end === true
-          ? `${target} is in service again`
-          : `${target} gets no requests; to end this: ${FLOTILLA} maintenance ${target} --end`;
-      showDone(format, sentence, body);
+    .option('--wait', 'wait until no node has work open at the backend, or with --end, until all use it')
+    .addOption(timeoutOption('how long --wait may take'))
+    .action(async (target: string, options: WaitOptions & { end?: boolean }, command: Command) => {
+      await changeBackend(apiContext(command), target, options.end === true ? 'enabled' : 'maintenance', options);
     })
     .addHelpText(
       'after',
-      examples('maintenance api/b1', 'maintenance api/b1 --end', 'drain api/b1   # keeps its sessions'),
+      examples('maintenance api/b1 --wait', 'maintenance api/b1 --end', 'drain api/b1   # keeps its sessions'),
     );
 }
 

@@ -13,6 +13,7 @@ const ReadyQuery = Type.Object({
   load: Type.Optional(Type.Unknown({ description: '`true` adds the load of this node. Other values are ignored.' })),
 });
 const ServedQuery = closed({
+  index: Type.Optional(Type.Integer({ minimum: 0, description: 'A log index that must be in force too.' })),
   revision: Type.Integer({ minimum: 0 }),
   timeoutMs: Type.Optional(Type.Integer({ minimum: 0, maximum: WAIT_MAX_MS })),
   listener: Type.Optional(
@@ -23,6 +24,7 @@ const ServedQuery = closed({
   allListeners: Type.Optional(Type.Boolean({ description: 'Check all configured listeners.' })),
 });
 interface ServedParameters {
+  readonly index?: number;
   readonly revision: number;
   readonly timeoutMs?: number;
   readonly listener?: string | string[];
@@ -144,9 +146,9 @@ function statusRoutes(app: FastifyInstance, context: ApiContext): void {
     'GET /v1/served',
     { ...viewer, schema: { tags, summary: 'Wait until this node uses a revision', querystring: ServedQuery } },
     (request) => {
-      const { revision, timeoutMs = 0, listener = [], allListeners } = request.query as ServedParameters;
+      const { revision, index, timeoutMs = 0, listener = [], allListeners } = request.query as ServedParameters;
       const listeners = allListeners === true ? (context.host().state.order.get('listeners') ?? []) : [listener].flat();
-      return context.serving.served({ revision, timeoutMs, listeners });
+      return context.serving.served({ revision, index, timeoutMs, listeners });
     },
   );
 

@@ -32,6 +32,7 @@ import { etag } from '../../api/revision.ts';
 import { addRoute } from '../../api/route.ts';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
 import { clusterLevel, IF_ABSENT_LEVEL, type ReadonlyState } from '../../state-machine/index.ts';
+import { confirmState } from './backend-state.ts';
 import { canonicalResource } from './canonical.ts';
 import { type GuardParameters, hasGuardParameters, withGuardParameters } from './guard-query.ts';
 import { servedItems, withoutProvided } from './served-items.ts';
@@ -244,7 +245,9 @@ function changeWithBody(
   if (route.kind === 'backend' && Number.isInteger(body['weight']) && Object.keys(body).length === 1)
     return change(context, route, exchange, (ref) => draft(ref, body));
   const write = (usesTls: boolean): Promise<WriteResult> =>
-    change(context, route, exchange, (ref) => draft(ref, canonicalResource(route.schema, body, usesTls)));
+    change(context, route, exchange, (ref) => draft(ref, canonicalResource(route.schema, body, usesTls))).then(
+      (result) => (route.kind === 'backend' && 'state' in body ? confirmState(context, request, result) : result),
+    );
   const keepsPool = route.kind === 'backend' || (route.kind === 'pool' && request.method === 'PATCH');
   const addresses = keepsPool ? (body['address'] ?? body['backends']) : undefined;
   if (addresses === undefined || !JSON.stringify(addresses).includes('://')) return write(false);

@@ -1,0 +1,139 @@
+/** Changes the state of a backend, and waits until the nodes report the effect. */
+import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Option } from 'commander';
+import { type BackendState, type BackendUsage, EXIT } from '@flotilla/shared';
+import { CliError } from '../../cli-error.ts';
+import { type ApiClient, ApiError } from '../../client/index.ts';
+import { type ApiContext, duration } from '../../command-base/index.ts';
+import { FLOTILLA } from '../../invocation.ts';
+import { DRAIN_POLL_MS } from '../../limits.ts';
+import { colors, remark, showDone, showStep } from '../../output/index.ts';
+import { backendParams } from '../configuration/config.ts';
+
+/** A healthy node responds within this time even if it has to wait for an unresponsive peer. */
+export const FAILOVER = { repeatAfterMs: 6_000 } as const;
+const PROGRESS_EVERY_MS = 1_000;
+
+export const warn = (text: string): void => remark(colors.yellow(`warning: ${text}`));
+export const isNotFound = (error: unknown): boolean => error instanceof ApiError && error.code === 'NOT_FOUND';
+
+export function timeoutOption(description: string): Option {
+  return new Option('--timeout <time>', description)
+    .default(300_000, '5m')
+    .argParser(duration({ plausibleMinMs: 1_000 }));
+}
+
+export interface UsageWait {
+  readonly until: (usage: BackendUsage) => boolean;
+  readonly timeoutMs: number;
+  /** The wait fails if the backend contradicts this, because then another operator has changed it. */
+  readonly isEnabled: boolean;
+  /** Describes what the wait is for, if that is not the effect of the backend's state. */
+  readonly progress?: string;
+}
+
+export class BackendControl {
+  readonly #client: ApiClient;
+  readonly #checkpoint: () => void;
+  readonly #reportedDead = new Set<string>();
+
+  /** `checkpoint` runs before each request, and throws to cancel the work. */
+  constructor(client: ApiClient, checkpoint: () => void = () => undefined) {
+    this.#client = client;
+    this.#checkpoint = checkpoint;
+  }
+
+  async setState(target: string, state: BackendState) {
+    this.#checkpoint();
+    // The key keeps a suspended node from applying its copy of the request after later changes.
+    const call = { params: backendParams(target), body: { state }, idempotencyKey: randomUUID(), ...FAILOVER };
+    return (await this.#client.call('PATCH /v1/pools/:pool/backends/:name', call)).body;
+  }
+
+  async usage(target: string): Promise<BackendUsage> {
+    this.#checkpoint();
+    const call = { params: backendParams(target), ...FAILOVER };
+    const read = () => this.#client.get('GET /v1/pools/:pool/backends/:name/usage', { ...call, skipsNotFound: true });
+    const usage = await read().catch(async (error: unknown) => {
+      if (!isNotFound(error)) throw error;
+      // If the backend exists, it is the route that the servers lack.
+      await this.#client.get('GET /v1/pools/:pool/backends/:name', call);
+      throw new CliError(
+        EXIT.unavailable,
+        `cannot wait for ${target}: use --server with a node of version 0.6.0 or later`,
+      );
+    });
+    for (const { node, status } of usage.nodes) {
+      if (status !== 'dead' || this.#reportedDead.has(node)) continue;
+      this.#reportedDead.add(node);
+      warn(
+        `not waiting for ${node}, which has no contact with the cluster; if it still runs, it has the previous state`,
+      );
+    }
+    return usage;
+  }
+
+  /** Returns the last report, which does not meet the condition if the time ran out. */
+  async wait(target: string, { until, timeoutMs, isEnabled, progress }: UsageWait): Promise<BackendUsage> {
+    const endMs = performance.now() + timeoutMs;
+    let shown = { text: '', atMs: -Infinity };
+    for (;;) {
+      const usage = await this.usage(target);
+      if ((usage.state === 'enabled') !== isEnabled)
+        throw new CliError(EXIT.failure, `the state of ${target} has meanwhile been changed to ${usage.state}`);
+      const atMs = performance.now();
+      if (until(usage) || atMs >= endMs) return usage;
+      const text = progress ?? usage.waitsFor;
+      if (text !== shown.text && atMs - shown.atMs >= PROGRESS_EVERY_MS) {
+        remark(`  ${text}`);
+        shown = { text, atMs };
+      }
+      await sleep(DRAIN_POLL_MS);
+    }
+  }
+}
+
+/** Describes a backend that is idle or used, naming only the nodes that have reported it. */
+export function effectText({ pool, backend, used, nodes }: BackendUsage): string {
+  const seen = nodes.filter(({ status, reason }) => status === 'seen' && (!used || reason === ''));
+  return `${pool}/${backend} ${used ? 'is in service' : 'has nothing open'} on ${seen.map(({ node }) => node).join(', ')}`;
+}
+
+export interface WaitOptions {
+  readonly wait?: boolean;
+  readonly timeout: number;
+}
+
+/** Runs `drain`, `maintenance` or `undrain` for a backend. */
+export async function changeBackend(
+  { client, format }: ApiContext,
+  target: string,
+  state: BackendState,
+  options: WaitOptions,
+): Promise<void> {
+  const control = new BackendControl(client);
+  const response = await control.setState(target, state);
+  // Versions up to 0.5.0 do not wait for their peers.
+  const unconfirmed = ('unconfirmed' in response && response.unconfirmed) || ['other nodes'];
+  const except = unconfirmed.length === 0 ? '' : ` (not confirmed by ${unconfirmed.join(', ')})`;
+  const sentence = {
+    enabled: `${target} is enabled${except}, and gets requests once it is healthy`,
+    draining: `${target} gets no new sessions${except}`,
+    maintenance: `${target} gets no requests${except}; to end this: ${FLOTILLA} maintenance ${target} --end`,
+  }[state];
+  if ('index' in response) response.warnings?.forEach(warn);
+  if (options.wait !== true) return showDone(format, sentence, response);
+  if (format === 'table') showStep(format, sentence, response);
+  const isEnabled = state === 'enabled';
+  const until = ({ idle, used }: BackendUsage): boolean => idle || used;
+  const usage = await control.wait(target, { until, isEnabled, timeoutMs: options.timeout });
+  if (!until(usage))
+    throw new CliError(
+      EXIT.failure,
+      `timed out: ${target} is not ${isEnabled ? 'in service' : 'idle'} (${usage.waitsFor}); its state remains ${usage.state}`,
+    );
+  showDone(format, effectText(usage), { ...response, usage });
+  if (usage.state === 'draining' && usage.sticky)
+    warn(`sticky sessions still reach ${target}; before you stop it, run: ${FLOTILLA} maintenance ${target} --wait`);
+}

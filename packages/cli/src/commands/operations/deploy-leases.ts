@@ -1,0 +1,94 @@
+/** The leases of `flotilla deploy`: the lock of a pool, and markers on the backends that it has taken out of service. */
+import { createHash } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type BackendUsage, EXIT, type Lease } from '@flotilla/shared';
+import { CliError } from '../../cli-error.ts';
+import type { ApiClient } from '../../client/index.ts';
+import { LOCK_RETRY_MS } from '../../limits.ts';
+import { remark } from '../../output/index.ts';
+import { FAILOVER } from './backend-state.ts';
+import { acquire, HeldLock, isHeld } from './held-lock.ts';
+
+/** This outlasts an election together with a failover from an unresponsive node. */
+const LOCK_TTL_MS = 15_000;
+/** A second run is refused as soon as it sees a renewal. */
+const RENEW_EVERY_MS = 1_000;
+/** The longest lease that the API grants. */
+const MARKER_TTL_MS = 3_600_000;
+
+/** The hash keeps the name unique within the 63 characters that a lease may have. */
+function leaseName(subject: string): string {
+  const hash = createHash('sha256').update(subject).digest('hex').slice(0, 8);
+  return `deploy-${subject.replace('/', '-').slice(0, 47)}-${hash}`;
+}
+
+async function findLease(client: ApiClient, name: string): Promise<Lease | undefined> {
+  return (await client.get('GET /v1/leases', FAILOVER)).items.find((lease) => lease.name === name);
+}
+
+/** Fails if a running deployment has the lock, but waits for the lock of a killed one to expire. */
+export async function lockPool(client: ApiClient, pool: string): Promise<HeldLock> {
+  const name = leaseName(pool);
+  let first: Lease | undefined;
+  for (;;) {
+    try {
+      const grant = await acquire(client, name, { ttl: LOCK_TTL_MS, wait: false, ...FAILOVER });
+      return new HeldLock(client, grant, RENEW_EVERY_MS);
+    } catch (error) {
+      if (!isHeld(error)) throw error;
+    }
+    const lease = await findLease(client, name);
+    if (lease !== undefined) {
+      if (first === undefined) remark(`${lease.holder} has locked pool ${pool}; checking whether it still runs`);
+      first ??= lease;
+      if (lease.renewed !== first.renewed)
+        throw new CliError(EXIT.failure, `another deployment of pool ${pool} is running (${lease.holder})`);
+    }
+    await sleep(LOCK_RETRY_MS);
+  }
+}
+
+/** The time makes a marker invalid if an operator has since enabled the backend and taken it out again. */
+const markerText = ({ enabledSince }: BackendUsage): string => `unfinished deployment (${enabledSince})`;
+
+/** Tells a later run, on any machine, that a deployment and not an operator has taken a backend out of service. */
+export class Marker {
+  readonly #client: ApiClient;
+  readonly #name: string;
+
+  constructor(client: ApiClient, target: string) {
+    this.#client = client;
+    this.#name = leaseName(target);
+  }
+
+  async isSet(usage: BackendUsage): Promise<boolean> {
+    return (await findLease(this.#client, this.#name))?.holder === markerText(usage);
+  }
+
+  async set(usage: BackendUsage): Promise<void> {
+    const call = { params: { name: this.#name }, ...FAILOVER };
+    const holder = markerText(usage);
+    const lease = await findLease(this.#client, this.#name);
+    if (lease?.holder === holder) {
+      await this.#client.call('PUT /v1/leases/:name', { ...call, body: { token: lease.token } });
+      return;
+    }
+    if (lease !== undefined) await this.clear();
+    await this.#client
+      .call('POST /v1/leases/:name', { ...call, body: { holder, ttlMs: MARKER_TTL_MS } })
+      .catch((error: unknown) => {
+        // After a failover, the request conflicts with its own first attempt.
+        if (!isHeld(error)) throw error;
+      });
+  }
+
+  async clear(): Promise<void> {
+    const lease = await findLease(this.#client, this.#name);
+    if (lease === undefined) return;
+    await this.#client.call('DELETE /v1/leases/:name', {
+      params: { name: this.#name },
+      query: { token: lease.token },
+      ...FAILOVER,
+    });
+  }
+}

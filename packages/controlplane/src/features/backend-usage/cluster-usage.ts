@@ -1,0 +1,104 @@
+/** Collects the reports of all nodes on a backend, and decides whether it is idle or used. */
+import {
+  type ApiResponse,
+  type BackendHealth,
+  type BackendUsage,
+  errorText,
+  exclusionReason,
+  type MemberStatus,
+  type NodeUsage,
+} from '@flotilla/shared';
+import { kernelPool } from '@flotilla/shared/schema';
+import { BACKEND_USAGE_LEVEL, CONFIRM_TIMEOUT_MS, SERVED_SLACK_MS } from '../../limits.ts';
+import type { NodeServices } from '../../node/feature.ts';
+import type { Caller } from '../../rpc/delegated-call.ts';
+import { backendKey, clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
+import { kernelServices } from '../steering/index.ts';
+import { type BackendRef, behind, ownUsage, rowsOf, unseen } from './own-usage.ts';
+
+type Get = (path: string) => Promise<unknown>;
+
+export async function clusterUsage(node: NodeServices, ref: BackendRef, caller: Caller): Promise<BackendUsage> {
+  const { api } = node;
+  const host = api.host();
+  await host.read('linearizable');
+  const { state } = host;
+  const { index, revision } = state.meta;
+  const { pool, backend } = rowsOf(state, ref);
+  const health = state.verdicts.get(backendKey(ref.pool, ref.name));
+  const reportOf = async ({ id, featureLevel }: MemberStatus): Promise<NodeUsage> => {
+    if (id === api.nodeId) return ownUsage(node, ref, index);
+    // One failed call does not show that a node has stopped serving, so only the cluster's decision counts.
+    if (state.members.get(id)?.alive !== true) return unseen(id, 'dead', 'it has no contact with the cluster');
+    const timeoutMs = CONFIRM_TIMEOUT_MS + SERVED_SLACK_MS;
+    const get: Get = (path) => api.callMember(id, { method: 'GET', path, caller, timeoutMs, keepAlive: true });
+    try {
+      if (featureLevel < BACKEND_USAGE_LEVEL) return await olderNodeUsage(id, get, ref, revision);
+      return (await get(`/v1/pools/${ref.pool}/backends/${ref.name}/usage/own?index=${index}`)) as NodeUsage;
+    } catch (error) {
+      return unseen(id, 'pending', errorText(error));
+    }
+  };
+  const members = api.views.members().filter(({ witness }) => !witness);
+  const nodes = await Promise.all(members.map(reportOf));
+
+  const drained = new Set(members.filter(({ drain }) => drain?.phase === 'drained').map(({ id }) => id));
+  const live = nodes.filter(({ status }) => status !== 'dead');
+  const serving = live.filter((report) => !drained.has(report.node));
+  const isEnabled = backend.config.state === 'enabled';
+  const obstacles = describeObstacles(isEnabled ? serving : live, isEnabled);
+  if (isEnabled && obstacles.length > 0 && health?.verdict === 'down') obstacles.push(health.reason);
+  if (backend.config.state === 'draining' && usesKernel(state, ref.pool))
+    obstacles.push('the kernel engine does not count its connections, and only maintenance ends them');
+  const counts = serving.flatMap(({ othersInService }) => othersInService ?? []);
+  return {
+    pool: ref.pool,
+    backend: ref.name,
+    address: backend.config.address,
+    state: backend.config.state,
+    enabledSince: backend.enabledSinceMs,
+    verdict: health?.verdict ?? 'unknown',
+    idle: !isEnabled && obstacles.length === 0,
+    used: isEnabled && obstacles.length === 0,
+    waitsFor: obstacles.join('; '),
+    sticky: pool.affinity !== null,
+    checkedOnReturn: pool.health.protocol !== 'none' && clusterLevel(state) >= BACKEND_USAGE_LEVEL,
+    othersInService: counts.length === 0 ? 0 : Math.min(...counts),
+    nodes,
+  };
+}
+
+function describeObstacles(reports: readonly NodeUsage[], isEnabled: boolean): string[] {
+  if (reports.length === 0) return ['no node is in service'];
+  const groups = Map.groupBy(reports, ({ status, reason, open }) => {
+    if (isEnabled || status !== 'seen') return reason;
+    return open === 0 ? '' : `${open} open`;
+  });
+  groups.delete('');
+  return [...groups].map(([text, group]) => `${group.map(({ node }) => node).join(', ')}: ${text}`);
+}
+
+function usesKernel(state: ReadonlyState, pool: string): boolean {
+  return kernelServices(state).some(({ listener }) => {
+    const row = state.listeners.get(listener);
+    return row !== undefined && kernelPool(row) === pool;
+  });
+}
+
+/** Versions up to 0.5.0 provide the same facts, except for queued requests, through three other routes. */
+async function olderNodeUsage(node: string, get: Get, ref: BackendRef, revision: number): Promise<NodeUsage> {
+  const health = (await get(`/v1/health?pool=${ref.pool}`)) as ApiResponse<'GET /v1/health'>;
+  const { served } = (await get(`/v1/served?revision=${revision}`)) as ApiResponse<'GET /v1/served'>;
+  const own = health.items.find(({ backend }) => backend === ref.name);
+  if (!served || own === undefined) return behind(node);
+  const load = (await get('/v1/load')) as ApiResponse<'GET /v1/load'>;
+  const reasonOf = ({ state, weight = 1, verdict, avoidedHere }: BackendHealth): string =>
+    exclusionReason({ state, weight, verdict: avoidedHere ? 'down' : verdict });
+  return {
+    node,
+    status: 'seen',
+    reason: reasonOf(own),
+    open: load.items.find(({ pool, backend }) => pool === ref.pool && backend === ref.name)?.open ?? 0,
+    othersInService: health.items.filter((item) => item !== own && reasonOf(item) === '').length,
+  };
+}
