@@ -12,7 +12,7 @@ import { Shell } from './shell.ts';
 const PROJECT = 'flotilla-manual';
 /** The names differ, as they do for an unpacked archive, because Compose removes dots and capitals. */
 const DIRECTORY = 'Flotilla-.Manual';
-const PROGRAMS = 'docker curl cat grep sed stat';
+const PROGRAMS = 'docker curl cat grep rm sed sort stat uniq';
 const PAGE_TIMEOUT_MS = 900_000;
 /** This warning is allowed at a first start, because other load on the test machine can cause it. */
 const BUSY_MACHINE = /the event loop stalled/;
@@ -52,7 +52,7 @@ function expectNoWarning(log: string): void {
   expect(warnings.filter((line) => !BUSY_MACHINE.test(line))).toEqual([]);
 }
 
-it('starts without a warning, and gets the results that the README and docs/compose.md show', {
+it('starts without a warning, and gets the results that the README, docs/deploy.md and docs/compose.md show', {
   timeout: PAGE_TIMEOUT_MS,
 }, async (context) => {
   const shell = await shellInCopy(context);
@@ -62,6 +62,7 @@ it('starts without a warning, and gets the results that the README and docs/comp
   };
   await runPage(shell, 'README.md', { variant: 'compose', afterStep });
   expectNoWarning(logs[0] ?? '');
+  await runPage(shell, 'docs/deploy.md', { variant: 'compose' });
   await runPage(shell, 'docs/compose.md', { variant: 'compose', afterStep });
   new NodeLog('containers').append(logs.join(''));
 });

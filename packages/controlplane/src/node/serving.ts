@@ -76,9 +76,6 @@ export class Serving implements ServingStatus {
     const { gate, publisher } = this.#options;
     const endMs = performance.now() + timeoutMs;
     let published: number | null = null;
-    // Non-voters receive entries in batches unless they read. If the read fails, the wait below times out.
-    if (gate.member !== null && gate.member.host.state.meta.index < index)
-      gate.member.host.read('linearizable').catch(() => undefined);
     for (;;) {
       const { member } = gate;
       if (member !== null && member.host.state.meta.index >= index) published ??= member.feed.flushedIndex();

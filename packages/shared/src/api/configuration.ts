@@ -68,7 +68,7 @@ export const WriteSchema = object({
   unconfirmed: Type.Optional(
     array(string('After a change of the state of a backend: a node that may not have it yet.')),
   ),
-  warnings: Type.Optional(array(string('For example, that the pool has no usable backend left.'))),
+  warning: Type.Optional(string('Set if a change of the state of a backend leaves its pool without a usable one.')),
   guarded: optional(boolean('Present if a guard watches the change: see `GET /v1/guards/{revision}`.')),
 });
 

@@ -122,7 +122,7 @@ export async function changeBackend(
     draining: `${target} gets no new sessions${except}`,
     maintenance: `${target} gets no requests${except}; to end this: ${FLOTILLA} maintenance ${target} --end`,
   }[state];
-  if ('index' in response) response.warnings?.forEach(warn);
+  if ('warning' in response) warn(response.warning);
   if (options.wait !== true) return showDone(format, sentence, response);
   if (format === 'table') showStep(format, sentence, response);
   const isEnabled = state === 'enabled';

@@ -1,0 +1,149 @@
+/** Tests the waits for a backend's state, and how `flotilla deploy` handles failures and interruptions. */
+import { writeFileSync } from 'node:fs';
+import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { waitFor } from '@flotilla/shared/testing';
+import { Cluster } from '../harness/cluster.ts';
+import { openRequest } from '../harness/open-request.ts';
+import { flotilla, FlotillaProcess } from '../harness/process.ts';
+
+let cluster: Cluster;
+const path = (id: string): string => `/v1/pools/api/backends/${id}`;
+const call = (method: string, url: string, body?: object) =>
+  cluster.node('n2').call(method, url, { body, timeoutMs: 65_000 });
+const usage = async (id: string) => (await call('GET', `${path(id)}/usage`)).body;
+const states = async (): Promise<string[]> => [(await usage('b1')).state, (await usage('b2')).state];
+const env = () => ({ FLOTILLA_SERVER: cluster.node('n1').api });
+const run = (line: string, ...rest: string[]) => flotilla([...line.split(' '), ...rest], { env: env() });
+const failed = (text: string) => ({ code: 1, stderr: expect.stringContaining(text) });
+const printed = (text: string) => ({ code: 0, stdout: expect.stringContaining(text) });
+
+async function enable(id: string): Promise<void> {
+  await call('PATCH', path(id), { state: 'enabled' });
+  await waitFor(`${id} to be used`, async () => {
+    const { body } = await call('GET', `${path(id)}/usage?until=used`);
+    return body.verdict === 'up' && body.nodes.every(({ status }: { status: string }) => status === 'seen');
+  });
+}
+
+function startDeploy(script: string): FlotillaProcess {
+  const child = new FlotillaProcess(['deploy', 'api', '--', 'sh', '-c', script], env());
+  child.start();
+  onTestFinished(async () => void (await child.end('SIGKILL')));
+  return child;
+}
+
+/** Leaves b2 in maintenance. */
+async function openAtB1() {
+  await call('PATCH', `${path('b2')}?wait=all`, { state: 'maintenance' });
+  const request = await openRequest(cluster.node('n3'));
+  await waitFor('the request to be counted', async () => (await usage('b1')).nodes[2].open === 1);
+  return request;
+}
+
+beforeAll(async () => {
+  cluster = await Cluster.start({ nodes: 3, backends: 2 });
+});
+beforeEach(async () => {
+  await call('PATCH', '/v1/pools/api', { affinity: null });
+  await Promise.all(['b1', 'b2'].map(enable));
+});
+afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+it('waits for a request on another node, and warns of the last backend and of sticky sessions', async () => {
+  await call('PATCH', '/v1/pools/api', { affinity: { type: 'source-ip' } });
+  const request = await openAtB1();
+  expect((await call('GET', `${path('b1')}/usage?until=idle`)).status).toBe(409);
+  const early = await run('drain api/b1 --wait --timeout 300ms');
+  expect(early).toMatchObject(failed('n3: 1 open'));
+  expect(early.stderr).toContain('pool api has no usable backend left');
+  expect((await call('GET', `${path('b1')}/usage?until=idle&timeoutMs=0`)).status).toBe(504);
+  const waiting = run('drain api/b1 --wait');
+  expect(await request.finish()).toBe(200);
+  expect(await waiting).toMatchObject(printed('has nothing open on n1, n2, n3'));
+  expect((await waiting).stderr).toContain('sticky sessions still reach api/b1');
+});
+
+it('stops at endless work with --strict, and otherwise warns and continues', async () => {
+  const request = await openAtB1();
+  await enable('b2');
+  expect(await run('deploy api --drain-timeout 0 --strict -- true')).toMatchObject(failed('was not run'));
+  expect(await states()).toEqual(['enabled', 'enabled']);
+  const forced = await run('deploy api --drain-timeout 0 --only b1 -- true');
+  expect(forced).toMatchObject({ code: 0, stderr: expect.stringContaining('n3: 1 open') });
+  await request.finish();
+});
+
+it('stops at a failed command, and does not resume a backend that an operator has since taken out', async () => {
+  expect(await run('deploy api -- false')).toMatchObject(failed('exited with 1 for api/b1'));
+  expect(await states()).toEqual(['maintenance', 'enabled']);
+  await enable('b1');
+  await run('maintenance api/b1');
+  const refused = await run('deploy api -- true');
+  expect(refused).toMatchObject(failed('without api/b2, the pool has 0 in service'));
+  expect(refused.stdout).toContain('api/b1 is skipped');
+  expect(await states()).toEqual(['maintenance', 'enabled']);
+});
+
+it('stops at an unhealthy backend, and deploys that one first when repeated', async () => {
+  const post = (url: string) => [
+    process.execPath,
+    '-e',
+    `fetch('http://' + process.env.FLOTILLA_BACKEND_HOST + ':' + process.env.FLOTILLA_BACKEND_PORT + '${url}', { method: 'POST' })`,
+  ];
+  expect(await run('deploy api --only b2 --timeout 1s --', ...post('/fail'))).toMatchObject(
+    failed('did not return to service'),
+  );
+  expect(await states()).toEqual(['enabled', 'maintenance']);
+  expect(await run('deploy api --', ...post('/recover'))).toMatchObject(printed('deployed b2, b1\n'));
+});
+
+it('refuses a second run, and resumes after SIGINT, the loss of the lock and SIGKILL', async () => {
+  const hang = async (): Promise<FlotillaProcess> => {
+    const child = startDeploy(
+      'echo "at $FLOTILLA_POOL $FLOTILLA_BACKEND $FLOTILLA_LOCK?token=$FLOTILLA_LOCK_TOKEN"; exec sleep 600',
+    );
+    await child.waitForOutput('at api b1');
+    return child;
+  };
+  const first = await hang();
+  expect(await run('deploy api -- true')).toMatchObject(failed('another deployment of pool api is running'));
+  expect((await first.end('SIGINT')).code).toBe(130);
+  const second = await hang();
+  await call('DELETE', `/v1/leases/${/at api b1 (\S+)/.exec(second.output)?.[1]}`);
+  expect((await second.waitForEnd()).code).toBe(69);
+  await (await hang()).end('SIGKILL');
+  expect(await states()).toEqual(['maintenance', 'enabled']);
+  expect(await run('deploy api -- true')).toMatchObject(printed('deployed b1, b2\n'));
+  expect((await call('GET', '/v1/leases')).body.items).toEqual([]);
+});
+
+it('waits for the replacement of a backend, and leaves a background process of the command running', async () => {
+  const { address } = await usage('b1');
+  const gate = `${cluster.directory}/replaced`;
+  const child = startDeploy(
+    `[ -e ${gate} ] && exit; sleep 600 >/dev/null 2>&1 & echo "server $!"; until [ -e ${gate} ]; do sleep 0.1; done`,
+  );
+  const { backends } = (await call('GET', '/v1/pools/api')).body;
+  onTestFinished(async () => void (await call('PATCH', '/v1/pools/api', { backends })));
+  await child.waitForOutput(/server \d+/);
+  await call('DELETE', path('b1'));
+  writeFileSync(gate, '');
+  await child.waitForOutput('waiting for its replacement');
+  expect(process.kill(Number(/server (\d+)/.exec(child.output)?.[1]))).toBe(true);
+  await call('PUT', path('new'), { address });
+  await child.waitForOutput('deployed new, b2');
+  expect((await child.waitForEnd()).code).toBe(0);
+});
+
+it('continues after its only server has died, and claims nothing about that node', async () => {
+  const n1 = cluster.node('n1');
+  onTestFinished(async () => {
+    await n1.process.end('SIGKILL');
+    n1.process.start();
+    await n1.waitReady();
+  });
+  const result = await run('deploy api -- sh -c', `[ $FLOTILLA_BACKEND = b2 ] || kill -9 ${n1.process.pid}`);
+  expect(result).toMatchObject(printed('api/b2 is in service on n2, n3\ndeployed b1, b2'));
+  expect(result.stderr).toContain('not waiting for n1');
+  expect((await call('PATCH', path('b1'), { state: 'maintenance' })).body.unconfirmed).toContain('n1');
+});
