@@ -5,10 +5,9 @@ import type { DataplaneContext } from '../../base/context.ts';
 import { closeLater, mayHaveChanged, readTag } from './body.ts';
 import { Disk } from './disk.ts';
 import { type NoFile, openBelow, type OpenFile } from './open.ts';
+import { FRESH_MS, Root } from './root.ts';
 import { identityOf, type Version, Versions } from './versions.ts';
 
-/** How long the result for a path is used without asking the disk again. */
-const FRESH_MS = 1_000;
 const LOOKUPS_MAX_COUNT = 8_192;
 /** No file has a longer path, and the limit bounds the memory for lookups. */
 const PATH_MAX_CHARS = 4_096;
@@ -19,6 +18,12 @@ const TAGGINGS_MAX_COUNT = 4;
 
 export type Found = Version | NoFile;
 
+/** A path below the directory that the root led to. */
+interface Location {
+  readonly release: string;
+  readonly path: string;
+}
+
 interface Lookup {
   result: Found | Promise<Found>;
   expiresMs: number;
@@ -27,7 +32,7 @@ interface Lookup {
 /** What the routes of a thread share, so that its limits hold for any number of them. */
 interface ThreadFiles {
   readonly versions: Versions;
-  /** By root and path, the oldest first. */
+  /** By release and path, the oldest first. */
   readonly lookups: Map<string, Lookup>;
   readonly disks: Map<string, Disk>;
   /** The versions whose tags are being computed. They take turns on their disk, chunk by chunk. */
@@ -38,14 +43,14 @@ const threads = new WeakMap<DataplaneContext, ThreadFiles>();
 
 export class Directory {
   readonly disk: Disk;
-  readonly #root: string;
+  /** Null if the root is outside the node's `fileRoots`. */
+  readonly root: Root | null;
   readonly #context: DataplaneContext;
   readonly #shared: ThreadFiles;
-  readonly #isAllowed: boolean;
 
   constructor(root: string, context: DataplaneContext) {
     const { fileRoots = [] } = context;
-    this.#root = resolve(root);
+    const path = resolve(root);
     this.#context = context;
     this.#shared = threads.getOrInsertComputed(context, () => ({
       versions: new Versions(),
@@ -53,24 +58,25 @@ export class Directory {
       disks: new Map(),
       taggings: new Map(),
     }));
-    const [own = ''] = fileRoots.filter((other) => isWithin(this.#root, other)).toSorted((a, b) => b.length - a.length);
-    this.#isAllowed = own !== '';
+    const [own = ''] = fileRoots.filter((other) => isWithin(path, other)).toSorted((a, b) => b.length - a.length);
     this.disk = this.#shared.disks.getOrInsertComputed(own, () => new Disk(own, Math.max(1, fileRoots.length)));
+    this.root = own === '' ? null : new Root(path, this.disk, context.timers);
   }
 
   /** Returns a recent result at once. Otherwise, concurrent requests for the path share one access to the disk. */
-  find(path: string): Found | Promise<Found> {
-    if (!this.#isAllowed) return 'denied';
+  find(release: string, path: string): Found | Promise<Found> {
     if (path.length > PATH_MAX_CHARS) return 'missing';
     const { lookups } = this.#shared;
     const { timers } = this.#context;
-    const key = `${this.#root}\0${path}`;
+    const key = `${release}\0${path}`;
     const known = lookups.get(key);
     if (known !== undefined && timers.nowMs < known.expiresMs) return known.result;
-    const result = this.disk.admit(() => this.#inspect(path));
+    const result = this.disk.admit(() => this.#inspect({ release, path }));
     const lookup: Lookup = { result, expiresMs: Infinity };
     result.then(
-      (found) => Object.assign(lookup, { result: found, expiresMs: timers.nowMs + FRESH_MS }),
+      // If an entry of `fileRoots` is the link itself, a release is denied only until the link leads to it again.
+      (found) =>
+        Object.assign(lookup, { result: found, expiresMs: timers.nowMs + (found === 'denied' ? 0 : FRESH_MS) }),
       () => (lookup.expiresMs = -Infinity),
     );
     lookups.delete(key);
@@ -80,24 +86,28 @@ export class Directory {
   }
 
   /** Opens a file whose content is not in memory. The caller must close it. */
-  async open(path: string, needsTag: boolean): Promise<{ file: OpenFile; version: Version } | NoFile> {
-    const file = await this.disk.admit(() => this.#open(path));
-    if (typeof file === 'string') return file;
+  async open(location: Location, needsTag: boolean): Promise<{ file: OpenFile; version: Version } | NoFile> {
+    const file = await this.disk.admit(() => this.#open(location));
+    if (typeof file === 'string') {
+      // The deployment that removed this file may have outdated any other result.
+      this.#shared.lookups.clear();
+      return file;
+    }
     const version = this.#shared.versions.of(file.stats);
     if (version.tag === null) {
       const isAwaited = needsTag || version.sizeBytes <= AWAITED_TAG_MAX_BYTES;
-      version.tagging ??= this.#startTagging(path, version, identityOf(file.stats), isAwaited);
+      version.tagging ??= this.#startTagging(location, version, identityOf(file.stats), isAwaited);
       if (isAwaited) await version.tagging;
     }
     return { file, version };
   }
 
-  #open(path: string): Promise<OpenFile | NoFile> {
-    return openBelow(this.#root, path, this.#context.fileRoots ?? []);
+  #open({ release, path }: Location): Promise<OpenFile | NoFile> {
+    return openBelow(release, path, this.#context.fileRoots ?? []);
   }
 
-  async #inspect(path: string): Promise<Found> {
-    const file = await this.#open(path);
+  async #inspect(location: Location): Promise<Found> {
+    const file = await this.#open(location);
     if (typeof file === 'string') return file;
     try {
       const version = this.#shared.versions.of(file.stats);
@@ -108,7 +118,7 @@ export class Directory {
     }
   }
 
-  #startTagging(path: string, version: Version, identity: string, isAwaited: boolean): Promise<void> | null {
+  #startTagging(location: Location, version: Version, identity: string, isAwaited: boolean): Promise<void> | null {
     const running = this.#shared.taggings.getOrInsertComputed(this.disk, () => new Set());
     if (!isAwaited && running.size >= TAGGINGS_MAX_COUNT) return null;
     running.add(version);
@@ -117,12 +127,12 @@ export class Directory {
       version.tagging = null;
     };
     // After a failure, the file is sent without a tag. If it cannot be read, its response reports that.
-    return this.#computeTag(path, version, identity).then(finish, finish);
+    return this.#computeTag(location, version, identity).then(finish, finish);
   }
 
   /** Has its own descriptor, because it can outlast the request. */
-  async #computeTag(path: string, version: Version, identity: string): Promise<void> {
-    const file = await this.disk.run(() => this.#open(path));
+  async #computeTag(location: Location, version: Version, identity: string): Promise<void> {
+    const file = await this.disk.run(() => this.#open(location));
     if (typeof file === 'string') return;
     try {
       if (identityOf(file.stats) !== identity) return;

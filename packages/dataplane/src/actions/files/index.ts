@@ -13,15 +13,27 @@ import { Directory } from './directory.ts';
 import { DiskOverloaded } from './disk.ts';
 import type { NoFile } from './open.ts';
 import { fromMemory, Replies } from './replies.ts';
-import { clientKey, filePath, isAbsent, select, type Selected, type Selection, type Steps } from './select.ts';
+import {
+  clientKey,
+  filePath,
+  isAbsent,
+  mayBeStale,
+  select,
+  type Selected,
+  type Steps,
+  valueOf,
+  type Wanted,
+} from './select.ts';
 
 const WARNING_INTERVAL_MS = 10_000;
+/** A request selects its file again if a deployment has outdated the choice. */
+const SELECTIONS_MAX_COUNT = 4;
 
 type Result = Reply | null | Promise<Reply | null>;
 
 /** What is needed of a request after a wait. */
 interface Pending {
-  readonly steps: Steps<Selection>;
+  readonly wanted: Wanted;
   readonly conditions: Conditions;
   readonly path: string;
   readonly target: string;
@@ -31,6 +43,10 @@ export const files: Action<'files'> = (settings, edits, context) => {
   const route = new FilesRoute(settings, edits, context);
   return (request) => route.handle(request);
 };
+
+function advance(steps: Steps<Reply | null>, step: IteratorResult<Promise<unknown>, Reply | null>): Result {
+  return step.done === true ? step.value : step.value.then((value) => advance(steps, steps.next(value)));
+}
 
 class FilesRoute {
   readonly #settings: ActionSpecOf<'files'>;
@@ -53,41 +69,50 @@ class FilesRoute {
       return split === undefined ? this.#replies.error(ERROR.fileMethod, [fieldOf('Allow', 'GET, HEAD')]) : null;
     const rewritten = request.rewrittenPath();
     if (rewritten === null) return errorReply(ERROR.ambiguousPath);
-    const steps = select(this.#settings, {
+    const wanted: Wanted = {
       path: filePath(rewritten),
       redirects: trailingSlash && !path.endsWith('/') && !rewritten.endsWith('/'),
       acceptEncoding: precompressed ? request.header('accept-encoding') : undefined,
-      find: (file) => this.#directory.find(file),
       check(file, role) {
         const key = clientKey(file, path, rewritten);
         return key === null ? null : request.checkFile({ key, role });
       },
-    });
-    const pending = { steps, conditions: readConditions(request.header, method), path, target };
-    const result = this.#advance(pending, steps.next());
+    };
+    const steps = this.#respond({ wanted, conditions: readConditions(request.header, method), path, target });
+    const result = advance(steps, steps.next());
     return result instanceof Promise ? result.catch((error: unknown) => this.#failed(error)) : result;
   }
 
-  #advance(pending: Pending, step: IteratorResult<Promise<unknown>, Selection>): Result {
-    if (step.done !== true) return step.value.then((value) => this.#advance(pending, pending.steps.next(value)));
-    const selected = step.value;
-    const { conditions, path, target } = pending;
-    if (selected === 'redirect')
-      return this.#replies.empty(301, [
-        fieldOf('Location', withoutLeadingHost(`${path}/`) + target.slice(path.length)),
-      ]);
-    if (typeof selected === 'string') return this.#withoutFile(selected);
-    if ('status' in selected) return selected;
-    const { content } = selected.version;
-    if (content === null) return this.#fromDisk(selected, conditions);
-    return this.#replies.file(selected, conditions, (range) => fromMemory(content, range));
+  /** Each selection reads a single release, so that it cannot combine the files of two. */
+  *#respond({ wanted, conditions, path, target }: Pending): Steps<Reply | null> {
+    const { root } = this.#directory;
+    if (root === null) return this.#withoutFile('denied');
+    for (let count = 1; ; count++) {
+      const isLast = count === SELECTIONS_MAX_COUNT;
+      const release = yield* valueOf(root.recent());
+      const selected = yield* select(this.#settings, wanted, (file) => this.#directory.find(release, file));
+      if (typeof selected !== 'string' && 'status' in selected) return selected;
+      const needsCheck = !isLast && root.mayBeSwitched && !mayBeStale(selected, wanted);
+      if (needsCheck && (yield* valueOf(root.current())) !== release) continue;
+      if (selected === 'redirect')
+        return this.#replies.empty(301, [
+          fieldOf('Location', withoutLeadingHost(`${path}/`) + target.slice(path.length)),
+        ]);
+      if (typeof selected === 'string') return this.#withoutFile(selected);
+      const { content } = selected.version;
+      if (content !== null) return this.#replies.file(selected, conditions, (range) => fromMemory(content, range));
+      const reply = yield* valueOf(this.#fromDisk(release, selected, conditions));
+      if (typeof reply !== 'string') return reply;
+      if (isLast) return this.#withoutFile(reply);
+      yield root.current();
+    }
   }
 
   /** The file may have been replaced since it was selected, so the response describes the one that is open. */
-  async #fromDisk(selected: Selected, conditions: Conditions): Promise<Reply | null> {
+  async #fromDisk(release: string, selected: Selected, conditions: Conditions): Promise<Reply | NoFile> {
     const { disk } = this.#directory;
-    const opened = await this.#directory.open(selected.path, comparesTags(conditions));
-    if (typeof opened === 'string') return this.#withoutFile(opened);
+    const opened = await this.#directory.open({ release, path: selected.path }, comparesTags(conditions));
+    if (typeof opened === 'string') return opened;
     const { file, version } = opened;
     const reply = this.#replies.file({ ...selected, version }, conditions, (range) => {
       const isResumed =

@@ -13,14 +13,14 @@ const SUFFIXES: Readonly<Record<Encoding, string>> = { br: '.br', zstd: '.zst', 
 const ENCODINGS = Object.keys(SUFFIXES) as Encoding[];
 /** An escaped slash would be a separator here, but not for the conditions of routes. */
 const UNSERVED = /%2F|\0|\/\.(?!well-known(?:\/|$))/;
+const PAGE_OR_COPY = /\.(?:html?|br|zst|gz)$/;
 
-interface Wanted {
+export interface Wanted {
   /** Null if no file may be served for the path. */
   readonly path: string | null;
   /** True if a directory at the path needs a redirect. */
   readonly redirects: boolean;
   readonly acceptEncoding: string | undefined;
-  readonly find: (path: string) => Found | Promise<Found>;
   /** Returns the response of the access rule that refuses a file, or null. */
   readonly check: (path: string, role: ChosenFile['role']) => Reply | null | Promise<Reply | null>;
 }
@@ -33,12 +33,12 @@ export interface Selected {
   readonly encoding: Encoding | null;
 }
 
-export type Selection = Selected | NoFile | 'redirect' | Reply;
+type Selection = Selected | NoFile | 'redirect' | Reply;
 
 /** Yields each promise that it needs the value of, so that the same code runs with and without waiting. */
 export type Steps<T> = Generator<Promise<unknown>, T, unknown>;
 
-function* valueOf<T>(result: T | Promise<T>): Steps<T> {
+export function* valueOf<T>(result: T | Promise<T>): Steps<T> {
   return result instanceof Promise ? ((yield result) as T) : result;
 }
 
@@ -72,8 +72,12 @@ const segmentsOf = (path: string): string[] =>
     .replaceAll('\\', '%5C')
     .match(/\/[^/]+/g) ?? [];
 
-export function* select(settings: ActionSpecOf<'files'>, wanted: Wanted): Steps<Selection> {
-  const { find, check } = wanted;
+export function* select(
+  settings: ActionSpecOf<'files'>,
+  wanted: Wanted,
+  find: (path: string) => Found | Promise<Found>,
+): Steps<Selection> {
+  const { check } = wanted;
   let name = wanted.path ?? '';
   let found: Found = wanted.path === null ? 'missing' : yield* valueOf(find(name));
   if (found === 'directory') {
@@ -111,6 +115,14 @@ export function* select(settings: ActionSpecOf<'files'>, wanted: Wanted): Steps<
     }
     offered = offered.filter((other) => other !== encoding);
   }
+}
+
+/**
+ * Whether a selection may come from a release that has just been replaced. One that depends on the absence of a file may
+ * not: the new release can have that file, or the old one can be half deleted. Nor may a page, whose assets could be gone.
+ */
+export function mayBeStale(selected: Exclude<Selection, Reply>, wanted: Wanted): boolean {
+  return typeof selected !== 'string' && selected.name === wanted.path && !PAGE_OR_COPY.test(selected.name);
 }
 
 export const isAbsent = (found: Found): boolean => found === 'missing' || found === 'directory';
