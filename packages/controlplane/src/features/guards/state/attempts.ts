@@ -10,6 +10,8 @@ export interface EarlierTraffic {
   readonly reports: readonly Report[];
   /** The baselines of those changes, by series. */
   readonly retained: ReadonlyMap<string, Counts>;
+  /** For how long each pool with `failOpen` had been without a healthy backend. */
+  readonly failingOpenMs: ReadonlyMap<string, number>;
 }
 
 export function trafficBefore(
@@ -61,5 +63,7 @@ export function trafficBefore(
     );
     return { ...report, routes: Object.fromEntries(routes), listeners: Object.fromEntries(listeners) };
   });
-  return { reports, retained: new Map(attempts.flatMap(({ baseline }) => [...baseline])) };
+  const { failingOpen = [] } = state.guardedChanges.get(String(row.revision)) ?? {};
+  const failingOpenMs = new Map(failingOpen.map(({ pool, sinceMs }) => [pool, row.startedAt - sinceMs]));
+  return { reports, failingOpenMs, retained: new Map(attempts.flatMap(({ baseline }) => [...baseline])) };
 }

@@ -37,6 +37,18 @@ export function poolsNotUp(state: ReadonlyState): string[] {
   return doubtful.names.filter((name) => poolCondition(state, name) !== 'up');
 }
 
+/** Returns those of the pools that send requests to backends which are down, and since when they have done so. */
+export function poolsFailingOpen(state: ReadonlyState, names: readonly string[]): { pool: string; sinceMs: number }[] {
+  return names.flatMap((name) => {
+    const pool = state.pools.get(name);
+    if (pool?.failOpen !== true || poolCondition(state, name) !== 'down') return [];
+    const keys = backendIds(state, pool)
+      .map((id) => backendKey(name, id))
+      .filter((key) => isEnabled(state, key));
+    return { pool: name, sinceMs: Math.max(...keys.map((key) => state.verdicts.get(key)?.sinceMs ?? 0)) };
+  });
+}
+
 /** A backend that was not checked yet counts as up. */
 export const isBackendUp = ({ verdicts }: ReadonlyState, key: string): boolean =>
   ['up', 'unknown'].includes(verdicts.get(key)?.verdict ?? 'unknown');

@@ -10,6 +10,13 @@ import type { Baseline } from './tables.ts';
 /** A route with such a share of errors is left out of the total, which would otherwise rise with the route's traffic. */
 export const isBroken = (before: Counts): boolean => isAbove(before, 0.5);
 
+/** A baseline has this series for each pool that served its clients although its health checks failed. */
+export const servingKey = (pool: string): string => `serving ${pool}`;
+
+/** Whether a route had no pool that served, so that the change cannot have harmed it. */
+export const wasDown = ({ poolsDown }: AffectedRoute, baseline: ReadonlyMap<string, Counts>): boolean =>
+  poolsDown.length > 0 && !poolsDown.some((pool) => baseline.has(servingKey(pool)));
+
 /** The series of a listener that the change has closed. It has only a baseline. */
 export const closedKey = (listener: string): string => `port ${listener}`;
 
@@ -30,7 +37,7 @@ function choose(fresh: Counts, retained = NO_COUNTS): Counts {
 export function computeBaseline(
   scope: Scope,
   settings: GuardSettings,
-  { reports: all, retained }: EarlierTraffic,
+  { reports: all, retained, failingOpenMs }: EarlierTraffic,
   startMs: number,
 ): Baseline {
   const reports = all.filter(({ atMs }) => atMs > startMs - BASELINE_MS);
@@ -49,10 +56,23 @@ export function computeBaseline(
     );
   const routes = new Map<string, Counts>();
   const others = new Map<string, Counts>();
+  for (const { poolsDown, predecessors, isStream } of scope.routes.values())
+    for (const pool of poolsDown) {
+      const forMs = failingOpenMs.get(pool);
+      if (forMs === undefined) continue;
+      // Only requests after the verdict can show that it was wrong.
+      const bins = predecessors
+        .flatMap((from) => rows.get(from) ?? [])
+        .filter(({ atMs }) => atMs > startMs - forMs)
+        .map(({ atMs, row }) => ({ atMs, ...routeCounts('errors', row, { isStream, isBefore: true }, settings) }));
+      const seen = choose(inOrder(bins), retained.get(servingKey(pool)));
+      if (seen.errors < seen.requests / 2) others.set(servingKey(pool), seen);
+    }
   for (const signal of routeSignals(settings)) {
     const total = new Map<string, Bin[]>();
     let reused = NO_COUNTS;
-    for (const [key, { predecessors, isStream, wasDown }] of scope.routes) {
+    for (const [key, route] of scope.routes) {
+      const { predecessors, isStream } = route;
       const binsOf = (from: string): Bin[] =>
         (rows.get(from) ?? []).map(({ atMs, row }) => ({
           atMs,
@@ -62,7 +82,7 @@ export function computeBaseline(
       const before = choose(fresh, retained.get(seriesKey(signal, key)));
       // Idle routes are listed too, so that the next attempt knows which routes this one has affected.
       if (before.requests > 0 || signal === 'errors') routes.set(seriesKey(signal, key), before);
-      if (wasDown || isBroken(before)) continue;
+      if (wasDown(route, others) || isBroken(before)) continue;
       if (before === fresh) for (const from of predecessors) total.getOrInsertComputed(from, binsOf);
       else reused = sum(reused, before);
     }

@@ -18,6 +18,8 @@ export interface Verdict {
   readonly result: 'healthy' | 'inconclusive' | HarmKind;
   /** Only for `inconclusive`. Requires feature level 7. */
   readonly doubt?: (typeof GUARD_DOUBTS)[number];
+  /** Only for an inconclusive step of a shift. Requires feature level 8. */
+  readonly failures?: Baseline;
   readonly evidence: readonly string[];
 }
 

@@ -3,7 +3,7 @@
  * routes, whatever has caused it.
  */
 import type { GuardSettings } from '@flotilla/shared/schema';
-import { isBroken, turnedAwayCounts, turnedAwayKey } from './baseline.ts';
+import { isBroken, turnedAwayCounts, turnedAwayKey, wasDown } from './baseline.ts';
 import * as rule from './rule.ts';
 import type { AffectedRoute, Scope } from './scope.ts';
 import { openStallsOf, outcomesOf, type Report, routeCounts, seriesKey } from './series.ts';
@@ -93,14 +93,16 @@ export class Coverage {
 
   /** Returns the label of each failing route, and a description. */
   failing(baseline: ReadonlyMap<string, rule.Counts>, nowMs: number): { label: string; text: string }[] {
-    return [...this.#scope.routes].flatMap(([key, { label, pools, wasDown }]) => {
+    return [...this.#scope.routes].flatMap(([key, route]) => {
+      const { label, pools } = route;
       const { all, later, latest } = this.#routes.get(key) ?? noTraffic();
       const before = baseline.get(seriesKey('errors', key)) ?? rule.NO_COUNTS;
-      const wasFailing = wasDown || isBroken(before);
+      const wasFailing = wasDown(route, baseline) || isBroken(before);
+      const past = isBroken(before) ? 'it was already failing' : 'it had no healthy backend';
       const limit = rule.limitOf(wasFailing ? rule.NO_COUNTS : before);
       const found = ({ requests, errors }: rule.Counts, what: string) => ({
         label,
-        text: `${label}: ${errors} of ${requests} requests ${what}${wasFailing ? '; it was already failing before the change' : ''}`,
+        text: `${label}: ${errors} of ${requests} requests ${what}${wasFailing ? `; ${past} before the change` : ''}`,
       });
       // A new route without a pool responds as it was configured to.
       const mayTurnAway =

@@ -19,12 +19,13 @@ export function applyBaseline(context: Context, { revision, items }: GuardBaseli
 export function applyVerdict(context: Context, command: GuardVerdict): CommandResult {
   const row = context.state.guards.get(String(command.revision));
   if (row?.status !== 'watching' || row.stepRevision !== command.stepRevision) return ok(context, false);
-  const { result, doubt, evidence } = qualified(row, command);
+  const { result, doubt, evidence, failures } = qualified(row, command);
   if (result !== 'healthy' && result !== 'inconclusive') undoChange(context, row, result, evidence);
   else if (result === 'inconclusive' || !advanceShift(context, row, evidence)) {
     const finding = (doubt ?? 'unseen') === 'unseen' ? 'not enough evidence' : 'not healthy';
     const summary = `${result === 'healthy' ? 'healthy' : finding}: ${evidence.join('; ')}`;
-    const judged = { ...row, evidence, ...(doubt && { doubt }) };
+    const shift = row.shift && { ...row.shift, ...(failures && { failures }) };
+    const judged = { ...row, shift, evidence, ...(doubt && { doubt }) };
     if (row.confirmUntilMs === null) endGuard(context, { ...judged, status: result }, summary);
     else updateGuard(context, { ...judged, status: 'unconfirmed', watchUntilMs: null }, summary);
   }

@@ -4,7 +4,7 @@ import Type from 'typebox';
 import { commandSchema, countField, textField } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
 import { Table } from '../../../state/table.ts';
-import { BASELINE_MAX_COUNT, EVIDENCE_MAX_COUNT, SHIFT_STEPS_MAX_COUNT } from './limits.ts';
+import { BASELINE_MAX_COUNT, EVIDENCE_MAX_COUNT, FAILURES_MAX_COUNT, SHIFT_STEPS_MAX_COUNT } from './limits.ts';
 import type { GuardsFeatureCommand } from './commands.ts';
 import { applyAbort, applyBaseline, applyConfirm, applyExpire, applyVerdict } from './decisions.ts';
 import { endRestoredGuards, isActive, restartWatches } from './lifecycle.ts';
@@ -27,6 +27,7 @@ export const SHIFT_FIELDS = {
   }),
 };
 
+const seriesCounts = closed({ series: textField, requests: countField, errors: countField });
 const forGuard = { level: 6, schema: commandSchema({ revision: countField }) };
 
 export const guardsState: StateFeature<GuardsFeatureCommand, GuardsTables> = {
@@ -42,9 +43,7 @@ export const guardsState: StateFeature<GuardsFeatureCommand, GuardsTables> = {
       level: 6,
       schema: commandSchema({
         revision: countField,
-        items: Type.Array(closed({ series: textField, requests: countField, errors: countField }), {
-          maxItems: BASELINE_MAX_COUNT,
-        }),
+        items: Type.Array(seriesCounts, { maxItems: BASELINE_MAX_COUNT }),
       }),
       apply: applyBaseline,
     },
@@ -55,6 +54,7 @@ export const guardsState: StateFeature<GuardsFeatureCommand, GuardsTables> = {
         stepRevision: countField,
         result: oneOf(['healthy', 'inconclusive', ...HARM_KINDS]),
         doubt: since(7, Type.Optional(oneOf(GUARD_DOUBTS))),
+        failures: since(8, Type.Optional(Type.Array(seriesCounts, { maxItems: FAILURES_MAX_COUNT }))),
         evidence: Type.Array(textField, { maxItems: EVIDENCE_MAX_COUNT }),
       }),
       apply: applyVerdict,

@@ -4,13 +4,19 @@
  */
 import type { GuardSettings } from '@flotilla/shared/schema';
 import type { Context } from '../../../state/context.ts';
+import { clusterLevel } from '../../../state/feature-level.ts';
 import { recordAudit } from '../../../state/journal.ts';
 import type { UndoRow } from '../../../state/rows.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
 import { byCodeUnit } from '../../../state/table.ts';
 import { type PlannedOk, undoOf } from '../../configuration/state/index.ts';
-import { GUARDS_ACTIVE_MAX_BYTES, GUARDS_ACTIVE_MAX_COUNT, GUARDS_ENDED_MAX_COUNT } from './limits.ts';
-import { addressesWithoutHolder, poolsNotUp } from './availability.ts';
+import {
+  GUARDS_ACTIVE_MAX_BYTES,
+  GUARDS_ACTIVE_MAX_COUNT,
+  GUARDS_ENDED_MAX_COUNT,
+  PAST_EVIDENCE_LEVEL,
+} from './limits.ts';
+import { addressesWithoutHolder, poolsFailingOpen, poolsNotUp } from './availability.ts';
 import type { GuardRow, PublicRows, ShiftRow } from './tables.ts';
 import { tracksEdits } from './owned-edits.ts';
 
@@ -39,12 +45,15 @@ export function startGuard(
   const { watchMs, confirmWithinMs } = settings;
   if (watchMs === undefined && confirmWithinMs === undefined) return null;
   const { settings: newSettings, steering, ...lists } = plan;
+  const poolsDown = poolsNotUp(state).sort(byCodeUnit);
+  const failingOpen = clusterLevel(state) >= PAST_EVIDENCE_LEVEL ? poolsFailingOpen(state, poolsDown) : [];
   guardedChanges.set(String(index), {
     before: publicRows(undoOf(state, plan)),
     after: publicRows({ ...lists, ...(newSettings && { settings: newSettings }), ...(steering && { steering }) }),
     certificates: Object.keys(plan.certificates),
     secrets: Object.keys(plan.secrets),
-    poolsDown: poolsNotUp(state).sort(byCodeUnit),
+    poolsDown,
+    ...(failingOpen.length > 0 && { failingOpen }),
     addressesDown: addressesWithoutHolder(state),
   });
   guards.set(String(index), {

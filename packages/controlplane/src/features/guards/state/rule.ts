@@ -37,7 +37,7 @@ export const sum = (a: Counts, b: Counts): Counts => ({
   requests: a.requests + b.requests,
   errors: a.errors + b.errors,
 });
-const ratioOf = ({ requests, errors }: Counts): number => (requests === 0 ? 0 : errors / requests);
+export const ratioOf = ({ requests, errors }: Counts): number => (requests === 0 ? 0 : errors / requests);
 
 /**
  * Returns the highest error ratio that is not a rise: the earlier ratio, plus three standard deviations, plus half of
@@ -104,6 +104,15 @@ export function findHarm({
   }
   return null;
 }
+
+/**
+ * Whether the errors of the earlier runs of a shift have continued in this one, and are enough in total. A share that has
+ * fallen by half or more suggests that the pool was repaired between the runs.
+ */
+export const hasRecurred = (earlier: Counts, now: Counts, limit: number): boolean =>
+  ratioOf(earlier) > limit &&
+  ratioOf(now) > Math.max(limit, ratioOf(earlier) / 2) &&
+  earlier.errors + now.errors >= ERRORS_MIN_COUNT;
 
 /** Whether the latest traffic is above the limit, so that it is too early to call the change healthy. */
 export function isRising({ bins, limit, nowMs }: Observation): boolean {

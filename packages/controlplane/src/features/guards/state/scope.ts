@@ -15,8 +15,8 @@ export interface AffectedRoute {
   readonly isDirect: boolean;
   /** The pools that get a share of its requests. */
   readonly pools: readonly string[];
-  /** Whether none of its pools had a healthy backend before, so that the change cannot have harmed it. */
-  readonly wasDown: boolean;
+  /** Its previous pools if none of them had a healthy backend, and otherwise empty. */
+  readonly poolsDown: readonly string[];
   readonly mayUseKernel: boolean;
 }
 
@@ -145,7 +145,7 @@ function addListener(
       predecessors: (was === undefined ? overlapsBefore(route) : [id, ...inherited]).map(previousKey),
       isDirect,
       pools,
-      wasDown,
+      poolsDown: wasDown ? previousPools : [],
       mayUseKernel: ['kernel', 'auto'].includes(listener.engine ?? 'proxy'),
     });
   }

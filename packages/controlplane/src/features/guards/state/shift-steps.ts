@@ -26,7 +26,7 @@ export function advanceShift(given: Context, row: GuardRow, evidence: readonly s
   const { state, index, timeMs } = context;
   const key = String(row.revision);
   const change = state.guardedChanges.get(key) as ChangeRow;
-  const shift = { ...previous, percent };
+  const { failures: _failures, ...shift } = { ...previous, percent };
   context.changes.beforeLongStep();
   if (tracksEdits(state) && poolCondition(state, shift.to) !== 'up') {
     const reason = `the shift stopped at ${previous.percent} %, because pool ${shift.to} has no healthy backend`;

@@ -32,7 +32,10 @@ export function applyShift(context: Context, command: GuardShift): CommandResult
   context.changes.beforeLongStep();
   const step = planStep(state, planned);
   if (!step.ok) return refuse(context, step.code, step.message, step.details);
-  const shift = tracksEdits(state) ? withEdits(context, planned, resumed?.shift) : planned;
+  const failures = resumed?.shift.failures;
+  const shift = tracksEdits(state)
+    ? withEdits(context, { ...planned, ...(failures && { failures }) }, resumed?.shift)
+    : planned;
   const [other] = shift.edits === undefined ? [] : overlappingGuards(state, shift.edits);
   const summary = `traffic of pool ${shift.from} shifted to ${shift.to}`;
   const obstacle = other ? stillGuarded(other) : startGuard(context, { ...step, summary }, command.guard, shift);

@@ -10,6 +10,8 @@ export interface ShiftRow extends NonNullable<Guard['shift']> {
   readonly routes: Readonly<Record<string, readonly string[]>>;
   /** What undoes all steps, also after the shift has stopped and was resumed. Since feature level 7. */
   readonly edits?: readonly Edit[];
+  /** The series that were above their limits in the runs since the last accepted step. Since feature level 8. */
+  readonly failures?: Baseline;
 }
 
 type Shown = Omit<Guard, 'watchLeftMs' | 'confirmLeftMs' | 'shift'>;
@@ -39,6 +41,8 @@ export interface ChangeRow extends RowChange {
   /** What was already broken before the change. */
   readonly poolsDown: readonly string[];
   readonly addressesDown: readonly string[];
+  /** Those of `poolsDown` that still got requests, with the log time of their latest verdict. Since feature level 8. */
+  readonly failingOpen?: readonly { readonly pool: string; readonly sinceMs: number }[];
   /** What the undo reverts. Read it with `ownedEdits`, because it is absent below feature level 7. */
   readonly edits?: readonly Edit[];
 }

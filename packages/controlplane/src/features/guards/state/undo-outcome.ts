@@ -4,13 +4,17 @@ import { poolOfRecord } from '@flotilla/shared/schema';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
 import { certificateNames, mergeRoutes, readProvidedRoutes, readServedList } from '../../configuration/state/index.ts';
 import { isBackendUp, poolCondition } from './availability.ts';
+import { servingKey } from './baseline.ts';
 import { covers } from './route-match.ts';
+import type { ChangeRow } from './tables.ts';
 
 type Listener = Config['listeners'][number];
 type Route = Listener['routes'][number];
 
-/** Returns why `undone` must not replace `current`, or null. `poolsDown` could not serve before the change. */
-export function whyWorse(state: ReadonlyState, current: Config, undone: Config, poolsDown: readonly string[]) {
+/** Returns why `undone` must not replace `current`, or null. `revision` is that of the guarded change. */
+export function whyWorse(state: ReadonlyState, current: Config, undone: Config, revision: number) {
+  const { poolsDown, failingOpen } = state.guardedChanges.get(String(revision)) as ChangeRow;
+  const baseline = new Set(failingOpen && state.guardBaselines.get(String(revision))?.map(({ series }) => series));
   const present = new Map(current.pools.map((pool) => [pool.name, pool]));
   const conditions = new Map<string, ReturnType<typeof poolCondition>>();
   const [usersNow, usersThen] = [usersOfPools(state, current), usersOfPools(state, undone)];
@@ -24,7 +28,8 @@ export function whyWorse(state: ReadonlyState, current: Config, undone: Config, 
     if (!wasUp && !usersThen.pools.has(pool.name)) continue;
     const hasOtherCertificate = certificateNames(pool).some((name) => name !== null && reverted.has(name));
     const now = poolCondition(state, pool.name);
-    const then = conditionAfter(state, hasOtherCertificate ? undefined : present.get(pool.name), pool, wasUp);
+    const checked = conditionAfter(state, hasOtherCertificate ? undefined : present.get(pool.name), pool, wasUp);
+    const then = checked === 'down' && pool.failOpen && baseline.has(servingKey(pool.name)) ? 'up' : checked;
     if (then === 'empty' && now !== 'empty') return `pool ${pool.name} would have no backend in service`;
     if (then === 'down' && now === 'up') return `pool ${pool.name} would have no healthy backend`;
     conditions.set(pool.name, then);

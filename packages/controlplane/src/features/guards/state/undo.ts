@@ -8,7 +8,7 @@ import { type Edit, isKeyItem, revertEdits } from './edits.ts';
 import { endGuard, GUARD_AUTHOR, storeEnded } from './lifecycle.ts';
 import { KEPT_PATHS_MAX_COUNT } from './limits.ts';
 import { documentWith, ownedEdits, tracksEdits, withPaths, withPreviousKey } from './owned-edits.ts';
-import type { ChangeRow, GuardRow } from './tables.ts';
+import type { GuardRow } from './tables.ts';
 import { type PlannedUndo, planUndoAtLevel6 } from './undo-level-6.ts';
 import { whyWorse } from './undo-outcome.ts';
 
@@ -79,9 +79,8 @@ function planUndo(state: ReadonlyState, row: GuardRow, cause: Cause): Undo {
     ['4xx', 'connections'].includes(cause) || access.length === edits.filter((e) => !e.isHint).length;
   if (isHarm && row.settings.isDefault === true && access.length > 0 && isRevocation)
     return { ...undo, objection: `the default guard does not give access back: ${reopened.join(', ')}` };
-  const { poolsDown } = state.guardedChanges.get(String(row.revision)) as ChangeRow;
   const isPartial = isHarm && kept.some((edit) => isSuspect(edit) && !isAddedResource(edit));
-  return { ...undo, objection: whyWorse(state, current, undone, poolsDown), reopened, isPartial };
+  return { ...undo, objection: whyWorse(state, current, undone, row.revision), reopened, isPartial };
 }
 
 /** Such a resource has an effect only through the values that refer to it. */

@@ -3,9 +3,16 @@ import { type HarmKind, STALLED_AFTER_MS } from '@flotilla/shared';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { readHistory } from '../../configuration/state/index.ts';
-import { ADDRESS_GRACE_MS, EMPTY_POOL_GRACE_MS, EVIDENCE_MAX_COUNT, PORT_GRACE_MS } from './limits.ts';
+import {
+  ADDRESS_GRACE_MS,
+  EMPTY_POOL_GRACE_MS,
+  EVIDENCE_MAX_COUNT,
+  FAILURES_MAX_COUNT,
+  PAST_EVIDENCE_LEVEL,
+  PORT_GRACE_MS,
+} from './limits.ts';
 import { addressesWithoutHolder, poolCondition } from './availability.ts';
-import { closedKey, isBroken } from './baseline.ts';
+import { closedKey, isBroken, servingKey, wasDown } from './baseline.ts';
 import type { Verdict } from './commands.ts';
 import { Coverage } from './coverage.ts';
 import { netChange } from './later-changes.ts';
@@ -33,9 +40,12 @@ const EVIDENCE_MAX_CHARS = 500;
 const DOUBT_LEVEL = 7;
 
 interface Series {
+  readonly key: string;
   readonly signal: Signal;
   readonly label: string;
   readonly before: rule.Counts;
+  /** The counts of the earlier runs of a repeated shift, if they were above the limit. */
+  readonly earlier: rule.Counts;
   readonly limit: number;
   /** The part of the counted requests that the change affects. */
   readonly share: number;
@@ -85,6 +95,11 @@ export class Watch {
   /** Sets the traffic from before the change, which determines the limits. Call it before `add` and `judge`. */
   compareWith(baseline: Baseline): void {
     this.#before = new Map(baseline.map(({ series, ...counts }) => [series, counts]));
+    // The failures of earlier runs must outlast a run in which their route has no requests.
+    const failed = new Set(this.row.shift?.failures?.map(({ series }) => series));
+    for (const signal of failed.size === 0 ? [] : routeSignals(this.row.settings))
+      for (const [key, { label }] of [...this.scope.routes, [ALL_ROUTES, { label: 'the affected routes' }] as const])
+        if (failed.has(seriesKey(signal, key))) this.#seriesOf(signal, key, label);
   }
 
   add(state: ReadonlyState, report: Report): void {
@@ -104,7 +119,7 @@ export class Watch {
       let total = rule.NO_COUNTS;
       for (const [key, row] of Object.entries(report.routes)) {
         const route = this.scope.routes.get(key);
-        if (route === undefined || route.wasDown) continue;
+        if (route === undefined || wasDown(route, this.#before)) continue;
         const series = this.#seriesOf(signal, key, route.label);
         const counts = this.#countsOf(signal, key, route, row);
         const isComparable = !isBroken(series.before) && !series.mayBePolls;
@@ -149,11 +164,12 @@ export class Watch {
     // Stalls are not counted by pool, but a pool that hangs falls short of its share of the successful requests.
     const isOldPoolBehind = this.#isByPool && this.#coverage.newPoolShare > this.#share;
     const suspects = judged.filter(
-      ({ signal, total, mayBePolls }) =>
-        total.errors >= rule.ERRORS_MIN_COUNT && !mayBePolls && !(signal === 'stalled' && isOldPoolBehind),
+      ({ signal, mayBePolls }) => !mayBePolls && !(signal === 'stalled' && isOldPoolBehind),
     );
     const harmed = suspects.flatMap((series) => {
-      const harm = rule.findHarm(observe(series));
+      const { earlier, total, limit } = series;
+      if (overdueMs >= 0 && rule.hasRecurred(earlier, total, limit)) return { series, harm: allRunsOf(series) };
+      const harm = total.errors < rule.ERRORS_MIN_COUNT ? null : rule.findHarm(observe(series));
       return harm === null ? [] : { series, harm };
     });
     const findings = [...this.#faults(state, bindErrors, nowMs), ...describeAll(harmed, this.row)];
@@ -168,7 +184,12 @@ export class Watch {
     );
     const isUnsettled =
       silent.length > 0 || this.#faultsSinceMs.size > 0 || judged.some((series) => rule.isRising(observe(series)));
-    return isUnsettled && overdueMs < rule.RISE_MS ? null : this.#finalVerdict(state, judged, silent, nowMs);
+    if (isUnsettled && overdueMs < rule.RISE_MS) return null;
+    const found = this.#finalVerdict(state, judged, silent, nowMs);
+    const mayBeResumed = this.row.shift !== null && found.result === 'inconclusive';
+    return mayBeResumed && clusterLevel(state) >= PAST_EVIDENCE_LEVEL
+      ? { ...found, failures: failuresOf(suspects) }
+      : found;
   }
 
   #finalVerdict(state: ReadonlyState, judged: readonly Series[], silent: readonly string[], nowMs: number): Verdict {
@@ -200,13 +221,20 @@ export class Watch {
         return isAllFailing || (total.errors >= rule.ERRORS_MIN_COUNT && rule.isAbove(total, limit));
       })
       .map((series) => ({ series, harm: { ...series.total, forMs: nowMs - this.startMs } }));
+    // A run without requests must not let a failing pool advance to a larger share.
+    const untested = judged
+      .filter(({ earlier, total }) => earlier.errors > 0 && total.requests === 0)
+      .map((series) => ({ series, harm: allRunsOf(series) }));
     const described = new Set(risen.flatMap(({ series }) => (series.signal === 'errors' ? series.label : [])));
     const down = [...new Set(this.scope.routes.values().flatMap(({ pools }) => pools))]
       .filter((pool) => state.pools.has(pool) && poolCondition(state, pool) !== 'up')
+      .filter((pool) => state.pools.get(pool)?.failOpen !== true || !this.#before.has(servingKey(pool)))
       .map((pool) => `pool ${pool} has no healthy backend`);
     return [
       ...new Set([...down, ...this.#faultsSinceMs.keys()]),
-      ...describeAll(risen, this.row).map(({ text }) => `${text}, which is not clear enough for an undo`),
+      ...describeAll([...risen, ...untested], this.row).map(
+        ({ text }) => `${text}, which is not clear enough for an undo`,
+      ),
       ...this.#coverage.failing(this.#before, nowMs).flatMap(({ label, text }) => (described.has(label) ? [] : text)),
     ];
   }
@@ -252,9 +280,11 @@ export class Watch {
       const floor = signal === '4xx' ? (this.row.settings.max4xxPercent ?? 0) / 100 : 0;
       const share = signal === 'errors' && this.#isByPool ? 1 : this.#share;
       return {
+        key,
         signal,
         label,
         before,
+        earlier: this.row.shift?.failures?.find(({ series }) => series === key) ?? rule.NO_COUNTS,
         limit: Math.max(floor, rule.limitOf(before, share)),
         share,
         mayBePolls: signal === 'stalled' && this.#mayPoll(subject),
@@ -303,7 +333,17 @@ const verdict = (result: Verdict['result'], evidence: readonly string[]): Verdic
   evidence: evidence.slice(0, EVIDENCE_MAX_COUNT).map((text) => text.slice(0, EVIDENCE_MAX_CHARS).toWellFormed()),
 });
 
-type Period = rule.Counts & { readonly forMs: number };
+/** `forMs` is null for the sum of several runs of a shift. */
+type Period = rule.Counts & { readonly forMs: number | null };
+
+const allRunsOf = ({ earlier, total }: Series): Period => ({ ...rule.sum(earlier, total), forMs: null });
+
+const failuresOf = (all: readonly Series[]): Baseline =>
+  all
+    .filter((series) => rule.ratioOf(allRunsOf(series)) > series.limit)
+    .map(({ key, earlier, total }) => ({ series: key, ...rule.sum(earlier, total) }))
+    .sort((a, b) => b.errors - a.errors)
+    .slice(0, FAILURES_MAX_COUNT);
 
 /** Lists the series with the most errors first. A total that only repeats one route is left out. */
 function describeAll(found: readonly { series: Series; harm: Period }[], row: GuardRow): Finding[] {
@@ -332,5 +372,6 @@ function describe(
   const percent = (ratio: number): string => `${Number((100 * ratio).toFixed(1))} %`;
   const earlier =
     before.requests === 0 ? 'none before' : `${percent(before.errors / before.requests)} of ${before.requests} before`;
-  return `${label}: ${errors} of ${requests} ${what} in ${Math.round(forMs / 1_000)} s (${percent(errors / requests)}; ${earlier}; limit ${percent(limit)})`;
+  const period = forMs === null ? 'this and earlier runs' : `${Math.round(forMs / 1_000)} s`;
+  return `${label}: ${errors} of ${requests} ${what} in ${period} (${percent(errors / requests)}; ${earlier}; limit ${percent(limit)})`;
 }
