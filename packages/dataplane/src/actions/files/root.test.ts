@@ -40,18 +40,18 @@ describe.each([
   ['is no longer within fileRoots', false, 'current'],
 ])('if the old release %s', (_title, isDeleted, allowed) => {
   test.each([
-    ['a file that lost its compressed copy', '/large.js', ['large.js', 'large.js.gz'], ['large.js'], /old|new/],
-    ['a file that was missing', '/b.js', ['a.js'], ['b.js'], /new/],
-    ['the new page', '/a.html', ['a.html'], ['a.html'], /new/],
-    ['another index file', '/', ['index.htm'], ['index.html'], /new/],
-    ['a file that was a directory', '/a', ['a/index.html'], ['a'], /new/],
-  ])('serves %s right after a switch', async (_, target, before, after, expected) => {
+    ['a file that lost its compressed copy', '/large.js', ['large.js', 'large.js.gz'], ['large.js']],
+    ['a file that was missing', '/b.js', ['a.js'], ['b.js']],
+    ['the new page', '/a.html', ['a.html'], ['a.html']],
+    ['another index file', '/', ['index.htm'], ['index.html']],
+    ['a file that was a directory', '/a', ['a/index.html'], ['a']],
+  ])('serves %s right after a switch', async (_, target, before, after) => {
     const site = await startSite({ allowed });
     site.deploy('old', before);
     await site.get(target);
     site.deploy('new', after);
     if (isDeleted) site.remove('old');
-    expect(await site.get(target)).toMatch(expected);
+    expect(await site.get(target)).toMatch(target === '/large.js' ? /old|new/ : /new/);
   });
 });
 

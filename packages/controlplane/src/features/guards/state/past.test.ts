@@ -59,7 +59,7 @@ it.each([
   ['keeps nothing at level 7', 7, '5/5 5/5', 'failing 10, failing 10'],
 ])('a repeated shift %s', (_, level, runs, expected) => {
   const cluster = new GuardedCluster(sites(['x=a']), level);
-  const { config, log } = cluster;
+  const { log } = cluster;
   cluster.run(10_000, GOOD);
   const outcomes = runs.split(' ').map((run) => {
     const [errors = 0, shifted = 0] = run.split('/').map(Number);
@@ -68,7 +68,7 @@ it.each([
     cluster.run(200, { routes: { x: counts({ requests: 40, errors, shifted, shiftedErrors: errors }) } });
     cluster.run(30_000, {});
     const { status, doubt, shift } = cluster.guard(revision);
-    if (status === 'undone') expect(cluster.config).toEqual(config);
+    expect(cluster.config.listeners[0]?.routes[0]?.split).toHaveLength(status === 'undone' ? 0 : 1);
     return `${doubt ?? status} ${shift?.percent}`;
   });
   expect(outcomes.join(', ')).toBe(expected);
