@@ -1,6 +1,6 @@
 /**
  * Writes a line to the node's log for each change of a verdict, an address holder or readiness.
- * @dependsOn health, steering
+ * @dependsOn configuration, health, locks, steering
  */
 import { alignedInterval } from '@flotilla/shared/runtime';
 import { NODE_TASKS_MS } from '../../limits.ts';
