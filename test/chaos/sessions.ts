@@ -35,6 +35,7 @@ export class Sessions {
   readonly #options: SessionsOptions;
   readonly #counts = { ok: 0, failed: 0, excused: 0, strayed: 0 };
   readonly errors: string[] = [];
+  readonly #pending = new Set<Promise<unknown>>();
   #running = true;
   #work: Promise<void>[] = [];
 
@@ -49,6 +50,11 @@ export class Sessions {
 
   get counts(): SessionCounts {
     return { ...this.#counts };
+  }
+
+  /** Waits until the requests that have been sent so far are counted. The sessions continue. */
+  async settle(): Promise<void> {
+    await Promise.all(this.#pending);
   }
 
   async stop(): Promise<void> {
@@ -66,7 +72,10 @@ export class Sessions {
       const target = up[turn % Math.max(1, up.length)];
       if (target !== undefined) {
         const killsBefore = this.#options.killCount();
-        const response = await this.#request(target, cookie);
+        const request = this.#request(target, cookie);
+        this.#pending.add(request);
+        const response = await request;
+        this.#pending.delete(request);
         if (response !== null) {
           this.#check(`session ${number} through ${target.id}`, { cookie, killsBefore, ...response });
           cookie = response.given === '' ? cookie : response.given;

@@ -1,7 +1,7 @@
 /**
  * Generates HTTP traffic and verifies every response, on keep-alive and new connections, with and without bodies. A
- * failed request counts against the product unless its node was down at the time. Every POST carries an
- * Idempotency-Key, because otherwise a proxy must not retry it when the backend dies.
+ * failed request counts against the product unless its node was down at the time. By default, every POST carries
+ * an Idempotency-Key, because otherwise a proxy must not retry it when the backend dies.
  */
 import { createHash, randomBytes, randomUUID } from 'node:crypto';
 import { Agent, request as requestHttp } from 'node:http';
@@ -54,6 +54,8 @@ export interface TrafficOptions {
   /** Workers per target for each combination of GET or POST and keep-alive or new connections. */
   readonly workersPerKind?: number;
   readonly pauseMs?: number;
+  /** Sends POST requests as a browser does, so that no retry can hide a failure. */
+  readonly omitsIdempotencyKey?: boolean;
 }
 
 export class Traffic {
@@ -161,7 +163,8 @@ export class Traffic {
     let problem: string;
     let outcome: Outcome;
     try {
-      const response = await send(target, { method, path, body, agent });
+      const hasKey = this.#options.omitsIdempotencyKey !== true;
+      const response = await send(target, { method, path, body, agent, hasKey });
       problem = this.#verify(response, { method, path, body }, target);
       outcome = problem === '' ? 'ok' : response.status === 200 ? 'wrong' : 'failed';
     } catch (error) {
@@ -209,9 +212,9 @@ export class Traffic {
 
 function send(
   target: TrafficTarget,
-  options: { method: string; path: string; body: Buffer | null; agent: Agent | undefined },
+  options: { method: string; path: string; body: Buffer | null; agent: Agent | undefined; hasKey: boolean },
 ): Promise<TrafficResponse> {
-  const { method, path, body, agent } = options;
+  const { method, path, body, agent, hasKey } = options;
   return new Promise((resolve, reject) => {
     // Half of the bodies use Content-Length, and half use chunked encoding.
     const isChunked = body !== null && body.length % 2 === 0;
@@ -226,7 +229,7 @@ function send(
         body === null
           ? {}
           : {
-              'idempotency-key': randomUUID(),
+              ...(hasKey ? { 'idempotency-key': randomUUID() } : {}),
               ...(isChunked ? { 'transfer-encoding': 'chunked' } : { 'content-length': body.length }),
             },
     });

@@ -6,7 +6,7 @@ import { hash } from 'node:crypto';
 import { relative } from 'node:path';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
-const SLOWEST_FIRST = [/^test\/(long|manual|packaging|smoke)\//, /^test\//, /\.integration\.test\.ts$/, /./];
+const SLOWEST_FIRST = [/^test\/(long|manual|packaging|smoke|tasks)\//, /^test\//, /\.integration\.test\.ts$/, /./];
 
 export class FileOrder extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {

@@ -1,0 +1,71 @@
+/** Moves the traffic of a site to new instances of its application. No client may notice it. */
+import { afterAll, beforeAll, it } from 'vitest';
+import { waitFor } from '@flotilla/shared/testing';
+import { Cluster } from '../harness/cluster.ts';
+import { runTask, site, TASK_CLUSTER } from './task.ts';
+
+/** Longer than the default interval of health checks. */
+const SLOW_BOOT_MS = 6_000;
+
+let cluster: Cluster;
+beforeAll(async () => {
+  cluster = await Cluster.start(TASK_CLUSTER);
+});
+afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+it('replaces all backends in one change, and stops the previous ones at once', () =>
+  runTask(cluster, async (task, b1, b2) => {
+    const shop = [await task.application('b3'), await task.application('b4')];
+    task.allowLeaving(b1, b2);
+    await task.apply(site({ shop }));
+    await task.clients.settle();
+    await Promise.all([b1.stop(), b2.stop()]);
+    await task.waitServedBy(...shop);
+  }));
+
+it('gives all backends new addresses in one change, and stops the previous instances at once', () =>
+  runTask(cluster, async (task, b1, b2) => {
+    const shop = [await task.application('b1'), await task.application('b2')];
+    task.allowLeaving(b1, b2);
+    await task.apply(site({ shop }));
+    await task.clients.settle();
+    await Promise.all([b1.stop(), b2.stop()]);
+    await task.waitServedBy(...shop);
+  }));
+
+it('adds a backend that starts slowly, and uses it only once it is ready', () =>
+  runTask(cluster, async (task, b1, b2) => {
+    const b3 = await task.application('b3', SLOW_BOOT_MS);
+    await task.apply(site({ shop: [b1, b2, b3] }));
+    await task.waitServedBy(b1, b2, b3);
+  }));
+
+it('switches from blue to green, and rolls back', () =>
+  runTask(cluster, async (task, b1, b2) => {
+    const green = await task.application('g1');
+    const pools = { shop: [b1, b2], green: [green] };
+    await task.apply(site(pools));
+    await task.expectServedBy(b1, b2);
+    const { revision } = await task.api('GET', '/v1/status');
+    task.allowLeaving(b1, b2);
+    await task.apply(site(pools, 'green'));
+    await task.expectServedBy(green);
+    await task.clients.waitForTraffic();
+    task.allowLeaving(green);
+    await task.cli('rollback', String(revision), '--yes');
+    await task.expectServedBy(b1, b2);
+    await green.stop();
+  }));
+
+it('sends some new sessions to a canary, and then all traffic', () =>
+  runTask(cluster, async (task, b1, b2) => {
+    const canary = await task.application('c1');
+    await task.apply(site({ shop: [b1, b2], canary: [canary] }));
+    const shift = ['shift', '--from', 'shop', '--to', 'canary', '--guard', '3s', '--steps'];
+    await task.cli(...shift, '25');
+    for (const backend of [canary, b1, b2]) await waitFor(`a request at ${backend.id}`, () => backend.openCount > 0);
+    task.allowLeaving(b1, b2);
+    await task.cli(...shift, '100');
+    await task.expectServedBy(canary);
+    await Promise.all([b1.stop(), b2.stop()]);
+  }));

@@ -1,0 +1,226 @@
+/**
+ * Runs a user's task against a cluster that carries traffic. Each task begins with the listener `web` and the pool `shop`,
+ * whose backends are `b1` and `b2`. Only its cookie affinity differs from the defaults.
+ */
+// oxlint-disable vitest/no-standalone-expect -- the rule does not recognize methods as helpers of tests
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { join } from 'node:path';
+import { json } from 'node:stream/consumers';
+import { expect } from 'vitest';
+import { stringify } from 'yaml';
+import { FatalError, freePorts, waitFor } from '@flotilla/shared/testing';
+import { type Cluster, type ClusterNode, type ClusterOptions, targetsOf, WEB_PORT } from '../harness/cluster.ts';
+import { flotilla } from '../harness/process.ts';
+import { Application } from './application.ts';
+import { Clients } from './clients.ts';
+import { Http2Connection } from './connections.ts';
+
+/** Enough simultaneous requests for round robin to reach every backend that a node uses. */
+const PROBES_COUNT = 12;
+const POLL = { timeoutMs: 60_000, everyMs: 250 };
+/** A node needs a listener to be ready. */
+const WITHOUT_POOLS = {
+  listeners: [{ name: 'web', port: WEB_PORT, protocol: 'http', routes: [{ redirect: { path: '/' } }] }],
+};
+
+/** The default settings. Only the number of proxy threads is fixed, because its default depends on the machine. */
+export const TASK_CLUSTER: ClusterOptions = {
+  backends: 0,
+  document: WITHOUT_POOLS,
+  proxyThreads: 2,
+  env: { FLOTILLA_SNAPSHOT_EVERY: '20000' },
+};
+
+/** Returns a configuration with these pools, which sends all requests to the pool `routed`. */
+export function site(pools: Readonly<Record<string, readonly Application[]>>, routed = 'shop') {
+  return {
+    listeners: [{ name: 'web', port: WEB_PORT, protocol: 'http', routes: [{ pool: routed }] }],
+    pools: Object.entries(pools).map(([name, backends]) => ({
+      name,
+      affinity: { type: 'cookie' },
+      backends: backends.map(({ id, address }) => ({ id, address })),
+    })),
+  };
+}
+
+/** Fails if a client sees an error or loses its session during `steps`. Tasks that share a cluster must run in turn. */
+export async function runTask(
+  cluster: Cluster,
+  steps: (task: Task, b1: Application, b2: Application) => Promise<void>,
+): Promise<void> {
+  await using resources = new AsyncDisposableStack();
+  const shop = [await startApplication(resources, 'b1'), await startApplication(resources, 'b2')] as const;
+  await reset(cluster, shop);
+  const task = new Task(cluster, resources);
+  try {
+    await task.clients.waitForTraffic();
+    await steps(task, ...shop);
+    await task.clients.waitForTraffic();
+  } finally {
+    expect.soft(await task.clients.stop(), `failures of clients during:\n${task.log.join('\n')}\n`).toEqual([]);
+  }
+}
+
+export class Task {
+  readonly clients: Clients;
+  /** The steps with their times, to compare with those of failed requests. */
+  readonly log: string[] = [];
+  readonly #cluster: Cluster;
+  readonly #resources: AsyncDisposableStack;
+
+  constructor(cluster: Cluster, resources: AsyncDisposableStack) {
+    this.#cluster = cluster;
+    this.#resources = resources;
+    this.clients = new Clients(targetsOf(cluster.nodes));
+  }
+
+  /** Starts another instance, which the cluster does not know yet. */
+  application(id: string, bootMs = 0): Promise<Application> {
+    return startApplication(this.#resources, id, bootMs);
+  }
+
+  /** Runs a command that must succeed, and returns its output. Like a user's, its list of servers includes dead nodes. */
+  async cli(...args: string[]): Promise<string> {
+    this.#note(`flotilla ${args.join(' ')}`);
+    const env = { FLOTILLA_SERVER: this.#cluster.nodes.map(({ api }) => api).join(',') };
+    const { code, stdout, stderr } = await flotilla(args, { env });
+    this.#note(stdout + stderr);
+    expect(code, this.log.join('\n')).toBe(0);
+    return stdout;
+  }
+
+  /** Sends a request that must succeed, and returns the body of the response. */
+  async api(method: string, path: string, body?: object) {
+    this.#note(`${method} ${path} ${JSON.stringify(body ?? {})}`);
+    return call(this.#cluster, method, path, body);
+  }
+
+  apply(document: object): Promise<string> {
+    const file = join(this.#cluster.directory, 'task.yaml');
+    writeFileSync(file, stringify(document));
+    return this.cli('apply', file, '--yes');
+  }
+
+  /** Returns a command line that stands for a user's script. It calls `run` with its environment, and fails if that does. */
+  async script(run: (env: NodeJS.ProcessEnv) => Promise<void>): Promise<string[]> {
+    const [port] = await freePorts(1);
+    const server = createServer((request, response) => {
+      json(request)
+        .then((env) => run(env as NodeJS.ProcessEnv))
+        .then(
+          () => response.end(),
+          (error: Error) => response.end(error.message),
+        );
+    });
+    await once(this.#resources.use(server).listen(port, '127.0.0.1'), 'listening');
+    const code = `
+      const response = await fetch('http://127.0.0.1:${port}', { method: 'POST', body: JSON.stringify(process.env) });
+      const failure = await response.text();
+      if (failure !== '') throw new Error(failure);`;
+    const file = join(this.#cluster.directory, `script-${port}.mjs`);
+    writeFileSync(file, code);
+    return [process.execPath, file];
+  }
+
+  /** Sticky sessions may leave these backends until `expectServedBy` or `waitServedBy` finds them in service again. */
+  allowLeaving(...backends: Application[]): void {
+    for (const { id } of backends) this.clients.leaving.add(id);
+  }
+
+  /** Expects that every running node sends new clients to exactly these backends, at once. */
+  async expectServedBy(...backends: Application[]): Promise<void> {
+    for (const [node, reached] of await this.#probe())
+      expect(reached, `the backends of ${node} after:\n${this.log.join('\n')}\n`).toBe(
+        listOf(backends.map(({ id }) => id)),
+      );
+    await this.clients.settle();
+    for (const { id } of backends) this.clients.leaving.delete(id);
+  }
+
+  /** Like `expectServedBy`, but for an effect that no command has reported. */
+  async waitServedBy(...backends: Application[]): Promise<void> {
+    const expected = listOf(backends.map(({ id }) => id));
+    await waitFor(
+      `all nodes to use ${expected}`,
+      async () => (await this.#probe()).every(([, reached]) => reached === expected),
+      POLL,
+    );
+    await this.expectServedBy(...backends);
+  }
+
+  async killNode(node: ClusterNode): Promise<void> {
+    this.#note(`kill ${node.id}`);
+    this.clients.markDown(node.id);
+    await node.process.end('SIGKILL');
+  }
+
+  /** Starts a stopped node from `node.process.code`. It must serve all clients as soon as it reports that it is ready. */
+  async startNode(node: ClusterNode): Promise<void> {
+    this.#note(`start ${node.id}`);
+    node.process.start();
+    await node.waitReady();
+    this.clients.markUp(node.id);
+  }
+
+  #probe(): Promise<(readonly [node: string, backends: string])[]> {
+    const probes = targetsOf(this.#cluster.nodes.filter(({ isRunning }) => isRunning)).map(async (target) => {
+      using connection = new Http2Connection(target);
+      const reached = await Promise.all(Array.from({ length: PROBES_COUNT }, () => connection.exchange())).catch(
+        (error: Error) => {
+          throw new FatalError(`a request through ${target.id} failed: ${error.message}`);
+        },
+      );
+      return [target.id, listOf(reached)] as const;
+    });
+    return Promise.all(probes);
+  }
+
+  #note(text: string): void {
+    this.log.push(`${new Date().toISOString()} ${text.trim()}`);
+  }
+}
+
+const listOf = (ids: readonly string[]): string => [...new Set(ids)].toSorted().join(', ');
+
+async function startApplication(resources: AsyncDisposableStack, id: string, bootMs = 0): Promise<Application> {
+  const [port = 0] = await freePorts(1);
+  const application = resources.adopt(new Application(id, port), (each) => each.kill());
+  await application.start(bootMs);
+  return application;
+}
+
+/** Removes what an earlier task has left, even a failed one, and waits until the new backends are healthy. */
+async function reset(cluster: Cluster, shop: readonly Application[]): Promise<void> {
+  for (const { process } of cluster.nodes) if (!process.isRunning) process.start();
+  await Promise.all(cluster.nodes.map((node) => node.waitReady()));
+  await cluster.waitAllListedReady();
+  for (const document of [WITHOUT_POOLS, site({ shop })]) await call(cluster, 'PUT', '/v1/config?wait=all', document);
+  for (const node of cluster.nodes) {
+    await waitFor(
+      `${node.id} to see the backends as up`,
+      async () => {
+        const items: { verdict: string }[] = (await node.call('GET', '/v1/health?consistency=local')).body.items;
+        return items.filter(({ verdict }) => verdict === 'up').length === shop.length;
+      },
+      POLL,
+    );
+  }
+}
+
+/** Repeats the request after 503 or 504, as a client of the API must during an election. */
+async function call(cluster: Cluster, method: string, path: string, body?: object) {
+  const headers = { 'idempotency-key': crypto.randomUUID() };
+  const response = await waitFor(
+    `${method} ${path}`,
+    async () => {
+      const attempt = await cluster.nodes.find(({ isRunning }) => isRunning)!.call(method, path, { body, headers });
+      if ([503, 504].includes(attempt.status)) throw new Error(JSON.stringify(attempt.body));
+      return attempt;
+    },
+    POLL,
+  );
+  expect(response.status, JSON.stringify(response.body)).toBe(200);
+  return response.body;
+}
