@@ -25,6 +25,7 @@ const INGRESS_ANNOTATIONS = {
   'auth-url': 'http://app.shop.svc.cluster.local/check',
   'limit-rps': '10',
 };
+const CLIENT_CA_ANNOTATIONS = { 'nginx.ingress.kubernetes.io/auth-tls-secret': 'shop/clients' };
 const SHARING_ANNOTATIONS = {
   'flotilla.dev/shared-address': 'office',
   'flotilla.dev/shared-address-namespaces': 'mail,chat',
@@ -74,6 +75,12 @@ export function sampleObjects(): Manifest[] {
         tls: [{ hosts: ['shop.test'], secretName: 'site' }],
         rules: [{ host: 'shop.test', http: { paths } }],
       },
+    },
+    { kind: 'Secret', metadata: { name: 'clients', namespace }, data: { 'ca.crt': data['tls.crt'] } },
+    {
+      kind: 'Ingress',
+      metadata: { name: 'staff', namespace, annotations: CLIENT_CA_ANNOTATIONS },
+      spec: { ingressClassName: 'flotilla', rules: [{ host: 'staff.test', http: { paths } }] },
     },
     { kind: 'GatewayClass', metadata: { name: 'flotilla' }, spec: { controllerName: CONTROLLER } },
     {

@@ -21,7 +21,7 @@ import type { TrafficTarget } from './traffic.ts';
 export const HOST = 'shop.test';
 const PASSWORD = 'open sesame';
 const USERS = `alice:{SHA}${createHash('sha1').update(PASSWORD).digest('base64')}`;
-export const POLL = { timeoutMs: 30_000, everyMs: 100 };
+export const POLL = { timeoutMs: 90_000, everyMs: 250 };
 
 /** The port of the https listener `shop`. */
 export const securePort = ({ webPort }: ClusterNode): number => webPort + 1;

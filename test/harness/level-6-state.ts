@@ -105,7 +105,7 @@ export class Level6State {
 }
 
 /** Returns the revision in the response. The request is repeated if an election interrupts it. */
-function write({ call }: ClusterNode, method: string, path: string, body: object = {}): Promise<number> {
+export function write({ call }: ClusterNode, method: string, path: string, body: object = {}): Promise<number> {
   const headers = { 'idempotency-key': crypto.randomUUID() };
   return waitFor(`${method} ${path}`, async () => {
     const response = await call(method, `/v1/${path}`, { body, headers });

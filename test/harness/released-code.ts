@@ -31,6 +31,7 @@ export const RELEASES = {
   '0.2.0': { commit: '8a9da4d1972665abec2c5216ca3dd752839985d6' },
   '0.3.0': { commit: 'b98531208875fbdeb99691a69679055fbf9327a1' },
   '0.4.0': { commit: '66862c30fce5d9e4610916ec821f10b30dc3fca1' },
+  '0.5.0': { commit: '075c7f3255ca94f5d23617ad6dba2cb8a8aa12ce' },
 } as const;
 
 /** The feature level that a cluster reaches when all its nodes are upgraded. */

@@ -33,14 +33,39 @@ const STEERING = {
   leaseMs: 5_000,
   dns: { zones: [{ name: ZONE, records: [{ name: 'www', addresses: ['web'] }] }] },
 };
+/** From 0.5.0 on, the name resolves through sites. The other site never reports, and is drained. */
+const SITE_STEERING = {
+  ...STEERING,
+  site: 'here',
+  dns: {
+    sites: {
+      secret: 'sites',
+      members: [
+        { name: 'here', addresses: [ADDRESS] },
+        { name: 'there', addresses: ['10.77.0.5'] },
+      ],
+    },
+    zones: [
+      {
+        name: ZONE,
+        records: [
+          {
+            name: 'www',
+            sites: { policy: 'failover', pool: 'db', checkPort: 80, targets: [{ site: 'here' }, { site: 'there' }] },
+          },
+        ],
+      },
+    ],
+  },
+};
 const LISTENERS = [
   { name: 'web', port: 80, protocol: 'http', routes: [{ redirect: { path: '/there' } }] },
   { name: 'db', port: KERNEL_PORT, protocol: 'tcp', engine: 'kernel', routes: [{ pool: 'db' }] },
 ];
 
-const VERSIONS = ['0.2.0', '0.3.0', '0.4.0'] as const;
+const VERSIONS = ['0.2.0', '0.3.0', '0.4.0', '0.5.0'] as const;
 const LOGS = ['the built-in log', 'etcd'];
-/** Two earlier versions already cover etcd, so only the release run spends the time on 0.4.0 with etcd. */
+/** The other versions already cover etcd, so only the release run spends the time on 0.4.0 with etcd. */
 const CASES = VERSIONS.flatMap((version) => LOGS.map((log) => [version, log] as const)).filter(
   ([version, log]) => IS_RELEASE_RUN || version !== '0.4.0' || log !== 'etcd',
 );
@@ -52,6 +77,7 @@ describe.skipIf(!isPossible).each(CASES)('an upgrade from %s with %s', (version,
   const scratch = mkdtempSync(join(tmpdir(), 'flotilla-upgrade-'));
   /** n1 runs from this symbolic link, which is switched for its restart in place. */
   const link = join(scratch, 'flotilla');
+  const hasSites = VERSIONS.indexOf(version) >= VERSIONS.indexOf('0.5.0');
   let released: string;
   let cluster: SteeredCluster;
 
@@ -73,12 +99,16 @@ describe.skipIf(!isPossible).each(CASES)('an upgrade from %s with %s', (version,
     symlinkSync(released, link);
     for (const [name, node] of cluster.nodes) node.code = name === 'n1' ? link : released;
     const backends = machines.map(({ name, address }) => ({ id: name, address: `${address}:${KERNEL_PORT}` }));
-    await cluster.start(STEERING, {
+    await cluster.start(hasSites ? SITE_STEERING : STEERING, {
       listeners: LISTENERS,
       pools: [{ name: 'db', health: { protocol: 'tcp' }, backends }],
       certificates: [{ name: 'site', ...CERTIFICATE_ONE }],
+      ...(hasSites ? { secrets: [{ name: 'sites', value: 'a secret that all sites share' }] } : {}),
     });
     await settled();
+    if (!hasSites) return;
+    await waitFor('the drain of a site', () => call('n1', 'PUT', '/v1/sites/there/drain', { reason: 'moving' }), WAIT);
+    await waitFor('the name', async () => (await cluster.client.resolve(ADDRESS, `www.${ZONE}`)) === ADDRESS, WAIT);
   });
   afterAll(() => {
     cluster?.remove();
@@ -145,11 +175,13 @@ describe.skipIf(!isPossible).each(CASES)('an upgrade from %s with %s', (version,
   async function storedState(name: string) {
     const { items: leases } = await call(name, 'GET', '/v1/leases');
     const { holder, token, since } = leases.find((lease: { name: string }) => lease.name.endsWith('job'));
+    const { sites } = hasSites ? await call(name, 'GET', '/v1/sites') : { sites: [] };
     return {
       config: await call(name, 'GET', '/v1/config'),
       history: (await call(name, 'GET', '/v1/config/history')).items as unknown[],
       audit: (await call(name, 'GET', '/v1/audit?limit=1000')).items as { summary: string }[],
       lock: { holder, token, since },
+      siteDrains: sites.map(({ drain }: { drain: unknown }) => drain),
     };
   }
 

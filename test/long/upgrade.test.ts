@@ -14,6 +14,7 @@ import { Cluster, targetsOf } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
 import { Level5State, secureTargetsOf } from '../harness/level-5-state.ts';
 import { Level6State } from '../harness/level-6-state.ts';
+import { Level7State } from '../harness/level-7-state.ts';
 import { flotilla, FlotillaProcess, REPOSITORY } from '../harness/process.ts';
 import { hasRelease, installCode, CURRENT_FEATURE_LEVEL, releasedCode, RELEASES } from '../harness/released-code.ts';
 import { balance, PROPAGATION_MS, stopDrained, returnToService } from '../harness/rolling.ts';
@@ -39,6 +40,7 @@ const CASES = [
   { version: '0.2.0', log: { writesCount: 500, ballastBytes: 0 }, chartsError: null, level: 4 },
   { version: '0.3.0', log: { writesCount: 300, ballastBytes: 0 }, chartsError: null, level: 5 },
   { version: '0.4.0', log: { writesCount: 300, ballastBytes: 0 }, chartsError: null, level: 6 },
+  { version: '0.5.0', log: { writesCount: 300, ballastBytes: 0 }, chartsError: null, level: 7 },
 ] as const;
 
 describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit))).each(CASES)(
@@ -53,6 +55,7 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
     let stored: StoredState;
     let level5: Level5State | undefined;
     let level6: Level6State | undefined;
+    const level7 = from.level >= 7 ? new Level7State() : undefined;
 
     beforeAll(async () => {
       const released = await releasedCode(RELEASES[from.version].commit);
@@ -73,6 +76,7 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
       }
       await Promise.all(cluster.nodes.map((node) => node.waitReady()));
       await level5?.populate(cluster);
+      await level7?.populate(cluster);
       await level6?.populate(cluster, released);
       users = await populateState(cluster, from.log);
       const { api, call } = cluster.node('n1');
@@ -105,6 +109,7 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
           for (const node of cluster.nodes) {
             await level5?.expectServed(node);
             await level6?.expectServed(node);
+            await level7?.expectServed(node);
           }
         };
         traffic.withdraw(n3.id);
@@ -164,6 +169,7 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
         for (const { call } of cluster.nodes) await expectStored(call, { ...stored, drains: [] });
         for (const { id, call } of cluster.nodes)
           expect((await call('GET', '/metrics')).body, id).toContain('flotilla_members_fenced 0\n');
+        await level7?.expectVersionAccepted(n1);
         await level6?.expectFinishable(cluster);
         await level5?.expectPluginClosed(n3);
       },

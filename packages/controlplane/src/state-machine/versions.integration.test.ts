@@ -19,6 +19,7 @@ const RELEASES = [
   { commit: '8a9da4d', level: 4 },
   { commit: 'b985312', level: 5 },
   { commit: '66862c3', level: 6 },
+  { commit: '075c7f3', level: 7 },
 ];
 const HAS_HISTORY = RELEASES.every(({ commit }) => hasCommit(commit));
 const STEPS_MAX_COUNT = 60;

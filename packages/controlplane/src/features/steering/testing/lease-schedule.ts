@@ -1,14 +1,13 @@
 /** One random schedule of faults in a `LeaseWorld`, followed by the checks of liveness. */
 import { addressLifetimeSeconds } from '@flotilla/shared';
 import { LEASE_MIN_MS } from '@flotilla/shared/schema';
-import { RENEW_EVERY_MS, STORE_ABSENT_MAX_MS } from '../../../limits.ts';
+import { FEATURE_LEVEL, RENEW_EVERY_MS, STORE_ABSENT_MAX_MS } from '../../../limits.ts';
 import { withSlackMs } from '../../locks/state/leases.ts';
 import { LeaseNode } from './lease-node.ts';
 import { ADDRESS, SeededRandom, LeaseWorld } from './lease-world.ts';
 
 const FAULTS_MS = 30_000;
 const LEASE_MS = 1_500;
-const LATEST_LEVEL = 7;
 const LONG_LEASE_MS = 6_000;
 
 class Schedule {
@@ -25,7 +24,7 @@ class Schedule {
   constructor(seed: number, hasStore: boolean, leaseMs: number) {
     this.#leaseMs = leaseMs;
     const random = (this.#random = new SeededRandom(seed));
-    const level = random.pick([4, 5, LATEST_LEVEL]);
+    const level = random.pick([4, 5, FEATURE_LEVEL]);
     this.world = new LeaseWorld(random, { level, hasStore });
     for (let count = random.pick(hasStore ? [1, 2, 2, 3] : [2, 3, 3, 3, 5]); count > 0; count--)
       this.#join(null, level);
@@ -101,7 +100,7 @@ class Schedule {
           random.integer(0, 5) > 0,
         ),
       ({ nodeId: id }) => world.propose({ type: 'member.status', id, ready: random.integer(0, 2) > 0, reasons: [] }),
-      () => void (world.log.state.members.size < 5 && this.#join(null, LATEST_LEVEL)),
+      () => void (world.log.state.members.size < 5 && this.#join(null, FEATURE_LEVEL)),
       (node) => this.#remove(node),
       (node, untilMs) => this.#splitOff(node, untilMs),
       () => world.holder && this.#stagger(world.holder),
@@ -131,8 +130,8 @@ class Schedule {
     const { state } = this.world.log;
     if (this.#isUpgraded) return;
     this.#isUpgraded = true;
-    for (const [, { replica }] of [...state.members.entries()]) this.world.announce(replica, LATEST_LEVEL);
-    this.world.commit({ type: 'features.raise', level: LATEST_LEVEL });
+    for (const [, { replica }] of [...state.members.entries()]) this.world.announce(replica, FEATURE_LEVEL);
+    this.world.commit({ type: 'features.raise', level: FEATURE_LEVEL });
     this.#configure(this.#leaseMs);
   }
 
@@ -155,7 +154,7 @@ class Schedule {
       // A new machine takes the name of one that seems to be dead.
       node.mutedUntilMs = node.behindUntilMs = Infinity;
       world.after(STORE_ABSENT_MAX_MS / 2, () => (node.isRunning = false));
-      return this.#join(node.nodeId, LATEST_LEVEL);
+      return this.#join(node.nodeId, FEATURE_LEVEL);
     }
     if (this.#removed !== null) {
       this.#removed.isRunning = false;
@@ -211,7 +210,7 @@ class Schedule {
     const { world } = this;
     for (const node of world.running)
       node.mutedUntilMs = node.behindUntilMs = world.nowMs + STORE_ABSENT_MAX_MS + 3_000;
-    this.#join(null, LATEST_LEVEL);
+    this.#join(null, FEATURE_LEVEL);
     world.run(STORE_ABSENT_MAX_MS + 3_000);
   }
 
@@ -219,7 +218,7 @@ class Schedule {
   #splitOff(node: LeaseNode, untilMs: number): void {
     const { world } = this;
     const others = world.running.filter((other) => other !== node);
-    while (world.log.state.members.size < 5) this.#join(null, LATEST_LEVEL);
+    while (world.log.state.members.size < 5) this.#join(null, FEATURE_LEVEL);
     world.after(this.#random.integer(0, 300), () => {
       node.behindUntilMs = Math.max(node.behindUntilMs, untilMs);
       world.after(RENEW_EVERY_MS, () => (node.mutedUntilMs = Math.max(node.mutedUntilMs, untilMs)));
