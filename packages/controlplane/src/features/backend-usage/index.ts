@@ -1,6 +1,6 @@
 /**
  * Reports whether the nodes use a backend and what they have open there, so that a deployment can wait for both.
- * @dependsOn configuration, steering
+ * @dependsOn configuration, health, steering
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { FlotillaError } from '@flotilla/shared';

@@ -1,0 +1,49 @@
+/** Tests `flotilla deploy` and the waits during an upgrade, in a cluster that also has a witness. */
+import { expect, it } from 'vitest';
+import { waitFor } from '@flotilla/shared/testing';
+import { Cluster } from '../harness/cluster.ts';
+import { openRequest } from '../harness/open-request.ts';
+import { flotilla } from '../harness/process.ts';
+import { hasRelease, releasedCode, RELEASES } from '../harness/released-code.ts';
+
+const { commit } = RELEASES['0.4.0'];
+
+it('waits for the requests of an older node, ignores a witness, and trusts no verdict from before the command', async (context) => {
+  if (!hasRelease(commit)) context.skip('needs the Git history');
+  await using cluster = await Cluster.prepare({
+    backends: 1,
+    envOf: (id) => ({ FLOTILLA_WITNESS: String(id === 'n3') }),
+  });
+  const [older, current] = [cluster.node('n1'), cluster.node('n2')];
+  older.process.code = await releasedCode(commit);
+  await cluster.backends[0]!.start();
+  for (const node of cluster.nodes) node.process.start();
+  await Promise.all([older.waitReady(), current.waitReady()]);
+  const run = (line: string, ...rest: string[]) =>
+    flotilla([...line.split(' '), ...rest], { env: { FLOTILLA_SERVER: `${older.api},${current.api}` } });
+
+  const request = await openRequest(older);
+  await waitFor('the open request and the witness to be known', async () => {
+    const { nodes } = (await current.call('GET', '/v1/pools/api/backends/b1/usage')).body;
+    return nodes.length === 2 && nodes[0].open === 1;
+  });
+  expect(await run('drain api/b1 --wait --timeout 1s')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('n1: 1 open'),
+  });
+  expect(await run('drain api/b1 --wait --server', older.api)).toMatchObject({
+    code: 69,
+    stderr: expect.stringContaining('0.6.0'),
+  });
+  expect(await request.finish()).toBe(200);
+
+  const post = (path: string) => [
+    process.execPath,
+    '-e',
+    `fetch('http://' + process.env.FLOTILLA_BACKEND_ADDRESS + '${path}', { method: 'POST' })`,
+  ];
+  expect((await run('deploy api --only b1 --timeout 2s --', ...post('/fail'))).stderr).toContain(
+    'is not healthy, and stays in maintenance',
+  );
+  expect((await run('deploy api --', ...post('/recover'))).stdout).toContain('api/b1 is in service on n1, n2\n');
+});
