@@ -34,7 +34,8 @@ export class LearnerFlush {
   }
 }
 
-function movesTraffic({ verdicts, drains, backends }: Changes, state: ReadonlyState): boolean {
+/** True if a node that ignored these changes would send requests to the wrong place. */
+export function movesTraffic({ verdicts, drains, backends }: Changes, state: ReadonlyState): boolean {
   if (verdicts.length > 0 || drains.length > 0) return true;
   return backends.some(({ pool, id }) => state.backends.get(backendKey(pool, id))?.config.state !== 'enabled');
 }

@@ -3,6 +3,7 @@
  * @dependsOn configuration, health, locks, providers
  */
 import type { Feature, NodeServices } from '../../node/feature.ts';
+import { movesTraffic } from '../../node/learner-flush.ts';
 import { affectsReadiness, type Member } from '../../node/member.ts';
 import type { Changes, ReadonlyState } from '../../state-machine/index.ts';
 import { activeSteering } from '../configuration/state/index.ts';
@@ -56,7 +57,8 @@ export const steering: Feature = (node) => ({
         const delayed = changes.notices.leases?.filter((name) => delays.remainingMs(name) > 0) ?? [];
         if (delayed.length > 0)
           void Promise.all(delayed.map((name) => delays.wait(name))).then(() => controller.reconcile());
-        if (affectsReadiness(changes) || changes.notices.leases || changes.config) controller.reconcile();
+        if (affectsReadiness(changes) || changes.notices.leases || changes.config || movesTraffic(changes, host.state))
+          controller.reconcile();
       },
       watchEvents: ({ notices }) => watchEvents(host.state, notices),
       onRouting({ acmeChallenges }, removed) {
