@@ -65,7 +65,10 @@ export class OwnChanges {
       const clusterVerdict = state.verdicts.get(key)?.verdict;
       if (own === before.get(key) || clusterVerdict === undefined) continue;
       const [pool = '', backend = ''] = key.split('/');
-      const line = { subject: key, fields: { pool, backend, verdict: own, clusterVerdict } };
+      const line = {
+        subject: key,
+        fields: { pool, backend, verdict: own, clusterVerdict, check: overlay.ownDetail(pool, backend) },
+      };
       if (own === undefined) {
         const text = `this node no longer overrides the verdict on backend ${key}`;
         this.#write({ ...line, event: 'local-ended', text, reason: '', isWarning: false });

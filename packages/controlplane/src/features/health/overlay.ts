@@ -77,6 +77,11 @@ export class Overlay {
     return this.#publisher.overlay;
   }
 
+  /** Describes the last result of this node's own check, such as `connection refused`. */
+  ownDetail(pool: string, id: string): string | undefined {
+    return this.#prober.opinion(pool, id)?.detail;
+  }
+
   update(state: ReadonlyState, canCommit: boolean, nowMs: number): void {
     if (canCommit) this.#noQuorumSinceMs = null;
     else this.#noQuorumSinceMs ??= nowMs;
