@@ -14,8 +14,8 @@ import type { RequestHead } from '../message/head.ts';
 import { withoutFields } from '../message/select-fields.ts';
 import type { RouteQuery } from '../routing/readings.ts';
 import type { Backend, ListenerTable, Pool, RouteTable } from '../routing/table.ts';
+import type { Selector } from '../upstream/selector.ts';
 import type { BodyFraming } from '../upstream/user.ts';
-import { RequestSelector } from './choose-backend.ts';
 import type { Dedicated } from './client-history.ts';
 import type { ClientSide } from './client.ts';
 import type { HttpEngine } from './engine.ts';
@@ -50,7 +50,7 @@ export class Exchange implements RouteQuery {
   readonly engine: HttpEngine;
   readonly listener: ListenerTable;
   readonly head: RequestHead;
-  readonly selector: RequestSelector;
+  readonly selector: Selector;
   /** Lowercase and without the port. */
   readonly host: string;
   /** When the request head was complete, by `performance.now` and by the coarse clock. */
@@ -138,12 +138,17 @@ export class Exchange implements RouteQuery {
   // ---- downstream/half-close.ts: probes of a client that sent FIN ----
   clientProbesCount = 0;
 
-  constructor(client: ClientSide, engine: HttpEngine, head: RequestHead) {
+  constructor(
+    client: ClientSide,
+    engine: HttpEngine,
+    head: RequestHead,
+    SelectorClass: new (of: Exchange) => Selector,
+  ) {
     this.client = client;
     this.engine = engine;
     this.listener = client.listener();
     this.head = head;
-    this.selector = new RequestSelector(this);
+    this.selector = new SelectorClass(this);
     this.host = client.history.hostName(head.host);
     this.path = head.path;
     this.startedMs = engine.context.nowMs();

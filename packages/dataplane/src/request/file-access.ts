@@ -14,6 +14,7 @@ import { Conditions } from '../routing/conditions.ts';
 import { normalizedPath } from '../routing/path-normalization.ts';
 import { isAccessRule } from '../routing/readings.ts';
 import type { RouteTable } from '../routing/table.ts';
+import { RequestSelector } from './choose-backend.ts';
 import { Exchange } from './exchange.ts';
 import { requestView, runBranch } from './filters.ts';
 
@@ -23,7 +24,7 @@ type Result = ReturnType<ActionHandler>;
 export function checkFile(exchange: Exchange, file: ChosenFile, runAction: (request: Exchange) => Result): Result {
   const { client, engine, listener, route, head, trusted, method, clientIp } = exchange;
   // This exchange has no pipeline, so its fields are set here.
-  const second = new Exchange(client, engine, head);
+  const second = new Exchange(client, engine, head, RequestSelector);
   Object.assign(second, { listener, trusted, clientIp, path: file.key });
   const found = listener.matchHttp(second);
   // If the other route matches the requested path too, the request's route was put before it as an exception.

@@ -14,6 +14,7 @@ import { areValidTrailers } from '../message/trailers.ts';
 import { accept } from './accept.ts';
 import { Attempt, type AttemptHost } from './attempt.ts';
 import { BufferedRequest, shouldBuffer } from './buffered-request.ts';
+import { RequestSelector } from './choose-backend.ts';
 import type { ClientSide } from './client.ts';
 import type { HttpEngine } from './engine.ts';
 import { Exchange } from './exchange.ts';
@@ -37,7 +38,7 @@ export class RequestPipeline implements AttemptHost {
   #body: ReplayBuffer | BufferedRequest | null = null;
 
   constructor(client: ClientSide, engine: HttpEngine, head: RequestHead) {
-    this.exchange = new Exchange(client, engine, head);
+    this.exchange = new Exchange(client, engine, head, RequestSelector);
     this.attempt = new Attempt(this.exchange, this);
     this.sender = new ResponseSender(this.exchange, this);
   }
