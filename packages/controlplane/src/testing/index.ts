@@ -13,3 +13,7 @@ export * from './test-backend.ts';
 export { StubCa } from '../features/acme/testing/stub-ca.ts';
 export * from '../features/docker/testing/containers.ts';
 export * from '../features/docker/testing/engine-server.ts';
+export { endpointsOf as dnsEndpoints } from '../features/steering/dns/endpoints.ts';
+export { kernelServices } from '../features/steering/kernel-services.ts';
+export { compileRouting } from '../state-machine/index.ts';
+export { ownReport, type ReportSources } from '../features/sites/own-report.ts';
