@@ -6,7 +6,7 @@ import { openRequest } from '../harness/open-request.ts';
 import { flotilla } from '../harness/process.ts';
 import { hasRelease, releasedCode, RELEASES } from '../harness/released-code.ts';
 
-const { commit } = RELEASES['0.4.0'];
+const { commit } = RELEASES['0.5.0'];
 
 it('waits for the requests of an older node, ignores a witness, and trusts no verdict from before the command', async (context) => {
   if (!hasRelease(commit)) context.skip('needs the Git history');
