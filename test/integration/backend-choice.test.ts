@@ -38,6 +38,8 @@ interface Details {
   readonly dns?: string;
   /** The number of backends that count for a site's `minHealthy`, if that differs from the number in the result. */
   readonly healthy?: number;
+  /** Only the HTTP requests of clients depend on `retry.on`. */
+  readonly http?: string;
   /** A refused datagram is lost, whatever the retry policy. */
   readonly udp?: string;
   /** A deleted pool finishes its subrequests, because a filter names no route that could lead to another one. */
@@ -77,8 +79,14 @@ const CASES: readonly Case[] = [
   ['uses an ejected backend as the last resort', [REFUSING, EJECTED], 'b', retrying()],
   ['uses a starting backend as the last resort', [REFUSING, STARTING], 'b', retrying()],
   ['never retries on a backend that is down or draining', [REFUSING, DOWN, DRAINING], '!'],
-  ['leaves a refusing backend if retry.on lists only a status', [REFUSING, BACKUP], 'b', retrying({ on: [503] })],
-  ['does not retry if retry.on is empty', [REFUSING, BACKUP], '!b', retrying({ on: [] })],
+  ['applies retry.on only to HTTP requests', [REFUSING, BACKUP], 'b', { ...retrying({ on: [503] }), http: '!b' }],
+  ['applies an empty retry.on only to HTTP requests', [REFUSING, BACKUP], 'b', { ...retrying({ on: [] }), http: '!b' }],
+  [
+    'still fails open if a starting backend refuses',
+    [{ ...STARTING, ...REFUSING }, DOWN],
+    'b',
+    { ...FAIL_OPEN, udp: '!b' },
+  ],
   ['does not retry if retry.attempts is 0', [REFUSING, BACKUP], '!b', retrying({ attempts: 0 })],
   ['stops after retry.attempts', [REFUSING, REFUSING, BACKUP], '!c', { pool: { retry: { attempts: 1 } } }],
   ['uses all of retry.attempts', [REFUSING, REFUSING, BACKUP], 'c', { udp: '!c' }],
@@ -99,7 +107,7 @@ const CASES: readonly Case[] = [
 
 /** Datagrams never wait, and only the proxy notices a refusal. */
 const UNQUEUED = CASES.filter(({ 3: details }) => details?.whileQueued === undefined);
-const WITHOUT_TRAFFIC = UNQUEUED.filter(([, backends]) => !backends.includes(REFUSING));
+const WITHOUT_TRAFFIC = UNQUEUED.filter(([, backends]) => !backends.some(({ refuses }) => refuses === true));
 const IDS = 'abc';
 const REQUESTS_COUNT = 4;
 
@@ -145,7 +153,7 @@ function stateOf(backends: readonly (Backend | null)[], { name = 'app', pool, li
 async function startBackends(backends: readonly Backend[]): Promise<number[]> {
   const ports = await freePorts(backends.length);
   for (const [at, port] of ports.entries()) {
-    if (backends[at] === REFUSING) continue;
+    if (backends[at]?.refuses === true) continue;
     const http = createServer((_, response) => void response.writeHead(403).end(IDS[at]));
     const udp = createSocket('udp4');
     udp.on('message', (_, peer) => udp.send(IDS[at]!, peer.port, peer.address));
@@ -173,7 +181,7 @@ describe.each([
     (pool: string) => ({ protocol: 'http', filters: [{ type: 'forward-auth', pool, path: '/', timeoutMs: 60_000 }] }),
   ],
 ])('%s', (kind, listenerOf) => {
-  test.for(CASES)('%s', async ([, backends, result, { pool, whileQueued, subrequests = result } = {}]) => {
+  test.for(CASES)('%s', async ([, backends, result, { pool, whileQueued, subrequests, http } = {}]) => {
     const ports = await startBackends(backends);
     const upstream = { maxConnections: whileQueued ? 1 : 0, queueTimeoutMs: 60_000 };
     const snapshotOf = (name: string, members: readonly (Backend | null)[]) =>
@@ -190,7 +198,7 @@ describe.each([
       runtime.end();
       results.push(await queued);
     } else while (results.length < REQUESTS_COUNT) results.push(await request(proxy.port));
-    expect(summary(results)).toBe(kind === 'subrequests' ? subrequests : result);
+    expect(summary(results)).toBe({ HTTP: http, subrequests }[kind] ?? result);
   });
 });
 

@@ -5,7 +5,7 @@ import { drawPool } from '../affinity/split.ts';
 import { ERROR } from '../message/errors.ts';
 import { errorReply, type Reply } from '../message/reply.ts';
 import type { Backend, Pool, RouteTable } from '../routing/table.ts';
-import { renamedPool, Selector } from '../upstream/selector.ts';
+import { type Failure, renamedPool, Selector } from '../upstream/selector.ts';
 import { authenticatedBackend } from './connection-auth.ts';
 import type { Exchange } from './exchange.ts';
 
@@ -50,6 +50,12 @@ export class RequestSelector extends Selector {
 
   override header(lowerName: string): string | undefined {
     return this.#exchange.header(lowerName);
+  }
+
+  /** The proxy reports a reset as 502 and a timeout as 504, so a policy that retries those statuses covers them too. */
+  protected override retriesOn(failure: Failure, listed: readonly Failure[]): boolean {
+    if (listed.includes(failure)) return true;
+    return (failure === 'reset' && listed.includes(502)) || (failure === 'timeout' && listed.includes(504));
   }
 
   protected pick(pool: Pool): Backend | null {

@@ -66,6 +66,11 @@ export abstract class Selector implements PickContext {
     return true;
   }
 
+  /** Whether `retry.on` covers a failure. It concerns HTTP requests, and must not turn off the failover of other work. */
+  protected retriesOn(failure: Failure, _listed: readonly Failure[]): boolean {
+    return failure === 'connect-failure';
+  }
+
   /** Returns the backend of the client's session, or the choice of the pool's algorithm. */
   protected abstract pick(pool: Pool): Backend | null;
 
@@ -102,7 +107,7 @@ export abstract class Selector implements PickContext {
   leaveBusyBackend(): void {
     const { pool, backend, tried } = this;
     if (pool === null || backend === null || pool.spec.affinity !== null || pool.kind.hashes) return;
-    if (!allows(pool.spec.retry, 'connect-failure', this.#retriesCount)) return;
+    if (!this.#allows(pool.spec.retry, 'connect-failure')) return;
     this.#tried = [...tried, backend];
     this.#chooseAnother(({ spec }) => spec.priority === backend.spec.priority);
     this.#tried = tried;
@@ -125,7 +130,7 @@ export abstract class Selector implements PickContext {
     const { pool, backend, context } = this;
     if (pool === null || backend === null) return false;
     const policy = pool.latest.spec.retry;
-    if (!allows(policy, failure, this.#retriesCount)) return false;
+    if (!this.#allows(policy, failure)) return false;
     // A failed connection has put no load on the pool, so it needs no budget.
     const isFree = failure === 'connect-failure';
     if (!isFree && !budgetOf(pool).tryRetry(context.timers.nowMs, policy.budgetRatio, policy.budgetMinCount))
@@ -155,6 +160,10 @@ export abstract class Selector implements PickContext {
     this.#retriesCount = 0;
     const backend = this.#choose(false);
     if (backend !== null) this.context.stats.retry(backend.pool, 'connect-failure');
+  }
+
+  #allows({ on, attempts }: RetrySpec, failure: Failure): boolean {
+    return this.#retriesCount < attempts && this.retriesOn(failure, on);
   }
 
   /** If there is no acceptable backend, keeps the previous one for the log and returns false. */
@@ -198,15 +207,6 @@ export function renamedPool(context: DataplaneContext, deleted: Pool, route: Rou
     .flatMap(({ pool, weight }) => (weight === 0 ? [] : (context.table().pools.get(pool) ?? [])))
     .find(({ backends }) => backends.length > 0 && backends.every((backend) => addresses.has(addressOf(backend))));
   return renamed ?? null;
-}
-
-function allows({ on, attempts }: RetrySpec, failure: Failure, retriesCount: number): boolean {
-  if (retriesCount >= attempts) return false;
-  // This retry is always safe, and the only one that TCP has. A list such as [503] must not turn off its failover.
-  if (failure === 'connect-failure') return on.length > 0;
-  if (on.includes(failure)) return true;
-  // The proxy reports a reset as 502 and a timeout as 504, so a policy that retries those statuses covers them too.
-  return (failure === 'reset' && on.includes(502)) || (failure === 'timeout' && on.includes(504));
 }
 
 /** Returns the current version of a backend if the configuration allows it any work, whatever its health. */

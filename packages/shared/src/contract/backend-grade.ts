@@ -21,8 +21,11 @@ export interface Grade {
   readonly keepsOpen: boolean;
 }
 
-/** The further backends that a pool uses because it has no healthy one: those that await a check, or all of them. */
-export type Fallback = 'none' | 'unchecked' | 'all';
+/**
+ * The further backends that a pool uses because it has no healthy one: those that await a check, or all of them.
+ * `unchecked-first` keeps the failed ones in reserve, because in a pool that fails open they may be the only ones that work.
+ */
+export type Fallback = 'none' | 'unchecked' | 'unchecked-first' | 'all';
 
 const NO_WORK: Grade = { takesNew: false, isLastResort: false, keepsSessions: false, keepsOpen: false };
 const OPEN_WORK: Grade = { ...NO_WORK, keepsOpen: true };
@@ -40,17 +43,26 @@ const GRADES: Readonly<Record<RoutedVerdict, { readonly inService: Grade; readon
   down: { inService: NO_WORK, leaving: NO_WORK },
 };
 
+/** The verdicts that replace the real ones while a pool has no healthy backend. */
+const TREATED_AS: Readonly<Record<Fallback, Partial<Record<'unchecked' | 'checked', RoutedVerdict>>>> = {
+  none: {},
+  unchecked: { unchecked: 'up' },
+  'unchecked-first': { unchecked: 'up', checked: 'resuming' },
+  all: { unchecked: 'up', checked: 'up' },
+};
+
 /** Grades a backend. Pass the result of {@link poolFallback} to learn what it gets, given the rest of its pool. */
 export function gradeBackend(backend: BackendFacts, fallback: Fallback = 'none'): Grade {
   if (backend.state === 'maintenance') return NO_WORK;
-  const isExcused = fallback === 'all' || (fallback === 'unchecked' && awaitsCheck(backend.verdict));
-  const grades = GRADES[isExcused ? 'up' : backend.verdict];
+  const { verdict } = backend;
+  const grades = GRADES[TREATED_AS[fallback][awaitsCheck(verdict) ? 'unchecked' : 'checked'] ?? verdict];
   return isInService(backend) ? grades.inService : grades.leaving;
 }
 
 export function poolFallback(backends: readonly BackendFacts[], failOpen: boolean): Fallback {
   if (backends.some((backend) => gradeBackend(backend).takesNew)) return 'none';
-  return failOpen && !backends.some((backend) => gradeBackend(backend, 'unchecked').takesNew) ? 'all' : 'unchecked';
+  if (!failOpen) return 'unchecked';
+  return backends.some((backend) => gradeBackend(backend, 'unchecked').takesNew) ? 'unchecked-first' : 'all';
 }
 
 /** Explains why a backend gets no new work, or returns '' if it does. */
