@@ -73,9 +73,10 @@ export class Clients {
   async #work(target: TrafficTarget, kind: keyof typeof KINDS): Promise<void> {
     const { id } = target;
     using connection: Connection = new KINDS[kind](target);
-    for (; this.#isRunning; await sleep(THIN_PAUSE_MS)) {
+    while (this.#isRunning) {
       if (this.#down.has(id)) {
         connection[Symbol.dispose]();
+        await sleep(THIN_PAUSE_MS);
         continue;
       }
       const downCount = this.#downCounts.get(id);
@@ -87,6 +88,7 @@ export class Clients {
       const exchange = connection.exchange().then(() => (this.#okCounts[kind] += 1), onError);
       this.#exchanges.set(connection, exchange);
       await exchange;
+      await sleep(THIN_PAUSE_MS);
     }
   }
 }

@@ -10,8 +10,7 @@ const BOOT_MS = 1_500;
 
 const SET_STATE = {
   CLI: (task: Task, id: string, state: string) => task.cli(state === 'enabled' ? 'undrain' : state, `shop/${id}`),
-  API: (task: Task, id: string, state: string) =>
-    task.api('PATCH', `/v1/pools/shop/backends/${id}?wait=all`, { state }),
+  API: (task: Task, id: string, state: string) => task.api('PATCH', `/v1/pools/shop/backends/${id}`, { state }),
 };
 
 let cluster: Cluster;
