@@ -19,7 +19,7 @@ import { Overlay } from './overlay.ts';
 import { probe } from './probe.ts';
 import { type Opinion, Prober, type ProberOptions } from './prober.ts';
 import { healthRoutes } from './routes.ts';
-import { isStarting } from './state/admission.ts';
+import { isReturningMaster, isStarting } from './state/admission.ts';
 import { observes } from './state/observer-sets.ts';
 import { storedReach } from './state/reads.ts';
 import { probeTargets } from './target.ts';
@@ -144,6 +144,7 @@ function previousHealth(
   };
   return {
     isKnownDown(pool, id, hadFailed) {
+      if (fromState(isReturningMaster)(pool, id)) return true;
       const host = attached();
       if (host === undefined || !wasDown(host.state, backendKey(pool, id), host.nodeId, hadFailed)) return false;
       // If a wrong check has taken a whole pool down, correcting it must end the outage at once.

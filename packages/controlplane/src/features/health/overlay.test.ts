@@ -9,6 +9,7 @@ import { observeFields } from './observer.ts';
 import { shareEjection } from './outliers.ts';
 import { Overlay } from './overlay.ts';
 import { Prober } from './prober.ts';
+import { isStarting } from './state/admission.ts';
 import { MACHINE_TAG, machineTag } from './state/machine-tag.ts';
 import { probeTargets } from './target.ts';
 
@@ -22,6 +23,7 @@ function startNode(pool: object = {}) {
   const running = new Map<string, (result: boolean | string) => void>();
   const prober = new Prober({
     onOpinion: () => undefined,
+    isStarting: (name, id) => isStarting(log.state, `${name}/${id}`),
     probe({ backend }, done) {
       running.set(backend, (result) =>
         done({ ok: result === true, latencyMs: 1, detail: '' }, typeof result === 'string' ? result : undefined),
@@ -196,4 +198,21 @@ it('requires healthyAfter passes for the first opinion only if the backend is kn
   // A recovery must not delay the use of the other results.
   expect(wasSettled).toBe(true);
   expect(Object.fromEntries(needed)).toEqual({ b1: 3, b2: 1 });
+});
+
+it('avoids a returning Unix socket until its own check passes, even if it is up on another node', () => {
+  const backends = ['b1', 'b2'].map((id) => ({ id, address: `unix:/run/app/${id}` }));
+  const { log, edit, finishProbes, agree, verdicts } = startNode();
+  expect(log.run({ type: 'resource.patch', kind: 'pool', name: 'api', patch: { backends } }).ok).toBe(true);
+  edit({});
+  finishProbes({});
+  agree(true, 'api/b1', 'api/b2');
+  for (const state of ['maintenance', 'enabled'] as const) log.run({ type: 'backend.set', ...B1, state });
+  edit({});
+  agree(false, 'api/b1');
+  expect(compileRouting(log.state).pools[0]?.backends[0]?.verdict).toBe('starting');
+  log.observe('n2', true, 'api/b1');
+  expect(verdicts()).toBe('ejected,up');
+  finishProbes({});
+  expect(verdicts()).toBe('up,up');
 });

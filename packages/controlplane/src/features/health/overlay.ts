@@ -139,6 +139,7 @@ export class Overlay {
       isAlone,
       passes: (pool, id) => this.#prober.opinion(pool, id)?.ok,
       isKnownDown: (pool, id) => this.#prober.isKnownDown(pool, id),
+      isStarting: (pool, id) => this.#prober.isStarting(pool, id),
       isUnreachable: (pool, id) => this.#prober.opinion(pool, id)?.isUnreachable === true,
       reachesMachine: this.#reachesMachine,
       isEjectedHere: (key) => (this.#ejections.get(key)?.ejectedUntilMs ?? -Infinity) > nowMs,

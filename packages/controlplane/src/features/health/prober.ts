@@ -134,6 +134,11 @@ export class Prober {
     return entry !== undefined && this.#options.isKnownDown?.(pool, backend, entry.hadFailed) === true;
   }
 
+  /** True if a target has joined the traffic, and has not passed a check on this node since. */
+  isStarting(pool: string, backend: string): boolean {
+    return (this.#pools.get(pool)?.get(backend)?.startingSinceMs ?? null) !== null;
+  }
+
   /** Like `opinion`, but null while the opinion is too old to be reported. */
   freshOpinion(pool: string, backend: string): Opinion | null {
     const entry = this.#pools.get(pool)?.get(backend);

@@ -2,7 +2,7 @@
 import type { BackendState } from '@flotilla/shared';
 import { expect, it } from 'vitest';
 import { sampleDocument, TestLog } from '../../../state-machine/testing/log.ts';
-import { isStarting } from './admission.ts';
+import { isReturningMaster, isStarting } from './admission.ts';
 import { backendFacts } from './backend-facts.ts';
 import { checkId } from './checks.ts';
 
@@ -76,4 +76,15 @@ it.each([
   const check = checkId(log.state, 'api/b1');
   set('maintenance', 'enabled');
   expect([routed(), isStarting(log.state, 'api/b1'), checkId(log.state, 'api/b1')]).toEqual(['down', false, check]);
+});
+
+it('requires all checks of a returning master whose restart was not observed', () => {
+  const { log, set, routed } = cluster({ health: { protocol: 'redis', role: 'master', healthyAfter: 15 } });
+  const status = () => [routed(), isReturningMaster(log.state, 'api/b1')];
+  expect(status()).toEqual(['unknown', false]);
+  log.observe('n1', true, 'api/b1');
+  set('maintenance', 'enabled');
+  expect(status()).toEqual(['starting', true]);
+  log.observe('n1', true, 'api/b1');
+  expect(status()).toEqual(['up', false]);
 });

@@ -3,7 +3,7 @@
  * returns from a drain or maintenance. Its server has probably been restarted, so earlier results prove nothing in
  * either direction. Until its next check, the backend gets new work only if no other can take it.
  */
-import { gradeBackend } from '@flotilla/shared';
+import { gradeBackend, isSocketAddress } from '@flotilla/shared';
 import type { Context } from '../../../state/context.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { PoolRow } from '../../../state/rows.ts';
@@ -56,6 +56,17 @@ export function admitBackend(context: Context, key: string, change: BackendChang
 export function isStarting(state: ReadonlyState, key: string): boolean {
   const pool = state.verdicts.get(key)?.joining === undefined ? undefined : poolOf(state, key);
   return pool !== undefined && !checksForMaster(pool);
+}
+
+/**
+ * True if a master has returned to service and not been up since. It may have restarted between two checks, so it needs
+ * `healthyAfter` passes. Until then it has no verdict, and serves only if the pool has no other master. Unix sockets are
+ * exempt, because a node would count them as down for that time.
+ */
+export function isReturningMaster(state: ReadonlyState, key: string): boolean {
+  const row = state.verdicts.get(key);
+  if (row?.joining === undefined || row.returnIndex === undefined || row.probe !== 'unknown') return false;
+  return !isStarting(state, key) && !isSocketAddress(state.backends.get(key)?.config.address ?? '');
 }
 
 function poolOf({ backends, pools }: ReadonlyState, key: string): PoolRow | undefined {

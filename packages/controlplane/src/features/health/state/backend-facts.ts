@@ -16,5 +16,7 @@ export function backendFacts({ backends, verdicts }: ReadonlyState, key: string,
 /** Each node decides for itself whether a Unix socket is down, and passes that to its proxy threads in the overlay. */
 export function routedVerdict({ verdict, joining }: VerdictRow, isSocket = false): RoutedVerdict {
   if (verdict === 'unknown') return joining ?? verdict;
-  return verdict === 'down' && isSocket ? 'up' : verdict;
+  if (verdict !== 'down' || !isSocket) return verdict;
+  // Another node's failed check can arrive before this node's overlay, and must not admit a socket that is starting.
+  return joining === undefined ? 'up' : 'starting';
 }
