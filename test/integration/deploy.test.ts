@@ -84,6 +84,21 @@ it('stops at a failed command, and does not resume a backend that an operator ha
   expect(await states()).toEqual(['maintenance', 'enabled']);
 });
 
+it('skips an unfinished backend once an operator has confirmed its maintenance', async () => {
+  expect(await run('deploy api -- false')).toMatchObject(failed('maintenance api/b1'));
+  await run('maintenance api/b1');
+  expect(await run('deploy api --min-in-service 0 -- true')).toMatchObject(printed('deployed b2; skipped b1'));
+});
+
+it('warns of a return without a check, and refuses to deploy a pool that selects a master', async () => {
+  const backends = await Promise.all(['b1', 'b2'].map(async (id) => ({ id, address: (await usage(id)).address })));
+  onTestFinished(async () => void (await call('DELETE', '/v1/pools/other')));
+  await call('PUT', '/v1/pools/other?wait=all', { backends, health: { protocol: 'none' } });
+  expect((await run('undrain other/b1 --wait')).stderr).toContain('without a new health check');
+  await call('PUT', '/v1/pools/other?wait=all', { backends, health: { protocol: 'redis', role: 'master' } });
+  expect(await run('deploy other --timeout 1s -- true')).toMatchObject(failed('only the master passes'));
+});
+
 it('stops at an unhealthy backend, and deploys that one first when repeated', async () => {
   const post = (url: string) => [
     process.execPath,

@@ -50,3 +50,6 @@ export const LOCK_RETRY_MS = 500;
 
 /** The lifetime of a CA from `init` or `rotate`. */
 export const AUTHORITY_DAYS = 7_300;
+
+/** A healthy node responds within this time even if it has to wait for an unresponsive peer. */
+export const FAILOVER = { repeatAfterMs: 6_000 } as const;

@@ -2,17 +2,16 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Option } from 'commander';
-import { type BackendState, type BackendUsage, EXIT } from '@flotilla/shared';
+import { type BackendState, type BackendUsage, errorText, EXIT } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
 import { type ApiClient, ApiError } from '../../client/index.ts';
 import { type ApiContext, duration } from '../../command-base/index.ts';
 import { FLOTILLA } from '../../invocation.ts';
-import { DRAIN_POLL_MS } from '../../limits.ts';
+import { DRAIN_POLL_MS, FAILOVER } from '../../limits.ts';
 import { colors, remark, showDone, showStep } from '../../output/index.ts';
 import { backendParams } from '../configuration/config.ts';
+import { Marker } from './deploy-leases.ts';
 
-/** A healthy node responds within this time even if it has to wait for an unresponsive peer. */
-export const FAILOVER = { repeatAfterMs: 6_000 } as const;
 const PROGRESS_EVERY_MS = 1_000;
 
 export const warn = (text: string): void => remark(colors.yellow(`warning: ${text}`));
@@ -118,11 +117,16 @@ export async function changeBackend(
   const unconfirmed = ('unconfirmed' in response && response.unconfirmed) || ['other nodes'];
   const except = unconfirmed.length === 0 ? '' : ` (not confirmed by ${unconfirmed.join(', ')})`;
   const sentence = {
-    enabled: `${target} is enabled${except}, and gets requests once it is healthy`,
+    enabled: `${target} is enabled${except}`,
     draining: `${target} gets no new sessions${except}`,
     maintenance: `${target} gets no requests${except}; to end this: ${FLOTILLA} maintenance ${target} --end`,
   }[state];
   if ('warning' in response) warn(response.warning);
+  // The operator now owns the state, so a repeated deployment must not enable the backend.
+  if (state !== 'enabled')
+    await new Marker(client, target).clear().catch((error: unknown) => {
+      warn(`cannot check whether ${target} is part of an unfinished deployment: ${errorText(error)}`);
+    });
   if (options.wait !== true) return showDone(format, sentence, response);
   if (format === 'table') showStep(format, sentence, response);
   const isEnabled = state === 'enabled';
@@ -134,6 +138,8 @@ export async function changeBackend(
       `timed out: ${target} is not ${isEnabled ? 'in service' : 'idle'} (${usage.waitsFor}); its state remains ${usage.state}`,
     );
   showDone(format, effectText(usage), { ...response, usage });
+  if (usage.used && !usage.checkedOnReturn)
+    warn(`${target} gets requests without a new health check, even if it is not ready`);
   if (usage.state === 'draining' && usage.sticky)
     warn(`sticky sessions still reach ${target}; before you stop it, run: ${FLOTILLA} maintenance ${target} --wait`);
 }

@@ -4,9 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type BackendUsage, EXIT, type Lease } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
 import type { ApiClient } from '../../client/index.ts';
-import { LOCK_RETRY_MS } from '../../limits.ts';
+import { FAILOVER, LOCK_RETRY_MS } from '../../limits.ts';
 import { remark } from '../../output/index.ts';
-import { FAILOVER } from './backend-state.ts';
 import { acquire, HeldLock, isHeld } from './held-lock.ts';
 
 /** This outlasts an election together with a failover from an unresponsive node. */

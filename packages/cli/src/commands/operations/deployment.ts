@@ -4,9 +4,9 @@ import { type ApiResponse, type BackendUsage, EXIT, isHealthy, parseHostPort } f
 import { CliError } from '../../cli-error.ts';
 import type { ApiClient } from '../../client/index.ts';
 import { FLOTILLA } from '../../invocation.ts';
-import { DRAIN_POLL_MS } from '../../limits.ts';
+import { DRAIN_POLL_MS, FAILOVER } from '../../limits.ts';
 import { type OutputFormat, remark, showStep } from '../../output/index.ts';
-import { BackendControl, effectText, FAILOVER, isNotFound, warn } from './backend-state.ts';
+import { BackendControl, effectText, isNotFound, warn } from './backend-state.ts';
 import { Marker } from './deploy-leases.ts';
 
 const DRAIN_DEFAULT_MS = 30_000;
@@ -56,7 +56,8 @@ export class Deployment {
     } finally {
       if (this.#unfinished !== null)
         remark(
-          `${this.#unfinished} is unfinished. Repeat the deployment, or run: ${FLOTILLA} undrain ${this.#unfinished} --wait`,
+          `${this.#unfinished} is unfinished. Repeat the deployment, or run: ${FLOTILLA} undrain ${this.#unfinished} --wait\n` +
+            `To deploy the others without it, first run: ${FLOTILLA} maintenance ${this.#unfinished}`,
         );
     }
     const [deployed, skipped] = [this.#deployed, this.#skipped];
@@ -81,8 +82,14 @@ export class Deployment {
 
   /** Backends that serve nothing come first, so that repeating a broken deployment does not take out another one. */
   async #plan(): Promise<string[]> {
-    const { only } = this.#context.options;
+    const { pool, options } = this.#context;
+    const { only } = options;
     const all = await this.#backends();
+    // A replica would stay in maintenance, and the pool would have no backend after the next failover.
+    if (pool.health.role === 'master' && all.length > 1)
+      throw failure(
+        `only the master passes the check of pool ${pool.name}; use maintenance and undrain for each server`,
+      );
     const unknown = only?.find((id) => !all.some(({ backend }) => backend === id));
     if (unknown !== undefined) throw failure(`there is no backend ${this.#target(unknown)}`);
     const rank = ({ state, verdict }: (typeof all)[number]): number =>
