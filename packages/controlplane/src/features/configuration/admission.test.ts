@@ -158,8 +158,10 @@ it.each(INVALID)('rejects an initial configuration with $title', async ({ docume
   const cluster = new TestCluster({ ...SETTINGS, seedConfig: document });
   onTestFinished(() => cluster.close());
   const [node] = (await cluster.start(1)) as [TestNode];
-  const line = await waitFor('a result', () => node.logLines.find((text) => text.includes('initial configuration')));
-  expect([line, line]).toEqual([expect.stringContaining('is invalid'), expect.stringContaining(error)]);
+  const line = await waitFor('a result', () =>
+    node.logLines.find((text) => text.includes('initial configuration is invalid')),
+  );
+  expect(line).toContain(error);
   expect((await node.request('/v1/config/history')).body.items).toEqual([]);
 });
 

@@ -1,6 +1,7 @@
 /** Checks that changing single routes has the same outcome as replacing the whole document, at a constant cost. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { FEATURE_LEVEL } from '../../../limits.ts';
 import { checkState } from '../../../state-machine/check-state.ts';
 import { compileRouting } from '../../../state-machine/index.ts';
 import { TestLog } from '../../../state-machine/testing/log.ts';
@@ -63,7 +64,7 @@ it('gives a change of routes the same verdict, rows and warnings as the whole do
 
 it.each([{}, { guard: { watchMs: 10_000 } }])('does not validate, hash or compile other routes with %j', (guard) => {
   const log = start(listener(hosts(300)));
-  const finish = () => [log.machine.digest(), compileRouting(log.state), readConfig(log.state, 7)];
+  const finish = () => [log.machine.digest(), compileRouting(log.state), readConfig(log.state, FEATURE_LEVEL)];
   finish();
   let readsCount = 0;
   for (const route of log.state.listeners.get('web')!.routes) {

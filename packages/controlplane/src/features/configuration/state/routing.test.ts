@@ -114,6 +114,7 @@ describe('backend deltas', () => {
     log.run({ type: 'backend.set', pool: 'api', id: 'b1', state: 'maintenance' });
     log.wait(5_000);
     log.run({ type: 'backend.set', pool: 'api', id: 'b1', state: 'enabled', weight: 9 });
+    log.observe('n1', true, 'api/b1');
     const delta = { pool: 'api', id: 'b1', weight: 9, state: 'enabled', verdict: 'up', upSinceMs: upMs + 5_000 };
     expect(backendDelta(log.state, 'api', 'b1')).toEqual(delta);
     const { pool: _pool, ...numbers } = delta;

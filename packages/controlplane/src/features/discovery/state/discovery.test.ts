@@ -37,7 +37,7 @@ it('adds a backend for each discovered address without changing the configuratio
     revision,
   });
   expect(ids(log)).toEqual(['0--1-80', '10-0-0-1-80', '10-0-0-2-80', 'fd00--1-80']);
-  expect(routed(log)[3]).toMatchObject({ host: 'fd00::1', port: 80, verdict: 'unknown', ...defaults });
+  expect(routed(log)[3]).toMatchObject({ host: 'fd00::1', port: 80, verdict: 'starting', ...defaults });
   expect(readHealth(log.state)).toHaveLength(4);
   expect(readConfig(log.state).pools[0]).toMatchObject({ backends: [], discover: DISCOVER });
   expect(putDiscovered(log, '10.0.0.1:80', '10.0.0.2:80', '[::1]:80', '[fd00::1]:80')).toMatchObject({
