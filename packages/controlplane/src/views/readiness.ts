@@ -4,7 +4,7 @@
  */
 import type { ReadyResponse } from '@flotilla/shared';
 import { forwardedAddresses, steeringOf } from '../features/configuration/state/index.ts';
-import { observersOf } from '../features/health/state/index.ts';
+import { isReturningMaster, observersOf } from '../features/health/state/index.ts';
 import type { ReadonlyState } from '../state-machine/index.ts';
 import { WITNESS_REASON } from '../state/members.ts';
 
@@ -93,7 +93,8 @@ export class Readiness {
 export function unknownBackends(state: ReadonlyState): string[] {
   const unknown: string[] = [];
   for (const [key, { verdict }] of state.verdicts.entries()) {
-    if (verdict !== 'unknown') continue;
+    // The checks of a returning master can take minutes, and routing already handles it safely.
+    if (verdict !== 'unknown' || isReturningMaster(state, key)) continue;
     const results = state.observations.get(key);
     const voters = observersOf(state, key).values();
     if (results !== undefined && voters.every((voter) => results.some(({ node }) => node === voter))) continue;

@@ -16,6 +16,7 @@ import { reviewHealth } from './tick.ts';
 import { reviewBackend } from './verdict-review.ts';
 import { dropReplaced, rebuildHealth, reviewVoters } from './voting.ts';
 
+export { isReturningMaster } from './admission.ts';
 export { backendFacts, routedVerdict } from './backend-facts.ts';
 export { reviewOutages } from './machines.ts';
 export { dropObservations, forgetObserver, recordHeartbeat } from './observations.ts';
