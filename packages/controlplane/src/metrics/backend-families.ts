@@ -53,7 +53,7 @@ export function backendFamilies(
     void lines[name].push(sample(name, { pool, backend }, value));
   for (const { name: pool, backends } of snapshot?.pools ?? []) {
     for (const { id, verdict, weight, state } of backends) {
-      add('flotilla_backend_up', pool, id, UP[localVerdict(pool, id) ?? reportedVerdict(verdict)] ?? 0);
+      add('flotilla_backend_up', pool, id, UP[reportedVerdict(localVerdict(pool, id) ?? verdict)] ?? 0);
       add('flotilla_backend_weight', pool, id, state === 'enabled' ? weight : 0);
     }
   }

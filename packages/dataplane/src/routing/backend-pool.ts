@@ -12,7 +12,6 @@ import {
   hash32,
   type PoolSpec,
   type RoutedVerdict,
-  type Verdict,
 } from '@flotilla/shared';
 import type { Skip } from '../balancing/chooser.ts';
 import { hashKey } from './hash-key.ts';
@@ -81,7 +80,7 @@ export class BackendPool implements Pool {
    * Replaces the cluster's verdict with this node's, or restores it if `local` is undefined. If the backend comes up,
    * its slow start begins at `sinceMs`.
    */
-  override(id: string, local: Verdict | undefined, sinceMs: number): void {
+  override(id: string, local: RoutedVerdict | undefined, sinceMs: number): void {
     const backend = this.#byId.get(id);
     if (backend === undefined) return;
     const { spec } = backend;

@@ -90,7 +90,9 @@ export class CurrentTable {
   #applyOverlay(previous: HealthOverlay, upSinceMs: number): void {
     const { pools } = this.#table;
     for (const runtime of this.#locallyDown) runtime.locallyDown = false;
-    this.#locallyDown = this.#overlay.down.flatMap(({ pool, id }) => pools.get(pool)?.backend(id)?.runtime ?? []);
+    this.#locallyDown = this.#overlay.down
+      .filter(({ isResuming }) => isResuming !== true)
+      .flatMap(({ pool, id }) => pools.get(pool)?.backend(id)?.runtime ?? []);
     for (const runtime of this.#locallyDown) runtime.locallyDown = true;
     const here = overlayVerdicts(this.#overlay);
     for (const { down, up = [] } of [previous, this.#overlay])

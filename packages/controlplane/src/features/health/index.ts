@@ -137,7 +137,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
 /** What the replicated state knows about a backend for which this node has no result yet. */
 function previousHealth(
   attached: () => Member['host'] | undefined,
-): Pick<ProberOptions, 'isKnownDown' | 'isKnownUp' | 'isStarting'> {
+): Pick<ProberOptions, 'isKnownDown' | 'isKnownUp' | 'isStarting' | 'joining'> {
   const fromState = (test: typeof wasUp) => (pool: string, id: string) => {
     const host = attached();
     return host !== undefined && test(host.state, backendKey(pool, id));
@@ -152,6 +152,7 @@ function previousHealth(
     },
     isKnownUp: fromState(wasUp),
     isStarting: fromState(isStarting),
+    joining: (pool, id) => attached()?.state.verdicts.get(backendKey(pool, id))?.joining,
   };
 }
 

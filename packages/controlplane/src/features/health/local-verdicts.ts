@@ -19,8 +19,8 @@ export interface LocalFacts {
   readonly passes: (pool: string, id: string) => boolean | undefined;
   /** True if the backend was down before this node started or its check changed. */
   readonly isKnownDown: (pool: string, id: string) => boolean;
-  /** True if the backend has joined the traffic, and has not passed this node's check since. */
-  readonly isStarting: (pool: string, id: string) => boolean;
+  /** How the backend has joined the traffic, if it has not passed this node's check since. */
+  readonly joining: (pool: string, id: string) => VerdictRow['joining'];
   /** True if this node's check got no response at all. */
   readonly isUnreachable: (pool: string, id: string) => boolean;
   /** Whether this node reaches the machine of a provided endpoint, if it knows. */
@@ -99,13 +99,10 @@ export function isInDeadPool(state: ReadonlyState, pool: string, id: string): bo
   return backendIds(state, row).every((each) => state.verdicts.get(backendKey(pool, each))?.probe !== 'up');
 }
 
-function socketVerdict(
-  { passes, isKnownDown, isStarting }: LocalFacts,
-  pool: string,
-  id: string,
-): LocalVerdict['here'] {
+function socketVerdict({ passes, isKnownDown, joining }: LocalFacts, pool: string, id: string): LocalVerdict['here'] {
   // A pass on another node makes the verdict `up`, but that node has checked a different server.
-  if (passes(pool, id) === undefined && isStarting(pool, id)) return 'starting';
+  const unchecked = joining(pool, id);
+  if (passes(pool, id) === undefined && unchecked !== undefined) return unchecked;
   return (passes(pool, id) ?? !isKnownDown(pool, id)) ? 'up' : 'down';
 }
 

@@ -23,6 +23,7 @@ function startNode(pool: object = {}) {
   const running = new Map<string, (result: boolean | string) => void>();
   const prober = new Prober({
     onOpinion: () => undefined,
+    joining: (name, id) => log.state.verdicts.get(`${name}/${id}`)?.joining,
     isStarting: (name, id) => isStarting(log.state, `${name}/${id}`),
     probe({ backend }, done) {
       running.set(backend, (result) =>
@@ -215,4 +216,21 @@ it('avoids a returning Unix socket until its own check passes, even if it is up 
   expect(verdicts()).toBe('ejected,up');
   finishProbes({});
   expect(verdicts()).toBe('up,up');
+});
+
+it.each([true, false])('keeps the sessions of an undrained Unix socket if another node first reports ok=%s', (ok) => {
+  const backends = ['b1', 'b2'].map((id) => ({ id, address: `unix:/run/app/${id}` }));
+  const { log, edit, finishProbes, agree, verdicts, target } = startNode();
+  log.run({ type: 'resource.patch', kind: 'pool', name: 'api', patch: { backends } });
+  edit({});
+  finishProbes({});
+  agree(true, 'api/b1', 'api/b2');
+  for (const state of ['draining', 'enabled'] as const) log.run({ type: 'backend.set', ...B1, state });
+  edit({});
+  agree(ok, 'api/b1');
+  verdicts();
+  const routed = compileRouting(log.state).pools[0]?.backends[0]?.verdict;
+  expect(overlayVerdicts(target.overlay)('api', 'b1') ?? routed).toBe('resuming');
+  finishProbes({ b1: false });
+  expect(verdicts()).toBe('down,up');
 });

@@ -104,7 +104,8 @@ export class Overlay {
         if (here === 'down') {
           if (routed !== 'down' || (this.#isActive && own === false)) down.push({ pool, id });
         } else if (isUsable(here) && !isUsable(routed)) up.push({ pool, id });
-        else if (!isUsable(here) && isUsable(routed)) down.push({ pool, id, isEjected: true });
+        else if (!isUsable(here) && isUsable(routed))
+          down.push({ pool, id, isEjected: true, ...(here === 'resuming' && { isResuming: true }) });
       }
     }
     this.#isIdle = canCommit && !facts.isAlone && !isDisputed && down.length + up.length + this.#ejections.size === 0;
@@ -139,7 +140,7 @@ export class Overlay {
       isAlone,
       passes: (pool, id) => this.#prober.opinion(pool, id)?.ok,
       isKnownDown: (pool, id) => this.#prober.isKnownDown(pool, id),
-      isStarting: (pool, id) => this.#prober.isStarting(pool, id),
+      joining: (pool, id) => this.#prober.joining(pool, id),
       isUnreachable: (pool, id) => this.#prober.opinion(pool, id)?.isUnreachable === true,
       reachesMachine: this.#reachesMachine,
       isEjectedHere: (key) => (this.#ejections.get(key)?.ejectedUntilMs ?? -Infinity) > nowMs,

@@ -17,6 +17,7 @@ import { type Deadline, Deadlines } from './deadlines.ts';
 import { probe } from './probe.ts';
 import { ProbeQueue } from './probe-queue.ts';
 import type { ObservationInput } from './state/commands.ts';
+import type { VerdictRow } from './state/tables.ts';
 import type { ProbeResult, ProbeTarget } from './target.ts';
 
 export interface Opinion extends ObservationInput {
@@ -39,6 +40,7 @@ export interface ProberOptions {
   /** True if a backend needs `unhealthyAfter` failures even for its first opinion. */
   readonly isKnownUp?: (pool: string, backend: string) => boolean;
   readonly isStarting?: (pool: string, backend: string) => boolean;
+  readonly joining?: (pool: string, backend: string) => VerdictRow['joining'];
   /** Replaces the function that runs one probe. */
   readonly probe?: typeof probe;
   /** Uniform in [0, 1). */
@@ -50,6 +52,8 @@ interface TargetState {
   hadFailed: boolean;
   /** When this node began to check a starting backend; null after its first pass, and for other backends. */
   startingSinceMs: number | null;
+  /** The cluster forgets this as soon as the backend is up on other nodes. */
+  joining: VerdictRow['joining'];
   target: ProbeTarget;
   opinion: Opinion | null;
   /** True from a pause of this node until new results have confirmed or changed the opinion. */
@@ -134,9 +138,10 @@ export class Prober {
     return entry !== undefined && this.#options.isKnownDown?.(pool, backend, entry.hadFailed) === true;
   }
 
-  /** True if a target has joined the traffic, and has not passed a check on this node since. */
-  isStarting(pool: string, backend: string): boolean {
-    return (this.#pools.get(pool)?.get(backend)?.startingSinceMs ?? null) !== null;
+  /** How a target has joined the traffic, if it has not passed a check on this node since. */
+  joining(pool: string, backend: string): VerdictRow['joining'] {
+    const entry = this.#pools.get(pool)?.get(backend);
+    return entry?.startingSinceMs === null ? undefined : entry?.joining;
   }
 
   /** Like `opinion`, but null while the opinion is too old to be reported. */
@@ -180,6 +185,7 @@ export class Prober {
         opinion: null,
         hadFailed: false,
         startingSinceMs: this.#startingSince(target),
+        joining: this.#options.joining?.(target.pool, target.backend),
         isStale: false,
         reportedDetail: '',
         streak: 0,
@@ -195,6 +201,7 @@ export class Prober {
       const hasMoved = entry.target.host !== target.host || entry.target.port !== target.port;
       if (hasMoved || entry.target.check !== target.check) {
         entry.startingSinceMs = this.#startingSince(target);
+        entry.joining = this.#options.joining?.(target.pool, target.backend);
         const hadFailed = entry.opinion === null ? entry.hadFailed : !entry.opinion.ok;
         entry.hadFailed = hadFailed && !hasMoved && entry.startingSinceMs === null;
         entry.opinion = null;

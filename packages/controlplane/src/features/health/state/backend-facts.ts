@@ -1,12 +1,12 @@
 /** Reads from the replicated state what `gradeBackend` needs to know about a backend. */
-import type { BackendFacts, RoutedVerdict, Verdict } from '@flotilla/shared';
+import type { BackendFacts, RoutedVerdict } from '@flotilla/shared';
 import type { ReadonlyState } from '../../../state/state.ts';
 import type { VerdictRow } from './tables.ts';
 
 const REMOVED: BackendFacts = { state: 'maintenance', weight: 0, verdict: 'down' };
 
 /** `local` is a node's own verdict, which replaces that of the cluster. */
-export function backendFacts({ backends, verdicts }: ReadonlyState, key: string, local?: Verdict): BackendFacts {
+export function backendFacts({ backends, verdicts }: ReadonlyState, key: string, local?: RoutedVerdict): BackendFacts {
   const config = backends.get(key)?.config;
   const row = verdicts.get(key);
   if (config === undefined || row === undefined) return REMOVED;
@@ -18,5 +18,5 @@ export function routedVerdict({ verdict, joining }: VerdictRow, isSocket = false
   if (verdict === 'unknown') return joining ?? verdict;
   if (verdict !== 'down' || !isSocket) return verdict;
   // Another node's failed check can arrive before this node's overlay, and must not admit a socket that is starting.
-  return joining === undefined ? 'up' : 'starting';
+  return joining ?? 'up';
 }
