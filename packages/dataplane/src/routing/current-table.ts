@@ -91,7 +91,7 @@ export class CurrentTable {
     const { pools } = this.#table;
     for (const runtime of this.#locallyDown) runtime.locallyDown = false;
     this.#locallyDown = this.#overlay.down
-      .filter(({ isResuming }) => isResuming !== true)
+      .filter(({ joining }) => joining !== 'resuming')
       .flatMap(({ pool, id }) => pools.get(pool)?.backend(id)?.runtime ?? []);
     for (const runtime of this.#locallyDown) runtime.locallyDown = true;
     const here = overlayVerdicts(this.#overlay);

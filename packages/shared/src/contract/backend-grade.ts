@@ -2,7 +2,7 @@
  * Decides which work a backend may get. The proxy, the kernel engine, DNS, sites and the pin table all use this rule.
  * Results for the verdicts of released feature levels must not change, because the state machine depends on them.
  */
-import type { BackendState, RoutedVerdict, Verdict } from './snapshot.ts';
+import type { BackendState, HealthSpec, RoutedVerdict, Verdict } from './snapshot.ts';
 
 export interface BackendFacts {
   readonly state: BackendState;
@@ -89,4 +89,13 @@ export function awaitsCheck(verdict: RoutedVerdict): verdict is Exclude<RoutedVe
 /** The verdict as the API and the metrics report it. */
 export function reportedVerdict(verdict: RoutedVerdict): Verdict {
   return awaitsCheck(verdict) ? 'unknown' : verdict;
+}
+
+/**
+ * A demoted Redis master that restarts claims its previous role until Sentinel reconfigures it, and would lose the writes
+ * that it accepts. Only the full `healthyAfter` protects against that, whether or not the restart was planned.
+ */
+export function checksForMaster(health: Pick<HealthSpec, 'role' | 'steps'>): boolean {
+  const expected = (health.steps ?? []).map(({ expect, expectRegex }) => expect ?? expectRegex ?? '');
+  return health.role === 'master' || expected.some((text) => text.includes('master'));
 }

@@ -1,6 +1,6 @@
 /** The steps of a rolling deployment: for each backend, take it out of service, run the command, and bring it back. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ApiResponse, type BackendUsage, EXIT, isHealthy, parseHostPort } from '@flotilla/shared';
+import { type ApiResponse, type BackendUsage, checksForMaster, EXIT, isHealthy, parseHostPort } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
 import type { ApiClient } from '../../client/index.ts';
 import { FLOTILLA } from '../../invocation.ts';
@@ -86,7 +86,7 @@ export class Deployment {
     const { only } = options;
     const all = await this.#backends();
     // A replica would stay in maintenance, and the pool would have no backend after the next failover.
-    if (pool.health.role === 'master' && all.length > 1)
+    if (checksForMaster(pool.health) && all.length > 1)
       throw failure(
         `only the master passes the check of pool ${pool.name}; use maintenance and undrain for each server`,
       );

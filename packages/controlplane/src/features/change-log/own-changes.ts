@@ -53,7 +53,9 @@ export class OwnChanges {
     const { down, up = [] } = (this.#overlay = overlay.current);
     const before = this.#deviations;
     this.#deviations = new Map([
-      ...down.map(({ pool, id, isEjected }) => [backendKey(pool, id), isEjected ? 'ejected' : 'down'] as const),
+      ...down
+        .filter(({ joining }) => joining === undefined)
+        .map(({ pool, id, isEjected }) => [backendKey(pool, id), isEjected ? 'ejected' : 'down'] as const),
       ...up.map(({ pool, id }) => [backendKey(pool, id), 'up'] as const),
     ]);
     // A node's own first success precedes every first verdict by milliseconds, which is no disagreement.

@@ -213,7 +213,7 @@ it('avoids a returning Unix socket until its own check passes, even if it is up 
   agree(false, 'api/b1');
   expect(compileRouting(log.state).pools[0]?.backends[0]?.verdict).toBe('starting');
   log.observe('n2', true, 'api/b1');
-  expect(verdicts()).toBe('ejected,up');
+  expect(verdicts()).toBe('starting,up');
   finishProbes({});
   expect(verdicts()).toBe('up,up');
 });

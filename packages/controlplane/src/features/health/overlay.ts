@@ -2,7 +2,7 @@
  * Publishes the differences between the cluster's verdicts and what this node uses (see local-verdicts.ts), and keeps
  * the ejections that apply only to this node.
  */
-import type { HealthOverlay } from '@flotilla/shared';
+import { awaitsCheck, type HealthOverlay } from '@flotilla/shared';
 import { OVERLAY_AFTER_MS, OVERLAY_LINGER_MS } from '../../limits.ts';
 import type { Publisher } from '../../publish/publisher.ts';
 import { backendKey, type BackendKey, type ReadonlyState } from '../../state-machine/index.ts';
@@ -105,7 +105,7 @@ export class Overlay {
           if (routed !== 'down' || (this.#isActive && own === false)) down.push({ pool, id });
         } else if (isUsable(here) && !isUsable(routed)) up.push({ pool, id });
         else if (!isUsable(here) && isUsable(routed))
-          down.push({ pool, id, isEjected: true, ...(here === 'resuming' && { isResuming: true }) });
+          down.push({ pool, id, ...(here !== 'held' && awaitsCheck(here) ? { joining: here } : { isEjected: true }) });
       }
     }
     this.#isIdle = canCommit && !facts.isAlone && !isDisputed && down.length + up.length + this.#ejections.size === 0;

@@ -3,7 +3,7 @@
  * returns from a drain or maintenance. Its server has probably been restarted, so earlier results prove nothing in
  * either direction. Until its next check, the backend gets new work only if no other can take it.
  */
-import { gradeBackend, isSocketAddress } from '@flotilla/shared';
+import { checksForMaster, gradeBackend, isSocketAddress } from '@flotilla/shared';
 import type { Context } from '../../../state/context.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { PoolRow } from '../../../state/rows.ts';
@@ -39,7 +39,7 @@ export function admitBackend(context: Context, key: string, change: BackendChang
   }
   const returns = after.state === 'enabled' || before?.state === 'maintenance';
   if (!isSupported || !returns || row === undefined || pool === undefined) return;
-  if (!isChecked || row.outage !== undefined || (checksForMaster(pool) && row.probe === 'down')) {
+  if (!isChecked || row.outage !== undefined || (checksForMaster(pool.health) && row.probe === 'down')) {
     // A new check ID also ends the nodes' own ejections, but it would restart the count of a running check.
     state.verdicts.set(key, { ...row, ...NO_PENALTIES, ...(!isChecked && { returnIndex: index }) });
     state.derived.timed.delete(key);
@@ -55,7 +55,7 @@ export function admitBackend(context: Context, key: string, change: BackendChang
 /** True if a backend has not been up since it joined the traffic, so that one passed check brings it up. */
 export function isStarting(state: ReadonlyState, key: string): boolean {
   const pool = state.verdicts.get(key)?.joining === undefined ? undefined : poolOf(state, key);
-  return pool !== undefined && !checksForMaster(pool);
+  return pool !== undefined && !checksForMaster(pool.health);
 }
 
 /**
@@ -71,13 +71,4 @@ export function isReturningMaster(state: ReadonlyState, key: string): boolean {
 
 function poolOf({ backends, pools }: ReadonlyState, key: string): PoolRow | undefined {
   return pools.get(backends.get(key)?.pool ?? '');
-}
-
-/**
- * A demoted Redis master that restarts claims its previous role until Sentinel reconfigures it, and would lose the writes
- * that it accepts. Only the full `healthyAfter` protects against that, whether or not the restart was planned.
- */
-function checksForMaster({ health }: PoolRow): boolean {
-  const expected = (health.steps ?? []).map(({ expect, expectRegex }) => expect ?? expectRegex ?? '');
-  return health.role === 'master' || expected.some((text) => text.includes('master'));
 }
