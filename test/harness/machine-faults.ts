@@ -120,6 +120,11 @@ export class MachineFaults {
     writeFileSync(this.#file(id, 'fsync'), String(delayMs));
   }
 
+  /** Blocks each fsync and fdatasync of the node, as a failed network volume does, or lets the blocked calls finish. */
+  hangDisk(id: string, hangs: boolean): void {
+    this.slowDisk(id, hangs ? -1 : 0);
+  }
+
   /** Makes `call` fail with `errno` in this process. A restart clears the fault. */
   failDisk(id: string, pid: number, call: DiskCall, errno: number): void {
     this.#fiuControl(id, pid, `enable name=${call},failinfo=${errno}`);

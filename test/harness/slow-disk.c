@@ -1,6 +1,7 @@
 /*
  * Tests preload this library into a node to delay fsync and fdatasync. Each call reads the delay in milliseconds from
- * the file named by FLOTILLA_TEST_FSYNC. (libfiu can make calls fail, but cannot slow them down.)
+ * the file named by FLOTILLA_TEST_FSYNC. While it is negative, the call hangs.
+ * (libfiu can make calls fail, but cannot slow them down.)
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -22,7 +23,8 @@ static int delay_ms(void) {
 
 static int synced(const char *name, int file) {
   int (*real)(int) = (int (*)(int))dlsym(RTLD_NEXT, name);
-  int ms = delay_ms();
+  int ms;
+  while ((ms = delay_ms()) < 0) usleep(20000);
   struct timespec pause = {ms / 1000, (ms % 1000) * 1000000L};
   if (ms > 0) nanosleep(&pause, NULL);
   return real(file);
