@@ -19,3 +19,16 @@ it('logs each holder of an address once, with the reason why the previous one lo
     'address 10.0.0.1/24 (web) has no holder: the process of n2 ended',
   ]);
 });
+
+it('logs the removal of a peer once, and not for a peer that has yet to announce itself', () => {
+  const log = new TestLog();
+  const events: string[] = [];
+  const cluster = new ClusterChanges('n1', ({ event }) => events.push(event));
+  log.machine.onApplied(({ changes }) => cluster.apply(log.state, { ...changes, members: ['n2'] }));
+  log.join('n1');
+  expect(events).toEqual([]);
+  log.join('n2');
+  log.run({ type: 'member.remove', id: 'n2' });
+  log.join('n3');
+  expect(events.filter((event) => event === 'peer-removed')).toHaveLength(1);
+});

@@ -88,6 +88,8 @@ export class ClusterChanges {
 
   #peer(state: ReadonlyState, id: string): void {
     if (id === this.#nodeId) return;
+    // A node that is starting or returning has no row until it announces itself.
+    if (!state.members.has(id) && !this.#peers.has(id)) return;
     const [event, text, reason] = peerCondition(state, id);
     if (event === this.#peers.get(id)) return;
     if (state.members.has(id)) this.#peers.set(id, event);
