@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MessagePort } from 'node:worker_threads';
 import { RaftError } from '@flotilla/raft';
 import { errorText, EXIT, formatHostPort, type HostPort, type NodeCondition } from '@flotilla/shared';
-import type { Logger } from '@flotilla/shared/runtime';
+import { type Logger, reportBug } from '@flotilla/shared/runtime';
 import type { FastifyInstance } from 'fastify';
 import { Authenticator } from './api/auth.ts';
 import { coreRoutes } from './api/routes/index.ts';
@@ -133,7 +133,7 @@ class Control implements ControlHandle {
     const { pages } = this.#node.api;
     const onCallRecord = (note: CallRecord): void => this.#log.warn(note, 'API');
     const onInternalError = (error: unknown, request: object): void =>
-      this.#log.error({ err: error, ...request }, 'unexpected error in the API');
+      reportBug(this.#log, error, 'an API request failed', request);
     const host = () => this.#member?.host ?? null;
     const options = { authenticator, tls: apiTls, version, pages, host, onCallRecord, onInternalError };
     const addRoutes = (app: FastifyInstance): void => {

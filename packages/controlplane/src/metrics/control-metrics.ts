@@ -3,10 +3,11 @@
  * be read at scrape time are not tracked in between.
  */
 import type { RaftMetrics } from '@flotilla/raft';
+import { bugCount } from '@flotilla/shared/runtime';
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import { DurationHistogram } from './duration-histogram.ts';
 import { EventLoopDelay } from './event-loop.ts';
-import { type Family, render } from './exposition.ts';
+import { type Family, render, sample } from './exposition.ts';
 
 const FAST_BUCKETS = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5];
 const STALL_BUCKETS = [0.1, 0.2, 0.3, 0.5, 1, 2, 5];
@@ -14,6 +15,10 @@ const PROBES = {
   name: 'flotilla_probe_duration_seconds',
   help: 'Duration of health checks by this node.',
   buckets: FAST_BUCKETS,
+};
+const BUGS = {
+  name: 'flotilla_unexpected_errors_total',
+  help: 'Errors in background tasks and the API that indicate a bug. The log has the details.',
 };
 
 export interface RaftGauges {
@@ -137,6 +142,7 @@ export class ControlMetrics {
     const own = [this.#commits, this.#fsyncs, this.#propagation].map((histogram) => histogram.family());
     const lines = [...this.#probesByPool].flatMap(([pool, histogram]) => histogram.lines({ pool }));
     own.push({ name: PROBES.name, help: PROBES.help, type: 'histogram', lines });
+    own.push({ ...BUGS, type: 'counter', lines: [sample(BUGS.name, {}, bugCount())] });
     return `${await this.registry.metrics()}\n${render([...own, ...families])}`;
   }
 

@@ -1,8 +1,8 @@
-/** Tests that leader tasks are isolated from each other and start only after the leader has caught up. */
+/** Tests that leader and node tasks are isolated from each other and start only after the leader has caught up. */
 import { RaftNode } from '@flotilla/raft';
 import { MemoryDisk, MemoryNetwork, MemoryStorage, MemoryTransport } from '@flotilla/raft/testing';
-import { createLogger } from '@flotilla/shared/runtime';
-import { waitFor } from '@flotilla/shared/testing';
+import { createLineLogger, createLogger } from '@flotilla/shared/runtime';
+import { expectIncidents, waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { Fencing } from '../features/membership/fencing.ts';
 import { membershipLeaderTasks } from '../features/membership/leader-tasks.ts';
@@ -11,13 +11,19 @@ import { Peers } from '../rpc/peers.ts';
 import { ClusterStateMachine } from '../state-machine/index.ts';
 import { TestCluster } from '../testing/index.ts';
 import { LeaderTasks } from './leader-tasks.ts';
+import { NodeTasks } from './node-tasks.ts';
 
 let cluster: TestCluster | null = null;
 afterEach(async () => cluster?.close());
 
-it('keeps advancing log time while another leader task always fails', async () => {
-  // A BigInt cannot be serialized, so proposing this document always fails.
-  cluster = new TestCluster({ seedConfig: { listeners: 1n } });
+it('reports a bug in a leader task, and keeps advancing log time', async () => {
+  expectIncidents('crash');
+  const seedConfig = {
+    get listeners(): never {
+      throw new TypeError('a bug in the bootstrap task');
+    },
+  };
+  cluster = new TestCluster({ seedConfig });
   const [node] = await cluster.start(1);
   await cluster.leader();
   const applied = async (): Promise<number> => (await node?.request('/v1/status'))?.body.appliedIndex;
@@ -25,6 +31,8 @@ it('keeps advancing log time while another leader task always fails', async () =
   // Only ticks can account for this many entries beyond those of the election, announcements and reports.
   await waitFor('two more seconds of log time', async () => (await applied()) >= before + 6);
   expect((await node?.request('/v1/config'))?.body.listeners).toEqual([]);
+  expect(node?.logLines.filter((line) => line.includes('unexpected error: a leader task'))).toHaveLength(1);
+  expect((await node?.request('/metrics'))?.text).toMatch(/^flotilla_unexpected_errors_total [1-9]/m);
 });
 
 it('moves only draining backends into maintenance when the drain deadline of their pool expires', async () => {
@@ -123,4 +131,26 @@ it("grants leases with a nearly full disk, and rejects the leader's other comman
   const refused = host.proposeOwn({ type: 'backend.set', pool: 'web', id: 'b1', weight: 2 });
   expect(host.status().pendingProposals).toBe(0);
   await expect(refused).rejects.toMatchObject({ code: 'DISK_FULL' });
+});
+
+it('reports a bug in a node task and runs the next task, but does not report a rejected command', async () => {
+  const disk = new MemoryDisk();
+  const fresh = new MemoryStorage(disk);
+  await fresh.open();
+  await fresh.initialise({ clusterId: 'c', replica: REPLICA, format: 1, createdMs: 0 }, CONF);
+  const host = await hostOn(disk);
+  onTestFinished(() => host.raft.close());
+  await host.raft.open();
+  const lines: string[] = [];
+  const log = createLineLogger({ node: 'n1', thread: 'control' }, (line) => lines.push(line));
+  let rounds = 0;
+  const rejected = async (): Promise<void> => {
+    rounds += 1;
+    await host.proposeOwn({ type: 'drain.cancel', id: 'n9' });
+  };
+  const nodeTasks = [() => Promise.reject(new Error('impossible state')), rejected];
+  const tasks = new NodeTasks({ host, hooks: [{ nodeTasks }], log, onRound: () => undefined });
+  onTestFinished(() => tasks.close());
+  await waitFor('two rounds', () => rounds >= 2);
+  expect(lines).toEqual([expect.stringMatching(/impossible state.*unexpected error/)]);
 });

@@ -1,11 +1,11 @@
 /** Runs the periodic tasks that only the leader does: those of the features, the tick of log time, and raising the feature level. */
-import { errorText } from '@flotilla/shared';
 import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../host/cluster-host.ts';
 import { replicasOf } from '../host/cluster-host.ts';
 import { LEADER_TICK_MS, LIVENESS_CHECK_MS } from '../limits.ts';
 import { clusterLevel, raisableLevel } from '../state-machine/index.ts';
 import { LEADER_PHASES, type LeaderTask, type MemberHooks } from './member-hooks.ts';
+import { logTaskFailure } from './task-failure.ts';
 
 export interface LeaderTasksOptions {
   readonly host: ClusterHost;
@@ -69,7 +69,7 @@ export class LeaderTasks {
       try {
         await task.run(this.#leaderSinceMs);
       } catch (error) {
-        log.debug({ reason: errorText(error) }, 'a leader task has to wait');
+        logTaskFailure(log, error, 'a leader task failed');
       }
     }
   }
@@ -84,7 +84,7 @@ export class LeaderTasks {
       this.#caughtUpTerm = term;
       return true;
     } catch (error) {
-      log.debug({ reason: errorText(error) }, 'leader tasks wait until the state is complete');
+      logTaskFailure(log, error, 'leader tasks wait until the state is complete');
       return false;
     }
   }

@@ -44,7 +44,7 @@ export interface MemberHooks {
 
   /** Called at the start of each round of node tasks, even without a leader. */
   readonly onNodeRound?: () => void;
-  /** Periodic work of every member that has caught up. An error is logged and ends the round. */
+  /** Periodic work of every member that has caught up. An error is logged, and ends the round unless it is a bug. */
   readonly nodeTasks?: readonly (() => Promise<void>)[];
   /** Called instead of the node tasks if the log is in an external database and this node is not in the member list. */
   readonly onNotMember?: () => Promise<void>;

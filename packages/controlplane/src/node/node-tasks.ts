@@ -1,9 +1,9 @@
 /** Runs the periodic tasks that every node does for itself: on a timer, and at once after a relevant change. */
-import { errorText } from '@flotilla/shared';
 import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
 import { type ClusterHost, replicasOf } from '../host/cluster-host.ts';
 import { NODE_TASKS_MS } from '../limits.ts';
 import type { MemberHooks } from './member-hooks.ts';
+import { isTaskBug, logTaskFailure } from './task-failure.ts';
 
 export interface NodeTasksOptions {
   readonly host: ClusterHost;
@@ -73,9 +73,17 @@ export class NodeTasks {
         // The read may have revealed a removal, which an announcement would partly undo.
         if (!replicasOf(host.status().conf).includes(status.self)) return;
       }
-      for (const task of hooks.flatMap((feature) => feature.nodeTasks ?? [])) await task();
+      for (const task of hooks.flatMap((feature) => feature.nodeTasks ?? [])) {
+        try {
+          await task();
+        } catch (error) {
+          logTaskFailure(log, error, 'a task of this node failed');
+          // Without a quorum, the next tasks would only time out too. A bug recurs, so it would block them for good.
+          if (!isTaskBug(error)) return;
+        }
+      }
     } catch (error) {
-      log.debug({ reason: errorText(error) }, 'a task of this node has to wait');
+      logTaskFailure(log, error, 'a task of this node failed');
     }
   }
 }

@@ -2,6 +2,7 @@
 export * from './aligned-interval.ts';
 export * from './backend-tls.ts';
 export * from '../certificate-facts.ts';
+export * from './failures.ts';
 export * from './http-client.ts';
 export * from './listening-socket.ts';
 export * from './local-paths.ts';

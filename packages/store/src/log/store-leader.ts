@@ -18,7 +18,7 @@ import {
   STORE_REPLICA,
 } from '@flotilla/raft';
 import type { Message } from '@flotilla/raft/internals';
-import { errorText } from '@flotilla/shared';
+import { logFailure } from '@flotilla/shared/runtime';
 import { isRejection, type Store, StoreError, type Stored } from '../port.ts';
 import { Contention } from './contention.ts';
 import { Delivery } from './delivery.ts';
@@ -344,7 +344,7 @@ export class StoreLeader implements Transport {
       const index = decodeHead(stored.value).last;
       this.#sendToNode({ type: 'read-index-response', term, seq, index, refused: null });
     } catch (error) {
-      this.#options.logger.debug({ reason: errorText(error) }, 'a read from the store failed');
+      logFailure(this.#options.logger, error, 'a read from the store failed');
       this.#sendToNode({ type: 'read-index-response', term, seq, index: 0, refused: 'no-quorum' });
       this.check();
     }

@@ -18,6 +18,7 @@ import {
   type TimeoutOption,
 } from '@flotilla/raft';
 import { errorText } from '@flotilla/shared';
+import { logFailure } from '@flotilla/shared/runtime';
 import type { Store } from '../port.ts';
 import { DivergenceDetector } from './divergence.ts';
 import * as limits from './limits.ts';
@@ -252,7 +253,7 @@ export class StoreNode implements ReplicatedLog {
       while (this.#leader.head?.leader === this.replica && performance.now() < deadlineMs) await sleep(LEADER_POLL_MS);
     }
     const deregistered = this.#heartbeats.close().catch((error: unknown) => {
-      logger.debug({ reason: errorText(error) }, 'cannot delete the heartbeat of this node');
+      logFailure(logger, error, 'cannot delete the heartbeat of this node');
     });
     await Promise.race([deregistered, sleep(limits.CLOSE_MAX_MS)]);
     await this.#raft.close({ transfer: false });

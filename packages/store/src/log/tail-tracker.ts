@@ -1,7 +1,7 @@
 /** Tracks the latest tail batch that this node has seen through a watch, a read or its own write. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RaftLogger } from '@flotilla/raft';
-import { errorText } from '@flotilla/shared';
+import { logFailure } from '@flotilla/shared/runtime';
 import type { Store, Stored } from '../port.ts';
 import { RETRY_MIN_MS } from './limits.ts';
 import { TAIL } from './records.ts';
@@ -55,7 +55,7 @@ export class TailTracker {
           this.update(stored);
         }
       } catch (error) {
-        logger.debug({ reason: errorText(error) }, 'cannot watch the log in the store');
+        logFailure(logger, error, 'cannot watch the log in the store');
       }
       await sleep(RETRY_MIN_MS * 4, undefined, { signal }).catch(() => undefined);
     }

@@ -1,5 +1,6 @@
 /** Runs while there are active guards: every node collects its counts often, and the leader judges those of all nodes. */
-import { errorText, isObject, type NodeReports } from '@flotilla/shared';
+import { isObject, type NodeReports } from '@flotilla/shared';
+import { logFailure } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import { POLL_MS, POLL_TIMEOUT_MS } from './state/limits.ts';
@@ -79,7 +80,7 @@ export class GuardLoop {
         if (changed && proposal.type !== 'guard.baseline') this.#logDecision(proposal.revision);
       }
     })()
-      .catch((error: unknown) => this.#node.log.debug({ reason: errorText(error) }, 'a guard has to wait'))
+      .catch((error: unknown) => logFailure(this.#node.log, error, 'a guard has to wait'))
       .finally(() => (term.isProposing = false));
   }
 
@@ -104,7 +105,7 @@ export class GuardLoop {
       term.bindErrors.set(id, response.bindErrors);
     } catch (error) {
       term.bindErrors.set(id, null);
-      this.#node.log.debug({ peer: id, reason: errorText(error) }, 'cannot fetch the counts for a guard');
+      logFailure(this.#node.log, error, 'cannot fetch the counts for a guard', { peer: id });
     } finally {
       term.polled.delete(id);
       term.tried.add(id);

@@ -5,6 +5,7 @@
  */
 import { EventEmitter } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
+import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import { nameOf } from '../../host/cluster-host.ts';
 import { OVERLAY_REST_MAX_MS, OVERLAY_REST_RATIO } from '../../limits.ts';
 import type { Feature, NodeServices } from '../../node/feature.ts';
@@ -86,7 +87,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
           shareEjection(host, plan, { pool, id }, log);
         },
       });
-      const observer = newObserver(member, prober, plan);
+      const observer = newObserver(member, prober, plan, log);
       onOpinion = (opinion) => {
         if (isOwn(opinion.pool, opinion.backend)) observer.note(opinion);
         if (!opinion.ok) plan.doubt(opinion.pool, opinion.backend);
@@ -156,10 +157,11 @@ function previousHealth(
   };
 }
 
-function newObserver(member: Member, prober: Prober, plan: CheckPlan): Observer {
+function newObserver(member: Member, prober: Prober, plan: CheckPlan, log: Logger): Observer {
   const { host } = member;
   return new Observer({
     prober,
+    onError: (error) => logFailure(log, error, 'cannot report the results of health checks yet'),
     propose: (all) =>
       host.proposeOwn({
         type: 'observe',

@@ -1,6 +1,6 @@
 /** Probes the machines of provided endpoints, and keeps this node's observations in the replicated state up to date. */
-import { errorText, type HealthSpec, type PoolSpec } from '@flotilla/shared';
-import type { Logger } from '@flotilla/shared/runtime';
+import { type HealthSpec, type PoolSpec } from '@flotilla/shared';
+import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import { parseAddress } from '@flotilla/shared/schema';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { OBSERVE_BATCH_MAX, OBSERVE_BATCH_MS } from '../../limits.ts';
@@ -150,7 +150,7 @@ export class MachineWatch {
       if (mayReport && host.status().leader !== null)
         await host.proposeOwn({ type: 'observe.machines', node, observations }, PROPOSAL_TIMEOUT_MS);
     } catch (error) {
-      this.#log.debug({ reason: errorText(error) }, 'cannot report the health of machines yet');
+      logFailure(this.#log, error, 'cannot report the health of machines yet');
     }
     this.#timer = null;
     if (mayReport) this.reconcile(RETRY_MS);

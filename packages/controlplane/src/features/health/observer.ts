@@ -31,6 +31,7 @@ export interface ObserverOptions {
   readonly propose: (observations: readonly ObservationInput[]) => Promise<unknown>;
   /** Returns true while nothing can be committed, so that proposing would only add load. */
   readonly isPaused: () => boolean;
+  readonly onError?: (error: unknown) => void;
   /** Multiplies the interval of heartbeats. */
   readonly heartbeatScale?: () => number;
 }
@@ -105,7 +106,10 @@ export class Observer {
 
   async #flush(): Promise<void> {
     this.#flushing = true;
-    const delayMs = await this.#send().catch(() => OBSERVE_RETRY_MS);
+    const delayMs = await this.#send().catch((error: unknown) => {
+      this.#options.onError?.(error);
+      return OBSERVE_RETRY_MS;
+    });
     this.#flushing = false;
     this.#schedule(delayMs);
   }

@@ -2,8 +2,8 @@
  * Proposes that all nodes eject a backend which this node has ejected for itself. The requests may have failed because
  * of this node's own link, so a check on the same port must pass first. The state machine decides.
  */
-import { errorText, isSocketAddress, parseBackendAddress } from '@flotilla/shared';
-import type { Logger } from '@flotilla/shared/runtime';
+import { isSocketAddress, parseBackendAddress } from '@flotilla/shared';
+import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { backendKey, type BackendKey } from '../../state-machine/index.ts';
 import type { Prober } from './prober.ts';
@@ -12,14 +12,14 @@ export function shareEjection(
   host: Pick<ClusterHost, 'state' | 'nodeId' | 'proposeOwn'>,
   prober: Pick<Prober, 'ifReachable'>,
   { pool, id: backend }: BackendKey,
-  log: Pick<Logger, 'debug'>,
+  log: Pick<Logger, 'debug' | 'error'>,
 ): void {
   const { state, nodeId: node } = host;
   const address = state.backends.get(backendKey(pool, backend))?.config.address;
   if (address === undefined || isSocketAddress(address)) return;
   const propose = (): void => {
     host.proposeOwn({ type: 'outlier.propose', pool, backend, node }).catch((error: unknown) => {
-      log.debug({ pool, backend, reason: errorText(error) }, 'cannot propose an ejection');
+      logFailure(log, error, 'cannot propose an ejection', { pool, backend });
     });
   };
   const { voters } = state.derived;

@@ -106,7 +106,10 @@ it.each([
   finishProbes({});
   agree(true, 'api/b1', 'api/b2');
   const proposeOwn = (command: unknown) => Promise.resolve(log.run(command as never) as never);
-  shareEjection({ state: log.state, nodeId: 'n1', proposeOwn }, prober, B1, { debug: () => undefined });
+  shareEjection({ state: log.state, nodeId: 'n1', proposeOwn }, prober, B1, {
+    debug: () => undefined,
+    error: () => undefined,
+  });
   finishProbes({ b1: passes });
   expect(log.verdict('api/b1')).toBe(expected);
 });

@@ -2,8 +2,7 @@
  * On the leader, commits a tick as soon as a lease expires. This advances log time, so the lease is freed without
  * delay. With the log in a database, every node does so: replacing a dead leader takes longer than a lease.
  */
-import { errorText } from '@flotilla/shared';
-import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
+import { alignedInterval, logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { LEASE_CHECK_MAX_MS, LEASE_CHECK_MIN_MS } from '../../limits.ts';
 import { leaseEndMs, leaseFreeMs } from './state/leases.ts';
@@ -48,7 +47,7 @@ export class LeaseExpiryTimer {
     const isExpired = dueMs <= 0 && this.#dueMs((row) => leaseEndMs(this.#host.state, row)) <= 0;
     if (isExpired) {
       await this.#tick().catch((error: unknown) => {
-        this.#log.debug({ reason: errorText(error) }, 'cannot commit the expiry of a lease yet');
+        logFailure(this.#log, error, 'cannot commit the expiry of a lease yet');
       });
     }
     if (this.#isClosed) return;

@@ -1,7 +1,6 @@
 /** The leader's part in fencing: it fences replicas whose state has diverged, and reports which tables differ. */
 import type { Divergence } from '@flotilla/raft';
-import { errorText } from '@flotilla/shared';
-import type { Logger } from '@flotilla/shared/runtime';
+import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
 import { TRANSFER_TIMEOUT_MS } from '../../limits.ts';
 import { clusterLevel, commandLevel, differences } from '../../state-machine/index.ts';
@@ -32,7 +31,7 @@ export class Fencing {
     const where = differs === '' ? 'nothing any more' : differs;
     log.error({ id, replica, where }, 'differences between the state of a fenced node and this node');
     host.proposeOwn({ type: 'fence.explain', id, replica, differs }).catch((error: unknown) => {
-      log.debug({ reason: errorText(error) }, 'cannot report the differences yet');
+      logFailure(log, error, 'cannot report the differences yet');
     });
   }
 

@@ -1,6 +1,5 @@
 /** Transfers leadership away from a node whose disk is nearly full, because such a leader rejects configuration changes. */
-import { errorText } from '@flotilla/shared';
-import type { Logger } from '@flotilla/shared/runtime';
+import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { nameOf } from '../../host/cluster-host.ts';
 import { TRANSFER_TIMEOUT_MS } from '../../limits.ts';
@@ -39,7 +38,7 @@ export class LeaderHandover {
       const leader = await this.#host.raft.transferLeadership(successor, { timeoutMs: TRANSFER_TIMEOUT_MS });
       this.#log.warn({ leader }, 'the disk is nearly full; another node leads now');
     } catch (error) {
-      this.#log.debug({ heir: successor, reason: errorText(error) }, 'cannot transfer leadership yet');
+      logFailure(this.#log, error, 'cannot transfer leadership yet', { heir: successor });
     } finally {
       this.#busy = false;
     }

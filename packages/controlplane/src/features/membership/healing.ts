@@ -6,7 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import type { ConfState } from '@flotilla/raft';
 import { errorText, type HostPort, parseHostPort } from '@flotilla/shared';
-import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
+import { alignedInterval, logFailure, type Logger } from '@flotilla/shared/runtime';
 import { type ClusterHost, replicasOf } from '../../host/cluster-host.ts';
 import { HEALING_CHECK_MS, INCARNATION_BYTES, INSPECTION_SENT_MS, INSPECTIONS_SENT_COUNT } from '../../limits.ts';
 import { forgetSuccessor, readSuccessor, type Successor, writeSuccessor } from '../../recovery/successor.ts';
@@ -87,7 +87,7 @@ export class Healing {
     if (this.#busy || !this.#options.isOpen()) return;
     this.#busy = true;
     void this.#round()
-      .catch((error: unknown) => this.#options.log.debug({ reason: errorText(error) }, 'healing has to wait'))
+      .catch((error: unknown) => logFailure(this.#options.log, error, 'healing has to wait'))
       .finally(() => (this.#busy = false));
   }
 

@@ -1,7 +1,7 @@
 /** Makes this node leave the cluster before it stops. It drains itself, and waits until the leader has removed it. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { errorText, LEAVING_REASON } from '@flotilla/shared';
-import type { Logger } from '@flotilla/shared/runtime';
+import { LEAVING_REASON } from '@flotilla/shared';
+import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { PROPOSAL_TIMEOUT_MS } from '../../limits.ts';
 import type { Member } from '../../node/member.ts';
@@ -41,7 +41,7 @@ export async function leave(
     if (host.state.members.has(id) && !host.state.drains.has(id) && host.status().quorum)
       await host
         .proposeOwn({ type: 'drain.set', id, force: true, reason: LEAVING_REASON, deadlineMs, source: '' })
-        .catch((error: unknown) => log.debug({ reason: errorText(error) }, 'cannot start the drain yet'));
+        .catch((error: unknown) => logFailure(log, error, 'cannot start the drain yet'));
     if (performance.now() >= withdrawnMs) {
       if (hasLeft(member)) return log.info({}, 'left the cluster');
       if (isClusterStopping(host)) return log.info({}, 'all running members are stopping, so this one stays a member');

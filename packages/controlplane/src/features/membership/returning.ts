@@ -2,8 +2,8 @@
  * Lets a node that expired or left return with its data. It queries any member for the member list on the Raft port,
  * whose handshake proves its identity, so it needs no API token. That member commits the request for the leader.
  */
-import { errorText, type HostPort, parseHostPort } from '@flotilla/shared';
-import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
+import { type HostPort, parseHostPort } from '@flotilla/shared';
+import { alignedInterval, logFailure, type Logger } from '@flotilla/shared/runtime';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
 import { SEARCH_EVERY_MS } from '../../limits.ts';
 import type { Member } from '../../node/member.ts';
@@ -18,7 +18,7 @@ export function acceptReturns({ host, options }: Member, log: Logger): void {
       pending.add(replica);
       void host
         .proposeOwn({ type: 'member.return', id: nameOf(replica), replica, ...(raft === null ? {} : { raft }) })
-        .catch((error: unknown) => log.debug({ replica, reason: errorText(error) }, 'cannot readmit a node yet'))
+        .catch((error: unknown) => logFailure(log, error, 'cannot readmit a node yet', { replica }))
         .finally(() => pending.delete(replica));
     }
     return mayBeAbsent(host, replica);

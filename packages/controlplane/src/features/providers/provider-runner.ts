@@ -1,6 +1,6 @@
 /** Runs one provider and its reconciler for as long as this node is responsible for it, and restarts it if it fails. */
 import { errorText } from '@flotilla/shared';
-import type { Logger } from '@flotilla/shared/runtime';
+import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { clusterLevel } from '../../state-machine/index.ts';
 import { backOff } from './backoff.ts';
@@ -72,9 +72,10 @@ export class ProviderRunner<R extends ResourceKey> {
       store,
       catchUp: () => host.read('linearizable'),
       onApplied: (outcome) => this.#run?.provider?.applied?.(outcome),
-      onFailure(reason, failures) {
-        const level = failures === FAILURES_BEFORE_WARNING ? 'warn' : 'debug';
-        log[level]({ provider: name, reason }, 'cannot commit the resources of a provider yet; retrying');
+      onFailure(error, failures) {
+        const text = 'cannot commit the resources of a provider yet; retrying';
+        logFailure(log, error, text, { provider: name });
+        if (failures === FAILURES_BEFORE_WARNING) log.warn({ provider: name, reason: errorText(error) }, text);
       },
       isPaused: () => !this.#mayCommit,
       signal: abort.signal,
@@ -111,7 +112,13 @@ export class ProviderRunner<R extends ResourceKey> {
     const { signal } = run.abort;
     for (let failures = 0; !signal.aborted; failures++) {
       const startedMs = performance.now();
-      const reason = await this.#watch(run).then(() => 'it stopped unexpectedly', errorText);
+      const reason = await this.#watch(run).then(
+        () => 'it stopped unexpectedly',
+        (error: unknown) => {
+          logFailure(log, error, 'a provider has failed', { provider: name });
+          return errorText(error);
+        },
+      );
       if (signal.aborted) return;
       if (performance.now() - startedMs > RESTART_MAX_MS) failures = 0;
       log.warn({ provider: name, reason }, 'a provider has failed; keeping its resources and restarting it');

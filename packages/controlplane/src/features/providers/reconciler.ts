@@ -5,7 +5,6 @@
 import { createHash } from 'node:crypto';
 import { setImmediate as immediate } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { errorText } from '@flotilla/shared';
 import { TEXT_MAX_CHARS } from '../../state-machine/index.ts';
 import { backOff } from './backoff.ts';
 import { COMMIT_RETRY_MAX_MS, MESSAGE_MAX_CHARS } from './limits.ts';
@@ -21,7 +20,7 @@ export interface ReconcilerOptions<R> {
   readonly catchUp: () => Promise<void>;
   readonly onApplied: (outcome: Outcome) => void;
   /** Called before each retry. `failures` counts the consecutive failures before this one. */
-  readonly onFailure: (reason: string, failures: number) => void;
+  readonly onFailure: (error: unknown, failures: number) => void;
   /** While this returns true, updates are only collected. Call `resync` afterwards. */
   readonly isPaused?: () => boolean;
   readonly signal: AbortSignal;
@@ -103,7 +102,7 @@ export class Reconciler<R extends ResourceKey> {
         failures = 0;
       } catch (error) {
         this.#hasWork = true;
-        if (!signal.aborted) onFailure(errorText(error), failures);
+        if (!signal.aborted) onFailure(error, failures);
         await backOff(failures++, COMMIT_RETRY_MAX_MS, signal);
       }
     }

@@ -1,6 +1,6 @@
 /** Keeps this node's row in the `steerers` table up to date: which virtual addresses its steering agent can hold. */
-import { errorText, type SteeringReport } from '@flotilla/shared';
-import type { Logger } from '@flotilla/shared/runtime';
+import { type SteeringReport } from '@flotilla/shared';
+import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { STEERING_SETTLED_MS } from '../../limits.ts';
 import { clusterLevel } from '../../state-machine/index.ts';
@@ -43,7 +43,7 @@ export class AgentReporter {
       const { sinceMs: _, ...report } = wanted;
       await host.proposeOwn({ type: 'steerer.report', id: host.nodeId, ...report });
     } catch (error) {
-      log.debug({ reason: errorText(error) }, 'cannot report which addresses this node can hold yet');
+      logFailure(log, error, 'cannot report which addresses this node can hold yet');
     } finally {
       this.#reporting = false;
     }

@@ -3,8 +3,8 @@
  * independent ways, through the log and by keep-alives; either is enough. agent-view.ts decides which addresses the
  * node should hold.
  */
-import { addressLifetimeSeconds, errorText, type ToSteering } from '@flotilla/shared';
-import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
+import { addressLifetimeSeconds, type ToSteering } from '@flotilla/shared';
+import { alignedInterval, logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { ANYCAST_LIFE_MS, LEASE_LOST_MS, OVERDUE_LEAD_MS, RENEWALS_MAX, RENEW_EVERY_MS } from '../../limits.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
@@ -166,7 +166,7 @@ export class Renewals {
       this.#noteRenewed(renewed.tokens, renewed.untilMs);
       send({ type: 'renewed', ...renewed });
     } catch (error) {
-      log.debug({ reason: errorText(error) }, 'leases were not renewed in the log');
+      logFailure(log, error, 'leases were not renewed in the log');
     } finally {
       this.#proposing--;
     }

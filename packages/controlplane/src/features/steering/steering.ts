@@ -6,7 +6,6 @@ import { randomBytes } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import {
   type ClientRegion,
-  errorText,
   type FromSteering,
   type FlowSyncResult,
   type KernelService,
@@ -17,7 +16,7 @@ import {
   type SteeringReport,
   type SteeringView,
 } from '@flotilla/shared';
-import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
+import { alignedInterval, logFailure, type Logger } from '@flotilla/shared/runtime';
 import { LEASE_DEFAULT_MS } from '@flotilla/shared/schema';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import {
@@ -294,10 +293,10 @@ export class Steering {
     const [isRemoved] = await Promise.all([port?.close(), this.#renewals.close()]);
     // If an address may still be on an interface, let its lease expire instead of releasing it.
     if (isRemoved !== true) return;
-    const { host } = this.#options;
+    const { host, log } = this.#options;
     await host
       .proposeOwn({ type: 'steerer.leave', id: host.nodeId, session: this.session }, RENEW_EVERY_MS)
-      .catch(() => undefined);
+      .catch((error: unknown) => logFailure(log, error, 'cannot release the addresses; their leases will expire'));
   }
 
   #watchHolders(isNeeded: boolean): void {
@@ -392,7 +391,7 @@ export class Steering {
     try {
       await host.proposeOwn({ type: 'lease.release', name: lease.name, token, link });
     } catch (error) {
-      log.debug({ reason: errorText(error) }, 'cannot release an address yet; its lease will expire');
+      logFailure(log, error, 'cannot release an address yet; its lease will expire');
     } finally {
       this.#releasing.delete(token);
     }

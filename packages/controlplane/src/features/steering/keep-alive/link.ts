@@ -4,9 +4,9 @@
  */
 import type { KeyObject } from 'node:crypto';
 import { Worker } from 'node:worker_threads';
-import { errorText, type HostPort, parseHostPort } from '@flotilla/shared';
+import { type HostPort, parseHostPort } from '@flotilla/shared';
 import { LEASE_DEFAULT_MS } from '@flotilla/shared/schema';
-import type { Logger } from '@flotilla/shared/runtime';
+import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../../host/cluster-host.ts';
 import {
   KEEP_ALIVE_WARN_AFTER_MS,
@@ -171,7 +171,7 @@ export class KeepAliveLink {
     try {
       await host.proposeOwn(proposal, RENEWALS_MAX * LEASE_PROPOSAL_RETRY_MS);
     } catch (error) {
-      log.debug({ reason: errorText(error) }, `cannot commit ${proposal.type} yet`);
+      logFailure(log, error, `cannot commit ${proposal.type} yet`);
     } finally {
       this.#proposing[proposal.type]--;
     }
