@@ -72,10 +72,10 @@ export function localVerdicts(facts: LocalFacts, pool: PoolRow): LocalVerdict[] 
     return verdicts.map((item) =>
       isUsable(item.routed) && facts.isUnreachable(pool.name, item.id) ? { ...item, here: item.routed } : item,
     );
-  // A backend that is unreliable but passes its checks is better than none.
-  return verdicts.map((item) =>
-    item.isEnabled && (item.here === 'held' || item.here === 'ejected') ? { ...item, here: 'up' } : item,
-  );
+  // A backend that is unreliable but passes its checks is better than none, as is a socket that is up on another node.
+  const isPromising = ({ here, routed }: LocalVerdict): boolean =>
+    here === 'held' || here === 'ejected' || (awaitsCheck(here) && isUsable(routed));
+  return verdicts.map((item) => (item.isEnabled && isPromising(item) ? { ...item, here: 'up' } : item));
 }
 
 /** Whether a backend was last known to be down. For a Unix socket, the node's own earlier result also counts. */

@@ -217,6 +217,10 @@ it('avoids a returning Unix socket until its own check passes, even if it is up 
   expect(compileRouting(log.state).pools[0]?.backends[0]?.verdict).toBe('starting');
   log.observe('n2', true, 'api/b1');
   expect(verdicts()).toBe('starting,up');
+  // Without a checked socket, the node relies on the other node's result.
+  log.run({ type: 'backend.set', pool: 'api', id: 'b2', state: 'maintenance' });
+  expect(verdicts()).toBe('up,up');
+  log.run({ type: 'backend.set', pool: 'api', id: 'b2', state: 'enabled' });
   finishProbes({});
   expect(verdicts()).toBe('up,up');
 });
