@@ -106,7 +106,7 @@ const FAILURE_TEXTS: Record<PeerContact['faults'][number]['why'], string> = {
   BAD_SECRET: 'a node with another cluster secret responds',
   BAD_CERTIFICATE: 'a certificate was rejected',
   VERSION: 'a node with an incompatible version responds',
-  NOT_MEMBER: 'rejected (no longer a member)',
+  NOT_MEMBER: 'rejected (it is still starting, or does not list this node)',
   IDENTITY_IN_USE: 'rejected (another process has this identity)',
   WRONG_PEER: 'another node responds',
   BUSY: 'the node is starting',
