@@ -1,7 +1,7 @@
 /** The leader's ACME task. It finds the certificates that need work, and runs a few jobs at once. */
 import { RaftError } from '@flotilla/raft';
 import { errorText, FlotillaError } from '@flotilla/shared';
-import type { Logger } from '@flotilla/shared/runtime';
+import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { AcmeConfig } from '@flotilla/shared/schema';
 import { clusterLevel, type ReadonlyState, TEXT_MAX_CHARS } from '../../state-machine/index.ts';
 import { Accounts } from './accounts.ts';
@@ -19,7 +19,7 @@ import type { AcmeCertificateRow, IssuedCertificate } from './state/tables.ts';
 export interface IssuerOptions extends JobServices {
   readonly isLeader: () => boolean;
   readonly version: string;
-  readonly log: Pick<Logger, 'info' | 'warn'>;
+  readonly log: Pick<Logger, 'debug' | 'info' | 'warn' | 'error'>;
 }
 
 /** The kinds of work, most urgent first. */
@@ -128,6 +128,7 @@ export class Issuer {
     try {
       await this.#work(due, signal);
     } catch (error) {
+      logFailure(log, error, 'an ACME job failed');
       if (!signal.aborted) {
         this.#pausedUntilMs = state().meta.logTimeMs + PAUSE_MS;
         log.warn({ certificate: due.row.names[0], reason: errorText(error) }, 'cannot store the progress of ACME');

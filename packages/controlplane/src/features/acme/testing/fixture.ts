@@ -75,7 +75,7 @@ export class AcmeFixture {
       x509: () => import('../x509.ts'),
       isLeader: () => true,
       version: '0.0.0',
-      log: { info: () => undefined, warn: () => undefined },
+      log: { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined },
       ...options,
     });
   }
