@@ -85,7 +85,7 @@ const isolate: Fault['begin'] = (context, node) => {
 };
 
 /** Blocks the node's outgoing (`mute`) or incoming (`deaf`) bytes, regardless of which side opened the connection. */
-const oneWay =
+export const oneWay =
   (direction: 'mute' | 'deaf'): Fault['begin'] =>
   (context, node) => {
     const { network } = context.faulty;
@@ -211,26 +211,32 @@ const failDisk: Fault['begin'] = async (context, node) => {
 };
 
 const killBackend: Fault['begin'] = async (context) => {
-  const { nodes, backends } = context.faulty.cluster;
+  const { backends } = context.faulty.cluster;
   const backend = context.random.pick(backends.filter(({ isRunning }) => isRunning));
   await context.killBackend(backend.id, () => backend.kill());
-  const isUp = async (node: ClusterNode): Promise<boolean> => {
-    const { body } = await node.call('GET', '/v1/health?consistency=local', { timeoutMs: 3_000 });
-    const items = body.items as { readonly backend: string; readonly verdict: string }[];
-    return items.some((item) => item.backend === backend.id && item.verdict === 'up');
-  };
   return async () => {
     await backend.start();
-    const isUpEverywhere = async (): Promise<boolean> => (await Promise.all(nodes.map(isUp))).every(Boolean);
-    await waitFor(`${backend.id} to be up`, isUpEverywhere, { timeoutMs: RECOVERY_MS, everyMs: 50 });
-    // A proxy thread that recently failed to connect avoids the backend for a little longer.
-    await sleep(SUSPECTED_MS);
-    context.onBackendUp(backend.id);
+    await waitForBackend(context, backend.id);
   };
 };
 
+/** Waits until every node uses a recovered backend again, and notifies the workload. */
+export async function waitForBackend(context: FaultContext, id: string): Promise<void> {
+  const { nodes } = context.faulty.cluster;
+  const isUp = async (node: ClusterNode): Promise<boolean> => {
+    const { body } = await node.call('GET', '/v1/health?consistency=local', { timeoutMs: 3_000 });
+    const items = body.items as { readonly backend: string; readonly verdict: string }[];
+    return items.some((item) => item.backend === id && item.verdict === 'up');
+  };
+  const isUpEverywhere = async (): Promise<boolean> => (await Promise.all(nodes.map(isUp))).every(Boolean);
+  await waitFor(`${id} to be up`, isUpEverywhere, { timeoutMs: RECOVERY_MS, everyMs: 50 });
+  // A proxy thread that recently failed to connect avoids the backend for a little longer.
+  await sleep(SUSPECTED_MS);
+  context.onBackendUp(id);
+}
+
 const hasClocks = ({ faulty }: FaultContext): boolean => faulty.machine.hasClocks;
-const hasSlowDisks = ({ faulty }: FaultContext): boolean => faulty.machine.hasSlowDisks;
+export const hasSlowDisks = ({ faulty }: FaultContext): boolean => faulty.machine.hasSlowDisks;
 const hasFailingDisks = ({ faulty }: FaultContext): boolean => faulty.machine.hasFailingDisks;
 const hasSmallDisks = ({ faulty }: FaultContext): boolean => faulty.machine.hasSmallDisks;
 

@@ -13,6 +13,7 @@ import type { Totals } from './workload.ts';
 import { FAULTS } from './faults.ts';
 import { formatTable } from './report.ts';
 import type { Row } from './report.ts';
+import { ROUTING_FAULTS } from './routing-faults.ts';
 import { injectFault, runCombined, pickTarget } from './schedule.ts';
 import { VOTER_FAULTS } from './voter-faults.ts';
 
@@ -54,7 +55,7 @@ const negated = (totals: Totals): Totals =>
   Object.fromEntries(Object.entries(totals).map(([name, value]) => [name, -value])) as unknown as Totals;
 
 async function runSingleFaults(workload: Workload, rows: Map<string, Row>, untilMs: number): Promise<void> {
-  const all = nodes > 7 ? [...VOTER_FAULTS, ...FAULTS] : FAULTS;
+  const all = [...(nodes > 7 ? VOTER_FAULTS : []), ...ROUTING_FAULTS, ...FAULTS];
   const faults = all.filter((fault) => fault.possible?.(workload.context) ?? true);
   for (let round = 0; round === 0 || performance.now() < untilMs; round += 1) {
     for (const fault of faults) {

@@ -110,7 +110,7 @@ export class Sessions {
     const downBefore = downCount(target.id);
     const killsBefore = killCount();
     try {
-      return await get(target, cookie);
+      return await sessionRequest(target, cookie);
     } catch (error) {
       const isExcused = isDown(target.id) || downBefore !== downCount(target.id) || killsBefore !== killCount();
       this.#counts[isExcused ? 'excused' : 'failed'] += 1;
@@ -127,7 +127,11 @@ export class Sessions {
 /** Extracts the backend from a cookie of the form `NAME=backend.expiry.signature`. */
 const backendOf = (cookie: string): string => cookie.slice(cookie.indexOf('=') + 1).split('.')[0] ?? '';
 
-function get(target: TrafficTarget, cookie: string): Promise<{ readonly backend: string; readonly given: string }> {
+/** Returns the backend that responded, and the cookie that the node set, if any. */
+export function sessionRequest(
+  target: TrafficTarget,
+  cookie: string,
+): Promise<{ readonly backend: string; readonly given: string }> {
   return new Promise((settle, reject) => {
     const { host, port } = target;
     const headers = cookie === '' ? {} : { cookie };

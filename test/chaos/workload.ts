@@ -7,8 +7,8 @@ import { targetsOf } from '../harness/cluster.ts';
 import { FaultCluster } from '../harness/fault-cluster.ts';
 import { SeededRandom } from '../harness/random.ts';
 import { Traffic } from '../harness/traffic.ts';
-import type { FaultContext } from './faults.ts';
 import { Ledger } from './ledger.ts';
+import type { RoutingContext } from './routing-faults.ts';
 import { Sessions } from './sessions.ts';
 import { ClusterMonitor } from './monitor.ts';
 
@@ -37,12 +37,13 @@ export interface Totals {
 export const MUST_BE_ZERO = ['failed', 'wrong', 'lost', 'strayed', 'divergences'] as const satisfies (keyof Totals)[];
 
 export class Workload {
-  readonly context: FaultContext;
+  readonly context: RoutingContext;
   readonly #faulty: FaultCluster;
   readonly #traffic: Traffic;
   readonly #sessions: Sessions;
   readonly #ledger: Ledger;
   readonly #monitor: ClusterMonitor;
+  readonly #misrouted: string[] = [];
 
   private constructor(faulty: FaultCluster, seed: number) {
     this.#faulty = faulty;
@@ -81,6 +82,8 @@ export class Workload {
         backendsDown.add(id);
         await kill();
       },
+      onBackendDown: (id) => backendsDown.add(id),
+      onMisrouted: (message) => this.#misrouted.push(message),
       onBackendUp: (id) => backendsDown.delete(id),
     };
   }
@@ -117,7 +120,7 @@ export class Workload {
       withProcess: excused + sessions.excused,
       ...this.#ledger.counts,
       sessionRequests: sessions.ok + sessions.failed + sessions.excused + sessions.strayed,
-      strayed: sessions.strayed,
+      strayed: sessions.strayed + this.#misrouted.length,
       ...this.#monitor.counts,
     };
   }
@@ -135,7 +138,13 @@ export class Workload {
     await this.#monitor.stop();
     return {
       totals: sums,
-      errors: [...errors, ...this.#sessions.errors, ...this.#ledger.errors, ...this.#monitor.errors],
+      errors: [
+        ...errors,
+        ...this.#sessions.errors,
+        ...new Set(this.#misrouted),
+        ...this.#ledger.errors,
+        ...this.#monitor.errors,
+      ],
     };
   }
 

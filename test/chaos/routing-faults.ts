@@ -1,0 +1,85 @@
+/**
+ * Faults that leave a node running, but unable to apply the log. Such a node still responds correctly, so counting
+ * failed requests would not show that it routes by outdated verdicts. During each fault, a backend therefore starts to
+ * fail its health checks while it keeps serving, and every node must stop sending requests to it.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { waitFor } from '@flotilla/shared/testing';
+import { apiOf } from '../harness/api.ts';
+import { type ClusterNode, targetsOf, TEST_HEALTH } from '../harness/cluster.ts';
+import { type Fault, type FaultContext, hasSlowDisks, oneWay, waitForBackend } from './faults.ts';
+import type { FaultOn } from './schedule.ts';
+import { sessionRequest } from './sessions.ts';
+
+/** A node has five seconds to notice its fault, and health checks need their own time. */
+const REROUTED_WITHIN_MS = 5_000 + TEST_HEALTH.intervalMs * (TEST_HEALTH.unhealthyAfter + 1);
+const ROUNDS_COUNT = 5;
+const ROUND_PAUSE_MS = 100;
+
+export interface RoutingContext extends FaultContext {
+  /** Called before a backend starts to fail its checks. Sessions may leave it until `onBackendUp`. */
+  readonly onBackendDown: (id: string) => void;
+  readonly onMisrouted: (message: string) => void;
+}
+
+type RoutingFault = FaultOn<RoutingContext, ClusterNode>;
+
+const hangDisk: Fault['begin'] = ({ faulty }, { id }) => {
+  faulty.machine.hangDisk(id, true);
+  return Promise.resolve(() => faulty.machine.hangDisk(id, false));
+};
+
+const hangAllDisks: Fault['begin'] = ({ faulty }) => {
+  const setAll = (hangs: boolean): void => {
+    for (const { id } of faulty.cluster.nodes) faulty.machine.hangDisk(id, hangs);
+  };
+  setAll(true);
+  return Promise.resolve(() => setAll(false));
+};
+
+/**
+ * Adds the check of the routing to a fault. An external load balancer chooses nodes by `/ready`, so the other nodes
+ * must stay ready, and the target must report `isTargetReady` if that is given.
+ */
+function checked(inject: Fault['begin'], isTargetReady?: boolean): Pick<RoutingFault, 'begin' | 'lastsMs' | 'alone'> {
+  const begin: RoutingFault['begin'] = async (context, target) => {
+    const { nodes, backends } = context.faulty.cluster;
+    // The writers keep changing the weights. Only a session is certain to reach a backend that a node considers up.
+    const session = await sessionRequest(targetsOf([target])[0]!, '');
+    const backend = backends.find(({ id }) => id === session.backend)!;
+    const callBackend = apiOf(`http://127.0.0.1:${backend.port}`);
+    const undo = await inject(context, target);
+    context.onBackendDown(backend.id);
+    await callBackend('POST', '/fail');
+    await sleep(REROUTED_WITHIN_MS);
+    for (let round = 0; round < ROUNDS_COUNT; round += 1) {
+      for (const node of targetsOf(nodes))
+        if ((await sessionRequest(node, session.given)).backend === backend.id)
+          context.onMisrouted(`${node.id} sent a request to ${backend.id}, which fails its checks`);
+      await sleep(ROUND_PAUSE_MS);
+    }
+    for (const node of nodes) {
+      const expected = node === target ? isTargetReady : true;
+      if (expected !== undefined && (await node.isReady()) !== expected)
+        context.onMisrouted(`${node.id} is ${expected ? 'not' : 'still'} ready during the fault of ${target.id}`);
+    }
+    return async () => {
+      await undo();
+      await callBackend('POST', '/recover');
+      // A node that has not caught up would still show the verdict from before the fault.
+      for (const node of nodes)
+        await waitFor(`${node.id} to catch up`, async () => (await node.call('GET', '/v1/config')).status === 200);
+      await waitForBackend(context, backend.id);
+    };
+  };
+  return { begin, lastsMs: [0, 500], alone: true };
+}
+
+export const ROUTING_FAULTS: readonly RoutingFault[] = [
+  { name: "follower's disk hangs, backend fails", on: 'follower', possible: hasSlowDisks, ...checked(hangDisk, false) },
+  { name: "leader's disk hangs, backend fails", on: 'leader', possible: hasSlowDisks, ...checked(hangDisk, false) },
+  { name: 'all disks hang, backend fails', on: 'any', possible: hasSlowDisks, ...checked(hangAllDisks, true) },
+  { name: 'follower cannot receive, backend fails', on: 'follower', ...checked(oneWay('deaf')) },
+  { name: 'follower cannot send, backend fails', on: 'follower', ...checked(oneWay('mute')) },
+  { name: 'leader cannot receive, backend fails', on: 'leader', ...checked(oneWay('deaf')) },
+];
