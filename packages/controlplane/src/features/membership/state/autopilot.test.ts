@@ -64,3 +64,24 @@ it('waits for the terms of leases between promotions, even if all seven members 
   });
   expect(steps).toEqual(['add-voter', undefined]);
 });
+
+it.each([
+  [3, undefined],
+  [4, 'add-learner'],
+])('demotes the dead one of four voters only if leases name them all: with %d named, plans %s', (named, expected) => {
+  const log = new TestLog();
+  const ids = IDS.slice(0, 4);
+  log.join(...ids);
+  log.run({ type: 'config.replace', document: { steering: { addresses: [{ name: 'web', address: '10.0.0.1/24' }] } } });
+  log.run({ type: 'steerer.report', id: 'n2', session: 's', can: ['web'], reasons: [], secretHash: 'aa' });
+  const voters = ids.map((id) => log.state.members.get(id)!.replica);
+  const items = [...log.state.leases.entries()].map(([name, { token }]) => ({ name, token, epoch: 0 }));
+  const terms = { voters: voters.slice(0, named), ackCount: named - 1, ttlMs: 1_500, limitMs: 0 };
+  log.run({ type: 'lease.terms', terms, items });
+  const linked = [voters[1], voters[3]];
+  const peers = linked.map((id) => ({ id, state: 'replicate', silentMs: 0, match: 1 }));
+  const leader = { role: 'leader', self: voters[0], term: 1, commit: 1, lastIndex: 1, transferringTo: null };
+  const status = { ...leader, conf: { voters, learners: [] }, linked, peers } as unknown as RaftStatus;
+  const autopilot = new Autopilot(() => false);
+  expect([0, 20_000].map((nowMs) => autopilot.next(status, log.state, nowMs)?.step.op)).toEqual([undefined, expected]);
+});

@@ -62,9 +62,9 @@ export class Autopilot {
     if (status.confPending || status.transferringTo !== null) return null;
     const wantedCount = wantedVoterCount(state);
     const change = planVoters(members, wantedCount);
-    // If all members always vote, a promotion only completes a join.
+    // If all members are to vote, a promotion only completes a join.
     const isJoin = wantedCount === Infinity || members.length <= Math.min(wantedCount, FULL_MESH_MAX_COUNT);
-    if (change === null || isJoin) return change;
+    if (change === null || (isJoin && change.step.op === 'add-voter')) return change;
     if (change.step.op === 'add-learner' && !commitsWithout(status, change.step.id)) return null;
     return leasesFollowVoters(state, status.conf.voters) ? change : null;
   }

@@ -94,6 +94,24 @@ it.each<[Condition, Condition, string]>([
   expect(voters.join(' ')).toBe(`n0 n1 n2 ${expected}`);
 });
 
+it.each<[number, Condition, number, number, string]>([
+  [3, 'dead', 1, 5, 'n0 n2 n3'],
+  [3, 'dead', 0, 5, 'n0 n1 n2'],
+  [3, 'dead', 2, 5, 'n0 n1 n2 n3 n4'],
+  [2, 'dead', 1, 5, 'n0 n1'],
+  [5, 'dead', 1, 7, 'n0 n2 n3 n4 n5'],
+  [3, 'restarting', 1, 5, 'n0 n1 n2 n3'],
+  [3, 'full', 1, 5, 'n0 n1 n2 n3'],
+  [3, 'dead', 1, Infinity, 'n0 n1 n2 n3'],
+])('with %d voters, n1 %s, %d new members and %d wanted, lets %s vote', (...row) => {
+  const [count, condition, added, wanted, expected] = row;
+  const start = Array.from({ length: count + added }, (_, at) =>
+    member(at, { isVoter: at < count, ...(at === 1 && CONDITIONS[condition]) }),
+  );
+  const voters = votersOf(settle(start, wanted)).map(({ replica }) => replica);
+  expect(voters.join(' ')).toBe(expected);
+});
+
 it('moves the votes out of a failed zone, and returns one only after the zone has been stable', () => {
   let members: readonly VoterFacts[] = 'abcabcabc'.split('').map((zone, at) => member(at, { zone }));
   const zonesAfter = (condition: Condition) => {

@@ -51,7 +51,20 @@ export function planVoters(members: Members, wantedCount: number): VoterChange |
   if (voters.length > wantedCount) return shrink(voters);
   if (voters.length === wantedCount) return replace(voters, learners) ?? rebalance(voters, learners);
   const candidates = members.length <= wantedCount ? learners : stableFor(0, learners);
-  return promote(bestAddition(candidates, voters), 'too few voters');
+  return promote(bestAddition(candidates, voters), 'too few voters') ?? dropFailed(voters, wantedCount);
+}
+
+/**
+ * In a cluster with too few voters, a replacement is promoted without creating a surplus. An even number of voters needs
+ * one vote more than the odd number below it, so without its failed voter the cluster tolerates one more failure. Every
+ * previous quorum remains one, and the member is promoted again when it returns. With an odd number, a demotion gains
+ * nothing, and would keep the member from restoring a lost quorum.
+ */
+function dropFailed(voters: Members, wantedCount: number): VoterChange | null {
+  if (wantedCount === Infinity || voters.length % 2 === 1) return null;
+  // A voter that only lacks disk space has the log, so it would be promoted again at once.
+  const failed = voters.find((voter) => !voter.isLeader && !voter.isCurrent && hasFailed(voter));
+  return failed === undefined ? null : { reason: 'voter failed', step: { op: 'add-learner', id: failed.replica } };
 }
 
 function shrink(voters: Members): VoterChange | null {
