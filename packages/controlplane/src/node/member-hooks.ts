@@ -29,6 +29,8 @@ export interface NodeConditions
 }
 
 export interface MemberHooks {
+  /** Called several times a second while the node does not work. Rounds of node tasks wait for the log meanwhile. */
+  onNotWorking?(): void;
   /** Called once, after the state has been read from disk. */
   readonly start?: () => void;
   /** Called before the first routing snapshot. If it returns false, the snapshot waits and the call is repeated. */

@@ -4,7 +4,7 @@
  */
 import type { Index } from '@flotilla/raft';
 import type { HostPort, ProxyStats, RemovedNames, RoutingSnapshot } from '@flotilla/shared';
-import type { Logger } from '@flotilla/shared/runtime';
+import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
 import { ClusterHost, nameOf } from '../host/cluster-host.ts';
 import type { WatchHub } from '../host/watch-hub.ts';
 import type { ControlSettings } from '../ports.ts';
@@ -28,6 +28,7 @@ import { LearnerFlush } from './learner-flush.ts';
 import type { MemberHooks, MemberServices, NodeConditions } from './member-hooks.ts';
 import { NodeTasks } from './node-tasks.ts';
 import { ownDrain } from './own-drain.ts';
+import { WORK_CHECK_MS, WorkMonitor } from './work-monitor.ts';
 
 export interface MemberOptions extends Opened {
   readonly settings: ControlSettings;
@@ -51,11 +52,13 @@ export class Member {
   readonly certificates: CertificateOpener;
   readonly feed: Feed;
   readonly peers: Peers;
+  readonly work: WorkMonitor;
   readonly hooks: readonly MemberHooks[];
   readonly tasks: NodeTasks;
   readonly leaderTasks: LeaderTasks;
   readonly #services: Partial<MemberServices> = {};
   readonly #drain: LocalDrain;
+  readonly #stopWorkChecks: () => void;
   /** Raft addresses by replica, as learned from a join response or from other members. */
   #learnedAddresses: ReadonlyMap<string, HostPort>;
   /** The highest index that was known to be committed when this node started. */
@@ -85,10 +88,15 @@ export class Member {
       options.tls,
       () => isFullMesh(host.state) || host.status().role === 'leader',
     );
+    this.work = new WorkMonitor({
+      status: () => host.status(),
+      peers: () => this.peerApis().map(({ id }) => [id, this.peers.view(id)]),
+    });
     this.#drain = new LocalDrain(publisher);
     const hooks = (this.hooks = options.attach(this));
     this.tasks = new NodeTasks({ host, hooks, log, onRound: () => this.#onRound() });
     this.leaderTasks = new LeaderTasks({ host, hooks, log });
+    this.#stopWorkChecks = alignedInterval(WORK_CHECK_MS, () => this.#checkWork());
     this.#subscribe();
   }
 
@@ -173,6 +181,7 @@ export class Member {
 
   async close(): Promise<void> {
     for (const hooks of this.hooks) if (hooks.stop !== undefined) await hooks.stop();
+    this.#stopWorkChecks();
     this.leaderTasks.close();
     this.tasks.close();
     for (const hooks of this.hooks.toReversed()) hooks.close?.();
@@ -232,6 +241,11 @@ export class Member {
     for (const hooks of this.hooks) hooks.onChange?.(changes);
     // The new configuration may have work for the leader, such as a DNS name to resolve.
     if (changes.revision && changes.config) this.leaderTasks.run();
+  }
+
+  #checkWork(): void {
+    this.work.update(performance.now());
+    if (this.work.condition !== 'working') for (const hooks of this.hooks) hooks.onNotWorking?.();
   }
 
   #onRound(): void {

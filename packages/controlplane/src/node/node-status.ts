@@ -62,6 +62,7 @@ export class NodeStatusReader implements NodeViews {
     const { quorum, isLeaderBusy, disk, store, self } = member.host.status();
     const storeError = storeErrorText(store);
     const { fullDisk } = this.#gate;
+    const { condition } = member.work;
     const conditions = member.conditions();
     const reasons = this.#readiness.reasons({
       caughtUp: member.tasks.caughtUp,
@@ -84,12 +85,14 @@ export class NodeStatusReader implements NodeViews {
       quarantine: conditions.quarantine,
       witness: settings.witness === true,
       fullDisk: fullDisk !== '' && member.peers.anyPeerServes ? fullDisk : '',
+      stalled: member.work.isWithdrawn,
       removed: conditions.removed,
     });
     return {
       ready: reasons.length === 0,
       reasons,
-      stale: !quorum,
+      stale: condition !== 'working',
+      ...(condition === 'stalled' && { stalled: true }),
       configured: state.meta.revision > 0,
       diskFull: disk.full || fullDisk !== '',
       activeRevision: Math.min(publisher.activeRevision, state.meta.revision),
@@ -125,6 +128,8 @@ export class NodeStatusReader implements NodeViews {
     if (!this.#gate.blank) this.#gate.refuseUnopened();
     const host = this.#gate.member?.host;
     const raft = host?.status();
+    const condition = this.#gate.member?.work.condition;
+    const work = { isBlocked: condition === 'blocked', isStalled: condition === 'stalled' };
     const { ready, operational, reasons } = this.traffic();
     const certificates = this.#options.credentials.ages(Date.now()).filter(worthShowing);
     return {
@@ -140,7 +145,7 @@ export class NodeStatusReader implements NodeViews {
       role: raft === undefined ? 'follower' : ownRole(raft),
       term: raft?.term ?? 0,
       leader: leaderView(raft?.leader ?? null, this.apiOf(raft?.leader ?? null)),
-      quorum: raft?.quorum ?? false,
+      quorum: raft?.quorum === true && !work.isBlocked,
       store: raft?.store === undefined ? null : { name: raft.store.name, fault: raft.store.fault },
       commitIndex: raft?.commit ?? 0,
       appliedIndex: host?.state.meta.index ?? 0,
@@ -154,7 +159,7 @@ export class NodeStatusReader implements NodeViews {
       certificates,
       warnings: [
         ...certificates.flatMap(certificateWarnings),
-        ...(this.#gate.fullDisk === '' ? diskWarnings(raft?.disk) : [this.#gate.fullDisk]),
+        ...(this.#gate.fullDisk === '' ? diskWarnings(raft?.disk, work) : [this.#gate.fullDisk]),
         ...[storeErrorText(raft?.store), raft?.store?.warning ?? null].filter((text) => text !== null),
         ...this.#featureWarnings(),
       ],
@@ -174,14 +179,15 @@ export class NodeStatusReader implements NodeViews {
     if (member === null) return [];
     const { state } = member.host;
     const peer = (id: string) => member.peers.latest(id);
-    return memberViews({ state, status: member.host.status(), peer, self: this.ready(), nowMs: performance.now() });
+    const status = { ...member.host.status(), quorum: member.work.condition === 'working' };
+    return memberViews({ state, status, peer, self: this.ready(), nowMs: performance.now() });
   }
 
   async polledMembers(): Promise<MemberStatus[]> {
     const member = this.#gate.member;
     if (member === null) return [];
-    const { quorum } = member.host.status();
-    await member.peers.watchAll((id) => !quorum || member.host.state.members.get(id)?.alive === true);
+    const isStale = member.work.condition !== 'working';
+    await member.peers.watchAll((id) => isStale || member.host.state.members.get(id)?.alive === true);
     return this.members();
   }
 

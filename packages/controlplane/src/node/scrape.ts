@@ -50,7 +50,7 @@ export class Scrape {
   }
 
   /** Renders all metrics. `member` is null until the state is complete. */
-  async text(member: Member | null, { ready, operational }: ReadyResponse): Promise<string> {
+  async text(member: Member | null, { ready, operational, stale, stalled = false }: ReadyResponse): Promise<string> {
     const { publisher, metrics, links, settings } = this.#options;
     const stats = await publisher.collect(COLLECT_TIMEOUT_MS);
     this.sampleShares([...stats, ...(member?.trafficStats() ?? [])]);
@@ -65,7 +65,10 @@ export class Scrape {
       operational: settings.witness === true ? null : operational,
       service: serviceOf(member),
       isStoreUp: isStoreUp(member),
-      freeBytes: await freeBytesOf(settings.dataDir),
+      isWorking: !stale,
+      isStalled: stalled,
+      // This call could hang too, and with it the metrics that report the disk.
+      freeBytes: stalled ? null : await freeBytesOf(settings.dataDir),
     });
     const features = this.#options.features().flatMap((feature) => feature.metrics?.(member) ?? []);
     const families = [...traffic, ...backends, ...latencies, pools, ...features];

@@ -21,8 +21,10 @@ export interface PeerView {
   readonly reachable: boolean;
   /** True if the peer is ready or operational. An operational peer is healthy but may have nothing to serve yet. */
   readonly ready: boolean;
-  /** True if the peer is in contact with a quorum, so its state is up to date. */
+  /** True if the peer works (see node/work-monitor.ts), so its state is up to date. */
   readonly current: boolean;
+  /** True if the peer's disk hangs. Versions up to 0.5.0 do not report this. */
+  readonly stalled: boolean;
   /** True if the peer's disk is full or nearly full. Older versions do not report this. */
   readonly diskFull: boolean;
   readonly activeRevision: number;
@@ -58,6 +60,7 @@ const UNREACHABLE: PeerView = {
   reachable: false,
   ready: false,
   current: false,
+  stalled: false,
   diskFull: false,
   activeRevision: 0,
   appliedIndex: 0,
@@ -218,6 +221,7 @@ function parseView(text: string): PeerView {
     reachable: true,
     ready: body.ready === true || body.operational === true,
     current: body.stale === false,
+    stalled: body.stalled === true,
     diskFull: body.diskFull === true,
     activeRevision: parseCount(body.activeRevision),
     appliedIndex: parseCount(body.appliedIndex),

@@ -91,3 +91,11 @@ export function incarnationOf(replica: string): string {
 
 /** Why a witness is not ready. Peers and the state machine recognize a witness by this text. */
 export const WITNESS_REASON = 'witness: it votes and carries no traffic';
+
+/** Peers recognize a stalled member by this reason, so the text must not change. */
+export const STALLED_REASON = 'its disk does not respond';
+
+/** Whether a member still runs and serves its last state, but applies no changes. It does not count as alive. */
+export function isStalled(row: Pick<MemberRow, 'reasons'> | undefined): boolean {
+  return row?.reasons.includes(STALLED_REASON) === true;
+}

@@ -67,6 +67,11 @@ export function startModelControl(options: ModelControlOptions): ModelControl {
     peers: { latest: () => ({ diskFull: false }) },
     provide: (name: string, service: unknown) => provided.set(name, service),
     service: (name: string) => provided.get(name),
+    work: {
+      get condition() {
+        return options.status().quorum ? 'working' : 'cut-off';
+      },
+    },
   } as unknown as Member;
   const services = { ...shared, settings: { nodeId, witness }, publisher } as NodeServices;
   const hooks = [healthWith(services, options.probe), sessionsWith(services, every)].flatMap(

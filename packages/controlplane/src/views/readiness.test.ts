@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { Readiness, type ReadinessFacts } from './readiness.ts';
 
 const HEALTHY: ReadinessFacts = {
+  stalled: false,
   caughtUp: true,
   isListed: true,
   notFound: () => [],

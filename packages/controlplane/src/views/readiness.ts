@@ -6,7 +6,7 @@ import type { ReadyResponse } from '@flotilla/shared';
 import { forwardedAddresses, steeringOf } from '../features/configuration/state/index.ts';
 import { isReturningMaster, observersOf } from '../features/health/state/index.ts';
 import type { ReadonlyState } from '../state-machine/index.ts';
-import { WITNESS_REASON } from '../state/members.ts';
+import { STALLED_REASON, WITNESS_REASON } from '../state/members.ts';
 
 export const REMOVED =
   'removed from the cluster: stop this node. To add it again, move its data directory away and start it with FLOTILLA_JOIN=<API address of a member>';
@@ -33,6 +33,8 @@ export interface ReadinessFacts {
   readonly quarantine: string;
   /** The full-disk message if the disk is full and a peer can serve instead, otherwise ''. */
   readonly fullDisk: string;
+  /** The disk hangs, and a peer can serve instead. */
+  readonly stalled: boolean;
   /** The node was removed from the cluster. This overrides the other reasons. */
   readonly removed: boolean;
   readonly witness: boolean;
@@ -76,6 +78,7 @@ export class Readiness {
     const unknown = this.#verdictsKnown || !caughtUp || awaitsConfig ? [] : facts.unknownBackends();
     if (caughtUp && !awaitsConfig && unknown.length === 0) this.#verdictsKnown = true;
     const reasons: string[] = facts.witness ? [WITNESS_REASON] : [];
+    if (facts.stalled) reasons.push(STALLED_REASON);
     if (facts.quarantine !== '') reasons.push(facts.quarantine);
     if (facts.fullDisk !== '') reasons.push(facts.fullDisk);
     if (!caughtUp) reasons.push('not caught up with the cluster yet', ...facts.notFound());

@@ -5,9 +5,11 @@ import { bgpPropagationMs, dnsPropagationMs } from '../features/configuration/st
 import { finite, nameOf } from '../host/cluster-host.ts';
 import type { PeerView } from '../rpc/peers.ts';
 import { callHooks, type DrainRow, type MemberRow, type ReadonlyState } from '../state-machine/index.ts';
-import { incarnationOf } from '../state/members.ts';
-import { WITNESS_REASON } from '../state/members.ts';
+import { incarnationOf, STALLED_REASON, WITNESS_REASON } from '../state/members.ts';
 import { nothingToServe, servicesCount } from './readiness.ts';
+
+/** The stored reasons that are still known to be true of a member that is not alive. */
+const LASTING_REASONS: ReadonlySet<string> = new Set([WITNESS_REASON, STALLED_REASON]);
 
 export function drainView(row: DrainRow, state: ReadonlyState): DrainStatus {
   const { id, phase, phaseSinceMs, startedMs, propagationMs, deadlineMs, reason, connections } = row;
@@ -45,7 +47,7 @@ export interface MembersFacts {
   readonly state: ReadonlyState;
   readonly status: RaftStatus;
   readonly peer: (id: string) => PeerView | null;
-  readonly self: { readonly ready: boolean; readonly reasons: readonly string[] };
+  readonly self: { readonly ready: boolean; readonly reasons: readonly string[]; readonly stalled?: boolean };
   /** A value of `performance.now()`. */
   readonly nowMs: number;
 }
@@ -59,14 +61,15 @@ export function memberViews({ state, status, peer, self, nowMs }: MembersFacts):
     // just after a restart. Without a quorum, only this node's own polls are available.
     const view = peer(id);
     const seen = status.quorum ? row : (view ?? { ...row, alive: own || row.alive });
-    const alive = 'reachable' in seen ? own || seen.reachable : seen.alive;
+    const responds = 'reachable' in seen ? own || seen.reachable : seen.alive;
+    const stalled = own ? self.stalled === true : 'stalled' in seen && seen.stalled;
+    const alive = responds && !stalled;
     const progress = status.peers.find((each) => each.id === row.replica);
     const voter = status.conf.voters.includes(row.replica);
     const drain = state.drains.get(id);
-    const operational = own ? self.ready : alive && seen.ready;
-    // Of the reasons that a dead node has stored, only being a witness is still known to be true.
+    const operational = own ? self.ready : responds && seen.ready;
     const isStale = status.quorum && !alive;
-    const reasons = own ? self.reasons : seen.reasons.filter((reason) => !isStale || reason === WITNESS_REASON);
+    const reasons = own ? self.reasons : seen.reasons.filter((reason) => !isStale || LASTING_REASONS.has(reason));
     const isIdle = operational && servicesCount(state) === 0;
     return [
       {

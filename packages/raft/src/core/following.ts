@@ -10,8 +10,13 @@ import { extendElectionDeadline } from './grace-periods.ts';
 import type { RaftState } from './state.ts';
 import type { Entry, Index, ReplicaId } from './types.ts';
 
+const STALLED_WRITES_MAX_COUNT = 1_024;
+
 export function handleAppend(s: RaftState, from: ReplicaId, message: AppendRequest): void {
   if (!isContiguous(message)) return;
+  // The leader repeats its probe with every heartbeat, and each acknowledgement would queue up behind a hung disk.
+  const isBacklogged = s.diskStalled && s.writes.length >= STALLED_WRITES_MAX_COUNT;
+  if (isBacklogged && message.prevIndex + message.entries.length <= s.log.lastIndex) return;
   if (message.prevIndex < s.commit && !extendsPastCommit(s, message)) return acknowledge(s, from, s.commit);
   const known = s.log.termAt(message.prevIndex);
   if (message.prevIndex >= s.commit && known !== message.prevTerm) return reject(s, from, message);

@@ -2,6 +2,7 @@
  * Monitors the disk for stalled writes and low free space, and reports changes. A leader with a stalled disk must stop
  * sending heartbeats, and the last free space is reserved for essential proposals.
  */
+import { HangDetector } from './hang-detector.ts';
 import { FREE_SPACE_CHECK_EVERY_MS } from './limits.ts';
 import type { RaftLogger, Storage } from './ports.ts';
 
@@ -15,6 +16,7 @@ export class DiskWatch {
   readonly #logger: RaftLogger;
   readonly #stallMs: number;
   readonly #minFreeBytes: number;
+  readonly #hang = new HangDetector();
   #stalled = false;
   #full = false;
   #reported: DiskState = { stalled: false, full: false };
@@ -37,14 +39,19 @@ export class DiskWatch {
     return this.#reported;
   }
 
+  get isHung(): boolean {
+    return this.#hang.isHung;
+  }
+
   /** Until this time, `check` has nothing to do unless a write is in flight. */
   get idleUntilMs(): number {
-    const mayChange = this.#checking || this.#stalled || this.#full !== this.#reported.full;
+    const mayChange = this.#checking || this.isHung || this.#stalled || this.#full !== this.#reported.full;
     return mayChange ? -Infinity : this.#checkAtMs;
   }
 
   /** Returns the disk state if it has changed since the last report, otherwise null. */
-  check(nowMs: number, overdueMs: number): DiskState | null {
+  check(nowMs: number, overdueMs: number, isWriting: boolean): DiskState | null {
+    this.#hang.check(isWriting ? overdueMs : null, this.#storage.finishedWritesCount ?? 0);
     this.#stalled = overdueMs > this.#stallMs;
     if (nowMs >= this.#checkAtMs && !this.#checking) {
       this.#checkAtMs = nowMs + FREE_SPACE_CHECK_EVERY_MS;

@@ -28,6 +28,8 @@ export const PERSIST_MERGE_MAX_BYTES = 8 * 1024 * 1024;
 /** A write gets one extra millisecond per this many bytes before it counts as stalled: 8 MiB/s is slow, not failed. */
 export const PERSIST_BYTES_PER_MS = 8 * 1024;
 export const PERSIST_MERGE_MAX_COUNT = 4_096;
+/** A disk that finishes no write for this long hangs. */
+export const DISK_HUNG_MS = 2_500;
 
 /** How long applying may block the event loop before it yields to I/O. */
 export const APPLY_SLICE_MAX_MS = 3;

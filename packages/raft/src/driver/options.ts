@@ -69,6 +69,8 @@ export interface RaftNodeEvents {
 export interface RaftStatus extends CoreStatus {
   readonly clusterId: string;
   readonly disk: DiskState;
+  /** The disk has finished no write for seconds, so this replica applies nothing, although it still responds. */
+  readonly isDiskHung?: boolean;
   /** Peers with an established control connection. */
   readonly linked: readonly ReplicaId[];
   readonly pendingProposals: number;

@@ -39,6 +39,8 @@ export interface PersistBatch {
 
 /** Durable state of a replica. After any rejection the disk cannot be trusted, and the process must exit with 74. */
 export interface Storage {
+  /** Counts all synced writes, including those of snapshots, behind which `persist` may have to wait. */
+  readonly finishedWritesCount?: number;
   /** Opens the store and verifies its content. Called once. */
   open(): Promise<Recovered>;
   /** Durably reserves a replica id in an empty store. Returns the reserved id; an earlier reservation wins. */

@@ -193,6 +193,7 @@ export class RaftNode {
       applied: runtime.applier.index,
       clusterId: this.clusterId,
       disk: runtime.disk.state,
+      isDiskHung: runtime.disk.isHung,
       linked: runtime.links.list(),
       pendingProposals: runtime.proposals.count,
       staleMs: core.role === 'leader' && quorum ? 0 : core.leaderSilentMs,

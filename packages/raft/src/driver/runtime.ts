@@ -393,7 +393,7 @@ export class Runtime {
     this.proposals.expire(nowMs, this.view);
     this.reads.sweep(nowMs, false, this.view);
     if (!this.started) return;
-    const disk = this.disk.check(nowMs, this.persister.overdueMs(nowMs));
+    const disk = this.disk.check(nowMs, this.persister.overdueMs(nowMs), this.persister.isWriting);
     if (disk) this.#queue.push({ type: 'disk', nowMs, ...disk });
     this.#drain();
   }

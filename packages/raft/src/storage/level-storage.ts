@@ -164,6 +164,10 @@ export class LevelStorage implements Storage {
     return saved;
   }
 
+  get finishedWritesCount(): number {
+    return this.#lane.finishedCount;
+  }
+
   receiveSnapshot(meta: SnapshotMeta): Promise<SnapshotSink> {
     return this.#assertUsable().receive(meta);
   }

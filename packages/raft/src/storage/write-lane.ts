@@ -22,6 +22,7 @@ export class WriteLane {
   #idle: (() => void)[] = [];
   /** The size of all values written so far. */
   writtenBytes = 0;
+  finishedCount = 0;
 
   constructor(database: Database) {
     this.#database = database;
@@ -57,6 +58,7 @@ export class WriteLane {
     this.#database.batch(job.operations, { sync: true }).then(
       () => {
         this.#writing = false;
+        this.finishedCount++;
         job.resolve();
         this.#next();
       },

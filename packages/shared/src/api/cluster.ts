@@ -16,7 +16,8 @@ const readinessFields = {
 
 export const ReadySchema = object({
   ...readinessFields,
-  stale: boolean('There is no quorum, so the node serves the last state that it knows.'),
+  stale: boolean('The node has no quorum or its log makes no progress, so it serves the last state that it knows.'),
+  stalled: optional(boolean('Present if the disk of the node does not respond.')),
   configured: boolean('The cluster has a configuration.'),
   diskFull: boolean('The disk is full or nearly full, so the node should not become the leader.'),
   activeRevision: integer('Revision that all proxy threads use.'),
@@ -121,7 +122,7 @@ export const MemberSchema = object({
   role: oneOf(['leader', 'follower', 'learner', 'none']),
   voter: boolean(),
   zone: optional(string()),
-  alive: boolean(),
+  alive: boolean('The member responds, and its disk does too.'),
   ...readinessFields,
   matchIndex: nullable(integer()),
   lagMs: nullable(number(), 'Age of this information, or null if the member has never responded.'),

@@ -63,12 +63,10 @@ export class BackendControl {
         `cannot wait for ${target}: use --server with a node of version 0.6.0 or later`,
       );
     });
-    for (const { node, status } of usage.nodes) {
+    for (const { node, status, reason } of usage.nodes) {
       if (status !== 'dead' || this.#reportedDead.has(node)) continue;
       this.#reportedDead.add(node);
-      warn(
-        `not waiting for ${node}, which has no contact with the cluster; if it still runs, it has the previous state`,
-      );
+      warn(`not waiting for ${node}, because ${reason}; if it still runs, it has the previous state`);
     }
     return usage;
   }

@@ -13,6 +13,7 @@ import { BACKEND_USAGE_LEVEL, CONFIRM_TIMEOUT_MS, SERVED_SLACK_MS } from '../../
 import type { NodeServices } from '../../node/feature.ts';
 import type { Caller } from '../../rpc/delegated-call.ts';
 import { backendKey, clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
+import { isStalled, STALLED_REASON } from '../../state/members.ts';
 import { kernelServices } from '../steering/index.ts';
 import { type BackendRef, behind, ownUsage, rowsOf, unseen } from './own-usage.ts';
 
@@ -26,8 +27,13 @@ export async function clusterUsage(node: NodeServices, ref: BackendRef, caller: 
   const { index, revision } = state.meta;
   const { pool, backend } = rowsOf(state, ref);
   const health = state.verdicts.get(backendKey(ref.pool, ref.name));
-  const reportOf = async ({ id, featureLevel }: MemberStatus): Promise<NodeUsage> => {
+  const reportOf = async ({ id, featureLevel, drain }: MemberStatus): Promise<NodeUsage> => {
     if (id === api.nodeId) return ownUsage(node, ref, index);
+    if (isStalled(state.members.get(id))) {
+      // A stalled node does not learn that a backend is out of service, and sends it the requests that still arrive.
+      if (backend.config.state === 'enabled' || drain?.phase === 'drained') return unseen(id, 'dead', STALLED_REASON);
+      return unseen(id, 'pending', `${STALLED_REASON}, so it may still use the backend (drain or stop that node)`);
+    }
     // One failed call does not show that a node has stopped serving, so only the cluster's decision counts.
     if (state.members.get(id)?.alive !== true) return unseen(id, 'dead', 'it has no contact with the cluster');
     const timeoutMs = CONFIRM_TIMEOUT_MS + SERVED_SLACK_MS;

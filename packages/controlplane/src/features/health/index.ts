@@ -115,6 +115,9 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
           if (changes.verdicts.length > 0 || (changes.backends.length > 0 && !overlay.isIdle)) updates.request();
         },
         onRestore: repeatAll,
+        onNotWorking() {
+          if (!overlay.isActive) updates.request();
+        },
         onNodeRound() {
           if (member.opened) plan.review();
           if (isReportDue(member, plan)) observer.hurry();
@@ -192,7 +195,8 @@ function overlayUpdates(overlay: Overlay, member: Member): { request(): void; cl
     // The overlay lists only differences from the verdicts, so the proxy threads must get new verdicts first.
     member.feed.flush();
     const startMs = performance.now();
-    overlay.update(member.host.state, canCommitVerdicts(member), startMs);
+    const isOverdue = ['stalled', 'blocked'].includes(member.work.condition);
+    overlay.update(member.host.state, canCommitVerdicts(member), startMs, isOverdue);
     const endMs = performance.now();
     restUntilMs = endMs + Math.min((endMs - startMs) * OVERLAY_REST_RATIO, OVERLAY_REST_MAX_MS);
   };
@@ -213,10 +217,11 @@ function machineWarnings({ machines }: ReadonlyState): string[] {
   return first === undefined ? [] : [first[1].reason + more];
 }
 
-/** Verdicts need a quorum. A leader below feature level 7 also rejects observations if its disk is nearly full. */
-function canCommitVerdicts({ host, peers }: Member): boolean {
-  const { quorum, role, leader } = host.status();
-  if (role === 'leader' || leader === null) return quorum;
+/** Verdicts need a working node. A leader below level 7 also rejects observations if its disk is nearly full. */
+function canCommitVerdicts({ host, peers, work }: Member): boolean {
+  if (work.condition !== 'working') return false;
+  const { role, leader } = host.status();
+  if (role === 'leader' || leader === null) return true;
   const id = nameOf(leader);
-  return quorum && !(peers.latest(id)?.diskFull === true && (host.state.members.get(id)?.featureLevel ?? 0) < 7);
+  return !(peers.latest(id)?.diskFull === true && (host.state.members.get(id)?.featureLevel ?? 0) < 7);
 }

@@ -82,8 +82,10 @@ export class Overlay {
     return this.#prober.opinion(pool, id)?.detail;
   }
 
-  update(state: ReadonlyState, canCommit: boolean, nowMs: number): void {
+  /** `isOverdue` skips the wait for an election, because the log has already made no progress for longer. */
+  update(state: ReadonlyState, canCommit: boolean, nowMs: number, isOverdue = false): void {
     if (canCommit) this.#noQuorumSinceMs = null;
+    else if (isOverdue) this.#noQuorumSinceMs = -Infinity;
     else this.#noQuorumSinceMs ??= nowMs;
     this.#isActive = this.#noQuorumSinceMs !== null && nowMs - this.#noQuorumSinceMs >= OVERLAY_AFTER_MS;
     // The quorum may be lost again before the verdicts have caught up.

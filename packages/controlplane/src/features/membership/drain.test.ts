@@ -20,7 +20,7 @@ const row = (rest: Partial<DrainRow>): DrainRow => ({
   connections: null,
   ...rest,
 });
-const busy = { alive: true, connections: 7, drained: false, addressCount: 0 };
+const busy = { alive: true, ready: false, stalled: false, connections: 7, drained: false, addressCount: 0 };
 
 describe('drain', () => {
   it('waits for the propagation delay before draining connections', () => {
@@ -56,6 +56,16 @@ describe('drain', () => {
     expect(drainStep(row({}), 1_001, dead)).toEqual({ phase: 'draining', connections: 0 });
     expect(drainStep(row({ phase: 'draining' }), 1_001, dead)).toEqual({ phase: 'drained', connections: 0 });
     expect(drainStep(row({ phase: 'drained' }), 99_000, busy)).toBeNull();
+  });
+
+  it('does not finish the drain of a node that is still ready, or is stalled and still has clients or addresses', () => {
+    const phase = (view: Partial<typeof busy>) =>
+      drainStep(row({ phase: 'draining' }), 99_000, { ...busy, ...view })?.phase;
+    expect(phase({ ready: true, connections: 0 })).toBe('draining');
+    expect(phase({ stalled: true })).toBe('draining');
+    expect(phase({ stalled: true, connections: 0, addressCount: 1 })).toBe('draining');
+    expect(phase({ stalled: true, connections: 0 })).toBe('drained');
+    expect(drainStep(row({}), 1_001, { ...busy, alive: false, addressCount: 1 })).toBeNull();
   });
 
   it('drains and undrains the proxy threads once each, passing the remaining time', () => {

@@ -9,7 +9,11 @@ import { ADDRESSES_MOVE_MAX_MS } from '../../limits.ts';
 import type { DrainPhase, DrainRow } from '../../state-machine/index.ts';
 
 export interface DrainView {
+  /** The node runs, even if it is stalled. */
   readonly alive: boolean;
+  /** The node still passed its readiness check at the last poll. */
+  readonly ready: boolean;
+  readonly stalled: boolean;
   /**
    * The node's last reported connection count. Null (unknown, not zero) if it is unreachable or this leader has not
    * polled it yet.
@@ -34,12 +38,18 @@ export function drainStep(row: DrainRow, logTimeMs: number, view: DrainView): Dr
   if (row.phase === 'withdrawing') {
     // An address that no other node takes over must not block the drain forever.
     const isMoved = view.addressCount === 0 || inPhaseMs >= row.propagationMs + ADDRESSES_MOVE_MAX_MS;
-    return !view.alive || (isMoved && inPhaseMs >= row.propagationMs) ? { phase: 'draining', ...known } : null;
+    return isMoved && (!view.alive || inPhaseMs >= row.propagationMs) ? { phase: 'draining', ...known } : null;
   }
   if (row.phase === 'draining') {
-    const over = !view.alive || view.drained || connections === 0 || inPhaseMs >= row.deadlineMs;
-    if (over) return { phase: 'drained', ...known };
+    if (isOver(row, inPhaseMs, view)) return { phase: 'drained', ...known };
     return connections === null || connections === row.connections ? null : { phase: 'draining', connections };
   }
   return null;
+}
+
+function isOver(row: DrainRow, inPhaseMs: number, view: DrainView): boolean {
+  if (view.alive && view.ready && row.fence === undefined) return false;
+  // A stalled node does not learn of its drain, so it closes nothing at the deadline.
+  if (view.stalled) return view.connections === 0 && view.addressCount === 0;
+  return !view.alive || view.drained || view.connections === 0 || inPhaseMs >= row.deadlineMs;
 }

@@ -15,7 +15,7 @@ import { membershipLeaderTasks } from './leader-tasks.ts';
 import { leave, leavingObstacle } from './leaving.ts';
 import { MemberChanges } from './member-changes.ts';
 import { rejoin } from './member-expiry.ts';
-import { announceMember, reportReadiness } from './node-tasks.ts';
+import { announceMember, reportReadiness, stallReporter } from './node-tasks.ts';
 import { Removal } from './removal.ts';
 import { acceptReturns, cancelDeparture, requestReturns } from './returning.ts';
 import { membershipRoutes } from './routes.ts';
@@ -104,6 +104,7 @@ function attach(node: NodeServices, member: Member): MemberHooks {
       if (hasRejoined) log.info({}, 'rejoined the cluster after being removed for a long absence');
       isRefused = !hasRejoined;
     },
+    onNotWorking: stallReporter(node, member),
     onLeaderRound() {
       // This cannot be a leader task: those propose commands, which a leader with a full disk rejects.
       if (host.status().disk.full) void handover.run();

@@ -3,7 +3,8 @@ import type { Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { LeaderTask } from '../../node/member-hooks.ts';
 import type { Peers } from '../../rpc/peers.ts';
-import { callHooks, clusterLevel, commandLevel } from '../../state-machine/index.ts';
+import { callHooks, clusterLevel, commandLevel, type MemberRow } from '../../state-machine/index.ts';
+import { isStalled, STALLED_REASON } from '../../state/members.ts';
 import { Departures } from './departures.ts';
 import { drainStep } from './drain.ts';
 import type { Fencing } from './fencing.ts';
@@ -62,6 +63,7 @@ async function updateLiveness(host: ClusterHost, overdue: OverdueMembers, leader
   const silentMs = new Map(peers.map((peer) => [peer.id, peer.silentMs]));
   const awaited = overdue.awaited(silentMs, performance.now());
   const items: { id: string; alive: boolean }[] = [];
+  const stopped: MemberRow[] = [];
   for (const [id, row] of host.state.members.entries()) {
     const facts = {
       wasAlive: row.alive,
@@ -70,18 +72,27 @@ async function updateLiveness(host: ClusterHost, overdue: OverdueMembers, leader
       leaderForMs: performance.now() - leaderSinceMs,
     };
     if (row.alive && facts.linked && awaited.has(row.replica)) continue;
-    const alive = id === host.nodeId || countsAsAlive(facts);
+    const alive = id === host.nodeId || (countsAsAlive(facts) && !isStalled(row));
+    if (id !== host.nodeId && isStalled(row) && !countsAsAlive({ ...facts, wasAlive: true })) stopped.push(row);
     if (alive !== row.alive) items.push({ id, alive });
   }
   if (items.length > 0) await host.proposeOwn({ type: 'member.liveness', items });
+  // Drains and deployments wait for a stalled member, because it still serves. That must end when it stops.
+  for (const { id, reasons: before } of stopped) {
+    const reasons = before.filter((reason) => reason !== STALLED_REASON);
+    await host.proposeOwn({ type: 'member.status', id, ready: false, reasons });
+  }
 }
 
 async function advanceDrains({ host, peers, self }: MembershipTaskOptions): Promise<void> {
   for (const [id, row] of host.state.drains.entries()) {
-    const { reachable, drained, connections } = id === host.nodeId ? { ...self(), reachable: true } : peers.view(id);
-    const alive = host.state.members.get(id)?.alive === true;
+    const polled = id === host.nodeId ? { ...self(), reachable: true, ready: false, stalled: false } : peers.view(id);
+    const { reachable, ready, drained, connections } = polled;
+    const member = host.state.members.get(id);
+    const stalled = polled.stalled || isStalled(member);
+    const alive = member?.alive === true || stalled;
     const addressCount = callHooks(host.state, 'heldAddresses', host.state, id).flat().length;
-    const view = { alive, drained, connections: reachable ? connections : null, addressCount };
+    const view = { alive, ready, stalled, drained, connections: reachable ? connections : null, addressCount };
     const step = drainStep(row, host.state.meta.logTimeMs, view);
     if (step !== null) await host.proposeOwn({ type: 'drain.phase', id, ...step });
   }

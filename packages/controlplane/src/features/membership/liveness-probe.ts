@@ -11,7 +11,7 @@ import type { DrainSet } from './state/commands.ts';
 import { unsafeDrainReason } from './state/members.ts';
 
 export interface LivenessPoll {
-  /** The nodes that responded, including this one. */
+  /** The nodes that responded and are not stalled, including this one. */
   readonly present: ReadonlySet<string>;
   readonly ready: ReadonlySet<string>;
 }
@@ -19,12 +19,12 @@ export interface LivenessPoll {
 /** Polls all peers and waits for the slowest, for at most twice `peerPollTimeoutMs`. */
 export async function pollLiveness(
   peers: Peers,
-  own: { readonly id: string; readonly ready: boolean },
+  own: { readonly id: string; readonly ready: boolean; readonly stalled?: boolean },
 ): Promise<LivenessPoll> {
-  const present = new Set([own.id]);
+  const present = new Set(own.stalled === true ? [] : [own.id]);
   const ready = new Set(own.ready ? [own.id] : []);
   for (const [id, view] of await peers.pollAll()) {
-    if (view.reachable) present.add(id);
+    if (view.reachable && !view.stalled) present.add(id);
     if (view.ready) ready.add(id);
   }
   return { present, ready };
@@ -49,9 +49,10 @@ export function assertSafeDrain(host: ClusterHost, id: string, { present, ready 
   throw new FlotillaError('CONFLICT', `${id} is not drained: ${reason}; force=true does it nevertheless`);
 }
 
-/** Names the voters for the safety check of a drain, unless the cluster is small. An external store needs none. */
+/** Names the voters for the safety check of a drain, unless all members vote. An external store needs none. */
 export function drainVoters(host: ClusterHost): Pick<DrainSet, 'voters'> {
   const { conf, store } = host.status();
-  if (host.state.members.size <= wantedVoterCount(host.state)) return {};
+  const wanted = wantedVoterCount(host.state);
+  if (wanted === Infinity || (host.state.members.size <= wanted && conf.learners.length === 0)) return {};
   return { voters: store === undefined ? conf.voters.map(nameOf) : [] };
 }

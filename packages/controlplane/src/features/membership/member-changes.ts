@@ -126,7 +126,7 @@ export class MemberChanges {
     const peers = gate.member?.peers;
     return peers === undefined
       ? { present: new Set([id]), ready: new Set() }
-      : pollLiveness(peers, { id, ready: views.ready().ready });
+      : pollLiveness(peers, { id, ...views.ready() });
   }
 }
 

@@ -1,4 +1,5 @@
 /** The tasks by which each member keeps its own row in the member table up to date. */
+import { logFailure } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { FEATURE_LEVEL, REASONS_MAX_COUNT } from '../../limits.ts';
 import type { NodeServices } from '../../node/feature.ts';
@@ -6,7 +7,10 @@ import type { Member } from '../../node/member.ts';
 import { servedAddresses } from '../../node/public-addresses.ts';
 import { CALL_KEY_LEVEL, clusterLevel, type MemberRow } from '../../state-machine/index.ts';
 import { VOTERS_LEVEL } from '../../state/feature-level.ts';
+import { STALLED_REASON } from '../../state/members.ts';
 import type { ReadyView } from '../../views/readiness.ts';
+
+const STALL_REPORT_EVERY_MS = 1_000;
 
 /** Announces the addresses, version and feature level of this node, unless the cluster already has them. */
 export async function announceMember({ settings, identity }: NodeServices, member: Member): Promise<void> {
@@ -24,10 +28,28 @@ export async function announceMember({ settings, identity }: NodeServices, membe
 
 /** Reports the readiness of this node if it has changed. */
 export async function reportReadiness(host: ClusterHost, view: ReadyView): Promise<void> {
+  if (view.stalled === true) return;
   const reasons = view.reasons.slice(0, REASONS_MAX_COUNT);
   const row = host.state.members.get(host.nodeId);
   if (row === undefined || (row.ready === view.ready && row.reasons.join('\n') === reasons.join('\n'))) return;
   await host.proposeOwn({ type: 'member.status', id: host.nodeId, ready: view.ready, reasons });
+}
+
+/**
+ * Returns a function that reports this node as stalled. A proposal reaches the log without the local disk, but its
+ * result never arrives, so the report is repeated whenever the previous one has timed out.
+ */
+export function stallReporter({ status, log }: NodeServices, { host, work }: Member): () => void {
+  let isPending = false;
+  return () => {
+    if (isPending || !work.isWithdrawn) return;
+    isPending = true;
+    const reasons = [...new Set([STALLED_REASON, ...status.ready().reasons])].slice(0, REASONS_MAX_COUNT);
+    void host
+      .proposeOwn({ type: 'member.status', id: host.nodeId, ready: false, reasons }, STALL_REPORT_EVERY_MS)
+      .catch((error: unknown) => logFailure(log, error, 'the report of the stalled disk is not confirmed'))
+      .finally(() => (isPending = false));
+  };
 }
 
 function sameFacts(

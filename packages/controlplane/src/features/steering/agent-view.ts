@@ -2,6 +2,7 @@
 import { type BgpConfig, ORPHAN_TOKEN, type SteeredAddress } from '@flotilla/shared';
 import { BgpSchema, complete } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../state-machine/index.ts';
+import { isStalled } from '../../state/members.ts';
 import { activeSteering, mayHold } from '../configuration/state/index.ts';
 import { isIsolated } from '../health/state/index.ts';
 import { addressLease, eligibleAddresses, foreignHolder, planAddresses } from './state/address-plan.ts';
@@ -33,6 +34,11 @@ export interface LocalNode {
   readonly leaseStatuses?: ReadonlyMap<number, LeaseStatus>;
   /** Whether the previous holder of this lease may still rely on it. */
   readonly isDelayed?: (lease: string) => boolean;
+  /**
+   * Set if this node does not work, but these peers do. Its state is frozen, so the plan cannot move its addresses. It
+   * releases them if its proposals still reach the log. Otherwise it serves them until their leases expire.
+   */
+  readonly handover?: { readonly successors: readonly string[]; readonly canRelease: boolean } | undefined;
 }
 
 export function steeredAddresses(state: ReadonlyState, node: LocalNode): SteeredAddress[] {
@@ -68,8 +74,9 @@ export function steeredAddresses(state: ReadonlyState, node: LocalNode): Steered
     // The node could not commit that it is leaving. Renewing the lease would keep clients from a node that accepts them.
     const blocksSuccessor =
       node.areListenersClosing === true && state.steerers.get(nodeId)?.can.includes(name) === true;
-    const task =
-      (next === nodeId || postponesMove) && !blocksSuccessor && !returned.has(lease.token) ? 'hold' : 'yield';
+    const isReleased =
+      returned.has(lease.token) || (node.handover?.canRelease === true && hasSuccessor(state, node, name));
+    const task = (next === nodeId || postponesMove) && !blocksSuccessor && !isReleased ? 'hold' : 'yield';
     if (task === 'hold' && takeWithoutQuorum && (status ?? 'valid') !== 'valid') {
       // The holder cannot wait to find out whether quorum is lost, because the address would expire first. So it keeps
       // the address without a lease. When that ends, the address must be removed immediately, or it would stay for the
@@ -78,6 +85,19 @@ export function steeredAddresses(state: ReadonlyState, node: LocalNode): Steered
     }
     return { ...common, formerLink, task, token: lease.token };
   });
+}
+
+function hasSuccessor(state: ReadonlyState, { handover }: LocalNode, address: string): boolean {
+  return (handover?.successors ?? []).some(
+    (id) => state.steerers.get(id)?.can.includes(address) === true && mayHold(state, id, address),
+  );
+}
+
+/** Returns the node's leases, except those that it has released or leaves to a working peer. */
+export function renewableLeases(state: ReadonlyState, node: LocalNode): OwnLease[] {
+  const handedOver = activeSteering(state).addresses.filter(({ name }) => hasSuccessor(state, node, name));
+  const ending = new Set(handedOver.map(({ address }) => addressLease(address)));
+  return ownLeases(state, node).filter(({ name, token }) => !node.returned.has(token) && !ending.has(name));
 }
 
 /**
@@ -93,7 +113,10 @@ function isWronglyPresumedDead(state: ReadonlyState, node: LocalNode, address: s
 /** Whether the previous holder of an address may still have connections through it. */
 function hasConnections(state: ReadonlyState, id: string, address: string): boolean {
   const report = state.steerers.get(id);
-  return state.members.get(id)?.alive === true && report !== undefined && report.drained?.includes(address) !== true;
+  const member = state.members.get(id);
+  return (
+    (member?.alive === true || isStalled(member)) && report !== undefined && report.drained?.includes(address) !== true
+  );
 }
 
 /** Whether a node is draining or stopping, so that its connections end within a deadline. */

@@ -14,7 +14,8 @@ import { rejectLastRouteDrain } from './last-route.ts';
 import { steeringFamilies } from './metrics.ts';
 import { steeringRoutes } from './routes.ts';
 import { addressLease } from './state/address-plan.ts';
-import { Steering, type SteeringOptions } from './steering.ts';
+import type { SteeringOptions } from './steering-options.ts';
+import { Steering } from './steering.ts';
 import { withdraw } from './withdrawal.ts';
 import { parseHostPort, type WatchChange } from '@flotilla/shared';
 
@@ -100,6 +101,7 @@ function createSteering(node: NodeServices, member: Member): Steering {
     listen: { bindAddress: settings.bindAddress, portOffset: settings.portOffset },
     dns: new LocalDns({ host, settings, overlay, peers, callMember, accepts, ready: () => status.ready() }),
     ready: () => status.traffic().ready,
+    successors: () => member.work.successors,
     accepts,
     isDelayed: (lease) => member.service('takeoverDelays').remainingMs(lease) > 0,
     isOpen: () => member.opened,

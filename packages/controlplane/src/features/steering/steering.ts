@@ -10,15 +10,13 @@ import {
   type FlowSyncResult,
   type KernelService,
   ORPHAN_TOKEN,
-  type StartSteering,
   type SteeredAddress,
   type SteeringPort,
   type SteeringReport,
   type SteeringView,
 } from '@flotilla/shared';
-import { alignedInterval, logFailure, type Logger } from '@flotilla/shared/runtime';
+import { alignedInterval, logFailure } from '@flotilla/shared/runtime';
 import { LEASE_DEFAULT_MS } from '@flotilla/shared/schema';
-import type { ClusterHost } from '../../host/cluster-host.ts';
 import {
   INCARNATION_BYTES,
   RENEW_EVERY_MS,
@@ -30,47 +28,30 @@ import {
   NEIGHBOR_UPDATE_MS,
   WITHDRAW_CHECK_MS,
 } from '../../limits.ts';
-import type { Publisher } from '../../publish/publisher.ts';
-import type { NodeTls } from '../../rpc/node-tls.ts';
-import type { MemberCall } from '../../rpc/peer-client.ts';
 import { clusterLevel, commandLevel } from '../../state-machine/index.ts';
 import { activeSteering } from '../configuration/state/index.ts';
 import { AgentReporter } from './agent-reporter.ts';
-import { anycastTask, isTrusted, ownLeases, type LocalNode, steeredAddresses, steeredBgp } from './agent-view.ts';
-import { DnsFeed, type DnsListenOptions } from './dns/feed.ts';
-import type { LocalDns } from './dns/local.ts';
+import {
+  anycastTask,
+  isTrusted,
+  ownLeases,
+  type LocalNode,
+  renewableLeases,
+  steeredAddresses,
+  steeredBgp,
+} from './agent-view.ts';
+import { DnsFeed } from './dns/feed.ts';
 import { Locator } from './dns/locate.ts';
-import type { AnswersChange } from './dns/name-status.ts';
 import { EarlyTakeover } from './early-takeover.ts';
 import { FlowSync } from './flow-sync.ts';
-import { type KeepAliveSetup, monotonicMs } from './keep-alive/link.ts';
+import { monotonicMs } from './keep-alive/link.ts';
 import { kernelServices } from './kernel-services.ts';
 import { MovedAddresses } from './moved-addresses.ts';
 import { OrphanTimer } from './orphan-timer.ts';
 import { PortFeed } from './port-feed.ts';
 import { type Renewable, Renewals } from './renewals.ts';
+import type { SteeringOptions } from './steering-options.ts';
 import { UnservedAddresses } from './unserved-address-tracker.ts';
-
-export interface SteeringOptions {
-  readonly host: ClusterHost;
-  readonly publisher: Publisher;
-  readonly start: StartSteering | undefined;
-  readonly listen: Omit<DnsListenOptions, 'node'>;
-  readonly dns: LocalDns;
-  readonly ready: () => boolean;
-  readonly isDelayed: NonNullable<LocalNode['isDelayed']>;
-  /** Whether the node has loaded all the state that it has locally. */
-  readonly isOpen: () => boolean;
-  /** False once a removed node has drained and closed its listeners. It must then attract no traffic. */
-  readonly accepts: () => boolean;
-  readonly peers: () => readonly { readonly id: string; readonly api: string }[];
-  readonly callMember: (id: string, call: MemberCall) => Promise<unknown>;
-  readonly tls: () => NodeTls | null;
-  readonly keepAlive: KeepAliveSetup;
-  /** Called when endpoints are added to or removed from DNS answers. */
-  readonly onAnswers: (change: AnswersChange) => void;
-  readonly log: Logger;
-}
 
 export class Steering {
   readonly session = randomBytes(INCARNATION_BYTES).toString('hex');
@@ -319,8 +300,10 @@ export class Steering {
   #own(): LocalNode {
     const { host, ready, isDelayed } = this.#options;
     const leaving = this.#leaving || host.isRemoved;
-    const takesOrphans = !leaving && this.#orphanTimer.isDue(host);
-    const own = { nodeId: host.nodeId, session: this.session, returned: this.#released, isDelayed };
+    const successors = this.#options.successors();
+    const handover = successors.length > 0 ? { successors, canRelease: host.status().quorum } : undefined;
+    const takesOrphans = !leaving && this.#orphanTimer.isDue(host) && handover === undefined;
+    const own = { nodeId: host.nodeId, session: this.session, returned: this.#released, isDelayed, handover };
     const shutdown = { leaving, areListenersClosing: this.#areListenersClosing };
     return { ...own, ...shutdown, ready: ready(), takesOrphans, leaseStatuses: this.#renewals.statuses };
   }
@@ -373,7 +356,7 @@ export class Steering {
       return { leases: [], unleased: [] };
     const { state } = this.#options.host;
     const own = this.#own();
-    const leases = ownLeases(state, own).filter(({ token }) => !this.#released.has(token));
+    const leases = renewableLeases(state, own);
     const anycast = this.#addresses.some(({ mode }) => mode === 'anycast') && anycastTask(state, own) !== 'none';
     const orphans = this.#addresses.some(({ isOrphan }) => isOrphan);
     return { leases, unleased: [...(anycast ? [0] : []), ...(orphans ? [ORPHAN_TOKEN] : [])] };

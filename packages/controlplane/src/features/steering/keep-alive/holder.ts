@@ -6,6 +6,9 @@ import { KEEP_ALIVE_TOKENS_MAX_COUNT } from '../../../limits.ts';
 import type { KeepAliveTerms } from '../../locks/state/index.ts';
 import type { Ack, AddressLease, Effects, LeaseView } from './protocol.ts';
 
+/** A voter that has not responded for this share of the lease only gets probes. */
+const UNANSWERED_RATIO = 0.5;
+
 interface Held {
   lease: AddressLease;
   /** Terms that were proposed to replace the current ones. They can take effect before this node learns of it. */
@@ -22,6 +25,9 @@ export class Holder {
   #held = new Map<number, Held>();
   /** The tokens of the leases to keep, with the time of their last renewal in the log. */
   #own = new Map<number, number>();
+  /** For each voter, when the first keep-alive since its last response was sent. */
+  #unansweredMs = new Map<string, number>();
+  #probed = new Set<string>();
 
   constructor(replica: string, effects: Effects) {
     this.#replica = replica;
@@ -44,12 +50,18 @@ export class Holder {
 
   /** Sends keep-alives for all leases, and proposes any new terms that are not in the state yet. */
   renew(nowMs: number): void {
-    const kept = [...this.#held.values()].filter(({ lease }) => this.#own.has(lease.token));
+    const kept = this.#kept();
     const voters = [...new Set(kept.flatMap((held) => termsOf(held).flatMap((terms) => terms.voters)))];
-    for (let at = 0; at < kept.length && voters.length > 0; at += KEEP_ALIVE_TOKENS_MAX_COUNT) {
-      const tokens = kept.slice(at, at + KEEP_ALIVE_TOKENS_MAX_COUNT).map(({ lease }) => lease.token);
-      this.#effects.send(voters, { type: 'keep-alive', from: this.#replica, sentMs: nowMs, tokens });
-    }
+    // If only the responses are lost, keep-alives would stop the voters from ending a lease that this node cannot use.
+    // A probe names no lease, so it extends none.
+    const timeoutMs = UNANSWERED_RATIO * Math.max(...kept.flatMap(termsOf).map(({ ttlMs }) => ttlMs));
+    this.#unansweredMs = new Map(voters.map((voter) => [voter, this.#unansweredMs.get(voter) ?? nowMs]));
+    const probed = voters.filter((voter) => nowMs - (this.#unansweredMs.get(voter) ?? nowMs) >= timeoutMs);
+    const responsive = voters.filter((voter) => !probed.includes(voter));
+    this.#probed = new Set(probed);
+    this.#send(responsive, nowMs);
+    if (probed.length > 0)
+      this.#effects.send(probed, { type: 'keep-alive', from: this.#replica, sentMs: nowMs, tokens: [] });
     for (const [terms, group] of Map.groupBy(kept, ({ proposed }) => proposed)) {
       const items = group.map(({ lease: { name, token, keepAlive } }) => ({
         name,
@@ -60,7 +72,21 @@ export class Holder {
     }
   }
 
-  acknowledged({ from, sentMs, tokens }: Ack): void {
+  #kept(): Held[] {
+    return [...this.#held.values()].filter(({ lease }) => this.#own.has(lease.token));
+  }
+
+  #send(voters: readonly string[], nowMs: number): void {
+    const kept = this.#kept();
+    for (let at = 0; at < kept.length && voters.length > 0; at += KEEP_ALIVE_TOKENS_MAX_COUNT) {
+      const tokens = kept.slice(at, at + KEEP_ALIVE_TOKENS_MAX_COUNT).map(({ lease }) => lease.token);
+      this.#effects.send(voters, { type: 'keep-alive', from: this.#replica, sentMs: nowMs, tokens });
+    }
+  }
+
+  acknowledged({ from, sentMs, tokens }: Ack, nowMs: number): void {
+    this.#unansweredMs.delete(from);
+    if (this.#probed.delete(from)) this.#send([from], nowMs);
     const extended: Held[] = [];
     for (const token of tokens) {
       const held = this.#held.get(token);

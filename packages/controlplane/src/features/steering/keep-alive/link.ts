@@ -167,6 +167,8 @@ export class KeepAliveLink {
   async #propose(proposal: Proposal): Promise<void> {
     const { host, log } = this.#options;
     if (this.#isClosed || this.#proposing[proposal.type] >= RENEWALS_MAX) return;
+    // A node that applies nothing would repeat an outdated proposal for as long as its disk hangs.
+    if (host.status().isDiskHung === true) return;
     this.#proposing[proposal.type]++;
     try {
       await host.proposeOwn(proposal, RENEWALS_MAX * LEASE_PROPOSAL_RETRY_MS);

@@ -99,7 +99,7 @@ function send(voters: readonly string[], message: KeepAlive): void {
 function receive(message: Message): Ack | null {
   if (message.type === 'ack') {
     roundTripMs = nowMs() - message.sentMs;
-    holder.acknowledged(message);
+    holder.acknowledged(message, nowMs());
     post(message);
     return null;
   }

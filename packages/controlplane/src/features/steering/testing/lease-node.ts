@@ -204,11 +204,12 @@ export class LeaseNode {
   #send(voters: readonly string[], message: KeepAlive): void {
     const world = this.#world;
     for (const to of voters) {
-      if (to === this.replica) this.#holder.acknowledged(this.#voter.acknowledge(message, this.#clockMs));
+      if (to === this.replica)
+        this.#holder.acknowledged(this.#voter.acknowledge(message, this.#clockMs), this.#clockMs);
       else
         world.transmit(this.replica, to, (node) => {
           const ack = node.#voter.acknowledge(message, node.#clockMs);
-          world.transmit(to, this.replica, (holder) => holder.#holder.acknowledged(ack));
+          world.transmit(to, this.replica, (holder) => holder.#holder.acknowledged(ack, holder.#clockMs));
         });
     }
   }
