@@ -46,7 +46,15 @@ export class Clients {
     this.#traffic.markDown(id);
   }
 
+  /** Sends no more requests to a node until `markUp`, and waits for those in flight. */
+  async withdraw(id: string): Promise<void> {
+    this.#down.add(id);
+    this.#traffic.withdraw(id);
+    await this.settle();
+  }
+
   markUp(id: string): void {
+    this.#traffic.restore(id);
     this.#down.delete(id);
     this.#traffic.markUp(id);
   }

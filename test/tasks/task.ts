@@ -164,6 +164,15 @@ export class Task {
     this.clients.markUp(node.id);
   }
 
+  /** Restarts a node with other code, behind a load balancer that takes it out first. */
+  async replaceProcess(node: ClusterNode, code: string): Promise<void> {
+    this.#note(`stop ${node.id}`);
+    await this.clients.withdraw(node.id);
+    expect(await node.process.end('SIGTERM')).toMatchObject({ code: 0 });
+    node.process.code = code;
+    await this.startNode(node);
+  }
+
   #probe(): Promise<(readonly [node: string, backends: string])[]> {
     const probes = targetsOf(this.#cluster.nodes.filter(({ isRunning }) => isRunning)).map(async (target) => {
       using connection = new Http2Connection(target);

@@ -140,6 +140,8 @@ export interface ControlSettings extends Credentials {
   readonly maxStallMs?: number;
   /** Overrides the supported feature level to simulate an older version. See state/feature-level.ts. */
   readonly featureLevel?: number;
+  /** The version to which nodes must be able to return after an upgrade. */
+  readonly holdUpgrade?: string | null;
 }
 
 /** Opens a log in an external store. The state on the local disk is served even if the store is unreachable. */

@@ -24,3 +24,4 @@ export * from './quotas/index.ts';
 export * from './schema/light.ts';
 export * from './splice.ts';
 export * from './stored-texts.ts';
+export * from './upgrade-hold.ts';

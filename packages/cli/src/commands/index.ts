@@ -30,6 +30,7 @@ import { registerMembers } from './operations/members.ts';
 import { registerNode } from './operations/node.ts';
 import { registerOperate } from './operations/operate.ts';
 import { registerRollingRestart } from './operations/rolling-restart.ts';
+import { registerUpgrade } from './operations/upgrade.ts';
 import { registerVoters } from './operations/voters.ts';
 import { registerLog } from './recovery/log.ts';
 import { registerRecover } from './recovery/recover.ts';
@@ -71,6 +72,7 @@ export const COMMANDS = [
   registerRecover,
   registerRestore,
   registerRollingRestart,
+  registerUpgrade,
   registerRotate,
   registerTop,
   registerDevelop,

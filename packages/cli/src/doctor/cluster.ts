@@ -25,10 +25,12 @@ const PORT_FIX = 'Stop the program that has the port (sudo ss -ltnup). Ports bel
 
 const CREDENTIAL_WARNING = /could not reload its credentials|^the rotation of/;
 const DISCOVERY_WARNING = /^pool \S+: \S+ (has no answer|resolves only in part|has \d+ more addresses)/;
+const HOLD_WARNING = /^the (next )?upgrade is held/;
 const DISCOVERY_FIX = "Correct the DNS records or the pool's discover setting. Every node must reach the DNS servers.";
 
 /** Selects advice for a problem that a node reports as text. */
 function fixFor(text: string, otherwise: string): string {
+  if (HOLD_WARNING.test(text)) return 'Finish the upgrade once you trust the new version, or go back.';
   if (DISCOVERY_WARNING.test(text)) return DISCOVERY_FIX;
   if (/CAP_NET_(ADMIN|RAW)/.test(text)) return CAPABILITIES_FIX;
   if (text.includes('nft is missing')) return 'Install nftables on that node.';
@@ -45,9 +47,9 @@ export async function checkCluster(context: ApiContext, status: NodeStatus): Pro
     const perMember = (
       await Promise.all(members.map((member) => checkMember(context, member, status, stallsMs)))
     ).flat();
-    // Every member repeats the warnings about pools, and those about credentials, which name their node themselves.
+    // Every member repeats the warnings about pools and upgrades, and those about credentials, which name their node.
     const isRepeated = ({ message, node }: Finding): boolean =>
-      (CREDENTIAL_WARNING.test(message) || DISCOVERY_WARNING.test(message)) &&
+      [CREDENTIAL_WARNING, DISCOVERY_WARNING, HOLD_WARNING].some((pattern) => pattern.test(message)) &&
       node !== status.node.id &&
       status.warnings.includes(message);
     found.push(...perMember.filter((finding) => !isRepeated(finding)));

@@ -27,6 +27,7 @@ import { tickets } from './tickets/index.ts';
 import { topology } from './topology/index.ts';
 import { traces } from './traces/index.ts';
 import { traffic } from './traffic/index.ts';
+import { upgrades } from './upgrades/index.ts';
 
 /** Routes, metrics and hooks follow this order. A feature must come after those whose services it needs in `attach`. */
 export const FEATURES: readonly Feature[] = [
@@ -58,4 +59,5 @@ export const FEATURES: readonly Feature[] = [
   guards,
   commits,
   changeLog,
+  upgrades,
 ];

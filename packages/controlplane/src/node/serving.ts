@@ -10,6 +10,7 @@ import { checkPorts, type PortQuery } from '../rpc/port-check.ts';
 import { refuseUnserved, servedHere, type ServedQuery } from '../rpc/served.ts';
 import type { ControlSettings } from '../ports.ts';
 import type { Publisher } from '../publish/publisher.ts';
+import { supportedLevel } from '../state/held-version.ts';
 import type { StartupGate } from './startup-gate.ts';
 
 const INDEX_POLL_MS = 5;
@@ -52,7 +53,7 @@ export class Serving implements ServingStatus {
       if (id === nodeId) return this.#reaches(index, timeoutMs);
       const row = state.members.get(id);
       if (row?.alive !== true) return false;
-      const position = `revision=${revision}${row.featureLevel >= BACKEND_USAGE_LEVEL ? `&index=${index}` : ''}`;
+      const position = `revision=${revision}${supportedLevel(row) >= BACKEND_USAGE_LEVEL ? `&index=${index}` : ''}`;
       const path = `/v1/served?${position}&timeoutMs=${timeoutMs}`;
       const response = await peerClient
         .call(id, { method: 'GET', path, caller, timeoutMs, keepAlive: true })

@@ -86,6 +86,10 @@ export const SETTINGS = {
     value: 'NAME',
     help: 'The zone of this node. The node prefers backends with the same zone tag. Voters are spread over zones.',
   },
+  holdUpgrade: {
+    value: 'VERSION',
+    help: 'Holds an upgrade from this version until `flotilla upgrade finish`, so that nodes can return to it. Set it in the environment, because 0.5.0 rejects it elsewhere.',
+  },
   bufferDir: {
     value: 'DIR',
     help: 'The directory in which routes with buffering keep large bodies. The default is TMPDIR or /tmp.',

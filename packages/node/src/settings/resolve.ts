@@ -11,6 +11,7 @@ import {
   BUFFER_DISK_DEFAULT_BYTES,
   type ErrorDetail,
   errorText,
+  HOLDABLE_VERSIONS,
   type HostPort,
   isWildcard,
   parseDurationMs,
@@ -116,6 +117,7 @@ function assemble(reader: Reader): Omit<NodeSettings, 'exposedFiles' | 'credenti
     // A missing file only causes a warning, because it must not keep the node from serving.
     geoipFile: geoipFile === null ? null : resolve(geoipFile),
     zone: reader.text('zone'),
+    holdUpgrade: reader.text('holdUpgrade') ? reader.choice('holdUpgrade', '', [...HOLDABLE_VERSIONS.keys()]) : null,
     pluginDir: reader.directory('pluginDir'),
     fileRoots: reader.paths('fileRoots'),
     socketDirs: reader.paths('socketDirs'),

@@ -41,6 +41,8 @@ export interface NodeSettings {
   /** An absolute path. It is absent after an upgrade in place from a version without the setting. */
   readonly geoipFile?: string | null;
   readonly zone: string | null;
+  /** Absent after an upgrade in place from 0.5.0 or earlier. */
+  readonly holdUpgrade?: string | null;
   /** An absolute path. */
   readonly pluginDir: string | null;
   /** Absolute paths. These three are absent after an upgrade in place from 0.3.0 or earlier. */

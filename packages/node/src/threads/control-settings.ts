@@ -42,6 +42,8 @@ export function toControlSettings(settings: ThreadSettings): ControlSettings {
     dockerAddress: settings.dockerAddress ?? null,
     witness,
     version: VERSION,
+    // After an upgrade in place, the settings come from a main thread that may not know this one.
+    holdUpgrade: settings.holdUpgrade ?? process.env['FLOTILLA_HOLD_UPGRADE'] ?? null,
     // The default applies only to an external store.
     forgetAfterMs: settings.store || settings.isForgetAfterSet ? forgetAfterMs : 0,
     snapshotEvery,

@@ -37,6 +37,7 @@ import {
 } from './steering.ts';
 import { CurrentTrafficSchema, NodeTrafficSchema, TopologySchema } from './topology.ts';
 import * as traffic from './traffic.ts';
+import { UPGRADE_RESPONSES } from './upgrades.ts';
 
 const write = config.WriteSchema;
 const writeOrDryRun = config.WriteOrDryRunSchema;
@@ -168,6 +169,7 @@ export const RESPONSES = {
   ...GUARD_RESPONSES,
   ...LOCAL_PATH_RESPONSES,
   ...SITE_RESPONSES,
+  ...UPGRADE_RESPONSES,
 } as const;
 
 /** The body of every response with a status of 400 or more, except for the 503 of `/ready`. */

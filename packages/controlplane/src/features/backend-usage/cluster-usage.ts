@@ -13,6 +13,7 @@ import { BACKEND_USAGE_LEVEL, CONFIRM_TIMEOUT_MS, SERVED_SLACK_MS } from '../../
 import type { NodeServices } from '../../node/feature.ts';
 import type { Caller } from '../../rpc/delegated-call.ts';
 import { backendKey, clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
+import { supportedLevel } from '../../state/held-version.ts';
 import { isStalled, STALLED_REASON } from '../../state/members.ts';
 import { kernelServices } from '../steering/index.ts';
 import { type BackendRef, behind, ownUsage, rowsOf, unseen } from './own-usage.ts';
@@ -27,7 +28,7 @@ export async function clusterUsage(node: NodeServices, ref: BackendRef, caller: 
   const { index, revision } = state.meta;
   const { pool, backend } = rowsOf(state, ref);
   const health = state.verdicts.get(backendKey(ref.pool, ref.name));
-  const reportOf = async ({ id, featureLevel, drain }: MemberStatus): Promise<NodeUsage> => {
+  const reportOf = async ({ id, drain, ...release }: MemberStatus): Promise<NodeUsage> => {
     if (id === api.nodeId) return ownUsage(node, ref, index);
     if (isStalled(state.members.get(id))) {
       // A stalled node does not learn that a backend is out of service, and sends it the requests that still arrive.
@@ -39,7 +40,7 @@ export async function clusterUsage(node: NodeServices, ref: BackendRef, caller: 
     const timeoutMs = CONFIRM_TIMEOUT_MS + SERVED_SLACK_MS;
     const get: Get = (path) => api.callMember(id, { method: 'GET', path, caller, timeoutMs, keepAlive: true });
     try {
-      if (featureLevel < BACKEND_USAGE_LEVEL) return await olderNodeUsage(id, get, ref, revision);
+      if (supportedLevel(release) < BACKEND_USAGE_LEVEL) return await olderNodeUsage(id, get, ref, revision);
       return (await get(`/v1/pools/${ref.pool}/backends/${ref.name}/usage/own?index=${index}`)) as NodeUsage;
     } catch (error) {
       return unseen(id, 'pending', errorText(error));

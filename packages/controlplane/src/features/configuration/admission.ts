@@ -8,6 +8,7 @@ import { markAdmitted } from '../../host/admitted.ts';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
 import { contentOf, mayHaveSecrets, sealDraft, type Sealing } from '../../secrets/seal-draft.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
+import { heldHint } from '../../state/held-version.ts';
 import { checkPlannedCertificates, refuseUndecryptable } from './certificate-checks.ts';
 import { refuseContentErrors } from './content-checks.ts';
 import { refuseDnsErrors } from './dns-errors.ts';
@@ -89,7 +90,9 @@ function refuseUnsupportedFields(state: ReadonlyState, draft: Draft): void {
   if (later?.ok === false) throw new FlotillaError(later.code, later.message, { details: later.details });
   throw new FlotillaError(isAll ? 'CONFLICT' : 'INVALID_CONFIG', message, {
     details,
-    hint: 'Upgrade these members, or remove those that no longer exist (flotilla members). Until then, omit what is listed in details.',
+    hint:
+      heldHint(state) ??
+      'Upgrade these members, or remove those that no longer exist (flotilla members). Until then, omit what is listed in details.',
   });
 }
 

@@ -11,6 +11,7 @@ import type { Serialized } from '../../api/route.ts';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
 import { LEVEL_WAIT_MS } from '../../limits.ts';
 import { clusterLevel } from '../../state-machine/index.ts';
+import { heldHint } from '../../state/held-version.ts';
 import { admit, preview } from './admission.ts';
 import { checkBgpNodes } from './bgp-checks.ts';
 import { GUARD_LEVEL, guardOf, type GuardParameters } from './guard-query.ts';
@@ -77,7 +78,8 @@ export async function needLevel(host: ClusterHost, level: number, features: stri
   if (behind.length === 0) await whenLevel(host, level);
   if (clusterLevel(host.state) < level)
     throw new FlotillaError('CONFLICT', `${features} need feature level ${level}; nothing was changed`, {
-      hint: behind.length === 0 ? 'Retry in a moment.' : `Upgrade ${behind.join(', ')} first.`,
+      hint:
+        heldHint(host.state) ?? (behind.length === 0 ? 'Retry in a moment.' : `Upgrade ${behind.join(', ')} first.`),
     });
 }
 

@@ -1,6 +1,6 @@
 /**
  * Membership: joining and removing nodes, liveness, drains, and the fencing and healing of diverged replicas.
- * @dependsOn configuration, credentials, health, locks
+ * @dependsOn configuration, credentials, health, locks, upgrades
  */
 import { RaftError } from '@flotilla/raft';
 import { FlotillaError } from '@flotilla/shared';

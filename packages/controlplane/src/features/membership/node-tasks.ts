@@ -1,7 +1,7 @@
 /** The tasks by which each member keeps its own row in the member table up to date. */
 import { logFailure } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
-import { FEATURE_LEVEL, REASONS_MAX_COUNT } from '../../limits.ts';
+import { REASONS_MAX_COUNT } from '../../limits.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
 import { servedAddresses } from '../../node/public-addresses.ts';
@@ -9,6 +9,7 @@ import { CALL_KEY_LEVEL, clusterLevel, type MemberRow } from '../../state-machin
 import { VOTERS_LEVEL } from '../../state/feature-level.ts';
 import { STALLED_REASON } from '../../state/members.ts';
 import type { ReadyView } from '../../views/readiness.ts';
+import { announcedRelease } from '../upgrades/index.ts';
 
 const STALL_REPORT_EVERY_MS = 1_000;
 
@@ -16,7 +17,7 @@ const STALL_REPORT_EVERY_MS = 1_000;
 export async function announceMember({ settings, identity }: NodeServices, member: Member): Promise<void> {
   const { host } = member;
   const { raftAddress: raft, api } = member.options;
-  const facts = { raft, api, version: settings.version, featureLevel: settings.featureLevel ?? FEATURE_LEVEL };
+  const facts = { raft, api, ...announcedRelease(host.state, settings) };
   const hasCallKeys = clusterLevel(host.state) >= CALL_KEY_LEVEL;
   const newerFields = hasCallKeys ? { callKey: identity.publicKey, publicAddresses: servedAddresses(settings) } : {};
   const zone = settings.zone && clusterLevel(host.state) >= VOTERS_LEVEL ? { zone: settings.zone } : {};

@@ -1,0 +1,81 @@
+/** `flotilla upgrade`: holds the feature level so that nodes can return to the previous version, and ends that hold. */
+import { Argument, Command } from 'commander';
+import { type ApiResponse, EXIT, HOLDABLE_VERSIONS, upgradeHoldLease } from '@flotilla/shared';
+import { CliError } from '../../cli-error.ts';
+import { type ApiClient, ApiError } from '../../client/index.ts';
+import { apiCommand, apiContext, confirmOnTerminal } from '../../command-base/index.ts';
+import { examples, FLOTILLA } from '../../invocation.ts';
+import { FAILOVER } from '../../limits.ts';
+import { remark, renderRecord, show } from '../../output/index.ts';
+import { isHeld } from './held-lock.ts';
+
+type Upgrade = ApiResponse<'GET /v1/upgrade'>;
+
+/** A node waits up to 10 s for the other members. */
+const CALL = { repeatAfterMs: 20_000, skipsNotFound: true };
+
+export function registerUpgrade(program: Command): void {
+  const hold = apiCommand('hold', 'Keep the feature level, so that nodes can return to a version')
+    .addArgument(new Argument('<version>', 'the version before the upgrade').choices([...HOLDABLE_VERSIONS.keys()]))
+    .action(async (version: string, _options, command: Command) => {
+      const { client, format } = apiContext(command);
+      const upgrade = (await requestHold(client, version)) ?? (await holdThroughOlderNode(client, version));
+      const text = `held at feature level ${upgrade.featureLevel}: nodes can return to ${version} until you run ${FLOTILLA} upgrade finish`;
+      show(format === 'table' ? text : renderRecord(format, upgrade, []));
+    })
+    .addHelpText('after', examples('upgrade hold 0.5.0'));
+  const finish = apiCommand('finish', 'End the hold and enable the new features; this cannot be undone')
+    .option('-y, --yes', 'do not ask for confirmation')
+    .action(async (options: { yes?: boolean }, command: Command) => {
+      const { client, format } = apiContext(command);
+      await confirmOnTerminal('Nodes cannot return to the previous version afterwards. Finish the upgrade?', options);
+      const upgrade = (await client.call('POST /v1/upgrade/finish', CALL).catch(nullIfOlder))?.body;
+      if (upgrade === undefined)
+        throw new CliError(EXIT.failure, 'the upgrade cannot be finished: the node runs 0.5.0 or earlier');
+      const text = `finished: the cluster has feature level ${upgrade.featureLevel}`;
+      show(format === 'table' ? text : renderRecord(format, upgrade, []));
+    })
+    .addHelpText('after', examples('upgrade finish'));
+  program.addCommand(
+    new Command('upgrade')
+      .description('Hold an upgrade so that it can be undone, or finish it')
+      .addCommand(hold)
+      .addCommand(finish)
+      .addHelpText('after', examples('upgrade hold 0.5.0', 'upgrade finish')),
+  );
+}
+
+function nullIfOlder(error: unknown): null {
+  if (error instanceof ApiError && error.code === 'NOT_FOUND') return null;
+  throw error;
+}
+
+async function requestHold(client: ApiClient, version: string): Promise<Upgrade | undefined> {
+  return (await client.call('POST /v1/upgrade/hold', { ...CALL, body: { version } }).catch(nullIfOlder))?.body;
+}
+
+/** Version 0.5.0 knows no holds, but it stores the lease, which every upgraded node reads before it announces itself. */
+async function holdThroughOlderNode(client: ApiClient, version: string): Promise<Upgrade> {
+  const { items: members } = await client.get('GET /v1/members', FAILOVER);
+  const featureLevel = Math.min(...members.map((member) => member.featureLevel));
+  const oldest = members.filter((member) => member.featureLevel === featureLevel && !member.version.includes('held'));
+  const obstacles = oldest.map((member) => `${member.id} runs ${member.version}`);
+  if (featureLevel !== HOLDABLE_VERSIONS.get(version))
+    throw new CliError(EXIT.failure, `cannot hold an upgrade from ${version}: ${obstacles.join(', ')}`);
+  const { name, ...body } = upgradeHoldLease(featureLevel);
+  const call = { params: { name }, ...FAILOVER };
+  await client.call('POST /v1/leases/:name', { ...call, body }).catch(async (error: unknown) => {
+    if (!isHeld(error)) throw error;
+    const lease = (await client.get('GET /v1/leases', FAILOVER)).items.find((item) => item.name === name);
+    if (lease === undefined) throw error;
+    await client.call('PUT /v1/leases/:name', { ...call, body: { token: lease.token } });
+  });
+  // The last node may have been upgraded meanwhile. If an older one still responds, the lease has come in time.
+  const confirmed = await requestHold(client, version);
+  if (confirmed !== undefined) return confirmed;
+  if (members.every((member) => !member.alive || oldest.includes(member)))
+    remark(
+      `warning: this hold expires unless a node is upgraded within an hour. For a later upgrade, set FLOTILLA_HOLD_UPGRADE=${version} on the nodes`,
+    );
+  return { featureLevel, supportedLevel: featureLevel, heldFor: version, obstacles };
+}

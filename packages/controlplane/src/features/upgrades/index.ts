@@ -1,0 +1,67 @@
+/**
+ * Lets an operator hold the feature level during an upgrade, so that nodes can return to the previous version.
+ * @dependsOn locks
+ */
+import { HOLDABLE_VERSIONS } from '@flotilla/shared';
+import { closed, oneOf } from '@flotilla/shared/schema';
+import { fresh, NoQuery, originOf, ReadQuery } from '../../api/exchange.ts';
+import { addRoute } from '../../api/route.ts';
+import type { Feature } from '../../node/feature.ts';
+import { holdWarning, settingWarning, upgradeView } from './hold.ts';
+import { finishUpgrade, holdUpgrade, renewHold } from './operations.ts';
+
+export { announcedRelease } from './hold.ts';
+
+const tags = ['cluster'];
+const HoldBody = closed({
+  version: oneOf([...HOLDABLE_VERSIONS.keys()], 'The version to which nodes must be able to return.'),
+});
+
+export const upgrades: Feature = ({ api, settings, log }) => ({
+  clusterWarnings: (state) => [holdWarning(state, settings) ?? [], settingWarning(state, settings) ?? []].flat(),
+  attach({ host }) {
+    let logged: string | null = null;
+    const maintainHold = (): Promise<void> => {
+      const text = settingWarning(host.state, settings) ?? holdWarning(host.state, settings);
+      if (text !== null && text !== logged) log.warn({}, text);
+      logged = text;
+      return renewHold(host, settings);
+    };
+    return { nodeTasks: [maintainHold] };
+  },
+  routes(app) {
+    addRoute(
+      app,
+      'GET /v1/upgrade',
+      {
+        config: { role: 'viewer' },
+        schema: { tags, summary: 'Get the feature level and its hold', querystring: ReadQuery },
+      },
+      async (request, reply) => upgradeView((await fresh(api, request, reply)).state, settings),
+    );
+    addRoute(
+      app,
+      'POST /v1/upgrade/hold',
+      {
+        config: { role: 'operator' },
+        schema: { tags, summary: 'Hold the feature level; 409 if it has risen', querystring: NoQuery, body: HoldBody },
+      },
+      async (request) => {
+        await holdUpgrade(api.host(), settings, (request.body as { version: string }).version, originOf(request));
+        return upgradeView(api.host().state, settings);
+      },
+    );
+    addRoute(
+      app,
+      'POST /v1/upgrade/finish',
+      {
+        config: { role: 'operator' },
+        schema: { tags, summary: 'End the hold and raise the feature level', querystring: NoQuery },
+      },
+      async (request) => {
+        await finishUpgrade(api.host(), settings, originOf(request));
+        return upgradeView(api.host().state, settings);
+      },
+    );
+  },
+});
