@@ -61,3 +61,28 @@ it('keeps five of seven founders as voters, and treats the others as full member
   expect(await membersBy(recovered)).toMatchObject([{ role: 'leader' }]);
   expect((await recovered.request('/v1/config')).body).toMatchObject(body);
 }, 180_000);
+
+it('tolerates a failure with three working nodes and a dead one, which votes again when it returns', async () => {
+  const cluster = new TestCluster({});
+  onTestFinished(() => cluster.close());
+  const [n1, n2, n3] = (await cluster.start(4)) as [TestNode, TestNode, TestNode];
+  await Promise.all(cluster.nodes.map((node) => node.whenReady()));
+  const options = { timeoutMs: 60_000 };
+  const voters = async () => (await membersBy(n3)).flatMap(({ id, voter }) => (voter ? id : [])).join();
+  const whenVoters = (ids: string) => waitFor(`the voters ${ids}`, async () => (await voters()) === ids, options);
+  const put = (path: string, body: object) =>
+    waitFor(`PUT ${path}`, async () => (await n3.request(path, { method: 'PUT', body })).status < 300, options);
+  // This setting is accepted only at a feature level at which the leader chooses the voters.
+  await put('/v1/config', {
+    settings: { voters: 5 },
+    pools: [{ name: 'web' }],
+    listeners: [{ name: 'web', port: 8080, protocol: 'http', routes: [{ pool: 'web' }] }],
+  });
+  await n1.stop();
+  await whenVoters('n2,n3,n4');
+  await put('/v1/members/n2/drain', {});
+  await n2.stop();
+  await put('/v1/pools/other', {});
+  await cluster.restart(n1);
+  await waitFor('n1 to vote', async () => (await voters()).includes('n1'), options);
+}, 180_000);
