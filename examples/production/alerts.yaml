@@ -19,11 +19,21 @@ groups:
           summary: The cluster has no leader and refuses all changes
           description: Traffic continues with the last known state. Start the nodes that are down, and check the network between the nodes. Nothing is lost.
 
-      # A node without a leader is ignored, because its list of backends may be outdated.
+      # Unlike readiness, this also covers a witness, a single node, and the disks of all nodes at once.
+      - alert: FlotillaDiskStalled
+        expr: flotilla_disk_stalled == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The disk of node {{ $labels.instance }} does not respond
+          description: The node applies no changes and does not count for the quorum. Repair its disk, or replace the node (docs/failure-modes.md).
+
+      # A node without a leader or with a stalled disk is ignored, because its list of backends may be outdated.
       - alert: FlotillaPoolDown
         expr: |
           max by (job, pool) (
             flotilla_pool_available_backends unless on (job, instance) max_over_time(flotilla_raft_has_leader[1m]) == 0
+            unless on (job, instance) flotilla_disk_stalled == 1
           ) == 0
         for: 1m
         labels: { severity: critical }
@@ -37,6 +47,7 @@ groups:
           unless on (job, instance) flotilla_node_draining == 1
           unless on (job, pool) max by (job, pool) (
             flotilla_pool_available_backends unless on (job, instance) max_over_time(flotilla_raft_has_leader[1m]) == 0
+            unless on (job, instance) flotilla_disk_stalled == 1
           ) == 0
         for: 2m
         labels: { severity: critical }
@@ -245,6 +256,13 @@ groups:
         annotations:
           summary: Node {{ $labels.instance }} uses a state that is more than 5 minutes old
           description: It is cut off from the others, or its disk is full. Check its /ready endpoint, and run `flotilla status --server` with its address.
+
+      - alert: FlotillaUnexpectedErrors
+        expr: increase(flotilla_unexpected_errors_total[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.instance }} has hit a bug
+          description: Its log has the error with a stack trace. Please report it (docs/monitoring.md).
 
       - alert: FlotillaNodeFenced
         expr: max by (job) (max_over_time(flotilla_members_fenced[15m])) > 0

@@ -74,6 +74,10 @@ export const CASES: Readonly<Record<string, readonly Case[]>> = {
       'flotilla_raft_has_leader{instance="n2"}': '1+0x8 0 1+0x20',
     }),
   ],
+  FlotillaDiskStalled: [
+    { series: { 'flotilla_disk_stalled{instance="n1"}': always(1) }, at: '2m', fires: [n1] },
+    silent('1m', { 'flotilla_disk_stalled{instance="n1"}': '0 0 0 1 1 0' }),
+  ],
   FlotillaPoolDown: [
     // n2 is cut off, and n1 sees an election.
     {
@@ -251,6 +255,10 @@ export const CASES: Readonly<Record<string, readonly Case[]>> = {
       'flotilla_raft_applied_index{instance="n1"}': rises(60_000),
       'flotilla_raft_applied_index{instance="n2"}': rises(60_000, 9_000),
     }),
+  ],
+  FlotillaUnexpectedErrors: [
+    { series: { 'flotilla_unexpected_errors_total{instance="n1"}': once }, at: '6m', fires: [n1] },
+    silent('30m', { 'flotilla_unexpected_errors_total{instance="n1"}': once }),
   ],
   FlotillaNodeFenced: [
     // The alert fires even though the node recovers within seconds.

@@ -107,6 +107,8 @@ async function checkMember(
   const { ok, warning, failure } = findings('peers', id);
   const isQueried = id === queried.node.id;
   const fix = `Start it (systemctl status flotilla), and allow TCP to ${api} and ${raft} from the other nodes.`;
+  const diskError = member.reasons.find((reason) => reason.startsWith('its disk '));
+  if (!alive && diskError !== undefined) return [failure(diskError, 'Repair the disk, or replace the node.')];
   if (!alive && !isQueried) return [failure(`does not respond at ${api}`, fix)];
   const found: Finding[] = [];
   try {

@@ -96,7 +96,8 @@ export class Member {
     const hooks = (this.hooks = options.attach(this));
     this.tasks = new NodeTasks({ host, hooks, log, onRound: () => this.#onRound() });
     this.leaderTasks = new LeaderTasks({ host, hooks, log });
-    this.#stopWorkChecks = alignedInterval(WORK_CHECK_MS, () => this.#checkWork());
+    // After a stall of this thread, the leader's heartbeats are still in the sockets. They must be read first.
+    this.#stopWorkChecks = alignedInterval(WORK_CHECK_MS, () => void setImmediate(() => this.#checkWork()));
     this.#subscribe();
   }
 

@@ -87,9 +87,10 @@ export function steeredAddresses(state: ReadonlyState, node: LocalNode): Steered
   });
 }
 
+/** The frozen state may lack the report of a peer that has only just returned. That peer is assumed to be capable. */
 function hasSuccessor(state: ReadonlyState, { handover }: LocalNode, address: string): boolean {
   return (handover?.successors ?? []).some(
-    (id) => state.steerers.get(id)?.can.includes(address) === true && mayHold(state, id, address),
+    (id) => state.steerers.get(id)?.can.includes(address) !== false && mayHold(state, id, address),
   );
 }
 

@@ -1,0 +1,70 @@
+/** Tests when a node counts as working, and when it gives way to a peer. */
+import { expect, it } from 'vitest';
+import { WORK_CHECK_MS, WorkMonitor } from './work-monitor.ts';
+
+function fixture() {
+  const disk = { stalled: false, full: false };
+  const own = { quorum: true, commit: 1, lastIndex: 1, applied: 1, disk, isDiskHung: false };
+  const peer = { ready: true, current: true, appliedIndex: 1, atMs: 0 };
+  const work = new WorkMonitor({ status: () => own, peers: () => [['n2', peer]] });
+  let nowMs = 0;
+  const run = (forMs: number, { peerAdvances = true, stepMs = WORK_CHECK_MS } = {}) => {
+    for (const endMs = nowMs + forMs; nowMs < endMs; ) {
+      nowMs += stepMs;
+      if (nowMs - peer.atMs >= 1_000) {
+        peer.atMs = nowMs;
+        if (peerAdvances) peer.appliedIndex++;
+      }
+      work.update(nowMs);
+    }
+    return [work.condition, ...work.successors];
+  };
+  return { own, peer, work, run };
+}
+
+it('withdraws a stalled node until it has caught up with its successor', () => {
+  const { own, peer, work, run } = fixture();
+  own.isDiskHung = true;
+  expect(run(2_000)).toEqual(['stalled', 'n2']);
+  own.isDiskHung = false;
+  run(5_000);
+  expect(work.isWithdrawn).toBe(true);
+  own.applied = peer.appliedIndex;
+  expect(run(250)).toEqual(['working']);
+});
+
+it('does not give way to a peer that applies nothing, or to one that is not ready, such as a witness', () => {
+  const { own, peer, run } = fixture();
+  own.isDiskHung = true;
+  expect(run(10_000, { peerAdvances: false })).toEqual(['stalled']);
+  peer.ready = false;
+  expect(run(10_000)).toEqual(['stalled']);
+});
+
+it('returns a stalled node to service if its successors fail, but not during an election', () => {
+  const { own, peer, run } = fixture();
+  own.isDiskHung = true;
+  run(2_000);
+  peer.current = false;
+  expect(run(2_000)).toEqual(['stalled', 'n2']);
+  expect(run(2_000)).toEqual(['stalled']);
+});
+
+it('names successors for a node that stays cut off, without withdrawing it', () => {
+  const { own, work, run } = fixture();
+  own.quorum = false;
+  expect(run(1_500)).toEqual(['cut-off']);
+  expect(run(1_500)).toEqual(['cut-off', 'n2']);
+  expect(work.isWithdrawn).toBe(false);
+});
+
+it('reports a blocked log only if entries wait while the thread runs and nothing is committed', () => {
+  const { own, run } = fixture();
+  expect(run(10_000)).toEqual(['working']);
+  own.lastIndex = 100;
+  expect(run(20_000, { stepMs: 20_000 })).toEqual(['working']);
+  for (own.commit = 2; own.commit < 6; own.commit++) expect(run(2_000)).toEqual(['working']);
+  expect(run(3_000)).toEqual(['blocked']);
+  own.commit++;
+  expect(run(0)).toEqual(['working']);
+});
