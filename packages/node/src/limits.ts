@@ -91,5 +91,5 @@ export const OWN_CERTIFICATE_DAYS = 90;
 export const OWN_CERTIFICATE_RENEW_MS = 86_400_000;
 export const OWN_CERTIFICATE_CHECK_MS = 10_000;
 
-/** If the control thread is blocked for longer than this, its heartbeats end, so that a hung leader is replaced. */
+/** If the control thread is blocked for longer than this, its heartbeats end, even if it is only waiting for a CPU. */
 export const CONTROL_STALL_MAX_MS = 10_000;

@@ -49,6 +49,9 @@ import { ClusterStateMachine } from '../state-machine/index.ts';
 import { type MemberQueries, serveMemberQueries } from './member-queries.ts';
 import { whenAddressExists } from './when-address-exists.ts';
 
+/** The control thread counts as hung after this long in one step, unless it has announced the work or lacks a CPU. */
+export const CONTROL_HUNG_AFTER_MS = 2_000;
+
 export interface Opened extends MemberQueries {
   readonly raft: ReplicatedLog;
   readonly machine: ClusterStateMachine;
@@ -268,6 +271,7 @@ export class Boot {
       clusterId: '',
       secret: secrets[0],
       maxStallMs,
+      hungAfterMs: CONTROL_HUNG_AFTER_MS,
       logger: this.#log,
       metrics: this.#metrics,
       ...(raftAdvertise === null ? {} : { advertise: raftAdvertise }),

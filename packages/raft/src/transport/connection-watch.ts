@@ -81,7 +81,7 @@ export class ConnectionWatch {
     this.#searchAtMs = this.#clock.nowMs() + STANDBY_SEARCH_AFTER_MS;
   }
 
-  /** Returns the message to deliver. The heartbeat thread does not know of announcements, and must not cancel them. */
+  /** Returns the message to deliver. A heartbeat must not cancel an announcement from the control lane. */
   record({ from, session, channel }: Hello, message: Message): Message {
     if (message.type !== 'busy') {
       this.postponeSearch();

@@ -4,6 +4,9 @@
  * They are `busy` messages, which only restart the peers' timeouts, so this thread needs no Raft state and cannot affect
  * terms, commits or reads. It has its own connections, because TLS sessions cannot be shared between threads. They are
  * opened in advance: a large entry blocks all nodes at once, and no peer could complete a handshake then.
+ *
+ * This thread alone decides how long the peers wait: for announced work until the announcement ends, and otherwise
+ * until Raft's thread counts as hung, or for `maxStallMs` at most.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { parentPort, workerData } from 'node:worker_threads';
@@ -12,6 +15,7 @@ import { messageTag, writeMessage } from '../codec/messages.ts';
 import type { ReplicaId } from '../core/types.ts';
 import type { Place } from '../driver/ports.ts';
 import { silentLogger, systemClock, systemRandom } from '../driver/system.ts';
+import { HangMeter, sampleThread } from './hang-meter.ts';
 import type { LocalIdentity } from './identity.ts';
 import { LaneDialer } from './lane-dialer.ts';
 import {
@@ -30,7 +34,16 @@ export interface HeartbeatThreadData {
   readonly dueNs: BigInt64Array;
   /** One shared cell that is 1 while no heartbeats may be sent. */
   readonly muted: Uint8Array;
+  /** One shared cell with the `process.hrtime` until which long work is announced. */
+  readonly announcedUntilNs: BigInt64Array;
+  readonly statFile: string | null;
   readonly maxStallMs: number;
+  readonly hungAfterMs: number;
+}
+
+export interface HeartbeatLaneChange {
+  readonly replica: ReplicaId;
+  readonly isUp: boolean;
 }
 
 export interface HeartbeatTargets {
@@ -38,12 +51,17 @@ export interface HeartbeatTargets {
   readonly peers: ReadonlyMap<ReplicaId, Place>;
 }
 
-const { dueNs, muted, maxStallMs } = workerData as HeartbeatThreadData;
+const { dueNs, muted, announcedUntilNs, statFile, maxStallMs, hungAfterMs } = workerData as HeartbeatThreadData;
 const dialers = new Map<ReplicaId, LaneDialer>();
 /** The other lanes use the same credentials, and already report their refusals. */
 const refusals = new Refusals(silentLogger, {}, systemClock.nowMs);
 /** Shared by all dialers, and updated in place. */
 let local: LocalIdentity | undefined;
+let stall = { dueNs: 0n, meter: new HangMeter() };
+
+function report(change: HeartbeatLaneChange): void {
+  parentPort?.postMessage(change);
+}
 
 function reconcile({ identity, peers }: HeartbeatTargets): void {
   const isRenewed = !isDeepStrictEqual([identity.secrets, identity.tls], [local?.secrets, local?.tls]);
@@ -52,6 +70,7 @@ function reconcile({ identity, peers }: HeartbeatTargets): void {
     if (!peers.has(replica)) {
       dialer.close();
       dialers.delete(replica);
+      report({ replica, isUp: false });
     } else if (isRenewed) dialer.replace();
   }
   for (const [replica, address] of peers) {
@@ -63,12 +82,25 @@ function reconcile({ identity, peers }: HeartbeatTargets): void {
       channel: 'heartbeat',
       maxFrameBytes: FRAME_HANDSHAKE_MAX_BYTES,
       maxQueueBytes: FRAME_HANDSHAKE_MAX_BYTES,
-      onUp: () => void dialer.connection?.socket.setKeepAlive(true, TCP_KEEP_ALIVE_MS),
-      onDown: () => undefined,
+      onUp: () => {
+        dialer.connection?.socket.setKeepAlive(true, TCP_KEEP_ALIVE_MS);
+        report({ replica, isUp: true });
+      },
+      onDown: () => report({ replica, isUp: false }),
     });
     dialers.set(replica, dialer);
     dialer.start();
   }
+}
+
+/** Must be called once for each heartbeat interval of a stall. */
+function isExcused(lateMs: number): boolean {
+  if (process.hrtime.bigint() < Atomics.load(announcedUntilNs, 0)) return true;
+  if (lateMs >= maxStallMs) return false;
+  const currentDueNs = Atomics.load(dueNs, 0);
+  if (currentDueNs !== stall.dueNs) stall = { dueNs: currentDueNs, meter: new HangMeter() };
+  // The nominal interval leaves out the time for which the whole process was paused.
+  return stall.meter.add(STALL_HEARTBEAT_EVERY_MS, sampleThread(statFile)) <= hungAfterMs;
 }
 
 function check(): void {
@@ -77,7 +109,7 @@ function check(): void {
   // Receivers ignore the term, and suspend their idle timeouts for `forMs`. Short stalls must not do that, because a
   // series of them would keep a broken connection open.
   const heartbeat = { type: 'busy', term: 1, forMs: lateMs > PING_EVERY_MS ? IDLE_TIMEOUT_MS : 0 } as const;
-  if (isStalled && lateMs < maxStallMs && Atomics.load(muted, 0) === 0)
+  if (isStalled && isExcused(lateMs) && Atomics.load(muted, 0) === 0)
     for (const { connection } of dialers.values())
       connection?.send(messageTag(heartbeat), (writer) => writeMessage(writer, heartbeat));
   setTimeout(check, isStalled ? STALL_HEARTBEAT_EVERY_MS : Math.ceil(STALL_AFTER_MS - lateMs));

@@ -27,6 +27,11 @@ export interface TcpTransportOptions {
    * default, there is no such thread.
    */
   readonly maxStallMs?: number;
+  /**
+   * Ends those heartbeats early, once the blocked thread has run or slept for this long. Waiting for a CPU does not
+   * count. Neither limit applies during work that was announced with `announceBusy`.
+   */
+  readonly hungAfterMs?: number;
   readonly logger?: RaftLogger;
   readonly metrics?: RaftMetrics;
   readonly clock?: Clock;

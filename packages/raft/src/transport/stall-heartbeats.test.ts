@@ -87,7 +87,10 @@ test('keeps sending heartbeats while the connection with new credentials is not 
 test('keeps an announcement of long work in force during heartbeats, until the sender ends it', async () => {
   const { sender, receiver, receive } = await connectBlockedSender();
   for (const forMs of [600_000, 0]) {
+    // A muted sender announces the full time, as older versions always do.
+    sender.transport.muteStallHeartbeats(true);
     sender.transport.send(receiver.replica, { type: 'busy', term: 1, forMs }, 'control');
+    sender.transport.muteStallHeartbeats(false);
     expect(await receive(forMs > 0)).toBe(true);
   }
 });

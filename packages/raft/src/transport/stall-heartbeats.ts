@@ -4,7 +4,8 @@ import { Worker } from 'node:worker_threads';
 import type { ReplicaId } from '../core/types.ts';
 import type { Place } from '../driver/ports.ts';
 import type { Connection } from './connection.ts';
-import type { HeartbeatTargets, HeartbeatThreadData } from './heartbeat-thread.ts';
+import { ownStatFile } from './hang-meter.ts';
+import type { HeartbeatLaneChange, HeartbeatTargets, HeartbeatThreadData } from './heartbeat-thread.ts';
 import { Feature, type LocalIdentity } from './identity.ts';
 import type { TcpTransportOptions } from './options.ts';
 
@@ -16,13 +17,22 @@ export class StallHeartbeats {
   readonly #logger: TcpTransportOptions['logger'];
   readonly #data: HeartbeatThreadData;
   readonly #peers = new Map<ReplicaId, Place>();
+  /** The peers to which the thread has a connection. */
+  readonly #reached = new Set<ReplicaId>();
   #worker: Worker | null = null;
 
-  constructor(local: LocalIdentity, { maxStallMs = 0, logger }: TcpTransportOptions) {
+  constructor(local: LocalIdentity, { maxStallMs = 0, hungAfterMs = Infinity, logger }: TcpTransportOptions) {
     this.#local = local;
     this.#logger = logger;
-    const dueNs = new BigInt64Array(new SharedArrayBuffer(BigInt64Array.BYTES_PER_ELEMENT));
-    this.#data = { maxStallMs, dueNs, muted: new Uint8Array(new SharedArrayBuffer(1)) };
+    const timeCell = () => new BigInt64Array(new SharedArrayBuffer(BigInt64Array.BYTES_PER_ELEMENT));
+    this.#data = {
+      maxStallMs,
+      hungAfterMs,
+      statFile: ownStatFile(),
+      dueNs: timeCell(),
+      announcedUntilNs: timeCell(),
+      muted: new Uint8Array(new SharedArrayBuffer(1)),
+    };
   }
 
   mute(isMuted: boolean): void {
@@ -30,7 +40,16 @@ export class StallHeartbeats {
   }
 
   expectTurn(inMs: number): void {
-    Atomics.store(this.#data.dueNs, 0, process.hrtime.bigint() + BigInt(Math.round(inMs * 1e6)));
+    Atomics.store(this.#data.dueNs, 0, hrtimeAfter(inMs));
+  }
+
+  /**
+   * Records an announcement of long work, and returns how long the peer must wait without any message. That is 0 if the
+   * thread sends it heartbeats, so a machine that dies during the work is replaced as fast as at any other time.
+   */
+  announce(peer: ReplicaId, forMs: number): number {
+    Atomics.store(this.#data.announcedUntilNs, 0, hrtimeAfter(forMs));
+    return this.#reached.has(peer) && Atomics.load(this.#data.muted, 0) === 0 ? 0 : forMs;
   }
 
   /**
@@ -63,11 +82,21 @@ export class StallHeartbeats {
 
   #start(): Worker {
     const resourceLimits = { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB };
-    return new Worker(THREAD, { name: 'heartbeat', workerData: this.#data, resourceLimits }).on('error', (error) => {
+    const worker = new Worker(THREAD, { name: 'heartbeat', workerData: this.#data, resourceLimits });
+    worker.on('message', ({ replica, isUp }: HeartbeatLaneChange) => {
+      if (isUp) this.#reached.add(replica);
+      else this.#reached.delete(replica);
+    });
+    return worker.on('error', (error) => {
+      this.#reached.clear();
       this.#worker = null;
       this.#logger?.warn({ reason: String(error) }, 'the heartbeat thread failed, so long work may cause an election');
     });
   }
+}
+
+function hrtimeAfter(delayMs: number): bigint {
+  return process.hrtime.bigint() + BigInt(Math.round(delayMs * 1e6));
 }
 
 function remoteOf({ remoteAddress: host, remotePort: port }: Socket): Place | null {

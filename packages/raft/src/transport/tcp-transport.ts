@@ -197,7 +197,8 @@ export class TcpTransport implements Transport {
     }
   }
 
-  send(to: ReplicaId, message: Message, lane: Lane): boolean {
+  send(to: ReplicaId, given: Message, lane: Lane): boolean {
+    const message = given.type === 'busy' ? { ...given, forMs: this.#heartbeats.announce(to, given.forMs) } : given;
     const peer = this.#peers.get(to);
     if (message.type !== 'busy') peer?.need();
     const connection = lane === 'control' ? peer?.control.connection : peer?.bulk.connection;
