@@ -1,4 +1,4 @@
-/** Runs the model test of health and sessions, which docs/chaos.md describes, with the seed of this test run. */
+/** Runs the model tests, which docs/chaos.md and docs/simulator.md describe, with the seed of this test run. */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -9,4 +9,10 @@ it('uses only healthy backends and keeps sessions under random faults in every c
   const args = [join(import.meta.dirname, 'main.ts'), String(TEST_SEED)];
   const { stdout } = await promisify(execFile)(process.execPath, args, { signal });
   expect(stdout).toMatch(/\d+ {2}scenarios/);
+});
+
+it('replaces a node with a hung disk, link or thread in bounded time, and keeps a busy one', async ({ signal }) => {
+  const args = [join(import.meta.dirname, 'members/main.ts'), String(TEST_SEED)];
+  const { stdout } = await promisify(execFile)(process.execPath, args, { signal });
+  expect(stdout).toMatch(/^[1-9]\d* scenarios/m);
 });

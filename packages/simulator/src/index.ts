@@ -1,4 +1,7 @@
-/** The linearizability checker, for the histories of real clusters, and the simulation of a large fleet. */
+/** The engine of virtual time, the linearizability checker and the simulation of a large fleet. */
+export { NodeLoop } from './engine/node-loop.ts';
+export { SimRandom } from './engine/random.ts';
+export { drained, World } from './engine/world.ts';
 export { checkHistory, type Verdict } from './linearizability/checker.ts';
 export type { Model, Operation } from './linearizability/history.ts';
 export { drawTimeline } from './linearizability/timeline.ts';

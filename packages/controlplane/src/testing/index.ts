@@ -9,6 +9,7 @@ export * from './dereference.ts';
 export * from './model-control.ts';
 export * from './probe-once.ts';
 export * from './proxy-thread.ts';
+export * from './simulated-control.ts';
 export * from './test-backend.ts';
 export { StubCa } from '../features/acme/testing/stub-ca.ts';
 export * from '../features/docker/testing/containers.ts';

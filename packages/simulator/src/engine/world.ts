@@ -16,6 +16,9 @@ export interface Cancellable {
   cancel(): void;
 }
 
+/** The real function, because a simulation may replace the global one. */
+const { setImmediate } = globalThis;
+
 /** Resolves once all pending microtasks have run. That is sufficient, because a simulation does no real I/O. */
 export function drained(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));

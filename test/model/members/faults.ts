@@ -1,0 +1,119 @@
+/** The faults that strike the holder of the virtual address, and the symptoms that each may cause. */
+import type { SimulatedNode } from './node.ts';
+
+export type Symptom =
+  | 'two holders'
+  | 'no holder'
+  | 'the address has not moved'
+  | 'the address has moved'
+  | 'no writes'
+  | 'a new term'
+  | 'requests go to a backend that is down'
+  | 'the node is ready'
+  | 'the node is out of service'
+  | 'another node is out of service';
+
+export interface Target {
+  readonly node: SimulatedNode;
+  readonly leader: SimulatedNode;
+  readonly others: readonly SimulatedNode[];
+}
+
+export interface Fault {
+  readonly inject: (target: Target) => void;
+  readonly lastsMs: number;
+  /** How long each symptom may last without a break. Symptoms that are not listed are allowed. */
+  readonly limitsMs: Partial<Record<Symptom, number>>;
+}
+
+const ALWAYS = { 'two holders': 0, 'another node is out of service': 0 };
+const KEEPS_ADDRESS = { ...ALWAYS, 'no holder': 0, 'the address has moved': 0 };
+const STAYS = { ...KEEPS_ADDRESS, 'a new term': 0, 'the node is out of service': 0 };
+const GIVES_WAY = { ...ALWAYS, 'no writes': 4_000, 'no holder': 4_000, 'the address has not moved': 5_000 };
+const FOLLOWS_CHECKS = { 'requests go to a backend that is down': 5_000 };
+const FAILURE_MS = 9_000;
+
+function cut(from: readonly SimulatedNode[], to: readonly SimulatedNode[]): void {
+  for (const receiver of to) for (const sender of from) receiver.machine.drops.add(sender.machine);
+}
+
+function block({ thread }: SimulatedNode): void {
+  thread.loop.pause(false);
+}
+
+/** Blocks the control thread with announced work, which ends when the thread continues. */
+function work(node: SimulatedNode): void {
+  node.thread.post(node.thread.enter(() => node.host.announceBusy()));
+  block(node);
+}
+
+function freeze({ node, others }: Target): void {
+  for (const { loop } of node.machine.threads) loop.pause(false);
+  cut([node], others);
+  cut(others, [node]);
+}
+
+export const FAULTS: Readonly<Record<string, Fault>> = {
+  'the disk hangs': {
+    inject: ({ node }) => void (node.isDiskHung = true),
+    lastsMs: FAILURE_MS,
+    limitsMs: { ...GIVES_WAY, ...FOLLOWS_CHECKS, 'the node is ready': 5_000 },
+  },
+  'all disks hang': {
+    inject({ node, others }) {
+      for (const each of [node, ...others]) each.isDiskHung = true;
+    },
+    lastsMs: FAILURE_MS,
+    limitsMs: { ...KEEPS_ADDRESS, ...FOLLOWS_CHECKS, 'the node is out of service': 0 },
+  },
+  'the node receives nothing': {
+    inject: ({ node, others }) => cut(others, [node]),
+    lastsMs: FAILURE_MS,
+    limitsMs: { ...GIVES_WAY, ...FOLLOWS_CHECKS },
+  },
+  'the node receives nothing from the leader': {
+    inject: ({ node, leader }) => cut(node === leader ? [] : [leader], [node]),
+    lastsMs: FAILURE_MS,
+    limitsMs: { ...GIVES_WAY, ...FOLLOWS_CHECKS, 'the address has not moved': Infinity, 'a new term': 0 },
+  },
+  'the node cannot send': {
+    inject: ({ node, others }) => cut([node], others),
+    lastsMs: FAILURE_MS,
+    limitsMs: { ...GIVES_WAY, ...FOLLOWS_CHECKS },
+  },
+  'the machine freezes during a large change': {
+    inject(target) {
+      work(target.node);
+      target.node.machine.world.after(50, () => freeze(target));
+    },
+    lastsMs: FAILURE_MS,
+    limitsMs: GIVES_WAY,
+  },
+  // The proxy threads still serve the address, so moving it is less urgent.
+  'the control thread hangs': {
+    inject: ({ node }) => block(node),
+    lastsMs: 14_000,
+    limitsMs: { ...GIVES_WAY, 'the address has not moved': 13_000 },
+  },
+  'the control thread is blocked briefly': { inject: ({ node }) => block(node), lastsMs: 1_500, limitsMs: STAYS },
+  'the control thread waits for a CPU': {
+    inject({ node }) {
+      node.machine.isStarved = true;
+      block(node);
+    },
+    lastsMs: 4_000,
+    limitsMs: STAYS,
+  },
+  'the node prepares a large change': { inject: ({ node }) => work(node), lastsMs: 4_000, limitsMs: STAYS },
+  'all nodes apply a large change': {
+    inject: ({ node, others }) => [node, ...others].forEach(work),
+    lastsMs: 15_000,
+    limitsMs: STAYS,
+  },
+};
+
+export function repair(node: SimulatedNode): void {
+  node.isDiskHung = node.machine.isStarved = false;
+  node.machine.drops.clear();
+  for (const { loop } of node.machine.threads) loop.resume();
+}

@@ -1,0 +1,45 @@
+/**
+ * Simulates failing members: `./scripts/with-node node test/model/members/main.ts SEED [TITLE]`. With a part of a title,
+ * it runs the matching scenarios and prints their logs. It has its own process, because it replaces parts of Node.js.
+ */
+import { deepStrictEqual } from 'node:assert';
+import { registerHooks } from 'node:module';
+import { FAULTS } from './faults.ts';
+
+registerHooks({
+  resolve(specifier, context, next) {
+    if (specifier.endsWith('/aligned-interval.ts')) return next(new URL('aligned-interval.ts', import.meta.url).href);
+    const worker = /\?worker=(\d+)$/.exec(context.parentURL ?? '')?.[1];
+    if (specifier !== 'node:worker_threads' || worker === undefined) return next(specifier);
+    return next(`data:text/javascript,export const { parentPort, workerData } = startingWorker; // ${worker}`);
+  },
+});
+// The hooks apply only to modules that are loaded after them.
+const { Scenario } = await import('./scenario.ts');
+const { simulateThreads } = await import('./threads.ts');
+simulateThreads();
+
+const [seed = '1', only] = process.argv.slice(2);
+const cases = Object.entries(FAULTS)
+  .flatMap(([name, fault]) => ['leader', 'follower'].map((role) => ({ title: `${role}: ${name}`, fault, role })))
+  .filter(({ title }) => title.includes(only ?? ''));
+
+async function play({ title, fault, role }: (typeof cases)[number]) {
+  const scenario = new Scenario(`${seed} ${title}`);
+  await scenario.play(fault, role === 'leader').catch((error: Error) => scenario.violations.push(String(error.stack)));
+  return scenario;
+}
+
+for (const [at, each] of cases.entries()) {
+  const { history, violations, longestMs } = await play(each);
+  if (only !== undefined) console.log(history.join('\n'));
+  const figures = [...longestMs].flatMap(([symptom, ms]) =>
+    symptom in each.fault.limitsMs ? `${symptom} ${ms} ms` : [],
+  );
+  console.log(`${each.title}: ${figures.join(', ') || 'no symptoms'}`);
+  for (const violation of violations)
+    console.error(`FAILED: test/model/members/main.ts ${seed} '${each.title}': ${violation}`);
+  if (violations.length > 0) process.exitCode = 1;
+  if (only === undefined && at === Number(seed) % cases.length) deepStrictEqual((await play(each)).history, history);
+}
+console.log(`${cases.length} scenarios`);
