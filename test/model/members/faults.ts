@@ -21,6 +21,8 @@ export interface Target {
 
 export interface Fault {
   readonly inject: (target: Target) => void;
+  /** The role of the holder. By default, there is a scenario for each. */
+  readonly role?: 'leader' | 'follower';
   readonly lastsMs: number;
   /** How long each symptom may last without a break. Symptoms that are not listed are allowed. */
   readonly limitsMs: Partial<Record<Symptom, number>>;
@@ -30,7 +32,8 @@ const ALWAYS = { 'two holders': 0, 'another node is out of service': 0 };
 const KEEPS_ADDRESS = { ...ALWAYS, 'no holder': 0, 'the address has moved': 0 };
 const STAYS = { ...KEEPS_ADDRESS, 'a new term': 0, 'the node is out of service': 0 };
 const GIVES_WAY = { ...ALWAYS, 'no writes': 4_000, 'no holder': 4_000, 'the address has not moved': 5_000 };
-const FOLLOWS_CHECKS = { 'requests go to a backend that is down': 5_000 };
+/** This includes a second in which the checks find that the backend is down. */
+const FOLLOWS_CHECKS = { 'requests go to a backend that is down': 6_000 };
 const FAILURE_MS = 9_000;
 
 function cut(from: readonly SimulatedNode[], to: readonly SimulatedNode[]): void {
@@ -72,9 +75,10 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     limitsMs: { ...GIVES_WAY, ...FOLLOWS_CHECKS },
   },
   'the node receives nothing from the leader': {
-    inject: ({ node, leader }) => cut(node === leader ? [] : [leader], [node]),
+    inject: ({ node, leader }) => cut([leader], [node]),
+    role: 'follower',
     lastsMs: FAILURE_MS,
-    limitsMs: { ...GIVES_WAY, ...FOLLOWS_CHECKS, 'the address has not moved': Infinity, 'a new term': 0 },
+    limitsMs: { ...GIVES_WAY, ...FOLLOWS_CHECKS, 'the address has not moved': 7_000, 'a new term': 0 },
   },
   'the node cannot send': {
     inject: ({ node, others }) => cut([node], others),
@@ -96,6 +100,17 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     limitsMs: { ...GIVES_WAY, 'the address has not moved': 13_000 },
   },
   'the control thread is blocked briefly': { inject: ({ node }) => block(node), lastsMs: 1_500, limitsMs: STAYS },
+  'the control thread is blocked repeatedly': {
+    inject({ node }) {
+      const { world, random } = node.machine;
+      for (let atMs = 0; atMs < 7_000; atMs += 700) {
+        world.after(atMs + random.between(20, 60), () => block(node));
+        world.after(atMs + 700, () => node.thread.loop.resume());
+      }
+    },
+    lastsMs: 7_000,
+    limitsMs: STAYS,
+  },
   'the control thread waits for a CPU': {
     inject({ node }) {
       node.machine.isStarved = true;
@@ -105,6 +120,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     limitsMs: STAYS,
   },
   'the node prepares a large change': { inject: ({ node }) => work(node), lastsMs: 4_000, limitsMs: STAYS },
+  'the followers apply a large change': { inject: ({ others }) => others.forEach(work), role: 'leader', lastsMs: 4_000, limitsMs: STAYS },
   'all nodes apply a large change': {
     inject: ({ node, others }) => [node, ...others].forEach(work),
     lastsMs: 15_000,
