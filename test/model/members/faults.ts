@@ -120,9 +120,26 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     limitsMs: STAYS,
   },
   'the node prepares a large change': { inject: ({ node }) => work(node), lastsMs: 4_000, limitsMs: STAYS },
-  'the followers apply a large change': { inject: ({ others }) => others.forEach(work), role: 'leader', lastsMs: 4_000, limitsMs: STAYS },
+  'the followers apply a large change': {
+    inject: ({ others }) => others.forEach(work),
+    role: 'leader',
+    lastsMs: 4_000,
+    limitsMs: STAYS,
+  },
+  'starved nodes apply a large change': {
+    inject({ node, others }) {
+      for (const each of [node, ...others]) {
+        each.machine.isStarved = true;
+        work(each);
+      }
+    },
+    role: 'leader',
+    lastsMs: 25_000,
+    limitsMs: STAYS,
+  },
   'all nodes apply a large change': {
     inject: ({ node, others }) => [node, ...others].forEach(work),
+    role: 'follower',
     lastsMs: 15_000,
     limitsMs: STAYS,
   },

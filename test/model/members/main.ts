@@ -21,7 +21,9 @@ simulateThreads();
 
 const [seed = '1', only] = process.argv.slice(2);
 const cases = Object.entries(FAULTS)
-  .flatMap(([name, fault]) => (fault.role ? [fault.role] : ['leader', 'follower']).map((role) => ({ title: `${role}: ${name}`, fault, role })))
+  .flatMap(([name, fault]) =>
+    (fault.role ? [fault.role] : ['leader', 'follower']).map((role) => ({ title: `${role}: ${name}`, fault, role })),
+  )
   .filter(({ title }) => title.includes(only ?? ''));
 
 async function play({ title, fault, role }: (typeof cases)[number]) {

@@ -5,8 +5,8 @@
  * terms, commits or reads. It has its own connections, because TLS sessions cannot be shared between threads. They are
  * opened in advance: a large entry blocks all nodes at once, and no peer could complete a handshake then.
  *
- * This thread alone decides how long the peers wait: for announced work until the announcement ends, and otherwise
- * until Raft's thread counts as hung, or for `maxStallMs` at most.
+ * This thread alone decides how long the peers wait: until Raft's thread has used up the time that it announced, or
+ * else `hungAfterMs`. Waiting for a CPU does not count, so the elapsed time has a second, longer limit.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { parentPort, workerData } from 'node:worker_threads';
@@ -19,6 +19,7 @@ import { HangMeter, sampleThread } from './hang-meter.ts';
 import type { LocalIdentity } from './identity.ts';
 import { LaneDialer } from './lane-dialer.ts';
 import {
+  ANNOUNCED_STALL_MAX_MS,
   FRAME_HANDSHAKE_MAX_BYTES,
   IDLE_TIMEOUT_MS,
   PING_EVERY_MS,
@@ -34,7 +35,7 @@ export interface HeartbeatThreadData {
   readonly dueNs: BigInt64Array;
   /** One shared cell that is 1 while no heartbeats may be sent. */
   readonly muted: Uint8Array;
-  /** One shared cell with the `process.hrtime` until which long work is announced. */
+  /** One shared cell with the `process.hrtime` until which long work is announced, or 0. */
   readonly announcedUntilNs: BigInt64Array;
   readonly statFile: string | null;
   readonly maxStallMs: number;
@@ -57,7 +58,7 @@ const dialers = new Map<ReplicaId, LaneDialer>();
 const refusals = new Refusals(silentLogger, {}, systemClock.nowMs);
 /** Shared by all dialers, and updated in place. */
 let local: LocalIdentity | undefined;
-let stall = { dueNs: 0n, meter: new HangMeter() };
+let stall: { sinceNs: bigint; isAnnounced: boolean; startMs: number; meter: HangMeter } | undefined;
 
 function report(change: HeartbeatLaneChange): void {
   parentPort?.postMessage(change);
@@ -94,13 +95,18 @@ function reconcile({ identity, peers }: HeartbeatTargets): void {
 }
 
 /** Must be called once for each heartbeat interval of a stall. */
-function isExcused(lateMs: number): boolean {
-  if (process.hrtime.bigint() < Atomics.load(announcedUntilNs, 0)) return true;
-  if (lateMs >= maxStallMs) return false;
-  const currentDueNs = Atomics.load(dueNs, 0);
-  if (currentDueNs !== stall.dueNs) stall = { dueNs: currentDueNs, meter: new HangMeter() };
+function isExcused(): boolean {
+  const sinceNs = Atomics.load(dueNs, 0);
+  const announcedMs = Number(Atomics.load(announcedUntilNs, 0) - sinceNs) / 1e6;
+  const isAnnounced = announcedMs > 0;
+  // The limits start again when an announcement ends, because the thread needs some more time to reach its timer.
+  if (sinceNs !== stall?.sinceNs || isAnnounced !== stall.isAnnounced)
+    stall = { sinceNs, isAnnounced, startMs: performance.now(), meter: new HangMeter() };
   // The nominal interval leaves out the time for which the whole process was paused.
-  return stall.meter.add(STALL_HEARTBEAT_EVERY_MS, sampleThread(statFile)) <= hungAfterMs;
+  const ownMs = stall.meter.add(STALL_HEARTBEAT_EVERY_MS, sampleThread(statFile));
+  const elapsedMs = performance.now() - stall.startMs;
+  if (isAnnounced) return ownMs <= announcedMs && elapsedMs < ANNOUNCED_STALL_MAX_MS;
+  return ownMs <= hungAfterMs && elapsedMs < maxStallMs;
 }
 
 function check(): void {
@@ -109,7 +115,7 @@ function check(): void {
   // Receivers ignore the term, and suspend their idle timeouts for `forMs`. Short stalls must not do that, because a
   // series of them would keep a broken connection open.
   const heartbeat = { type: 'busy', term: 1, forMs: lateMs > PING_EVERY_MS ? IDLE_TIMEOUT_MS : 0 } as const;
-  if (isStalled && isExcused(lateMs) && Atomics.load(muted, 0) === 0)
+  if (isStalled && isExcused() && Atomics.load(muted, 0) === 0)
     for (const { connection } of dialers.values())
       connection?.send(messageTag(heartbeat), (writer) => writeMessage(writer, heartbeat));
   setTimeout(check, isStalled ? STALL_HEARTBEAT_EVERY_MS : Math.ceil(STALL_AFTER_MS - lateMs));

@@ -50,6 +50,8 @@ export const IDENTITY_HELD_MS = 1_000;
 /** The heartbeat thread starts sending when the timer of Raft's thread is this late. */
 export const STALL_AFTER_MS = 40;
 export const STALL_HEARTBEAT_EVERY_MS = 100;
+/** Heartbeats during announced work end after this long, even if the thread has mostly waited for a CPU. */
+export const ANNOUNCED_STALL_MAX_MS = 120_000;
 /** A heartbeat lane is idle between stalls. The kernel's probes keep it open in firewalls, and wake no thread. */
 export const TCP_KEEP_ALIVE_MS = 15_000;
 

@@ -48,7 +48,7 @@ export class StallHeartbeats {
    * thread sends it heartbeats, so a machine that dies during the work is replaced as fast as at any other time.
    */
   announce(peer: ReplicaId, forMs: number): number {
-    Atomics.store(this.#data.announcedUntilNs, 0, hrtimeAfter(forMs));
+    Atomics.store(this.#data.announcedUntilNs, 0, forMs === 0 ? 0n : hrtimeAfter(forMs));
     return this.#reached.has(peer) && Atomics.load(this.#data.muted, 0) === 0 ? 0 : forMs;
   }
 
