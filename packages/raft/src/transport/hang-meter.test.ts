@@ -16,7 +16,8 @@ test('counts all time of a thread that cannot be sampled', () => {
   expect(new HangMeter().add(100, sampleThread('/nonexistent'))).toBe(100);
 });
 
-test.runIf(process.platform === 'linux')('reads the state and the CPU time of a real thread', () => {
+test('reads the state and the CPU time of a real thread', (context) => {
+  context.skip(process.platform !== 'linux', 'needs Linux');
   const usedMs = (): number => {
     const { user, system } = process.threadCpuUsage();
     return (user + system) / 1_000;
