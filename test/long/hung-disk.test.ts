@@ -119,7 +119,9 @@ describe.skipIf(!isPossible).each(['Raft', 'etcd'])('hung disks with the log in 
 
   it('does not count a stalled follower for the quorum, and treats it as dead once it stops', async () => {
     const { hung, other } = await stallHolder('follower');
-    if (log === 'Raft') expect((await call(other, 'PUT', `/v1/members/${other}/drain`, {})).status).toBe(409);
+    // With a database, the nodes need no quorum among themselves.
+    const refusal = log === 'Raft' ? await call(other, 'PUT', `/v1/members/${other}/drain`, {}) : null;
+    expect(refusal?.status).toBe(log === 'Raft' ? 409 : undefined);
     await cluster.node(hung).end('SIGKILL');
     await until('the reason to be cleared', async () =>
       (await members(other)).some(({ id, reasons }) => id === hung && reasons.length === 0),
