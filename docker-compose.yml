@@ -3,6 +3,7 @@
 #   API        http://127.0.0.1:7401 7402 7403   Authorization: Bearer ${FLOTILLA_TOKEN:-flotilla-dev}
 #   web        http://127.0.0.1:8081 8082 8083
 #   commands   docker compose exec n1 flotilla status
+#   upgrade    deploy/compose/upgrade
 #   chaos test docker compose run --rm chaos
 #
 # docs/compose.md shows how to add your own container. Labels have no effect without deploy/compose/labels.yml.

@@ -116,6 +116,10 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
         traffic.start();
         const writer = new Writer(cluster.nodes, 'b1', WRITER_PAUSE_MS).start();
 
+        // The old version decides whether a node may stop, and the check must not start a drain.
+        const mayStop = (timeout: string) => flotilla(['may-stop', 'n2', '--timeout', timeout, '--server', n1.api]);
+        expect(await mayStop('0s')).toMatchObject({ code: 1, stdout: expect.stringContaining('not in service: n3') });
+
         // n3 was drained under the old version and must still be drained after its upgrade.
         await n3.process.end();
         n3.process.code = REPOSITORY;
@@ -134,6 +138,8 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
         await expectAgreement(cluster, [n3, n1]);
         await expectServed(1);
 
+        expect(await mayStop('30s')).toMatchObject({ code: 0, stdout: expect.stringContaining('service continues') });
+        expect((await n1.call('GET', '/v1/members/n2/drain')).status).toBe(404);
         await stopDrained(n2, traffic);
         n2.process.code = REPOSITORY;
         n2.process.start();

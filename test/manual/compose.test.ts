@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { tmpdir } from 'node:os';
 import { expect, it, onTestFinished, type TestContext } from 'vitest';
 import { NodeLog, skipUnlessRuns } from '@flotilla/shared/testing';
+import { upgradeWithAndWithoutDeadNode } from '../containers/upgrade.ts';
 import { REPOSITORY } from '../harness/process.ts';
 import type { Step } from './page.ts';
 import { runCommand, runPage } from './run.ts';
@@ -58,11 +59,13 @@ it('starts without a warning, and gets the results that the README, docs/deploy.
   const shell = await shellInCopy(context);
   const logs: string[] = [];
   const afterStep = async ({ command }: Step): Promise<void> => {
-    if (command.startsWith('docker compose up')) logs.push(await runCommand(shell, 'docker compose logs --no-color'));
+    if (/^(docker compose up|deploy\/compose\/upgrade)/.test(command))
+      logs.push(await runCommand(shell, 'docker compose logs --no-color'));
   };
   await runPage(shell, 'README.md', { variant: 'compose', afterStep });
   expectNoWarning(logs[0] ?? '');
   await runPage(shell, 'docs/deploy.md', { variant: 'compose' });
+  await upgradeWithAndWithoutDeadNode(shell);
   await runPage(shell, 'docs/compose.md', { variant: 'compose', afterStep });
   new NodeLog('containers').append(logs.join(''));
 });

@@ -1,4 +1,5 @@
 /** Steps of the scenario with three machines: maintenance under systemd, and what the service may do to its files. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import type { Machine } from './machine.ts';
@@ -33,7 +34,7 @@ export async function maintainHolder(network: SiteNetwork): Promise<void> {
   await withOpenRequests('systemctl restart flotilla');
   // The owners and modes that version 0.3.0 left.
   await holder.run('cd /etc/flotilla && rm node.env && chown root:root . ca.pem && chmod 00755 .');
-  await withOpenRequests('dpkg -i /packages/next/next.deb');
+  await expectNoFailedRequest(network, () => withOpenRequests('dpkg -i /packages/next/next.deb'));
   await expectToReplaceOnlyCredentials(holder);
   await waitFor('the address to return', isServing, WAIT);
   await requests('begin', 'the rotation');
@@ -50,6 +51,32 @@ export async function maintainHolder(network: SiteNetwork): Promise<void> {
   await holder.run('systemctl start flotilla');
   await waitFor('the address to return', isServing, WAIT);
   await requests('finish', 'the return');
+}
+
+async function expectNoFailedRequest(network: SiteNetwork, action: () => Promise<void>): Promise<void> {
+  const responses: string[] = [];
+  const done = new AbortController();
+  const send = async (): Promise<void> => {
+    while (!done.signal.aborted) {
+      responses.push(await network.curl(`https://${SITE}/page`).catch(String));
+      await sleep(WAIT.everyMs);
+    }
+  };
+  await Promise.all([send(), action().finally(() => done.abort())]);
+  expect(responses.filter((text) => !text.startsWith('/page via '))).toEqual([]);
+  expect(responses.length).toBeGreaterThan(1);
+}
+
+/** Needs a cluster whose first machine is dead. */
+export async function expectUpgradeToPostponeRestart(network: SiteNetwork, node: Machine): Promise<void> {
+  const pid = (): Promise<string> => node.run('systemctl show --value -p MainPID flotilla');
+  const before = await pid();
+  await expectNoFailedRequest(network, async () => {
+    const output = await node.run('dpkg -i /packages/next/next.deb');
+    expect(output).toMatch(/must not stop: .*quorum.*not in service: n1[^]*the restart is postponed/);
+  });
+  expect(await pid()).toBe(before);
+  expect(await node.run('dpkg --status flotilla')).toMatch(/^Status: install ok installed$[^]*^Version: .*\+next$/m);
 }
 
 async function expectDoctorToReadAsService(node: Machine): Promise<void> {

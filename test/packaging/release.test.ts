@@ -17,6 +17,7 @@ import {
   expectRootToIgnoreLinks,
   expectToReplaceOnlyCredentials,
   expectUpgradeToFail,
+  expectUpgradeToPostponeRestart,
   maintainHolder,
 } from './maintenance.ts';
 import { ACME_OPTIONS, SITE, SiteNetwork } from './site-network.ts';
@@ -385,6 +386,7 @@ describe.skipIf(!hasTools)('three machines with the Debian package', () => {
     await preferFirstMachine();
     await maintainHolder(network);
     await losePowerOfFirstMachine();
+    await expectUpgradeToPostponeRestart(network, second);
   });
 });
 

@@ -146,6 +146,26 @@ async function upgradeValues(cluster: PodCluster): Promise<void> {
   expect(await rangesOf(cluster)).toEqual(['lan', 'second']);
 }
 
+const revisionOf = async (cluster: PodCluster): Promise<string> =>
+  String(JSON.parse(await cluster.helm('get', 'metadata', 'flotilla', '-n', 'flotilla', '-o', 'json')).revision);
+
+/** While a machine is drained, no command may replace one of the two running pods. */
+async function refuseRestarts(cluster: PodCluster): Promise<void> {
+  const running = async (): Promise<string[]> =>
+    (await podsOf(cluster)).filter(({ spec }) => spec.nodeName).map(({ metadata }) => metadata.uid);
+  const [before, revision] = [await running(), await revisionOf(cluster)];
+  const rollBack = (...args: string[]) => cluster.helm('rollback', 'flotilla', ...args, '-n', 'flotilla');
+  const errorOf = (hooks: boolean): Promise<unknown> => upgradeChart(cluster, {}, { hooks }).catch(String);
+  expect(await rollBack('--no-hooks').catch(String)).toMatch('a pod of Flotilla is not ready');
+  expect(await errorOf(false)).toMatch('a pod of Flotilla is not ready');
+  expect(await errorOf(true)).toMatch(/must not stop: .*quorum/);
+  await rollBack(revision);
+  // Charts up to 0.5.0 have not installed the policy.
+  await cluster.kubectl('delete', 'validatingadmissionpolicybinding/flotilla-restarts');
+  expect(await errorOf(false)).toMatch('is down or drained');
+  expect(await running()).toEqual(before);
+}
+
 async function refuseValues(cluster: PodCluster): Promise<void> {
   const errorOf = (values: object): Promise<unknown> => upgradeChart(cluster, values).catch(String);
   expect.soft(await errorOf({ addressRanges: [SECOND] })).toMatch(/must include 10\.99\.0\.10\d, which is allocated/);
@@ -212,6 +232,7 @@ it('upgrades from 0.3.0 and survives maintenance without a failed request, appli
     await waitForMovesToEnd(cluster, traffic);
     const { nodeName } = (await holderPod(cluster, addresses[1]!)).spec;
     await cluster.kubectl('drain', nodeName, '--timeout=120s');
+    await refuseRestarts(cluster);
     await cluster.kubectl('uncordon', nodeName);
     await waitForReadyPods(cluster);
     await expectNoFailure(traffic, 'drain of a machine');
@@ -270,13 +291,21 @@ it('adds, removes and replaces running and dead machines without a failed reques
   await waitUntilServed(cluster, 'service/http');
   {
     using traffic = startTraffic(cluster, targets);
+    const revision = await revisionOf(cluster);
+    // Kubernetes must not schedule a hook on the dead machine.
+    await cluster.kubectl('cordon', `worker-${victim}`);
+    const restarting = { machines: machinesOf(kept, victim, 4), terminationGracePeriodSeconds: 91 };
+    await expect(upgradeChart(cluster, restarting)).rejects.toThrow(/must not stop: .*quorum/);
+    await cluster.kubectl('uncordon', `worker-${victim}`);
+    await expectNoFailure(traffic, 'refused upgrade with a dead machine');
+
     expect(await changeMachines(cluster, [kept, 4, first])).toEqual([first]);
     expect(readdirSync(dataOf(cluster, first)).join()).toContain('raft.removed-');
     await expectNoFailure(traffic, 'replacement of a dead machine');
 
     await cluster.powerOn(`worker-${victim}`);
     await cluster.kubectl('wait', '--for=condition=Ready', `node/worker-${victim}`, '--timeout=120s');
-    const rollBack = () => cluster.helm('rollback', 'flotilla', '-n', 'flotilla');
+    const rollBack = () => cluster.helm('rollback', 'flotilla', revision, '-n', 'flotilla');
     expect(await changeMachines(cluster, [kept, victim, 4], rollBack)).toEqual([victim]);
     await expectNoFailure(traffic, 'replacement of a running machine, by a rollback');
   }

@@ -12,6 +12,7 @@ export const DOCUMENT_CHARS_PER_MS = 200;
 export const RETRY_FOR_DEFAULT_MS = 10_000;
 export const RETRY_PAUSE_MS = 250;
 export const DRAIN_POLL_MS = 250;
+export const MAY_STOP_POLL_MS = 1_000;
 export const TRACE_POLL_MS = 1_000;
 /** How long a rolling restart waits for a node to come back. */
 export const RESTART_WAIT_MS = 60_000;

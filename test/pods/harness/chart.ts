@@ -27,11 +27,15 @@ export async function installChart(cluster: PodCluster, values: object = {}, cha
       stringData: { apiTokens: `admin:${TOKEN}`, clusterSecret: secret(), key: secret() },
     },
   );
-  await upgradeChart(cluster, values, chart);
+  await upgradeChart(cluster, values, { chart });
 }
 
 /** Runs `helm upgrade --install`, and waits until all pods are replaced and ready. Earlier values are not reused. */
-export async function upgradeChart(cluster: PodCluster, values: object = {}, chart = CHART): Promise<void> {
+export async function upgradeChart(
+  cluster: PodCluster,
+  values: object = {},
+  { chart = CHART, hooks = true } = {},
+): Promise<void> {
   const input = JSON.stringify({
     image: IMAGE,
     machines: Object.fromEntries(WORKERS.map(({ name, addresses }) => [name, addresses[0]])),
@@ -40,7 +44,10 @@ export async function upgradeChart(cluster: PodCluster, values: object = {}, cha
     settings: { proxyThreads: 1 },
     ...values,
   });
-  await cluster.run(['helm', 'upgrade', '--install', 'flotilla', chart, '-n', NAMESPACE, '-f', '-'], { input });
+  await cluster.run(
+    ['helm', 'upgrade', '--install', 'flotilla', chart, '-n', NAMESPACE, `--no-hooks=${!hooks}`, '-f', '-'],
+    { input },
+  );
   await waitForChart(cluster);
 }
 

@@ -2,4 +2,5 @@
 export * from './api-client.ts';
 export * from './endpoint.ts';
 export * from './exchange.ts';
+export * from './may-stop.ts';
 export * from './servers.ts';

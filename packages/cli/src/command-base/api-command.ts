@@ -61,12 +61,12 @@ export function apiCommand(name: string, description: string): Command {
  * Creates the API client and output settings from the command's options. If they name no server, the node of this
  * machine or container is used, with its CA and token as defaults. Its token is never sent to any other address.
  */
-export function apiContext(command: Command): ApiContext {
+export function apiContext(command: Command, findNode = () => findContainerNode()): ApiContext {
   const options = command.opts<ApiOptions>();
   const { token = null, retryFor: retryForMs } = options;
   const isDefault = command.getOptionValueSource('server') === 'default';
   const local = isDefault ? findLocalNode() : null;
-  const contained = isDefault && local === null ? findContainerNode() : null;
+  const contained = isDefault && local === null ? findNode() : null;
   const own = local ?? contained;
   const servers = own === null ? options.server : [own.server];
   // A path is neither used nor rejected, because scripts may pass the URL of the dashboard or of `/v1`.

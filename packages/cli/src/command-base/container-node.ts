@@ -1,9 +1,16 @@
-/** Finds the node that is the main process of this container, for `docker exec` and `kubectl exec`. */
-import { readFileSync } from 'node:fs';
+/** Finds a node by its settings, such as the main process of this container for `docker exec` and `kubectl exec`. */
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { collectSettings, flagName, SETTING_KEYS } from '@flotilla/node';
 import { formatHostPort, parseHostPort } from '@flotilla/shared';
-import { adminTokensInLines, adminTokensInList, LOOPBACK_FOR_WILDCARD } from './local-node.ts';
+import {
+  adminTokensInLines,
+  adminTokensInList,
+  LOOPBACK_FOR_WILDCARD,
+  SETTINGS_FILE,
+  SYSTEM_DIRECTORY,
+} from './local-node.ts';
 
 const MAIN = fileURLToPath(new URL('../main.ts', import.meta.url));
 /** The image also has its entry point under the name of the source file. */
@@ -31,7 +38,18 @@ export function findContainerNode(
     return words[at] === flag ? words[at + 1] : words[at]?.slice(flag.length + 1);
   };
   const flags = Object.fromEntries(SETTING_KEYS.map((key) => [key, valueOf(flagName(key))]));
-  const given = collectSettings({ file: valueOf('--config'), environment, flags }, []);
+  return nodeWith({ file: valueOf('--config'), environment, flags });
+}
+
+/** Also finds a node that was set up by hand, with the system's settings file or with environment variables. */
+export function findConfiguredNode(): ContainerNode | null {
+  const file = [join(SYSTEM_DIRECTORY, SETTINGS_FILE)].find((path) => existsSync(path));
+  const isConfigured = file !== undefined || process.env['FLOTILLA_API_LISTEN'] !== undefined;
+  return findContainerNode() ?? (isConfigured ? nodeWith({ file, environment: process.env, flags: {} }) : null);
+}
+
+function nodeWith(sources: Parameters<typeof collectSettings>[0]): ContainerNode | null {
+  const given = collectSettings(sources, []);
   const address = parseHostPort(given.apiListen?.text ?? API_LISTEN_DEFAULT);
   if (address === null) return null;
   const scheme = (given.apiTlsCert ?? given.tlsCaKey) === undefined ? 'http' : 'https';

@@ -1,6 +1,7 @@
 /** What commands are built from: common options, the choice of server and credentials, and prompts. */
 export * from './api-command.ts';
 export * from './confirm.ts';
+export { findConfiguredNode } from './container-node.ts';
 export * from './data-dir.ts';
 export * from './duration.ts';
 export * from './local-node.ts';

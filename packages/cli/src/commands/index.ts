@@ -26,6 +26,7 @@ import { addOldSpellings } from './old-spellings.ts';
 import { registerBackendSetup } from './operations/backend-setup.ts';
 import { registerDeploy } from './operations/deploy.ts';
 import { registerLock } from './operations/lock.ts';
+import { registerMayStop } from './operations/may-stop.ts';
 import { registerMembers } from './operations/members.ts';
 import { registerNode } from './operations/node.ts';
 import { registerOperate } from './operations/operate.ts';
@@ -71,6 +72,7 @@ export const COMMANDS = [
   registerLog,
   registerRecover,
   registerRestore,
+  registerMayStop,
   registerRollingRestart,
   registerUpgrade,
   registerRotate,

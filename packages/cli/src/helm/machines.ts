@@ -6,6 +6,7 @@ import { isIPv6, SocketAddress } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
 import { ApiError } from '../client/index.ts';
 import { show } from '../output/index.ts';
+import { ON_DELETE, partitioned } from './hold.ts';
 import { deleteObject, listObjects, type Metadata, patchObject } from './kubernetes.ts';
 import {
   ADDRESSES_ANNOTATION,
@@ -27,6 +28,7 @@ import {
   isManagedByHelm,
   isReady,
   type Pod,
+  podPath,
   podsOf,
   type Release,
   REVISION_LABEL,
@@ -75,8 +77,6 @@ const wantedOf = ({ addresses }: Release): Machine[] =>
 
 const previousIdsOf = ({ metadata }: StatefulSet): string[] | undefined =>
   metadata.annotations?.[PREVIOUS_ANNOTATION]?.split(',');
-
-const podPath = ({ namespace }: Release, name: string): string => `/api/v1/namespaces/${namespace}/pods/${name}`;
 
 function nodeFacts({ metadata, spec, status }: KubernetesNode, { tolerations }: Release): NodeFacts {
   const isTolerated = (taint: Taint): boolean =>
@@ -146,8 +146,7 @@ export async function checkMachines(release: Release, set: StatefulSet): Promise
   return async () => {
     const uids = pods.map((pod) => pod.metadata.uid);
     const metadata = { annotations: { [PREVIOUS_ANNOTATION]: previousIds.join(), [OLD_PODS_ANNOTATION]: uids.join() } };
-    const spec = { updateStrategy: { type: 'OnDelete', rollingUpdate: null } };
-    await eventually('the StatefulSet', () => patchObject(statefulSetPath(release), { metadata, spec }));
+    await eventually('the StatefulSet', () => patchObject(statefulSetPath(release), { metadata, spec: ON_DELETE }));
     for (const { id, alive } of surplusMembers(situation)) {
       if (alive) await drainMember(release, id, false);
       await eventually(`the removal of ${id}`, () => remove(release, id));
@@ -193,7 +192,7 @@ export async function completeMachines(release: Release): Promise<void> {
   while ((await eventually('the change of machines', takeStep)).kind !== 'done');
   await eventually('the revisions of the pods', () => keepUnchangedPods(release, set));
   const metadata = { annotations: { [PREVIOUS_ANNOTATION]: null, [OLD_PODS_ANNOTATION]: null } };
-  const spec = { updateStrategy: { type: 'RollingUpdate' } };
+  const spec = partitioned(set.spec.replicas);
   await eventually('the StatefulSet', () => patchObject(statefulSetPath(release), { metadata, spec }));
 }
 

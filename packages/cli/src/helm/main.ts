@@ -3,10 +3,11 @@ import { errorText, EXIT } from '@flotilla/shared';
 import type { ApiClient } from '../client/index.ts';
 import { remark } from '../output/index.ts';
 import { report } from '../report.ts';
+import { holdPods } from './hold.ts';
 import { checkMachines, completeMachines } from './machines.ts';
 import { eventually } from './poll.ts';
-import { clientOf, isManagedByHelm, type Release, type StatefulSet, statefulSetOf } from './release.ts';
-import { completeRollout, holdOldPods, readyClient } from './rollout.ts';
+import { clientOf, isManagedByHelm, type Release, statefulSetOf } from './release.ts';
+import { completeRollout, readyClient } from './rollout.ts';
 import { start } from './start.ts';
 import { uninstall } from './uninstall.ts';
 import { applySteering, checkFixedValues } from './values.ts';
@@ -19,19 +20,18 @@ async function check(release: Release): Promise<void> {
   const startChange = await eventually('the check of machines', () => checkMachines(release, set));
   // An upgrade must be able to repair a cluster that does not run.
   if (client === null) remark('the other values are not checked: no pod is ready');
-  else await checkWithNodes(release, set, client);
-  await startChange?.();
+  else await checkWithNodes(release, client);
+  if (startChange !== null) await startChange();
+  else if (isManagedByHelm(set)) await holdPods(release);
 }
 
-async function checkWithNodes(release: Release, set: StatefulSet, client: ApiClient): Promise<void> {
+async function checkWithNodes(release: Release, client: ApiClient): Promise<void> {
   // The nodes reject a new token of the Secret until their pods are replaced.
   const members = await client
     .get('GET /v1/members')
     .catch((error: unknown) => remark(`addressRanges and bgp are not checked: ${errorText(error)}`));
   if (members === undefined) return;
   await eventually('the check of addressRanges and bgp', () => applySteering(client, release, true));
-  const versions = members.items.map(({ version }) => version);
-  if (isManagedByHelm(set)) await holdOldPods(release, set, versions);
 }
 
 async function apply(release: Release): Promise<void> {

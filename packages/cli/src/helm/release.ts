@@ -107,6 +107,12 @@ export const selectorOf = ({ name }: Release): string =>
 export const podsOf = (release: Release): Promise<readonly Pod[]> =>
   listObjects(`/api/v1/namespaces/${release.namespace}/pods?labelSelector=${selectorOf(release)}`);
 
+export const podPath = ({ namespace }: Release, name: string): string => `/api/v1/namespaces/${namespace}/pods/${name}`;
+
+export const containerOf = ({ status }: Pod) => status.containerStatuses?.find(({ name }) => name === 'flotilla');
+
+export const nodeIdOf = ({ machines }: Release, { spec }: Pod): string => machines[spec.nodeName ?? ''] ?? '';
+
 export const isReady = ({ metadata, status }: Pod): boolean =>
   metadata.deletionTimestamp === undefined &&
   (status.conditions ?? []).some((condition) => condition.type === 'Ready' && condition.status === 'True');

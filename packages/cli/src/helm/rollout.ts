@@ -1,23 +1,27 @@
 /**
- * Follows the replacement of the pods. Nodes up to version 0.3.0 cut their connections when they stop, so their pods
- * are held back with the StatefulSet's partition, and each is released only after its node has drained.
+ * Releases the pods that hold.ts holds back, each once its node may stop. Nodes up to version 0.3.0 cut their
+ * connections when they stop, so they are drained first.
  */
 import { errorText } from '@flotilla/shared';
-import { type ApiClient, ApiError } from '../client/index.ts';
+import { type ApiClient, ApiError, LOCAL_READ } from '../client/index.ts';
 import { ROUTES_WAIT_MS } from '../limits.ts';
 import { remark, show } from '../output/index.ts';
-import { patchObject } from './kubernetes.ts';
+import { absentMachines, assertMayStop, ON_DELETE, partitioned, partitionOf, setStrategy } from './hold.ts';
+import { deleteObject } from './kubernetes.ts';
 import { eventually, Refusal } from './poll.ts';
 import {
   clientOf,
+  containerOf,
+  isManagedByHelm,
   isReady,
+  nodeIdOf,
   type Pod,
+  podPath,
   podsOf,
   type Release,
   REVISION_LABEL,
   type StatefulSet,
   statefulSetOf,
-  statefulSetPath,
 } from './release.ts';
 
 export const STOPS_ABRUPTLY = /^0\.[0-3]\./;
@@ -28,17 +32,10 @@ const RESTARTS_MAX_COUNT = 2;
 const CALM_MS = 5_000;
 const SETTLE_MAX_MS = 45_000;
 
-const partitionOf = ({ spec }: StatefulSet): number => spec.updateStrategy.rollingUpdate?.partition ?? 0;
-
-/** Kubernetes replaces only the pods whose number is at least the partition. */
-const setPartition = (release: Release, partition: number): Promise<void> =>
-  patchObject(statefulSetPath(release), { spec: { updateStrategy: { rollingUpdate: { partition } } } });
-
-export async function holdOldPods(release: Release, set: StatefulSet, versions: readonly string[]): Promise<void> {
-  // A single node has no peer to drain to. A partition remains from an interrupted upgrade, which then continues.
-  if (set.spec.replicas > 1 && partitionOf(set) === 0 && versions.some((version) => STOPS_ABRUPTLY.test(version)))
-    await setPartition(release, set.spec.replicas);
-}
+const outdatedPods = async (release: Release, { status }: StatefulSet): Promise<Pod[]> =>
+  (await eventually('the pods', () => podsOf(release))).filter(
+    ({ metadata }) => metadata.labels?.[REVISION_LABEL] !== status.updateRevision,
+  );
 
 export async function readyClient(release: Release): Promise<ApiClient> {
   const client = await clientOf(release);
@@ -59,22 +56,68 @@ export async function completeRollout(release: Release): Promise<void> {
   const set = await observedSet(release);
   const { replicas } = set.spec;
   const nameOf = (ordinal: number): string => `${release.name}-${ordinal}`;
+  const absent = await eventually('the machines', () => absentMachines(release));
+  if (isManagedByHelm(set)) await replaceBrokenPods(release, set, absent);
+  const outdated = await outdatedPods(release, set);
+  if (absent.length > 0 && partitionOf(set) > 0) {
+    remark(`down or drained: ${absent.join(', ')}`);
+    // A change that restarts nothing need not wait for these machines.
+    if (outdated.length === 0) return setStrategy(release, partitioned(0));
+  }
+  // A single node has no peer to drain to.
+  const drains = replicas > 1 && partitionOf(set) > 0 && (await hasAbruptMember(release));
+  // If the pod of a missing machine comes first, the loop would time out without the reason. The pod of a machine that
+  // has just died still counts as ready.
+  const running = outdated.filter(isReady);
+  if (partitionOf(set) > 0 && running[0] !== undefined && (absent.length > 0 || running.length === replicas))
+    await assertMayStop(release, running[0].metadata.name);
   for (let ordinal = replicas - 1; ordinal >= 0; ordinal--) {
     const isHeld = ordinal < partitionOf(set);
+    const stops =
+      isHeld && (await outdatedPods(release, set)).some(({ metadata }) => metadata.name === nameOf(ordinal));
     const previous = ordinal + 1 < replicas ? nameOf(ordinal + 1) : null;
     // A node that returns takes addresses from the others. An old node keeps the connections that it had on them, and
     // another move would cut those. So only the first node, which must take over, returns before the next has drained.
-    const returnsLater = isHeld && ordinal + 2 < replicas ? previous : null;
+    const returnsLater = stops && drains && ordinal + 2 < replicas ? previous : null;
     if (previous !== null && returnsLater === null) await resume(release, previous, set);
-    if (isHeld) {
+    if (stops && drains) {
       if (previous !== null && returnsLater === null) await waitForSettledAddresses(release);
       await drain(release, nameOf(ordinal), returnsLater);
       if (returnsLater !== null) await resume(release, returnsLater, set);
-      await eventually('the partition', () => setPartition(release, ordinal));
-    }
+    } else if (stops) await assertMayStop(release, nameOf(ordinal));
+    if (isHeld) await setStrategy(release, partitioned(ordinal));
     await eventually(`the pod ${nameOf(ordinal)}`, () => startedPod(release, nameOf(ordinal), set));
   }
   await resume(release, nameOf(0), set);
+}
+
+const hasAbruptMember = (release: Release): Promise<boolean> =>
+  eventually('the versions of the members', async () => {
+    try {
+      const members = await (await clientOf(release))?.get('GET /v1/members', { query: LOCAL_READ });
+      return members?.items.some(({ version }) => STOPS_ABRUPTLY.test(version)) ?? false;
+    } catch (error) {
+      // Without a valid token, no node can be drained.
+      if (error instanceof ApiError && error.status === 401) return false;
+      throw error;
+    }
+  });
+
+/** Replaces the pods that do not run, whatever their numbers, because the upgrade may be their repair. */
+async function replaceBrokenPods(release: Release, set: StatefulSet, absent: readonly string[]): Promise<void> {
+  const isBroken = (pod: Pod): boolean =>
+    pod.spec.nodeName !== undefined && !absent.includes(pod.spec.nodeName) && containerOf(pod)?.started !== true;
+  const names = (await outdatedPods(release, set)).filter(isBroken).map(({ metadata }) => metadata.name);
+  if (names.length === 0) return;
+  // Below the partition, a deleted pod would return with its old revision.
+  await setStrategy(release, ON_DELETE);
+  try {
+    await observedSet(release);
+    for (const name of names) await eventually(`the pod ${name}`, () => deleteObject(podPath(release, name), {}));
+    for (const name of names) await eventually(`the pod ${name}`, () => startedPod(release, name, set));
+  } finally {
+    await setStrategy(release, partitioned(partitionOf(set)));
+  }
 }
 
 /** Ends the drain of a replaced pod's node, if this hook has started one, and waits until the pod is ready. */
@@ -82,7 +125,7 @@ async function resume(release: Release, name: string, set: StatefulSet): Promise
   await eventually(`the pod ${name}`, async () => {
     const pod = await startedPod(release, name, set);
     if (isReady(pod)) return;
-    await undrain(release, idOf(release, pod));
+    await undrain(release, nodeIdOf(release, pod));
     throw new Error('it is not ready; see its log');
   });
   show(`${name} is ready`);
@@ -113,15 +156,11 @@ async function startedPod(release: Release, name: string, set: StatefulSet): Pro
   throw new Error(container?.state?.waiting?.message ?? unmet?.message ?? 'it has not started');
 }
 
-const containerOf = ({ status }: Pod) => status.containerStatuses?.find(({ name }) => name === 'flotilla');
-
 export function assertNotCrashing(pod: Pod): void {
   const { state, lastState, restartCount = 0 } = containerOf(pod) ?? {};
   if (state?.waiting?.reason === 'CrashLoopBackOff' && restartCount >= RESTARTS_MAX_COUNT)
     throw new Refusal(`the pod ${pod.metadata.name} does not start:\n${lastState?.terminated?.message ?? ''}`);
 }
-
-const idOf = ({ machines }: Release, { spec }: Pod): string => machines[spec.nodeName ?? ''] ?? '';
 
 /** `drained` is a pod that is not ready only because its node is drained too. */
 async function drain(release: Release, name: string, drained: string | null): Promise<void> {
@@ -130,7 +169,7 @@ async function drain(release: Release, name: string, drained: string | null): Pr
     const own = pods.find(({ metadata }) => metadata.name === name);
     const late = pods.find((pod) => pod !== own && pod.metadata.name !== drained && !isReady(pod));
     if (own === undefined || late !== undefined) throw new Error(`${late?.metadata.name ?? name} is not ready`);
-    return idOf(release, own);
+    return nodeIdOf(release, own);
   });
   await drainMember(release, id, drained !== null);
 }

@@ -25,7 +25,8 @@ const timeoutMs = Type.Optional(
 export const WriteQuery = closed({
   dryRun: Type.Optional(
     Type.Boolean({
-      description: 'Only validate a change of the configuration, and return the differences. Drains have no dry run.',
+      description:
+        'Only validate a change of the configuration, and return the differences. For the start of a drain without force, only check that it is safe.',
     }),
   ),
   wait: Type.Optional(

@@ -7,7 +7,7 @@ import type { Command } from 'commander';
 import { VERSION } from '@flotilla/node';
 import { EXIT, LEAVING_REASON, type MemberStatus } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
-import { type ApiClient, ApiError, type CallOptions, type MayLack } from '../../client/index.ts';
+import { type ApiClient, ApiError, type CallOptions, type MayLack, mayStop, stopText } from '../../client/index.ts';
 import { apiCommand, apiContext, wholeNumber } from '../../command-base/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
 import { DRAIN_POLL_MS, RESTART_WAIT_MS, ROUTES_WAIT_MS } from '../../limits.ts';
@@ -30,6 +30,8 @@ interface Run {
   readonly client: ApiClient;
   readonly options: Options;
   readonly report: (id: string, step: string) => void;
+  /** The nodes that were out of service at the start, for which the run does not wait. */
+  readonly unhealthy: readonly string[];
 }
 
 interface Unchanged {
@@ -65,13 +67,15 @@ export function registerRollingRestart(program: Command): void {
         if (options.parallel === 0) throw new CliError(EXIT.usage, '--parallel must be at least 1');
         const { client, format } = apiContext(command);
         const members = await membersOf(client);
-        const unhealthy = members.filter((member) => !isHealthy(member));
-        if (unhealthy.length > 0) {
-          const ids = unhealthy.map(({ id }) => id).join(', ');
-          throw new CliError(EXIT.failure, `not started: ${ids} not ready; all nodes must be ready first`);
+        const chosen = chosenNodes(members, options.nodes);
+        const unhealthy = members.filter((member) => !isHealthy(member)).map(({ id }) => id);
+        // The drains decide whether the cluster can spare a further node, unless --force turns their check off.
+        if (unhealthy.some((id) => options.force === true || chosen.includes(id))) {
+          const advice = 'repair that first, or name the others with --nodes and without --force';
+          throw new CliError(EXIT.failure, `not started: ${unhealthy.join(', ')} not ready; ${advice}`);
         }
         const report = (id: string, step: string): void => showStep(format, `${id}: ${step}`, { id, step });
-        const unchanged = await restartAll({ client, options, report }, chosenNodes(members, options.nodes));
+        const unchanged = await restartAll({ client, options, report, unhealthy }, chosen);
         showStep(format, 'all nodes were restarted', { step: 'every node was restarted' });
         if (unchanged.length > 0) remark(colors.yellow(unchangedVersionWarning(unchanged)));
       })
@@ -110,7 +114,7 @@ async function restartAll(run: Run, ids: readonly string[]): Promise<Unchanged[]
   const unchanged: Unchanged[] = [];
   const pending = new Set(ids);
   const restart = async (id: string): Promise<void> => {
-    const { before, after } = await restartNode(client, id, options, (step) => report(id, step));
+    const { before, after } = await restartNode(run, id, (step) => report(id, step));
     if (after === before && after !== VERSION) unchanged.push({ id, version: after });
     pending.delete(id);
   };
@@ -185,14 +189,17 @@ async function drainBatch({ client, options, report }: Run, batch: readonly Memb
 }
 
 async function restartNode(
-  client: ApiClient,
+  { client, options, unhealthy }: Run,
   id: string,
-  options: Options,
   report: (step: string) => void,
 ): Promise<{ readonly before: string; readonly after: string }> {
   const params = { id };
   const currentDrain = async () => (await membersOf(client)).find((member) => member.id === id)?.drain ?? null;
   const before = await versionOf(client, id);
+  // Another node may have failed since the drain began.
+  const decision = options.force === true ? null : await mayStop(client, id, ROUTES_WAIT_MS);
+  if (decision?.mayStop === false)
+    throw new CliError(EXIT.failure, `${stopText(id, decision)}. It stays drained until: ${FLOTILLA} undrain ${id}`);
   const { body } = await client.call('POST /v1/members/:id/restart', { params });
   report('restarts');
   await waitFor(`${id} to be back`, () => isBack(client, id, body.startedAt), RESTART_WAIT_MS);
@@ -202,7 +209,8 @@ async function restartNode(
     return { before, after };
   }
   await client.call('DELETE /v1/members/:id/drain', { params });
-  await waitFor(`${id} to be ready`, async () => allHealthy(await membersOf(client)), RESTART_WAIT_MS);
+  const isSettled = (member: MemberStatus): boolean => isHealthy(member) || unhealthy.includes(member.id);
+  await waitFor(`${id} to be ready`, async () => (await membersOf(client)).every(isSettled), RESTART_WAIT_MS);
   report('in service');
   return { before, after };
 }
@@ -255,8 +263,6 @@ async function isBack(client: ApiClient, id: string, startedAt: string): Promise
     status.reasons.every((reason) => reason === 'draining' || reason.startsWith('witness:'))
   );
 }
-
-const allHealthy = (members: readonly MemberStatus[]): boolean => members.every(isHealthy);
 
 /** Versions up to 0.2.0 do not send `operational`, and 0.1.0 does not send `witness`. */
 function isHealthy({

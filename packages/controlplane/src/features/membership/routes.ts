@@ -155,8 +155,13 @@ function drainRoutes(app: FastifyInstance, context: MembershipContext): void {
       const host = context.host();
       const { id } = request.params as { id: string };
       const { deadlineMs, propagationMs, reason } = (request.body ?? {}) as DrainOptions;
-      const force = (request.query as { force?: boolean }).force === true;
+      const { force = false, dryRun = false } = request.query as { force?: boolean; dryRun?: boolean };
       if (!force) await context.members.assertSafeDrain(id, callerOf(request));
+      if (dryRun && !force) {
+        const { revision, state } = host;
+        if (!state.members.has(id)) throw new FlotillaError('NOT_FOUND', `${id} is not a member`);
+        return { revision, changed: false, created: false, replayed: false, index: state.meta.index };
+      }
       const externalLog = host.status().store !== undefined && clusterLevel(host.state) >= EXTERNAL_LOG_DRAIN_LEVEL;
       return commit(context, request, reply, {
         type: 'drain.set',

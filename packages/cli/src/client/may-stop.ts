@@ -1,0 +1,94 @@
+/**
+ * Decides whether the service survives without a node. The cluster decides that with the check that precedes each drain.
+ * This file adds the cases in which a refusal would protect nothing, so that every cluster can be upgraded. It runs in
+ * the client because the nodes still have their old version when an upgrade needs the result.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { MemberStatus } from '@flotilla/shared';
+import { MAY_STOP_POLL_MS } from '../limits.ts';
+import { type ApiClient, ApiError } from './api-client.ts';
+import { LOCAL_READ, type MayLack } from './endpoint.ts';
+
+export interface StopDecision {
+  readonly mayStop: boolean;
+  readonly reason: string;
+}
+
+/** Versions up to 0.2.0 do not send `operational`, and 0.1.0 does not send `witness`. */
+type Member = MayLack<MemberStatus, 'operational' | 'witness'>;
+
+const IGNORES_DRY_RUN = /^0\.[12]\./;
+
+const allow = (reason: string): StopDecision => ({ mayStop: true, reason });
+const refuse = (reason: string): StopDecision => ({ mayStop: false, reason });
+
+const isServing = ({ alive, ready, operational = ready }: Member): boolean => alive && operational;
+const isInService = (member: Member): boolean =>
+  member.drain === null && (isServing(member) || (member.alive && member.witness === true));
+
+const lacksQuorum = (error: unknown): boolean =>
+  error instanceof ApiError && ['NO_QUORUM', 'NO_LEADER'].includes(error.code);
+
+/** Changes nothing. A refusal is checked again for `withinMs`, because the previous node may still be returning. */
+export async function mayStop(client: ApiClient, id: string, withinMs: number): Promise<StopDecision> {
+  const deadlineMs = performance.now() + withinMs;
+  for (;;) {
+    const decision = await decide(client, id);
+    if (decision.mayStop || performance.now() >= deadlineMs) return decision;
+    await sleep(MAY_STOP_POLL_MS);
+  }
+}
+
+export const stopText = (id: string, decision: StopDecision): string =>
+  `${id} ${decision.mayStop ? 'may' : 'must not'} stop: ${decision.reason}`;
+
+async function decide(client: ApiClient, id: string): Promise<StopDecision> {
+  // The client retries this read, so an election is not mistaken for the loss of the quorum.
+  const confirmed = await client.get('GET /v1/members').catch((error: unknown) => {
+    if (lacksQuorum(error)) return null;
+    throw error;
+  });
+  const { items: members } = confirmed ?? (await client.once('GET /v1/members', { query: LOCAL_READ }));
+  const own = members.find((member) => member.id === id);
+  const others = members.filter((member) => member !== own);
+  if (own?.alive !== true) return allow('it is not a running member');
+  if (others.length === 0) return allow('it is the only node, so the service pauses until it is back');
+  if (!members.some(isServing)) return allow('no node is in service');
+  if (confirmed === null)
+    return others.some(isServing)
+      ? allow('the quorum is lost already, and another node serves')
+      : refuse('it is the last node that serves, and it would not become ready again without a quorum');
+
+  const obstacle = await (own.drain === null ? drainObstacle : quorumObstacle)(client, own, members);
+  if (obstacle === null) return allow('the service continues without it');
+  const missing = others.filter((member) => !isInService(member)).map((member) => member.id);
+  if (missing.length > 0) return refuse(`${obstacle} (not in service: ${missing.join(', ')})`);
+  const hasSpare = others.length > 1 && others.some(({ ready }) => ready);
+  return hasSpare
+    ? refuse(obstacle)
+    : allow('the cluster has no spare node, so the service may pause until it is back');
+}
+
+/** Returns why the cluster would refuse to drain the node, or null. */
+async function drainObstacle(client: ApiClient, { id }: Member, members: readonly Member[]): Promise<string | null> {
+  // Versions up to 0.2.0 would start the drain. An invalid key makes them reject the request after their check.
+  const key = members.some(({ version }) => IGNORES_DRY_RUN.test(version)) ? { idempotencyKey: 'dry run' } : {};
+  try {
+    await client.call('PUT /v1/members/:id/drain', { params: { id }, query: { dryRun: true }, body: {}, ...key });
+    return null;
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    // Versions up to 0.5.0 reject a dry run, but only after the drain has passed their check.
+    if (error.code === 'BAD_REQUEST') return null;
+    if (error.code !== 'CONFLICT') throw error;
+    return error.message.replace(/^[^:]*drain[^:]*: /, '').replace(/[;.] [^;.]*force.*/, '');
+  }
+}
+
+/** The cluster does not check a drained node again, but its vote is needed if another voter has failed since. */
+async function quorumObstacle(client: ApiClient, own: Member, members: readonly Member[]): Promise<string | null> {
+  const voters = members.filter(({ voter }) => voter);
+  const leftCount = voters.filter((member) => member !== own && member.alive).length;
+  if (!own.voter || leftCount * 2 > voters.length || (await client.get('GET /v1/status')).store) return null;
+  return `${leftCount} of ${voters.length} voters would be left, which is less than a quorum`;
+}

@@ -1,0 +1,52 @@
+/** Tests the decisions of `may-stop` for each state of a cluster, and for the responses of earlier versions. */
+import { expect, it } from 'vitest';
+import { ApiClient, mayStop, parseServers } from '../../client/index.ts';
+import { runInThread } from '../../testing/index.ts';
+import { serve, serveLists } from '../../testing/stub-api.ts';
+
+const STATES: Readonly<Record<string, object>> = {
+  up: { ready: true },
+  dead: { alive: false },
+  unready: {},
+  drained: { drain: {} },
+  witness: { witness: true },
+};
+
+it.each([
+  ['up up up', 'OK', true],
+  ['up up up', 'BAD_REQUEST', true],
+  ['up up up', 'CONFLICT', false],
+  ['up up dead', 'CONFLICT', false],
+  ['unready up dead', 'CONFLICT', false],
+  ['dead up up', 'CONFLICT', true],
+  ['drained up up', 'OK', true],
+  ['drained up dead', 'OK', false],
+  ['up', 'CONFLICT', true],
+  ['up up', 'CONFLICT', true],
+  ['up unready', 'CONFLICT', false],
+  ['up witness witness', 'CONFLICT', true],
+  ['up dead witness', 'CONFLICT', false],
+  ['unready unready dead', 'CONFLICT', true],
+  ['up dead dead', 'NO_QUORUM', false],
+  ['unready dead dead', 'NO_QUORUM', true],
+  ['up up dead dead dead', 'NO_QUORUM', true],
+])('decides for the first of the nodes "%s", whose drain gets %s: %s', async (states, code, expected) => {
+  const common = { alive: true, ready: false, voter: true, drain: null, version: '0.5.0' };
+  const items = states.split(' ').map((state, at) => ({ id: `n${at + 1}`, ...common, ...STATES[state] }));
+  const server = await (code === 'NO_QUORUM'
+    ? serveLists({ members: items })
+    : serve(({ method }, response) => {
+        if (method !== 'PUT' || code === 'OK') response.end(JSON.stringify({ live: true, items }));
+        else response.writeHead(code === 'CONFLICT' ? 409 : 400).end(JSON.stringify({ error: { code } }));
+      }));
+  const client = new ApiClient({ servers: parseServers(server), retryForMs: 0 });
+  expect((await mayStop(client, 'n1', 0)).mayStop).toBe(expected);
+});
+
+it.each([
+  ['an unknown node', undefined, 64],
+  ['a missing token', 'token', 69],
+])('reports %s as neither a permission nor a refusal', { timeout: 60_000 }, async (_what, token, code) => {
+  const args = ['may-stop', 'n9', '--server', await serveLists({ members: [] }, token)];
+  expect(await runInThread({ args, env: {} })).toMatchObject({ code });
+});
