@@ -66,6 +66,9 @@ spec:
               valueFrom: { secretKeyRef: { name: {{ $secret }}, key: clusterSecret } }
             - name: FLOTILLA_KEY
               valueFrom: { secretKeyRef: { name: {{ $secret }}, key: key } }
+            {{- with .Values.holdUpgrade }}
+            - { name: FLOTILLA_HOLD_UPGRADE, value: {{ quote . }} }
+            {{- end }}
             {{- if .Values.apiServer.host }}
             - { name: KUBERNETES_SERVICE_HOST, value: {{ quote .Values.apiServer.host }} }
             - { name: KUBERNETES_SERVICE_PORT, value: {{ quote .Values.apiServer.port }} }
