@@ -23,9 +23,11 @@ test('gives no workspace package or chart a version of its own', () => {
 
 test('finds no copy of the version in scripts, deployment files or string literals', () => {
   const files = ['.ci', '.github', 'deploy', 'examples', 'scripts'].flatMap(filesBelow);
+  // This table gives each version its feature level, which stays true after the next release.
+  const sources = sourceFiles().filter((path) => path !== 'packages/shared/src/upgrade-hold.ts');
   const problems = [
     ...[...files, 'Dockerfile', 'docker-compose.yml', 'flotilla'].filter((path) => COPY.test(read(path))),
-    ...sourceFiles().filter((path) => !isTest(path) && read(path).includes(`'${VERSION}'`)),
+    ...sources.filter((path) => !isTest(path) && read(path).includes(`'${VERSION}'`)),
   ];
   expect(report(problems, FIX)).toBe('');
 });
