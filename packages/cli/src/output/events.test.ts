@@ -21,7 +21,7 @@ it.each([
   ['leader', { id: 'n2', term: 4 }, 'n2 is the leader (term 4)'],
   ['leader', { id: null, term: 4 }, 'no leader (term 4)'],
   ['drain', { id: 'n3', phase: 'draining', connections: 2 }, 'n3 draining: 2 connections left'],
-  ['drain', { id: 'n3', phase: null }, 'n3 is in service again'],
+  ['drain', { id: 'n3', phase: null }, 'n3 is no longer drained'],
   ['session', { pool: 'api', key: 'alice', backend: null }, 'api: alice is no longer pinned'],
   ['steering', { name: 'web', address: '10.0.0.9/24', holder: 'n2' }, 'n2 holds 10.0.0.9/24 (web)'],
   ['steering', { name: 'web', address: '10.0.0.9/24', holder: null }, 'no node holds 10.0.0.9/24 (web)'],

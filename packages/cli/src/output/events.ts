@@ -42,6 +42,6 @@ function memberText(member: EventData['member']): string {
 }
 
 function drainText(drain: EventData['drain']): string {
-  if (drain.phase === null) return 'is in service again';
+  if (drain.phase === null) return 'is no longer drained';
   return typeof drain.connections === 'number' ? `${drain.phase}: ${drain.connections} connections left` : drain.phase;
 }

@@ -128,7 +128,7 @@ function undrainCommand(): Command {
       const { client, format } = apiContext(command);
       const result = await endDrain(client, target);
       if (result === null) showDone(format, `${target} has no drain to end`, { changed: false });
-      else showDone(format, `${target} is in service again`, result.body);
+      else showDone(format, `${target} is no longer drained`, result.body);
     })
     .addHelpText('after', examples('undrain n2', 'undrain api/b1 --wait'));
 }
