@@ -11,7 +11,7 @@ const DAY_MS = 86_400_000;
 const post = (node: TestNode, action: string, body?: object) =>
   waitFor(`a definite response to ${action}`, async () => {
     const response = await node.request(`/v1/upgrade/${action}`, { method: 'POST', body });
-    return response.status < 500 && response;
+    return response.status < 500 ? response : null;
   });
 
 it('reports whether a hold has won the race with the last node, and holds the next upgrade in advance', async () => {
