@@ -22,6 +22,7 @@ const IGNORES_DRY_RUN = /^0\.[12]\./;
 const allow = (reason: string): StopDecision => ({ mayStop: true, reason });
 const refuse = (reason: string): StopDecision => ({ mayStop: false, reason });
 
+const keepsRunning = ({ alive, ready, reasons }: Member): boolean => alive && (ready || !reasons.includes('stopping'));
 const isServing = ({ alive, ready, operational = ready }: Member): boolean => alive && operational;
 const isInService = (member: Member): boolean =>
   member.drain === null && (isServing(member) || (member.alive && member.witness === true));
@@ -59,7 +60,9 @@ async function decide(client: ApiClient, id: string): Promise<StopDecision> {
       ? allow('the quorum is lost already, and another node serves')
       : refuse('it is the last node that serves, and it would not become ready again without a quorum');
 
-  const obstacle = await (own.drain === null ? drainObstacle : quorumObstacle)(client, own, members);
+  const obstacle =
+    (own.drain === null ? await drainObstacle(client, own, members) : null) ??
+    (await quorumObstacle(client, own, members));
   if (obstacle === null) return allow('the service continues without it');
   const missing = others.filter((member) => !isInService(member)).map((member) => member.id);
   if (missing.length > 0) return refuse(`${obstacle} (not in service: ${missing.join(', ')})`);
@@ -85,10 +88,13 @@ async function drainObstacle(client: ApiClient, { id }: Member, members: readonl
   }
 }
 
-/** The cluster does not check a drained node again, but its vote is needed if another voter has failed since. */
+/**
+ * Counts the votes that would remain. The cluster does not check a drained node again, and it counts a stopping node
+ * for as long as that finishes its open requests.
+ */
 async function quorumObstacle(client: ApiClient, own: Member, members: readonly Member[]): Promise<string | null> {
   const voters = members.filter(({ voter }) => voter);
-  const leftCount = voters.filter((member) => member !== own && member.alive).length;
+  const leftCount = voters.filter((member) => member !== own && keepsRunning(member)).length;
   if (!own.voter || leftCount * 2 > voters.length || (await client.get('GET /v1/status')).store) return null;
   return `${leftCount} of ${voters.length} voters would be left, which is less than a quorum`;
 }

@@ -8,6 +8,7 @@ const STATES: Readonly<Record<string, object>> = {
   up: { ready: true },
   dead: { alive: false },
   unready: {},
+  stopping: { reasons: ['stopping'] },
   drained: { drain: {} },
   witness: { witness: true },
 };
@@ -18,6 +19,10 @@ it.each([
   ['up up up', 'CONFLICT', false],
   ['up up dead', 'CONFLICT', false],
   ['unready up dead', 'CONFLICT', false],
+  ['up up stopping', 'OK', false],
+  ['drained up stopping', 'OK', false],
+  ['up up up up stopping', 'OK', true],
+  ['up up unready', 'OK', true],
   ['dead up up', 'CONFLICT', true],
   ['drained up up', 'OK', true],
   ['drained up dead', 'OK', false],
@@ -31,7 +36,7 @@ it.each([
   ['unready dead dead', 'NO_QUORUM', true],
   ['up up dead dead dead', 'NO_QUORUM', true],
 ])('decides for the first of the nodes "%s", whose drain gets %s: %s', async (states, code, expected) => {
-  const common = { alive: true, ready: false, voter: true, drain: null, version: '0.5.0' };
+  const common = { alive: true, ready: false, reasons: [], voter: true, drain: null, version: '0.5.0' };
   const items = states.split(' ').map((state, at) => ({ id: `n${at + 1}`, ...common, ...STATES[state] }));
   const server = await (code === 'NO_QUORUM'
     ? serveLists({ members: items })
