@@ -199,3 +199,13 @@ function isRunning(pid: number): boolean {
   const commandLine = `/proc/${pid}/cmdline`;
   return existsSync(commandLine) && readFileSync(commandLine, 'utf8') !== '';
 }
+
+it('permits only one of several simultaneous stops that `may-stop` reserves', async () => {
+  const check = (...options: string[]) => flotilla(['may-stop', ...options], { env: server() });
+  const results = await Promise.all([check('--reserve'), check('--reserve')]);
+  expect(results.toSorted((a, b) => Number(a.code) - Number(b.code))).toMatchObject([
+    { code: 0 },
+    { code: 1, stdout: expect.stringContaining('another stop is reserved') },
+  ]);
+  expect(await check('--reserve', '--timeout', '1m')).toMatchObject({ code: 0 });
+});

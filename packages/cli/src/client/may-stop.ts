@@ -18,6 +18,8 @@ export interface StopDecision {
 type Member = MayLack<MemberStatus, 'operational' | 'witness'>;
 
 const IGNORES_DRY_RUN = /^0\.[12]\./;
+/** A reservation only has to last until the cluster sees that the node is stopping. */
+const RESERVATION_MS = 10_000;
 
 const allow = (reason: string): StopDecision => ({ mayStop: true, reason });
 const refuse = (reason: string): StopDecision => ({ mayStop: false, reason });
@@ -30,11 +32,17 @@ const isInService = (member: Member): boolean =>
 const lacksQuorum = (error: unknown): boolean =>
   error instanceof ApiError && ['NO_QUORUM', 'NO_LEADER'].includes(error.code);
 
-/** Changes nothing. A refusal is checked again for `withinMs`, because the previous node may still be returning. */
-export async function mayStop(client: ApiClient, id: string, withinMs: number): Promise<StopDecision> {
+/** A refusal is checked again for `withinMs`, because the previous node may still be returning. */
+export async function mayStop(
+  client: ApiClient,
+  id: string,
+  withinMs: number,
+  reserves = false,
+): Promise<StopDecision> {
   const deadlineMs = performance.now() + withinMs;
   for (;;) {
-    const decision = await decide(client, id);
+    let decision = await decide(client, id);
+    if (decision.mayStop && reserves) decision = await decideAlone(client, id);
     if (decision.mayStop || performance.now() >= deadlineMs) return decision;
     await sleep(MAY_STOP_POLL_MS);
   }
@@ -42,6 +50,21 @@ export async function mayStop(client: ApiClient, id: string, withinMs: number): 
 
 export const stopText = (id: string, decision: StopDecision): string =>
   `${id} ${decision.mayStop ? 'may' : 'must not'} stop: ${decision.reason}`;
+
+/** Decides under a lease, because machines that check at the same moment would each count on the others. */
+async function decideAlone(client: ApiClient, id: string): Promise<StopDecision> {
+  const startMs = performance.now();
+  try {
+    const body = { holder: id, ttlMs: RESERVATION_MS };
+    await client.call('POST /v1/leases/:name', { params: { name: 'flotilla-may-stop' }, body });
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    // A cluster that can grant no lease, for example without a quorum, must still be upgradable.
+    return error.code === 'CONFLICT' ? refuse(`another stop is reserved: ${error.message}`) : decide(client, id);
+  }
+  const decision = await decide(client, id);
+  return performance.now() - startMs < RESERVATION_MS / 2 ? decision : refuse('the cluster responds too slowly');
+}
 
 async function decide(client: ApiClient, id: string): Promise<StopDecision> {
   // The client retries this read, so an election is not mistaken for the loss of the quorum.

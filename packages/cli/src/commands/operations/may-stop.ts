@@ -12,11 +12,12 @@ export function registerMayStop(program: Command): void {
     apiCommand('may-stop', 'Check whether the service survives without a node')
       .argument('[node]', 'node id (default: the node that responds)')
       .option('--timeout <time>', 'how long to wait until the node may stop (default: 0s)', duration())
-      .action(async (node: string | undefined, { timeout = 0 }: { timeout?: number }, command: Command) => {
+      .option('--reserve', 'refuse other checks with this option for 10 s, so that the node can begin to stop')
+      .action(async (node: string | undefined, options: { timeout?: number; reserve?: boolean }, command: Command) => {
         const { client, format } = apiContext(command, findConfiguredNode);
         try {
           const id = await memberId(client, node);
-          const decision = await mayStop(client, id, timeout);
+          const decision = await mayStop(client, id, options.timeout ?? 0, options.reserve);
           showDone(format, stopText(id, decision), { id, ...decision });
           if (!decision.mayStop) process.exitCode = EXIT.failure;
         } catch (error) {
@@ -28,8 +29,8 @@ export function registerMayStop(program: Command): void {
       .addHelpText(
         'after',
         `
-Exits with 0 if the node may stop, with 1 if it must not, and with 69 if the check is not possible. It changes nothing.
-${examples('may-stop n2', 'may-stop --timeout 5m && reboot')}`,
+Exits with 0 if the node may stop, with 1 if it must not, and with 69 if the check is not possible.
+${examples('may-stop n2', 'may-stop --reserve --timeout 5m && reboot')}`,
       ),
   );
 }
