@@ -69,6 +69,18 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     lastsMs: FAILURE_MS,
     limitsMs: { ...KEEPS_ADDRESS, ...FOLLOWS_CHECKS, 'the node is out of service': 0 },
   },
+  // The holder notices its own disk after 2.5 s. Its latest polls then still show peers that make progress.
+  'the other disks hang just before the handover': {
+    inject({ node, others }) {
+      const { world, random } = node.machine;
+      node.isDiskHung = true;
+      world.after(random.between(2_000, 2_400), () => {
+        for (const other of others) other.isDiskHung = true;
+      });
+    },
+    lastsMs: FAILURE_MS,
+    limitsMs: { ...KEEPS_ADDRESS, ...FOLLOWS_CHECKS, 'the node is out of service': 0 },
+  },
   'the node receives nothing': {
     inject: ({ node, others }) => cut(others, [node]),
     lastsMs: FAILURE_MS,

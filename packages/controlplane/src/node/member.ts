@@ -23,6 +23,7 @@ import { storeErrorText } from '../views/store-error.ts';
 import { watchEvents } from '../views/watch-events.ts';
 import { pacesLearners, peerAddresses } from './address-book.ts';
 import type { Opened } from './boot.ts';
+import { probeCommit } from './commit-probe.ts';
 import { LeaderTasks } from './leader-tasks.ts';
 import { LearnerFlush } from './learner-flush.ts';
 import type { MemberHooks, MemberServices, NodeConditions } from './member-hooks.ts';
@@ -68,6 +69,7 @@ export class Member {
   readonly learnerFlush = new LearnerFlush(() => this.host.raft.flushLearners());
   /** The feature level at which the peers were last set. */
   #connectedLevel = 0;
+  #isProbing = false;
 
   constructor(options: MemberOptions) {
     this.options = options;
@@ -247,6 +249,14 @@ export class Member {
   #checkWork(): void {
     this.work.update(performance.now());
     if (this.work.condition !== 'working') for (const hooks of this.hooks) hooks.onNotWorking?.();
+    if (this.work.candidates.length > 0 && !this.#isProbing) void this.#confirmSuccessors();
+  }
+
+  async #confirmSuccessors(): Promise<void> {
+    this.#isProbing = true;
+    const commits = await probeCommit(this, this.work.candidates, this.options.log);
+    this.#isProbing = false;
+    if (commits && this.work.confirm()) for (const hooks of this.hooks) hooks.onNotWorking?.();
   }
 
   #onRound(): void {

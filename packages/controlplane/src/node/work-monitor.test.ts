@@ -8,7 +8,7 @@ function fixture() {
   const peer = { ready: true, current: true, appliedIndex: 1, atMs: 0 };
   const work = new WorkMonitor({ status: () => own, peers: () => [['n2', peer]] });
   let nowMs = 0;
-  const run = (forMs: number, { peerAdvances = true, stepMs = WORK_CHECK_MS } = {}) => {
+  const run = (forMs: number, { peerAdvances = true, commits = true, stepMs = WORK_CHECK_MS } = {}) => {
     for (const endMs = nowMs + forMs; nowMs < endMs; ) {
       nowMs += stepMs;
       if (nowMs - peer.atMs >= 1_000) {
@@ -16,6 +16,7 @@ function fixture() {
         if (peerAdvances) peer.appliedIndex++;
       }
       work.update(nowMs);
+      if (commits) work.confirm();
     }
     return [work.condition, ...work.successors];
   };
@@ -39,6 +40,17 @@ it('does not give way to a peer that applies nothing, or to one that is not read
   expect(run(10_000, { peerAdvances: false })).toEqual(['stalled']);
   peer.ready = false;
   expect(run(10_000)).toEqual(['stalled']);
+});
+
+it('does not withdraw a stalled node on routine polls alone, or on a confirmation that follows its recovery', () => {
+  const { own, work, run } = fixture();
+  own.isDiskHung = true;
+  expect(run(5_000, { commits: false })).toEqual(['stalled']);
+  // The frequent polls of a probe show no progress while a slow commit is pending.
+  run(1_000, { commits: false, peerAdvances: false });
+  expect(work.candidates).toEqual(['n2']);
+  own.isDiskHung = false;
+  expect(run(250)).toEqual(['working']);
 });
 
 it('returns a stalled node to service if its successors fail, but not during an election', () => {

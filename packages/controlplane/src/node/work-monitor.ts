@@ -37,6 +37,7 @@ export class WorkMonitor {
   /** The peers that are ready and up to date, and whether they applied entries between their last two polls. */
   #serving = new Map<string, PeerFacts & { readonly hasAdvanced: boolean }>();
   #successors: readonly string[] = [];
+  #candidates: readonly string[] = [];
   #isStalled = false;
   /** A stalled node works again once it has applied this index, which its successors had when its disk recovered. */
   #catchUpIndex = 0;
@@ -60,6 +61,22 @@ export class WorkMonitor {
   /** The working peers that should get this node's addresses. Empty if this node works, or if no ready peer does. */
   get successors(): readonly string[] {
     return this.#successors;
+  }
+
+  /**
+   * The peers that become the successors of a stalled node with `confirm`. Routine polls are too old for that decision:
+   * a released address cannot be taken back, and has no holder if the log has stopped since.
+   */
+  get candidates(): readonly string[] {
+    return this.#candidates;
+  }
+
+  /** Reports that the log has just committed an entry. Returns true if this withdraws the node. */
+  confirm(): boolean {
+    if (this.#candidates.length === 0) return false;
+    this.#successors = this.#candidates;
+    this.#candidates = [];
+    return true;
   }
 
   /** Whether the node must fail its readiness check. For a node that is cut off, `readyWithoutQuorum` decides that. */
@@ -87,9 +104,12 @@ export class WorkMonitor {
     this.#unservedForMs = serving.length > 0 ? 0 : this.#unservedForMs + stepMs;
 
     const hasFailed = this.#isStalled || this.#cutOffForMs >= CUT_OFF_GRACE_MS;
+    const known = [...this.#successors, ...this.#candidates];
     // A peer whose disk stopped at the same time may not have noticed yet, so its own report is not enough.
-    const working = [...this.#serving].filter(([id, peer]) => peer.hasAdvanced || this.#successors.includes(id));
+    const working = [...this.#serving].filter(([id, peer]) => peer.hasAdvanced || known.includes(id));
+    this.#candidates = [];
     if (!hasFailed || this.#unservedForMs >= SUCCESSORS_KEPT_MS) this.#successors = [];
+    else if (this.#isStalled && !this.isWithdrawn) this.#candidates = working.map(([id]) => id);
     else if (working.length > 0) this.#successors = working.map(([id]) => id);
   }
 

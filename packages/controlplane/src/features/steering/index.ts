@@ -61,6 +61,10 @@ export const steering: Feature = (node) => ({
         if (affectsReadiness(changes) || changes.notices.leases || changes.config || movesTraffic(changes, host.state))
           controller.reconcile();
       },
+      onNotWorking() {
+        // The handover must begin while the evidence that the log commits is fresh.
+        if (member.work.isWithdrawn) controller.reconcile();
+      },
       watchEvents: ({ notices }) => watchEvents(host.state, notices),
       onRouting({ acmeChallenges }, removed) {
         if (acmeChallenges === undefined && removed !== undefined) return;
