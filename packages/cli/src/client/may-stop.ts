@@ -112,8 +112,8 @@ async function drainObstacle(client: ApiClient, { id }: Member, members: readonl
 }
 
 /**
- * Counts the votes that would remain. The cluster does not check a drained node again, and it counts a stopping node
- * for as long as that finishes its open requests.
+ * Counts the votes that would remain. The cluster does not check a drained node again, and versions up to 0.5.0 count
+ * a stopping node for as long as that finishes its open requests.
  */
 async function quorumObstacle(client: ApiClient, own: Member, members: readonly Member[]): Promise<string | null> {
   const voters = members.filter(({ voter }) => voter);

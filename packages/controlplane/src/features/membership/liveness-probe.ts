@@ -14,32 +14,45 @@ export interface LivenessPoll {
   /** The nodes that responded and are not stalled, including this one. */
   readonly present: ReadonlySet<string>;
   readonly ready: ReadonlySet<string>;
+  /** The nodes that respond only until they have finished their open requests. */
+  readonly stopping?: ReadonlySet<string>;
 }
 
 /** Polls all peers and waits for the slowest, for at most twice `peerPollTimeoutMs`. */
 export async function pollLiveness(
   peers: Peers,
-  own: { readonly id: string; readonly ready: boolean; readonly stalled?: boolean },
+  own: {
+    readonly id: string;
+    readonly ready: boolean;
+    readonly reasons: readonly string[];
+    readonly stalled?: boolean;
+  },
 ): Promise<LivenessPoll> {
   const present = new Set(own.stalled === true ? [] : [own.id]);
   const ready = new Set(own.ready ? [own.id] : []);
+  const stopping = new Set(own.reasons.includes('stopping') ? [own.id] : []);
   for (const [id, view] of await peers.pollAll()) {
     if (view.reachable && !view.stalled) present.add(id);
     if (view.ready) ready.add(id);
+    if (view.reasons.includes('stopping')) stopping.add(id);
   }
-  return { present, ready };
+  return { present, ready, stopping };
 }
 
 /**
  * Throws CONFLICT if the poll shows that draining the node is unsafe. The state machine checks again when it applies
  * the drain.
  */
-export function assertSafeDrain(host: ClusterHost, id: string, { present, ready }: LivenessPoll): void {
+export function assertSafeDrain(host: ClusterHost, id: string, { present, ready, stopping }: LivenessPoll): void {
   const { state } = host;
   if (!state.members.has(id) || state.drains.has(id)) return;
   const seen = [...state.members.entries()].map(([name, row]): [string, MemberRow] => [
     name,
-    { ...row, alive: row.alive && present.has(name), ready: row.ready && ready.has(name) },
+    {
+      ...row,
+      alive: row.alive && present.has(name) && stopping?.has(name) !== true,
+      ready: row.ready && ready.has(name),
+    },
   ]);
   const reason = unsafeDrainReason({ members: new Map(seen), drains: state.drains }, id, {
     externalLog: host.status().store !== undefined,
