@@ -303,8 +303,12 @@ it('adds, removes and replaces running and dead machines without a failed reques
     expect(readdirSync(dataOf(cluster, first)).join()).toContain('raft.removed-');
     await expectNoFailure(traffic, 'replacement of a dead machine');
 
+    // Kubernetes adds and removes the taints of a dead machine with a delay, and the chart refuses a tainted one.
+    const isTainted = async () => (await cluster.get(`node/worker-${victim}`)).spec.taints?.length > 0;
+    await waitFor('the dead machine to be tainted', isTainted, SLOWLY);
     await cluster.powerOn(`worker-${victim}`);
     await cluster.kubectl('wait', '--for=condition=Ready', `node/worker-${victim}`, '--timeout=120s');
+    await waitFor('the taints to be removed', async () => !(await isTainted()), SLOWLY);
     const rollBack = () => cluster.helm('rollback', 'flotilla', revision, '-n', 'flotilla');
     expect(await changeMachines(cluster, [kept, victim, 4], rollBack)).toEqual([victim]);
     await expectNoFailure(traffic, 'replacement of a running machine, by a rollback');
