@@ -24,6 +24,12 @@ const BUSY_COUNT = 660;
 const CHECKED = { protocol: 'tcp', intervalMs: 300, timeoutMs: 300, unhealthyAfter: 2, healthyAfter: 1 };
 const UNCHECKED = { protocol: 'none' };
 const OK = { respond: { status: 200 } };
+/** Makes one task of the leader throw whenever it reads the clock. */
+const LEADER_TASK_BUG = `const now = performance.now.bind(performance);
+performance.now = () => {
+  if (new Error().stack.split('\\n')[2]?.includes('updateLiveness')) throw new TypeError('injected bug');
+  return now();
+};`;
 
 const web = (...routes: object[]) => ({ name: 'web', port: WEB_PORT, protocol: 'http', routes });
 const to = (name: string) => ({ name, match: { path: `/${name}` }, pool: name });
@@ -214,6 +220,26 @@ describe.skipIf(!has('promtool') || !canMakeNetworks())('the example alerts', ()
     await node.process.end('SIGKILL');
     node.process.start({ FLOTILLA_DOCKER_SOCKET: join(cluster.directory, 'missing') });
     await expectFiring(targets, ['ProviderDown']);
+  });
+
+  it('fire for a hung disk and for a bug in a leader task', async () => {
+    expectIncidents('crash');
+    await using faulty = await start(1);
+    const { cluster, machine } = faulty;
+    const [node, targets] = [cluster.node('n1'), targetsOf(cluster)];
+    machine.hangDisk('n1', true);
+    await expectFiring(targets, ['DiskStalled n1']).finally(() => machine.hangDisk('n1', false));
+
+    const preload = join(cluster.directory, 'bug.cjs');
+    writeFileSync(preload, LEADER_TASK_BUG);
+    await node.process.end('SIGKILL');
+    node.process.start({ NODE_OPTIONS: `${process.env['NODE_OPTIONS'] ?? ''} --require ${preload}` });
+    await node.process.waitForOutput(/injected bug/);
+    const bugsLine = async () => /^flotilla_unexpected_errors_total .*/m.exec(await metricsOf(node))?.[0];
+    await expectFiring(targets, ['UnexpectedErrors n1'], async () => {
+      const before = await bugsLine();
+      await waitFor('the task to fail again', async () => (await bugsLine()) !== before);
+    });
   });
 
   it('fire for uneven load and failing nodes, but not for a witness, a drain or little traffic', async () => {
