@@ -25,6 +25,9 @@ const OPERATORS = new Set([
   'post /v1/leases/{name}',
   'put /v1/leases/{name}',
   'delete /v1/leases/{name}',
+  // A hold is a lease, which an operator can also take and release directly.
+  'post /v1/upgrade/hold',
+  'post /v1/upgrade/finish',
   // Traces expose the requests of clients.
   'post /v1/traces',
   'get /v1/traces',

@@ -1,5 +1,5 @@
 /** Tests which changes reach a non-voter out of turn. Its regular turns are an hour apart here. */
-import { type PeerAddress, RaftNode } from '@flotilla/raft';
+import { type PeerAddress, RaftError, RaftNode } from '@flotilla/raft';
 import { MemoryDisk, MemoryNetwork, MemoryStorage, MemoryTransport } from '@flotilla/raft/testing';
 import { encodeKey, newPinKey, PIN_NEEDED } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
@@ -28,7 +28,7 @@ class PacedLog extends RaftNode {
   }
 
   override changeMembership(): Promise<never> {
-    return Promise.reject(new Error('the members are fixed'));
+    return Promise.reject(new RaftError('NO_QUORUM', 'the members are fixed'));
   }
 }
 
