@@ -69,6 +69,11 @@ function checked(inject: Fault['begin'], isTargetReady?: boolean): Pick<RoutingF
       // A node that has not caught up would still show the verdict from before the fault.
       for (const node of nodes)
         await waitFor(`${node.id} to catch up`, async () => (await node.call('GET', '/v1/config')).status === 200);
+      // Returning from a drain clears the count of failures. A later hold-down would outlast the history of the ledger.
+      for (const state of ['draining', 'enabled']) {
+        const patch = () => target.call('PATCH', `/v1/pools/api/backends/${backend.id}`, { body: { state } });
+        await waitFor(`${backend.id} to be ${state}`, async () => (await patch()).status === 200);
+      }
       await waitForBackend(context, backend.id);
     };
   };
