@@ -13,6 +13,11 @@ const STATES: Readonly<Record<string, object>> = {
   witness: { witness: true },
 };
 
+function membersOf(states: string): object[] {
+  const common = { alive: true, ready: false, reasons: [], voter: true, drain: null, version: '0.5.0' };
+  return states.split(' ').map((state, at) => ({ id: `n${at + 1}`, ...common, ...STATES[state] }));
+}
+
 it.each([
   ['up up up', 'OK', true],
   ['up up up', 'BAD_REQUEST', true],
@@ -36,8 +41,7 @@ it.each([
   ['unready dead dead', 'NO_QUORUM', true],
   ['up up dead dead dead', 'NO_QUORUM', true],
 ])('decides for the first of the nodes "%s", whose drain gets %s: %s', async (states, code, expected) => {
-  const common = { alive: true, ready: false, reasons: [], voter: true, drain: null, version: '0.5.0' };
-  const items = states.split(' ').map((state, at) => ({ id: `n${at + 1}`, ...common, ...STATES[state] }));
+  const items = membersOf(states);
   const server = await (code === 'NO_QUORUM'
     ? serveLists({ members: items })
     : serve(({ method }, response) => {
@@ -54,4 +58,18 @@ it.each([
 ])('reports %s as neither a permission nor a refusal', { timeout: 60_000 }, async (_what, token, code) => {
   const args = ['may-stop', 'n9', '--server', await serveLists({ members: [] }, token)];
   expect(await runInThread({ args, env: {} })).toMatchObject({ code });
+});
+
+it('stops a drained node only with --force if another voter died during the drain', { timeout: 60_000 }, async () => {
+  let isDrained = false;
+  let stopsCount = 0;
+  const server = await serve(({ method, url = '' }, response) => {
+    isDrained ||= method === 'GET' && url.includes('/drain');
+    if (url.endsWith('/stop')) stopsCount++;
+    const items = membersOf(isDrained ? 'drained up dead' : 'up up up');
+    response.end(JSON.stringify({ live: true, phase: 'drained', connections: 0, items }));
+  });
+  const args = ['drain', 'n1', '--then-stop', '--server', server];
+  expect([(await runInThread({ args, env: {} })).code, stopsCount]).toEqual([1, 0]);
+  expect([(await runInThread({ args: [...args, '--force'], env: {} })).code, stopsCount]).toEqual([0, 1]);
 });

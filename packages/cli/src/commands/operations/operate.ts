@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { type Config, type DrainStatus, errorText, EXIT } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
-import { type ApiClient, ApiError, type MayLack } from '../../client/index.ts';
+import { type ApiClient, ApiError, type MayLack, mayStop, stopText } from '../../client/index.ts';
 import { apiCommand, apiContext, duration, readWithLocalFallback } from '../../command-base/index.ts';
 import { replaceUserFile, SECRET_MODE } from '../../files.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
@@ -71,6 +71,13 @@ function drainCommand(): Command {
       showStep(format, `draining ${target}; to cancel: ${FLOTILLA} undrain ${target}`, started.body);
       if (options.wait || options.thenStop) await followDrain(client, target, format);
       if (options.thenStop !== true) return;
+      // Another node may have failed during the drain, and the cluster does not check a repeated drain at all.
+      const decision = options.force === true ? null : await mayStop(client, target, 0);
+      if (decision?.mayStop === false)
+        throw new CliError(
+          EXIT.failure,
+          `${stopText(target, decision)}\nIt keeps running and stays drained. Repeat this command later or with --force, or run: ${FLOTILLA} undrain ${target}`,
+        );
       const stop = await client.call('POST /v1/members/:id/stop', { params });
       const sentence = `${target} is stopping. It remains a member. After you start it again, run: ${FLOTILLA} undrain ${target}`;
       showStep(format, sentence, stop.body);
