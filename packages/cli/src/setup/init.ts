@@ -53,7 +53,7 @@ export async function init(options: InitOptions): Promise<void> {
   remark(`set up ${nodeId} at ${apiListen.host} in ${installation.directory}`);
   remark(`Keep a copy of ${CREDENTIAL_FILES.keyFile} from there: you need it to restore a backup.`);
   await startNode(installation, options.start);
-  remark(toleranceText([{ voter: true }]));
+  remark(toleranceText([{ voter: true, alive: true }]));
   const caFingerprint = sha256(new X509Certificate(authority?.certPem ?? '').raw);
   return showJoinCommand({ api: formatHostPort(apiListen), caFingerprint, secret, expiresAt });
 }

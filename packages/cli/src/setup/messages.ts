@@ -16,7 +16,7 @@ export function showJoinCommand(token: JoinToken & { readonly api: string; reado
   show(`${FLOTILLA} join ${member} --token ${formatJoinToken(token)}`);
 }
 
-export function toleranceText(members: readonly { readonly voter: boolean }[]): string {
+export function toleranceText(members: readonly { readonly voter: boolean; readonly alive: boolean }[]): string {
   const nodesCount = members.length;
   if (nodesCount === 1) return 'One node tolerates no failure, and neither do two. Add two more.';
   if (nodesCount === 2)
@@ -25,6 +25,16 @@ export function toleranceText(members: readonly { readonly voter: boolean }[]): 
       'Add a third; a small machine with --witness is enough.'
     );
   const votersCount = members.filter(({ voter }) => voter).length;
+  const downCount = members.filter(({ alive }) => !alive).length;
+  if (downCount > 0) {
+    const liveVotersCount = members.filter(({ voter, alive }) => voter && alive).length;
+    const spareCount = liveVotersCount - Math.floor(votersCount / 2) - 1;
+    const tolerated = spareCount > 0 ? `the failure of ${spareCount} more` : 'no further failure';
+    return (
+      `The cluster has ${nodesCount} nodes, of which ${downCount} ${downCount === 1 ? 'is' : 'are'} down. With its current voters, it tolerates ${tolerated}.\n` +
+      `Votes may still move to running nodes; check with: ${FLOTILLA} members`
+    );
+  }
   // A single non-voter is about to vote, or makes no difference, because the wanted number of voters is odd.
   if (nodesCount > 3 && nodesCount - votersCount > 1)
     return `The cluster has ${nodesCount} nodes and tolerates the failure of ${Math.floor((votersCount - 1) / 2)} of its ${votersCount} voters.`;

@@ -1,12 +1,14 @@
-/** Tests which voters the check before a drain counts on. */
+/** Tests which voters the check before a drain or removal counts on. */
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
+import { EMPTY_CONF } from '@flotilla/raft';
 import { nodeHttp } from '@flotilla/shared/runtime';
 import { expect, it } from 'vitest';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { Peers } from '../../rpc/peers.ts';
 import { TestLog } from '../../state-machine/testing/log.ts';
 import { assertSafeDrain, pollLiveness } from './liveness-probe.ts';
+import { remove } from './membership.ts';
 
 /** Lets n1 check the drain of n2, while the log still lists all three nodes as ready. */
 async function checkDrain(ownReasons: string[], peerReasons: string[]): Promise<void> {
@@ -29,4 +31,14 @@ it('counts the vote of a node that is not ready, unless it is stopping', async (
   await expect(checkDrain([], ['not caught up with the cluster yet'])).resolves.toBeUndefined();
   await expect(checkDrain([], ['stopping'])).rejects.toThrow('1 of 3');
   await expect(checkDrain(['stopping'], [])).rejects.toThrow('1 of 3');
+});
+
+it('refuses to remove a voter if the remaining quorum needs a stopping one', async () => {
+  const ids = ['n1', 'n2', 'n3'];
+  const state = { ...new TestLog().state, members: new Map(ids.map((id) => [id, { id, alive: true }])) };
+  const conf = { ...EMPTY_CONF, voters: ids.map((id) => `${id}#1`) };
+  const host = { state, status: () => ({ conf }), assertNotRemoved: () => undefined } as unknown as ClusterHost;
+  const poll = { present: new Set(ids), ready: new Set(ids), stopping: new Set(['n3']) };
+  const options = { force: false, pollLiveness: () => Promise.resolve(poll), by: { author: '', source: '' } };
+  await expect(remove(host, 'n2', options)).rejects.toThrow('only 1 of 2 voters');
 });

@@ -18,6 +18,11 @@ export interface LivenessPoll {
   readonly stopping?: ReadonlySet<string>;
 }
 
+/** Whether a quorum can count on this node after a drain or removal of another one. */
+export function keepsRunning({ present, stopping }: LivenessPoll, id: string): boolean {
+  return present.has(id) && stopping?.has(id) !== true;
+}
+
 /** Polls all peers and waits for the slowest, for at most twice `peerPollTimeoutMs`. */
 export async function pollLiveness(
   peers: Peers,
@@ -43,15 +48,15 @@ export async function pollLiveness(
  * Throws CONFLICT if the poll shows that draining the node is unsafe. The state machine checks again when it applies
  * the drain.
  */
-export function assertSafeDrain(host: ClusterHost, id: string, { present, ready, stopping }: LivenessPoll): void {
+export function assertSafeDrain(host: ClusterHost, id: string, poll: LivenessPoll): void {
   const { state } = host;
   if (!state.members.has(id) || state.drains.has(id)) return;
   const seen = [...state.members.entries()].map(([name, row]): [string, MemberRow] => [
     name,
     {
       ...row,
-      alive: row.alive && present.has(name) && stopping?.has(name) !== true,
-      ready: row.ready && ready.has(name),
+      alive: row.alive && keepsRunning(poll, name),
+      ready: row.ready && poll.ready.has(name),
     },
   ]);
   const reason = unsafeDrainReason({ members: new Map(seen), drains: state.drains }, id, {

@@ -14,7 +14,7 @@ import { type ClusterHost, nameOf, replicasOf } from '../../host/cluster-host.ts
 import { CONF_PENDING_RETRY_MS, INCARNATION_BYTES, PROPOSAL_TIMEOUT_MS } from '../../limits.ts';
 import type { JoinRequest } from '../../rpc/node-call.ts';
 import { unfinishedRotation, unfinishedText } from '../credentials/state/index.ts';
-import type { LivenessPoll } from './liveness-probe.ts';
+import { keepsRunning, type LivenessPoll } from './liveness-probe.ts';
 import { absenceOf } from './state/absence.ts';
 import { announceRejection } from './state/members.ts';
 
@@ -98,7 +98,7 @@ export async function remove(
     const replicas = replicasOf(conf).filter((replica) => nameOf(replica) === id);
     if (replicas.length === 0 && !isKnown()) throw new FlotillaError('NOT_FOUND', `${id} is not a member`);
     // An external log store does not need a majority of the nodes.
-    if (!force && store === undefined) assertQuorumRemains(host, { conf, id, present: (await pollLiveness()).present });
+    if (!force && store === undefined) assertQuorumRemains(host, { conf, id, poll: await pollLiveness() });
     const steps = replicas.map((replica) => ({ op: 'remove' as const, id: replica }));
     if (steps.length > 0) await changeMembers(host, steps);
   });
@@ -114,13 +114,13 @@ export async function remove(
  */
 function assertQuorumRemains(
   host: ClusterHost,
-  { conf, id, present }: { readonly conf: ConfState; readonly id: string; readonly present: ReadonlySet<string> },
+  { conf, id, poll }: { readonly conf: ConfState; readonly id: string; readonly poll: LivenessPoll },
 ): void {
   const rest = conf.voters.filter((voter) => nameOf(voter) !== id);
   if (rest.length === conf.voters.length) return;
   const alive = rest.filter((voter) => {
     const name = nameOf(voter);
-    return host.state.members.get(name)?.alive === true && present.has(name);
+    return host.state.members.get(name)?.alive === true && keepsRunning(poll, name);
   });
   if (rest.length === 0 || alive.length <= rest.length / 2)
     throw new FlotillaError(
