@@ -93,6 +93,7 @@ export class Member {
     this.work = new WorkMonitor({
       status: () => host.status(),
       peers: () => this.peerApis().map(({ id }) => [id, this.peers.view(id)]),
+      wasReady: (id) => host.state.members.get(id)?.ready === true,
     });
     this.#drain = new LocalDrain(publisher);
     const hooks = (this.hooks = options.attach(this));

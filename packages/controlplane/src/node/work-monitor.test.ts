@@ -5,8 +5,16 @@ import { WORK_CHECK_MS, WorkMonitor } from './work-monitor.ts';
 function fixture() {
   const disk = { stalled: false, full: false };
   const own = { quorum: true, commit: 1, lastIndex: 1, applied: 1, disk, isDiskHung: false };
-  const peer = { ready: true, current: true, appliedIndex: 1, atMs: 0 };
-  const work = new WorkMonitor({ status: () => own, peers: () => [['n2', peer]] });
+  const peer = { reachable: true, ready: true, current: true, appliedIndex: 1, atMs: 0 };
+  const hidden = { ...peer, reachable: false, ready: false, current: false, wasReady: true };
+  const work = new WorkMonitor({
+    status: () => own,
+    peers: () => [
+      ['n2', peer],
+      ['n3', hidden],
+    ],
+    wasReady: (id) => id === 'n3' && hidden.wasReady,
+  });
   let nowMs = 0;
   const run = (forMs: number, { peerAdvances = true, commits = true, stepMs = WORK_CHECK_MS } = {}) => {
     for (const endMs = nowMs + forMs; nowMs < endMs; ) {
@@ -20,7 +28,7 @@ function fixture() {
     }
     return [work.condition, ...work.successors];
   };
-  return { own, peer, work, run };
+  return { own, peer, hidden, work, run };
 }
 
 it('withdraws a stalled node until it has caught up with its successor', () => {
@@ -79,4 +87,13 @@ it('reports a blocked log only if entries wait while the thread runs and nothing
   expect(run(3_000)).toEqual(['blocked']);
   own.commit++;
   expect(run(0)).toEqual(['working']);
+});
+
+it('gives way to a ready node behind a partition if a witness shows that the log advances', () => {
+  const { own, peer, hidden, run } = fixture();
+  own.quorum = peer.ready = false;
+  expect(run(5_000, { peerAdvances: false })).toEqual(['cut-off']);
+  expect(run(1_000)).toEqual(['cut-off', 'n3']);
+  hidden.wasReady = false;
+  expect(run(5_000)).toEqual(['cut-off']);
 });

@@ -2,7 +2,7 @@
  * Defines a working node: one that is in contact with a quorum, sees entries being committed, and can store them.
  * Heartbeats prove only the first. Pure: the time is a parameter.
  *
- * A node that does not work uses its own health checks. It gives up traffic only to peers that it has seen working, so
+ * A node that does not work uses its own health checks. It gives up traffic only if it has seen a peer working, so
  * a failure of all nodes moves nothing. docs/failure-modes.md has the effects of each condition.
  */
 import type { RaftStatus } from '@flotilla/raft';
@@ -24,18 +24,20 @@ const SUCCESSORS_KEPT_MS = 3_000;
 export type WorkCondition = 'working' | 'cut-off' | 'blocked' | 'stalled';
 
 type LogFacts = Pick<RaftStatus, 'quorum' | 'commit' | 'lastIndex' | 'applied' | 'disk' | 'isDiskHung'>;
-type PeerFacts = Pick<PeerView, 'ready' | 'current' | 'appliedIndex' | 'atMs'>;
+type PeerFacts = Pick<PeerView, 'reachable' | 'ready' | 'current' | 'appliedIndex' | 'atMs'>;
 
 export interface WorkSources {
   readonly status: () => LogFacts;
   /** The latest polls by node. Called only while the node is in doubt, because it causes polls in a large cluster. */
   readonly peers: () => readonly (readonly [id: string, view: PeerFacts])[];
+  /** Whether a peer is in service according to the state that this node has applied. */
+  readonly wasReady: (id: string) => boolean;
 }
 
 export class WorkMonitor {
   readonly #sources: WorkSources;
-  /** The peers that are ready and up to date, and whether they applied entries between their last two polls. */
-  #serving = new Map<string, PeerFacts & { readonly hasAdvanced: boolean }>();
+  /** The peers that are up to date and have `targets`, and whether they applied entries between their last two polls. */
+  #serving = new Map<string, PeerFacts & { readonly hasAdvanced: boolean; readonly targets: readonly string[] }>();
   #successors: readonly string[] = [];
   #candidates: readonly string[] = [];
   #isStalled = false;
@@ -97,7 +99,8 @@ export class WorkMonitor {
     this.#isStalled = isDiskHung || (this.isWithdrawn && quorum && applied < this.#catchUpIndex);
 
     // Every election interrupts the quorum briefly, which must not make all nodes poll each other.
-    if (this.#isStalled || disk.stalled || this.#cutOffForMs > 2 * WORK_CHECK_MS) this.#readPeers();
+    if (this.#isStalled || disk.stalled || this.#cutOffForMs > 2 * WORK_CHECK_MS)
+      this.#readPeers(!quorum && !this.#isStalled);
     else this.#serving.clear();
     const serving = [...this.#serving.values()];
     if (isDiskHung) this.#catchUpIndex = Math.max(this.#catchUpIndex, ...serving.map((peer) => peer.appliedIndex));
@@ -106,21 +109,33 @@ export class WorkMonitor {
     const hasFailed = this.#isStalled || this.#cutOffForMs >= CUT_OFF_GRACE_MS;
     const known = [...this.#successors, ...this.#candidates];
     // A peer whose disk stopped at the same time may not have noticed yet, so its own report is not enough.
-    const working = [...this.#serving].filter(([id, peer]) => peer.hasAdvanced || known.includes(id));
+    const working = new Set(
+      serving.flatMap(({ hasAdvanced, targets }) => targets.filter((id) => hasAdvanced || known.includes(id))),
+    );
     this.#candidates = [];
     if (!hasFailed || this.#unservedForMs >= SUCCESSORS_KEPT_MS) this.#successors = [];
-    else if (this.#isStalled && !this.isWithdrawn) this.#candidates = working.map(([id]) => id);
-    else if (working.length > 0) this.#successors = working.map(([id]) => id);
+    else if (this.#isStalled && !this.isWithdrawn) this.#candidates = [...working];
+    else if (working.size > 0) this.#successors = [...working];
   }
 
-  #readPeers(): void {
+  /**
+   * The targets of a peer are the nodes that get traffic if it works: the peer itself, if it is ready. A witness takes no
+   * traffic, but shows a node that is cut off that the cluster works without it. The voters will then end its leases in
+   * any case, so the nodes behind the partition are the targets.
+   */
+  #readPeers(isCutOff: boolean): void {
+    const peers = this.#sources.peers();
+    const presumed = peers.flatMap(([id, { ready, reachable }]) =>
+      isCutOff && (ready || !reachable) && this.#sources.wasReady(id) ? [id] : [],
+    );
     const previous = this.#serving;
     this.#serving = new Map();
-    for (const [id, view] of this.#sources.peers()) {
-      if (!view.ready || !view.current) continue;
+    for (const [id, view] of peers) {
+      const targets = view.ready ? [id] : presumed;
+      if (targets.length === 0 || !view.current) continue;
       const before = previous.get(id);
       const hasAdvanced = view.appliedIndex > (before?.appliedIndex ?? Infinity);
-      this.#serving.set(id, before?.atMs === view.atMs ? before : { ...view, hasAdvanced });
+      this.#serving.set(id, before?.atMs === view.atMs ? before : { ...view, hasAdvanced, targets });
     }
   }
 }
