@@ -122,9 +122,11 @@ describe.skipIf(!isPossible).each(['Raft', 'etcd'])('hung disks with the log in 
     // With a database, the nodes need no quorum among themselves.
     const refusal = log === 'Raft' ? await call(other, 'PUT', `/v1/members/${other}/drain`, {}) : null;
     expect(refusal?.status).toBe(log === 'Raft' ? 409 : undefined);
-    await cluster.node(hung).end('SIGKILL');
+    // A second signal skips the time limits of a shutdown.
+    if (log === 'etcd') cluster.node(hung).signal('SIGINT');
+    expect(await cluster.node(hung).end('SIGTERM')).toEqual({ code: 0, signal: null });
     await until('the reason to be cleared', async () =>
-      (await members(other)).some(({ id, reasons }) => id === hung && reasons.length === 0),
+      (await members(other)).some(({ id, reasons }) => id === hung && !/disk/.test(String(reasons))),
     );
     disks.hangDisk(hung, false);
     cluster.node(hung).start();

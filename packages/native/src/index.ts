@@ -4,6 +4,7 @@ export * from './batch.ts';
 export * from './datagram-filter.ts';
 export * from './datagram-socket.ts';
 export {
+  exitImmediately,
   hasFfi,
   isClockSynchronized,
   isSystemError,

@@ -72,3 +72,9 @@ export function isClockSynchronized(): boolean | null {
   const state = libc?.adjtimex(Buffer.alloc(TIMEX_BYTES)) ?? -1;
   return state < 0 ? null : state !== TIME_ERROR;
 }
+
+/** Ends the process without waiting for its threads, unlike `process.exit`. Returns if C functions are unavailable. */
+export function exitImmediately(code: number): void {
+  const { _exit: exit } = libcFunctions({ _exit: { arguments: ['int32'], return: 'void' } }) ?? {};
+  exit?.(code);
+}

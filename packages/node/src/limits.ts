@@ -30,6 +30,12 @@ export const CONTROL_CLOSE_MS = 2_000;
 /** Threads that are still running this long after the drain deadline are terminated. */
 export const STOP_GRACE_MS = 600;
 
+/** A terminated thread that has not exited after this long is waiting for a system call, as on a hung disk. */
+export const TERMINATE_MAX_MS = 1_000;
+
+/** How long a stopping node waits until its access log is written. */
+export const ACCESS_CLOSE_MAX_MS = 5_000;
+
 /** The control thread's heap, which holds the replicated state, pins and the uncompacted log. */
 export const CONTROL_HEAP_MAX_MB = 2_048;
 /**

@@ -4,7 +4,7 @@
  */
 import { flushCompileCache } from 'node:module';
 import { isatty } from 'node:tty';
-import { reserveFileTable } from '@flotilla/native';
+import { exitImmediately, reserveFileTable } from '@flotilla/native';
 import { escapeControlCharacters, EXIT, errorText } from '@flotilla/shared';
 import { createLogger, type Logger } from '@flotilla/shared/runtime';
 import { disabledFeatures } from './disabled-features.ts';
@@ -52,8 +52,10 @@ function superviseUntilStopped(
       stopCode = exitCode;
       stopRenewing();
       manager?.stopping(reason, stopMaxMs);
-      void supervisor.stop(settings.drainMs, shouldLeave).then(() => {
-        if (settings.pidFile !== null) removePidFile(settings.pidFile);
+      void supervisor.stop(settings.drainMs, shouldLeave).then((isComplete) => {
+        // The PID file stays after an incomplete stop, because it may be on the disk that hangs.
+        if (!isComplete) abandonThreads(log);
+        else if (settings.pidFile !== null) removePidFile(settings.pidFile);
         log.info({ exitCode }, 'node stopped');
         settle(exitCode);
       });
@@ -100,7 +102,10 @@ function superviseUntilStopped(
     };
     const onSignal = (reason: string): void => {
       // A second signal exits immediately, with the same exit code.
-      if (stopCode !== null) return settle(stopCode);
+      if (stopCode !== null) {
+        process.once('exit', exitImmediately);
+        return settle(stopCode);
+      }
       log.info({ reason, drainMs: settings.drainMs }, 'stopping node');
       const shouldLeave = settings.leaveOnTerminate && reason === 'SIGTERM';
       return stop(
@@ -127,6 +132,15 @@ function superviseUntilStopped(
     // Frees this thread's copy of its compiled code.
     flushCompileCache();
     manager?.start(() => supervisor.probe());
+  });
+}
+
+/** Node.js waits for pending file operations when it exits. Skipping that is as safe for the store as a crash. */
+function abandonThreads(log: Logger): void {
+  log.warn('a thread does not stop, probably because a disk hangs; exiting without waiting for it');
+  process.once('exit', (code) => {
+    exitImmediately(code);
+    process.kill(process.pid, 'SIGKILL');
   });
 }
 

@@ -2,6 +2,7 @@
  * Runs in the main thread: starts and connects the other threads, restarts crashed ones, and stops them in order. While
  * the control thread is down, the proxy threads keep serving from their last snapshot.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { MessageChannel, Worker } from 'node:worker_threads';
 import type { MessagePort } from 'node:worker_threads';
 import { allocateResources, releaseResources } from '@flotilla/native';
@@ -17,6 +18,7 @@ import type {
 import { writeLogLines } from '@flotilla/shared/runtime';
 import type { Logger } from '@flotilla/shared/runtime';
 import {
+  ACCESS_CLOSE_MAX_MS,
   ACCESS_DROPS_WARN_MS,
   CONTROL_CLOSE_MS,
   CONTROL_HEAP_MAX_MB,
@@ -24,6 +26,8 @@ import {
   KUBERNETES_YOUNG_MAX_MB,
   PROXY_HEAP_MAX_MB,
   PROXY_YOUNG_MAX_MB,
+  STOP_GRACE_MS,
+  TERMINATE_MAX_MS,
   WITHDRAW_MAX_MS,
   WITNESS_YOUNG_MAX_MB,
 } from '../limits.ts';
@@ -108,7 +112,8 @@ export class Supervisor {
     if (this.#ending) return;
     this.#ending = true;
     this.#log.info('restarting in place');
-    await this.#end(deadlineMs);
+    await this.#withdraw(undefined);
+    await this.#stopThreads(deadlineMs);
     if (this.#stopped) return;
     const error = this.#code.renew();
     if (error === null) this.#log.info({ code: this.#code.root }, 'starting the threads again');
@@ -118,12 +123,21 @@ export class Supervisor {
     this.start();
   }
 
-  /** Gives open requests `deadlineMs` to finish, transfers leadership, and stops all threads. */
-  async stop(deadlineMs: number, shouldLeave = false): Promise<void> {
+  /**
+   * Gives open requests `deadlineMs` to finish, transfers leadership, and stops all threads. Resolves with false if a
+   * thread or the access log hangs.
+   */
+  async stop(deadlineMs: number, shouldLeave = false): Promise<boolean> {
     this.#stopped = true;
     this.#ending = true;
-    await this.#end(deadlineMs, shouldLeave);
-    await Promise.all([this.#spans?.close(), this.#accessFile?.close()]);
+    await this.#withdraw(shouldLeave ? deadlineMs : undefined);
+    const limitMs = deadlineMs + CONTROL_CLOSE_MS + STOP_GRACE_MS + TERMINATE_MAX_MS;
+    const haveExited = await endsWithin(this.#stopThreads(deadlineMs), limitMs);
+    const [isWritten] = await Promise.all([
+      endsWithin(this.#accessFile?.close(), ACCESS_CLOSE_MAX_MS),
+      this.#spans?.close(),
+    ]);
+    return haveExited && isWritten;
   }
 
   reopenAccessLog(): void {
@@ -161,8 +175,7 @@ export class Supervisor {
     }, ACCESS_DROPS_WARN_MS).unref();
   }
 
-  async #end(deadlineMs: number, shouldLeave = false): Promise<void> {
-    await this.#withdraw(shouldLeave ? deadlineMs : undefined);
+  async #stopThreads(deadlineMs: number): Promise<void> {
     const proxies = this.#proxies.map((thread) => thread.stop(deadlineMs));
     // The control thread waits for the proxy threads before it closes, so it needs time beyond their deadline.
     await Promise.all([...proxies, this.#control.stop(deadlineMs, CONTROL_CLOSE_MS)]);
@@ -284,6 +297,10 @@ export class Supervisor {
     await this.#control.stop(CONTROL_CLOSE_MS);
     if (!this.#ending) this.#control.start();
   }
+}
+
+function endsWithin(work: Promise<unknown> | undefined, limitMs: number): Promise<boolean> {
+  return Promise.race([Promise.resolve(work).then(() => true), sleep(limitMs, false, { ref: false })]);
 }
 
 /** Sends one port of a new channel to a proxy thread, and returns the other. */
