@@ -11,7 +11,7 @@ export type { SnapshotPolicy } from './driver/snapshots.ts';
 export type { Committed } from './driver/proposals.ts';
 export { RaftError } from './driver/errors.ts';
 export type { RaftErrorCode } from './driver/errors.ts';
-export { RaftNode, type ReplicatedLog, type TimeoutOption } from './driver/raft-node.ts';
+export { RaftNode, type ReplicatedLog, type ProposeOptions, type TimeoutOption } from './driver/raft-node.ts';
 export { systemClock, systemRandom, silentLogger } from './driver/system.ts';
 export { LevelStorage, openStorage } from './storage/level-storage.ts';
 export type { LevelStorageOptions } from './storage/level-storage.ts';

@@ -138,7 +138,7 @@ export class ClusterHost {
   }
 
   /** Resolves when the command is committed and applied locally. Throws if the state machine rejects it. */
-  async propose(draft: Draft, givenMs?: number): Promise<CommandOk> {
+  async propose(draft: Draft, givenMs?: number, onStored?: () => void): Promise<CommandOk> {
     refuseUnadmitted(draft);
     const isDeparture = draft.type === 'lease.release' || (draft.type === 'member.remove' && draft.id === this.nodeId);
     if (!isDeparture) this.assertNotRemoved();
@@ -151,7 +151,7 @@ export class ClusterHost {
     if (data.length >= LARGE_BODY_BYTES) await immediate();
     if (!this.#hasQuorum()) await this.#whenQuorum(deadlineMs);
     const remainingMs = Math.max(1, deadlineMs - this.#nowMs());
-    const { result } = await this.raft.propose(data, { timeoutMs: remainingMs });
+    const { result } = await this.raft.propose(data, { timeoutMs: remainingMs, onStored });
     const outcome = result as CommandResult;
     if (outcome.ok) return outcome;
     throw new FlotillaError(outcome.code, outcome.message, { details: outcome.details });
@@ -210,8 +210,8 @@ export class ClusterHost {
   }
 
   /** Like `propose`, with this node as the author. */
-  proposeOwn(draft: Draft, timeoutMs?: number): Promise<CommandOk> {
-    return this.propose({ ...draft, author: `node:${this.nodeId}` }, timeoutMs);
+  proposeOwn(draft: Draft, timeoutMs?: number, onStored?: () => void): Promise<CommandOk> {
+    return this.propose({ ...draft, author: `node:${this.nodeId}` }, timeoutMs, onStored);
   }
 
   /**

@@ -23,6 +23,14 @@ export interface TimeoutOption {
   readonly timeoutMs?: number;
 }
 
+export interface ProposeOptions extends TimeoutOption {
+  /**
+   * Called when an external store has committed the command, even if this node cannot apply it. The built-in log never
+   * calls it, and a lost response skips it. Each such proposal needs its own `data` object.
+   */
+  readonly onStored?: (() => void) | undefined;
+}
+
 const NO_BYTES = new Uint8Array(0);
 
 /** The interface of a replicated log, whether Raft or an external database stores it. */
@@ -90,7 +98,7 @@ export class RaftNode {
    * NO_QUORUM, OVERLOADED, DISK_FULL or STOPPED if it had no effect, and with UNKNOWN_OUTCOME if it may have been
    * committed.
    */
-  propose(data: Uint8Array, options: TimeoutOption = {}): Promise<Committed> {
+  propose(data: Uint8Array, options: ProposeOptions = {}): Promise<Committed> {
     if (data.length > PROPOSAL_MAX_BYTES) {
       return Promise.reject(new RaftError('TOO_LARGE', `a command must not exceed ${PROPOSAL_MAX_BYTES} bytes`));
     }

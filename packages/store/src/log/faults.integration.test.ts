@@ -114,3 +114,17 @@ it('applies each write exactly once when the store loses responses', async () =>
   faults.lostResponses = 0;
   await expectRecovery(['first', ...texts]);
 });
+
+it('reports a stored command while the local disk hangs, but not one that the store rejects', async () => {
+  const { log, machine } = cluster.member('n1');
+  const stored: string[] = [];
+  const propose = (text: string, timeout: typeof TIMEOUT) =>
+    log.propose(Buffer.from(text), { ...timeout, onStored: () => void stored.push(text) });
+  const resume = cluster.stallDisk('n1');
+  const applied = propose('accepted', LONG_TIMEOUT);
+  await waitFor('the write', () => stored.length > 0).finally(resume);
+  await applied;
+  faults.full = true;
+  await expect(propose('rejected', TIMEOUT)).rejects.toBeInstanceOf(Error);
+  expect([stored, machine.commands]).toEqual([['accepted'], ['first', 'accepted']]);
+});

@@ -63,6 +63,8 @@ export class StoreLeader implements Transport {
   #tail: Tail | null = null;
   #pending: PendingWrite | null = null;
   readonly contention = new Contention();
+  /** Callbacks for the successful write of a command, keyed by the identity of its data. */
+  readonly onStored = new WeakMap<Uint8Array, () => void>();
   #isUp = false;
   #lastResponseMs = -Infinity;
   #wake: () => void = () => undefined;
@@ -318,6 +320,7 @@ export class StoreLeader implements Transport {
     this.contention.reset();
     this.#pending = null;
     this.#tracker.update({ value: pending.value, version });
+    for (const proposal of pending.taken) if (proposal.type === 'command') this.onStored.get(proposal.data)?.();
     return true;
   }
 

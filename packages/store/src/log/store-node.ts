@@ -7,6 +7,7 @@ import {
   type ConfChange,
   type ConfState,
   type Index,
+  type ProposeOptions,
   type RaftLogger,
   RaftError,
   RaftNode,
@@ -143,7 +144,8 @@ export class StoreNode implements ReplicatedLog {
     this.#heartbeats.start();
   }
 
-  propose(data: Uint8Array, options: TimeoutOption = {}): Promise<Committed> {
+  propose(data: Uint8Array, options: ProposeOptions = {}): Promise<Committed> {
+    if (options.onStored !== undefined) this.#leader.onStored.set(data, options.onStored);
     this.#proposedMs = performance.now();
     return this.#withStoreErrors(this.#raft.propose(data, options));
   }

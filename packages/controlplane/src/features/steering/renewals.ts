@@ -15,6 +15,7 @@ import {
   fallbackFields,
   isKeepAliveMissed,
   isLogRenewalDue,
+  loggedAfterStoreMs,
   logRenewalEveryMs,
   MISSED_RATIO,
 } from './keep-alive/schedule.ts';
@@ -156,10 +157,14 @@ export class Renewals {
     const isMissed = this.#times.values().some((times) => isKeepAliveMissed(times, this.#sentMs, this.#everyMs, atMs));
     const fallback = isMissed ? fallbackFields(host.state, host.status().store !== undefined) : undefined;
     const timeoutMs = Math.max(fallback?.minTtlMs ?? 0, Math.min(...leases.map(({ ttlMs }) => ttlMs)));
+    const requested = items.map(({ token }) => token);
+    const onStored = (): void => {
+      for (const times of this.#timesOf(requested))
+        times.loggedMs = loggedAfterStoreMs(times.loggedMs, atMs, monotonicMs());
+    };
     this.#proposing++;
     try {
-      await host.proposeOwn({ type: 'lease.renew', items, ...fallback }, timeoutMs);
-      const requested = items.map(({ token }) => token);
+      await host.proposeOwn({ type: 'lease.renew', items, ...fallback }, timeoutMs, onStored);
       const renewed = renewedUntil(host.state, { nodeId: host.nodeId, session }, { requested, atMs });
       if (renewed === null) return;
       for (const times of this.#timesOf(renewed.tokens)) times.loggedMs = Math.max(times.loggedMs, atMs);

@@ -1,7 +1,7 @@
 /** Tests how many renewals a holder writes to the log. */
 import { expect, it } from 'vitest';
 import { TestLog } from '../../../state-machine/testing/log.ts';
-import { isLogRenewalDue, logRenewalEveryMs } from './schedule.ts';
+import { isLogRenewalDue, loggedAfterStoreMs, logRenewalEveryMs } from './schedule.ts';
 
 it.each([
   [5, 4],
@@ -26,4 +26,10 @@ it.each([
     return timesMs.length;
   };
   expect([renewals(250), renewals(Infinity)]).toEqual([rate, 4]);
+});
+
+it('counts a renewal that was stored but not applied only if the lease cannot have reached its limit', () => {
+  expect(loggedAfterStoreMs(1_000, 2_000, 2_010)).toBe(2_000);
+  expect(loggedAfterStoreMs(1_000, 2_000, 31_000)).toBe(1_000);
+  expect(loggedAfterStoreMs(-Infinity, 2_000, 2_010)).toBe(-Infinity);
 });

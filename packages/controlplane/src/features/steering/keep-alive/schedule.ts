@@ -1,6 +1,6 @@
 /** Decides which renewals also go through the log, and for how long. Pure, so that the simulation can use it. */
 import { LEASE_DEFAULT_MS } from '@flotilla/shared/schema';
-import { RENEW_EVERY_MS } from '../../../limits.ts';
+import { RENEW_EVERY_MS, STORE_ABSENT_MAX_MS } from '../../../limits.ts';
 import { clusterLevel, type ReadonlyState } from '../../../state-machine/index.ts';
 import { steeringOf } from '../../configuration/state/index.ts';
 
@@ -60,4 +60,13 @@ export function isKeepAliveMissed(
 export function fallbackFields(state: ReadonlyState, hasStore: boolean): { readonly minTtlMs?: number } {
   const isShort = steeringOf(state).leaseMs < LEASE_DEFAULT_MS;
   return hasStore && isShort && clusterLevel(state) >= 7 ? { minTtlMs: LEASE_DEFAULT_MS } : {};
+}
+
+/**
+ * Returns the new start of the limit on keep-alives after the database has stored a renewal. A node whose disk hangs
+ * cannot see whether the lease still existed then. The renewal therefore counts only if it was stored well before the
+ * previous limit: until then only votes can end the lease, and those also end the acknowledgements.
+ */
+export function loggedAfterStoreMs(loggedMs: number, proposedMs: number, nowMs: number): number {
+  return nowMs - loggedMs < STORE_ABSENT_MAX_MS / 2 ? Math.max(loggedMs, proposedMs) : loggedMs;
 }

@@ -7,7 +7,7 @@ import { ClusterStateMachine } from '../../../state-machine/index.ts';
 import { TEST_PINS_MAX_COUNT, type TestCommand } from '../../../state-machine/testing/log.ts';
 import { Holder } from '../keep-alive/holder.ts';
 import type { KeepAlive } from '../keep-alive/protocol.ts';
-import { fallbackFields, isKeepAliveMissed, isLogRenewalDue } from '../keep-alive/schedule.ts';
+import { fallbackFields, isKeepAliveMissed, isLogRenewalDue, loggedAfterStoreMs } from '../keep-alive/schedule.ts';
 import { leaseView } from '../keep-alive/view.ts';
 import { Voter } from '../keep-alive/voter.ts';
 import { ownLeases, renewedUntil, steeredAddresses } from '../agent-view.ts';
@@ -175,13 +175,16 @@ export class LeaseNode {
     const isMissed = isKeepAliveMissed(this.#last, this.#sentMs, this.#everyMs, atMs);
     const fallback = isMissed ? fallbackFields(state, hasStore) : undefined;
     this.#renewingUntilMs.push(nowMs + Math.max(ttlMs, fallback?.minTtlMs ?? 0));
-    this.#propose({ type: 'lease.renew', items: [{ name, token }], ...fallback }, () => {
+    const onStored = (): void =>
+      void this.#loggedMs.set(token, loggedAfterStoreMs(this.#loggedMs.get(token) ?? -Infinity, atMs, this.#clockMs));
+    const onApplied = (): void => {
       this.#renewingUntilMs.shift();
       const renewed = renewedUntil(this.#machine.state, this, { requested: [token], atMs });
       if (renewed === null) return;
       this.#loggedMs.set(token, Math.max(atMs, this.#loggedMs.get(token) ?? -Infinity));
       this.#rely(renewed.tokens, renewed.untilMs);
-    });
+    };
+    this.#propose({ type: 'lease.renew', items: [{ name, token }], ...fallback }, onApplied, onStored);
   }
 
   #vote(): void {
@@ -189,9 +192,10 @@ export class LeaseNode {
     if (waitMs < this.#everyMs) this.#world.after(Math.ceil(waitMs) + 1, () => this.whenAwake(() => this.#vote()));
   }
 
-  #propose(command: TestCommand, onApplied?: () => void): void {
+  #propose(command: TestCommand, onApplied?: () => void, onStored?: () => void): void {
     const world = this.#world;
     const onCommit = (): void => {
+      if (world.hasStore) onStored?.();
       if (onApplied !== undefined) this.#awaited.push(onApplied);
       if (this.isRunning) this.#apply();
     };

@@ -208,10 +208,13 @@ class Schedule {
   /** Cuts all nodes off from the database, and adds a new node that can reach it. */
   #loseStore(): void {
     const { world } = this;
-    for (const node of world.running)
-      node.mutedUntilMs = node.behindUntilMs = world.nowMs + STORE_ABSENT_MAX_MS + 3_000;
+    for (const node of world.running) {
+      node.mutedUntilMs = world.nowMs + STORE_ABSENT_MAX_MS + 3_000;
+      // The database then stores renewals of a holder that has not yet seen the end of its lease.
+      node.behindUntilMs = node.mutedUntilMs + 2_000;
+    }
     this.#join(null, FEATURE_LEVEL);
-    world.run(STORE_ABSENT_MAX_MS + 3_000);
+    world.run(STORE_ABSENT_MAX_MS + 5_000);
   }
 
   /** Grows the cluster, and stops the node from applying the log at about the time that it proposes new terms. */
