@@ -105,6 +105,17 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     lastsMs: FAILURE_MS,
     limitsMs: GIVES_WAY,
   },
+  'the machine freezes after it has replicated a large entry': {
+    inject(target) {
+      const { thread, host, machine } = target.node;
+      // Only the size matters, so the state machine may reject the entry.
+      thread.post(() => host.raft.propose(new Uint8Array(8 * 1024 * 1024)).catch(() => undefined));
+      machine.world.after(100, () => freeze(target));
+    },
+    role: 'leader',
+    lastsMs: FAILURE_MS,
+    limitsMs: { ...GIVES_WAY, 'no writes': 3_000 },
+  },
   // The proxy threads still serve the address, so moving it is less urgent.
   'the control thread hangs': {
     inject: ({ node }) => block(node),

@@ -68,9 +68,6 @@ const MIB = 1024 * KIB;
 /** Memory overhead of an entry in addition to its data, so that byte limits also bound empty entries. */
 export const ENTRY_OVERHEAD_BYTES = 64;
 
-/** Only this many stalls in a row extend a timeout, or an overloaded replica would never notice a lost peer or disk. */
-export const EXCUSED_STALLS_MAX_COUNT = 8;
-
 export const DEFAULT_CORE_CONFIG: CoreConfig = {
   heartbeatMs: 100,
   electionMinMs: 400,

@@ -157,6 +157,8 @@ export function describeEvent(event: Event): string {
       return `flush ${event.peer}`;
     case 'disk':
       return `disk${event.stalled ? ' stalled' : ''}${event.full ? ' full' : ''}`;
+    case 'heartbeat-lane':
+      return `heartbeat-lane ${event.peer} ${event.isUp ? 'up' : 'down'}`;
     case 'stall':
       return `stall ${event.gapMs} ms`;
     case 'time':

@@ -17,6 +17,8 @@ export type Event =
   | { readonly type: 'time'; readonly nowMs: number; readonly wallMs: number }
   /** The host's event loop stalled for `gapMs`. Timeouts that expired meanwhile do not indicate a failed leader. */
   | { readonly type: 'stall'; readonly nowMs: number; readonly gapMs: number }
+  /** While `isUp`, the peer sends heartbeats even if it is blocked, so heavy entries extend no timeout for it. */
+  | { readonly type: 'heartbeat-lane'; readonly nowMs: number; readonly peer: ReplicaId; readonly isUp: boolean }
   | {
       readonly type: 'receive';
       readonly nowMs: number;

@@ -7,8 +7,7 @@ const MIB = 1024 * 1024;
 /** Longer than any election timeout, but shorter than the grace period for a 10 MiB entry. */
 const LONG_MS = 2_000;
 
-function withHeavyEntry(): CoreHarness {
-  const node = new CoreHarness({ hard: { term: 1 } });
+function withHeavyEntry(node = new CoreHarness({ hard: { term: 1 } })): CoreHarness {
   const heavy: AppendRequest = {
     ...(appendOf(1, [0, 0], []) as AppendRequest),
     entries: [entryOf(1, 1, new Uint8Array(10 * MIB))],
@@ -32,6 +31,16 @@ describe('a heavy entry', () => {
     const node = withHeavyEntry();
     node.step({ type: 'link-down', nowMs: node.nowMs, peer: 'b', reset: true });
     expect(advance(node, 100).core.status()).toMatchObject({ role: 'pre-candidate', leader: null });
+  });
+
+  it.each([true, false])('extends timeouts only for a peer without a heartbeat thread (connected: %s)', (isUp) => {
+    const [follower, leader] = [new CoreHarness({ hard: { term: 1 } }), new CoreHarness().elect()];
+    for (const node of [follower, leader]) {
+      for (const peer of ['b', 'c']) node.step({ type: 'heartbeat-lane', nowMs: node.nowMs, peer, isUp: true });
+      node.step({ type: 'heartbeat-lane', nowMs: node.nowMs, peer: 'b', isUp });
+    }
+    const nodes = [withHeavyEntry(follower), leader.propose(1, 10 * MIB).write()];
+    expect(nodes.map((node) => advance(node, LONG_MS).core.status().leader === null)).toEqual([isUp, isUp]);
   });
 
   it('stays leader while its followers are busy with a heavy entry', () => {

@@ -3,9 +3,10 @@
  * peers can predict this because they have the same entry. Followers therefore wait longer for the leader, and the
  * leader for its followers, in proportion to the size. Only timeouts are extended: a connection reset still triggers a
  * fast failover, and safety does not depend on timing. A peer can also announce other blocking work, see
- * `driver/busy.ts`.
+ * `driver/busy.ts`. Neither extends the timeouts for a peer whose heartbeat thread is connected.
  */
 import { entryBytes } from './log.ts';
+import { isVoter } from './quorum.ts';
 import { resetElectionDeadline } from './roles.ts';
 import type { Leadership, RaftState } from './state.ts';
 import type { Entry, ReplicaId } from './types.ts';
@@ -24,7 +25,7 @@ function neededMs(s: RaftState, entries: readonly Entry[]): number {
 /** Extends a follower's election deadline by the time needed to apply `entries`. */
 export function extendElectionDeadline(s: RaftState, entries: readonly Entry[]): void {
   const neededUntilMs = s.nowMs + neededMs(s, entries);
-  if (neededUntilMs === s.nowMs) return;
+  if (neededUntilMs === s.nowMs || (s.leader !== null && s.heartbeatLanes.has(s.leader))) return;
   s.leaderGraceUntilMs = Math.max(s.leaderGraceUntilMs, neededUntilMs);
   s.electionDeadlineMs = Math.max(s.electionDeadlineMs, s.leaderGraceUntilMs);
 }
@@ -32,7 +33,9 @@ export function extendElectionDeadline(s: RaftState, entries: readonly Entry[]):
 /** Extends the leader's CheckQuorum deadline by the time needed to apply `entries`. */
 export function extendQuorumDeadline(s: RaftState, leading: Leadership, entries: readonly Entry[]): void {
   const neededUntilMs = s.nowMs + neededMs(s, entries);
-  if (neededUntilMs > s.nowMs) leading.quorumGraceMs = Math.max(leading.quorumGraceMs, neededUntilMs);
+  if (neededUntilMs === s.nowMs) return;
+  const needsGrace = (id: ReplicaId): boolean => isVoter(s.conf, id) && !s.heartbeatLanes.has(id);
+  if (leading.progress.keys().some(needsGrace)) leading.quorumGraceMs = Math.max(leading.quorumGraceMs, neededUntilMs);
 }
 
 /** Whether the leader has just reported that it is busy. An announcement alone does not show that it is still alive. */

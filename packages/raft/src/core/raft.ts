@@ -4,7 +4,6 @@
  */
 import { deliverCommitted, handleApplied } from './applying.ts';
 import { assert, InvariantError } from './assert.ts';
-import { EXCUSED_STALLS_MAX_COUNT } from './config.ts';
 import { recordReport } from './digests.ts';
 import { handlePersisted, takeWrite } from './durability.ts';
 import type { Effect } from './effects.ts';
@@ -198,6 +197,10 @@ function handle(s: RaftState, event: Event): void {
       return;
     case 'link-down':
       return handleLinkDown(s, event.peer, event.reset);
+    case 'heartbeat-lane':
+      if (event.isUp) s.heartbeatLanes.add(event.peer);
+      else s.heartbeatLanes.delete(event.peer);
+      return;
     case 'suspect':
       return suspectLeader(s, event.peer);
     case 'link-up':
@@ -218,7 +221,7 @@ function handleTime(s: RaftState): void {
   expireForwardedReads(s);
   if (s.leading === null) {
     if (s.nowMs < s.electionDeadlineMs) return;
-    s.stallCount = 0;
+    s.timedOutAtMs = s.nowMs;
     return handleElectionTimeout(s);
   }
   if (s.nowMs >= s.leading.commitDueMs) broadcastCommit(s, s.leading);
@@ -231,9 +234,8 @@ function handleTime(s: RaftState): void {
 /** Handles a local stall. Timeouts of peers are reset, but a leader may have been replaced meanwhile. */
 function handleStall(s: RaftState, gapMs: number): void {
   const contactMs = s.leading === null ? Math.max(s.leaderContactMs, s.leaderBusyAtMs) : quorumContactMs(s, s.leading);
-  s.stallCount = contactMs >= s.stalledAtMs ? 1 : s.stallCount + 1;
-  s.stalledAtMs = s.nowMs;
-  const isExcused = s.stallCount <= EXCUSED_STALLS_MAX_COUNT;
+  s.blocked.record(s.nowMs, gapMs);
+  const isExcused = s.blocked.excusesLatest(Math.max(contactMs, s.timedOutAtMs));
   if (s.leading === null) {
     if (isExcused) resetElectionDeadline(s);
     return;

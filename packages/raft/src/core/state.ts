@@ -2,6 +2,7 @@
  * The state of a replica, without behavior. Each field names the files in this folder that write it. If none is named,
  * the field is set once at creation. invariants.ts checks the invariants.
  */
+import { BlockedTime } from './blocked-time.ts';
 import { resolveConfig, type CoreConfig } from './config.ts';
 import type { Effect } from './effects.ts';
 import { assert } from './assert.ts';
@@ -205,9 +206,12 @@ export interface RaftState {
   leaderBusyUntilMs: number;
   /** Time of the current leader's latest `busy` message. Written by grace-periods.ts and roles.ts. */
   leaderBusyAtMs: number;
-  /** Time of the latest local stall, and how many occurred without a contact or timeout in between. Written by raft.ts. */
-  stalledAtMs: number;
-  stallCount: number;
+  /** The peers that send heartbeats even while they are blocked. Written by raft.ts. */
+  readonly heartbeatLanes: Set<ReplicaId>;
+  /** The stalls that the host has reported. Written by raft.ts. */
+  readonly blocked: BlockedTime;
+  /** Time of the latest election timeout. Written by raft.ts. */
+  timedOutAtMs: number;
   /** Time of the last contact with the leader, or -Infinity if there was none. Written by raft.ts. */
   leaderContactMs: number;
   /** Leader-only state. Non-null exactly when the role is leader. Written by roles.ts. */
@@ -303,8 +307,9 @@ export function createState(options: CoreOptions): RaftState {
     leaderGraceUntilMs: 0,
     leaderBusyUntilMs: 0,
     leaderBusyAtMs: -Infinity,
-    stalledAtMs: -Infinity,
-    stallCount: 0,
+    heartbeatLanes: new Set(),
+    blocked: new BlockedTime(),
+    timedOutAtMs: -Infinity,
     leaderContactMs: -Infinity,
     leading: null,
     readSeq: 0,

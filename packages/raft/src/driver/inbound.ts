@@ -3,11 +3,13 @@ import type { Event } from '../core/events.ts';
 import type { Links } from './links.ts';
 import type { Clock, TransportHandlers } from './ports.ts';
 import type { Snapshots } from './snapshots.ts';
+import type { Ticker } from './ticker.ts';
 
 export interface InboundOptions {
   readonly clock: Clock;
   readonly links: Links;
   readonly snapshots: Snapshots;
+  readonly ticker: Ticker;
   enqueue(event: Event): void;
 }
 
@@ -27,6 +29,8 @@ export function inbound(options: InboundOptions): TransportHandlers {
       links.down(peer);
       options.enqueue({ type: 'link-down', nowMs: clock.nowMs(), peer, reset });
     },
+    blocked: options.ticker.blocked,
+    onHeartbeatLane: (peer, isUp) => options.enqueue({ type: 'heartbeat-lane', nowMs: clock.nowMs(), peer, isUp }),
     onSnapshot: (stream) => snapshots.receive(stream),
   };
 }

@@ -2,7 +2,7 @@
  * Performs writes one at a time and in order. Writes that queue up during a synced batch are merged into the next one
  * (group commit). The effects that a write releases are performed only when its batch is durable.
  */
-import { EXCUSED_STALLS_MAX_COUNT } from '../core/config.ts';
+import type { BlockedTime } from '../core/blocked-time.ts';
 import { entryBytes } from '../codec/entries.ts';
 import type { Effect } from '../core/effects.ts';
 import { PERSIST_BYTES_PER_MS, PERSIST_MERGE_MAX_BYTES, PERSIST_MERGE_MAX_COUNT } from './limits.ts';
@@ -26,8 +26,6 @@ export class Persister {
   /** Start time of the batch in flight, or null if there is none. */
   #writingSinceMs: number | null = null;
   #writingBytes = 0;
-  /** Number of event loop stalls since the batch in flight was started. */
-  #stallCount = 0;
   /** Durable batches that have not been passed to `onDurable` yet, oldest first. */
   readonly #finished: (readonly Persist[])[] = [];
   #delivering = false;
@@ -53,15 +51,9 @@ export class Persister {
   }
 
   /** Age of the write in flight minus an allowance for its size, or 0 if there is none. */
-  overdueMs(nowMs: number): number {
+  overdueMs(nowMs: number, blocked: BlockedTime): number {
     if (this.#writingSinceMs === null) return 0;
-    return Math.max(0, nowMs - this.#writingSinceMs - this.#writingBytes / PERSIST_BYTES_PER_MS);
-  }
-
-  /** A blocked event loop cannot notice that a write has finished, so that time must not count against the disk. */
-  discountStall(gapMs: number): void {
-    if (this.#writingSinceMs === null || ++this.#stallCount > EXCUSED_STALLS_MAX_COUNT) return;
-    this.#writingSinceMs = Math.min(this.#writingSinceMs + gapMs, this.#options.clock.nowMs());
+    return Math.max(0, blocked.waitedMs(this.#writingSinceMs, nowMs) - this.#writingBytes / PERSIST_BYTES_PER_MS);
   }
 
   /** Whether a received snapshot is queued or being installed. If so, the previous snapshot can no longer be read. */
@@ -94,7 +86,6 @@ export class Persister {
     const { clock, metrics, storage } = this.#options;
     const startedMs = clock.nowMs();
     this.#writingSinceMs = startedMs;
-    this.#stallCount = 0;
     this.#writingBytes = batch.append.reduce((sum, entry) => sum + entryBytes(entry), 0);
     storage.persist(batch).then(
       () => {

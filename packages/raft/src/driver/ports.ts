@@ -2,6 +2,7 @@
  * The interfaces that the driver needs for storage, transport and the state machine. The real implementations are in
  * `storage/`, `transport/` and the caller's code. `testing/` has in-memory ones and the conformance suites.
  */
+import type { BlockedTime } from '../core/blocked-time.ts';
 import type { Message } from '../core/messages.ts';
 import type { Lane } from '../core/effects.ts';
 import type { ConfState, Entry, EntryRow, HardState, Index, ReplicaId, SnapshotMeta, Term } from '../core/types.ts';
@@ -89,6 +90,10 @@ export interface PeerAddress extends Place {
 }
 
 export interface TransportHandlers {
+  /** The stalls of this thread, which must not count against a connection. */
+  readonly blocked?: BlockedTime;
+  /** Reports whether the peer's heartbeat thread is connected to this node. */
+  onHeartbeatLane?(peer: ReplicaId, isUp: boolean): void;
   onMessage(from: ReplicaId, message: Message): void;
   onLinkUp(peer: ReplicaId): void;
   /** `reset` means that the peer's kernel refused or reset the connection, so its process is gone. */

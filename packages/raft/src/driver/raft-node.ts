@@ -145,6 +145,12 @@ export class RaftNode {
     return this.#busy.begin();
   }
 
+  /** How much of the last `withinMs` must not count against a peer, because this thread was blocked. */
+  blockedMs(withinMs: number): number {
+    const nowMs = this.#runtime.clock.nowMs();
+    return this.#runtime.ticker.blocked.excusedMs(nowMs - withinMs, nowMs);
+  }
+
   /**
    * Reports that a member is unresponsive. If it is the leader, this replica does not wait for the election timeout. The
    * leader is replaced only if a majority suspects it.

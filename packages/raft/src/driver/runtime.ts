@@ -46,6 +46,7 @@ export class Runtime {
   readonly disk: DiskWatch;
   readonly persister: Persister;
   readonly links: Links;
+  readonly ticker: Ticker;
   role: RoleChange = { role: 'follower', term: 0, leader: null };
   /** The latest configuration that the core reported. */
   conf: ConfState;
@@ -57,7 +58,6 @@ export class Runtime {
   readonly #logger: RaftLogger;
   readonly #metrics: RaftMetrics;
   readonly #emit: Emit;
-  readonly #ticker: Ticker;
   readonly #confs: ConfHistory;
   #queue: Event[] = [];
   #draining = false;
@@ -128,7 +128,7 @@ export class Runtime {
       stallMs: options.diskStallMs ?? config.electionMaxMs,
       minFreeBytes: options.minFreeBytes ?? limits.FREE_SPACE_MIN_BYTES,
     });
-    this.#ticker = new Ticker(this.clock, config.heartbeatMs, {
+    this.ticker = new Ticker(this.clock, config.heartbeatMs, {
       onArmed: (inMs) => transport.expectTurn?.(inMs),
       onStall: (gapMs) => this.#stalled(gapMs),
       onTime: () => {
@@ -156,7 +156,7 @@ export class Runtime {
   async start(): Promise<void> {
     const { transport, recovered } = this.#options;
     transport.muteStallHeartbeats?.(true);
-    this.#ticker.start();
+    this.ticker.start();
     if (recovered.snapshot !== null) {
       await this.snapshots.restore(recovered.snapshot);
       this.applier.beginAfter(recovered.snapshot);
@@ -187,7 +187,7 @@ export class Runtime {
     if (this.#stopped) return;
     this.#stopped = true;
     this.#options.transport.muteStallHeartbeats?.(true);
-    this.#ticker.stop();
+    this.ticker.stop();
     this.applier.stop();
     this.proposals.stop();
     this.reads.stop();
@@ -235,7 +235,7 @@ export class Runtime {
       this.fail(error);
     } finally {
       this.#draining = false;
-      this.#ticker.update();
+      this.ticker.update();
     }
   }
 
@@ -293,7 +293,7 @@ export class Runtime {
           this.#emit('diverged', effect);
           break;
         case 'wake-at':
-          this.#ticker.wakeAt(effect.atMs);
+          this.ticker.wakeAt(effect.atMs);
           break;
         case 'halt':
           this.fail(new RaftError('STOPPED', `invariant broken: ${effect.reason}`));
@@ -378,7 +378,6 @@ export class Runtime {
     this.#metrics.stallMs?.(gapMs);
     this.#logger[stallLogLevel(gapMs, process.uptime() * 1000)]({ gapMs: Math.round(gapMs) }, 'the event loop stalled');
     if (!this.started) return;
-    this.persister.discountStall(gapMs);
     this.enqueue({ type: 'stall', nowMs: this.clock.nowMs(), gapMs });
   }
 
@@ -393,7 +392,7 @@ export class Runtime {
     this.proposals.expire(nowMs, this.view);
     this.reads.sweep(nowMs, false, this.view);
     if (!this.started) return;
-    const disk = this.disk.check(nowMs, this.persister.overdueMs(nowMs), this.persister.isWriting);
+    const disk = this.disk.check(nowMs, this.persister.overdueMs(nowMs, this.ticker.blocked), this.persister.isWriting);
     if (disk) this.#queue.push({ type: 'disk', nowMs, ...disk });
     this.#drain();
   }

@@ -246,6 +246,16 @@ test('does not count a blocked event loop as a stalled write', async () => {
   expect(node.status().disk.stalled).toBe(true);
 });
 
+test('accounts for a stall once, both before and after its timer has handled it', async () => {
+  const { node, pass, clock } = await idleNode(['n1#a']);
+  expect(node.blockedMs(1_000)).toBe(0);
+  clock.fire(clock.nowMs() + 3_000);
+  const blockedMs = node.blockedMs(4_000);
+  expect(blockedMs).toBeGreaterThan(2_900);
+  await pass(100);
+  expect([node.blockedMs(4_000), node.blockedMs(600), node.blockedMs(100)]).toEqual([blockedMs, 500, 0]);
+});
+
 test('notices a stalled write although the event loop is blocked again and again', async () => {
   const { node, disk, pass, clock } = await idleNode(['n1#a']);
   disk.beforeWrite = () => new Promise(() => undefined);

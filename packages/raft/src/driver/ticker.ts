@@ -6,6 +6,7 @@
  * The timer is always due within one heartbeat interval and a margin, so that it detects stalls and `update` never
  * goes uncalled for long. Each event postpones it, so it rarely wakes a follower that receives heartbeats.
  */
+import { BlockedTime } from '../core/blocked-time.ts';
 import { HOUSEKEEPING_EVERY_MS } from './limits.ts';
 import type { Clock, TimerHandle } from './ports.ts';
 
@@ -23,6 +24,7 @@ export interface TickerHandlers {
 }
 
 export class Ticker {
+  readonly blocked = new BlockedTime((nowMs) => this.#gapMs(nowMs));
   readonly #clock: Clock;
   readonly #handlers: TickerHandlers;
   readonly #heartbeatMs: number;
@@ -31,6 +33,8 @@ export class Ticker {
   #dueMs = 0;
   /** The last time before `#dueMs` at which the event loop was seen running. */
   #runningAtMs = 0;
+  /** All stalls before this time have been recorded. */
+  #checkedAtMs = -Infinity;
   #wakeAtMs = Infinity;
   #housekeepingAtMs = Infinity;
   #running = false;
@@ -84,15 +88,24 @@ export class Ticker {
     this.#timer = this.#clock.setTimer(dueMs, () => this.#fired());
   }
 
+  /** The length of the stall that has not been recorded yet, or 0. */
+  #gapMs(nowMs: number): number {
+    if (!this.#running || nowMs - Math.max(this.#dueMs, this.#checkedAtMs) <= this.#heartbeatMs) return 0;
+    // The stall may have begun long before the timer was due.
+    return nowMs - Math.max(this.#checkedAtMs, Math.min(this.#dueMs, this.#runningAtMs + HOUSEKEEPING_EVERY_MS));
+  }
+
   #fired(): void {
     this.#timer = null;
     this.#clock.immediate(() => {
       if (!this.#running) return;
       // The stall may also have begun after the timer fired, and then the sockets have not been read since.
       const nowMs = this.#clock.nowMs();
-      if (nowMs - this.#dueMs > this.#heartbeatMs) {
-        // The stall may have begun long before the timer was due.
-        this.#handlers.onStall(nowMs - Math.min(this.#dueMs, this.#runningAtMs + HOUSEKEEPING_EVERY_MS));
+      const gapMs = this.#gapMs(nowMs);
+      this.#checkedAtMs = nowMs;
+      if (gapMs > 0) {
+        this.blocked.record(nowMs, gapMs);
+        this.#handlers.onStall(gapMs);
       }
       if (this.#wakeAtMs <= nowMs) {
         this.#wakeAtMs = Infinity;

@@ -1,4 +1,5 @@
 /** Sends pings and closes idle connections, except while a stall on either side explains the lack of data. */
+import { BlockedTime } from '../core/blocked-time.ts';
 import type { Message } from '../core/messages.ts';
 import type { ReplicaId } from '../core/types.ts';
 import type { Clock, TimerHandle } from '../driver/ports.ts';
@@ -39,12 +40,14 @@ interface BusyPeer {
 }
 
 export class ConnectionWatch {
+  /** The driver's account. A blocked thread sends no pings, so it cannot expect pongs for that time. */
+  blocked: BlockedTime | undefined;
   readonly #clock: Clock;
   readonly #peers: ReadonlyMap<ReplicaId, Peer>;
   readonly #accepted: ReadonlySet<Accepted>;
   readonly #busy = new Map<ReplicaId, BusyPeer>();
-  /** A blocked process sends no pings, so it cannot expect pongs right afterwards. */
-  #ownGraceUntilMs = 0;
+  /** Used while there is no driver, such as during formation. */
+  readonly #ownBlocked = new BlockedTime();
   #searchAtMs = 0;
   #searchCount = 0;
   #timer: TimerHandle | null = null;
@@ -65,7 +68,7 @@ export class ConnectionWatch {
       clock.immediate(() => {
         if (this.#isStopped) return;
         const nowMs = clock.nowMs();
-        if (nowMs - dueMs > PING_EVERY_MS) this.#ownGraceUntilMs = nowMs + IDLE_TIMEOUT_MS;
+        if (!this.blocked && nowMs - dueMs > PING_EVERY_MS) this.#ownBlocked.record(nowMs, nowMs - dueMs);
         this.#check(nowMs);
         this.start();
       });
@@ -99,8 +102,9 @@ export class ConnectionWatch {
 
   #check(nowMs: number): void {
     for (const [peer, { graceUntilMs }] of this.#busy) if (graceUntilMs <= nowMs) this.#busy.delete(peer);
-    const wasStalled = nowMs < this.#ownGraceUntilMs;
-    for (const [replica, peer] of this.#peers) peer.watch(nowMs, wasStalled || this.#busy.has(replica));
+    const blocked = this.blocked ?? this.#ownBlocked;
+    const idleMs = ({ lastReceivedMs }: Connection): number => blocked.waitedMs(lastReceivedMs, nowMs);
+    for (const [replica, peer] of this.#peers) peer.watch(nowMs, this.#busy.has(replica) ? () => 0 : idleMs);
     if (nowMs >= this.#searchAtMs) {
       // If this node has moved while all voters changed, the leader is a standby peer that cannot find it.
       const standby = [...this.#peers.values()].filter((peer) => peer.isStandby);
@@ -110,8 +114,8 @@ export class ConnectionWatch {
     for (const accepted of [...this.#accepted]) {
       const { connection, hello, pongedMs } = accepted;
       const slackMs = this.#peers.get(hello.from)?.slackMs ?? 0;
-      const isIdle = nowMs - connection.lastReceivedMs > IDLE_TIMEOUTS_MS[hello.channel] + slackMs;
-      if (isIdle && !wasStalled && this.#busy.size === 0) connection.close('silent');
+      const isIdle = idleMs(connection) > IDLE_TIMEOUTS_MS[hello.channel] + slackMs;
+      if (isIdle && this.#busy.size === 0) connection.close('silent');
       // On a slow link, the peer's ping waits behind its large messages for longer than the peer waits for a pong.
       else if (pongedMs !== null && connection.lastReceivedMs - pongedMs > PING_EVERY_MS) pong(accepted);
     }

@@ -94,10 +94,10 @@ export class LaneDialer {
   }
 
   /** Called periodically by the transport. Sends pings, and closes the connection if the peer has timed out. */
-  watch(nowMs: number, isPeerBusy: boolean, slackMs = 0): void {
+  watch(nowMs: number, idleMs: (connection: Connection) => number, slackMs = 0): void {
     const connection = this.#connection;
     if (connection === null) return;
-    if (!isPeerBusy && nowMs - connection.lastReceivedMs > IDLE_TIMEOUT_MS + slackMs) {
+    if (idleMs(connection) > IDLE_TIMEOUT_MS + slackMs) {
       connection.close('silent');
     } else if (pingPeriod(nowMs, slackMs) > pingPeriod(this.#pingedMs, slackMs)) {
       this.#pingedMs = nowMs;

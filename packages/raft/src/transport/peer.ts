@@ -5,6 +5,7 @@
 import type { Lane } from '../core/effects.ts';
 import type { ReplicaId } from '../core/types.ts';
 import type { PeerAddress, TransportHandlers } from '../driver/ports.ts';
+import type { Connection } from './connection.ts';
 import type { LocalIdentity } from './identity.ts';
 import { LaneDialer } from './lane-dialer.ts';
 import * as limits from './limits.ts';
@@ -59,11 +60,11 @@ export class Peer {
     this.#dial();
   }
 
-  watch(nowMs: number, isBusy: boolean): void {
+  watch(nowMs: number, idleMs: (connection: Connection) => number): void {
     if (!this.#isDialing) return;
     if (this.isStandby && nowMs > this.#neededUntilMs) return this.disconnect();
-    this.control.watch(nowMs, isBusy, this.slackMs);
-    this.bulk.watch(nowMs, isBusy, this.slackMs);
+    this.control.watch(nowMs, idleMs, this.slackMs);
+    this.bulk.watch(nowMs, idleMs, this.slackMs);
   }
 
   /**

@@ -163,7 +163,9 @@ export class TcpTransport implements Transport {
 
   async start(handlers: TransportHandlers): Promise<void> {
     await this.listen();
+    this.#watch.blocked = handlers.blocked;
     this.#handlers = {
+      onHeartbeatLane: (peer, isUp) => handlers.onHeartbeatLane?.(peer, isUp),
       onMessage: (from, message) => handlers.onMessage(from, message),
       onSnapshot: (inbound) => handlers.onSnapshot(inbound),
       onLinkUp: (peer) => {
@@ -318,12 +320,18 @@ export class TcpTransport implements Transport {
     return true;
   }
 
+  #reportHeartbeatLane(peer: ReplicaId): void {
+    const isUp = this.#accepted.values().some(({ hello }) => hello.from === peer && hello.channel === 'heartbeat');
+    this.#handlers?.onHeartbeatLane?.(peer, isUp);
+  }
+
   #accept(connection: Connection, hello: Hello): void {
     const { from, channel } = hello;
     const snapshot = channel === 'snapshot';
     if (channel === 'heartbeat') connection.socket.setKeepAlive(true, limits.TCP_KEEP_ALIVE_MS);
     const accepted: Accepted = { connection, hello, pongedMs: null };
     this.#accepted.add(accepted);
+    if (channel === 'heartbeat') this.#reportHeartbeatLane(from);
     const control = channel === 'control' || channel === 'formation';
     connection.admit(
       control ? limits.FRAME_CONTROL_MAX_BYTES : limits.FRAME_BULK_MAX_BYTES,
@@ -337,6 +345,7 @@ export class TcpTransport implements Transport {
       onFrame,
       onClosed: (cause) => {
         this.#accepted.delete(accepted);
+        if (channel === 'heartbeat') this.#reportHeartbeatLane(from);
         if (cause === 'protocol') this.#local.refusals.note('PROTOCOL', 'in', { peer: from });
         onClosed(cause);
       },

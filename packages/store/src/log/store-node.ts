@@ -207,6 +207,10 @@ export class StoreNode implements ReplicatedLog {
 
   flushLearners(): void {}
 
+  blockedMs(withinMs: number): number {
+    return this.#raft.blockedMs(withinMs);
+  }
+
   saveSnapshot(): Promise<void> {
     return this.#raft.saveSnapshot();
   }

@@ -8,7 +8,7 @@ import { isStalled, STALLED_REASON } from '../../state/members.ts';
 import { Departures } from './departures.ts';
 import { drainStep } from './drain.ts';
 import type { Fencing } from './fencing.ts';
-import { countsAsAlive, OverdueMembers } from './liveness.ts';
+import { countsAsAlive } from './liveness.ts';
 import { MemberExpiry } from './member-expiry.ts';
 import { changeMembers } from './membership.ts';
 import { replaceFenced } from './replacement.ts';
@@ -29,7 +29,6 @@ export function membershipLeaderTasks(options: MembershipTaskOptions): LeaderTas
   const { host, fencing, log } = options;
   const expiry = new MemberExpiry(host, options.forgetAfterMs);
   const departures = new Departures(host, options.forgetAfterMs, log);
-  const overdue = new OverdueMembers();
   const replace = async (): Promise<void> => {
     const id = await replaceFenced(host);
     if (id !== null) log.warn({ id }, 'replacing a fenced replica with a new one');
@@ -49,7 +48,7 @@ export function membershipLeaderTasks(options: MembershipTaskOptions): LeaderTas
   };
   return [
     { phase: 'members', run: () => fencing.run() },
-    { phase: 'members', run: (leaderSinceMs) => updateLiveness(host, overdue, leaderSinceMs) },
+    { phase: 'members', run: (leaderSinceMs) => updateLiveness(host, leaderSinceMs) },
     { phase: 'members', run: () => advanceDrains(options) },
     { run: replace },
     { run: changeVoters },
@@ -58,20 +57,19 @@ export function membershipLeaderTasks(options: MembershipTaskOptions): LeaderTas
   ];
 }
 
-async function updateLiveness(host: ClusterHost, overdue: OverdueMembers, leaderSinceMs: number): Promise<void> {
+async function updateLiveness(host: ClusterHost, leaderSinceMs: number): Promise<void> {
   const { peers, linked } = host.status();
   const silentMs = new Map(peers.map((peer) => [peer.id, peer.silentMs]));
-  const awaited = overdue.awaited(silentMs, performance.now());
   const items: { id: string; alive: boolean }[] = [];
   const stopped: MemberRow[] = [];
   for (const [id, row] of host.state.members.entries()) {
     const facts = {
       wasAlive: row.alive,
       silentMs: silentMs.get(row.replica) ?? Infinity,
+      blockedMs: host.raft.blockedMs(silentMs.get(row.replica) ?? 0),
       linked: linked.includes(row.replica),
       leaderForMs: performance.now() - leaderSinceMs,
     };
-    if (row.alive && facts.linked && awaited.has(row.replica)) continue;
     const alive = id === host.nodeId || (countsAsAlive(facts) && !isStalled(row));
     if (id !== host.nodeId && isStalled(row) && !countsAsAlive({ ...facts, wasAlive: true })) stopped.push(row);
     if (alive !== row.alive) items.push({ id, alive });

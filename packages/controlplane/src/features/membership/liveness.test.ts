@@ -1,7 +1,7 @@
 /** Tests when the leader considers a member alive, including after a leader change. */
 import { expect, it } from 'vitest';
 import { LIVENESS_TIMEOUT_MS, LIVENESS_UNLINKED_MS } from '../../limits.ts';
-import { countsAsAlive, OverdueMembers } from './liveness.ts';
+import { countsAsAlive } from './liveness.ts';
 
 it('declares an unresponsive member dead after a timeout, which is shorter if it is disconnected', () => {
   const alive = { wasAlive: true, leaderForMs: 60_000 };
@@ -19,10 +19,9 @@ it('keeps a dead member dead after a leader change until it responds to the new 
 });
 
 it('waits for a response after each stall of the leader, but not for a member that times out while it runs', () => {
-  const overdue = new OverdueMembers();
-  const isAwaited = (respondedMs: number, nowMs: number) =>
-    overdue.awaited(new Map([['a', nowMs - respondedMs]]), nowMs).has('a');
-  expect([isAwaited(0, 100), isAwaited(0, 5_000), isAwaited(0, 5_500)]).toEqual([false, true, true]);
-  expect([isAwaited(5_600, 10_000), isAwaited(5_600, 11_000)]).toEqual([true, false]);
-  expect([isAwaited(20_000, 21_500), isAwaited(20_000, 20_000 + LIVENESS_TIMEOUT_MS)]).toEqual([true, false]);
+  const facts = { wasAlive: true, linked: true, leaderForMs: 60_000, blockedMs: 5_000 };
+  expect(countsAsAlive({ ...facts, silentMs: 5_500 })).toBe(true);
+  expect(countsAsAlive({ ...facts, silentMs: 5_000 + LIVENESS_TIMEOUT_MS })).toBe(false);
+  expect(countsAsAlive({ ...facts, silentMs: 5_500, wasAlive: false })).toBe(false);
+  expect(countsAsAlive({ ...facts, silentMs: 5_500, linked: false })).toBe(false);
 });
