@@ -3,11 +3,15 @@
  * because it replaces the global clocks and timers.
  */
 import { SeededRandom } from '../harness/random.ts';
-import { DEPLOYMENT_SITUATIONS, playDeployment } from './deployment.ts';
-import { CHANGES, FAULTS, REPAIRS } from './events.ts';
-import { LARGE_SITUATIONS } from './observers.ts';
-import { Scenario, SITUATIONS } from './scenario.ts';
-import { AFFINITIES, LARGE_SHAPES, POLICIES, type Setup, SHAPES, World } from './world.ts';
+import { replaceAlignedInterval } from './aligned-interval.ts';
+import type { Setup } from './world.ts';
+
+replaceAlignedInterval();
+const { DEPLOYMENT_SITUATIONS, playDeployment } = await import('./deployment.ts');
+const { CHANGES, FAULTS, REPAIRS } = await import('./events.ts');
+const { LARGE_SITUATIONS } = await import('./observers.ts');
+const { Scenario, SITUATIONS } = await import('./scenario.ts');
+const { AFFINITIES, LARGE_SHAPES, POLICIES, SHAPES, World } = await import('./world.ts');
 
 /** After one scenario for each setup, a run continues up to this limit until every situation has occurred. */
 const SCENARIOS_MAX_COUNT = 1_000;

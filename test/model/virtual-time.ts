@@ -50,6 +50,7 @@ export class VirtualTime {
         });
         return timer;
       },
+      setImmediate: (run: () => void) => this.after(this.#owner, 0, run),
       clearTimeout: cancel,
       clearInterval: cancel,
     });

@@ -1,13 +1,17 @@
 /**
- * The simulated cluster: nodes with the real health and session code, their servers, and a log that commits while a
+ * The simulated cluster: real members with health checks and sessions, their servers, and a log that commits while a
  * majority is connected. Elections and replication are left to the simulator of Raft.
  */
 import { EventEmitter } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
-import { type ModelControl, startModelControl, TestLog, WITNESS_REASON } from '@flotilla/controlplane/testing';
+import { createRoutingControl, type SimulatedControl, TestLog, WITNESS_REASON } from '@flotilla/controlplane/testing';
 import { ModelProxy, type ModelResponse } from '@flotilla/dataplane/testing';
+import type { StateMachine } from '@flotilla/raft';
 import type { ControlToProxy } from '@flotilla/shared';
+import { createLineLogger } from '@flotilla/shared/runtime';
 import type { SeededRandom } from '../harness/random.ts';
+import { ModelReplica } from './replica.ts';
+import { settingsOf } from './settings.ts';
 import { type Process, VirtualTime } from './virtual-time.ts';
 
 export const SHAPES = { 'one node': 1, 'two nodes and a witness': 3, 'three nodes': 3, 'five nodes': 5 };
@@ -53,11 +57,13 @@ export interface Client {
 
 export class ModelNode {
   readonly id: string;
+  readonly replicaId: string;
   readonly isWitness: boolean;
   process: Process = { state: 'killed' };
   isPartitioned = false;
   isDrained = false;
-  control!: ModelControl;
+  control!: SimulatedControl['member']['options'];
+  replica!: ModelReplica;
   threads: ModelProxy[] = [];
   appliedCount = 0;
   readonly recentProbes: { readonly server: Server; readonly atMs: number }[] = [];
@@ -68,6 +74,7 @@ export class ModelNode {
 
   constructor(id: string, isWitness: boolean) {
     this.id = id;
+    this.replicaId = `${id}#1`;
     this.isWitness = isWitness;
   }
 
@@ -107,13 +114,18 @@ export class World {
     const length = { ...SHAPES, ...LARGE_SHAPES }[setup.shape];
     this.nodes = Array.from({ length }, (_, at) => new ModelNode(`n${at + 1}`, at === witnessAt));
     this.log.isChecked = false;
+    this.log.announcesApi = false;
     this.log.pass(Date.now() - this.log.nowMs);
     this.log.join(...this.nodes.map(({ id }) => id));
     if (this.isLarge && witnessAt >= 0)
       this.commit({ type: 'member.status', id: 'n3', ready: false, reasons: [WITNESS_REASON] });
     this.commit({ type: 'cluster.init', affinityKey: 'ab'.repeat(32) });
     this.configure({ path: '/ready', backends: [this.newBackend(), this.newBackend(), this.newBackend()] });
-    for (const node of this.nodes) this.start(node);
+    for (const node of this.nodes) {
+      node.appliedCount = this.log.entries.length;
+      node.config = this.config;
+      this.start(node);
+    }
   }
 
   /** True if only five nodes observe each backend. */
@@ -162,7 +174,7 @@ export class World {
     if (!result.ok) throw new Error(`${command.type} was rejected: ${JSON.stringify(result)}`);
   }
 
-  /** Does the leader's periodic work. */
+  /** Commits the true liveness of the nodes, and brings those that have returned up to date. */
   tick(): void {
     if (this.majority.length === 0) return;
     const changed = this.nodes.filter(({ id, isLinked }) => this.log.state.members.get(id)?.alive !== isLinked);
@@ -174,16 +186,9 @@ export class World {
   start(node: ModelNode): void {
     node.process = { state: 'running' };
     this.time.within(node.process, () => {
-      node.control = startModelControl({
-        nodeId: node.id,
-        witness: node.isWitness,
-        entries: this.log.entries.slice(0, node.appliedCount),
-        propose: (data) => this.#propose(node, data),
-        status: () => {
-          const leader = node.isLinked ? this.majority[0] : undefined;
-          const role = leader === node ? 'leader' : 'follower';
-          return { role, quorum: leader !== undefined, leader: leader === undefined ? null : `${leader.id}#1` };
-        },
+      const options: Parameters<typeof createRoutingControl>[0] = {
+        settings: { ...settingsOf(node.id, '127.0.0.1'), witness: node.isWitness },
+        log: createLineLogger({ node: node.id, thread: 'control' }, failOnError),
         probe: ({ port, health }, done) => {
           const server = this.servers[port - 1]!;
           node.recentProbes.push({ server, atMs: Date.now() });
@@ -193,7 +198,11 @@ export class World {
           const timer = setTimeout(() => done({ ok, latencyMs, detail: ok ? 'status 200' : 'failed' }), latencyMs);
           return () => clearTimeout(timer);
         },
-      });
+      };
+      const { member } = createRoutingControl(options, (machine) => (node.replica = this.#replicaOf(node, machine)));
+      node.control = member.options;
+      // Only in a timer do the continuations of a promise belong to this node.
+      setTimeout(() => void member.open());
       node.threads = node.isWitness ? [] : [startThread(node, 0), startThread(node, 1)];
     });
   }
@@ -212,11 +221,18 @@ export class World {
     return response;
   }
 
-  #propose(node: ModelNode, data: Uint8Array): Promise<{ result: unknown }> {
-    return new Promise((resolve, reject) => {
-      if (!this.majority.includes(node)) return void setTimeout(() => reject(new Error('no quorum')), 1_000);
-      const result = this.#append(() => this.log.append(data));
-      setTimeout(() => resolve({ result }), 10);
+  #replicaOf(node: ModelNode, machine: StateMachine): ModelReplica {
+    return new ModelReplica({
+      replica: node.replicaId,
+      voters: this.nodes.map(({ replicaId }) => replicaId),
+      machine,
+      entries: this.log.entries.slice(0, node.appliedCount),
+      leader: () => (node.isLinked ? (this.majority[0]?.replicaId ?? null) : null),
+      append: (data) => ({
+        result: this.#append(() => this.log.append(data)),
+        index: this.log.entries.length,
+        term: 1,
+      }),
     });
   }
 
@@ -229,16 +245,25 @@ export class World {
         if (entries.length === 0 || !node.isLinked) return;
         node.appliedCount += entries.length;
         node.config = this.config;
-        node.control.machine.apply(entries);
+        node.replica.apply(entries);
       });
     return write();
   }
 }
 
+function failOnError(line: string): void {
+  if (!line.includes('"level":"error"')) return;
+  console.error(line);
+  process.exitCode = 1;
+}
+
 function startThread({ control }: ModelNode, threadId: number): ModelProxy {
   const port = new EventEmitter();
   const thread = new ModelProxy((message) => void setTimeout(() => port.emit('message', message)));
-  const postMessage = (message: ControlToProxy): void => thread.receive(message);
+  const postMessage = (message: ControlToProxy): void => {
+    // The model has no connections to drain, and no statistics.
+    if (message.type !== 'drain' && message.type !== 'collect') thread.receive(message);
+  };
   control.publisher.addPort(threadId, Object.assign(port, { postMessage }) as unknown as MessagePort);
   return thread;
 }

@@ -4,11 +4,12 @@
  */
 import { deepStrictEqual } from 'node:assert';
 import { registerHooks } from 'node:module';
+import { replaceAlignedInterval } from '../aligned-interval.ts';
 import { FAULTS } from './faults.ts';
 
+replaceAlignedInterval();
 registerHooks({
   resolve(specifier, context, next) {
-    if (specifier.endsWith('/aligned-interval.ts')) return next(new URL('aligned-interval.ts', import.meta.url).href);
     const worker = /\?worker=(\d+)$/.exec(context.parentURL ?? '')?.[1];
     if (specifier !== 'node:worker_threads' || worker === undefined) return next(specifier);
     return next(`data:text/javascript,export const { parentPort, workerData } = startingWorker; // ${worker}`);

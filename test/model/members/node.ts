@@ -9,11 +9,10 @@ import { MemoryDisk, MemoryStorage } from '@flotilla/raft/testing';
 import type { ControlToProxy, ProxyToControl } from '@flotilla/shared';
 import { createLineLogger } from '@flotilla/shared/runtime';
 import type { SimRandom, World } from '@flotilla/simulator';
+import { API_PORT, RAFT_PORT, settingsOf } from '../settings.ts';
 import { Agent } from './agent.ts';
 import { type Machine, Thread } from './threads.ts';
 
-const API_PORT = 7400;
-const RAFT_PORT = 7401;
 const BACKENDS = [1, 2].map((port) => ({ id: `b${port}`, address: `127.0.0.1:${port}` }));
 const CONFIG = {
   listeners: [{ name: 'web', port: 8080, protocol: 'http', routes: [{ pool: 'app' }] }],
@@ -82,23 +81,9 @@ export class SimulatedNode {
     const apiListen = { host, port: API_PORT };
     this.#control = await createSimulatedControl({
       settings: {
-        nodeId: this.id,
-        clusterName: 'simulated',
-        clusterSecret: 'simulated',
-        dataDir: '/nonexistent',
-        apiListen,
-        apiAdvertise: null,
-        apiTls: null,
-        raftListen: { host, port: RAFT_PORT },
-        raftAdvertise: null,
-        raftTls: null,
-        bindAddress: '0.0.0.0',
-        portOffset: 0,
+        ...settingsOf(this.id, host),
         peers: environment.nodes.map(({ id, machine }) => ({ id, host: machine.address, port: RAFT_PORT })),
-        join: null,
-        tokens: [],
         seedConfig: CONFIG,
-        version: '0.0.0',
         maxStallMs: 10_000,
       },
       storage: new MemoryStorage(this.#createDisk()),

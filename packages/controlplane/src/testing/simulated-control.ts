@@ -1,17 +1,18 @@
 /** A control thread without the API and the data directory, for simulations: the real `Member` and its control loops. */
-import { RaftNode, type Storage, TcpTransport } from '@flotilla/raft';
+import { RaftNode, type Recovered, type ReplicatedLog, type Storage, TcpTransport } from '@flotilla/raft';
 import { formatHostPort, type StartSteering } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import { configuration } from '../features/configuration/index.ts';
 import { healthWith } from '../features/health/index.ts';
 import { locks } from '../features/locks/index.ts';
 import { membership } from '../features/membership/index.ts';
+import { sessions } from '../features/sessions/index.ts';
 import { steering } from '../features/steering/index.ts';
 import { WatchHub } from '../host/watch-hub.ts';
 import { ControlMetrics } from '../metrics/control-metrics.ts';
-import { CONTROL_HUNG_AFTER_MS } from '../node/boot.ts';
+import { CONTROL_HUNG_AFTER_MS, type Opened } from '../node/boot.ts';
 import type { FeatureHooks } from '../node/feature-hooks.ts';
-import type { NodeServices } from '../node/feature.ts';
+import type { Feature, NodeServices } from '../node/feature.ts';
 import { serveMemberQueries } from '../node/member-queries.ts';
 import { Member } from '../node/member.ts';
 import { createNodeServices } from '../node/node-context.ts';
@@ -26,10 +27,8 @@ import { EventList } from '../views/events.ts';
 
 interface SimulatedControlOptions {
   readonly settings: ControlSettings;
-  /** Must already belong to a cluster. */
-  readonly storage: Storage;
   readonly probe: Parameters<typeof healthWith>[1];
-  readonly steering: StartSteering;
+  readonly steering?: StartSteering;
   readonly log: Logger;
 }
 
@@ -38,8 +37,10 @@ export interface SimulatedControl {
   readonly services: NodeServices;
 }
 
-/** Nothing is ever closed, so this needs simulated timers, sockets and threads. The caller opens the member. */
-export async function createSimulatedControl(options: SimulatedControlOptions): Promise<SimulatedControl> {
+/** Runs on Raft, so it also needs simulated sockets and threads. The storage must already belong to a cluster. */
+export async function createSimulatedControl(
+  options: SimulatedControlOptions & { readonly storage: Storage },
+): Promise<SimulatedControl> {
   const { settings, storage, log } = options;
   const recovered = await storage.open();
   if (recovered.identity === null) throw new Error('the storage belongs to no cluster');
@@ -55,6 +56,36 @@ export async function createSimulatedControl(options: SimulatedControlOptions): 
   });
   const machine = new ClusterStateMachine({ pinsMaxCount: TEST_PINS_MAX_COUNT });
   const raft = new RaftNode({ storage, recovered, transport, stateMachine: machine, logger: log });
+  const queries = serveMemberQueries(transport, raft, recovered.initialConf);
+  const opened = { ...queries, raft, machine, recovered, contacts: () => transport.contacts };
+  return assemble(options, opened, [
+    membership,
+    configuration,
+    (node) => healthWith(node, options.probe),
+    steering,
+    locks,
+  ]);
+}
+
+/** Runs only the health and session features, on the caller's log. That is fast enough for hours of virtual time. */
+export function createRoutingControl(
+  options: SimulatedControlOptions,
+  openLog: (machine: ClusterStateMachine) => ReplicatedLog & { readonly recovered: Recovered },
+): SimulatedControl {
+  const machine = new ClusterStateMachine({ pinsMaxCount: TEST_PINS_MAX_COUNT });
+  const raft = openLog(machine);
+  const queries = { membersBy: () => Promise.resolve([]), onNonMemberQuery: () => undefined };
+  const opened = { ...queries, raft, machine, recovered: raft.recovered, contacts: () => [] };
+  return assemble(options, opened, [(node) => healthWith(node, options.probe), sessions]);
+}
+
+/** Nothing is ever closed, so this needs simulated timers. The caller opens the member. */
+function assemble(
+  options: SimulatedControlOptions,
+  opened: Omit<Opened, 'raftAddress' | 'learnedAddresses' | 'successor'>,
+  selected: readonly Feature[],
+): SimulatedControl {
+  const { settings, log } = options;
   let member: Member | null = null;
   const publisher = new Publisher(() => member?.feed.current() ?? null);
   const parts = {
@@ -71,7 +102,7 @@ export async function createSimulatedControl(options: SimulatedControlOptions): 
   metrics.close();
   const services = createNodeServices({
     ...parts,
-    links: { memory, proxyPorts: [], steering: options.steering },
+    links: { memory, proxyPorts: [], ...(options.steering && { steering: options.steering }) },
     metrics,
     identity: new NodeIdentity(() => member?.host ?? null),
     credentials: new CredentialStore(settings, () => [].values()),
@@ -81,20 +112,13 @@ export async function createSimulatedControl(options: SimulatedControlOptions): 
     unformed: () => false,
     fullDisk: () => '',
   });
-  const health = (node: NodeServices) => healthWith(node, options.probe);
-  const features: FeatureHooks[] = [membership, configuration, health, steering, locks].map((create) =>
-    create(services),
-  );
+  const features: FeatureHooks[] = selected.map((create) => create(services));
   member = new Member({
     ...parts,
-    ...serveMemberQueries(transport, raft, recovered.initialConf),
-    raft,
-    machine,
-    recovered,
-    raftAddress: formatHostPort(listen),
+    ...opened,
+    raftAddress: formatHostPort(settings.raftListen),
     api: formatHostPort(settings.apiListen),
     learnedAddresses: new Map(),
-    contacts: () => transport.contacts,
     successor: null,
     tls: services.tls,
     attach: (attached) => features.flatMap((feature) => feature.attach?.(attached) ?? []),

@@ -4,20 +4,14 @@
  */
 import { PIN_PROPOSAL_WORDS } from '@flotilla/shared';
 import { alignedInterval } from '@flotilla/shared/runtime';
-import type { Feature, NodeServices } from '../../node/feature.ts';
+import type { Feature } from '../../node/feature.ts';
 import { sessionName } from '../../secrets/session-names.ts';
 import { clusterLevel, commandLevel } from '../../state-machine/index.ts';
 import { fullTableWarnings, pinFamily, usageFamily } from './metrics.ts';
 import { PENDING_ROUND_MS, PendingPins } from './pending-pins.ts';
 import { sessionRoutes } from './routes.ts';
 
-export const sessions: Feature = (services) => sessionsWith(services, alignedInterval);
-
-/** The model test supplies the timer, because its nodes share a thread but must be paused separately. */
-export function sessionsWith(
-  { api, publisher, metrics }: NodeServices,
-  every: typeof alignedInterval,
-): ReturnType<Feature> {
+export const sessions: Feature = ({ api, publisher, metrics }) => {
   let pending: PendingPins | undefined;
   publisher.subscribe({
     onPins(words, skipped) {
@@ -47,7 +41,7 @@ export function sessionsWith(
       let stopTimer: (() => void) | undefined;
       return {
         start() {
-          stopTimer = every(PENDING_ROUND_MS, () => pending?.round());
+          stopTimer = alignedInterval(PENDING_ROUND_MS, () => pending?.round());
         },
         onChange({ notices }) {
           if (notices.pinned || notices.unpinned) learnerFlush.request();
@@ -64,4 +58,4 @@ export function sessionsWith(
       };
     },
   };
-}
+};

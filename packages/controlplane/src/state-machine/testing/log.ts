@@ -27,6 +27,8 @@ export class TestLog {
   readonly applied: Applied[] = [];
   /** Enables the invariant checks, which account for most of the cost of an entry. */
   isChecked = true;
+  /** Members poll each other at the API addresses that they announce, unless these are empty. */
+  announcesApi = true;
   readonly #level: number;
   #stampMs = START_MS;
 
@@ -91,7 +93,7 @@ export class TestLog {
 
   announce(id: string, level: number): CommandResult {
     const replica = `${id}#1`;
-    const addresses = { raft: `${id}:7500`, api: `${id}:7400` };
+    const addresses = { raft: `${id}:7500`, api: this.announcesApi ? `${id}:7400` : '' };
     return this.run({ type: 'member.announce', id, replica, ...addresses, version: '0.1.0', featureLevel: level });
   }
 

@@ -1,4 +1,13 @@
 /** Replaces the product's `alignedInterval`, whose one timer would be shared by all simulated threads. */
+import { registerHooks } from 'node:module';
+
+/** Applies only to modules that are loaded afterwards. */
+export function replaceAlignedInterval(): void {
+  registerHooks({
+    resolve: (specifier, _context, next) =>
+      next(specifier.endsWith('/aligned-interval.ts') ? import.meta.url : specifier),
+  });
+}
 
 export function alignedInterval(everyMs: number, run: () => void): () => void {
   const wait = (): NodeJS.Timeout =>
