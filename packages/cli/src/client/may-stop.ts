@@ -26,6 +26,9 @@ const refuse = (reason: string): StopDecision => ({ mayStop: false, reason });
 
 const keepsRunning = ({ alive, ready, reasons }: Member): boolean => alive && (ready || !reasons.includes('stopping'));
 const isServing = ({ alive, ready, operational = ready }: Member): boolean => alive && operational;
+/** A drained node still serves the clients that reach it, and `undrain` returns it to service at once. */
+const canServe = (member: Member): boolean =>
+  isServing(member) || (member.alive && member.drain !== null && member.reasons.join() === 'draining');
 const isInService = (member: Member): boolean =>
   member.drain === null && (isServing(member) || (member.alive && member.witness === true));
 
@@ -77,7 +80,8 @@ async function decide(client: ApiClient, id: string): Promise<StopDecision> {
   const others = members.filter((member) => member !== own);
   if (own?.alive !== true) return allow('it is not a running member');
   if (others.length === 0) return allow('it is the only node, so the service pauses until it is back');
-  if (!members.some(isServing)) return allow('no node is in service');
+  const isLast = canServe(own) && !others.some(canServe);
+  if (!isLast && !members.some(isServing)) return allow('no node is in service');
   if (confirmed === null)
     return others.some(isServing)
       ? allow('the quorum is lost already, and another node serves')
@@ -85,7 +89,8 @@ async function decide(client: ApiClient, id: string): Promise<StopDecision> {
 
   const obstacle =
     (own.drain === null ? await drainObstacle(client, own, members) : null) ??
-    (await quorumObstacle(client, own, members));
+    (await quorumObstacle(client, own, members)) ??
+    (isLast ? 'no other node can serve' : null);
   if (obstacle === null) return allow('the service continues without it');
   const missing = others.filter((member) => !isInService(member)).map((member) => member.id);
   if (missing.length > 0) return refuse(`${obstacle} (not in service: ${missing.join(', ')})`);

@@ -9,7 +9,7 @@ const STATES: Readonly<Record<string, object>> = {
   dead: { alive: false },
   unready: {},
   stopping: { reasons: ['stopping'] },
-  drained: { drain: {} },
+  drained: { drain: {}, reasons: ['draining'] },
   witness: { witness: true },
 };
 
@@ -31,6 +31,14 @@ it.each([
   ['dead up up', 'CONFLICT', true],
   ['drained up up', 'OK', true],
   ['drained up dead', 'OK', false],
+  ['drained dead witness', 'OK', false],
+  ['drained unready witness', 'OK', false],
+  ['drained up witness', 'OK', true],
+  ['drained witness witness', 'OK', true],
+  ['drained drained drained', 'OK', true],
+  ['drained up', 'OK', true],
+  ['drained', 'OK', true],
+  ['drained dead dead', 'NO_QUORUM', false],
   ['up', 'CONFLICT', true],
   ['up up', 'CONFLICT', true],
   ['up unready', 'CONFLICT', false],
