@@ -1,28 +1,27 @@
 /**
  * Runs writers and verifies that every acknowledged revision appears in the configuration history with the acknowledged
- * change. The history holds only 1,000 revisions, so it must be checked often.
+ * change. The history holds only 1,000 revisions, which a long fault outlasts, so it is also read during faults.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { waitFor } from '@flotilla/shared/testing';
 import type { FaultCluster } from '../harness/fault-cluster.ts';
 import { Writer } from '../harness/writer.ts';
 import type { WriterReport } from '../harness/writer.ts';
+import { HISTORY_LIMIT, WriteAudit, type WriteCounts } from './write-audit.ts';
 
-const HISTORY_LIMIT = 1_000;
 const WRITER_PAUSE_MS = 60;
 const HISTORY_TIMEOUT_MS = 30_000;
-
-export interface LedgerCounts {
-  readonly acknowledged: number;
-  readonly lost: number;
-}
+/** The writers need at least 20 s to fill the history. That covers this pause and timeouts on two faulty nodes. */
+const READ_PAUSE_MS = 2_000;
+const READ_TIMEOUT_MS = 6_000;
 
 export class Ledger {
   readonly #faulty: FaultCluster;
   readonly #writers: readonly { readonly backend: string; readonly writer: Writer }[];
-  readonly #checked = new Map<string, number>();
-  readonly errors: string[] = [];
-  #acknowledged = 0;
-  #lost = 0;
+  readonly #audit = new WriteAudit();
+  readonly #wrongWeights: string[] = [];
+  #reads = 0;
+  #running = true;
 
   constructor(faulty: FaultCluster) {
     const { nodes, backends } = faulty.cluster;
@@ -38,31 +37,31 @@ export class Ledger {
 
   start(): this {
     for (const { writer } of this.#writers) writer.start();
+    void this.#watch();
     return this;
   }
 
-  get counts(): LedgerCounts {
-    return { acknowledged: this.#acknowledged, lost: this.#lost };
+  get counts(): WriteCounts {
+    const { counts } = this.#audit;
+    return { ...counts, lost: counts.lost + this.#wrongWeights.length };
   }
 
-  /** Verifies the writes that were acknowledged since the previous check. */
+  get errors(): readonly string[] {
+    return [...this.#audit.errors, ...this.#wrongWeights];
+  }
+
+  /** Verifies the writes that have been acknowledged so far. */
   async check(): Promise<void> {
-    const unchecked = this.#writers.map(({ backend, writer }) => {
-      const from = this.#checked.get(backend) ?? 0;
-      const writes = writer.acknowledged.slice(from);
-      this.#checked.set(backend, from + writes.length);
-      return { backend, writes };
+    await waitFor('the history of the configuration', () => this.#tryCheck(), {
+      timeoutMs: HISTORY_TIMEOUT_MS,
+      everyMs: 100,
     });
-    const history = await this.#history();
-    for (const { backend, writes } of unchecked) {
-      for (const { revision, weight } of writes) {
-        this.#acknowledged += 1;
-        const summary = history.get(revision) ?? '';
-        if (summary.includes(`api/${backend}: weight`) && summary.endsWith(`→ ${weight}`)) continue;
-        this.#lost += 1;
-        this.errors.push(`revision ${revision}: ${backend} := ${weight} was acknowledged; found "${summary}"`);
-      }
-    }
+  }
+
+  /** Stops the writers and the periodic reads, without a final check. */
+  halt(): Promise<readonly WriterReport[]> {
+    this.#running = false;
+    return Promise.all(this.#writers.map(({ writer }) => writer.stop()));
   }
 
   /**
@@ -70,31 +69,36 @@ export class Ledger {
    * `settled` resolves.
    */
   async stop(settled: () => Promise<unknown>): Promise<readonly WriterReport[]> {
-    const reports = await Promise.all(this.#writers.map(({ writer }) => writer.stop()));
+    const reports = await this.halt();
     await settled();
     await this.check();
     for (const [at, { backend }] of this.#writers.entries()) {
       for (const node of this.#faulty.cluster.nodes) {
         const { body } = await node.call('GET', `/v1/pools/api/backends/${backend}?consistency=local`);
         if (reports[at]?.possible.has(body.weight as number) === true) continue;
-        this.#lost += 1;
-        this.errors.push(`${node.id}: weight of ${backend} is ${body.weight}`);
+        this.#wrongWeights.push(`${node.id}: weight of ${backend} is ${body.weight}`);
       }
     }
     return reports;
   }
 
-  #history(): Promise<ReadonlyMap<number, string>> {
-    return waitFor(
-      'the history of the configuration',
-      async () => {
-        const node = this.#faulty.cluster.nodes.find(({ isRunning }) => isRunning);
-        const reply = await node?.call('GET', `/v1/config/history?limit=${HISTORY_LIMIT}`, { timeoutMs: 6_000 });
-        if (reply?.status !== 200) return null;
-        const items = reply.body.items as { readonly revision: number; readonly summary: string }[];
-        return new Map(items.map(({ revision, summary }) => [revision, summary]));
-      },
-      { timeoutMs: HISTORY_TIMEOUT_MS, everyMs: 100 },
-    );
+  async #watch(): Promise<void> {
+    while (this.#running) await sleep((await this.#tryCheck()) ? READ_PAUSE_MS : 100);
+  }
+
+  /** Reads the history from the next node in turn. Returns false if that node cannot serve a consistent read. */
+  async #tryCheck(): Promise<boolean> {
+    // A write that is acknowledged during the read need not be in its result.
+    const before = this.#writers.map(({ backend, writer }) => ({ backend, writes: [...writer.acknowledged] }));
+    const { nodes } = this.#faulty.cluster;
+    this.#reads += 1;
+    const node = nodes[this.#reads % nodes.length]!;
+    const path = `/v1/config/history?limit=${HISTORY_LIMIT}`;
+    const reply = await node.call('GET', path, { timeoutMs: READ_TIMEOUT_MS }).catch(() => null);
+    if (reply?.status !== 200) return false;
+    const items = reply.body.items as { readonly revision: number; readonly summary: string }[];
+    const history = new Map(items.map(({ revision, summary }) => [revision, summary]));
+    for (const { backend, writes } of before) this.#audit.compare(backend, writes, history);
+    return true;
   }
 }

@@ -16,6 +16,7 @@ const COLUMNS: readonly (readonly [string, (row: Row) => string])[] = [
   ['ended with their process', ({ totals }) => String(totals.withProcess)],
   ['writes acknowledged', ({ totals }) => String(totals.acknowledged)],
   ['lost', ({ totals }) => String(totals.lost)],
+  ['unverified', ({ totals }) => String(totals.unverified)],
   ['session requests', ({ totals }) => String(totals.sessionRequests)],
   ['strayed', ({ totals }) => String(totals.strayed)],
   ['ms without leader, each time', ({ totals, times }) => String(Math.round(totals.leaderlessMs / Math.max(1, times)))],

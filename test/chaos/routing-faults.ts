@@ -24,7 +24,7 @@ export interface RoutingContext extends FaultContext {
 
 type RoutingFault = FaultOn<RoutingContext, ClusterNode>;
 
-const hangDisk: Fault['begin'] = ({ faulty }, { id }) => {
+export const hangDisk: Fault['begin'] = ({ faulty }, { id }) => {
   faulty.machine.hangDisk(id, true);
   return Promise.resolve(() => faulty.machine.hangDisk(id, false));
 };
@@ -37,46 +37,59 @@ const hangAllDisks: Fault['begin'] = ({ faulty }) => {
   return Promise.resolve(() => setAll(false));
 };
 
+interface Injection {
+  readonly node: ClusterNode;
+  readonly inject: Fault['begin'];
+  /** What the node's `/ready` must report during the fault. By default, either result is accepted. */
+  readonly isReady?: boolean | undefined;
+}
+
 /**
- * Adds the check of the routing to a fault. An external load balancer chooses nodes by `/ready`, so the other nodes
- * must stay ready, and the target must report `isTargetReady` if that is given.
+ * Injects the faults together, checks the routing, and returns a function that undoes them. An external load balancer
+ * chooses nodes by `/ready`, so the nodes without a fault must stay ready.
  */
-function checked(inject: Fault['begin'], isTargetReady?: boolean): Pick<RoutingFault, 'begin' | 'lastsMs' | 'alone'> {
-  const begin: RoutingFault['begin'] = async (context, target) => {
-    const { nodes, backends } = context.faulty.cluster;
-    // The writers keep changing the weights. Only a session is certain to reach a backend that a node considers up.
-    const session = await sessionRequest(targetsOf([target])[0]!, '');
-    const backend = backends.find(({ id }) => id === session.backend)!;
-    const callBackend = apiOf(`http://127.0.0.1:${backend.port}`);
-    const undo = await inject(context, target);
-    context.onBackendDown(backend.id);
-    await callBackend('POST', '/fail');
-    await sleep(REROUTED_WITHIN_MS);
-    for (let round = 0; round < ROUNDS_COUNT; round += 1) {
-      for (const node of targetsOf(nodes))
-        if ((await sessionRequest(node, session.given)).backend === backend.id)
-          context.onMisrouted(`${node.id} sent a request to ${backend.id}, which fails its checks`);
-      await sleep(ROUND_PAUSE_MS);
+export async function checkRouting(
+  context: RoutingContext,
+  faults: readonly [Injection, ...Injection[]],
+): Promise<() => Promise<void>> {
+  const target = faults[0].node;
+  const { nodes, backends } = context.faulty.cluster;
+  // The writers keep changing the weights. Only a session is certain to reach a backend that a node considers up.
+  const session = await sessionRequest(targetsOf([target])[0]!, '');
+  const backend = backends.find(({ id }) => id === session.backend)!;
+  const callBackend = apiOf(`http://127.0.0.1:${backend.port}`);
+  const undos = await Promise.all(faults.map(({ node, inject }) => inject(context, node)));
+  context.onBackendDown(backend.id);
+  await callBackend('POST', '/fail');
+  await sleep(REROUTED_WITHIN_MS);
+  for (let round = 0; round < ROUNDS_COUNT; round += 1) {
+    for (const node of targetsOf(nodes))
+      if ((await sessionRequest(node, session.given)).backend === backend.id)
+        context.onMisrouted(`${node.id} sent a request to ${backend.id}, which fails its checks`);
+    await sleep(ROUND_PAUSE_MS);
+  }
+  for (const node of nodes) {
+    const { isReady: expected } = faults.find((fault) => fault.node === node) ?? { isReady: true };
+    if (expected !== undefined && (await node.isReady()) !== expected)
+      context.onMisrouted(`${node.id} is ${expected ? 'not' : 'still'} ready during the fault of ${target.id}`);
+  }
+  return async () => {
+    for (const undo of undos) await undo();
+    await callBackend('POST', '/recover');
+    // A node that has not caught up would still show the verdict from before the fault.
+    for (const node of nodes)
+      await waitFor(`${node.id} to catch up`, async () => (await node.call('GET', '/v1/config')).status === 200);
+    // Returning from a drain clears the count of failures. Otherwise, these faults would cause long hold-downs.
+    for (const state of ['draining', 'enabled']) {
+      const patch = () => target.call('PATCH', `/v1/pools/api/backends/${backend.id}`, { body: { state } });
+      await waitFor(`${backend.id} to be ${state}`, async () => (await patch()).status === 200);
     }
-    for (const node of nodes) {
-      const expected = node === target ? isTargetReady : true;
-      if (expected !== undefined && (await node.isReady()) !== expected)
-        context.onMisrouted(`${node.id} is ${expected ? 'not' : 'still'} ready during the fault of ${target.id}`);
-    }
-    return async () => {
-      await undo();
-      await callBackend('POST', '/recover');
-      // A node that has not caught up would still show the verdict from before the fault.
-      for (const node of nodes)
-        await waitFor(`${node.id} to catch up`, async () => (await node.call('GET', '/v1/config')).status === 200);
-      // Returning from a drain clears the count of failures. A later hold-down would outlast the history of the ledger.
-      for (const state of ['draining', 'enabled']) {
-        const patch = () => target.call('PATCH', `/v1/pools/api/backends/${backend.id}`, { body: { state } });
-        await waitFor(`${backend.id} to be ${state}`, async () => (await patch()).status === 200);
-      }
-      await waitForBackend(context, backend.id);
-    };
+    await waitForBackend(context, backend.id);
   };
+}
+
+function checked(inject: Fault['begin'], isReady?: boolean): Pick<RoutingFault, 'begin' | 'lastsMs' | 'alone'> {
+  const begin: RoutingFault['begin'] = (context, node) => checkRouting(context, [{ node, inject, isReady }]);
   return { begin, lastsMs: [0, 500], alone: true };
 }
 

@@ -11,6 +11,7 @@ import { Ledger } from './ledger.ts';
 import type { RoutingContext } from './routing-faults.ts';
 import { Sessions } from './sessions.ts';
 import { ClusterMonitor } from './monitor.ts';
+import type { WriteCounts } from './write-audit.ts';
 
 const SESSIONS_COUNT = 30;
 const SESSION_PAUSE_MS = 150;
@@ -18,14 +19,12 @@ const SESSION_PAUSE_MS = 150;
 const TRAFFIC_PAUSE_PER_NODE_MS = 5;
 const RECOVERED_WITHIN_MS = 60_000;
 
-export interface Totals {
+export interface Totals extends WriteCounts {
   readonly sent: number;
   readonly failed: number;
   readonly wrong: number;
   /** Requests that were aborted because the node or backend that handled them was killed. */
   readonly withProcess: number;
-  readonly acknowledged: number;
-  readonly lost: number;
   readonly sessionRequests: number;
   readonly strayed: number;
   readonly leaderlessMs: number;
@@ -34,7 +33,14 @@ export interface Totals {
   readonly divergences: number;
 }
 
-export const MUST_BE_ZERO = ['failed', 'wrong', 'lost', 'strayed', 'divergences'] as const satisfies (keyof Totals)[];
+export const MUST_BE_ZERO = [
+  'failed',
+  'wrong',
+  'lost',
+  'unverified',
+  'strayed',
+  'divergences',
+] as const satisfies (keyof Totals)[];
 
 export class Workload {
   readonly context: RoutingContext;
@@ -155,6 +161,8 @@ export class Workload {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#faulty[Symbol.asyncDispose]();
+    // After an error, the clients are still running. They would outlive the test and call ports that others reuse.
+    const clients = [this.#ledger.halt(), this.#sessions.stop(), this.#traffic.stop(), this.#monitor.stop()];
+    await Promise.all([...clients, this.#faulty[Symbol.asyncDispose]()]);
   }
 }
