@@ -36,6 +36,9 @@ const VOTERS_DEFAULT_COUNT = 5;
 /** From this level on, a drain needs no majority of the nodes if the log is in a database. */
 export const EXTERNAL_LOG_DRAIN_LEVEL = 5;
 
+/** From this level on, a member can lose its share of the cluster-wide limits. */
+export const TAKEOVER_LEVEL = 8;
+
 /** The highest level that the first release supports. */
 export const RELEASED_LEVEL = 3;
 
@@ -54,7 +57,14 @@ export function defaultVoterCount(state: LevelState): number {
 /** Call this when a number of voters is set, so that a later document without it does not make every member vote. */
 export function endAllVote({ features }: State): void {
   const row = features.get(ROW);
-  if (row?.allVote) features.set(ROW, { level: row.level, index: row.index });
+  if (!row?.allVote) return;
+  const { allVote: _ended, ...rest } = row;
+  features.set(ROW, rest);
+}
+
+/** The value of `settings.limitTakeover` unless it is set. An upgrade alone never lets a cluster exceed its limits. */
+export function takesOverByDefault(state: LevelState): boolean {
+  return state.features.get(ROW)?.strictLimits !== true;
 }
 
 export function applyRaise(context: Context, { level }: FeaturesRaise): CommandResult {
@@ -67,9 +77,11 @@ export function applyRaise(context: Context, { level }: FeaturesRaise): CommandR
     return refuse(context, 'CONFLICT', `not every member speaks feature level ${level}: ${behind.join(', ')}`);
   }
   // A new cluster goes from the first level directly to that of its version.
-  const isUpgrade = previous > FIRST_LEVEL && previous < VOTERS_LEVEL && level >= VOTERS_LEVEL;
-  const allVote = state.features.get(ROW)?.allVote ?? (isUpgrade && rows.length > VOTERS_DEFAULT_COUNT);
-  state.features.set(ROW, { level, index: context.index, ...(allVote ? { allVote } : {}) });
+  const isUpgradeTo = (target: number) => previous > FIRST_LEVEL && previous < target && level >= target;
+  const allVote = state.features.get(ROW)?.allVote ?? (isUpgradeTo(VOTERS_LEVEL) && rows.length > VOTERS_DEFAULT_COUNT);
+  const strictLimits = state.features.get(ROW)?.strictLimits ?? isUpgradeTo(TAKEOVER_LEVEL);
+  const inherited = { ...(allVote ? { allVote } : {}), ...(strictLimits ? { strictLimits } : {}) };
+  state.features.set(ROW, { level, index: context.index, ...inherited });
   callHooks(state, 'onLevelRaised', context, previous);
   recordAudit(context, 'cluster', `feature level ${level}`);
   return ok(context, true);

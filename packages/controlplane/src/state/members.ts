@@ -92,6 +92,9 @@ export function incarnationOf(replica: string): string {
 /** Why a witness is not ready. Peers and the state machine recognize a witness by this text. */
 export const WITNESS_REASON = 'witness: it votes and carries no traffic';
 
+/** A member that shuts down reports this reason, and keeps it until it runs again. Peers recognize it by this text. */
+export const STOPPING_REASON = 'stopping';
+
 /** Peers recognize a stalled member by this reason, so the text must not change. */
 export const STALLED_REASON = 'its disk does not respond';
 

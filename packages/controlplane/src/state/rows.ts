@@ -68,6 +68,8 @@ export interface FeatureRow {
   readonly index: number;
   /** The cluster had more members than the default number of voters when it was upgraded to level 7. */
   readonly allVote?: true;
+  /** The cluster was upgraded to level 8, so `settings.limitTakeover` is off unless it is set. */
+  readonly strictLimits?: true;
 }
 
 /** The stored result of a command with an idempotency key. */

@@ -6,7 +6,7 @@ import type { ReadyResponse } from '@flotilla/shared';
 import { forwardedAddresses, steeringOf } from '../features/configuration/state/index.ts';
 import { isReturningMaster, observersOf } from '../features/health/state/index.ts';
 import type { ReadonlyState } from '../state-machine/index.ts';
-import { STALLED_REASON, WITNESS_REASON } from '../state/members.ts';
+import { STALLED_REASON, STOPPING_REASON, WITNESS_REASON } from '../state/members.ts';
 
 export const REMOVED =
   'removed from the cluster: stop this node. To add it again, move its data directory away and start it with FLOTILLA_JOIN=<API address of a member>';
@@ -69,7 +69,7 @@ export class Readiness {
   }
 
   reasons(facts: ReadinessFacts): string[] {
-    if (facts.stopping) return ['stopping'];
+    if (facts.stopping) return [STOPPING_REASON];
     if (facts.removed) return [REMOVED];
     const { awaitsConfig } = facts;
     // Clients expect a ready node in the member list. After startup, a missing entry must not stop traffic.

@@ -99,6 +99,13 @@ export const SettingsSchema = closed(
         'How many members vote. If unset, five do, or all in a larger cluster from before version 0.5.0.',
       ),
     ),
+    limitTakeover: sparse(
+      8,
+      Type.Boolean({
+        description:
+          'If true, the majority takes over the share of a dead node in cluster-wide rate limits and connection limits, so a node that is only cut off can exceed them by its share. If false, that share stays unused. A document without this field keeps the current value, which at first is true, or false in a cluster from version 0.5.0 or earlier.',
+      }),
+    ),
   },
   'Settings that apply to the whole cluster.',
 );

@@ -1,0 +1,40 @@
+/**
+ * Decides which members hold a share of the cluster-wide rate limits and connection limits. The share of a holder is
+ * reserved while it is out of contact. A member without a share still serves, and uses the limits of the holders.
+ *
+ * | member                             | strict rule | takeover |
+ * |------------------------------------|-------------|----------|
+ * | witness, drained, stopping/stopped | no          | no       |
+ * | dead or cut off from the leader    | yes         | no       |
+ * | any other                          | yes         | yes      |
+ */
+import { clusterLevel, takesOverByDefault, TAKEOVER_LEVEL } from './feature-level.ts';
+import { isStalled, STOPPING_REASON, WITNESS_REASON } from './members.ts';
+import type { ReadonlyState } from './state.ts';
+
+export interface LimitHolders {
+  /** The nodes that can carry traffic, sorted by name. */
+  readonly members: readonly string[];
+  /** Those of them that hold a share. If none qualifies, all do. */
+  readonly holders: readonly string[];
+  /** The holders that are dead. */
+  readonly lost: readonly string[];
+}
+
+/**
+ * `replicaNames` are the nodes in the log's membership. They count even before they have announced themselves, so that
+ * the first node of a new cluster is not alone.
+ */
+export function limitHolders(state: ReadonlyState, replicaNames: readonly string[] = []): LimitHolders {
+  const hasReason = (id: string, reason: string) => state.members.get(id)?.reasons.includes(reason) === true;
+  // A member with a stalled disk does not count as alive, but is known to serve.
+  const isDead = (id: string) => state.members.get(id)?.alive === false && !isStalled(state.members.get(id));
+  const takesOver = state.settings.get('settings')?.limitTakeover ?? takesOverByDefault(state);
+  const holds = (id: string) =>
+    state.drains.get(id)?.phase !== 'drained' && !hasReason(id, STOPPING_REASON) && !(takesOver && isDead(id));
+  const ids = new Set([...replicaNames, ...state.members.keys()]);
+  const members = [...ids].filter((id) => !hasReason(id, WITNESS_REASON)).sort();
+  // Older versions reserve a share for every member, and all nodes must divide the limits alike.
+  const holders = clusterLevel(state) >= TAKEOVER_LEVEL && members.some(holds) ? members.filter(holds) : members;
+  return { members, holders, lost: holders.filter(isDead) };
+}
