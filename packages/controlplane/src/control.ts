@@ -141,6 +141,7 @@ class Control implements ControlHandle {
       for (const feature of this.#features) feature.routes?.(app);
     };
     const server = (this.#server = createServer(options, addRoutes));
+    this.#node.peerLinks.listen(server.server);
     await whenAddressExists(
       () => server.listen({ host: apiListen.host, port: apiListen.port }),
       (reason) => this.#log.warn({ reason }, 'waiting for this machine to get the address in apiListen'),

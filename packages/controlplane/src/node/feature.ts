@@ -7,6 +7,7 @@ import type { Publisher } from '../publish/publisher.ts';
 import type { CallAs } from '../rpc/delegated-call.ts';
 import type { NodeIdentity } from '../rpc/node-identity.ts';
 import type { NodeTls } from '../rpc/node-tls.ts';
+import type { PeerLinks } from '../rpc/peer-links.ts';
 import type { CredentialStore } from '../secrets/credential-store.ts';
 import type { FeatureHooks } from './feature-hooks.ts';
 import type { NodeStatusReader } from './node-status.ts';
@@ -30,6 +31,7 @@ export interface NodeServices {
   readonly identity: NodeIdentity;
   /** Calls the API of another node on behalf of a client. */
   readonly callAs: CallAs;
+  readonly peerLinks: PeerLinks;
   /** The hooks of all features, for a feature that defines its own. Not available until all have been created. */
   readonly features: () => readonly FeatureHooks[];
   /** The current TLS settings for calls to other nodes. */

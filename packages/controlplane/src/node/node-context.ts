@@ -6,6 +6,7 @@ import { callingAs } from '../rpc/delegated-call.ts';
 import type { NodeIdentity } from '../rpc/node-identity.ts';
 import { type NodeTls, nodeTlsOf } from '../rpc/node-tls.ts';
 import { PeerClient } from '../rpc/peer-client.ts';
+import { PeerLinks } from '../rpc/peer-links.ts';
 import type { Sealing } from '../secrets/seal-draft.ts';
 import type { EventList } from '../views/events.ts';
 import type { NodeServices } from './feature.ts';
@@ -34,6 +35,7 @@ export function createNodeServices(options: NodeContextOptions): NodeServices {
     callAs,
     portErrors: (query) => serving.portErrors(query),
   });
+  const member = (id: string) => options.member()?.host.state.members.get(id);
   const status = new NodeStatusReader(options, gate);
   const serving = new Serving({ settings, publisher, gate, peerClient });
   const scrape = new Scrape(options);
@@ -67,6 +69,7 @@ export function createNodeServices(options: NodeContextOptions): NodeServices {
     credentials,
     identity,
     callAs,
+    peerLinks: new PeerLinks({ nodeId: settings.nodeId, member, identity, tls, log }),
     tls,
     features,
   };

@@ -29,6 +29,8 @@ export interface InFlightCounts {
   readonly own: Int32Array;
   /** If absent, cluster-wide connection limits apply to this node alone. */
   readonly quotas?: () => Quotas;
+  /** Is notified after each change of a count, so that the peers can learn of it. */
+  readonly load?: { changed(slot: number): void };
 }
 
 /** Returns a proxy thread's views of the node's shared counters. */
@@ -51,6 +53,7 @@ export class RuntimeRegistry {
   /** This thread's contribution to `#inFlight`. See SharedMemory. */
   readonly #own: Int32Array;
   readonly #quotas: InFlightCounts['quotas'];
+  readonly #load: InFlightCounts['load'];
   readonly #runtimes = new Map<string, SharedRuntime>();
   readonly #marks = new Map<string, PoolMark>();
   readonly #retire: (runtime: BackendRuntime) => void;
@@ -60,6 +63,7 @@ export class RuntimeRegistry {
     this.#inFlight = counts.inFlight;
     this.#own = counts.own;
     this.#quotas = counts.quotas;
+    this.#load = counts.load;
     this.#retire = retire;
   }
 
@@ -71,6 +75,7 @@ export class RuntimeRegistry {
         counts: this.#inFlight,
         own: this.#own,
         quotas: this.#quotas,
+        load: this.#load,
         slot: spec.slot,
         mark: this.mark(pool),
       });
@@ -106,6 +111,7 @@ interface RuntimeOptions {
   readonly counts: Int32Array;
   readonly own: Int32Array;
   readonly quotas: InFlightCounts['quotas'];
+  readonly load: InFlightCounts['load'];
   readonly slot: number;
   readonly mark: PoolMark;
 }
@@ -118,6 +124,7 @@ class SharedRuntime implements BackendRuntime {
   readonly #counts: Int32Array;
   readonly #own: Int32Array;
   readonly #quotas: InFlightCounts['quotas'];
+  readonly #load: InFlightCounts['load'];
   readonly #slot: number;
   readonly #mark: PoolMark;
   /** Null until the backend has a connection limit. */
@@ -133,6 +140,7 @@ class SharedRuntime implements BackendRuntime {
     this.#counts = options.counts;
     this.#own = options.own;
     this.#quotas = options.quotas;
+    this.#load = options.load;
     this.#slot = options.slot;
     this.#mark = options.mark;
   }
@@ -204,7 +212,10 @@ class SharedRuntime implements BackendRuntime {
       const count = Atomics.load(this.#counts, this.#slot);
       if (!this.hasRoom(upstream, count)) return false;
       this.#own[this.#slot] = (this.#own[this.#slot] as number) + 1;
-      if (Atomics.compareExchange(this.#counts, this.#slot, count, count + 1) === count) return true;
+      if (Atomics.compareExchange(this.#counts, this.#slot, count, count + 1) === count) {
+        this.#load?.changed(this.#slot);
+        return true;
+      }
       this.#own[this.#slot] = (this.#own[this.#slot] as number) - 1;
     }
   }
@@ -214,11 +225,13 @@ class SharedRuntime implements BackendRuntime {
   begin(): void {
     this.#own[this.#slot] = (this.#own[this.#slot] as number) + 1;
     Atomics.add(this.#counts, this.#slot, 1);
+    this.#load?.changed(this.#slot);
   }
 
   end(): void {
     Atomics.sub(this.#counts, this.#slot, 1);
     this.#own[this.#slot] = (this.#own[this.#slot] as number) - 1;
+    this.#load?.changed(this.#slot);
     this.#reservation?.notifyRelease();
   }
 
