@@ -53,6 +53,10 @@ export class ConnectionTable {
     return fixedShare(limit, slot, this.#shares.rank, this.#shares.membersCount);
   }
 
+  share(slot: number): number {
+    return this.#words[slot * SLOT_WORDS + CAP] ?? 0;
+  }
+
   setCap(slot: number, limit: number, cap: number): void {
     Atomics.store(this.#words, slot * SLOT_WORDS + CAP, cap);
     Atomics.store(this.#words, slot * SLOT_WORDS + LIMIT, limit);

@@ -5,15 +5,10 @@ import { hasRateLimit } from './limit-catalog.ts';
 export class ConfiguredLimits {
   /** The listeners that have a rate limit. */
   readonly #listeners = new Set<string>();
-  readonly #pools = new Map<string, { readonly limit: number; readonly slots: readonly number[] }>();
+  readonly #pools = new Set<string>();
 
   get isEmpty(): boolean {
     return this.#listeners.size + this.#pools.size === 0;
-  }
-
-  /** Returns the connection limits by backend slot. */
-  connections(): Map<number, number> {
-    return new Map(this.#pools.values().flatMap(({ limit, slots }) => slots.map((slot) => [slot, limit] as const)));
   }
 
   update({ listeners, pools }: RoutingSnapshot, removed?: RemovedNames): void {
@@ -24,8 +19,7 @@ export class ConfiguredLimits {
       else this.#listeners.delete(listener.name);
     }
     for (const pool of pools) {
-      const limit = clusterLimit(pool);
-      if (limit > 0) this.#pools.set(pool.name, { limit, slots: pool.backends.map(({ slot }) => slot) });
+      if (clusterLimit(pool) > 0) this.#pools.add(pool.name);
       else this.#pools.delete(pool.name);
     }
   }

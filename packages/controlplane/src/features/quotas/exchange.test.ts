@@ -2,7 +2,7 @@
 import { rounds } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
 import { type Limit, type SimulatedNode, Simulation, STEP_MS } from './testing/simulation.ts';
-import { admittedRate, saturate } from './testing/traffic.ts';
+import { admittedRate } from './testing/traffic.ts';
 
 const API: Limit = { requests: 1_000, perMs: 1_000 };
 const LOGINS: Limit = { requests: 5, perMs: 60_000 };
@@ -181,34 +181,5 @@ describe('rate limits', () => {
     const before = cluster.callsCount;
     cluster.run(1_000);
     expect(cluster.callsCount - before).toBe(3 * 2 * 4);
-  });
-});
-
-describe('connection limits', () => {
-  it.each([1, 2, 100])('moves a limit of %i connections to the nodes that need it', (connectionLimit) => {
-    const cluster = new Simulation({ connectionLimit });
-    for (const node of cluster.nodes) expect(saturate(cluster, [node], 1_000).highest).toBe(connectionLimit);
-    const { opened, highest } = saturate(cluster, cluster.nodes, 2_000);
-    expect(highest).toBe(connectionLimit);
-    expect(Math.min(...opened)).toBeGreaterThan(Math.max(...opened) / 4);
-  });
-
-  it('returns the connections that a dead node had borrowed', () => {
-    const cluster = new Simulation({ connectionLimit: 90 });
-    saturate(cluster, [cluster.node(0)], 500);
-    cluster.node(0).exchange = null;
-    cluster.run(3_000);
-    expect(saturate(cluster, [cluster.node(1)], 500).highest).toBe(60);
-  });
-
-  // The fixed seeds recall a loan while its borrower has not noticed a failure yet.
-  it.each([...SEEDS, 29, 76])('never exceeds a connection limit under random faults (seed %i)', (seed) => {
-    const connectionLimit = seed % 2 === 0 ? 2 : 31;
-    const cluster = new Simulation({ seed, connectionLimit, count: seed % 3 === 0 ? 5 : 3 });
-    for (let phase = 0; phase < 10; phase++) {
-      cluster.disturb();
-      const busy = cluster.nodes.filter(() => cluster.random() < 0.5);
-      expect(saturate(cluster, busy, cluster.random() * 2_500).highest).toBeLessThanOrEqual(connectionLimit);
-    }
   });
 });

@@ -1,5 +1,5 @@
 /**
- * The protocol with which a few nodes share rate limits and connection limits. It has no clock, timers or I/O, and needs
+ * The protocol with which a few nodes share rate limits. It has no clock, timers or I/O, and needs
  * neither a leader nor the log.
  *
  * In each round, a node reports its usage to all linked peers and waits for their replies. A report is never repeated:
@@ -7,17 +7,8 @@
  * exactly the same nodes form a group and pool their fixed shares. Groups cannot overlap, even in a partial partition.
  */
 import type { BucketAmount } from '@flotilla/shared';
-import { type Circle, ConnectionShares } from './connection-shares.ts';
-import {
-  decodeBuckets,
-  decodeClaims,
-  decodeNumbers,
-  encodeBuckets,
-  encodeClaims,
-  encodeNumbers,
-  type Reply,
-  type Report,
-} from './messages.ts';
+import { FixedClaims } from './fixed-claims.ts';
+import { decodeBuckets, decodeNumbers, encodeBuckets, encodeNumbers, type Reply, type Report } from './messages.ts';
 import { type Call, type ExchangeOptions, IDLE_ROUND_MS, KEYS_PER_REPORT_COUNT, type Protocol } from './protocol.ts';
 import { Weights } from './weights.ts';
 
@@ -36,9 +27,11 @@ class Peer {
   probeAtMs = 0;
   /** True once the peer's table has been copied to this node. */
   wasCopied = false;
+  claims = new FixedClaims();
 
   link(session: string): void {
     this.session = session;
+    this.claims = new FixedClaims();
     this.copyFrom = 0;
     this.isCurrent = false;
   }
@@ -51,7 +44,6 @@ interface Round {
 }
 
 export class Exchange implements Protocol {
-  readonly connections: ConnectionShares;
   readonly #options: ExchangeOptions;
   readonly #weights: Weights;
   readonly #peers = new Map<string, Peer>();
@@ -63,7 +55,6 @@ export class Exchange implements Protocol {
     this.#options = options;
     this.#members = [options.self];
     this.#weights = new Weights(options.self);
-    this.connections = new ConnectionShares(options.self, options.quotas, options.inFlight);
   }
 
   setMembers(members: readonly string[], nowMs: number): void {
@@ -73,7 +64,6 @@ export class Exchange implements Protocol {
       if (members.includes(id)) continue;
       this.#peers.delete(id);
       this.#weights.forget(id);
-      this.connections.forget(id);
     }
     for (const id of members) if (id !== self && !this.#peers.has(id)) this.#peers.set(id, new Peer());
     quotas.shares.setMembers(members.length, members.indexOf(self), nowMs);
@@ -117,12 +107,12 @@ export class Exchange implements Protocol {
     if (peer !== undefined) {
       this.#weights.count(from, requestsIn(usage));
       this.#weights.onAnnounced(from, report.weight);
-      this.connections.onReport(from, decodeClaims(report.claims), report.turn, nowMs);
+      peer.claims.note(report.claims);
       if (report.copiedTo === session) this.#onCopied(peer, report.hasHistory);
       if (peer.isCurrent && peer.view !== report.view) shares.urge();
     }
     this.#renew(nowMs);
-    const claims = encodeClaims(this.connections.plan(this.#circle(), false, nowMs));
+    const claims = peer?.claims.encode(quotas) ?? '';
     return { session, view: this.#view(), weight: this.#weights.own, pending: encodeNumbers(pending), claims };
   }
 
@@ -137,7 +127,6 @@ export class Exchange implements Protocol {
     peer.view = peer.isCurrent ? (reply?.view ?? '') : '';
     if (reply !== null) {
       this.#weights.onAnnounced(to, reply.weight);
-      this.connections.onReply(to, decodeClaims(reply.claims), nowMs);
       const pending = decodeNumbers(reply.pending);
       for (const [at, count] of reserved.entries()) reserved[at] = count + Math.abs(pending[at] ?? 0);
     }
@@ -160,7 +149,6 @@ export class Exchange implements Protocol {
         peer.link('');
         peer.view = '';
       }
-      this.connections.plan(this.#circle(), false, nowMs);
     }
     const { group } = this;
     shares.renew(group.length, this.#weights.update(group, nowMs), nowMs);
@@ -178,8 +166,7 @@ export class Exchange implements Protocol {
     if (usage.length >= KEYS_PER_REPORT_COUNT) shares.urge();
     this.#round = { usage, reserved: usage.map(() => 0) };
     this.#roundStartMs = nowMs;
-    const claims = encodeClaims(this.connections.plan(this.#circle(), true, nowMs));
-    const common = { ...this.#emptyReport(), usage: encodeBuckets(usage), claims };
+    const common = { ...this.#emptyReport(), usage: encodeBuckets(usage) };
     const calls: Call[] = [];
     for (const [to, peer] of this.#peers) {
       if (peer.session === '') continue;
@@ -187,7 +174,8 @@ export class Exchange implements Protocol {
       peer.copyFrom = part?.next ?? null;
       peer.call = 'round';
       const copiedTo = peer.copyFrom === null ? peer.session : '';
-      calls.push({ to, report: { ...common, copy: encodeBuckets(part?.buckets ?? []), copiedTo } });
+      const claims = peer.claims.encode(this.#options.quotas);
+      calls.push({ to, report: { ...common, claims, copy: encodeBuckets(part?.buckets ?? []), copiedTo } });
     }
     return calls;
   }
@@ -199,23 +187,17 @@ export class Exchange implements Protocol {
     this.#round = null;
     for (const [at, used] of usage.entries()) quotas.rates.confirm(used, reserved[at] as number, nowMs);
     this.#weights.count(self, requestsIn(usage));
-    this.connections.settle(this.#circle(), nowMs);
   }
 
   #emptyReport(): Report {
     const { self: from, quotas } = this.#options;
     const { hasHistory } = quotas.shares;
-    const { turn } = this.connections;
     const weight = this.#weights.own;
-    return { from, view: this.#view(), usage: '', copy: '', copiedTo: '', hasHistory, weight, claims: '', turn };
+    return { from, view: this.#view(), usage: '', copy: '', copiedTo: '', hasHistory, weight, claims: '', turn: 0 };
   }
 
   #view(): string {
     return this.#members.filter((id) => this.#peers.get(id)?.isCurrent ?? true).join(' ');
-  }
-
-  #circle(): Circle {
-    return { members: this.#members, group: this.group };
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * Shares cluster-wide rate limits and connection limits between the nodes. Nothing of it is in the log.
+ * Shares cluster-wide rate limits between the nodes. Nothing of it is in the log.
  * @dependsOn topology
  */
 import { allocateQuotas, FlotillaError, isQuotaMemory, openQuotas, type Quotas } from '@flotilla/shared';
@@ -66,12 +66,12 @@ class QuotaService {
     return {
       onRouting: (snapshot, removed) => {
         this.#limits.update(snapshot, removed);
-        this.#reconcile(member, true);
+        this.#reconcile(member);
       },
       onChange: ({ members }) => {
-        if (members.length > 0) this.#reconcile(member, false);
+        if (members.length > 0) this.#reconcile(member);
       },
-      onNodeRound: () => this.#reconcile(member, false),
+      onNodeRound: () => this.#reconcile(member),
       nodeTasks: [
         async () => {
           // The node has caught up. Without limits or without peers, there is no earlier usage to learn.
@@ -99,7 +99,7 @@ class QuotaService {
     return [{ name, type: 'gauge', help, lines: [sample(name, {}, 1 / this.#quotas.shares.cost(nowMs()))] }];
   }
 
-  #reconcile(member: Member, haveLimitsChanged: boolean): void {
+  #reconcile(member: Member): void {
     if (!member.opened || this.#isClosed) return;
     const { conf } = member.host.status();
     const replicas = [...conf.voters, ...conf.votersOutgoing, ...conf.learners];
@@ -107,21 +107,17 @@ class QuotaService {
     // This is kept current even without limits, because the proxy threads may get a new limit first.
     this.#quotas.shares.setMembers(ids.length, ids.indexOf(this.#node.settings.nodeId), nowMs());
     if (this.#limits.isEmpty || ids.length === 1) {
-      this.#sharing?.exchange.connections.configure(new Map());
       this.#sharing?.close();
       this.#sharing = null;
       return;
     }
     const usesHub = !isFullMesh(member.host.state, ids.length);
     if (this.#sharing?.usesHub === !usesHub) {
-      // The caps stay in the table, because other nodes may still use what they have borrowed.
       this.#sharing.close();
       this.#sharing = null;
     }
-    const isNew = this.#sharing === null;
     const sharing = (this.#sharing ??= new Sharing(this.#node, this.#quotas, usesHub));
     sharing.setMembers(ids);
-    if (isNew || haveLimitsChanged) sharing.exchange.connections.configure(this.#limits.connections());
     sharing.tick();
   }
 }

@@ -17,9 +17,8 @@ export const ReportSchema = Type.Object({
   copiedTo: Type.String(),
   hasHistory: Type.Boolean(),
   weight: Type.Number({ minimum: 0, maximum: 1 }),
-  /** The sender's demand for connections. */
+  /** Only nodes before feature level 8 act on `claims` and `turn`: see fixed-claims.ts. */
   claims: numbers,
-  /** Decides which nodes get connections that cannot be divided evenly. */
   turn: Type.Integer({ minimum: 0 }),
 });
 export type Report = Static<typeof ReportSchema>;
@@ -37,14 +36,6 @@ export interface Reply {
 export function isReply(value: unknown): value is Reply {
   const { session, view, weight, pending, claims } = (value ?? {}) as Partial<Record<keyof Reply, unknown>>;
   return Number.isFinite(weight) && [session, view, pending, claims].every((field) => typeof field === 'string');
-}
-
-/** One node's use of a backend with a cluster-wide connection limit. */
-export interface Claim {
-  readonly slot: number;
-  /** The node has, and will open, at most this many connections. */
-  readonly claimed: number;
-  readonly wanted: number;
 }
 
 export function encodeNumbers(values: readonly number[]): string {
@@ -67,14 +58,6 @@ export function encodeBuckets(buckets: readonly BucketAmount[]): string {
 
 export function decodeBuckets(text: string): BucketAmount[] {
   return rows(text, 4, (at) => ({ high: at(0), low: at(1), intervalMs: Math.abs(at(2)), amount: Math.abs(at(3)) }));
-}
-
-export function encodeClaims(claims: readonly Claim[]): string {
-  return encodeNumbers(claims.flatMap(({ slot, claimed, wanted }) => [slot, claimed, wanted]));
-}
-
-export function decodeClaims(text: string): Claim[] {
-  return rows(text, 3, (at) => ({ slot: at(0), claimed: Math.abs(at(1)), wanted: Math.abs(at(2)) }));
 }
 
 function rows<T>(text: string, width: number, row: (at: (column: number) => number) => T): T[] {

@@ -12,8 +12,6 @@ export interface ExchangeOptions {
   /** Unique for each start of the control thread. */
   readonly session: string;
   readonly quotas: Quotas;
-  /** The node's requests in flight, by backend slot. */
-  readonly inFlight: Int32Array;
 }
 
 export interface Call {
@@ -23,7 +21,6 @@ export interface Call {
 
 /** Reports and replies must be validated as those of the same protocol. */
 export interface Protocol {
-  readonly connections: { configure(limits: ReadonlyMap<number, number>): void };
   /** Sets the nodes that divide the limits, sorted and including this one. */
   setMembers(members: readonly string[], nowMs: number): void;
   /** Returns the calls to make. Call it after every other event, on urgency, and at `nextTickMs`. */

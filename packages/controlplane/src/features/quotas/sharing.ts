@@ -24,8 +24,7 @@ export class Sharing {
     this.usesHub = usesHub;
     this.#calls = new PeerCalls(node);
     this.#quotas = quotas;
-    const inFlight = new Int32Array(node.links.memory.inFlight);
-    const options = { self: node.settings.nodeId, session: randomUUID(), quotas, inFlight };
+    const options = { self: node.settings.nodeId, session: randomUUID(), quotas };
     this.exchange = usesHub ? new HubExchange(options) : new Exchange(options);
   }
 

@@ -2,7 +2,7 @@
 import { rounds } from '@flotilla/shared/testing';
 import { expect, it } from 'vitest';
 import { type Limit, Simulation, STEP_MS } from '../testing/simulation.ts';
-import { admittedRate, saturate } from '../testing/traffic.ts';
+import { admittedRate } from '../testing/traffic.ts';
 
 const API: Limit = { requests: 1_000, perMs: 1_000 };
 const LOGINS: Limit = { requests: 5, perMs: 600_000 };
@@ -83,15 +83,15 @@ it('enforces a limit below the number of nodes, also through restarts of the hub
 });
 
 it.each(['stops', 'is cut off'])('keeps serving on a busy node while the hub %s', (fault) => {
-  const cluster = new Simulation({ count: 50, connectionLimit: 100 });
+  const cluster = new Simulation({ count: 50 });
   const [hub, busy] = [cluster.node(0), cluster.node(40)];
   admittedRate(cluster, API, onNode(40, 500), 1_000);
-  saturate(cluster, [busy], 1_000);
+  cluster.run(1_000);
   if (fault === 'stops') hub.exchange = null;
   else cluster.isCut = (from, to) => from === hub || to === hub;
   for (let step = 0; step < 30; step++) {
     expect(cluster.request(busy, API, 30)).toBe(30);
-    expect(saturate(cluster, [busy], 100).highest).toBeGreaterThanOrEqual(98);
+    cluster.run(100);
   }
 });
 
@@ -108,34 +108,24 @@ it('gives each side of a partition its own hub and the shares of its nodes, and 
   expectRate(cluster, onNode(45, 3_000), 1_000);
 });
 
-it.each([1, 100])('moves a limit of %i connections to those of fifty nodes that need it', (connectionLimit) => {
-  const cluster = new Simulation({ count: 50, connectionLimit });
-  const nodes = [0, 17, 49].map((at) => cluster.node(at));
-  for (const node of nodes) expect(saturate(cluster, [node], 1_500).highest).toBe(connectionLimit);
-  const { opened, highest } = saturate(cluster, nodes, 3_000);
-  expect(highest).toBe(connectionLimit);
-  expect(Math.min(...opened)).toBeGreaterThan(Math.max(...opened) / 4);
-});
-
 it('keeps the limits while the nodes switch between the two protocols one by one', () => {
-  const cluster = new Simulation({ count: 6, connectionLimit: 31 });
+  const cluster = new Simulation({ count: 6 });
   expect(admittedRate(cluster, LOGINS, [0, 500], 1_000)).toBe(5);
   for (const usesHub of [false, true]) {
     cluster.usesHub = usesHub;
     for (const node of cluster.nodes) {
       cluster.startControl(node);
-      expect(saturate(cluster, [node, cluster.node(5)], 300).highest).toBeLessThanOrEqual(31);
+      cluster.run(300);
       expect(cluster.request(node, LOGINS)).toBe(0);
     }
-    expect(saturate(cluster, [cluster.node(5)], 2_000).highest).toBe(31);
+    cluster.run(2_000);
   }
 });
 
-it.each(SEEDS)('keeps a connection limit and a rate through a hub under random faults (seed %i)', (seed) => {
-  const connectionLimit = seed % 2 === 0 ? 2 : 31;
-  const cluster = new Simulation({ seed, connectionLimit, count: seed % 25 === 1 ? 50 : 7 });
+it.each(SEEDS)('keeps a rate through a hub under random faults (seed %i)', (seed) => {
+  const cluster = new Simulation({ seed, count: seed % 25 === 1 ? 50 : 7 });
   // The level of a leaky bucket is the largest excess over the rate in any interval that ends now.
-  let [level, highestLevel, mostConnections] = [0, 0, 0];
+  let [level, highestLevel] = [0, 0];
   for (let phase = 0; phase < 10; phase++) {
     cluster.disturb();
     const busy = cluster.nodes.filter(() => cluster.random() < 0.5);
@@ -143,13 +133,10 @@ it.each(SEEDS)('keeps a connection limit and a rate through a hub under random f
       level = Math.max(0, level - STEP_MS);
       for (const node of busy) {
         level += cluster.request(node, API, 200);
-        cluster.connect(node, cluster.random() * 150);
       }
       highestLevel = Math.max(highestLevel, level);
-      mostConnections = Math.max(mostConnections, cluster.connectionsCount);
     });
   }
-  expect(mostConnections).toBeLessThanOrEqual(connectionLimit);
   // The burst itself, one more from outdated buckets, and two seconds of the rate until a loss of contact takes effect.
   expect(highestLevel).toBeLessThan(4 * API.requests);
 });

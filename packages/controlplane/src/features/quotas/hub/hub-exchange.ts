@@ -6,10 +6,10 @@
  * responds. So each side of a partition ends up with one hub, and no node is in two groups for longer than a lease.
  */
 import { type BucketAmount, QUOTA_LEASE_MS } from '@flotilla/shared';
-import { decodeBuckets, decodeClaims, encodeBuckets, encodeClaims } from '../messages.ts';
+import { FixedClaims } from '../fixed-claims.ts';
+import { decodeBuckets, encodeBuckets } from '../messages.ts';
 import { type Call, type ExchangeOptions, IDLE_ROUND_MS, KEYS_PER_REPORT_COUNT, type Protocol } from '../protocol.ts';
 import { HALF_LIFE_MS } from '../weights.ts';
-import { Caps } from './caps.ts';
 import { Hub } from './hub.ts';
 import type { Grant, HubReply, HubReport, Update } from './messages.ts';
 import { Reservations } from './reservations.ts';
@@ -29,6 +29,7 @@ const COPY_KEYS_COUNT = 512;
 interface Link {
   readonly to: string;
   readonly session: string;
+  readonly claims: FixedClaims;
   stampMs: number;
   /** The next cell of this node's table to copy to the hub, or null if it has them all. */
   uploadFrom: number | null;
@@ -38,7 +39,6 @@ interface Link {
 }
 
 export class HubExchange implements Protocol {
-  readonly connections: Caps;
   /** The members whose shares are not available to this node. */
   absent: readonly string[] = [];
   readonly #options: ExchangeOptions;
@@ -63,9 +63,8 @@ export class HubExchange implements Protocol {
 
   constructor(options: ExchangeOptions) {
     this.#options = options;
-    this.connections = new Caps(options);
     this.#reservations = new Reservations(options.quotas.rates);
-    this.#upstream = new Hub(options, this.connections);
+    this.#upstream = new Hub(options);
   }
 
   setMembers(members: readonly string[], nowMs: number): void {
@@ -79,8 +78,8 @@ export class HubExchange implements Protocol {
     }
     this.#members = members;
     shares.setMembers(members.length, members.indexOf(self), nowMs);
-    if (this.#upstream instanceof Hub) this.#upstream.setMembers(members, nowMs);
-    else if (!members.includes(this.#upstream.to)) this.#becomeHub(nowMs);
+    if (this.#upstream instanceof Hub) this.#upstream.setMembers(members);
+    else if (!members.includes(this.#upstream.to)) this.#becomeHub();
   }
 
   tick(nowMs: number): Call[] {
@@ -116,15 +115,24 @@ export class HubExchange implements Protocol {
     if (upstream instanceof Hub) {
       if (reply === null || reply.session === '' || !this.#membersBefore().includes(to)) return;
       const { session, stampMs } = reply;
-      return this.#switchTo({ to, session, stampMs, uploadFrom: 0, downloadFrom: 0, usage: null });
+      return this.#switchTo({
+        to,
+        session,
+        stampMs,
+        uploadFrom: 0,
+        downloadFrom: 0,
+        usage: null,
+        claims: new FixedClaims(),
+      });
     }
     const { usage } = upstream;
     if (upstream.to !== to || usage === null) return;
     // The usage stays pending and is reported again. Counting it twice is safer than losing it.
-    if (reply?.grant === undefined) return this.#becomeHub(nowMs);
+    if (reply?.grant === undefined) return this.#becomeHub();
     const { shares } = this.#options.quotas;
     const { grant } = reply;
     upstream.usage = null;
+    upstream.claims.note(grant.caps);
     upstream.stampMs = reply.stampMs;
     upstream.downloadFrom = grant.copyFrom;
     this.#accept(grant, usage, nowMs);
@@ -169,7 +177,8 @@ export class HubExchange implements Protocol {
       isCopied: link.uploadFrom === null,
       copyFrom: update.hasHistory ? -1 : link.downloadFrom,
     };
-    return { to, report: { from, update: { ...update, ...copies, session, stampMs } } satisfies HubReport };
+    const claims = link.claims.encode(quotas);
+    return { to, report: { from, update: { ...update, ...copies, claims, session, stampMs } } satisfies HubReport };
   }
 
   #startReport(nowMs: number): { usage: BucketAmount[]; update: Update } {
@@ -183,15 +192,14 @@ export class HubExchange implements Protocol {
     const usage = isMinority ? [] : rates.usage(KEYS_PER_REPORT_COUNT);
     if (usage.length >= KEYS_PER_REPORT_COUNT) shares.urge();
     if (isUrgent && usage.length > 0) this.#urgentUsageMs = nowMs;
-    const claims = encodeClaims(this.connections.claims(nowMs));
-    const unlinked = { session: '', stampMs: 0, copy: '', isCopied: true, copyFrom: -1 };
+    const unlinked = { session: '', stampMs: 0, copy: '', isCopied: true, copyFrom: -1, claims: '' };
     const earlier = this.#recent.requests * 0.5 ** ((nowMs - this.#recent.atMs) / HALF_LIFE_MS);
     const requests = usage.reduce((total, { amount }) => total + amount, earlier);
     this.#recent = { requests, atMs: nowMs };
     const cost = shares.cost(nowMs);
     return {
       usage,
-      update: { ...unlinked, usage: encodeBuckets(usage), cost, requests, weight, claims, isUrgent, hasHistory },
+      update: { ...unlinked, usage: encodeBuckets(usage), cost, requests, weight, isUrgent, hasHistory },
     };
   }
 
@@ -212,8 +220,6 @@ export class HubExchange implements Protocol {
     if (2 * groupCount <= previousCount) this.#forgivePending(nowMs);
     this.absent = grant.absent;
     this.#granted = { groupCount, weight, untilMs: this.#sentMs + GRANT_MS, isInherited: false };
-    // The hub can pass on the connections only after the next report.
-    if (this.connections.apply(decodeClaims(grant.caps), grant.mayRise)) shares.urge();
     this.#renew(nowMs);
   }
 
@@ -221,11 +227,10 @@ export class HubExchange implements Protocol {
     const { shares } = this.#options.quotas;
     // After a stall, all that is known about the group is stale, and the hub has missed usage.
     const hasStalled = nowMs >= shares.leaseEndMs;
-    if (hasStalled) this.#becomeHub(nowMs);
+    if (hasStalled) this.#becomeHub();
     if (hasStalled || nowMs >= this.#granted.untilMs) {
       this.#forgivePending(nowMs);
       this.#granted = { groupCount: 1, weight: 0, untilMs: Infinity, isInherited: false };
-      this.connections.apply([], false);
     }
     const { groupCount, weight, untilMs } = this.#granted;
     shares.renew(groupCount, weight, Math.min(nowMs, untilMs + GRANT_OVERRUN_MS - QUOTA_LEASE_MS));
@@ -237,10 +242,10 @@ export class HubExchange implements Protocol {
     for (const used of rates.usage(KEYS_PER_REPORT_COUNT)) rates.confirm(used, 0, nowMs);
   }
 
-  #becomeHub(nowMs: number): void {
+  #becomeHub(): void {
     const session = `${this.#options.session}/${++this.#hubsCount}`;
-    const hub = new Hub({ ...this.#options, session }, this.connections);
-    hub.setMembers(this.#members, nowMs);
+    const hub = new Hub({ ...this.#options, session });
+    hub.setMembers(this.#members);
     // The members before the previous hub are likely to be unreachable still.
     const skipped = this.#upstream instanceof Hub ? 0 : Math.max(0, this.#members.indexOf(this.#upstream.to));
     this.#probesCount = skipped + FIRST_PROBES_COUNT;

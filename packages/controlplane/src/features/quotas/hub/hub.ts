@@ -3,12 +3,9 @@
  * nodes that have reported within a lease, and pools their fixed shares.
  */
 import { type BucketAmount, QUOTA_LEASE_MS } from '@flotilla/shared';
-import { sum } from '../connection-shares.ts';
-import { decodeBuckets, decodeClaims, encodeBuckets, encodeClaims } from '../messages.ts';
+import { decodeBuckets, encodeBuckets } from '../messages.ts';
 import { type ExchangeOptions, KEYS_PER_REPORT_COUNT } from '../protocol.ts';
 import { EVEN_RATIO, PRIOR_REQUESTS_COUNT } from '../weights.ts';
-import type { Caps } from './caps.ts';
-import { Ledger } from './ledger.ts';
 import type { Grant, HubReply, HubReport, Update } from './messages.ts';
 
 /** Urgent reports are this far apart for each node that sends them, which bounds the hub's calls per second. */
@@ -31,8 +28,6 @@ interface Reporter {
 
 export class Hub {
   readonly #options: ExchangeOptions;
-  readonly #caps: Caps;
-  readonly #ledger = new Ledger();
   readonly #group = new Map<string, Reporter>();
   #changed = new Map<string, { readonly bucket: BucketAmount; readonly atMs: number }>();
   #members: readonly string[] = [];
@@ -41,15 +36,13 @@ export class Hub {
   #pollAtMs = -Infinity;
 
   /** The session must be new each time that a node becomes a hub. */
-  constructor(options: ExchangeOptions, caps: Caps) {
+  constructor(options: ExchangeOptions) {
     this.#options = options;
-    this.#caps = caps;
   }
 
-  setMembers(members: readonly string[], nowMs: number): void {
+  setMembers(members: readonly string[]): void {
     this.#members = members;
     for (const id of this.#group.keys()) if (!members.includes(id)) this.#group.delete(id);
-    this.#ledger.setCircle({ members, group: members.filter((id) => this.#group.has(id)) }, nowMs);
   }
 
   receive({ from, update }: HubReport, nowMs: number): HubReply {
@@ -101,8 +94,8 @@ export class Hub {
       weight: reporter.weight,
       buckets: from === self ? '' : encodeBuckets([...reported, ...changed, ...(part?.buckets ?? [])]),
       copyFrom: part === null ? update.copyFrom : (part.next ?? -1),
-      caps: encodeClaims(this.#ledger.grant(from, decodeClaims(update.claims), this.#caps.limits, nowMs)),
-      mayRise: this.#ledger.mayRise(nowMs),
+      caps: '',
+      mayRise: true,
       lagMs: nowMs - Math.min(nowMs, ...others.map(({ atMs }) => atMs)),
       urgentMs: Math.max(URGENT_MIN_MS, URGENT_PER_NODE_MS * group.filter(({ isUrgent }) => isUrgent).length),
     };
@@ -110,12 +103,9 @@ export class Hub {
 
   /** Keeps the sender in the group, and drops the nodes that have stopped reporting. */
   #admit(from: string, { isUrgent, isCopied, requests, weight }: Update, nowMs: number): Reporter {
-    const count = this.#group.size;
     for (const [id, { atMs }] of this.#group) if (nowMs - atMs >= QUOTA_LEASE_MS) this.#group.delete(id);
-    const isNew = !this.#group.has(from);
     const reporter = { atMs: nowMs, isUrgent, isCopied, requests, weight, isPolled: false };
     this.#group.set(from, reporter);
-    if (isNew || this.#group.size !== count) this.setMembers(this.#members, nowMs);
     return reporter;
   }
 
@@ -148,3 +138,5 @@ function weightOf(own: Reporter, group: readonly Reporter[]): number {
   const wanted = EVEN_RATIO / group.length + ((1 - EVEN_RATIO) * (own.requests + PRIOR_REQUESTS_COUNT)) / total;
   return Math.min(wanted, own.weight + Math.max(0, 1 - sum(group.map(({ weight }) => weight))));
 }
+
+const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);

@@ -37,7 +37,7 @@ export interface Grant {
   /** The hub's buckets for the reported keys, the recently changed keys and the requested part of its table. */
   readonly buckets: string;
   readonly copyFrom: number;
-  /** The connection caps that differ from the fixed share. */
+  /** For nodes before feature level 8: the connection caps that differ from the fixed share. */
   readonly caps: string;
   readonly mayRise: boolean;
   /** The minimum interval between urgent reports. */

@@ -6,7 +6,6 @@ import { HubExchange } from '../hub/hub-exchange.ts';
 import { type Call, CALL_TIMEOUT_MS, type Protocol } from '../protocol.ts';
 
 export const STEP_MS = 2;
-const SLOT = 1;
 const KEYS_COUNT = 64;
 
 export interface Limit {
@@ -20,7 +19,6 @@ export interface Limit {
 export class SimulatedNode {
   readonly id: string;
   quotas: Quotas = openQuotas(allocateQuotas(KEYS_COUNT));
-  inFlight = new Int32Array(SLOT + 1);
   /** Null while the control thread is down. */
   exchange: Protocol | null = null;
   stalledUntilMs = 0;
@@ -43,15 +41,13 @@ export class Simulation {
   /** Whether a node's connections to another node are blocked. */
   isCut: (from: SimulatedNode, to: SimulatedNode) => boolean = () => false;
   callsCount = 0;
-  readonly #connectionLimit: number;
   readonly #events = new Map<number, (() => void)[]>();
   readonly #seed: number;
   #draws = 0;
 
-  constructor({ count = 3, seed = 1, connectionLimit = 0 } = {}) {
+  constructor({ count = 3, seed = 1 } = {}) {
     this.#seed = seed;
     this.usesHub = count > FULL_MESH_MAX_COUNT;
-    this.#connectionLimit = connectionLimit;
     this.nodes = Array.from({ length: count }, (_, at) => new SimulatedNode(`n${at + 1}`));
     for (const node of this.nodes) this.startControl(node);
     this.run(this.usesHub ? 1_500 : 500);
@@ -66,11 +62,10 @@ export class Simulation {
   }
 
   startControl(node: SimulatedNode): void {
-    const { id: self, quotas, inFlight } = node;
-    const options = { self, session: `${self}:${this.#draws++}`, quotas, inFlight };
+    const { id: self, quotas } = node;
+    const options = { self, session: `${self}:${this.#draws++}`, quotas };
     node.exchange = this.usesHub ? new HubExchange(options) : new Exchange(options);
     this.setMembers(node, this.nodes);
-    if (this.#connectionLimit > 0) node.exchange.connections.configure(new Map([[SLOT, this.#connectionLimit]]));
     this.#tick(node);
   }
 
@@ -79,10 +74,9 @@ export class Simulation {
     node.exchange?.setMembers(ids, this.nowMs);
   }
 
-  /** Restarts the process, which loses its memory and its connections. */
+  /** Restarts the process, which loses its memory. */
   restart(node: SimulatedNode): void {
     node.quotas = openQuotas(allocateQuotas(KEYS_COUNT));
-    node.inFlight = new Int32Array(SLOT + 1);
     this.startControl(node);
   }
 
@@ -92,20 +86,6 @@ export class Simulation {
     let admitted = 0;
     while (admitted < count && node.quotas.rates.take(key, burst, this.nowMs).isAdmitted) admitted++;
     return admitted;
-  }
-
-  /** Opens a connection to the backend if the node has room for it. */
-  connect(node: SimulatedNode, forMs: number): boolean {
-    const { inFlight, quotas } = node;
-    if (!quotas.connections.hasRoom(SLOT, this.#connectionLimit, Atomics.load(inFlight, SLOT), this.nowMs))
-      return false;
-    Atomics.add(inFlight, SLOT, 1);
-    this.after(forMs, () => Atomics.sub(inFlight, SLOT, 1));
-    return true;
-  }
-
-  get connectionsCount(): number {
-    return this.nodes.reduce((total, { inFlight }) => total + Atomics.load(inFlight, SLOT), 0);
   }
 
   after(delayMs: number, event: () => void): void {

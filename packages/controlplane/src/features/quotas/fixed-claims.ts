@@ -1,0 +1,26 @@
+/**
+ * Nodes before feature level 8 lend connections through the exchange of rate limits. They never use the fixed share of
+ * a peer that claims nothing, but they plan to, and their plans then block each other. This node therefore reports
+ * that it needs its whole share of every backend that such a peer has mentioned.
+ */
+import type { Quotas } from '@flotilla/shared';
+import { decodeNumbers, encodeNumbers } from './messages.ts';
+
+/** A claim consists of a backend slot, the connections that the node may open, and those that it wants. */
+const CLAIM_NUMBERS_COUNT = 3;
+
+export class FixedClaims {
+  readonly #slots = new Set<number>();
+
+  note(claims: string): void {
+    for (const [at, slot] of decodeNumbers(claims).entries()) if (at % CLAIM_NUMBERS_COUNT === 0) this.#slots.add(slot);
+  }
+
+  encode({ connections }: Quotas): string {
+    const claims = [...this.#slots].flatMap((slot) => {
+      const share = connections.share(slot);
+      return share > 0 ? [slot, share, share] : [];
+    });
+    return encodeNumbers(claims);
+  }
+}
