@@ -7,6 +7,7 @@ import { send, startApp } from '@flotilla/dataplane/testing';
 import type { CurrentTraffic, Topology } from '@flotilla/shared';
 import { CERTIFICATE_ONE, waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { flotilla, FlotillaProcess } from '../harness/process.ts';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
 
 const UNPROBED = { health: { protocol: 'none' } };
@@ -141,9 +142,19 @@ describe('current traffic', () => {
     const waiting = [n1, n1, n2, n2, n2].map(({ webPort }) => send(webPort, '/app'));
     await waitFor('one request from each node', () => held.length === 2);
     const queued = [{ queued: 3 }];
-    await expect
-      .poll(traffic, { timeout: 20_000, interval: 250 })
-      .toMatchObject({ listeners: queued, routes: [{ route: app, queued: 3 }], pools: queued, backends: [] });
+    await expect.poll(traffic, { timeout: 20_000, interval: 250 }).toMatchObject({
+      listeners: queued,
+      routes: [{ route: app, queued: 3 }],
+      pools: [{ open: 2, queued: 3 }],
+      backends: [{ backend: 'b1', open: 2, queued: 0 }],
+    });
+    for (const command of [
+      ['top', '--every', '200'],
+      ['explain', '/app'],
+    ])
+      await expect
+        .poll(async () => (await flotilla([...command, '--server', n1.api])).stdout, { timeout: 20_000 })
+        .toMatch(/OPEN +QUEUE.*\n.*b1 .* 2 +3 shared/);
 
     for (const at of waiting.keys()) (await waitFor('the next request', () => held[at])).end();
     await Promise.all(waiting);

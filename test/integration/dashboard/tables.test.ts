@@ -130,6 +130,10 @@ describe.runIf(hasBrowser)('tables', () => {
     await expectNoSidewaysScrolling();
     await page.goto(`http://${dashboard.node.api}/#/backends?sort=-queued`);
     await rows('backends').first().filter({ hasText: 's1' }).locator('.col-queued', { hasText: '2 shared' }).waitFor();
+    await rows('backends').first().locator('.col-open', { hasText: /^1$/ }).waitFor();
+    await page.goto(`http://${dashboard.node.api}/#/explain?url=/slow`);
+    await page.getByText('Queue on all nodes: 2 requests').waitFor();
+    await page.locator('.col-open', { hasText: /^1$/ }).waitFor();
     holding.abort();
     await held;
   });

@@ -1,6 +1,7 @@
 /** Formats and prints results. */
 export * from './access-line.ts';
 export * from './certificate-text.ts';
+export * from './cluster-load.ts';
 export * from './events.ts';
 export * from './log-line.ts';
 export * from './member-summary.ts';

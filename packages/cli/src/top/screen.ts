@@ -1,9 +1,9 @@
 /** Renders the screen of `flotilla top` as text. */
-import { colors, compareIds, duration, nodesText, renderList } from '../output/index.ts';
+import { colors, compareIds, duration, LOAD_COLUMNS, nodesText, renderList } from '../output/index.ts';
 import type { TopBackend, TopNode, TopView } from './source.ts';
 
 /** Sort orders for backends. The `s` key cycles through them. */
-export const SORTS = ['name', 'requests', 'errors', 'latency'] as const;
+export const SORTS = ['name', 'requests', 'errors', 'latency', 'load'] as const;
 export type TopSort = (typeof SORTS)[number];
 
 /** On terminals narrower than this, names are shortened to leave room for the other columns. */
@@ -21,6 +21,7 @@ export function renderTop(view: TopView, sort: TopSort, columns = Infinity, rows
   const head = `${leader === null ? colors.red('no leader') : `leader ${leader}`}, ${
     quorum ? 'quorum' : colors.red('NO QUORUM')
   }, revision ${revision}; ${ready} of ${nodes.length} nodes ready, ${up} of ${backends.length} backends up`;
+  const missing = view.uncounted.length === 0 ? '' : `; load excludes ${nodesText(view.uncounted)}`;
   return [
     head,
     '',
@@ -29,7 +30,7 @@ export function renderTop(view: TopView, sort: TopSort, columns = Infinity, rows
     renderList('table', { value: null, rows: shortened(sorted(backends, sort), columns), columns: BACKEND_COLUMNS }),
     '',
     colors.dim(
-      `from ${server}; request rates include ${nodesText(counted)}; sorted by ${sort}; q quits, s changes the order`,
+      `from ${server}; request rates include ${nodesText(counted)}${missing}; sorted by ${sort}; q quits, s changes the order`,
     ),
   ].join('\n');
 }
@@ -49,6 +50,7 @@ function sorted(backends: readonly TopBackend[], sort: TopSort): TopBackend[] {
     requests: (row: TopBackend) => row.perSecond ?? 0,
     errors: errorsOf,
     latency: (row: TopBackend) => row.p99Ms ?? 0,
+    load: (row: TopBackend) => (row.open ?? 0) + (row.queued ?? 0),
   }[sort];
   const name = ({ pool, backend }: TopBackend): string => `${pool}/${backend}`;
   return backends.toSorted((a, b) => by(b) - by(a) || (name(a) < name(b) ? -1 : 1));
@@ -90,6 +92,7 @@ const BACKEND_COLUMNS = [
   { title: 'weight', get: (row: TopBackend) => row.weight },
   { title: 'req/s', get: (row: TopBackend) => rate(row.perSecond) },
   { title: '5xx/s', get: (row: TopBackend) => rate(row.errorsPerSecond) },
+  ...LOAD_COLUMNS,
   { title: 'p50', get: (row: TopBackend) => latency(row.p50Ms) },
   { title: 'p99', get: (row: TopBackend) => latency(row.p99Ms) },
   { title: 'observers', get: (row: TopBackend) => row.observers },

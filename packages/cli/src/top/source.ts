@@ -1,7 +1,7 @@
 /** Collects the data for `flotilla top`: members and verdicts from one node, and status and metrics from every node. */
 import type { MemberStatus, NodeStatus } from '@flotilla/shared';
 import { type ApiClient, LOCAL_READ } from '../client/index.ts';
-import { observersText } from '../output/index.ts';
+import { type ClusterLoad, clusterLoads, observersText, uncountedNodes } from '../output/index.ts';
 import { Rates } from './rates.ts';
 import { parseSamples, type Sample, sumOf } from './samples.ts';
 
@@ -20,7 +20,7 @@ export interface TopNode {
   readonly perSecond: number | null;
 }
 
-export interface TopBackend {
+export interface TopBackend extends ClusterLoad {
   readonly pool: string;
   readonly backend: string;
   readonly verdict: string;
@@ -39,6 +39,8 @@ export interface TopView {
   readonly server: string;
   /** The nodes whose requests are included in the rates. */
   readonly counted: readonly string[];
+  /** The nodes whose open and queued requests are missing. */
+  readonly uncounted: readonly string[];
   readonly leader: string | null;
   readonly quorum: boolean;
   readonly revision: number;
@@ -74,9 +76,11 @@ export class TopSource {
     const [anyCounted = []] = counted.values();
     const weights = sumOf(anyCounted, 'flotilla_backend_weight', () => true);
     const usages = new Map((await traffic)?.backends.map((usage) => [`${usage.pool}/${usage.backend}`, usage]));
+    const loadOf = clusterLoads(await traffic);
     return {
       server: own.server,
       counted: [...counted.keys()],
+      uncounted: uncountedNodes(await traffic),
       leader: own.body.leader?.id ?? null,
       quorum: own.body.quorum,
       revision: own.body.revision,
@@ -95,6 +99,7 @@ export class TopSource {
           weight: weights.get(key) ?? null,
           perSecond: this.#rates.ofBackend(key)?.perSecond ?? null,
           errorsPerSecond: this.#rates.ofBackend(key)?.errorsPerSecond ?? null,
+          ...loadOf(pool, backend),
           p50Ms: usages.get(key)?.p50Ms ?? null,
           p99Ms: usages.get(key)?.p99Ms ?? null,
         };

@@ -1,5 +1,6 @@
 /** Tests metric parsing, rates and rendering for `flotilla top`. */
 import { describe, expect, it } from 'vitest';
+import { clusterLoads } from '../output/index.ts';
 import { clipped, clippedLine } from './index.ts';
 import { Rates } from './rates.ts';
 import { parseSamples, sumOf } from './samples.ts';
@@ -13,6 +14,9 @@ const backend = (id: string, perSecond: number, errorsPerSecond: number): TopBac
   reason: '',
   observers: 'n1 ✓',
   weight: 100,
+  open: id === 'b3' ? 7 : 1,
+  queued: id === 'b2' ? 2 : 0,
+  sharedQueued: 5,
   perSecond,
   errorsPerSecond,
   p50Ms: id === 'b1' ? null : 0.4,
@@ -22,6 +26,7 @@ const backend = (id: string, perSecond: number, errorsPerSecond: number): TopBac
 const view: TopView = {
   server: '127.0.0.1:7401',
   counted: ['n1'],
+  uncounted: [],
   leader: 'n1',
   quorum: true,
   revision: 7,
@@ -121,6 +126,11 @@ describe('top', () => {
     expect(text).toMatch(/b3 .* 0\.4 ms +2\.0 s/);
   });
 
+  it('sorts by load, shows both queues, and names the nodes whose load is missing', () => {
+    const text = renderTop({ ...view, uncounted: ['n2'] }, 'load');
+    expect(text).toMatch(/b3 .* 7 +5 shared.*b2 .* 1 +2 \+ 5 shared.*b1 .*load excludes n2/s);
+  });
+
   it('shows NO QUORUM when the quorum is lost', () => {
     expect(renderTop({ ...view, leader: null, quorum: false }, 'name')).toContain('NO QUORUM');
   });
@@ -159,4 +169,12 @@ it('shows the backends and a failed node among fifty nodes on a small screen', (
   const fleet = { ...view, nodes, counted: nodes.map(({ id }) => id) };
   expect(clipped(renderTop(fleet, 'name', 80, 24), 24, 80)).toMatch(/n47 .*38 more.*b3 .*include 50 nodes/s);
   expect(renderTop(fleet, 'name')).toMatch(/n9 .*n10 .*n49 /s);
+});
+
+it('separates the queues of a backend and its pool, and reports no open count for an old server', () => {
+  const usage = { pool: 'api', requests: 0, errors: 0, p50Ms: null, p99Ms: null };
+  const parts = { pools: [{ ...usage, queued: 7 }], backends: [{ ...usage, backend: 'b1', queued: 2 }] };
+  const old = { windowMs: 1, listeners: [], routes: [], filters: [], nodes: [], ...parts };
+  expect(clusterLoads(old)('api', 'b1')).toEqual({ open: null, queued: 2, sharedQueued: 5 });
+  expect(clusterLoads({ ...old, open: 0 })('api', 'b2')).toEqual({ open: 0, queued: 0, sharedQueued: 5 });
 });

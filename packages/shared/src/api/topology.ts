@@ -71,11 +71,15 @@ const usageFields = {
     'Requests that are waiting now for free capacity. For a backend: only those that cannot use another one.',
   ),
 };
-const UsageSchema = object(usageFields);
+const open = optional(
+  integer('Requests, tunnels, TCP connections and UDP sessions that the proxies have open at backends now.'),
+);
+const UsageSchema = object({ ...usageFields, open });
 
 export const CurrentTrafficSchema = object(
   {
     windowMs: integer('The period over which the rates and latencies are measured.'),
+    open,
     listeners: array(object({ listener: string(), ...usageFields })),
     routes: array(
       object({
@@ -85,8 +89,8 @@ export const CurrentTrafficSchema = object(
         filtered: number('Requests per second that a filter rejected or responded to.'),
       }),
     ),
-    pools: array(object({ pool: string(), ...usageFields })),
-    backends: array(object({ pool: string(), backend: string(), ...usageFields })),
+    pools: array(object({ pool: string(), ...usageFields, open })),
+    backends: array(object({ pool: string(), backend: string(), ...usageFields, open })),
     filters: array(
       object({ listener: string(), filter: string(), event: string(), rate: number('Per second.') }),
       'The events of `flotilla_filter_events_total`.',
@@ -112,6 +116,7 @@ export const NodeTrafficSchema = object(
     listeners: counts,
     routes: counts,
     backends: counts,
+    open: optional(map(integer(), 'What is open now, by backend.')),
     filters: map(integer()),
     filtered: map(integer(), 'The responses of filters, by route.'),
   },

@@ -12,7 +12,16 @@ import { CliError } from '../../cli-error.ts';
 import { type ApiClient, LOCAL_READ, type MayLack } from '../../client/index.ts';
 import { apiCommand, apiContext, readWithLocalFallback } from '../../command-base/index.ts';
 import { examples } from '../../invocation.ts';
-import { renderList, renderValue, show } from '../../output/index.ts';
+import {
+  type ClusterLoad,
+  clusterLoads,
+  LOAD_COLUMNS,
+  nodesText,
+  renderList,
+  renderValue,
+  show,
+  uncountedNodes,
+} from '../../output/index.ts';
 import { choiceText } from '../../sites/index.ts';
 
 interface Options {
@@ -92,13 +101,15 @@ export function registerExplain(program: Command): void {
         if (host !== '') query.set('host', host);
         if (options.client !== undefined) query.set('clientIp', options.client);
         for (const header of options.header) query.append('header', header);
-        const explanation = await readWithLocalFallback(
+        const routing = await readWithLocalFallback(
           (call) => client.call('GET /v1/explain', call),
           query.toString(),
           options.local === true,
         );
-        const text = [...steeringLines(explanation), renderExplanation(listener, explanation)].join('\n');
-        show(format === 'table' ? text : renderValue(format, explanation));
+        const explanation = await withLoad(client, routing);
+        const lines = [...steeringLines(explanation), renderExplanation(listener, explanation)];
+        if (explanation.uncounted.length > 0) lines.push(`OPEN and QUEUE exclude ${nodesText(explanation.uncounted)}`);
+        show(format === 'table' ? lines.join('\n') : renderValue(format, explanation));
       })
       .addHelpText(
         'after',
@@ -109,6 +120,17 @@ export function registerExplain(program: Command): void {
         ),
       ),
   );
+}
+
+/** Adds the current load to each backend. The explanation is useful without it, and old versions lack the route. */
+async function withLoad(client: ApiClient, explanation: Explanation) {
+  const traffic = explanation.pools.length === 0 ? null : await client.once('GET /v1/traffic').catch(() => null);
+  const loadOf = clusterLoads(traffic);
+  const pools = explanation.pools.map((entry) => ({
+    ...entry,
+    candidates: entry.candidates.map((row) => ({ ...row, ...loadOf(entry.pool, row.backend) })),
+  }));
+  return { ...explanation, pools, uncounted: uncountedNodes(traffic) };
 }
 
 /** Splits a URL or path into host and path. The path is not normalized, because that could change the route. */
@@ -160,7 +182,8 @@ export function renderExplanation(listener: string, explanation: MayLack<Explana
     const share = splitRatio === 1 ? '' : ` for ${percent(splitRatio)} of requests`;
     const pinned = pin === null ? '' : `; the session is pinned to ${pin}`;
     lines.push(`→ pool ${pool}${share}: ${choice === null ? '' : `backend ${choice}, `}${why}${pinned}`, '');
-    lines.push(renderList('table', { value: null, rows: candidates, columns: COLUMNS }));
+    const rows: readonly (BackendCandidate & Partial<ClusterLoad>)[] = candidates;
+    lines.push(renderList('table', { value: null, rows, columns: COLUMNS }));
   }
   return lines.join('\n');
 }
@@ -171,6 +194,7 @@ const COLUMNS = [
   { title: 'state', get: (row: BackendCandidate) => row.state },
   { title: 'weight', get: (row: BackendCandidate) => row.weight },
   { title: 'share', get: (row: BackendCandidate) => percent(row.shareRatio) },
+  ...LOAD_COLUMNS,
   { title: 'not chosen because', get: (row: BackendCandidate) => row.reason || null, isOptional: true },
 ];
 

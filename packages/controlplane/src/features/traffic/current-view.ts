@@ -15,6 +15,7 @@ class Sum {
   readonly #load = new Load();
   #requests = 0;
   #errors = 0;
+  open = 0;
 
   add(packed: readonly number[], seconds: number): void {
     this.#load.add(packed);
@@ -48,8 +49,18 @@ export async function currentView(nodes: readonly NodeTraffic[]): Promise<Omit<C
       });
     return groups;
   };
+  const pools = await sums((node) => node.backends, parentOf);
+  const backends = await sums((node) => node.backends);
+  let open = 0;
+  for (const node of nodes)
+    await forEachInSteps(Object.entries(node.open ?? {}), ([key, count]) => {
+      open += count;
+      pools.getOrInsertComputed(parentOf(key), () => new Sum()).open += count;
+      backends.getOrInsertComputed(key, () => new Sum()).open += count;
+    });
   return {
     windowMs: Math.max(0, ...nodes.map(({ windowMs }) => windowMs)),
+    open,
     listeners: await mapInSteps(await sums((node) => node.listeners), ([listener, sum]) => ({
       listener,
       ...sum.usage(),
@@ -60,9 +71,9 @@ export async function currentView(nodes: readonly NodeTraffic[]): Promise<Omit<C
       ...sum.usage(),
       filtered: rounded(nodes.reduce((rate, node) => rate + (node.filtered[key] ?? 0) / secondsOf(node), 0)),
     })),
-    pools: await mapInSteps(await sums((node) => node.backends, parentOf), ([pool, sum]) => ({ pool, ...sum.usage() })),
-    backends: await mapInSteps(await sums((node) => node.backends), ([key, sum]) =>
-      key.endsWith('/') ? null : { pool: parentOf(key), backend: childOf(key), ...sum.usage() },
+    pools: await mapInSteps(pools, ([pool, sum]) => ({ pool, ...sum.usage(), open: sum.open })),
+    backends: await mapInSteps(backends, ([key, sum]) =>
+      key.endsWith('/') ? null : { pool: parentOf(key), backend: childOf(key), ...sum.usage(), open: sum.open },
     ),
     filters: filterRates(nodes),
   };
@@ -82,7 +93,7 @@ function filterRates(nodes: readonly NodeTraffic[]): CurrentTraffic['filters'] {
 
 /** Validates a peer's response. An unrelated server may be listening at the peer's address. */
 export function isNodeTraffic(response: unknown): response is NodeTraffic {
-  const { windowMs, listeners, routes, backends, filters, filtered } = (response ?? {}) as Record<
+  const { windowMs, listeners, routes, backends, filters, filtered, open } = (response ?? {}) as Record<
     keyof NodeTraffic,
     unknown
   >;
@@ -90,7 +101,7 @@ export function isNodeTraffic(response: unknown): response is NodeTraffic {
   return (
     Number.isSafeInteger(windowMs) &&
     [listeners, routes, backends].every((rows) => Array.isArray(rows) && rows.every(isRow)) &&
-    [filters, filtered].every(
+    [filters, filtered, open ?? {}].every(
       (counts) => typeof counts === 'object' && counts !== null && Object.values(counts).every(Number.isSafeInteger),
     )
   );

@@ -143,6 +143,7 @@ it('rejects malformed responses of peers', async () => {
   const changes = [
     { windowMs: '1' },
     { routes: null },
+    { open: { 'api/b1': '1' } },
     { backends: [{ key: 'a', counts: [-1, 0, 0, 0] }] },
     { filters: { a: [] } },
   ];

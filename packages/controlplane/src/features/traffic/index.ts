@@ -33,7 +33,9 @@ export const traffic: Feature = ({ api, links, publisher, gate, status, scrape }
   const measure = async () => {
     const proxied = await publisher.collectAll(SERIES_COLLECT_MS);
     const kernel = gate.member?.trafficStats() ?? [];
-    return window.read(performance.now(), proxied && { proxied, kernel });
+    const open = Object.fromEntries(series.openByBackend());
+    const counts = await window.read(performance.now(), proxied && { proxied, kernel });
+    return counts && { ...counts, open };
   };
   return {
     routes: (app) => {

@@ -92,16 +92,22 @@ export class TrafficSampler {
     this.#last = { step, total: frame.total };
   }
 
-  #now(): NodeGauges {
+  /** What this node has open at each backend that is not idle. */
+  openByBackend(): [key: string, count: number][] {
     const state = this.#options.member()?.host.state;
     const backends: [string, number][] = [];
     for (const [key, { slot }] of state?.backends.entries() ?? []) {
       const connections = Atomics.load(this.#inFlight, slot);
       if (connections > 0) backends.push([key, connections]);
     }
+    return backends;
+  }
+
+  #now(): NodeGauges {
+    const state = this.#options.member()?.host.state;
     return {
       connections: this.#options.connections(),
-      backends,
+      backends: this.openByBackend(),
       isDown: (key) => !['up', 'unknown', undefined].includes(state?.verdicts.get(key)?.verdict),
       isStream: (listener) => isStreamListener(state?.listeners.get(listener)),
     };

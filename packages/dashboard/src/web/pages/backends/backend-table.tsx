@@ -1,8 +1,7 @@
 /** The table of backends. */
 import { useMemo } from 'preact/hooks';
-import { usePoll } from '../../api/poll.ts';
 import { Swatch } from '../../cluster/colors.tsx';
-import { backendKey, backendState } from '../../cluster/health.ts';
+import { backendState } from '../../cluster/health.ts';
 import { useRole } from '../../cluster/state.ts';
 import type { TrafficIndex } from '../../cluster/traffic.tsx';
 import { href, setParameters } from '../../shell/location.ts';
@@ -84,14 +83,14 @@ function trafficColumns(traffic: TrafficIndex, isOperator: boolean): Column<Back
   });
 }
 
-function loadColumns(traffic: TrafficIndex, open: ReadonlyMap<string, number>): Column<BackendRow>[] {
+function loadColumns(traffic: TrafficIndex): Column<BackendRow>[] {
   const shareOf = (row: BackendRow): number | null => {
     const total = traffic.pool(row.pool)?.requests ?? 0;
     // The share covers the recent past, so it would be misleading for a backend that is now out of service.
     if (total === 0 || isFailing(row) || row.state === 'maintenance') return null;
     return (traffic.backend(row.pool, row.id)?.requests ?? 0) / total;
   };
-  const openOf = ({ key }: BackendRow): number => open.get(key) ?? 0;
+  const openOf = ({ pool, id }: BackendRow): number => traffic.backend(pool, id)?.open ?? 0;
   return [
     {
       id: 'share',
@@ -107,7 +106,7 @@ function loadColumns(traffic: TrafficIndex, open: ReadonlyMap<string, number>): 
     {
       id: 'open',
       title: 'Open',
-      help: 'Open requests and tunnels, on this node only',
+      help: 'Open requests and tunnels, on all nodes together',
       numeric: true,
       sortBy: openOf,
       cell: (row) => <span class={openOf(row) === 0 ? 'quiet' : ''}>{figure(openOf(row))}</span>,
@@ -146,15 +145,14 @@ interface Props {
 
 export function BackendTable({ rows, pools, traffic, filter }: Props) {
   const isOperator = useRole('operator');
-  const load = usePoll('GET /v1/load').data;
-  const columns = useMemo(() => {
-    const open = new Map(load?.items.map((item) => [backendKey(item.pool, item.backend), item.open]));
-    return [
+  const columns = useMemo(
+    () => [
       ...IDENTITY_COLUMNS,
       ...trafficColumns(traffic, isOperator),
-      ...loadColumns(traffic, open),
+      ...loadColumns(traffic),
       ...settingColumns(pools, isOperator),
-    ];
-  }, [traffic, load, pools, isOperator]);
+    ],
+    [traffic, pools, isOperator],
+  );
   return <MainTable id="backends" label="Backends" columns={columns} rows={rows} rowKey={keyOf} filter={filter} />;
 }

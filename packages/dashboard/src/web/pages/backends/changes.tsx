@@ -68,12 +68,12 @@ async function confirmRemoval(
       impactOfRemoval(pool, row.id, false).isLast &&
       (await request('GET /v1/pools/:name', { params: { name: pool.name }, query: LOCAL })).failOpen;
     const { isLast, text } = impactOfRemoval(pool, row.id, failOpen);
-    const { items } = await request('GET /v1/load');
-    const open = items.find((item) => item.pool === row.pool && item.backend === row.id)?.open ?? 0;
+    const { backends } = await request('GET /v1/traffic');
+    const open = backends.find((item) => item.pool === row.pool && item.backend === row.id)?.open ?? 0;
     const body = (
       <>
         <p>{effect}</p>
-        {open > 0 && <p>{count(open, 'open request')} on this node will finish first.</p>}
+        {open > 0 && <p>{count(open, 'open request')} will finish first.</p>}
         <p class={isLast ? 'bad' : ''}>{text}</p>
       </>
     );

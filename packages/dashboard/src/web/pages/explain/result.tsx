@@ -2,8 +2,9 @@
 import type { BackendCandidate, PoolExplanation, SiteChoice, SiteTargetStatus } from '@flotilla/shared/api';
 import { Swatch } from '../../cluster/colors.tsx';
 import { TARGET_COLUMNS } from '../../cluster/site-columns.tsx';
+import { type TrafficIndex, useTraffic } from '../../cluster/traffic.tsx';
 import { href } from '../../shell/location.ts';
-import { percent } from '../../ui/format.ts';
+import { count, figure, percent } from '../../ui/format.ts';
 import { Badge } from '../../ui/labels.tsx';
 import { type Column, Table } from '../../ui/table.tsx';
 import { filterSentences, outcomeOf, poolTitle, responseSentence, steeringSentences } from './sentences.ts';
@@ -11,8 +12,9 @@ import type { Explained } from './use-explanation.ts';
 
 const VERDICT_TONES = { up: 'good', unknown: 'quiet', down: 'bad', ejected: 'bad' } as const;
 
-function Pool({ explanation }: { explanation: PoolExplanation }) {
+function Pool({ explanation, traffic }: { explanation: PoolExplanation; traffic: TrafficIndex }) {
   const { pool, why, choice, key, candidates } = explanation;
+  const queued = traffic.pool(pool)?.queued ?? 0;
   const columns: Column<BackendCandidate>[] = [
     {
       id: 'backend',
@@ -28,6 +30,13 @@ function Pool({ explanation }: { explanation: PoolExplanation }) {
     { id: 'share', title: 'Share', numeric: true, cell: ({ shareRatio }) => percent(shareRatio) },
     { id: 'verdict', title: 'Verdict', cell: ({ verdict }) => <Badge tone={VERDICT_TONES[verdict]}>{verdict}</Badge> },
     { id: 'state', title: 'State', cell: ({ state }) => state },
+    {
+      id: 'open',
+      title: 'Open',
+      help: 'Open requests and tunnels, on all nodes together',
+      numeric: true,
+      cell: ({ backend }) => (traffic.data === undefined ? '–' : figure(traffic.backend(pool, backend)?.open ?? 0)),
+    },
     { id: 'reason', title: 'Excluded because', cell: ({ reason }) => reason || null },
   ];
   return (
@@ -37,6 +46,7 @@ function Pool({ explanation }: { explanation: PoolExplanation }) {
         {why}
         {key !== '' && <bdi>. Key: {key}</bdi>}
       </p>
+      {queued > 0 && <p class="warn">Queue on all nodes: {count(queued, 'request')}</p>}
       {candidates.length > 0 && (
         <Table label={`Backends of ${pool}`} columns={columns} rows={candidates} rowKey={({ backend }) => backend} />
       )}
@@ -70,6 +80,7 @@ function Sites({ choice: { name, policy, sites, targets } }: { choice: SiteChoic
 }
 
 export function Result({ explained: { query, explanation, route }, url }: { explained: Explained; url: string }) {
+  const traffic = useTraffic();
   const { tone, headline, detail } = outcomeOf(explanation);
   const { applied, skipped } = filterSentences(explanation);
   const response = responseSentence(explanation.action);
@@ -101,7 +112,7 @@ export function Result({ explained: { query, explanation, route }, url }: { expl
       </div>
       {explanation.site !== undefined && <Sites choice={explanation.site} />}
       {explanation.pools.map((pool) => (
-        <Pool key={pool.pool} explanation={pool} />
+        <Pool key={pool.pool} explanation={pool} traffic={traffic} />
       ))}
     </>
   );
