@@ -2,7 +2,7 @@
  * Services available to every connection on a proxy thread: the routing table, counters and clocks. The replicated
  * state is deliberately not reachable from here.
  */
-import type { AccessRecord, LoginReply, LoginRequest, Quotas } from '@flotilla/shared';
+import type { AccessRecord, ClientCounts, LoginReply, LoginRequest, Quotas } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { PinTable } from '../affinity/pin-table.ts';
 import type { StatsRecorder } from '../metrics/stats-recorder.ts';
@@ -53,6 +53,7 @@ export interface DataplaneContext {
   /** Returns the node's state of cluster-wide limits. */
   quotas(): Quotas;
   readonly limitCounters: LimitCounters;
+  readonly clientCounts: ClientCounts;
   /** Sends a request to the nodes that keep a login. Resolves with null if the control thread does not reply in time. */
   logins?(request: LoginRequest): Promise<LoginReply | null>;
   readonly log: Logger;

@@ -1,20 +1,23 @@
 /**
  * Enforces connection limits per listener and per client address (per /64 for IPv6).
  *
- * Configured limits apply per node. Each thread admits an equal share of a listener's limit, because SO_REUSEPORT
- * spreads connections evenly. The few connections of a single client are not spread evenly, so each thread admits the
- * full client limit. With N threads, a client can open up to N times its limit and is never refused below it.
+ * Each thread admits an equal share of a listener's limit, because SO_REUSEPORT spreads connections evenly. The few
+ * connections of a single client are not spread evenly, so its limit cannot be divided.
  */
+import type { ClientCounts, ListenerSpec } from '@flotilla/shared';
+
+const keyOf = (listener: string, client: string): string => `listener ${listener} ${client}`;
 
 export class Admission {
   readonly threadCount: number;
   readonly #open: Int32Array;
   readonly #threadId: number;
   readonly #listeners = new Map<string, number>();
-  readonly #clients = new Map<string, Map<string, number>>();
+  readonly #clients: ClientCounts;
 
   /** `connections` holds the node's connection count per thread. This thread's entry is reset in case it crashed. */
-  constructor(connections: SharedArrayBuffer, threadId: number) {
+  constructor(connections: SharedArrayBuffer, threadId: number, clients: ClientCounts) {
+    this.#clients = clients;
     this.#open = new Int32Array(connections);
     this.threadCount = Math.max(1, this.#open.length);
     this.#threadId = threadId;
@@ -40,23 +43,17 @@ export class Admission {
     this.#count(-1);
   }
 
-  /** Admits a connection from a client. A `limit` of 0 means unlimited. If true, call {@link leaveClient} later. */
-  enterClient(listener: string, client: string, limit: number): boolean {
-    let clients = this.#clients.get(listener);
-    if (clients === undefined) this.#clients.set(listener, (clients = new Map<string, number>()));
-    const open = clients.get(client) ?? 0;
-    if (limit > 0 && open >= limit) return false;
-    clients.set(client, open + 1);
-    return true;
+  /**
+   * Admits a connection from a client. If true, call {@link leaveClient} later. Connections are counted even without a
+   * limit, because one may be set while they are open.
+   */
+  enterClient(spec: ListenerSpec, client: string): boolean {
+    const { name, maxConnectionsPerClient, maxConnectionsPerClientScope } = spec;
+    return this.#clients.enter(keyOf(name, client), maxConnectionsPerClient || Infinity, maxConnectionsPerClientScope);
   }
 
   leaveClient(listener: string, client: string): void {
-    const clients = this.#clients.get(listener);
-    if (clients === undefined) return;
-    const open = clients.get(client) ?? 0;
-    // Remove clients without connections, or the map would grow without bound.
-    if (open > 1) clients.set(client, open - 1);
-    else if (clients.delete(client) && clients.size === 0) this.#clients.delete(listener);
+    this.#clients.leave(keyOf(listener, client));
   }
 
   #count(change: number): void {

@@ -265,7 +265,7 @@ export class StreamListener implements ListenerHandle {
     const { spec } = this.#table;
     const { socket } = tracked;
     const client = clientNetwork(endpoints.clientIp);
-    if (!admission.enterClient(this.name, client, spec.maxConnectionsPerClient)) {
+    if (!admission.enterClient(spec, client)) {
       this.#environment.context.limitCounters.connectionRefused(this.name, client);
       this.#reject(socket, 'max-connections-per-client');
       return false;

@@ -124,7 +124,7 @@ export class UdpListener {
     if (this.#removed) return this.#drop('no-listener');
     const client = canonicalAddress(peer.ip);
     if (!this.#access.admits(client)) return this.#refuse(CLIENT_DENIED, null);
-    const { maxConnections, maxConnectionsPerClient, timeouts, udp } = this.#table.spec;
+    const { maxConnections, timeouts, udp } = this.#table.spec;
     if (udp?.responses === 0) return this.#forwardOneWay(datagram, { client, port });
     // RFC 768 allows source port 0, but no reply can be sent to it.
     if (peer.port === 0) return this.#drop('source-port-zero');
@@ -132,7 +132,7 @@ export class UdpListener {
     const target = this.#choose({ client, port });
     if (target === null) return null;
     const network = clientNetwork(client);
-    if (!this.#admission.enterClient(this.name, network, maxConnectionsPerClient)) {
+    if (!this.#admission.enterClient(this.#table.spec, network)) {
       this.#context.limitCounters.connectionRefused(this.name, network);
       return this.#refuse('max-connections-per-client', target.route);
     }

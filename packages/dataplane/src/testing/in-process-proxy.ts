@@ -2,7 +2,7 @@
  * Runs the HTTP engine in the current thread with a given routing table, so that tests can inspect its state and
  * profiles show only the engine.
  */
-import { allocateQuotas, BACKEND_SLOTS_MAX, openQuotas } from '@flotilla/shared';
+import { allocateQuotas, BACKEND_SLOTS_MAX, ClientCounts, openQuotas } from '@flotilla/shared';
 import type { LimitUsage, Quotas, RoutingSnapshot } from '@flotilla/shared';
 import { createLogger } from '@flotilla/shared/runtime';
 import { waitFor } from '@flotilla/shared/testing';
@@ -155,6 +155,7 @@ export class InProcessProxy {
       viaName: () => this.#table.settings.viaName,
       affinityKey: () => this.#table.settings.affinityKey,
       quotas: this.quotas,
+      clientCounts: new ClientCounts(0),
       limitCounters: new LimitCounters(this.timers, (limits) => this.limitUsage.push(...limits)),
       log: createLogger({ level: 'silent', nodeId: 'test', thread: 'proxy-0' }),
       shedRatio: () => this.shedRatio,

@@ -7,7 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { MessageChannel, Worker } from 'node:worker_threads';
 import type { MessagePort, ResourceLimits } from 'node:worker_threads';
 import { allocateResources, releaseResources } from '@flotilla/native';
-import { BACKEND_SLOTS_MAX, UDP_SOCKET_SLOTS_COUNT } from '@flotilla/shared';
+import { allocateClientCounts, BACKEND_SLOTS_MAX, UDP_SOCKET_SLOTS_COUNT } from '@flotilla/shared';
 import type {
   ControlToProxy,
   ProxyIo,
@@ -161,6 +161,7 @@ export function startProxyThreads(
     inFlight: new SharedArrayBuffer(BACKEND_SLOTS_MAX * INT32_BYTES),
     inFlightByThread: new SharedArrayBuffer(count * BACKEND_SLOTS_MAX * INT32_BYTES),
     connections: new SharedArrayBuffer(count * INT32_BYTES),
+    clientCounts: allocateClientCounts(count),
     udpSockets: new SharedArrayBuffer(count * UDP_SOCKET_SLOTS_COUNT),
   };
   const { bindAddress = '127.0.0.1', ownWorkers, shed, names = {}, io: wanted = TEST_IO } = options;

@@ -9,7 +9,7 @@
 import { performance } from 'node:perf_hooks';
 import { createSecureContext } from 'node:tls';
 import type { MessagePort } from 'node:worker_threads';
-import { allocateQuotas, isQuotaMemory, openQuotas, STALLED_AFTER_MS } from '@flotilla/shared';
+import { allocateQuotas, ClientCounts, isQuotaMemory, openQuotas, STALLED_AFTER_MS } from '@flotilla/shared';
 import type {
   ControlToProxy,
   ProxyIo,
@@ -81,6 +81,7 @@ class ProxyThread {
   readonly #listeners: ListenerSet;
   readonly #tickets = new SessionTickets();
   readonly #drain: Drain;
+  readonly #clientCounts: ClientCounts;
   readonly #engine: HttpEngine;
   readonly #pins: SharedPinTable;
   #quotas: Quotas | null = null;
@@ -125,9 +126,10 @@ class ProxyThread {
       logNowMs: () => clock.nowMs(),
       propose: (words, skipped) => this.#link.send({ type: 'pin-proposals', words, skipped }),
     });
+    this.#clientCounts = new ClientCounts(data.threadId, data.memory.clientCounts);
     const context = this.#context();
     this.#engine = engineOf(context);
-    const admission = new Admission(data.memory.connections, data.threadId);
+    const admission = new Admission(data.memory.connections, data.threadId, this.#clientCounts);
     const udpSockets = new UdpSocketUse(data.memory.udpSockets, data.threadId, this.#timers);
     this.#listeners = new ListenerSet(
       { context, admission, udpSockets, protocols, tickets: this.#tickets },
@@ -174,6 +176,7 @@ class ProxyThread {
       limitCounters: new LimitCounters(this.#timers, (limits, periodMs) =>
         this.#link.send({ type: 'limit-usage', limits, periodMs }),
       ),
+      clientCounts: this.#clientCounts,
       logins: (request) => this.#logins.send(request),
       log: this.#log,
       traces: this.#traces,
@@ -268,6 +271,8 @@ class ProxyThread {
         return this.#reconcileListeners();
       case 'moved':
         return this.#listeners.endKeepAlive(new Set(message.ips));
+      case 'client-counts':
+        return this.#clientCounts.moveTo(message.memory);
       case 'traces':
         this.#traces.replace(message.traces);
         return;

@@ -86,7 +86,8 @@ function limitConnections(listener: Listener, { servers, defaultServer, options 
   const isByClient = /^\$(?:binary_)?remote_addr$/.test(zone?.args[0] ?? '');
   if (!isShared || !isByClient || !(count >= BROWSER_CONNECTIONS_COUNT)) return;
   listener.maxConnectionsPerClient = count;
-  const difference = 'Connections are counted instead of requests, including idle ones, for each proxy thread.';
+  listener.maxConnectionsPerClientScope = 'node';
+  const difference = 'Connections are counted instead of requests, including idle ones, on each node.';
   for (const server of servers)
     section.report.different(server.one('limit_conn') ?? limit, `${difference} Excess ones are closed.`);
 }

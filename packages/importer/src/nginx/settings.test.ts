@@ -202,7 +202,7 @@ describe('nginx settings', () => {
       site('health_check uri=/up interval=1s fails=3;', 'limit_conn a 10;', `${ZONE} ${upstream}`),
     );
     expect(directives('unsupported', 'unsafe')).toEqual([]);
-    expect(document.listeners).toMatchObject([{ maxConnectionsPerClient: 10 }]);
+    expect(document.listeners).toMatchObject([{ maxConnectionsPerClient: 10, maxConnectionsPerClientScope: 'node' }]);
     expect(document.pools).toMatchObject([
       {
         slowStartMs: 30_000,

@@ -69,6 +69,7 @@ function limits(annotations: Annotations, { metadata }: Ingress): Filter[] {
     // The name makes the paths of the Ingress share their budgets.
     const name = resourceName(annotation, metadata.namespace ?? '', metadata.name);
     const exemption = clientIp === undefined ? {} : { when: { not: [{ clientIp }] } };
+    // With `scope: node`, an upgrade would tighten the limit of running sites.
     if (perMs === null) return [{ type: 'concurrency-limit', name, requests, ...exemption }];
     const burst = requests * (Number(annotations.text('limit-burst-multiplier')) || BURST_MULTIPLIER);
     return [{ type: 'rate-limit', name, requests, perMs, burst, headers: 'rejected', ...exemption }];

@@ -17,6 +17,7 @@ const FIELDS = [
   'forwardedHeader',
   'maxConnectionAgeMs',
   'maxConnectionsPerClient',
+  'maxConnectionsPerClientScope',
   'maxHeaderBytes',
   'proxyProtocol',
   'timeouts',

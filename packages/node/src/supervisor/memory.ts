@@ -1,7 +1,13 @@
 /**
  * The memory that all threads of a node share. The supervisor allocates it once, so it outlives every other thread.
  */
-import { allocateQuotas, BACKEND_SLOTS_MAX, UDP_SOCKET_SLOTS_COUNT } from '@flotilla/shared';
+import {
+  allocateClientCounts,
+  allocateQuotas,
+  BACKEND_SLOTS_MAX,
+  clearClientCounts,
+  UDP_SOCKET_SLOTS_COUNT,
+} from '@flotilla/shared';
 import type { SharedMemory } from '@flotilla/shared';
 
 export function allocateMemory(proxyThreads: number): SharedMemory {
@@ -9,6 +15,7 @@ export function allocateMemory(proxyThreads: number): SharedMemory {
     inFlight: new SharedArrayBuffer(BACKEND_SLOTS_MAX * Int32Array.BYTES_PER_ELEMENT),
     inFlightByThread: new SharedArrayBuffer(proxyThreads * BACKEND_SLOTS_MAX * Int32Array.BYTES_PER_ELEMENT),
     connections: new SharedArrayBuffer(proxyThreads * Int32Array.BYTES_PER_ELEMENT),
+    clientCounts: allocateClientCounts(proxyThreads),
     udpSockets: new SharedArrayBuffer(proxyThreads * UDP_SOCKET_SLOTS_COUNT),
     quotas: allocateQuotas(),
   };
@@ -17,6 +24,7 @@ export function allocateMemory(proxyThreads: number): SharedMemory {
 /** Removes a dead proxy thread's share from the shared counters. */
 export function forgetThread(memory: SharedMemory, threadId: number): void {
   Atomics.store(new Int32Array(memory.connections), threadId, 0);
+  if (memory.clientCounts !== undefined) clearClientCounts(memory.clientCounts, threadId);
   if (memory.udpSockets !== undefined)
     new Uint8Array(memory.udpSockets, threadId * UDP_SOCKET_SLOTS_COUNT, UDP_SOCKET_SLOTS_COUNT).fill(0);
   if (memory.inFlightByThread === undefined) return;

@@ -4,14 +4,14 @@
  * An error that would recur after a restart exits the process with a specific code. Any other error is thrown, and the
  * supervisor handles the crash.
  */
-import { parentPort, workerData } from 'node:worker_threads';
+import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import { dockerProvider, type SettingsOnDisk, startControl } from '@flotilla/controlplane';
 import { dashboardFiles } from '@flotilla/dashboard';
 import { explain } from '@flotilla/dataplane/table';
 import { kubernetesProvider } from '@flotilla/kubernetes';
 import { threadResources } from '@flotilla/native';
-import { errorText, FlotillaError } from '@flotilla/shared';
-import type { ControlToSupervisor } from '@flotilla/shared';
+import { allocateClientCounts, errorText, FlotillaError } from '@flotilla/shared';
+import type { ControlToProxy, ControlToSupervisor } from '@flotilla/shared';
 import { createLogger } from '@flotilla/shared/runtime';
 import { NICENESS, setThreadNiceness } from '@flotilla/shared/thread-priority';
 import { checkSteering, kernelChoice, startSteering } from '@flotilla/steering';
@@ -57,6 +57,16 @@ async function readSettings({ reload }: { readonly reload: boolean }): Promise<S
   return { ...rest, credentials: stored && toControlSettings(stored) };
 }
 
+/** After an upgrade in place, the supervisor may be too old to provide this memory. */
+const clientCounts =
+  memory.clientCounts === undefined
+    ? allocateClientCounts(memory.connections.byteLength / Int32Array.BYTES_PER_ELEMENT)
+    : null;
+function provideClientCounts(port: MessagePort): void {
+  if (clientCounts !== null) port.postMessage({ type: 'client-counts', memory: clientCounts } satisfies ControlToProxy);
+}
+for (const { port } of proxyPorts) provideClientCounts(port);
+
 try {
   const control = await startControl(
     toControlSettings(settings),
@@ -83,6 +93,7 @@ try {
   supervisor.on('message', (message: ToControlThread) => {
     switch (message.type) {
       case 'proxy-port':
+        provideClientCounts(message.port);
         return control.addProxyPort(message.threadId, message.port);
       case 'renew':
         if (message.settings.store) externalLog?.renew(message.settings.store);

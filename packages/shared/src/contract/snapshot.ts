@@ -80,6 +80,7 @@ export interface ListenerSpec {
   readonly dropUnderscoreHeaders?: boolean;
   readonly maxConnections: number;
   readonly maxConnectionsPerClient: number;
+  readonly maxConnectionsPerClientScope?: 'thread' | 'node';
   /** 0: no limit. */
   readonly maxConnectionAgeMs: number;
   /** A FIN of an HTTP/1 client cancels its request, even if the client might still read the response. */

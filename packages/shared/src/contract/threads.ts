@@ -54,6 +54,8 @@ export interface SharedMemory {
   readonly inFlightByThread?: SharedArrayBuffer;
   /** Int32 per proxy thread: open client connections. */
   readonly connections: SharedArrayBuffer;
+  /** What each client has open: see `ClientCounts`. The supervisors of older versions do not provide it. */
+  readonly clientCounts?: SharedArrayBuffer;
   /** One row of UDP_SOCKET_SLOTS_COUNT bytes per proxy thread, which count its UDP sockets that have sessions. */
   readonly udpSockets?: SharedArrayBuffer;
   /** The state of cluster-wide limits: see `openQuotas`. The supervisors of older versions do not provide it. */
@@ -147,6 +149,8 @@ export type ControlToProxy =
   | { readonly type: 'diversion'; readonly isEnabled: boolean }
   /** These virtual addresses have moved to another node. HTTP connections to them end after their next response. */
   | { readonly type: 'moved'; readonly ips: readonly string[] }
+  /** Takes the role of `SharedMemory.clientCounts` if the supervisor is too old to provide it. */
+  | { readonly type: 'client-counts'; readonly memory: SharedArrayBuffer }
   /** Replaces all active traces. */
   | { readonly type: 'traces'; readonly traces: readonly TraceSpec[] }
   /** The reply is null if the node has not loaded its list of members yet. */

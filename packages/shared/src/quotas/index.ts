@@ -5,3 +5,4 @@ export type { BucketKey } from './rate-cells.ts';
 export type { BucketAmount, RateDecision } from './rate-table.ts';
 export { QUOTA_LEASE_MS, sharedClockMs } from './shares.ts';
 export * from './top-counts.ts';
+export * from './client-counts.ts';

@@ -14,7 +14,7 @@ export interface Rejection {
   readonly rule: Rule;
 }
 
-export type Access = Pick<Listener, 'allow' | 'deny' | 'maxConnectionsPerClient'>;
+export type Access = Pick<Listener, 'allow' | 'deny' | 'maxConnectionsPerClient' | 'maxConnectionsPerClientScope'>;
 
 export const testsOnlyClients = (formula: Formula): boolean =>
   leavesOf(formula).every((leaf) => leaf.kind === 'atom' && leaf.subject === 'client');
@@ -63,7 +63,8 @@ export function limitConnections(rejections: readonly Rejection[], access: Acces
     const counts = unknownsOf(condition).flatMap(({ limit }) => (limit?.type === 'connections' ? [limit.count] : []));
     if (counts.length === 0) return { condition, rule };
     access.maxConnectionsPerClient = Math.min(access.maxConnectionsPerClient ?? Infinity, ...counts);
-    differs(rule, 'The limit applies to all clients, and separately in each proxy thread.');
+    access.maxConnectionsPerClientScope = 'node';
+    differs(rule, 'The limit applies to all clients, and separately on each node.');
     return { condition: assume(condition, ({ limit }) => (limit?.type === 'connections' ? false : null)), rule };
   });
 }

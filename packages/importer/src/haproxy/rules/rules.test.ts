@@ -171,7 +171,7 @@ describe('HAProxy rules', { timeout: 60_000 }, () => {
     [
       'a connection limit',
       'stick-table type ip size 1k store conn_cur | tcp-request connection track-sc0 src | tcp-request connection reject if { sc0_conn_cur gt 7 }',
-      { maxConnectionsPerClient: 7 },
+      { maxConnectionsPerClient: 7, maxConnectionsPerClientScope: 'node' },
     ],
     [
       'an error file',

@@ -1,7 +1,7 @@
 /** Schema of the `concurrency-limit` filter. */
 import Type from 'typebox';
 import { SINCE } from '../../traversal.ts';
-import { id } from '../language/build.ts';
+import { id, oneOf, sparse } from '../language/build.ts';
 import { defineFilter, filterSchema } from './define.ts';
 
 const schema = filterSchema('concurrency-limit', 'Limits the requests that one client address can have in progress.', {
@@ -9,8 +9,15 @@ const schema = filterSchema('concurrency-limit', 'Limits the requests that one c
   requests: Type.Integer({
     minimum: 1,
     maximum: 1_000_000,
-    description: 'The number of requests in progress on one proxy thread. Further ones get 429.',
+    description: 'The number of requests in progress within `scope`. Further ones get 429.',
   }),
+  scope: sparse(
+    8,
+    oneOf(
+      ['thread', 'node'],
+      'With `node`, the limit is exact for each node. With `thread`, or if it is not set, each proxy thread allows that many requests.',
+    ),
+  ),
 });
 
 export const concurrencyLimit = defineFilter({ schema: Object.assign(schema, { [SINCE]: 7 }) as typeof schema });

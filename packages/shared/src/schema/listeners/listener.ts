@@ -186,9 +186,16 @@ export const ListenerSchema = closed(
         minimum: 0,
         maximum: 1_000_000,
         description:
-          'The maximum number of connections per client address (per /64 for IPv6) and proxy thread. 0 means no limit.',
+          'The maximum number of connections per client address (per /64 for IPv6), within `maxConnectionsPerClientScope`. 0 means no limit.',
       }),
       0,
+    ),
+    maxConnectionsPerClientScope: sparse(
+      8,
+      oneOf(
+        ['thread', 'node'],
+        'With `node`, `maxConnectionsPerClient` is exact for each node. With `thread`, or if it is not set, each proxy thread allows that many.',
+      ),
     ),
     maxConnectionAgeMs: withDefault(
       durationMs(0, 'A client connection that is older than this is closed after its next response. 0 means no limit.'),
