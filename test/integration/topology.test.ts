@@ -7,8 +7,8 @@ import { send, startApp } from '@flotilla/dataplane/testing';
 import type { CurrentTraffic, Topology } from '@flotilla/shared';
 import { CERTIFICATE_ONE, waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { flotilla, FlotillaProcess } from '../harness/process.ts';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
+import { flotilla } from '../harness/process.ts';
 
 const UNPROBED = { health: { protocol: 'none' } };
 

@@ -30,11 +30,12 @@ it('admits exactly up to the limit while limits change, threads crash and the me
         } else {
           const counted = action === 'node' ? threads.flatMap((thread) => thread.held) : held;
           const hasRoom = counted.filter((other) => other === key).length < limit;
-          expect(counts.enter(key, limit, action)).toBe(hasRoom);
+          if (counts.enter(key, limit, action) !== hasRoom) return false;
           if (hasRoom) held.push(key);
           else if (!held.includes(key)) refusedForOthers++;
         }
       }
+      return true;
     }),
   );
   expect(refusedForOthers).toBeGreaterThan(0);
