@@ -28,6 +28,7 @@ test('the native package does not export its means of loading C functions and ta
   const entry: object = await import(`../../${HOME}index.ts`);
   const exposed = internal.flatMap((module: object) => Object.keys(module)).filter((name) => name in entry);
   expect(exposed.toSorted()).toEqual([
+    'exitImmediately',
     'hasFfi',
     'hasOpenssl',
     'isClockSynchronized',
