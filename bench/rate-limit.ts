@@ -3,7 +3,7 @@
  *
  *   ./scripts/with-node node bench/rate-limit.ts [--limit 1000] [--seconds 4] [--tls]
  *
- * Each phase offers twice the limit. Counting starts two seconds after the phase does.
+ * Each phase offers twice the limit. Counting starts two seconds after the phase does, or five if a node is lost.
  */
 import { appendFileSync, readFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -23,6 +23,7 @@ const { values } = parseArgs({
 const LIMIT = Number(values.limit);
 const SECONDS = Number(values.seconds);
 const SETTLE_SECONDS = 2;
+const TAKEOVER_SECONDS = 5;
 const TICK_MS = 10;
 const REQUEST = 'GET / HTTP/1.1\r\nHost: bench\r\n\r\n';
 
@@ -55,8 +56,13 @@ function cpuMs({ process: { pid } }: ClusterNode): number {
   return (Number(fields[11]) + Number(fields[12])) * 10;
 }
 
-async function phase(title: string, nodes: readonly ClusterNode[], begin?: () => void): Promise<object> {
-  const admitted = Array.from({ length: SETTLE_SECONDS + SECONDS }, () => 0);
+async function phase(
+  title: string,
+  nodes: readonly ClusterNode[],
+  begin?: () => void,
+  settleSeconds = SETTLE_SECONDS,
+): Promise<object> {
+  const admitted = Array.from({ length: settleSeconds + SECONDS }, () => 0);
   const startMs = performance.now();
   const cpuBeforeMs = cpuMs(n1);
   const sockets = [...nodes, ...nodes].map(({ webPort }) =>
@@ -73,7 +79,7 @@ async function phase(title: string, nodes: readonly ClusterNode[], begin?: () =>
     sent = due;
   }
   for (const socket of sockets) socket.destroy();
-  const total = admitted.slice(SETTLE_SECONDS).reduce((sum, count) => sum + count, 0);
+  const total = admitted.slice(settleSeconds).reduce((sum, count) => sum + count, 0);
   return {
     phase: title,
     '% of the limit': Number(((100 * total) / SECONDS / LIMIT).toFixed(1)),
@@ -89,7 +95,7 @@ const rows = [
   await phase('all nodes', [n1, n2, n3]),
   await phase('another node', [n3]),
   await phase('all nodes, a control thread crashes', [n1, n2, n3], () => n2.process.signal('SIGUSR2')),
-  await phase('one node, n3 frozen', [n1], () => n3.process.signal('SIGSTOP')),
+  await phase('one node, n3 frozen', [n1], () => n3.process.signal('SIGSTOP'), TAKEOVER_SECONDS),
 ];
 rows.push(await phase('all nodes, n3 is back', [n1, n2, n3], () => n3.process.signal('SIGCONT')));
 console.table(rows);

@@ -14,8 +14,9 @@ const WEIGHT = 3;
 const LEASE_END = 4;
 const STARTED = 5;
 const HAS_HISTORY = 6;
-/** An Int32 index, behind the Float64 fields. */
+/** Int32 indexes, behind the Float64 fields. */
 const URGENT = 14;
+const VACANT = 15;
 
 const CLOCK_SAMPLES_COUNT = 8;
 /** A delay between the readings of the two clocks lowers a sample, so the highest one is the most accurate. */
@@ -37,7 +38,7 @@ export class QuotaShares {
     this.#flags = new Int32Array(memory, 0, SHARES_BYTES / Int32Array.BYTES_PER_ELEMENT);
   }
 
-  /** The number of nodes that divide the limits. */
+  /** The number of nodes that use the limits. */
   get membersCount(): number {
     return this.#fields[MEMBERS] || 1;
   }
@@ -63,7 +64,7 @@ export class QuotaShares {
 
   /** The tokens that one request takes. A group of k out of n nodes pays n/k, which limits it to k/n of the budget. */
   cost(nowMs: number): number {
-    return this.membersCount / this.groupCount(nowMs);
+    return Math.max(1, (this.membersCount - (this.#flags[VACANT] as number)) / this.groupCount(nowMs));
   }
 
   /** False from the start of the node until it has learned what its clients used before. */
@@ -80,6 +81,11 @@ export class QuotaShares {
     if (this.#fields[MEMBERS] === 0) this.#fields[STARTED] = nowMs;
     this.#fields[MEMBERS] = count;
     this.#fields[RANK] = rank;
+  }
+
+  /** Sets how many of the members outside the group hold no share. `cost` leaves them out. */
+  setVacantCount(count: number): void {
+    this.#flags[VACANT] = count;
   }
 
   setHasHistory(): void {

@@ -11,6 +11,10 @@ export class ConfiguredLimits {
     return this.#listeners.size + this.#pools.size === 0;
   }
 
+  get hasRates(): boolean {
+    return this.#listeners.size > 0;
+  }
+
   update({ listeners, pools }: RoutingSnapshot, removed?: RemovedNames): void {
     for (const name of removed?.listeners ?? this.#listeners) this.#listeners.delete(name);
     for (const name of removed?.pools ?? this.#pools.keys()) this.#pools.delete(name);

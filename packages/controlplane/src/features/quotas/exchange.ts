@@ -5,11 +5,13 @@
  * In each round, a node reports its usage to all linked peers and waits for their replies. A report is never repeated:
  * a peer that fails to reply is unlinked, and gets a copy of the table when it is back. Nodes that are linked with
  * exactly the same nodes form a group and pool their fixed shares. Groups cannot overlap, even in a partial partition.
+ * Links to nodes without a share are ignored in that comparison, so that these come and go without splitting a group.
  */
 import type { BucketAmount } from '@flotilla/shared';
 import { FixedClaims } from './fixed-claims.ts';
 import { decodeBuckets, decodeNumbers, encodeBuckets, encodeNumbers, type Reply, type Report } from './messages.ts';
 import { type Call, type ExchangeOptions, IDLE_ROUND_MS, KEYS_PER_REPORT_COUNT, type Protocol } from './protocol.ts';
+import { Vacancies } from './vacancies.ts';
 import { Weights } from './weights.ts';
 
 /** Urgent rounds are this far apart for each peer, which bounds the calls per second for any cluster size. */
@@ -47,6 +49,7 @@ export class Exchange implements Protocol {
   readonly #options: ExchangeOptions;
   readonly #weights: Weights;
   readonly #peers = new Map<string, Peer>();
+  readonly #vacancies = new Vacancies();
   #members: readonly string[];
   #round: Round | null = null;
   #roundStartMs = -Infinity;
@@ -57,9 +60,10 @@ export class Exchange implements Protocol {
     this.#weights = new Weights(options.self);
   }
 
-  setMembers(members: readonly string[], nowMs: number): void {
+  setMembers(members: readonly string[], holders: readonly string[], nowMs: number): void {
     const { self, quotas } = this.#options;
     this.#members = members;
+    this.#vacancies.setHolders(members, holders, nowMs);
     for (const id of this.#peers.keys()) {
       if (members.includes(id)) continue;
       this.#peers.delete(id);
@@ -72,7 +76,19 @@ export class Exchange implements Protocol {
   /** The nodes that pool their shares, including this one. */
   get group(): readonly string[] {
     const view = this.#view();
-    return this.#members.filter((id) => (this.#peers.get(id)?.view ?? view) === view);
+    // A node without a share compares all links, or two of them could each use the whole limit unknown to the other.
+    const counts = (id: string) => !this.#vacancies.has(id) || this.#vacancies.has(this.#options.self);
+    const links = (text: string) => text.split(' ').filter(counts).join(' ');
+    const agrees = (other = view) => other === view || links(other) === links(view);
+    return this.#members.filter((id) => agrees(this.#peers.get(id)?.view));
+  }
+
+  get missing(): readonly string[] {
+    return this.#outside(this.group).filter((id) => !this.#vacancies.has(id));
+  }
+
+  #outside(group: readonly string[]): string[] {
+    return this.#members.filter((id) => !group.includes(id));
   }
 
   tick(nowMs: number): Call[] {
@@ -151,6 +167,7 @@ export class Exchange implements Protocol {
       }
     }
     const { group } = this;
+    shares.setVacantCount(this.#vacancies.update(this.#outside(group), nowMs));
     shares.renew(group.length, this.#weights.update(group, nowMs), nowMs);
   }
 

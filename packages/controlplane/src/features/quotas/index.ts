@@ -4,23 +4,23 @@
  */
 import { allocateQuotas, FlotillaError, isQuotaMemory, openQuotas, type Quotas } from '@flotilla/shared';
 import type { FastifyInstance } from 'fastify';
-import { nameOf } from '../../host/cluster-host.ts';
+import { nameOf, replicasOf } from '../../host/cluster-host.ts';
 import { type Family, sample } from '../../metrics/exposition.ts';
 import type { Feature, NodeServices } from '../../node/feature.ts';
 import type { MemberHooks } from '../../node/member-hooks.ts';
 import type { Member } from '../../node/member.ts';
+import { clusterLevel, TAKEOVER_LEVEL } from '../../state/feature-level.ts';
 import { isFullMesh } from '../../state/full-mesh.ts';
-import { WITNESS_REASON } from '../../state/members.ts';
+import { limitHolders } from '../../state/limit-holders.ts';
 import { ConfiguredLimits } from './configured-limits.ts';
 import { HubReportSchema } from './hub/messages.ts';
+import { handOverShare, lostShareWarnings } from './lost-shares.ts';
 import { ReportSchema } from './messages.ts';
 import { HUB_REPORT_PATH, REPORT_PATH, REPORT_ROLE } from './peer-calls.ts';
 import { nowMs, Sharing } from './sharing.ts';
+import { COPY_WAIT_MS, LINK_WAIT_MS } from './vacancies.ts';
 
 export { limitUsage } from './usage.ts';
-
-/** How long a starting node stays unready to copy the buckets from a peer. Copying a full table takes about 10 s. */
-const COPY_WAIT_MS = 15_000;
 
 export const quotas: Feature = (node) => {
   if (node.settings.witness === true) return {};
@@ -36,8 +36,13 @@ class QuotaService {
   readonly #node: NodeServices;
   readonly #quotas: Quotas;
   readonly #limits = new ConfiguredLimits();
-  #memberIds: readonly string[] = [];
+  /** The part of the shares whose holders are alive. */
+  #liveRatio = 1;
+  /** Until when a starting node stays unready, unless it reaches all holders earlier. */
+  #linkByMs = 0;
   #sharing: Sharing | null = null;
+  /** True once it is known that there is nothing to exchange with other nodes. */
+  #isAlone = false;
   #isClosed = false;
 
   constructor(node: NodeServices) {
@@ -63,28 +68,36 @@ class QuotaService {
   }
 
   attach(member: Member): MemberHooks {
+    let isShuttingDown = false;
     return {
       onRouting: (snapshot, removed) => {
         this.#limits.update(snapshot, removed);
         this.#reconcile(member);
       },
-      onChange: ({ members }) => {
-        if (members.length > 0) this.#reconcile(member);
+      onChange: ({ members, drains }) => {
+        if (members.length + drains.length > 0) this.#reconcile(member);
       },
       onNodeRound: () => this.#reconcile(member),
       nodeTasks: [
         async () => {
           // The node has caught up. Without limits or without peers, there is no earlier usage to learn.
-          const isAlone = this.#limits.isEmpty || this.#memberIds.length === 1;
-          if (member.opened && isAlone) this.#quotas.shares.setHasHistory();
+          if (this.#isAlone) this.#quotas.shares.setHasHistory();
         },
       ],
-      conditions: () => {
-        // Without the copy, the node would reject clients that have not used their budgets.
-        const isCopying = this.#sharing !== null && this.#quotas.shares.knownForMs(nowMs()) < COPY_WAIT_MS;
-        return { listenerErrors: isCopying ? ['waiting for the state of the limits from other nodes'] : [] };
+      conditions: () => ({
+        listenerErrors: this.#isStarting() ? ['waiting for the state of the limits from other nodes'] : [],
+      }),
+      warnings: () => [
+        ...(this.#sharing?.warnings ?? []),
+        ...(this.#limits.isEmpty ? [] : lostShareWarnings(member.host.state)),
+      ],
+      withdraw: async () => {
+        isShuttingDown = true;
       },
-      warnings: () => this.#sharing?.warnings ?? [],
+      stop: async () => {
+        // If only the control thread restarts, the proxy threads keep using the share.
+        if (isShuttingDown && !this.#limits.isEmpty) await handOverShare(member.host, this.#node.log);
+      },
       close: () => {
         this.#isClosed = true;
         this.#sharing?.close();
@@ -96,39 +109,44 @@ class QuotaService {
     if (this.#limits.isEmpty) return [];
     const name = 'flotilla_limit_share_ratio';
     const help = 'The part of the cluster-wide limits that this node and the peers in contact with it can use.';
-    return [{ name, type: 'gauge', help, lines: [sample(name, {}, 1 / this.#quotas.shares.cost(nowMs()))] }];
+    const ratio = this.#sharing === null ? this.#liveRatio : 1 / this.#quotas.shares.cost(nowMs());
+    return [{ name, type: 'gauge', help, lines: [sample(name, {}, ratio)] }];
+  }
+
+  /** Without a copy of the buckets and the shares of its peers, a node rejects clients that are within their limits. */
+  #isStarting(): boolean {
+    if (this.#sharing === null) return false;
+    const { shares } = this.#quotas;
+    const atMs = nowMs();
+    if (shares.knownForMs(atMs) < COPY_WAIT_MS) this.#linkByMs = atMs + LINK_WAIT_MS;
+    else if (shares.cost(atMs) === 1) this.#linkByMs = 0;
+    return atMs < this.#linkByMs;
   }
 
   #reconcile(member: Member): void {
     if (!member.opened || this.#isClosed) return;
-    const { conf } = member.host.status();
-    const replicas = [...conf.voters, ...conf.votersOutgoing, ...conf.learners];
-    const ids = (this.#memberIds = sharingMembers(member, replicas, this.#node.settings.nodeId));
+    const { state, nodeId } = member.host;
+    const { members, holders, lost } = limitHolders(state, replicasOf(member.host.status().conf).map(nameOf));
+    const ids = [...new Set([nodeId, ...members])].sort();
+    this.#liveRatio = 1 - lost.length / Math.max(1, holders.length);
     // This is kept current even without limits, because the proxy threads may get a new limit first.
-    this.#quotas.shares.setMembers(ids.length, ids.indexOf(this.#node.settings.nodeId), nowMs());
-    if (this.#limits.isEmpty || ids.length === 1) {
+    this.#quotas.shares.setMembers(ids.length, ids.indexOf(nodeId), nowMs());
+    // Older versions expect reports even if there are only connection limits.
+    const needsReports = clusterLevel(state) < TAKEOVER_LEVEL ? !this.#limits.isEmpty : this.#limits.hasRates;
+    this.#isAlone = !needsReports || ids.length === 1;
+    if (this.#isAlone) {
+      this.#quotas.shares.setVacantCount(ids.filter((id) => id !== nodeId && !holders.includes(id)).length);
       this.#sharing?.close();
       this.#sharing = null;
       return;
     }
-    const usesHub = !isFullMesh(member.host.state, ids.length);
+    const usesHub = !isFullMesh(state, ids.length);
     if (this.#sharing?.usesHub === !usesHub) {
       this.#sharing.close();
       this.#sharing = null;
     }
     const sharing = (this.#sharing ??= new Sharing(this.#node, this.#quotas, usesHub));
-    sharing.setMembers(ids);
+    sharing.setMembers(ids, holders);
     sharing.tick();
   }
-}
-
-/**
- * Returns the sorted names of the nodes that divide the limits. A dead node keeps its share, because it cannot be told
- * from one that is cut off and still serving. Replicas that have not announced themselves yet count too, so that the
- * first node of a new cluster is not alone.
- */
-function sharingMembers({ host }: Member, replicas: readonly string[], self: string): string[] {
-  const rows = host.state.members;
-  const ids = new Set([self, ...replicas.map(nameOf), ...[...rows.entries()].map(([id]) => id)]);
-  return [...ids].filter((id) => id === self || rows.get(id)?.reasons.includes(WITNESS_REASON) !== true).sort();
 }

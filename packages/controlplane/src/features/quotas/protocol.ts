@@ -21,8 +21,10 @@ export interface Call {
 
 /** Reports and replies must be validated as those of the same protocol. */
 export interface Protocol {
-  /** Sets the nodes that divide the limits, sorted and including this one. */
-  setMembers(members: readonly string[], nowMs: number): void;
+  /** The members whose shares are reserved, and not available to this node. */
+  readonly missing: readonly string[];
+  /** Sets the nodes that use the limits, sorted and including this one, and those of them that hold a share. */
+  setMembers(members: readonly string[], holders: readonly string[], nowMs: number): void;
   /** Returns the calls to make. Call it after every other event, on urgency, and at `nextTickMs`. */
   tick(nowMs: number): Call[];
   nextTickMs(nowMs: number): number;

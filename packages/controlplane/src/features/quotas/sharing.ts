@@ -29,20 +29,20 @@ export class Sharing {
   }
 
   get warnings(): string[] {
-    if (!(this.exchange instanceof HubExchange))
-      return [...this.#errors].map(
-        ([id, error]) => `cannot share limits with ${id}, so its share is not available here: ${error}`,
-      );
-    const { absent } = this.exchange;
-    if (absent.length === 0) return [];
-    const [error = 'check that they run and can reach the API ports of the other nodes'] = absent.flatMap(
+    const { missing } = this.exchange;
+    if (!this.usesHub)
+      return [...this.#errors]
+        .filter(([id]) => missing.includes(id))
+        .map(([id, error]) => `cannot share limits with ${id}, so its share is not available here: ${error}`);
+    if (missing.length === 0) return [];
+    const [error = 'check that they run and can reach the API ports of the other nodes'] = missing.flatMap(
       (id) => this.#errors.get(id) ?? [],
     );
-    return [`cannot share limits with ${absent.join(', ')}, so their shares are not available here: ${error}`];
+    return [`cannot share limits with ${missing.join(', ')}, so their shares are not available here: ${error}`];
   }
 
-  setMembers(ids: readonly string[]): void {
-    this.exchange.setMembers(ids, nowMs());
+  setMembers(ids: readonly string[], holders: readonly string[]): void {
+    this.exchange.setMembers(ids, holders, nowMs());
     this.#calls.keepOnly(ids);
     for (const id of this.#errors.keys()) if (!ids.includes(id)) this.#errors.delete(id);
   }

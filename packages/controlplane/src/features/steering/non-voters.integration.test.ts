@@ -72,5 +72,6 @@ it('gives a non-voter an address, a lock and the shared limits, and moves the ad
   await learner.stop();
   allow((node) => node === 'n2');
   await waitFor('a renewal on n2', () => renewedOn.has('n2'));
-  await whenShared(5 / 6);
+  await waitFor('n6 to count as dead', async () => !(await founders[0]!.request('/v1/members')).body.items[5].alive);
+  await whenShared(1);
 });

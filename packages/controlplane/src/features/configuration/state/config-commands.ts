@@ -82,10 +82,18 @@ function mayTakeLong(command: ConfigCommand): boolean {
 function planReplace(state: ReadonlyState, command: ConfigReplace, level: number): Planned {
   if (command.isPartial === true) {
     const whole = validatePartial(state, command.document, level);
-    return whole.ok ? planTarget(state, whole.config, whole.warnings, whole.unchanged) : invalid(whole.errors);
+    if (!whole.ok) return invalid(whole.errors);
+    return planTarget(state, keepLimitTakeover(state, whole.config), whole.warnings, whole.unchanged);
   }
   const validated = validateConfig(command.document, keptValues(state), level);
-  return validated.ok ? planTarget(state, validated.config, validated.warnings) : invalid(validated.errors);
+  if (!validated.ok) return invalid(validated.errors);
+  return planTarget(state, keepLimitTakeover(state, validated.config), validated.warnings);
+}
+
+/** The default of `limitTakeover` depends on the cluster's history, so a document that omits it expresses no choice. */
+function keepLimitTakeover(state: ReadonlyState, config: Config): Config {
+  const limitTakeover = config.settings.limitTakeover ?? state.settings.get('settings')?.limitTakeover;
+  return limitTakeover === undefined ? config : { ...config, settings: { ...config.settings, limitTakeover } };
 }
 
 function planRollback(state: ReadonlyState, command: ConfigRollback, level: number): Planned {

@@ -36,6 +36,12 @@ describe('undoing', () => {
     expect([reject(cluster, revision), cluster.routes]).toMatchObject([{ changed: false }, ['z=a']]);
   });
 
+  it('undoes the first choice of limitTakeover, which a document without it would keep', () => {
+    const cluster = new GuardedCluster(sites(['x=a']));
+    reject(cluster, cluster.apply(sites(['x=a'], { settings: { limitTakeover: false } }), GUARD));
+    expect(cluster.config.settings.limitTakeover).toBe(true);
+  });
+
   it('keeps later changes, also after more of them than the history holds', () => {
     const cluster = new GuardedCluster(sites(['x=a', 'y=a', 'z=a']));
     const revision = cluster.apply(sites(['x=b', 'y=b']), GUARD);

@@ -1,6 +1,7 @@
 /** Undoes a change: restores the accepted value of everything that its guard owns, unless that would be worse. */
 import type { Config, Guard } from '@flotilla/shared';
 import type { Context } from '../../../state/context.ts';
+import { takesOverByDefault } from '../../../state/feature-level.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { certificateNames, commitPlan, isEmptyPlan, planConfigCommand } from '../../configuration/state/index.ts';
 import { accessEdits } from './access.ts';
@@ -64,7 +65,7 @@ function planUndo(state: ReadonlyState, row: GuardRow, cause: Cause): Undo {
     const { edits = [], kept = [] } = Object.groupBy(owned, (edit) =>
       edit.isPinned || !isSuspect(edit) || (keepsAdded && isAddedResource(edit)) ? 'kept' : 'edits',
     );
-    const document = revertEdits(current, edits);
+    const document = withExplicitTakeover(state, revertEdits(current, edits));
     return { edits, kept, planned: planConfigCommand(state, { v: 1, type: 'config.replace', document }) };
   };
   const complete = attempt(false);
@@ -81,6 +82,13 @@ function planUndo(state: ReadonlyState, row: GuardRow, cause: Cause): Undo {
     return { ...undo, objection: `the default guard does not give access back: ${reopened.join(', ')}` };
   const isPartial = isHarm && kept.some((edit) => isSuspect(edit) && !isAddedResource(edit));
   return { ...undo, objection: whyWorse(state, current, undone, row.revision), reopened, isPartial };
+}
+
+/** A document without `limitTakeover` keeps the current value, so undoing its first use must name the default. */
+function withExplicitTakeover(state: ReadonlyState, document: Config): Config {
+  if (state.settings.get('settings')?.limitTakeover === undefined) return document;
+  const limitTakeover = document.settings.limitTakeover ?? takesOverByDefault(state);
+  return { ...document, settings: { ...document.settings, limitTakeover } };
 }
 
 /** Such a resource has an effect only through the values that refer to it. */

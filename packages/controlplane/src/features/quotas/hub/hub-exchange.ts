@@ -9,6 +9,7 @@ import { type BucketAmount, QUOTA_LEASE_MS } from '@flotilla/shared';
 import { FixedClaims } from '../fixed-claims.ts';
 import { decodeBuckets, encodeBuckets } from '../messages.ts';
 import { type Call, type ExchangeOptions, IDLE_ROUND_MS, KEYS_PER_REPORT_COUNT, type Protocol } from '../protocol.ts';
+import { Vacancies } from '../vacancies.ts';
 import { HALF_LIFE_MS } from '../weights.ts';
 import { Hub } from './hub.ts';
 import type { Grant, HubReply, HubReport, Update } from './messages.ts';
@@ -39,11 +40,12 @@ interface Link {
 }
 
 export class HubExchange implements Protocol {
-  /** The members whose shares are not available to this node. */
-  absent: readonly string[] = [];
   readonly #options: ExchangeOptions;
   readonly #calling = new Set<string>();
   readonly #reservations: Reservations;
+  readonly #vacancies = new Vacancies();
+  /** The members that the grant in force leaves out, or null if it did not come from a hub. */
+  #absent: readonly string[] | null = null;
   #members: readonly string[] = [];
   #upstream: Hub | Link;
   #hubsCount = 0;
@@ -67,9 +69,14 @@ export class HubExchange implements Protocol {
     this.#upstream = new Hub(options);
   }
 
-  setMembers(members: readonly string[], nowMs: number): void {
+  get missing(): readonly string[] {
+    return this.#absent?.filter((id) => !this.#vacancies.has(id)) ?? [];
+  }
+
+  setMembers(members: readonly string[], holders: readonly string[], nowMs: number): void {
     const { self, quotas } = this.#options;
     const { shares } = quotas;
+    this.#vacancies.setHolders(members, holders, nowMs);
     if (members.join() === this.#members.join()) return;
     if (this.#members.length === 0) {
       // The group of the previous protocol or control thread applies until its lease ends.
@@ -214,11 +221,14 @@ export class HubExchange implements Protocol {
     for (const bucket of decodeBuckets(grant.buckets)) rates.mergeConfirmed(bucket, nowMs);
     this.#urgentMs = grant.urgentMs;
     this.#reachedCount = groupCount;
-    // A new hub's group is still growing while it lacks more than the previous hub.
+    // A new hub's group is still growing while it lacks more than the previous hub. If the new hub is a node that
+    // has returned, the previous one has not failed, and will join too.
     const { isInherited, groupCount: previousCount, untilMs } = this.#granted;
-    if (isInherited && groupCount < previousCount - 1 && untilMs - nowMs > IDLE_ROUND_MS) return;
+    const hasReturned = this.#absent?.some((id) => !grant.absent.includes(id)) === true;
+    const expectedCount = previousCount + (hasReturned ? 1 : -1);
+    if (isInherited && groupCount < expectedCount && untilMs - nowMs > IDLE_ROUND_MS) return;
     if (2 * groupCount <= previousCount) this.#forgivePending(nowMs);
-    this.absent = grant.absent;
+    this.#absent = grant.absent;
     this.#granted = { groupCount, weight, untilMs: this.#sentMs + GRANT_MS, isInherited: false };
     this.#renew(nowMs);
   }
@@ -230,9 +240,12 @@ export class HubExchange implements Protocol {
     if (hasStalled) this.#becomeHub();
     if (hasStalled || nowMs >= this.#granted.untilMs) {
       this.#forgivePending(nowMs);
+      this.#absent = null;
       this.#granted = { groupCount: 1, weight: 0, untilMs: Infinity, isInherited: false };
     }
     const { groupCount, weight, untilMs } = this.#granted;
+    const absent = this.#absent ?? this.#members.filter((id) => id !== this.#options.self);
+    shares.setVacantCount(this.#vacancies.update(absent, nowMs));
     shares.renew(groupCount, weight, Math.min(nowMs, untilMs + GRANT_OVERRUN_MS - QUOTA_LEASE_MS));
   }
 

@@ -21,6 +21,8 @@ export class SimulatedNode {
   quotas: Quotas = openQuotas(allocateQuotas(KEYS_COUNT));
   /** Null while the control thread is down. */
   exchange: Protocol | null = null;
+  /** The holders of shares in this node's copy of the log, or null for all members. */
+  holders: readonly string[] | null = null;
   stalledUntilMs = 0;
   tickAtMs = 0;
   /** Calls sent and received. */
@@ -71,7 +73,16 @@ export class Simulation {
 
   setMembers(node: SimulatedNode, members: readonly SimulatedNode[]): void {
     const ids = members.map(({ id }) => id);
-    node.exchange?.setMembers(ids, this.nowMs);
+    node.exchange?.setMembers(ids, node.holders ?? ids, this.nowMs);
+  }
+
+  /** Changes the holders of shares in the log. The nodes in `informed` apply the change one by one, the others never. */
+  commitHolders(holders: readonly SimulatedNode[], informed = this.nodes): void {
+    for (const node of informed)
+      this.after(this.random() * this.delayMaxMs, () => {
+        node.holders = holders.map(({ id }) => id);
+        this.setMembers(node, this.nodes);
+      });
   }
 
   /** Restarts the process, which loses its memory. */
