@@ -10,7 +10,7 @@ let clientsCount = 0;
 
 function whenBudgetIs(node: ClusterNode, requests: number): Promise<unknown> {
   const hasBudget = async (): Promise<boolean> => {
-    const headers = { 'x-client': String(clientsCount++) };
+    const headers = { 'x-client': String(clientsCount++), connection: 'close' };
     const response = await fetch(`http://127.0.0.1:${node.webPort}`, { headers });
     await response.arrayBuffer();
     return String(response.headers.get('ratelimit')).includes(`;r=${requests - 1};`);
@@ -45,7 +45,7 @@ it('takes over the share of a dead node by default, and that of a stopped or dra
   await whenBudgetIs(n1, 30);
   expect(await warnings()).not.toMatch(/limit.*n3/);
 
-  await change('/v1/members/n2/drain?force=true', {});
+  await change('/v1/members/n2/drain?force=true', { deadlineMs: 1_000 });
   await waitFor('the drain', async () => (await n1.call('GET', '/v1/members')).body.items[1].drain.phase === 'drained');
   await whenBudgetIs(n2, 30);
 }, 180_000);

@@ -94,7 +94,8 @@ describe.each([3, 7])('%i nodes', (count) => {
         highest = Math.max(highest, level);
       });
     }
-    expect(highest).toBeLessThan((cluster.usesHub ? 4 : 2) * API.requests);
+    // Two bursts, and with a hub two seconds at the bound, until a loss of contact takes effect.
+    expect(highest).toBeLessThan((2 + (cluster.usesHub ? 2 * (1 + 1 / count) : 0)) * API.requests);
   });
 });
 

@@ -24,6 +24,8 @@ const GRANT_MS = 1_750;
 const GRANT_OVERRUN_MS = 500;
 /** A new hub probes this many members, and four times as many in each further round. */
 const FIRST_PROBES_COUNT = 2;
+/** Requests stay pending while the nodes look for the next hub, so rounds then take only this long for each member. */
+const SEARCH_ROUND_PER_NODE_MS = 5;
 /** All nodes copy their tables to a new hub at once, so the parts are small. */
 const COPY_KEYS_COUNT = 512;
 
@@ -153,6 +155,11 @@ export class HubExchange implements Protocol {
     return this.#sentMs + Math.min(this.#pauseMs, isUrgent ? this.#urgentMs : Infinity);
   }
 
+  #roundMs(): number {
+    const searchMs = this.#granted.isInherited ? SEARCH_ROUND_PER_NODE_MS * this.#members.length : Infinity;
+    return Math.min(IDLE_ROUND_MS, searchMs);
+  }
+
   #membersBefore(): string[] {
     return this.#members.slice(0, this.#members.indexOf(this.#options.self));
   }
@@ -160,7 +167,7 @@ export class HubExchange implements Protocol {
   #nextProbes(nowMs: number): string[] {
     const probed = this.#membersBefore().slice(0, this.#probesCount);
     this.#probesCount = Math.min(this.#members.length, 4 * this.#probesCount);
-    this.#probeAtMs = nowMs + IDLE_ROUND_MS;
+    this.#probeAtMs = nowMs + this.#roundMs();
     return probed;
   }
 
@@ -192,7 +199,7 @@ export class HubExchange implements Protocol {
     const { shares, rates } = this.#options.quotas;
     const { isUrgent, hasHistory, weight } = shares;
     shares.clearUrgent();
-    this.#pauseMs = IDLE_ROUND_MS;
+    this.#pauseMs = this.#roundMs();
     this.#sentMs = nowMs;
     // Only one part of the previous group may continue at its rate. Elsewhere requests stay pending, which limits them.
     const isMinority = this.#granted.isInherited && 2 * this.#reachedCount <= this.#granted.groupCount;
