@@ -16,6 +16,7 @@ export * from './errors.ts';
 export * from './http/index.ts';
 export * from './is-object.ts';
 export * from './leaving.ts';
+export * from './load/index.ts';
 export * from './logins/index.ts';
 export * from './merge.ts';
 export * from './net/index.ts';

@@ -12,6 +12,7 @@ import { enrollment } from './enrollment/index.ts';
 import { explain } from './explain/index.ts';
 import { guards } from './guards/index.ts';
 import { health } from './health/index.ts';
+import { load } from './load/index.ts';
 import { localPaths } from './local-paths/index.ts';
 import { locks } from './locks/index.ts';
 import { logins } from './logins/index.ts';
@@ -50,6 +51,7 @@ export const FEATURES: readonly Feature[] = [
   traces,
   quotas,
   limitUsage,
+  load,
   logins,
   plugins,
   localPaths,

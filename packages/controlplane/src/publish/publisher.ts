@@ -84,8 +84,7 @@ export class Publisher {
   #drain: { readonly deadlineAtMs: number } | null = null;
   /** The pin table, or undefined if it is not known yet. */
   #pins: SharedArrayBuffer | null | undefined = undefined;
-  #pendingPins: PendingPinsView | null = null;
-  #quotas: SharedArrayBuffer | null = null;
+  readonly #retained = new Map<ControlToProxy['type'], ControlToProxy>();
   #ticketSecrets: readonly TicketSecret[] = [];
   #isDiverting = false;
   #traces: TraceFollower | null = null;
@@ -108,10 +107,7 @@ export class Publisher {
       onClosed: (from) => this.#retire(from),
     });
     this.#links.set(threadId, link);
-    if (this.#pins !== undefined) link.post({ type: 'pins', memory: this.#pins });
-    if (this.#pendingPins !== null) link.post({ type: 'pending-pins', view: this.#pendingPins });
-    if (this.#quotas !== null) link.post({ type: 'quotas', memory: this.#quotas });
-    if (this.#ticketSecrets.length > 0) link.post({ type: 'ticket-secrets', secrets: this.#ticketSecrets });
+    for (const message of this.#retained.values()) link.post(message);
     if (this.#isDiverting) link.post({ type: 'diversion', isEnabled: true });
     const snapshot = this.#current();
     if (snapshot !== null) link.postSnapshot(this.#published.first(snapshot, this.#links.size === 1));
@@ -152,29 +148,33 @@ export class Publisher {
     this.#post({ type: 'overlay', ...overlay });
   }
 
+  /** Posts a message to all threads. A thread that connects later gets the latest one of each type. */
+  retain(message: ControlToProxy): void {
+    this.#retained.set(message.type, message);
+    this.#post(message);
+  }
+
   /** Sets the shared memory from which the threads read pins. */
   setPins(memory: SharedArrayBuffer | null): void {
     if (memory === this.#pins) return;
     this.#pins = memory;
-    this.#post({ type: 'pins', memory });
+    this.retain({ type: 'pins', memory });
   }
 
   setPendingPins(view: PendingPinsView): void {
-    this.#pendingPins = view;
-    this.#post({ type: 'pending-pins', view });
+    this.retain({ type: 'pending-pins', view });
   }
 
   /** Sets the shared memory for cluster-wide limits, in place of the supervisor's. */
   setQuotas(memory: SharedArrayBuffer): void {
-    this.#quotas = memory;
-    this.#post({ type: 'quotas', memory });
+    this.retain({ type: 'quotas', memory });
   }
 
   /** Replaces the secrets for TLS session tickets. The newest comes first. */
   setTicketSecrets(secrets: readonly TicketSecret[]): void {
     if (isDeepStrictEqual(secrets, this.#ticketSecrets)) return;
     this.#ticketSecrets = secrets;
-    this.#post({ type: 'ticket-secrets', secrets });
+    this.retain({ type: 'ticket-secrets', secrets });
   }
 
   get isDiverting(): boolean {

@@ -25,7 +25,7 @@ async function startPair(authority?: TestAuthority) {
     members.set(nodeId, { api, version: '', featureLevel: 8, callKey: identity.publicKey });
     const events: unknown[] = [];
     const log = { debug: () => undefined, error: () => void events.push('error') };
-    const tls = () => (files === undefined ? null : { ca: [files.ca] });
+    const tls = () => (files === undefined ? null : { ca: [String(files.ca)] });
     const links = new PeerLinks({ nodeId, member: (id) => members.get(id), identity, tls, log });
     links.listen(server);
     const accepted: Duplex[] = [];

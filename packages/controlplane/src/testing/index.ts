@@ -13,6 +13,8 @@ export * from './test-backend.ts';
 export { StubCa } from '../features/acme/testing/stub-ca.ts';
 export * from '../features/docker/testing/containers.ts';
 export * from '../features/docker/testing/engine-server.ts';
+export { sharedKeys } from '../features/load/backend-keys.ts';
+export { LoadExchange } from '../features/load/exchange.ts';
 export { endpointsOf as dnsEndpoints } from '../features/steering/dns/endpoints.ts';
 export { kernelServices } from '../features/steering/kernel-services.ts';
 export { compileRouting } from '../state-machine/index.ts';

@@ -2,8 +2,8 @@
  * Consistent hashing with bounded loads (Mirrokni et al. 2018): no backend carries more than `ratio` times its weighted
  * share of the load.
  *
- * Implemented as an extra skip condition for the hashing choosers. Loads are measured per node, so different nodes may
- * choose different backends.
+ * Implemented as an extra skip condition for the hashing choosers. Nodes learn of each other's load with a delay, so they
+ * may choose different backends.
  */
 import type { LoadOf, Skip } from './chooser.ts';
 

@@ -14,5 +14,5 @@ export interface Chooser {
   choose(keyHash: number, skip: Skip | null): number;
 }
 
-/** Load of a candidate: requests in flight to it from this node. */
+/** Load of a candidate: requests in flight to it from this node, plus those that other nodes have reported. */
 export type LoadOf = (index: number) => number;

@@ -1,6 +1,6 @@
 /**
  * Least connections: chooses the lowest load per weight. Ties are broken by smooth round-robin, so an idle pool is
- * still balanced by weight. The load is shared by all threads of a node, but not between nodes.
+ * still balanced by weight.
  */
 import type { Chooser, LoadOf } from './chooser.ts';
 

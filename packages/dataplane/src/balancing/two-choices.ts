@@ -2,7 +2,7 @@
  * Power of two choices: draws two distinct candidates by weight and chooses the cheaper one.
  *
  * `p2c` compares load per weight. `peakEwma` compares the expected wait, which is average latency times load per
- * weight. Both use only this node's measurements.
+ * weight. Each proxy thread measures latency for itself.
  */
 import type { Chooser, LoadOf, Skip } from './chooser.ts';
 import { drawUnskipped, weightedRandom } from './weighted-random.ts';

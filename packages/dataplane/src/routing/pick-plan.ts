@@ -1,5 +1,5 @@
 /** Groups the backends that take new work into priority tiers, each with its own chooser. Rebuilt when the pool changes. */
-import { type Fallback, gradeBackend, poolFallback, type PoolSpec } from '@flotilla/shared';
+import { type Fallback, gradeBackend, poolFallback, type PoolSpec, sharesLoad } from '@flotilla/shared';
 import { boundedSkip } from '../balancing/bounded-load.ts';
 import type { Chooser, Skip } from '../balancing/chooser.ts';
 import { rendezvous } from '../balancing/rendezvous.ts';
@@ -16,6 +16,8 @@ export interface PickInputs {
   random(): number;
   /** This node's zone, compared with the `zone` tag of backends. Empty or absent if it has none. */
   readonly zone?: string;
+  /** Returns the requests that other nodes have open, by backend slot, or null if none are known. */
+  remoteLoad?(): Int32Array | null;
 }
 
 export interface Tier {
@@ -98,7 +100,12 @@ interface TierParts {
 function buildTier(spec: PoolSpec, priority: number, { members, weigh, inputs }: TierParts): Tier {
   const backends = sortedById(members);
   const weights = backends.map(weigh);
-  const loadOf = (index: number): number => (backends[index] as Backend).runtime.inFlight();
+  let remote: Int32Array | null = null;
+  const loadOf = (index: number): number => {
+    const backend = backends[index] as Backend;
+    return backend.runtime.inFlight() + (remote === null ? 0 : (remote[backend.spec.slot] as number));
+  };
+  const isShared = sharesLoad(spec);
   // Created on first use, since a backup tier may never be needed.
   let chooser: Chooser | null = null;
   const kind = ALGORITHMS[spec.algorithm];
@@ -118,6 +125,7 @@ function buildTier(spec: PoolSpec, priority: number, { members, weigh, inputs }:
         nowMs: () => inputs.nowMs(),
         random: () => inputs.random(),
       });
+      if (isShared) remote = inputs.remoteLoad?.() ?? null;
       if (!bounded) return chooser.choose(keyHash, skip);
       return chooser.choose(keyHash, boundedSkip({ ratio: spec.boundedLoadRatio, weights, loadOf }, skip));
     },

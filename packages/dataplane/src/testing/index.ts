@@ -3,6 +3,7 @@ export * from './certificates.ts';
 export { configuredSnapshot, send, type SendOptions, startApp } from './configured-proxy.ts';
 export * from './http-backend.ts';
 export * from './in-process-proxy.ts';
+export * from './model-pool.ts';
 export * from './model-proxy.ts';
 export * from './proxy-threads.ts';
 export * from './random.ts';

@@ -9,7 +9,15 @@
 import { performance } from 'node:perf_hooks';
 import { createSecureContext } from 'node:tls';
 import type { MessagePort } from 'node:worker_threads';
-import { allocateQuotas, ClientCounts, isQuotaMemory, openQuotas, STALLED_AFTER_MS } from '@flotilla/shared';
+import {
+  allocateQuotas,
+  ClientCounts,
+  isQuotaMemory,
+  LoadTable,
+  openQuotas,
+  sharedClockMs,
+  STALLED_AFTER_MS,
+} from '@flotilla/shared';
 import type {
   ControlToProxy,
   ProxyIo,
@@ -85,6 +93,7 @@ class ProxyThread {
   readonly #engine: HttpEngine;
   readonly #pins: SharedPinTable;
   #quotas: Quotas | null = null;
+  #load: LoadTable | null = null;
   /** True while listeners are being reconciled. When that finishes, it runs again if the table has changed. */
   #isReconciling = false;
   /** True if the listeners must be reconciled even though the table is the same. */
@@ -107,15 +116,18 @@ class ProxyThread {
     this.#accessLog = new AccessLog(logFields, this.#timers, send);
     this.#spans = data.spans === true ? new SpanLog(this.#timers, send) : null;
     const clock = new LogClock(() => performance.now());
+    const sharedNowMs = (): number => sharedClockMs(performance.now());
+    const load = { changed: (slot: number) => this.#load?.changed(slot) };
     const inputs = {
       nowMs: () => this.#timers.nowMs,
       logNowMs: () => clock.nowMs(),
       random: Math.random,
       zone: data.zone ?? '',
+      remoteLoad: () => this.#load?.current(sharedNowMs) ?? null,
     };
     this.#routing = new CurrentTable(
       new RuntimeRegistry(
-        { ...sharedCounts(data.memory, data.threadId), quotas: () => this.#openQuotas() },
+        { ...sharedCounts(data.memory, data.threadId), load, quotas: () => this.#openQuotas() },
         retireUpstream,
       ),
       inputs,
@@ -261,6 +273,9 @@ class ProxyThread {
         return this.#pins.attachPending(message.view);
       case 'quotas':
         this.#quotas = openQuotas(message.memory);
+        return;
+      case 'load':
+        this.#load = new LoadTable(message.memory);
         return;
       case 'ticket-secrets':
         this.#tickets.replace(message.secrets);

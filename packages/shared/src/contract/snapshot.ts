@@ -127,6 +127,8 @@ export interface PoolSpec {
   readonly hash: HashSource;
   /** For rendezvous and maglev, the maximum load of a backend as a multiple of the mean. 0 means no limit. */
   readonly boundedLoadRatio: number;
+  /** Whose requests count as the load of a backend. Absent means `cluster`. */
+  readonly loadScope?: 'cluster' | 'node';
   readonly affinity: AffinitySpec | null;
   readonly health: HealthSpec;
   readonly outlier: OutlierSpec | null;

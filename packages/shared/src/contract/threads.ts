@@ -143,6 +143,8 @@ export type ControlToProxy =
   | { readonly type: 'pending-pins'; readonly view: PendingPinsView }
   /** Takes the role of `SharedMemory.quotas` if the supervisor is too old to provide it. */
   | { readonly type: 'quotas'; readonly memory: SharedArrayBuffer }
+  /** Replaces the memory of the `LoadTable`. */
+  | { readonly type: 'load'; readonly memory: SharedArrayBuffer }
   /** Replaces the secrets for TLS session tickets. The newest comes first. */
   | { readonly type: 'ticket-secrets'; readonly secrets: readonly TicketSecret[] }
   /** Whether the steering process diverts the ports of virtual addresses: see `ports.ts`. Initially it does not. */

@@ -194,6 +194,13 @@ export const PoolSchema = closed(
       }),
       0,
     ),
+    loadScope: sparse(
+      8,
+      oneOf(
+        ['cluster', 'node'],
+        'Whose open requests `least-connections`, `p2c`, `ewma` and `boundedLoadRatio` count: those of all nodes (the default), or only those of the node that selects the backend.',
+      ),
+    ),
     affinity: orNull(AffinitySchema),
     health: withDefault(HealthSchema, {}),
     outlier: orNull(

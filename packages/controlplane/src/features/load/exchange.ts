@@ -1,0 +1,210 @@
+/**
+ * Decides which counts this node sends to its peers and when, and applies theirs. It has no clock or I/O.
+ *
+ * A change is sent at once, unless recent messages have used up the budgets. A pool whose load changes faster
+ * than the peers can learn of it is reported as empty, so that they balance by their own counts.
+ */
+import { LOAD_WATCH, type LoadTable } from '@flotilla/shared';
+import type { PeerChannel } from '../../rpc/peer-links.ts';
+import { type LoadMessage, slotOf } from './backend-keys.ts';
+import {
+  BURST_MESSAGES_COUNT,
+  COUNTS_PER_MS,
+  HEARTBEAT_MS,
+  LEASE_MS,
+  MESSAGES_PER_MS,
+  PAUSE_MIN_MS,
+  SAMPLE_MS,
+  SCANNED_SLOTS_PER_MS,
+} from './limits.ts';
+import { PeerLoad } from './peer-load.ts';
+import { Turnover } from './turnover.ts';
+
+/** A pool must clear the thresholds by this factor to be shared again, because each switch sends all of its counts. */
+const HYSTERESIS_RATIO = 1.25;
+const NEGLIGIBLE_CHANGES_PER_MS = 0.000_01;
+
+interface Pool {
+  keys: readonly number[];
+  readonly turnover: Turnover;
+  isShared: boolean;
+}
+
+type Channel = Pick<PeerChannel<LoadMessage>, 'send' | 'delayMs'>;
+
+export class LoadExchange {
+  readonly #table: LoadTable;
+  readonly #inFlight: Int32Array;
+  readonly #channel: Channel;
+  readonly #remote: PeerLoad;
+  readonly #peers = new Set<string>();
+  readonly #pools = new Map<string, Pool>();
+  /** The counts that the peers have, by slot, and their sum. */
+  readonly #sent: Int32Array;
+  #sentTotal = 0;
+  #unsent: number[] = [];
+  #slotsCount = 0;
+  /** The rate of changes in the pools that could be shared. Counting only shared pools would make them oscillate. */
+  #eligiblePerMs = 0;
+  #sentMs = -Infinity;
+  #pauseEndMs = 0;
+  #nextAdmissionMs = 0;
+  /** Infinity while sampling is suspended, because no node has any load. */
+  #sampleStartMs = Infinity;
+  #isIdle = false;
+
+  constructor(table: LoadTable, inFlight: Int32Array, channel: Channel) {
+    this.#table = table;
+    this.#inFlight = inFlight;
+    this.#channel = channel;
+    this.#remote = new PeerLoad(table.remote);
+    this.#sent = new Int32Array(table.remote.length);
+  }
+
+  /** When `tick` must be called next. Only `tick` and a signal of the table change this. */
+  get dueMs(): number {
+    return Math.min(this.#table.isSignalled ? this.#pauseEndMs : Infinity, this.#sampleStartMs + SAMPLE_MS);
+  }
+
+  /** Sets the backends of the changed pools. A pool without any is removed. */
+  configure(changed: ReadonlyMap<string, readonly number[]>): void {
+    // All removals come first, because a slot may move to another pool.
+    for (const [name, keys] of changed) {
+      const remaining = new Set(keys);
+      const previous = this.#pools.get(name)?.keys ?? [];
+      for (const key of previous) if (!remaining.has(key)) this.#removeBackend(key);
+      this.#slotsCount += remaining.size - previous.length;
+      if (remaining.size === 0) this.#pools.delete(name);
+    }
+    for (const [name, keys] of changed) {
+      if (keys.length === 0) continue;
+      const pool = this.#pools.getOrInsert(name, { keys, turnover: new Turnover(), isShared: false });
+      pool.keys = keys;
+      for (const key of keys) this.#remote.addBackend(key);
+      this.#setShared(pool, pool.isShared);
+    }
+    this.#table.signal();
+  }
+
+  addPeer(peer: string): void {
+    this.#peers.add(peer);
+    const message: number[] = [];
+    for (const { keys } of this.#pools.values())
+      for (const key of keys) if (this.#sent[slotOf(key)] !== 0) message.push(key, this.#sent[slotOf(key)] as number);
+    if (message.length > 0) this.#channel.send(peer, message);
+  }
+
+  removePeer(peer: string): void {
+    this.#peers.delete(peer);
+    this.#remote.removePeer(peer);
+  }
+
+  receive(peer: string, message: LoadMessage, nowMs: number): void {
+    this.#remote.receive(peer, message, nowMs);
+    this.#table.setLeaseEnd(nowMs + LEASE_MS);
+    // Sampling must resume, because it also expires the counts.
+    if (this.#isIdle) this.#table.signal();
+  }
+
+  tick(nowMs: number): void {
+    const isPaused = nowMs < this.#pauseEndMs;
+    // The signal is armed before the counts are read, so that no change is missed.
+    if (isPaused || this.#table.arm(this.#isIdle ? LOAD_WATCH.sampled : LOAD_WATCH.shared)) this.#isIdle = false;
+    this.#sampleStartMs = Math.min(this.#sampleStartMs, nowMs);
+    if (nowMs >= this.#sampleStartMs + SAMPLE_MS) this.#sample(nowMs);
+    if (!isPaused) this.#sendChanges(nowMs);
+  }
+
+  get #scanPauseMs(): number {
+    return Math.max(PAUSE_MIN_MS, this.#slotsCount / SCANNED_SLOTS_PER_MS);
+  }
+
+  get #pauseMs(): number {
+    return Math.max(this.#scanPauseMs, this.#peers.size / MESSAGES_PER_MS);
+  }
+
+  /** Estimates how long a change waits for its message. If changes are rare, few of them fall into a pause. */
+  #waitMs(changesPerMs: number): number {
+    return Math.max(PAUSE_MIN_MS, this.#pauseMs * Math.min(1, changesPerMs * this.#pauseMs) ** 2) / 2;
+  }
+
+  #sendChanges(nowMs: number): void {
+    for (const { keys, isShared } of this.#pools.values()) {
+      // The cleanup after a crashed proxy thread can leave a negative count.
+      if (isShared) for (const key of keys) this.#report(key, Math.max(0, this.#inFlight[slotOf(key)] as number));
+    }
+    const message = this.#unsent;
+    const isDue = message.length > 0 || (this.#sentTotal > 0 && nowMs - this.#sentMs >= HEARTBEAT_MS);
+    const startMs = Math.max(this.#pauseEndMs, nowMs - BURST_MESSAGES_COUNT * this.#pauseMs);
+    this.#pauseEndMs = startMs + (isDue ? this.#pauseMs : this.#scanPauseMs);
+    if (!isDue) return;
+    this.#unsent = [];
+    this.#sentMs = nowMs;
+    for (const peer of this.#peers) this.#channel.send(peer, message);
+  }
+
+  #sample(nowMs: number): void {
+    this.#remote.expire(nowMs);
+    let isIdle = this.#remote.isEmpty;
+    this.#table.setLeaseEnd(isIdle ? 0 : nowMs + LEASE_MS);
+    const peersCount = this.#peers.size;
+    const delayMs = Math.max(0, ...this.#peers.values().map((peer) => this.#channel.delayMs(peer)));
+    let eligiblePerMs = 0;
+    for (const pool of this.#pools.values()) {
+      const { keys, turnover } = pool;
+      let open = 0;
+      let changes = 0;
+      for (const key of keys) {
+        open += Math.max(0, this.#inFlight[slotOf(key)] as number);
+        changes += this.#table.takeChanges(slotOf(key));
+      }
+      if (open + changes > 0) isIdle = false;
+      else if (turnover.changesPerMs < NEGLIGIBLE_CHANGES_PER_MS) continue;
+      turnover.add({ open, changes, periodMs: nowMs - this.#sampleStartMs, nowMs });
+      const margin = pool.isShared ? 1 : HYSTERESIS_RATIO;
+      const { changesPerMs } = turnover;
+      const waitMaxMs = turnover.usefulForMs(keys.length, peersCount) / margin - delayMs;
+      const fits = (eligiblePerMs + margin * changesPerMs) * peersCount <= COUNTS_PER_MS;
+      const isEligible = fits && this.#waitMs(changesPerMs) <= waitMaxMs;
+      if (isEligible) eligiblePerMs += changesPerMs;
+      const isShared = isEligible && this.#waitMs(this.#eligiblePerMs) <= waitMaxMs;
+      if (isShared === pool.isShared) continue;
+      if (!isShared || this.#admit(Math.min(open, keys.length), nowMs)) this.#setShared(pool, isShared);
+    }
+    this.#eligiblePerMs = eligiblePerMs;
+    // Only the second idle sample is taken with the signal armed for all pools.
+    this.#sampleStartMs = isIdle && this.#isIdle ? Infinity : nowMs;
+    this.#isIdle = isIdle;
+  }
+
+  /** Limits the rate at which pools become shared, because all their counts are sent then, and again when that ends. */
+  #admit(busyCount: number, nowMs: number): boolean {
+    if (nowMs < this.#nextAdmissionMs) return false;
+    const costMs = (2 * busyCount * this.#peers.size) / COUNTS_PER_MS;
+    this.#nextAdmissionMs = Math.max(this.#nextAdmissionMs, nowMs - SAMPLE_MS) + costMs;
+    return true;
+  }
+
+  #setShared(pool: Pool, isShared: boolean): void {
+    pool.isShared = isShared;
+    for (const key of pool.keys) {
+      this.#table.watches[slotOf(key)] = isShared ? LOAD_WATCH.shared : LOAD_WATCH.sampled;
+      if (!isShared) this.#report(key, 0);
+    }
+  }
+
+  #removeBackend(key: number): void {
+    this.#report(key, 0);
+    this.#remote.removeBackend(key);
+    this.#table.watches[slotOf(key)] = LOAD_WATCH.none;
+    this.#table.takeChanges(slotOf(key));
+  }
+
+  #report(key: number, count: number): void {
+    const difference = count - (this.#sent[slotOf(key)] as number);
+    if (difference === 0) return;
+    this.#sent[slotOf(key)] = count;
+    this.#sentTotal += difference;
+    this.#unsent.push(key, count);
+  }
+}

@@ -1,0 +1,115 @@
+/**
+ * A discrete-event simulation of nodes that share their load, with the real pools, choosers and exchange. Arrivals are
+ * Poisson, service times are exponential, and each backend queues what its workers cannot take.
+ */
+import { LoadExchange, sharedKeys } from '@flotilla/controlplane/testing';
+import { backendSpec, modelPool, poolSpec, seededRandom } from '@flotilla/dataplane/testing';
+import { allocateLoad, LoadTable, type PoolSpec } from '@flotilla/shared';
+
+const USUAL = {
+  seed: 1,
+  nodes: 3,
+  backends: 12,
+  workers: 1,
+  requests: 20_000,
+  serviceMs: 100,
+  load: 0.8,
+  /** Every second backend is slower by this factor. */
+  slowdown: 1,
+  /** The part of the traffic that goes to the first node before the rest is spread. */
+  skew: 0,
+  delayMs: 1,
+  pool: {} as Partial<PoolSpec>,
+};
+const THREADS_COUNT = 2;
+
+export type Scenario = Partial<typeof USUAL>;
+
+const range = (length: number): number[] => Array.from({ length }, (_, index) => index);
+
+class Timeline {
+  nowMs = 0;
+  /** The next event is the last. */
+  readonly #events: { readonly atMs: number; readonly run: () => void }[] = [];
+
+  at(atMs: number, run: () => void): void {
+    this.#events.splice(this.#events.findLastIndex((event) => event.atMs > atMs) + 1, 0, { atMs, run });
+  }
+
+  runUntil(endMs: number): void {
+    for (let event = this.#events.at(-1); event !== undefined && event.atMs <= endMs; event = this.#events.at(-1)) {
+      this.#events.pop();
+      this.nowMs = event.atMs;
+      event.run();
+    }
+    this.nowMs = endMs;
+  }
+}
+
+function startNodes({ nodes: count, backends, pool, delayMs, seed }: typeof USUAL, time: Timeline) {
+  const specs = range(backends).map((slot) => backendSpec(`b${slot}`, { slot }));
+  const spec = poolSpec('app', { algorithm: 'least-connections', backends: specs, ...pool });
+  const nowMs = () => time.nowMs;
+  const random = seededRandom(~seed);
+  const sent = { messages: 0 };
+  const nodes = range(count).map((index) => {
+    const table = new LoadTable(allocateLoad(backends));
+    const inFlight = new Int32Array(backends);
+    const send = (peer: string, message: readonly number[]): boolean => {
+      sent.messages++;
+      time.at(time.nowMs + delayMs, () => {
+        nodes[Number(peer)]?.exchange.receive(String(index), message, time.nowMs);
+        nodes[Number(peer)]?.run();
+      });
+      return true;
+    };
+    const exchange = new LoadExchange(table, inFlight, { send, delayMs: () => delayMs });
+    exchange.configure(new Map([[spec.name, sharedKeys(spec, '127.0.0.1')]]));
+    for (const peer of range(count)) if (peer !== index) exchange.addPeer(String(peer));
+    let timerMs = Infinity;
+    const run = (): void => {
+      if (time.nowMs >= exchange.dueMs) exchange.tick(time.nowMs);
+      if (exchange.dueMs !== timerMs && exchange.dueMs < Infinity) time.at((timerMs = exchange.dueMs), run);
+    };
+    const inputs = { nowMs, logNowMs: nowMs, random, remoteLoad: () => table.current(nowMs) };
+    const threads = range(THREADS_COUNT).map(() =>
+      modelPool(spec, { inFlight, own: new Int32Array(backends), load: table }, inputs),
+    );
+    return { exchange, threads, run };
+  });
+  return { nodes, sent };
+}
+
+/** Returns the mean response time, and the messages per second and node. Ends only once all nodes are idle. */
+export function simulate(scenario: Scenario): { meanMs: number; messageRate: number } {
+  const settings = { ...USUAL, ...scenario };
+  const { backends, workers, requests, serviceMs, load, slowdown, skew } = settings;
+  const time = new Timeline();
+  const { nodes, sent } = startNodes(settings, time);
+  const random = seededRandom(settings.seed);
+  const exponential = (mean: number) => -Math.log(1 - random()) * mean;
+  const anyOf = <T>(items: readonly T[]) => items[Math.floor(random() * items.length)]!;
+  const freeAtMs = range(backends).map(() => range(workers).fill(0));
+  const capacityPerMs = (backends * workers * (1 + 1 / slowdown)) / 2 / serviceMs;
+  let totalMs = 0;
+  for (let index = 0; index < requests; index++) {
+    time.runUntil(time.nowMs + exponential(1 / (capacityPerMs * load)));
+    const node = anyOf(random() < skew ? nodes.slice(0, 1) : nodes);
+    const request = { clientIp: String(index), path: '/', query: '', header: () => undefined, tried: [] };
+    const { runtime, spec } = anyOf(node.threads).pick(request)!;
+    const queue = freeAtMs[spec.slot]!.sort((a, b) => a - b);
+    queue[0] = Math.max(queue[0]!, time.nowMs) + exponential(serviceMs) * (spec.slot % 2 === 0 ? 1 : slowdown);
+    const responseMs = queue[0] - time.nowMs;
+    totalMs += responseMs;
+    runtime.begin();
+    node.run();
+    time.at(queue[0], () => {
+      runtime.observeLatency(responseMs, time.nowMs);
+      runtime.end();
+      node.run();
+    });
+  }
+  const messageRate = (1_000 * sent.messages) / time.nowMs / nodes.length;
+  time.runUntil(Infinity);
+  return { meanMs: totalMs / requests, messageRate };
+}
