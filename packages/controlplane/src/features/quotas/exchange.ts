@@ -8,6 +8,7 @@
  * Links to nodes without a share are ignored in that comparison, so that these come and go without splitting a group.
  */
 import type { BucketAmount } from '@flotilla/shared';
+import type { LimitHolders } from '../../state/limit-holders.ts';
 import { FixedClaims } from './fixed-claims.ts';
 import { decodeBuckets, decodeNumbers, encodeBuckets, encodeNumbers, type Reply, type Report } from './messages.ts';
 import { type Call, type ExchangeOptions, IDLE_ROUND_MS, KEYS_PER_REPORT_COUNT, type Protocol } from './protocol.ts';
@@ -60,10 +61,11 @@ export class Exchange implements Protocol {
     this.#weights = new Weights(options.self);
   }
 
-  setMembers(members: readonly string[], holders: readonly string[], nowMs: number): void {
+  setMembers(nodes: LimitHolders, nowMs: number): void {
+    const { members } = nodes;
     const { self, quotas } = this.#options;
     this.#members = members;
-    this.#vacancies.setHolders(members, holders, nowMs);
+    this.#vacancies.setHolders(nodes, nowMs);
     for (const id of this.#peers.keys()) {
       if (members.includes(id)) continue;
       this.#peers.delete(id);

@@ -146,7 +146,7 @@ class QuotaService {
       this.#sharing = null;
     }
     const sharing = (this.#sharing ??= new Sharing(this.#node, this.#quotas, usesHub));
-    sharing.setMembers(ids, holders);
+    sharing.setMembers({ members: ids, holders, lost });
     sharing.tick();
   }
 }

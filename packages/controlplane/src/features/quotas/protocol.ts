@@ -1,5 +1,6 @@
 /** What the two protocols for sharing limits have in common: exchange.ts for a few nodes, and hub/ for many. */
 import { QUOTA_LEASE_MS, type Quotas } from '@flotilla/shared';
+import type { LimitHolders } from '../../state/limit-holders.ts';
 
 /** The caller must settle each call within this time. */
 export const CALL_TIMEOUT_MS = QUOTA_LEASE_MS;
@@ -23,8 +24,8 @@ export interface Call {
 export interface Protocol {
   /** The members whose shares are reserved, and not available to this node. */
   readonly missing: readonly string[];
-  /** Sets the nodes that use the limits, sorted and including this one, and those of them that hold a share. */
-  setMembers(members: readonly string[], holders: readonly string[], nowMs: number): void;
+  /** Sets the nodes that use the limits. `members` must include this one. */
+  setMembers(nodes: LimitHolders, nowMs: number): void;
   /** Returns the calls to make. Call it after every other event, on urgency, and at `nextTickMs`. */
   tick(nowMs: number): Call[];
   nextTickMs(nowMs: number): number;

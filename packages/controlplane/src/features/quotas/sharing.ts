@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { errorText, type Quotas, sharedClockMs } from '@flotilla/shared';
 import type { NodeServices } from '../../node/feature.ts';
+import type { LimitHolders } from '../../state/limit-holders.ts';
 import { Exchange } from './exchange.ts';
 import { HubExchange } from './hub/hub-exchange.ts';
 import { PeerCalls } from './peer-calls.ts';
@@ -41,8 +42,9 @@ export class Sharing {
     return [`cannot share limits with ${missing.join(', ')}, so their shares are not available here: ${error}`];
   }
 
-  setMembers(ids: readonly string[], holders: readonly string[]): void {
-    this.exchange.setMembers(ids, holders, nowMs());
+  setMembers(nodes: LimitHolders): void {
+    const ids = nodes.members;
+    this.exchange.setMembers(nodes, nowMs());
     this.#calls.keepOnly(ids);
     for (const id of this.#errors.keys()) if (!ids.includes(id)) this.#errors.delete(id);
   }

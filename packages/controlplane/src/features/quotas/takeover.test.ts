@@ -45,13 +45,14 @@ describe.each([3, 7])('%i nodes', (count) => {
     expectPart(cluster, [drained], 1 / count);
   });
 
-  it('reserves the share of a returned node again even if it never makes contact', () => {
+  it.each(['dead', 'alive'])('reserves the share again of a new holder that is %s but out of contact', (liveness) => {
     const cluster = new Simulation({ count });
     const others = cutOff(cluster, cluster.node(2));
     cluster.commitHolders(others);
     cluster.run(100);
     cluster.commitHolders(cluster.nodes);
-    cluster.run(COPY_WAIT_MS);
+    if (liveness === 'dead') cluster.lost = ['n3'];
+    else cluster.run(COPY_WAIT_MS);
     expectPart(cluster, cluster.nodes, 1);
   });
 

@@ -3,6 +3,7 @@
  * have only just got theirs back. The log reports a return before the node has linked with all its peers, and reserving
  * its share in between would reject clients that are within their limits.
  */
+import type { LimitHolders } from '../../state/limit-holders.ts';
 import { CALL_TIMEOUT_MS } from './protocol.ts';
 
 /** How long a starting node may take to copy the buckets from a peer. Copying a full table takes about 10 s. */
@@ -14,8 +15,10 @@ export class Vacancies {
   /** When each vacancy ends. */
   readonly #untilMs = new Map<string, number>();
 
-  setHolders(members: readonly string[], holders: readonly string[], nowMs: number): void {
+  setHolders({ members, holders, lost }: LimitHolders, nowMs: number): void {
     for (const id of this.#untilMs.keys()) this.#endBy(id, members.includes(id) ? nowMs + COPY_WAIT_MS : nowMs);
+    // A dead node gets its share back if the operator chooses the strict rule, and no link is to be expected.
+    for (const id of lost) this.#untilMs.delete(id);
     for (const id of members) if (!holders.includes(id)) this.#untilMs.set(id, Infinity);
   }
 

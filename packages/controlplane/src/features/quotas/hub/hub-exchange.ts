@@ -6,6 +6,7 @@
  * responds. So each side of a partition ends up with one hub, and no node is in two groups for longer than a lease.
  */
 import { type BucketAmount, QUOTA_LEASE_MS } from '@flotilla/shared';
+import type { LimitHolders } from '../../../state/limit-holders.ts';
 import { FixedClaims } from '../fixed-claims.ts';
 import { decodeBuckets, encodeBuckets } from '../messages.ts';
 import { type Call, type ExchangeOptions, IDLE_ROUND_MS, KEYS_PER_REPORT_COUNT, type Protocol } from '../protocol.ts';
@@ -75,10 +76,11 @@ export class HubExchange implements Protocol {
     return this.#absent?.filter((id) => !this.#vacancies.has(id)) ?? [];
   }
 
-  setMembers(members: readonly string[], holders: readonly string[], nowMs: number): void {
+  setMembers(nodes: LimitHolders, nowMs: number): void {
+    const { members } = nodes;
     const { self, quotas } = this.#options;
     const { shares } = quotas;
-    this.#vacancies.setHolders(members, holders, nowMs);
+    this.#vacancies.setHolders(nodes, nowMs);
     if (members.join() === this.#members.join()) return;
     if (this.#members.length === 0) {
       // The group of the previous protocol or control thread applies until its lease ends.

@@ -38,6 +38,8 @@ export class Simulation {
   /** The protocol of the control threads that start from now on. */
   usesHub: boolean;
   nowMs = 1_000_000;
+  /** The holders of shares that the log reports as dead. */
+  lost: readonly string[] = [];
   lossRatio = 0;
   delayMaxMs = 4;
   /** Whether a node's connections to another node are blocked. */
@@ -73,7 +75,7 @@ export class Simulation {
 
   setMembers(node: SimulatedNode, members: readonly SimulatedNode[]): void {
     const ids = members.map(({ id }) => id);
-    node.exchange?.setMembers(ids, node.holders ?? ids, this.nowMs);
+    node.exchange?.setMembers({ members: ids, holders: node.holders ?? ids, lost: this.lost }, this.nowMs);
   }
 
   /** Changes the holders of shares in the log. The nodes in `informed` apply the change one by one, the others never. */
