@@ -134,7 +134,7 @@ export class Exchange implements Protocol {
     return { session, view: this.#view(), weight: this.#weights.own, pending: encodeNumbers(pending), claims };
   }
 
-  settle(to: string, reply: Reply | null, nowMs: number): void {
+  settle(to: string, reply: Reply | null): void {
     const peer = this.#peers.get(to);
     if (peer === undefined || peer.call === null) return;
     const reserved = peer.call === 'round' ? (this.#round?.reserved ?? []) : [];
