@@ -17,6 +17,7 @@ import { localPaths } from './local-paths/index.ts';
 import { locks } from './locks/index.ts';
 import { logins } from './logins/index.ts';
 import { membership } from './membership/index.ts';
+import { permits } from './permits/index.ts';
 import { plugins } from './plugins/index.ts';
 import { providers } from './providers/index.ts';
 import { limitUsage, quotas } from './quotas/index.ts';
@@ -50,6 +51,7 @@ export const FEATURES: readonly Feature[] = [
   topology,
   traces,
   quotas,
+  permits,
   limitUsage,
   load,
   logins,

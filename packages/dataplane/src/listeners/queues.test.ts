@@ -158,3 +158,23 @@ test('retries a failed connection with the current backends of the pool', async 
   await waitFor('the retry', () => client.received !== '' || removed.peers.length > 0);
   expect(removed.peers).toHaveLength(0);
 });
+
+test.each([
+  ['drops', 'resetAndDestroy', false],
+  ['drops', 'end', true],
+  ['forwards', 'end', false],
+] as const)('%s a queued stream after %s of its client if abortOnClose is %s', async (result, leave, abortOnClose) => {
+  const backend = await startStreamBackend('hello');
+  setPool([backend.port], { maxConnections: 1 });
+  await proxy.apply({ abortOnClose });
+  const first = await dial('first');
+  await first.contains('hello');
+  const data = result === 'drops' ? 'left' : '0123456789'.repeat(20_000);
+  const queued = await dial(data);
+  await untilOpen(2);
+  queued.socket[leave]();
+  if (result === 'drops') await untilOpen(1);
+  first.socket.resetAndDestroy();
+  if (result === 'drops') await dial('next');
+  await waitFor('the second stream', () => backend.peers[1]?.received === (result === 'drops' ? 'next' : data));
+});

@@ -20,6 +20,9 @@ import { connectUpstream, streamProxyHeader, type Upstream } from './stream-upst
 
 /** How often per idle timeout the sockets are checked for a peer that is still reading buffered data. */
 const PROGRESS_POLLS_COUNT = 4;
+/** A queued client is no longer read once it has sent this much. */
+const EARLY_MAX_BYTES = 16_384;
+const EARLY_CHUNKS_MAX_COUNT = 64;
 
 export class StreamProxy implements ClientConnection {
   readonly #accepted: Accepted;
@@ -35,6 +38,7 @@ export class StreamProxy implements ClientConnection {
   /** Client data that arrived before the backend connection was established. */
   readonly #early: Buffer[] = [];
   #clientEnded = false;
+  #isWatching = false;
   #poolName = '';
   #hasBackendFailed = false;
   #reason = '';
@@ -123,11 +127,30 @@ export class StreamProxy implements ClientConnection {
     }
     this.#poolName = pool.spec.name;
     selector.start(pool);
-    this.#cancelConnect = connectUpstream(this.#accepted, selector, (upstream, reason = 'no-backend') => {
+    const onQueued = (): void => this.#watchClient();
+    this.#cancelConnect = connectUpstream(this.#accepted, selector, onQueued, (upstream, reason = 'no-backend') => {
       this.#poolName = (selector.pool ?? pool).spec.name;
       if (upstream === null) this.#fail(reason);
       else this.#established(upstream);
     });
+  }
+
+  /** Reads from a queued client, because a paused socket does not report that the client has left. */
+  #watchClient(): void {
+    if (this.#isWatching) return;
+    this.#isWatching = true;
+    const { socket, listener } = this.#accepted;
+    let earlyBytes = 0;
+    const received = (buffer: Buffer, length: number): void => {
+      this.#early.push(Buffer.from(buffer.subarray(0, length)));
+      earlyBytes += length;
+      if (earlyBytes >= EARLY_MAX_BYTES || this.#early.length >= EARLY_CHUNKS_MAX_COUNT) socket.pause();
+    };
+    socket.once('end', () => {
+      if (this.#upstream === null && listener.table().spec.abortOnClose) socket.destroy();
+    });
+    socket.resume();
+    receive(socket, { received });
   }
 
   #established(upstream: Upstream): void {

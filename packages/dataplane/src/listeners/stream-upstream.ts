@@ -43,8 +43,8 @@ const lookups = new WeakMap<BackendRuntime, LookupFunction>();
  * Calls `done` once, with a connected upstream that counts as in flight on its backend, or with null. Returns a
  * function that cancels the attempt. The selector must have made its first choice.
  */
-export function connectUpstream(accepted: Accepted, selector: Selector, done: Done): () => void {
-  const connector = new Connector(accepted, selector, done);
+export function connectUpstream(accepted: Accepted, selector: Selector, onQueued: () => void, done: Done): () => void {
+  const connector = new Connector(accepted, selector, onQueued, done);
   connector.attempt();
   return () => connector.cancel();
 }
@@ -53,6 +53,7 @@ class Connector implements QueuedRequest {
   readonly exchange = {};
   readonly #accepted: Accepted;
   readonly #selector: Selector;
+  readonly #onQueued: () => void;
   readonly #done: Done;
   #queue: PoolQueue | null = null;
   #socket: DialedWire | null = null;
@@ -61,9 +62,10 @@ class Connector implements QueuedRequest {
   #reconnectUntilMs: number | null = null;
   #isCanceled = false;
 
-  constructor(accepted: Accepted, selector: Selector, done: Done) {
+  constructor(accepted: Accepted, selector: Selector, onQueued: () => void, done: Done) {
     this.#accepted = accepted;
     this.#selector = selector;
+    this.#onQueued = onQueued;
     this.#done = done;
   }
 
@@ -77,6 +79,7 @@ class Connector implements QueuedRequest {
     this.#queue = takesAny
       ? poolQueueOf(pool, context)
       : backendQueues.getOrInsertComputed(backend.runtime, () => new PoolQueue(context.timers, true));
+    this.#onQueued();
     this.#queue.add(this, pool.spec.upstream, takesAny ? pool.backends.length : 1);
   }
 

@@ -131,7 +131,8 @@ export class BackendPool implements Pool {
     return pickFrom(
       tiers,
       0,
-      (candidate) => this.isFull(candidate) || isSuspect(candidate, nowMs) || hasBackend(tried, candidate),
+      // `isFull` comes last, because it makes a waiting request claim the backend's next connection.
+      (candidate) => isSuspect(candidate, nowMs) || hasBackend(tried, candidate) || this.isFull(candidate),
     );
   }
 

@@ -20,3 +20,16 @@ it('refuses the last connection if another thread takes it during the check', ()
   expect(runtime.tryBegin(upstream)).toBe(false);
   expect([runtime.inFlight(), counts.own[0], own[0]]).toEqual([1, 1, 0]);
 });
+
+it('refuses a connection if the control thread gives the permit away during the check', () => {
+  const upstream = { ...poolSpec('app').upstream, maxConnections: 1, maxConnectionsScope: 'cluster' } as const;
+  const counts = privateCounts(1);
+  const shared = openQuotas(allocateQuotas(64));
+  const quotas = () => {
+    // With a limit in the table, the node's share of 0 applies.
+    if (counts.inFlight[0] === 1) shared.connections.set(0, 'limit', 1);
+    return shared;
+  };
+  const runtime = new RuntimeRegistry({ ...counts, quotas }).get('app', backendSpec('b1', { slot: 0 }));
+  expect([runtime.hasRoom(upstream), runtime.tryBegin(upstream), runtime.inFlight()]).toEqual([true, false, 0]);
+});

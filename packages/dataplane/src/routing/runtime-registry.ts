@@ -189,18 +189,28 @@ class SharedRuntime implements BackendRuntime {
 
   hasRoom(upstream: UpstreamSpec, inFlight = this.inFlight()): boolean {
     if (upstream.maxConnections === 0) return true;
-    const isFull = !this.#isBelowLimit(upstream, inFlight);
-    if (this.#quotas === undefined) return !isFull;
+    const free = this.#allowed(upstream) - inFlight;
+    if (this.#quotas === undefined) return free > 0;
     const reservation = (this.#reservation ??= new Reservation(this.#quotas, this.#slot));
-    if (!isFull && (!reservation.isForAnother || this.#isBelowLimit(upstream, inFlight + 1))) return true;
-    reservation.refused(isFull);
+    if (free > 1 || (free === 1 && !reservation.isForAnother)) return true;
+    reservation.refused(free <= 0, upstream.maxConnectionsScope === 'cluster');
     return false;
   }
 
-  #isBelowLimit({ maxConnections, maxConnectionsScope }: UpstreamSpec, inFlight: number): boolean {
-    if (maxConnectionsScope !== 'cluster' || this.#quotas === undefined) return inFlight < maxConnections;
+  #allowed({ maxConnections, maxConnectionsScope }: UpstreamSpec): number {
+    if (maxConnectionsScope !== 'cluster' || this.#quotas === undefined) return maxConnections;
+    return this.#quotas().connections.allowed(this.#slot, maxConnections, sharedClockMs(performance.now()));
+  }
+
+  /** The control thread may have given the permit to another node just before the request was counted. */
+  #confirmPermit({ maxConnections, maxConnectionsScope }: UpstreamSpec, othersCount: number): boolean {
+    if (maxConnectionsScope !== 'cluster' || this.#quotas === undefined) return true;
+    const { connections } = this.#quotas();
     const nowMs = sharedClockMs(performance.now());
-    return this.#quotas().connections.hasRoom(this.#slot, maxConnections, inFlight, nowMs);
+    connections.noteUse(this.#slot, nowMs);
+    if (othersCount < connections.allowed(this.#slot, maxConnections, nowMs)) return true;
+    this.end();
+    return false;
   }
 
   tryBegin(upstream: UpstreamSpec): boolean {
@@ -214,7 +224,7 @@ class SharedRuntime implements BackendRuntime {
       this.#own[this.#slot] = (this.#own[this.#slot] as number) + 1;
       if (Atomics.compareExchange(this.#counts, this.#slot, count, count + 1) === count) {
         this.#load?.changed(this.#slot);
-        return true;
+        return this.#confirmPermit(upstream, count);
       }
       this.#own[this.#slot] = (this.#own[this.#slot] as number) - 1;
     }

@@ -68,7 +68,7 @@ test('reserves nothing for a request that has left its queue', async () => {
 
 test('reserves only one connection for an unresponsive thread, and not forever', async () => {
   const { first, second } = twoThreads(2);
-  new QueueHead(() => {}).attempt(takeTicket(false), second.take);
+  new QueueHead({ isForOneBackend: false, waitingCount: 1 }, () => {}).attempt(takeTicket(false), second.take);
   first.release();
   first.release();
   expect([first.take(), first.take()]).toEqual([true, false]);

@@ -3,46 +3,63 @@
  * connections on to its own queue, and the requests of other threads would time out.
  *
  * Each waiting request has a ticket. Shared memory holds the earliest ticket that a backend has refused, and all later
- * requests leave one connection free for it.
+ * requests leave one connection free for it. For a cluster-wide limit, it also holds the length of the queues, from
+ * which the control thread requests permits.
  */
-import { type Quotas, sharedClockMs } from '@flotilla/shared';
+import { type Quotas, sharedClockMs, TICKET_PRIORITY_MS } from '@flotilla/shared';
 
 /** A free connection is reserved for this long, because the waiting thread may be blocked or dead. */
 const RESERVATION_MS = 100;
-/** Longer than any queue timeout. */
-const PRIORITY_MS = 2 ** 29;
+/** Longer queues report their length as a power of two, so that it rarely changes. */
+const EXACT_LENGTH_MAX_COUNT = 8;
 const NO_TICKET = 0;
 
 /** A ticket is the time of arrival in 32 bits. Requests that need one backend precede those that can use any. */
 export function takeTicket(isForOneBackend: boolean): number {
-  return (sharedClockMs(performance.now()) - (isForOneBackend ? PRIORITY_MS : 0)) | 0 || 1;
+  return (sharedClockMs(performance.now()) - (isForOneBackend ? TICKET_PRIORITY_MS : 0)) | 0 || 1;
 }
 
 const precedes = (ticket: number, other: number): boolean =>
   ticket !== NO_TICKET && (other === NO_TICKET || ((ticket - other) | 0) < 0);
 
+const rounded = (count: number): number => (count <= EXACT_LENGTH_MAX_COUNT ? count : 1 << (31 - Math.clz32(count)));
+
 /** The queue that is dispatching. As a parameter, it would have to pass through every algorithm and kind of affinity. */
 const dispatching: { head: QueueHead | null } = { head: null };
+
+interface Queue {
+  readonly isForOneBackend: boolean;
+  readonly waitingCount: number;
+}
 
 /** The first request of one queue. */
 export class QueueHead {
   ticket = NO_TICKET;
-  readonly refusedBy = new Set<Reservation>();
+  attemptsCount = 0;
+  /** The last attempt that each backend has refused. */
+  readonly refusedBy = new Map<Reservation, number>();
   /** Called when a backend that has refused the request may have room. */
   readonly retry: () => void;
+  readonly #queue: Queue;
+  /** The backends for which the queue counts as waiting. They outlast a change of the head, so the count has no gaps. */
+  readonly #countedBy = new Set<Reservation>();
 
-  constructor(retry: () => void) {
+  constructor(queue: Queue, retry: () => void) {
+    this.#queue = queue;
     this.retry = retry;
   }
 
   /** Runs `dispatch` with the precedence of the ticket. It returns false if the request must keep waiting. */
   attempt(ticket: number, dispatch: () => boolean): boolean {
-    if (ticket !== this.ticket) this.leave();
+    if (ticket !== this.ticket) this.#dropTicket();
     this.ticket = ticket;
     const outer = dispatching.head;
     dispatching.head = this;
+    this.attemptsCount++;
     try {
-      return dispatch();
+      const isDispatched = dispatch();
+      if (!isDispatched) this.#publishLength();
+      return isDispatched;
     } finally {
       dispatching.head = outer;
     }
@@ -50,20 +67,49 @@ export class QueueHead {
 
   /** Must be called when the queue has become empty. */
   leave(): void {
+    this.#dropTicket();
+    this.#publishLength();
+  }
+
+  /** Must be called when a request has joined the queue. */
+  onAdded(): void {
+    const { waitingCount } = this.#queue;
+    // Other threads learn of the first request from its first attempt, which must not call the request back from here.
+    if (waitingCount === 1) queueMicrotask(this.retry);
+    else if (rounded(waitingCount) === waitingCount) this.#publishLength();
+  }
+
+  #publishLength(): void {
+    for (const reservation of this.refusedBy.keys()) if (reservation.isClusterWide) this.#countedBy.add(reservation);
+    if (this.#countedBy.size === 0) return;
+    const nowMs = sharedClockMs(performance.now());
+    for (const reservation of this.#countedBy) {
+      const count = this.refusedBy.get(reservation) === this.attemptsCount ? rounded(this.#queue.waitingCount) : 0;
+      reservation.countWaiting(this.#queue, count, nowMs);
+      if (count === 0) this.#countedBy.delete(reservation);
+    }
+  }
+
+  #dropTicket(): void {
     if (this.refusedBy.size === 0) return;
-    for (const reservation of this.refusedBy) reservation.cancel(this);
+    for (const reservation of this.refusedBy.keys()) reservation.cancel(this);
     this.refusedBy.clear();
   }
 }
 
 /** One thread's view of the request that gets a backend's next connection. */
 export class Reservation {
+  isClusterWide = false;
   readonly #quotas: () => Quotas;
   readonly #slot: number;
   readonly #heads = new Set<QueueHead>();
   #watched: Quotas['connections'] | null = null;
   #yieldedTo = NO_TICKET;
   #yieldedAtMs = 0;
+  /** What each queue has added to the shared count, and to which table and epoch. */
+  readonly #counts = new Map<Queue, number>();
+  #countedIn: Quotas['connections'] | null = null;
+  #epoch = 0;
 
   constructor(quotas: () => Quotas, slot: number) {
     this.#quotas = quotas;
@@ -75,7 +121,8 @@ export class Reservation {
   }
 
   /** Records a refusal. `isFull` is false if only the reservation has caused it. */
-  refused(isFull: boolean): void {
+  refused(isFull: boolean, isClusterWide: boolean): void {
+    this.isClusterWide = isClusterWide;
     const { connections } = this.#quotas();
     const first = connections.ticket(this.#slot);
     if (isFull) this.#yieldedTo = NO_TICKET;
@@ -87,7 +134,7 @@ export class Reservation {
     if (head === null) return;
     // Queues also poll, which repairs a lost race for the ticket and a missed notification.
     if (precedes(head.ticket, first)) connections.replaceTicket(this.#slot, first, head.ticket);
-    head.refusedBy.add(this);
+    head.refusedBy.set(this, head.attemptsCount);
     this.#heads.add(head);
     if (this.#watched === connections) return;
     this.#watched = connections;
@@ -95,6 +142,17 @@ export class Reservation {
       this.#watched = null;
       for (const waiting of Array.from(this.#heads)) waiting.retry();
     });
+  }
+
+  countWaiting(queue: Queue, count: number, nowMs: number): void {
+    const { connections } = this.#quotas();
+    const epoch = connections.waitingEpoch(this.#slot);
+    if (epoch !== this.#epoch || connections !== this.#countedIn) this.#counts.clear();
+    this.#epoch = epoch;
+    this.#countedIn = connections;
+    connections.addWaiting(this.#slot, queue.isForOneBackend, count - (this.#counts.get(queue) ?? 0), nowMs);
+    if (count > 0) this.#counts.set(queue, count);
+    else this.#counts.delete(queue);
   }
 
   cancel(head: QueueHead): void {

@@ -1,6 +1,7 @@
 /** Tests the queueing of requests for a pool whose backends have a connection limit. */
+import { connect, constants } from 'node:http2';
 import { waitFor } from '@flotilla/shared/testing';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { fixtureSnapshot, get, startBackend, startProxy } from '../testing/http-fixture.ts';
 import type { InProcessProxy } from '../testing/in-process-proxy.ts';
 import { OK_RESPONSE, rawClient, rawRequest } from '../testing/raw-tcp.ts';
@@ -76,3 +77,26 @@ test('does not use a backup just because the primary backend is full', async () 
   expect(await rawRequest(port, get())).toContain('X-Flotilla-Error: queue-timeout');
   expect(backup.peers).toHaveLength(0);
 });
+
+test.each([false, true])(
+  'drops queued requests whose clients have left if abortOnClose is %s',
+  async (abortOnClose) => {
+    const backend = await startBackend(holdsSlowRequests);
+    const proxy = await startProxy([backend.port], { upstream, listener: { abortOnClose } });
+    await send(proxy.port, '/slow');
+    const peer = await backend.peer();
+    const [reset, ended] = [await send(proxy.port, '/reset'), await send(proxy.port, '/ended')];
+    const session = connect(`http://127.0.0.1:${proxy.port}`);
+    onTestFinished(() => session.destroy());
+    const stream = session.request({ ':path': '/reset' });
+    await queued(proxy, 3);
+    ended.socket.end();
+    reset.socket.resetAndDestroy();
+    stream.close(constants.NGHTTP2_CANCEL);
+    await queued(proxy, abortOnClose ? 0 : 1);
+    peer.send(OK_RESPONSE);
+    await rawRequest(proxy.port, get('', '/last'));
+    expect(backend.received).not.toContain('/reset');
+    expect(backend.received.includes('/ended')).toBe(!abortOnClose);
+  },
+);

@@ -22,7 +22,7 @@ export class PoolQueue implements CountedQueue {
   readonly isForOneBackend: boolean;
   readonly #timers: Timers;
   readonly #sweeper: Sweeper;
-  readonly #head = new QueueHead(() => this.serve());
+  readonly #head: QueueHead = new QueueHead(this, () => this.serve());
   /** Waiting requests and their deadlines, oldest first. */
   readonly #waiting = new Map<QueuedRequest, { readonly ticket: number; readonly deadlineMs: number }>();
   #isServing = false;
@@ -48,8 +48,7 @@ export class PoolQueue implements CountedQueue {
       ticket: takeTicket(this.isForOneBackend),
       deadlineMs: this.#timers.nowMs + queueTimeoutMs,
     });
-    // Other threads learn of the request from its first attempt, which must not call the request back from here.
-    if (this.#waiting.size === 1) queueMicrotask(this.#head.retry);
+    this.#head.onAdded();
     trackQueue(this);
     this.#sweeper.after(QUEUE_POLL_MS);
   }

@@ -28,7 +28,7 @@ export class WaitingQueue implements CountedQueue {
   readonly #options: WaitingQueueOptions;
   readonly #waiting: Waiting[] = [];
   readonly #sweeper: Sweeper;
-  readonly #head = new QueueHead(() => this.serve());
+  readonly #head: QueueHead = new QueueHead(this, () => this.serve());
   readonly #reconnectProbe: ReconnectProbe;
 
   constructor(settings: PoolSettings, options: WaitingQueueOptions) {
@@ -38,7 +38,7 @@ export class WaitingQueue implements CountedQueue {
     this.#reconnectProbe = new ReconnectProbe(options, options.timers, () => this.serve());
   }
 
-  get length(): number {
+  get waitingCount(): number {
     return this.#waiting.length;
   }
 
@@ -56,8 +56,7 @@ export class WaitingQueue implements CountedQueue {
       return false;
     }
     this.#waiting.push({ user, ticket: takeTicket(true), deadlineMs: this.#options.timers.nowMs + queueTimeoutMs });
-    // Other threads learn of the request from its first attempt, which must not call the user back from here.
-    if (this.#waiting.length === 1) queueMicrotask(this.#head.retry);
+    this.#head.onAdded();
     trackQueue(this);
     this.#sweepSoon();
     return false;

@@ -203,7 +203,7 @@ function listenerOf(frontends: Frontends, frontend: Scope, group: BindGroup, por
   applyTimeouts(scope, listener, pools);
   applyLimits(scope, listener, group);
   if (proxy.mode === 'http') applyBuffers(scope, listener, pools);
-  if (proxy.mode === 'http') applyAbort(scope, listener, pools);
+  applyAbort(scope, listener, pools);
   const closing = closingOption(scope);
   if (closing !== null && backendsOf(listener, pools).some(({ fields }) => fields.upstream?.keepAliveMs !== 0)) {
     report.different(closing, 'Connections to servers stay open, unless their pool has `upstream.keepAliveMs: 0`.');

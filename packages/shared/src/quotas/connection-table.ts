@@ -1,88 +1,188 @@
 /**
- * This node's part of each cluster-wide connection limit, by backend slot. The control thread sets the caps, and the
- * proxy threads record how many connections they wanted. For limits of any scope, it also orders their queues.
+ * This node's permits for each cluster-wide connection limit, by backend slot. The control thread sets the caps, and the
+ * proxy threads record how many requests wait. For limits of any scope, the table also orders their queues.
  */
-import { QUOTA_LEASE_MS, type QuotaShares } from './shares.ts';
+import type { QuotaShares } from './shares.ts';
 
-/** After losing contact, a node that has lent its share waits this long, so that the borrowers notice the loss too. */
-export const LOAN_RECALL_MS = 2.5 * QUOTA_LEASE_MS;
+/** The ticket of a request that needs one backend is this much earlier. It is longer than any queue timeout. */
+export const TICKET_PRIORITY_MS = 2 ** 29;
 
-/** The limit from which the cap was derived. The cap is invalid for any other limit. */
-const LIMIT = 0;
-const CAP = 1;
-const WANTED = 2;
-const TICKET = 3;
-const SLOT_WORDS = 4;
+/** What the end of a request does: nothing, wake the control thread, or also leave the permit free for it to take. */
+export const RELEASE = { ignore: 0, report: 1, reserve: 2 } as const;
+type Release = (typeof RELEASE)[keyof typeof RELEASE];
+
+/** The words of a slot. `limit` is 0 until the control thread has set the others. */
+const FIELD = { limit: 0, share: 1, cap: 2, release: 3 } as const;
+const TICKET = 4;
+const WAITING_FOR_POOL = 5;
+const WAITING_FOR_BACKEND = 6;
+const WAITING_EPOCH = 7;
+const REFUSED_AT = 8;
+const USED_AT = 9;
+const SLOT_WORDS = 10;
+
+/** The times from which proxy threads stop using borrowed permits, use their whole share, and ignore `reserve`. */
+const DEADLINE = { lease: 0, fallback: 1, reserve: 2 } as const;
+const DEADLINES_BYTES = 32;
+/** Every request writes this counter, so it has a cache line of its own. */
+const USES_OFFSET = 128;
+const HEADER_BYTES = 192;
 
 export function connectionTableBytes(slotsCount: number): number {
-  return slotsCount * SLOT_WORDS * Int32Array.BYTES_PER_ELEMENT;
-}
-
-/** The connections that a node may always use. The slot decides which nodes get the remainder of the division. */
-export function fixedShare(limit: number, slot: number, rank: number, membersCount: number): number {
-  return Math.floor(limit / membersCount) + ((rank + slot) % membersCount < limit % membersCount ? 1 : 0);
+  return HEADER_BYTES + slotsCount / 8 + slotsCount * SLOT_WORDS * Int32Array.BYTES_PER_ELEMENT;
 }
 
 export class ConnectionTable {
+  readonly #deadlines: Float64Array;
+  /** A flag for each kind of release. Changes of the queues set that of `report`. */
+  readonly #signals: Int32Array;
+  /** A bit for each slot whose queues have changed. */
+  readonly #changed: Int32Array;
+  readonly #uses: Int32Array;
   readonly #words: Int32Array;
   readonly #shares: QuotaShares;
 
   constructor(memory: SharedArrayBuffer, offset: number, slotsCount: number, shares: QuotaShares) {
-    this.#words = new Int32Array(memory, offset, slotsCount * SLOT_WORDS);
+    this.#deadlines = new Float64Array(memory, offset, Object.keys(DEADLINE).length);
+    this.#signals = new Int32Array(memory, offset + DEADLINES_BYTES, Object.keys(RELEASE).length);
+    this.#uses = new Int32Array(memory, offset + USES_OFFSET, 1);
+    this.#changed = new Int32Array(memory, offset + HEADER_BYTES, slotsCount / 32);
+    this.#words = new Int32Array(memory, offset + HEADER_BYTES + slotsCount / 8, slotsCount * SLOT_WORDS);
     this.#shares = shares;
   }
 
-  /** Returns whether this node may open one more connection, and records the demand. */
-  hasRoom(slot: number, limit: number, inFlight: number, nowMs: number): boolean {
-    const shares = this.#shares;
-    if (shares.membersCount === 1) return inFlight < limit;
-    const overdueMs = nowMs - shares.leaseEndMs;
-    const fixed = fixedShare(limit, slot, shares.rank, shares.membersCount);
-    const granted = overdueMs < LOAN_RECALL_MS ? this.cap(slot, limit) : fixed;
-    const hasRoom = inFlight < (overdueMs < 0 ? granted : Math.min(granted, fixed));
-    // The length of the queues is not known, so a node without room wants everything.
-    const wanted = hasRoom ? inFlight + 1 : limit;
-    if (wanted > (this.#words[slot * SLOT_WORDS + WANTED] as number)) this.#words[slot * SLOT_WORDS + WANTED] = wanted;
-    if (!hasRoom) shares.urge();
-    return hasRoom;
+  /** Returns how many connections this node may have open. */
+  allowed(slot: number, limit: number, nowMs: number): number {
+    if (this.#load(slot, FIELD.limit) === 0) return this.#shares.membersCount === 1 ? limit : 0;
+    if (nowMs >= (this.#deadlines[DEADLINE.fallback] as number)) return this.share(slot);
+    const cap = this.#load(slot, FIELD.cap);
+    const valid = nowMs < (this.#deadlines[DEADLINE.lease] as number) ? cap : Math.min(cap, this.share(slot));
+    const isReserved = this.#load(slot, FIELD.release) === RELEASE.reserve && nowMs < this.deadlineMs('reserve');
+    return isReserved ? valid - 1 : valid;
   }
 
-  cap(slot: number, limit: number): number {
-    const at = slot * SLOT_WORDS;
-    if (Atomics.load(this.#words, at + LIMIT) === limit) return Atomics.load(this.#words, at + CAP);
-    return fixedShare(limit, slot, this.#shares.rank, this.#shares.membersCount);
-  }
-
+  /** Returns the permits that this node may use without contact with its peers, or 0 for an invalid slot. */
   share(slot: number): number {
-    return this.#words[slot * SLOT_WORDS + CAP] ?? 0;
+    return this.#words[slot * SLOT_WORDS + FIELD.share] ?? 0;
   }
 
-  setCap(slot: number, limit: number, cap: number): void {
-    Atomics.store(this.#words, slot * SLOT_WORDS + CAP, cap);
-    Atomics.store(this.#words, slot * SLOT_WORDS + LIMIT, limit);
+  get(slot: number, field: keyof typeof FIELD): number {
+    return this.#load(slot, FIELD[field]);
+  }
+
+  set(slot: number, field: keyof typeof FIELD, value: number): void {
+    Atomics.store(this.#words, slot * SLOT_WORDS + FIELD[field], value);
+  }
+
+  deadlineMs(name: keyof typeof DEADLINE): number {
+    return this.#deadlines[DEADLINE[name]] as number;
+  }
+
+  setDeadline(name: keyof typeof DEADLINE, atMs: number): void {
+    this.#deadlines[DEADLINE[name]] = atMs;
   }
 
   /** Returns the ticket of the waiting request that gets the next connection, or 0. */
   ticket(slot: number): number {
-    return Atomics.load(this.#words, slot * SLOT_WORDS + TICKET);
+    return this.#load(slot, TICKET);
   }
 
   replaceTicket(slot: number, expected: number, ticket: number): void {
     Atomics.compareExchange(this.#words, slot * SLOT_WORDS + TICKET, expected, ticket);
   }
 
-  /** Resolves at the next `notifyRelease` of any thread, or earlier. */
+  /** Returns how long the request with the slot's ticket has waited. */
+  waitedMs(slot: number, nowMs: number): number {
+    const ticket = this.ticket(slot);
+    const waitedMs = (nowMs - ticket) & (TICKET_PRIORITY_MS - 1);
+    // The ticket may have been taken after the caller read the clock.
+    return ticket === 0 || waitedMs > TICKET_PRIORITY_MS / 2 ? 0 : waitedMs;
+  }
+
+  /** Resolves at the next `wakeQueues` of any thread, or earlier. */
   async released(slot: number): Promise<void> {
     await Atomics.waitAsync(this.#words, slot * SLOT_WORDS + TICKET, this.ticket(slot)).value;
   }
 
-  notifyRelease(slot: number): void {
+  wakeQueues(slot: number): void {
     Atomics.notify(this.#words, slot * SLOT_WORDS + TICKET);
   }
 
-  /** Returns the highest demand since the previous call. */
-  takeWanted(slot: number): number {
-    const at = slot * SLOT_WORDS + WANTED;
-    return this.#words[at] === 0 ? 0 : Atomics.exchange(this.#words, at, 0);
+  notifyRelease(slot: number): void {
+    this.wakeQueues(slot);
+    const release = this.#load(slot, FIELD.release) as Release;
+    if (release !== RELEASE.ignore) this.signal(release);
+  }
+
+  noteUse(slot: number, nowMs: number): void {
+    this.#words[slot * SLOT_WORDS + USED_AT] = nowMs;
+    Atomics.add(this.#uses, 0, 1);
+  }
+
+  /** Returns how many requests have used a permit since the previous call. */
+  takeUsesCount(): number {
+    return Atomics.exchange(this.#uses, 0, 0);
+  }
+
+  sinceUseMs(slot: number, nowMs: number): number {
+    return Math.abs((nowMs - this.#load(slot, USED_AT)) | 0);
+  }
+
+  /** Changes the number of requests that wait for the backend. A queue calls this at each poll, also with 0. */
+  addWaiting(slot: number, isForOneBackend: boolean, count: number, nowMs: number): void {
+    const at = slot * SLOT_WORDS;
+    this.#words[at + REFUSED_AT] = nowMs;
+    if (count === 0) return;
+    Atomics.add(this.#words, at + (isForOneBackend ? WAITING_FOR_BACKEND : WAITING_FOR_POOL), count);
+    Atomics.or(this.#changed, slot >>> 5, 1 << (slot & 31));
+    this.signal(RELEASE.report);
+  }
+
+  waitingCount(slot: number, isForOneBackend: boolean): number {
+    return this.#load(slot, isForOneBackend ? WAITING_FOR_BACKEND : WAITING_FOR_POOL);
+  }
+
+  sinceWaitingMs(slot: number, nowMs: number): number {
+    return Math.abs((nowMs - this.#load(slot, REFUSED_AT)) | 0);
+  }
+
+  /** Discards the counts, which may be those of a dead thread. Live queues notice the new epoch and add theirs again. */
+  resetWaiting(slot: number): void {
+    const at = slot * SLOT_WORDS;
+    this.#words.fill(0, at + WAITING_FOR_POOL, at + WAITING_EPOCH);
+    Atomics.add(this.#words, at + WAITING_EPOCH, 1);
+  }
+
+  waitingEpoch(slot: number): number {
+    return this.#load(slot, WAITING_EPOCH);
+  }
+
+  /** Clears the signals, and returns the slots up to `lastSlot` whose queues have changed since the previous call. */
+  takeChanged(lastSlot: number): number[] {
+    Atomics.store(this.#signals, RELEASE.report, 0);
+    Atomics.store(this.#signals, RELEASE.reserve, 0);
+    const slots: number[] = [];
+    for (let word = 0; word <= lastSlot >>> 5; word++) {
+      if (this.#changed[word] === 0) continue;
+      for (let bits = Atomics.exchange(this.#changed, word, 0); bits !== 0; bits &= bits - 1)
+        slots.push(32 * word + 31 - Math.clz32(bits & -bits));
+    }
+    return slots;
+  }
+
+  signal(kind: Release): void {
+    if (!this.isSignaled(kind) && Atomics.exchange(this.#signals, kind, 1) === 0) Atomics.notify(this.#signals, kind);
+  }
+
+  isSignaled(kind: Release): boolean {
+    return Atomics.load(this.#signals, kind) === 1;
+  }
+
+  async whenSignaled(kind: Release): Promise<void> {
+    await Atomics.waitAsync(this.#signals, kind, 0).value;
+  }
+
+  #load(slot: number, field: number): number {
+    return Atomics.load(this.#words, slot * SLOT_WORDS + field);
   }
 }

@@ -1,5 +1,5 @@
 /** Cluster-wide rate limits and connection limits in shared memory. */
-export { fixedShare, LOAN_RECALL_MS } from './connection-table.ts';
+export { RELEASE, TICKET_PRIORITY_MS } from './connection-table.ts';
 export * from './quotas.ts';
 export type { BucketKey } from './rate-cells.ts';
 export type { BucketAmount, RateDecision } from './rate-table.ts';

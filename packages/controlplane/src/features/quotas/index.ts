@@ -22,6 +22,12 @@ import { COPY_WAIT_MS, LINK_WAIT_MS } from './vacancies.ts';
 
 export { limitUsage } from './usage.ts';
 
+declare module '../../node/member-hooks.ts' {
+  interface MemberServices {
+    readonly connectionTable: Quotas['connections'];
+  }
+}
+
 export const quotas: Feature = (node) => {
   if (node.settings.witness === true) return {};
   const service = new QuotaService(node);
@@ -68,6 +74,7 @@ class QuotaService {
   }
 
   attach(member: Member): MemberHooks {
+    member.provide('connectionTable', this.#quotas.connections);
     let isShuttingDown = false;
     return {
       onRouting: (snapshot, removed) => {

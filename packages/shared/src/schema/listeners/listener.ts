@@ -206,7 +206,7 @@ export const ListenerSchema = closed(
       withDefault(
         Type.Boolean({
           description:
-            'If true, a request is cancelled as soon as its HTTP/1 client closes its sending side. Clients that half-close then get no response.',
+            'If true, an HTTP/1 request or a queued TCP connection is cancelled as soon as its client closes its sending side. Clients that half-close then get no response.',
         }),
         false,
       ),

@@ -1,0 +1,141 @@
+/**
+ * An arbiter's record of who has the permits. A node without an entry, in the group or not, counts with its fixed share.
+ * Permits count as taken when they are granted, but as free only when their node has reported that.
+ */
+import { type Claim, FALLBACK_MS, fixedShare } from './protocol.ts';
+
+interface Holding {
+  readonly limit: number;
+  readonly count: number;
+}
+
+/** What a node lacked of its shares when it joined, by slot. A surplus is negative. */
+interface Arrival {
+  readonly origin: string;
+  readonly untilMs: number;
+  readonly missing: ReadonlyMap<number, number>;
+}
+
+const NO_HOLDINGS: ReadonlyMap<string, Holding> = new Map();
+
+export class Ledger {
+  /** The slots whose balance may have changed. The arbiter empties this set. */
+  readonly changed = new Set<number>();
+  readonly #holders: readonly string[];
+  readonly #limitOf: (slot: number) => number | undefined;
+  readonly #holdings = new Map<number, Map<string, Holding>>();
+  readonly #slotsOf = new Map<string, Set<number>>();
+  readonly #arrivals = new Map<string, Arrival>();
+  /** When the loans of the nodes that have left end. */
+  readonly #departures = new Map<string, number>();
+
+  constructor(holders: readonly string[], limitOf: (slot: number) => number | undefined) {
+    this.#holders = holders;
+    this.#limitOf = limitOf;
+  }
+
+  get isWithholding(): boolean {
+    return this.#arrivals.size > 0;
+  }
+
+  get isEmpty(): boolean {
+    return this.#holdings.size + this.#arrivals.size === 0;
+  }
+
+  hasEntries(id: string): boolean {
+    return (this.#slotsOf.get(id)?.size ?? 0) > 0;
+  }
+
+  holdings(slot: number): ReadonlyMap<string, Holding> {
+    return this.#holdings.get(slot) ?? NO_HOLDINGS;
+  }
+
+  /** Another node may know a backend before the arbiter does. */
+  limit(slot: number): number {
+    return this.#limitOf(slot) ?? this.holdings(slot).values().next().value?.limit ?? 0;
+  }
+
+  share(id: string, slot: number): number {
+    return fixedShare(this.limit(slot), slot, id, this.#holders);
+  }
+
+  count(id: string, slot: number): number {
+    return this.holdings(slot).get(id)?.count ?? this.share(id, slot);
+  }
+
+  /** Returns the permits that no node is known to have. The result is negative if the limit is exceeded. */
+  balance(slot: number): number {
+    let balance = 0;
+    for (const [id, { count }] of this.holdings(slot)) balance += this.share(id, slot) - count;
+    return balance;
+  }
+
+  /** What a new node lacks may be in use outside the group, unless another node has brought it from the same arbiter. */
+  grantable(slot: number): number {
+    const balance = this.balance(slot);
+    if (balance <= 0 || !this.isWithholding) return balance;
+    const byOrigin = new Map<string, number>();
+    for (const { origin, missing } of this.#arrivals.values())
+      byOrigin.set(origin, (byOrigin.get(origin) ?? 0) + (missing.get(slot) ?? 0));
+    return byOrigin.values().reduce((left, missing) => left - Math.max(0, missing), balance);
+  }
+
+  record(id: string, [slot, limit, count]: Claim): void {
+    const holdings = this.#holdings.getOrInsertComputed(slot, () => new Map());
+    const slots = this.#slotsOf.getOrInsertComputed(id, () => new Set());
+    if (limit === 0 || (limit === this.limit(slot) && count === this.share(id, slot))) {
+      holdings.delete(id);
+      slots.delete(slot);
+    } else {
+      holdings.set(id, { limit, count });
+      slots.add(slot);
+    }
+    if (holdings.size === 0) this.#holdings.delete(slot);
+    if (slots.size === 0) this.#slotsOf.delete(id);
+    this.changed.add(slot);
+  }
+
+  grant(id: string, slot: number, count: number): void {
+    this.record(id, [slot, this.holdings(slot).get(id)?.limit ?? this.limit(slot), this.count(id, slot) + count]);
+  }
+
+  onLimitsChanged(): void {
+    for (const [slot, holdings] of this.#holdings)
+      for (const [id, { limit, count }] of holdings) this.record(id, [slot, limit, count]);
+  }
+
+  join(id: string, origin: string, claims: readonly Claim[], nowMs: number): void {
+    this.#forget(id);
+    for (const claim of claims) this.record(id, claim);
+    const missing = new Map(claims.map(([slot, , count]) => [slot, this.share(id, slot) - count]));
+    if (missing.size > 0) this.#arrivals.set(id, { origin, missing, untilMs: nowMs + FALLBACK_MS });
+  }
+
+  /** The node's share is reserved for it at once, but what it has borrowed stays taken for a while. */
+  leave(id: string, nowMs: number): void {
+    this.#endArrival(id);
+    for (const slot of this.#slotsOf.get(id) ?? [])
+      if (this.count(id, slot) <= this.share(id, slot)) this.record(id, [slot, 0, 0]);
+    this.#departures.set(id, nowMs + FALLBACK_MS);
+  }
+
+  /** Must be called only if no node outside the group can have borrowed permits. */
+  stopWithholding(): void {
+    for (const id of this.#arrivals.keys()) this.#endArrival(id);
+  }
+
+  expire(nowMs: number): void {
+    for (const [id, { untilMs }] of this.#arrivals) if (nowMs >= untilMs) this.#endArrival(id);
+    for (const [id, untilMs] of this.#departures) if (nowMs >= untilMs) this.#forget(id);
+  }
+
+  #endArrival(id: string): void {
+    for (const slot of this.#arrivals.get(id)?.missing.keys() ?? []) this.changed.add(slot);
+    this.#arrivals.delete(id);
+  }
+
+  #forget(id: string): void {
+    this.#departures.delete(id);
+    for (const slot of this.#slotsOf.get(id) ?? []) this.record(id, [slot, 0, 0]);
+  }
+}

@@ -1,0 +1,130 @@
+/** Tests the passing of permits in a simulated cluster: response times, fairness, and the limit under faults. */
+import { rounds } from '@flotilla/shared/testing';
+import { expect, it } from 'vitest';
+import { type SimulatedNode, Simulation } from './testing/simulation.ts';
+
+const SEEDS = Array.from({ length: rounds(6, 300) }, (_, at) => at + 1);
+const USUAL = { forMs: 20_000, load: 0.8 };
+
+function expectIdleWithAllPermits(cluster: Simulation): void {
+  cluster.run(10_000);
+  const { messagesCount, nodes, limit, nowMs } = cluster;
+  expect(nodes.reduce((total, { table }) => total + table.allowed(0, limit, nowMs), 0)).toBe(limit);
+  cluster.run(5_000);
+  expect(cluster.messagesCount).toBe(messagesCount);
+}
+
+it.each([3, 9, 50])('responds within 5 percent of one queue on %i nodes, and sends nothing once idle', (count) => {
+  const cluster = new Simulation({ count });
+  expect(cluster.offer({ ...USUAL, forMs: 10_000 })).toBeLessThan(1.05);
+  expect([cluster.peak, cluster.failedCount]).toEqual([1, 0]);
+  expectIdleWithAllPermits(cluster);
+});
+
+it.each([
+  ['requests of 1 ms', {}, { forMs: 3_000, serviceMs: 1, load: 0.6 }],
+  ['20 ms between the nodes', { delayMs: 20 }, {}],
+])('is about as fast as fixed shares or faster with %s', (_, options, traffic) => {
+  const [shared, fixed] = [new Simulation(options), new Simulation(options)];
+  for (const node of fixed.nodes) fixed.stopControl(node);
+  shared.offer({ ...USUAL, ...traffic, forMs: 500 });
+  expect(shared.offer({ ...USUAL, ...traffic })).toBeLessThan(1.05 * fixed.offer({ ...USUAL, ...traffic }));
+});
+
+it.each([1, 40])('serves every node in an overload of one backend with a limit of %i', (limit) => {
+  const cluster = new Simulation({ limit, backendsCount: 1 });
+  cluster.queueTimeoutMs = 1_000;
+  cluster.offer({ forMs: 2_000, load: 3, nodes: cluster.nodes.slice(0, 1) });
+  cluster.nodes[0]!.servedCount = 0;
+  cluster.offer({ forMs: limit === 1 ? 20_000 : 4_000, load: 3 });
+  const served = cluster.nodes.map(({ servedCount }) => servedCount);
+  expect(Math.min(...served)).toBeGreaterThan(Math.max(...served) / 3);
+  expect(cluster.peak).toBe(limit);
+});
+
+it.each([0, 2])('serves on all nodes within the limit while the control thread of node %i is blocked', (at) => {
+  const cluster = new Simulation();
+  cluster.offer({ ...USUAL, forMs: 2_000 });
+  cluster.nodes[at]!.blockedUntilMs = cluster.nowMs + 8_000;
+  cluster.offer({ forMs: 12_000, load: 0.5 });
+  expect([cluster.peak, cluster.failedCount]).toEqual([1, 0]);
+});
+
+it('uses the share of a dead arbiter as soon as it is no longer a holder', () => {
+  const cluster = new Simulation();
+  cluster.offer({ ...USUAL, forMs: 1_000 });
+  cluster.kill(cluster.nodes[0]!);
+  cluster.users = cluster.holders = cluster.holders.slice(1);
+  cluster.reconfigure();
+  cluster.run(300);
+  expect(cluster.offer({ ...USUAL, forMs: 5_000, nodes: cluster.nodes.slice(1) })).toBeLessThan(1.05);
+});
+
+it('exceeds the limit by the share of a node that is cut off and taken over, until it is back', () => {
+  const cluster = new Simulation({ limit: 9, backendsCount: 1 });
+  cluster.nodes[2]!.blockedUntilMs = cluster.nowMs + 3_000;
+  cluster.users = cluster.holders = cluster.holders.slice(0, 2);
+  cluster.reconfigure();
+  cluster.offer({ forMs: 3_500, load: 2 });
+  expect(cluster.peak).toBe(12);
+  cluster.peak = 0;
+  cluster.offer({ forMs: 1_000, load: 2 });
+  expect(cluster.peak).toBe(9);
+});
+
+it.each(SEEDS)('keeps the limit with long requests through restarts, drains and new limits (seed %i)', (seed) => {
+  const cluster = new Simulation({ seed, count: 3 + (seed % 3), limit: 4, backendsCount: 2 });
+  const changes: ((node: SimulatedNode) => unknown)[] = [
+    (node) => cluster.startControl(node),
+    (node) => [cluster.kill(node), cluster.startControl(node)],
+    (node) => (cluster.holders = cluster.users.filter((id) => id !== node.id)),
+    () => (cluster.holders = cluster.users),
+    () => (cluster.limit = cluster.pick([1, 2, 7, 20])),
+  ];
+  let fullCount = 0;
+  for (let phase = 0; phase < 15; phase++) {
+    const limitBefore = cluster.limit;
+    cluster.pick(changes)(cluster.pick(cluster.nodes));
+    cluster.reconfigure();
+    cluster.run(100);
+    expect(cluster.peak).toBeLessThanOrEqual(Math.max(limitBefore, cluster.limit));
+    cluster.peak = 0;
+    const nodes = [cluster.pick(cluster.nodes), cluster.pick(cluster.nodes)];
+    cluster.offer({ forMs: 3_000 * cluster.random(), load: 1.5, serviceMs: 700, nodes });
+    expect(cluster.peak).toBeLessThanOrEqual(cluster.limit);
+    if (cluster.peak === cluster.limit) fullCount++;
+  }
+  expect(fullCount).toBeGreaterThan(5);
+  cluster.run(5_000);
+  expectIdleWithAllPermits(cluster);
+});
+
+it.each(SEEDS)('keeps the limit with short requests through partitions and blocked threads (seed %i)', (seed) => {
+  const limit = seed % 2 === 0 ? 2 : 7;
+  const cluster = new Simulation({
+    seed,
+    limit,
+    count: 3 + (seed % 3),
+    backendsCount: 1,
+    delayMs: seed % 5 ? 0.3 : 30,
+  });
+  const faults: ((a: SimulatedNode, b: SimulatedNode) => unknown)[] = [
+    () => (cluster.isCut = () => false),
+    () => (cluster.isCut = () => true),
+    (a) => (cluster.isCut = (from, to) => (from === a) !== (to === a)),
+    (a, b) => (cluster.isCut = (from, to) => [a, b].includes(from) !== [a, b].includes(to)),
+    (a, b) => (cluster.isCut = (from, to) => from === a && to === b),
+    (a) => (a.blockedUntilMs = Math.max(a.blockedUntilMs, cluster.nowMs + 4_000 * cluster.random())),
+    (a) => cluster.startControl(a),
+    (a) => [cluster.kill(a), cluster.startControl(a)],
+  ];
+  for (let phase = 0; phase < 12; phase++) {
+    const pair = () => [cluster.pick(cluster.nodes), cluster.pick(cluster.nodes)] as const;
+    cluster.pick(faults)(...pair());
+    cluster.offer({ forMs: 3_000 * cluster.random(), load: 1, serviceMs: 60, nodes: pair() });
+  }
+  cluster.isCut = () => false;
+  cluster.offer({ forMs: 5_000, load: 1 });
+  expect(cluster.peak).toBe(limit);
+  expectIdleWithAllPermits(cluster);
+});

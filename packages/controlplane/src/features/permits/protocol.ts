@@ -1,0 +1,115 @@
+/**
+ * The messages and times with which nodes pass permits. A permit allows one request to a backend. Every node has a fixed
+ * share of them, and messages name only what differs from it. Clocks are never compared between nodes.
+ */
+
+/** A node pings its arbiter at this interval, unless it has exactly its shares and no request waits for them. */
+export const PING_MS = 200;
+/** A node and its arbiter give each other up this long after their last exchange. */
+export const TIMEOUT_MS = 750;
+/** Borrowed permits are valid for this long after a report that was answered. That is enough to find a new arbiter. */
+export const LEASE_MS = 1_250;
+/** This long after a node has left an arbiter, no loan of its share is valid. It must exceed the sum of the two above. */
+export const FALLBACK_MS = 2_500;
+
+export interface Membership {
+  /** The nodes that have a share, sorted. Only nodes that agree on them work together. */
+  readonly holders: readonly string[];
+  /** The nodes that may have permits of an arbiter, including this one. */
+  readonly users: readonly string[];
+}
+
+export interface PoolLimit {
+  readonly limit: number;
+  readonly slots: readonly number[];
+}
+
+/** The slot decides which holders get the remainder of the division. Older versions compute the same shares. */
+export function fixedShare(limit: number, slot: number, id: string, holders: readonly string[]): number {
+  const [rank, count] = [holders.indexOf(id), holders.length];
+  return rank < 0 ? 0 : Math.floor(limit / count) + ((rank + slot) % count < limit % count ? 1 : 0);
+}
+
+/** A node has, and will open, at most `count` connections. The limit is 0 if the backend no longer has one. */
+export type Claim = readonly [slot: number, limit: number, count: number];
+export type Amount = readonly [slot: number, count: number];
+
+/** Requests that wait for a permit of any of the slots. */
+export interface Demand {
+  readonly slots: readonly number[];
+  readonly waitingCount: number;
+  /** The permits that are requested. */
+  count: number;
+  /** When the oldest arrived. In a message, this is relative to the time of sending. */
+  readonly sinceMs: number;
+  /** Is higher for nodes with few permits. In an overload, all queues are as old as their timeout, and age alone fails. */
+  readonly weight: number;
+}
+
+export const urgency = ({ sinceMs, weight }: Demand, nowMs: number): number => (nowMs - sinceMs) * weight;
+
+export const shifted = (demands: readonly Demand[], byMs: number): Demand[] =>
+  demands.map((demand) => ({ ...demand, sinceMs: Math.round(demand.sinceMs + byMs) }));
+
+export const keyOf = ({ slots }: Demand): string => `${slots[0]} ${slots.at(-1)} ${slots.length}`;
+
+const AGE_TOLERANCE_MS = 20;
+
+/** Whether a change of the demands is too small to be worth a message. */
+export function areSimilar(sent: readonly Demand[], current: readonly Demand[], countFactor: number): boolean {
+  const isSimilar = (a: Demand, b: Demand): boolean =>
+    keyOf(a) === keyOf(b) &&
+    Math.max(a.count, b.count) <= countFactor * Math.min(a.count, b.count) &&
+    Math.abs(a.sinceMs - b.sinceMs) <= AGE_TOLERANCE_MS;
+  return sent.length === current.length && sent.every((demand, at) => isSimilar(demand, current[at] as Demand));
+}
+
+export interface Offer {
+  readonly type: 'offer';
+  readonly session: string;
+  readonly holders: string;
+  readonly stampMs: number;
+}
+
+export interface Report {
+  readonly type: 'report';
+  /** Identifies one stay of the node with an arbiter. */
+  readonly stay: string;
+  /** In the first report: the sessions of this arbiter, and of the one that the node's permits come from. */
+  readonly join?: { readonly session: string; readonly origin: string };
+  /** `sequence` and `stampMs` repeat the last order or offer, so that the arbiter recognizes a delayed report. */
+  readonly sequence: number;
+  readonly stampMs: number;
+  readonly sentMs: number;
+  readonly needsReply: boolean;
+  /** The claims that have changed other than by grants. */
+  readonly claims: readonly Claim[];
+  readonly demands: readonly Demand[];
+}
+
+export interface Order {
+  readonly type: 'order';
+  readonly stay: string;
+  readonly sequence: number;
+  readonly stampMs: number;
+  /** The `sentMs` of the last report, from which the lease runs. */
+  readonly reportMs: number;
+  readonly needsReply: boolean;
+  /** True while the arbiter withholds permits that nodes outside its group may have. */
+  readonly isWithholding: boolean;
+  readonly grants: readonly Amount[];
+  /** Caps that the node must not exceed. */
+  readonly cuts: readonly Amount[];
+  /** The unmet demands of other nodes, or null if they have not changed. */
+  readonly recalls: readonly Demand[] | null;
+}
+
+/** A probe requests an offer. `leave` goes to an arbiter, and `dismiss` comes from one. */
+export type Message =
+  | Offer
+  | Report
+  | Order
+  | { readonly type: 'probe' }
+  | { readonly type: 'leave' | 'dismiss'; readonly stay: string };
+
+export type Send = (to: string, message: Message) => void;

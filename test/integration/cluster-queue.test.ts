@@ -1,0 +1,46 @@
+/** Tests a cluster-wide limit of one connection on three real nodes, two of which have no share of it. */
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { expect, it } from 'vitest';
+import { Cluster } from '../harness/cluster.ts';
+
+const SERVICE_MS = 5;
+
+it('passes one connection between all nodes, for any backend and for a hashed one, also after a node dies', async () => {
+  const open = new Set<string>();
+  let overlapsCount = 0;
+  await using backend = createServer(({ url = '' }, response) => {
+    if (open.has(url)) overlapsCount++;
+    open.add(url);
+    setTimeout(() => {
+      open.delete(url);
+      response.end();
+    }, SERVICE_MS);
+  });
+  await once(backend.listen(0, '127.0.0.1'), 'listening');
+  const backends = [`127.0.0.1:${(backend.address() as AddressInfo).port}`];
+  const upstream = { maxConnections: 1, maxConnectionsScope: 'cluster', queueTimeoutMs: 60_000 };
+  // With three backends, each node has the share of one.
+  const names = ['round-robin', 'least-connections', 'rendezvous'];
+  const routes = names.map((pool) => ({ match: { path: `/${pool}` }, pool }));
+  await using cluster = await Cluster.start({
+    backends: 0,
+    document: {
+      listeners: [{ name: 'web', port: 8080, protocol: 'http', routes }],
+      pools: names.map((name) => ({ name, algorithm: name, upstream, backends, health: { protocol: 'none' } })),
+    },
+  });
+  async function expectServed(ids: readonly string[]): Promise<void> {
+    const urls = ids.flatMap((id) => names.map((name) => `http://127.0.0.1:${cluster.node(id).webPort}/${name}`));
+    const client = async (url: string): Promise<void> => {
+      for (let count = 0; count < 10; count++) expect((await fetch(url)).status).toBe(200);
+    };
+    await Promise.all([...urls, ...urls].map(client));
+    expect(overlapsCount).toBe(0);
+  }
+
+  await expectServed(['n1', 'n2', 'n3']);
+  await cluster.node('n1').process.end('SIGKILL');
+  await expectServed(['n2', 'n3']);
+}, 180_000);
