@@ -2,12 +2,13 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { waitFor } from '@flotilla/shared/testing';
 import { expect, it } from 'vitest';
 import { Cluster } from '../harness/cluster.ts';
 
 const SERVICE_MS = 5;
 
-it('passes one connection between all nodes, for any backend and for a hashed one, also after a node dies', async () => {
+it('passes one connection between all nodes, for any backend and for a hashed one, also after nodes die', async () => {
   const open = new Set<string>();
   let overlapsCount = 0;
   await using backend = createServer(({ url = '' }, response) => {
@@ -43,4 +44,13 @@ it('passes one connection between all nodes, for any backend and for a hashed on
   await expectServed(['n1', 'n2', 'n3']);
   await cluster.node('n1').process.end('SIGKILL');
   await expectServed(['n2', 'n3']);
+
+  // This node gives up its share when it stops, and returns without a quorum and without a peer.
+  const { process: last, webPort } = cluster.node('n3');
+  await last.end('SIGTERM');
+  await cluster.node('n2').process.end('SIGKILL');
+  last.start();
+  const get = (name: string) => fetch(`http://127.0.0.1:${webPort}/${name}`);
+  await waitFor('a response', async () => (await Promise.any(names.map(get))).ok, { timeoutMs: 60_000 });
+  await last.end('SIGKILL');
 }, 180_000);

@@ -101,7 +101,11 @@ class PermitService {
     const { host } = this.#member;
     const { conf } = host.status();
     const replicas = [...conf.voters, ...conf.votersOutgoing, ...conf.learners].map(nameOf);
-    const { members, holders } = limitHolders(host.state, [host.nodeId, ...replicas]);
+    const { members, holders: agreed } = limitHolders(host.state, [host.nodeId, ...replicas]);
+    // A node that has lost its share and reaches no holder, as after a restart without a quorum, must still serve. Like
+    // any share that is not accounted for, the one that it assumes becomes usable only after the fallback time.
+    const hasSource = agreed.some((id) => id === host.nodeId || this.#driver?.participant.isLinked(id) === true);
+    const holders = hasSource ? agreed : [...agreed, host.nodeId].sort();
     // Older nodes never join a group, so their shares stay reserved.
     const users = members.filter((id) => {
       const row = host.state.members.get(id);

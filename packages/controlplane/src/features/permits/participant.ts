@@ -90,6 +90,10 @@ export class Participant {
     return this.#arbiter?.absent ?? [];
   }
 
+  isLinked(peer: string): boolean {
+    return this.#linked.has(peer);
+  }
+
   configure(pools: Iterable<PoolLimit>, membership: Membership, nowMs: number): void {
     const mustRejoin = this.#stock.expire(nowMs) || membership.holders.join() !== this.#membership.holders.join();
     this.#membership = membership;
