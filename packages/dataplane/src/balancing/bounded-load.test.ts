@@ -20,6 +20,13 @@ test('a hot key spills over to other backends once its backend reaches the load 
   expect(Math.max(...loads)).toBeLessThanOrEqual(Math.ceil(1.25 * 100) + 1);
 });
 
+test('a backend remains if the counts of a peer arrive during the choice', () => {
+  const loads = [0, 0];
+  const skip = boundedSkip({ ratio: 1.25, weights: [1, 1], loadOf: (index) => loads[index]! }, null);
+  loads.fill(50);
+  expect(rendezvous(['a', 'b'], [1, 1]).choose(0, skip)).not.toBe(-1);
+});
+
 test('at least one backend is always below the load cap', () => {
   const candidate = fc.record({ weight: fc.integer({ min: 1, max: 1000 }), load: fc.nat(500), skip: fc.boolean() });
   fc.assert(

@@ -19,13 +19,16 @@ export interface Bound {
  */
 export function boundedSkip(bound: Bound, skip: Skip | null): Skip {
   const { ratio, weights, loadOf } = bound;
+  // Other threads change the loads, so reading them twice could put every candidate above the cap.
+  const loads = weights.map((_, index) => loadOf(index));
   let totalLoad = 1;
   let totalWeight = 0;
   for (let index = 0; index < weights.length; index++) {
     if (skip?.(index)) continue;
-    totalLoad += loadOf(index);
+    totalLoad += loads[index] as number;
     totalWeight += weights[index] as number;
   }
   const perWeight = (Math.max(ratio, 1) * totalLoad) / totalWeight;
-  return (index) => skip?.(index) === true || loadOf(index) >= Math.ceil(perWeight * (weights[index] as number));
+  return (index) =>
+    skip?.(index) === true || (loads[index] as number) >= Math.ceil(perWeight * (weights[index] as number));
 }
