@@ -16,6 +16,7 @@ import {
   type RouteExplanation,
   routeSplit,
   type RoutingSnapshot,
+  sharesLoad,
 } from '@flotilla/shared';
 import { explainAction } from '@flotilla/shared/schema';
 import { Affinity } from '../affinity/affinity.ts';
@@ -146,11 +147,12 @@ function decideByProxy(pool: BackendPool, input: DecisionInput): Decision {
       : `${spec.algorithm} hash`;
     return { ...session, key: hashKey(spec.hash, input.context), choice, deterministic: !bounded, why };
   }
+  const followsLoad = sharesLoad({ ...spec, loadScope: 'cluster' });
   return {
     ...session,
     choice: null,
     deterministic: false,
-    why: `${spec.algorithm}, with these shares`,
+    why: `${spec.algorithm}, with these shares${followsLoad ? ' at equal load' : ''}`,
   };
 }
 

@@ -74,6 +74,6 @@ export const poolTitle = ({ pool, splitRatio }: PoolExplanation): string =>
   splitRatio < 1 ? `Pool ${pool} (${percent(splitRatio)} of the requests)` : `Pool ${pool}`;
 
 export function poolSentence(pool: PoolExplanation): string {
-  const why = pool.why.replace(', with these shares', '');
+  const why = pool.why.replace(/, with these shares( at equal load)?/, '');
   return `${poolTitle(pool)}: ${pool.choice === null ? why : `backend ${pool.choice}, ${why}`}.`;
 }
