@@ -18,6 +18,8 @@ test.each<[string, number, Scenario]>([
   ['20 ms between nodes', 0.9, { delayMs: 20 }],
   ['requests that are shorter than the network delay', 1.05, { serviceMs: 10, delayMs: 20 }],
   ['many workers and distant nodes', 1.05, { workers: 16, delayMs: 40 }],
+  ['WebSockets and then very short requests', 1.05, { tunnels: 1_800, serviceMs: 2, load: 0.4 }],
+  ['WebSockets and then short requests at nine nodes', 1.15, { tunnels: 1_800, serviceMs: 10, nodes: 9 }],
   ['p2c', 0.95, { pool: { algorithm: 'p2c' } }],
   ['ewma', 0.95, { pool: { algorithm: 'ewma' } }],
   ['bounded hashing', 0.99, { pool: { algorithm: 'rendezvous', boundedLoadRatio: 1.25 } }],

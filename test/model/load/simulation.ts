@@ -19,9 +19,12 @@ const USUAL = {
   /** The part of the traffic that goes to the first node before the rest is spread. */
   skew: 0,
   delayMs: 1,
+  /** Idle connections, such as WebSockets, that open and reconnect before the requests begin. */
+  tunnels: 0,
   pool: {} as Partial<PoolSpec>,
 };
 const THREADS_COUNT = 2;
+const TUNNEL_PAUSE_MS = 200;
 
 export type Scenario = Partial<typeof USUAL>;
 
@@ -63,7 +66,7 @@ function startNodes({ nodes: count, backends, pool, delayMs, seed }: typeof USUA
       });
       return true;
     };
-    const exchange = new LoadExchange(table, inFlight, { send, delayMs: () => delayMs });
+    const exchange = new LoadExchange(String(index), table, inFlight, { send, delayMs: () => delayMs });
     exchange.configure(new Map([[spec.name, sharedKeys(spec, '127.0.0.1')]]));
     for (const peer of range(count)) if (peer !== index) exchange.addPeer(String(peer));
     let timerMs = Infinity;
@@ -91,25 +94,42 @@ export function simulate(scenario: Scenario): { meanMs: number; messageRate: num
   const anyOf = <T>(items: readonly T[]) => items[Math.floor(random() * items.length)]!;
   const freeAtMs = range(backends).map(() => range(workers).fill(0));
   const capacityPerMs = (backends * workers * (1 + 1 / slowdown)) / 2 / serviceMs;
-  let totalMs = 0;
-  for (let index = 0; index < requests; index++) {
-    time.runUntil(time.nowMs + exponential(1 / (capacityPerMs * load)));
+  const begin = (index: number) => {
     const node = anyOf(random() < skew ? nodes.slice(0, 1) : nodes);
     const request = { clientIp: String(index), path: '/', query: '', header: () => undefined, tried: [] };
     const { runtime, spec } = anyOf(node.threads).pick(request)!;
+    runtime.begin();
+    node.run();
+    const end = (): void => {
+      runtime.end();
+      node.run();
+    };
+    return { runtime, spec, end };
+  };
+  const tunnels = range(settings.tunnels).map((index) => {
+    time.runUntil(time.nowMs + exponential(TUNNEL_PAUSE_MS));
+    return begin(index);
+  });
+  for (const index of tunnels.keys()) {
+    time.runUntil(time.nowMs + exponential(TUNNEL_PAUSE_MS));
+    tunnels[index]!.end();
+    tunnels[index] = begin(index);
+  }
+  let totalMs = 0;
+  for (let index = 0; index < requests; index++) {
+    time.runUntil(time.nowMs + exponential(1 / (capacityPerMs * load)));
+    const { runtime, spec, end } = begin(index);
     const queue = freeAtMs[spec.slot]!.sort((a, b) => a - b);
     queue[0] = Math.max(queue[0]!, time.nowMs) + exponential(serviceMs) * (spec.slot % 2 === 0 ? 1 : slowdown);
     const responseMs = queue[0] - time.nowMs;
     totalMs += responseMs;
-    runtime.begin();
-    node.run();
     time.at(queue[0], () => {
       runtime.observeLatency(responseMs, time.nowMs);
-      runtime.end();
-      node.run();
+      end();
     });
   }
   const messageRate = (1_000 * sent.messages) / time.nowMs / nodes.length;
+  for (const { end } of tunnels) end();
   time.runUntil(Infinity);
   return { meanMs: totalMs / requests, messageRate };
 }

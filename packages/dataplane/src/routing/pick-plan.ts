@@ -103,7 +103,8 @@ function buildTier(spec: PoolSpec, priority: number, { members, weigh, inputs }:
   let remote: Int32Array | null = null;
   const loadOf = (index: number): number => {
     const backend = backends[index] as Backend;
-    return backend.runtime.inFlight() + (remote === null ? 0 : (remote[backend.spec.slot] as number));
+    const own = backend.runtime.inFlight();
+    return remote === null ? own : Math.max(0, own + (remote[backend.spec.slot] as number));
   };
   const isShared = sharesLoad(spec);
   // Created on first use, since a backup tier may never be needed.

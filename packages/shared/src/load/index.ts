@@ -32,7 +32,7 @@ export function allocateLoad(slotsCount = BACKEND_SLOTS_MAX): SharedArrayBuffer 
 }
 
 export class LoadTable {
-  /** The sum of the peers' counts, by slot. */
+  /** What to add to this node's count, by slot. Usually the sum of the peers' counts, but it can be negative. */
   readonly remote: Int32Array;
   /** A value of `LOAD_WATCH` for each slot. */
   readonly watches: Uint8Array;

@@ -8,7 +8,7 @@ function createNode(pools: Record<string, number[]> = { app: [0, 1] }) {
   const table = new LoadTable(allocateLoad());
   const inFlight = new Int32Array(BACKEND_SLOTS_MAX);
   const sent: LoadMessage[] = [];
-  const exchange = new LoadExchange(table, inFlight, {
+  const exchange = new LoadExchange('own', table, inFlight, {
     send: (_, message) => sent.push(message) > 0,
     delayMs: () => 0,
   });
@@ -45,6 +45,27 @@ test('sends changes and heartbeats, all counts to a new peer, and nothing when i
   run(5_000);
   expect(sent).toEqual(Array(2).fill([0, 0, 1, 0]));
   expect(exchange.dueMs).toBe(Infinity);
+});
+
+test('reports only the long-lived connections of a pool that gets too busy, until they close', () => {
+  const { sent, begin, run } = createNode();
+  const runBusy = (): void => {
+    for (let ms = 0; ms < 3_000; ms++) {
+      begin(1);
+      begin(1, -1);
+      run(1);
+    }
+  };
+  begin(0, 5);
+  run(2_000);
+  runBusy();
+  expect(sent.splice(0).flat()).toEqual([0, 5]);
+  begin(0, -3);
+  runBusy();
+  expect(sent.splice(0).flat()).toEqual([0, 2]);
+  begin(0, -2);
+  run(5_000);
+  expect(sent.at(-1)).toEqual([0, 0]);
 });
 
 test('ignores the counts of unresponsive and disconnected peers, and all counts if the control thread stalls', () => {

@@ -2,15 +2,17 @@
  * Decides which counts this node sends to its peers and when, and applies theirs. It has no clock or I/O.
  *
  * A change is sent at once, unless recent messages have used up the budgets. A pool whose load changes faster
- * than the peers can learn of it is reported as empty, so that they balance by their own counts.
+ * than the peers can learn of it is reported with only its long-lived connections.
  */
 import { LOAD_WATCH, type LoadTable } from '@flotilla/shared';
 import type { PeerChannel } from '../../rpc/peer-links.ts';
 import { type LoadMessage, slotOf } from './backend-keys.ts';
+import { LastingLoad } from './lasting-load.ts';
 import {
   BURST_MESSAGES_COUNT,
   COUNTS_PER_MS,
   HEARTBEAT_MS,
+  LASTING_MS,
   LEASE_MS,
   MESSAGES_PER_MS,
   PAUSE_MIN_MS,
@@ -27,6 +29,7 @@ const NEGLIGIBLE_CHANGES_PER_MS = 0.000_01;
 interface Pool {
   keys: readonly number[];
   readonly turnover: Turnover;
+  readonly lasting: LastingLoad;
   isShared: boolean;
 }
 
@@ -53,17 +56,21 @@ export class LoadExchange {
   #sampleStartMs = Infinity;
   #isIdle = false;
 
-  constructor(table: LoadTable, inFlight: Int32Array, channel: Channel) {
+  constructor(nodeId: string, table: LoadTable, inFlight: Int32Array, channel: Channel) {
     this.#table = table;
     this.#inFlight = inFlight;
     this.#channel = channel;
-    this.#remote = new PeerLoad(table.remote);
+    this.#remote = new PeerLoad(nodeId, table.remote);
     this.#sent = new Int32Array(table.remote.length);
   }
 
   /** When `tick` must be called next. Only `tick` and a signal of the table change this. */
   get dueMs(): number {
     return Math.min(this.#table.isSignalled ? this.#pauseEndMs : Infinity, this.#sampleStartMs + SAMPLE_MS);
+  }
+
+  get remoteCount(): number {
+    return this.#remote.total;
   }
 
   /** Sets the backends of the changed pools. A pool without any is removed. */
@@ -78,7 +85,8 @@ export class LoadExchange {
     }
     for (const [name, keys] of changed) {
       if (keys.length === 0) continue;
-      const pool = this.#pools.getOrInsert(name, { keys, turnover: new Turnover(), isShared: false });
+      const lasting = new LastingLoad(this.#inFlight);
+      const pool = this.#pools.getOrInsert(name, { keys, turnover: new Turnover(), lasting, isShared: false });
       pool.keys = keys;
       for (const key of keys) this.#remote.addBackend(key);
       this.#setShared(pool, pool.isShared);
@@ -150,6 +158,7 @@ export class LoadExchange {
     const peersCount = this.#peers.size;
     const delayMs = Math.max(0, ...this.#peers.values().map((peer) => this.#channel.delayMs(peer)));
     let eligiblePerMs = 0;
+    const due: Pool[] = [];
     for (const pool of this.#pools.values()) {
       const { keys, turnover } = pool;
       let open = 0;
@@ -161,6 +170,7 @@ export class LoadExchange {
       if (open + changes > 0) isIdle = false;
       else if (turnover.changesPerMs < NEGLIGIBLE_CHANGES_PER_MS) continue;
       turnover.add({ open, changes, periodMs: nowMs - this.#sampleStartMs, nowMs });
+      if (this.#sampleLasting(pool, open, nowMs)) due.push(pool);
       const margin = pool.isShared ? 1 : HYSTERESIS_RATIO;
       const { changesPerMs } = turnover;
       const waitMaxMs = turnover.usefulForMs(keys.length, peersCount) / margin - delayMs;
@@ -172,9 +182,40 @@ export class LoadExchange {
       if (!isShared || this.#admit(Math.min(open, keys.length), nowMs)) this.#setShared(pool, isShared);
     }
     this.#eligiblePerMs = eligiblePerMs;
+    // If the budget does not suffice for all pools, they take turns.
+    due.sort((a, b) => a.lasting.windowStartMs - b.lasting.windowStartMs);
+    for (const pool of due) this.#endWindow(pool, nowMs);
     // Only the second idle sample is taken with the signal armed for all pools.
     this.#sampleStartMs = isIdle && this.#isIdle ? Infinity : nowMs;
     this.#isIdle = isIdle;
+  }
+
+  /** Returns true if the pool's window is complete. */
+  #sampleLasting(pool: Pool, open: number, nowMs: number): boolean {
+    if (open > 0) pool.lasting.sample(pool.keys, nowMs);
+    else if (pool.lasting.windowStartMs < Infinity) {
+      pool.lasting.clear();
+      this.#reportLasting(pool);
+    }
+    return nowMs - pool.lasting.windowStartMs >= LASTING_MS;
+  }
+
+  #endWindow(pool: Pool, nowMs: number): void {
+    if (pool.isShared) pool.lasting.endWindow(nowMs, pool.turnover.durationMs >= LASTING_MS);
+    else if (nowMs >= this.#nextAdmissionMs) {
+      pool.lasting.endWindow(nowMs, false);
+      this.#admit(this.#reportLasting(pool), nowMs);
+    }
+  }
+
+  /** Returns the number of counts that have changed. */
+  #reportLasting({ keys, lasting, isShared }: Pool): number {
+    const before = this.#unsent.length;
+    for (const key of keys) {
+      if (!isShared) this.#report(key, lasting.countOf(key));
+      this.#remote.setOwnLasting(key, isShared || lasting.isEmpty ? null : lasting.countOf(key));
+    }
+    return (this.#unsent.length - before) / 2;
   }
 
   /** Limits the rate at which pools become shared, because all their counts are sent then, and again when that ends. */
@@ -187,10 +228,8 @@ export class LoadExchange {
 
   #setShared(pool: Pool, isShared: boolean): void {
     pool.isShared = isShared;
-    for (const key of pool.keys) {
-      this.#table.watches[slotOf(key)] = isShared ? LOAD_WATCH.shared : LOAD_WATCH.sampled;
-      if (!isShared) this.#report(key, 0);
-    }
+    for (const key of pool.keys) this.#table.watches[slotOf(key)] = isShared ? LOAD_WATCH.shared : LOAD_WATCH.sampled;
+    this.#reportLasting(pool);
   }
 
   #removeBackend(key: number): void {

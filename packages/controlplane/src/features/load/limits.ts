@@ -9,6 +9,8 @@ export const PAUSE_MIN_MS = 12.5;
 export const BURST_MESSAGES_COUNT = 4;
 
 export const SAMPLE_MS = 100;
+/** What stays open for this long counts as a long-lived connection. */
+export const LASTING_MS = 1_000;
 export const HEARTBEAT_MS = 300;
 export const PEER_TIMEOUT_MS = 1_000;
 /** The proxy threads ignore the peers' counts if the control thread is blocked for this long. */

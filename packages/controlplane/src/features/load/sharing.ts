@@ -15,7 +15,7 @@ export class LoadSharing {
   #isWaiting = false;
   #isClosed = false;
 
-  constructor({ publisher, peerLinks, links }: NodeServices) {
+  constructor({ publisher, peerLinks, links, settings }: NodeServices) {
     const memory = allocateLoad();
     this.#table = new LoadTable(memory);
     publisher.retain({ type: 'load', memory });
@@ -24,13 +24,13 @@ export class LoadSharing {
       onMessage: (peer, message) => this.exchange.receive(peer, message, nowMs()),
       onClose: (peer) => this.exchange.removePeer(peer),
     });
-    this.exchange = new LoadExchange(this.#table, new Int32Array(links.memory.inFlight), this.channel);
+    this.exchange = new LoadExchange(settings.nodeId, this.#table, new Int32Array(links.memory.inFlight), this.channel);
     this.#run();
   }
 
   /** The requests of other nodes that the proxy threads currently take into account. */
   get remoteCount(): number {
-    return this.#table.current(nowMs)?.reduce((sum, count) => sum + count, 0) ?? 0;
+    return this.#table.current(nowMs) === null ? 0 : this.exchange.remoteCount;
   }
 
   close(): void {

@@ -39,11 +39,14 @@ export class Turnover {
     return (this.#begun + this.#ended) / AVERAGE_MS;
   }
 
+  /** Little's law gives the mean duration without timing any request. */
+  get durationMs(): number {
+    return this.#ended === 0 ? Infinity : this.#openMs / this.#ended;
+  }
+
   /** The age up to which the counts improve the choices of peers, assuming that each has the traffic of this node. */
   usefulForMs(backendsCount: number, peersCount: number): number {
-    // Little's law gives the mean duration without timing any request.
-    const durationMs = this.#ended === 0 ? Infinity : this.#openMs / this.#ended;
     const betweenRequestsMs = (AVERAGE_MS * backendsCount) / (this.#begun * peersCount);
-    return Math.min(DURATION_RATIO * durationMs, UNSEEN_REQUESTS_COUNT * betweenRequestsMs);
+    return Math.min(DURATION_RATIO * this.durationMs, UNSEEN_REQUESTS_COUNT * betweenRequestsMs);
   }
 }
