@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { SeededRandom } from '../../test/harness/random.ts';
 import { sum } from './verdict.ts';
 
-export const WORKERS_COUNT = 12;
+const WORKERS_COUNT = 12;
 
 export interface Workload {
   readonly seed: number;
