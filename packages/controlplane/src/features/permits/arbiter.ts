@@ -57,6 +57,7 @@ export interface ArbiterOptions {
   /** The holders must not change during the life of an arbiter. */
   readonly membership: () => Membership;
   readonly limitOf: (slot: number) => number | undefined;
+  readonly olderLoans: () => ReadonlyMap<number, number>;
   readonly send: Send;
 }
 
@@ -140,6 +141,7 @@ export class Arbiter {
     for (const account of this.#accounts.values())
       if (nowMs - account.seenMs > TIMEOUT_MS && this.#mustPing(account)) this.dismiss(account.id, nowMs);
     ledger.expire(nowMs);
+    ledger.setOlderLoans(this.#options.olderLoans());
     if (ledger.isWithholding) this.#callRoll();
     if (isWithholding && !ledger.isWithholding) for (const account of this.#accounts.values()) account.order();
     for (const slot of ledger.changed) {
@@ -164,7 +166,8 @@ export class Arbiter {
 
   /** If all nodes are in the group at the same time, every permit is accounted for. */
   #callRoll(): void {
-    if (this.absent.length > 0) return;
+    // A holder of an older version never joins, and needs time to report what it has borrowed.
+    if (this.absent.length > 0 || this.#options.membership().holders.some((id) => !this.#accounts.has(id))) return;
     if (this.#rollCall === null) {
       this.#rollCall = new Map(this.#accounts.values().map((account) => [account, account.sequence + 1]));
       for (const account of this.#accounts.values()) account.order().needsReply = true;

@@ -39,6 +39,7 @@ class PermitService {
     this.#node = node;
     this.#member = member;
     this.#table = table;
+    member.service('followOlderUsage')((peer, usage) => this.#driver?.participant.onOlderUsage(peer, usage));
   }
 
   hooks(): MemberHooks {

@@ -28,6 +28,7 @@ export class Ledger {
   readonly #arrivals = new Map<string, Arrival>();
   /** When the loans of the nodes that have left end. */
   readonly #departures = new Map<string, number>();
+  #olderLoans: ReadonlyMap<number, number> = new Map();
 
   constructor(holders: readonly string[], limitOf: (slot: number) => number | undefined) {
     this.#holders = holders;
@@ -72,7 +73,7 @@ export class Ledger {
 
   /** What a new node lacks may be in use outside the group, unless another node has brought it from the same arbiter. */
   grantable(slot: number): number {
-    const balance = this.balance(slot);
+    const balance = this.balance(slot) - (this.#olderLoans.get(slot) ?? 0);
     if (balance <= 0 || !this.isWithholding) return balance;
     const byOrigin = new Map<string, number>();
     for (const { origin, missing } of this.#arrivals.values())
@@ -97,6 +98,13 @@ export class Ledger {
 
   grant(id: string, slot: number, count: number): void {
     this.record(id, [slot, this.holdings(slot).get(id)?.limit ?? this.limit(slot), this.count(id, slot) + count]);
+  }
+
+  /** Sets the permits that nodes of older versions use beyond their shares, by slot. */
+  setOlderLoans(loans: ReadonlyMap<number, number>): void {
+    if (loans === this.#olderLoans) return;
+    for (const slot of this.#olderLoans.keys()) this.changed.add(slot);
+    this.#olderLoans = loans;
   }
 
   onLimitsChanged(): void {

@@ -7,6 +7,7 @@
 import { RELEASE } from '@flotilla/shared';
 import { Arbiter } from './arbiter.ts';
 import { Handover } from './handover.ts';
+import { OlderLoans } from './older-loans.ts';
 import { Pace } from './pace.ts';
 import {
   areSimilar,
@@ -67,6 +68,7 @@ export class Participant {
   readonly #stock: Stock;
   readonly #handover: Handover;
   readonly #pace = new Pace();
+  readonly #olderLoans = new OlderLoans();
   readonly #linked = new Set<string>();
   readonly #toSelf: Message[] = [];
   #membership: Membership = { holders: [], users: [] };
@@ -98,12 +100,19 @@ export class Participant {
     const mustRejoin = this.#stock.expire(nowMs) || membership.holders.join() !== this.#membership.holders.join();
     this.#membership = membership;
     this.#stock.configure(pools, membership.holders, nowMs);
+    // The reports end with the upgrade, so the loans must be recomputed for the new membership.
+    this.onOlderUsage(this.#options.self, null);
     if (mustRejoin) {
       this.#resign();
       this.#search(nowMs);
     }
     this.#arbiter?.onLimitsChanged();
     this.#stepAtMs = nowMs;
+  }
+
+  /** Needs no tick, because an arbiter that withholds permits ticks regularly. */
+  onOlderUsage(peer: string, usage: ReadonlyMap<number, number> | null): void {
+    this.#olderLoans.update(peer, usage, this.#membership, (slot) => this.#stock.entries.get(slot)?.limit);
   }
 
   onOpen(peer: string, nowMs: number): void {
@@ -259,6 +268,7 @@ export class Participant {
       session: this.#newId(),
       membership: () => this.#membership,
       limitOf: (slot) => this.#stock.entries.get(slot)?.limit,
+      olderLoans: () => this.#olderLoans.counts,
       send: (to, message) => this.#send(to, message),
     });
     this.#join(this.#options.self, this.#arbiter.offer(nowMs), nowMs);

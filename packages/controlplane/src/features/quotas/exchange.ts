@@ -9,7 +9,7 @@
  */
 import type { BucketAmount } from '@flotilla/shared';
 import type { LimitHolders } from '../../state/limit-holders.ts';
-import { FixedClaims } from './fixed-claims.ts';
+import { FixedClaims, usageIn } from './fixed-claims.ts';
 import { decodeBuckets, decodeNumbers, encodeBuckets, encodeNumbers, type Reply, type Report } from './messages.ts';
 import { type Call, type ExchangeOptions, IDLE_ROUND_MS, KEYS_PER_REPORT_COUNT, type Protocol } from './protocol.ts';
 import { Vacancies } from './vacancies.ts';
@@ -143,6 +143,7 @@ export class Exchange implements Protocol {
     if (reply === null || reply.session !== peer.session) peer.link(reply?.session ?? '');
     else peer.isCurrent = peer.copyFrom === null;
     peer.view = peer.isCurrent ? (reply?.view ?? '') : '';
+    this.#options.onUsage?.(to, reply === null ? null : usageIn(reply.claims));
     if (reply !== null) {
       this.#weights.onAnnounced(to, reply.weight);
       const pending = decodeNumbers(reply.pending);

@@ -9,6 +9,17 @@ import { decodeNumbers, encodeNumbers } from './messages.ts';
 /** A claim consists of a backend slot, the connections that the node may open, and those that it wants. */
 const CLAIM_NUMBERS_COUNT = 3;
 
+/** Receives the most connections that a peer may have open, by backend slot, or null if it did not reply. */
+export type UsageListener = (peer: string, usage: ReadonlyMap<number, number> | null) => void;
+
+export function usageIn(claims: string): Map<number, number> {
+  const numbers = decodeNumbers(claims);
+  const usage = new Map<number, number>();
+  for (let at = 0; at < numbers.length; at += CLAIM_NUMBERS_COUNT)
+    usage.set(numbers[at] as number, Math.min(numbers[at + 1] ?? 0, numbers[at + 2] ?? 0));
+  return usage;
+}
+
 export class FixedClaims {
   readonly #slots = new Set<number>();
 

@@ -13,6 +13,7 @@ import { clusterLevel, TAKEOVER_LEVEL } from '../../state/feature-level.ts';
 import { isFullMesh } from '../../state/full-mesh.ts';
 import { limitHolders } from '../../state/limit-holders.ts';
 import { ConfiguredLimits } from './configured-limits.ts';
+import type { UsageListener } from './fixed-claims.ts';
 import { HubReportSchema } from './hub/messages.ts';
 import { handOverShare, lostShareWarnings } from './lost-shares.ts';
 import { ReportSchema } from './messages.ts';
@@ -25,6 +26,8 @@ export { limitUsage } from './usage.ts';
 declare module '../../node/member-hooks.ts' {
   interface MemberServices {
     readonly connectionTable: Quotas['connections'];
+    /** Must be called before the member opens. */
+    readonly followOlderUsage: (listener: UsageListener) => void;
   }
 }
 
@@ -49,6 +52,7 @@ class QuotaService {
   #sharing: Sharing | null = null;
   /** True once it is known that there is nothing to exchange with other nodes. */
   #isAlone = false;
+  #onUsage: UsageListener = () => undefined;
   #isClosed = false;
 
   constructor(node: NodeServices) {
@@ -75,6 +79,7 @@ class QuotaService {
 
   attach(member: Member): MemberHooks {
     member.provide('connectionTable', this.#quotas.connections);
+    member.provide('followOlderUsage', (listener) => void (this.#onUsage = listener));
     let isShuttingDown = false;
     return {
       onRouting: (snapshot, removed) => {
@@ -152,7 +157,7 @@ class QuotaService {
       this.#sharing.close();
       this.#sharing = null;
     }
-    const sharing = (this.#sharing ??= new Sharing(this.#node, this.#quotas, usesHub));
+    const sharing = (this.#sharing ??= new Sharing(this.#node, this.#quotas, usesHub, this.#onUsage));
     sharing.setMembers({ members: ids, holders, lost });
     sharing.tick();
   }

@@ -4,6 +4,7 @@ import { errorText, type Quotas, sharedClockMs } from '@flotilla/shared';
 import type { NodeServices } from '../../node/feature.ts';
 import type { LimitHolders } from '../../state/limit-holders.ts';
 import { Exchange } from './exchange.ts';
+import type { UsageListener } from './fixed-claims.ts';
 import { HubExchange } from './hub/hub-exchange.ts';
 import { PeerCalls } from './peer-calls.ts';
 import type { Call, Protocol } from './protocol.ts';
@@ -21,11 +22,11 @@ export class Sharing {
   #isWaiting = false;
   #isClosed = false;
 
-  constructor(node: NodeServices, quotas: Quotas, usesHub: boolean) {
+  constructor(node: NodeServices, quotas: Quotas, usesHub: boolean, onUsage: UsageListener) {
     this.usesHub = usesHub;
     this.#calls = new PeerCalls(node);
     this.#quotas = quotas;
-    const options = { self: node.settings.nodeId, session: randomUUID(), quotas };
+    const options = { self: node.settings.nodeId, session: randomUUID(), quotas, onUsage };
     this.exchange = usesHub ? new HubExchange(options) : new Exchange(options);
   }
 
