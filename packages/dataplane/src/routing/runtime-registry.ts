@@ -224,6 +224,7 @@ class SharedRuntime implements BackendRuntime {
       this.#own[this.#slot] = (this.#own[this.#slot] as number) + 1;
       if (Atomics.compareExchange(this.#counts, this.#slot, count, count + 1) === count) {
         this.#load?.changed(this.#slot);
+        this.#reservation?.onTaken();
         return this.#confirmPermit(upstream, count);
       }
       this.#own[this.#slot] = (this.#own[this.#slot] as number) - 1;

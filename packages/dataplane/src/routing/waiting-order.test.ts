@@ -6,7 +6,9 @@ import { Timers } from '../base/timers.ts';
 import { backendSpec, poolSpec } from '../testing/snapshots.ts';
 import { PoolQueue } from '../upstream/pool-queue.ts';
 import { privateCounts, RuntimeRegistry } from './runtime-registry.ts';
-import { QueueHead, takeTicket } from './waiting-order.ts';
+import { OVERTAKE_MS, QueueHead, takeTicket } from './waiting-order.ts';
+
+const idleHead = () => new QueueHead({ isForOneBackend: false, waitingCount: 1 }, () => {});
 
 /** The first thread starts with all connections. */
 function twoThreads(maxConnections: number, secondHasSessions = false) {
@@ -29,7 +31,7 @@ function twoThreads(maxConnections: number, secondHasSessions = false) {
         const request = { exchange: {}, findBackend: take, leaveQueue: () => void served.push(name), fail() {} };
         queue.add(request, upstream, 1);
         const ticket = takeTicket(false);
-        await waitFor('a later ticket', () => takeTicket(false) !== ticket);
+        await waitFor('a much later ticket', () => ((takeTicket(false) - ticket) | 0) > OVERTAKE_MS);
         return () => queue.cancelWaiting(request);
       },
       release() {
@@ -58,6 +60,30 @@ test.each([
   await waitFor('the remaining request to be served', () => served.length === 2);
 });
 
+test.each([
+  [OVERTAKE_MS, true],
+  [OVERTAKE_MS + 1, false],
+])('lets a request that is %i ms younger take the connection that its thread has freed: %s', (laterMs, isTaken) => {
+  const { first, second } = twoThreads(1);
+  const own = idleHead();
+  idleHead().attempt(1, second.take);
+  own.attempt(1 + laterMs, first.take);
+  first.release();
+  expect(first.take()).toBe(false);
+  expect(own.attempt(1 + laterMs, first.take)).toBe(isTaken);
+});
+
+test('wakes a queue that has left a connection to a request that no longer needs it', async () => {
+  const { first, second, served } = twoThreads(1);
+  const other = idleHead();
+  other.attempt((takeTicket(false) - OVERTAKE_MS) | 0, second.take);
+  first.release();
+  await first.enqueue('own');
+  expect(served).toEqual([]);
+  other.leave();
+  await waitFor('the request to be served', () => served.length === 1);
+});
+
 test('reserves nothing for a request that has left its queue', async () => {
   const { first, second } = twoThreads(1);
   const cancel = await second.enqueue('other');
@@ -68,7 +94,7 @@ test('reserves nothing for a request that has left its queue', async () => {
 
 test('reserves only one connection for an unresponsive thread, and not forever', async () => {
   const { first, second } = twoThreads(2);
-  new QueueHead({ isForOneBackend: false, waitingCount: 1 }, () => {}).attempt(takeTicket(false), second.take);
+  idleHead().attempt(takeTicket(false), second.take);
   first.release();
   first.release();
   expect([first.take(), first.take()]).toEqual([true, false]);

@@ -10,6 +10,11 @@ import { type Quotas, sharedClockMs, TICKET_PRIORITY_MS } from '@flotilla/shared
 
 /** A free connection is reserved for this long, because the waiting thread may be blocked or dead. */
 const RESERVATION_MS = 100;
+/**
+ * A thread passes a connection that it frees to its own queue, unless another request has waited this much longer. In
+ * strict order, every other connection would be idle until a second thread has woken up.
+ */
+export const OVERTAKE_MS = 20;
 /** Longer queues report their length as a power of two, so that it rarely changes. */
 const EXACT_LENGTH_MAX_COUNT = 8;
 const NO_TICKET = 0;
@@ -106,6 +111,8 @@ export class Reservation {
   #watched: Quotas['connections'] | null = null;
   #yieldedTo = NO_TICKET;
   #yieldedAtMs = 0;
+  /** The connections that this thread has just freed, and of which the other threads have not been notified. */
+  #freedCount = 0;
   /** What each queue has added to the shared count, and to which table and epoch. */
   readonly #counts = new Map<Queue, number>();
   #countedIn: Quotas['connections'] | null = null;
@@ -117,7 +124,10 @@ export class Reservation {
   }
 
   get isForAnother(): boolean {
-    return precedes(this.#quotas().connections.ticket(this.#slot), dispatching.head?.ticket ?? NO_TICKET);
+    const first = this.#quotas().connections.ticket(this.#slot);
+    const own = dispatching.head?.ticket ?? NO_TICKET;
+    if (!precedes(first, own)) return false;
+    return own === NO_TICKET || this.#freedCount === 0 || ((own - first) | 0) > OVERTAKE_MS;
   }
 
   /** Records a refusal. `isFull` is false if only the reservation has caused it. */
@@ -134,6 +144,7 @@ export class Reservation {
     if (head === null) return;
     // Queues also poll, which repairs a lost race for the ticket and a missed notification.
     if (precedes(head.ticket, first)) connections.replaceTicket(this.#slot, first, head.ticket);
+    if (!isFull) connections.noteYield(this.#slot);
     head.refusedBy.set(this, head.attemptsCount);
     this.#heads.add(head);
     if (this.#watched === connections) return;
@@ -157,10 +168,22 @@ export class Reservation {
 
   cancel(head: QueueHead): void {
     this.#heads.delete(head);
-    this.#quotas().connections.replaceTicket(this.#slot, head.ticket, NO_TICKET);
+    this.#quotas().connections.cancelTicket(this.#slot, head.ticket);
   }
 
+  onTaken(): void {
+    if (this.#freedCount > 0) this.#freedCount--;
+  }
+
+  /** If requests wait on this thread, the queues are woken only if none of these takes the connection at once. */
   notifyRelease(): void {
-    this.#quotas().connections.notifyRelease(this.#slot);
+    const { connections } = this.#quotas();
+    const hasWaiting = this.#heads.size > 0;
+    connections.notifyRelease(this.#slot, !hasWaiting);
+    if (!hasWaiting || this.#freedCount++ > 0) return;
+    queueMicrotask(() => {
+      if (this.#freedCount > 0) connections.wakeQueues(this.#slot);
+      this.#freedCount = 0;
+    });
   }
 }

@@ -19,7 +19,8 @@ const WAITING_FOR_BACKEND = 6;
 const WAITING_EPOCH = 7;
 const REFUSED_AT = 8;
 const USED_AT = 9;
-const SLOT_WORDS = 10;
+const HAS_YIELDED = 10;
+const SLOT_WORDS = 11;
 
 /** The times from which proxy threads stop using borrowed permits, use their whole share, and ignore `reserve`. */
 const DEADLINE = { lease: 0, fallback: 1, reserve: 2 } as const;
@@ -91,6 +92,18 @@ export class ConnectionTable {
     Atomics.compareExchange(this.#words, slot * SLOT_WORDS + TICKET, expected, ticket);
   }
 
+  /** Records that a queue has left a free connection to the request with the slot's ticket. */
+  noteYield(slot: number): void {
+    Atomics.store(this.#words, slot * SLOT_WORDS + HAS_YIELDED, 1);
+  }
+
+  /** A request reserves many backends and uses at most one, so the queues that have yielded to it must try again. */
+  cancelTicket(slot: number, ticket: number): void {
+    const at = slot * SLOT_WORDS;
+    if (Atomics.compareExchange(this.#words, at + TICKET, ticket, 0) !== ticket) return;
+    if (Atomics.exchange(this.#words, at + HAS_YIELDED, 0) === 1) this.wakeQueues(slot);
+  }
+
   /** Returns how long the request with the slot's ticket has waited. */
   waitedMs(slot: number, nowMs: number): number {
     const ticket = this.ticket(slot);
@@ -108,8 +121,8 @@ export class ConnectionTable {
     Atomics.notify(this.#words, slot * SLOT_WORDS + TICKET);
   }
 
-  notifyRelease(slot: number): void {
-    this.wakeQueues(slot);
+  notifyRelease(slot: number, wakesQueues = true): void {
+    if (wakesQueues) this.wakeQueues(slot);
     const release = this.#load(slot, FIELD.release) as Release;
     if (release !== RELEASE.ignore) this.signal(release);
   }
