@@ -15,6 +15,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { freePorts } from '@flotilla/shared/testing';
+import { NICENESS, setThreadNiceness } from '@flotilla/shared/thread-priority';
 import { Cluster, WEB_PORT } from '../test/harness/cluster.ts';
 import { REPOSITORY } from '../test/harness/process.ts';
 import { Network, UNKNOWN_SENDER } from '../test/harness/relay.ts';
@@ -142,6 +143,8 @@ if (values.against !== undefined) {
   if (release === undefined) throw new Error(`--against takes ${Object.keys(RELEASES).join(', ')}.`);
   sides.push(await startCluster(values.against, await releasedCode(release.commit)));
 }
+// The workers run in this thread. Nodes raise their own priority, and would otherwise slow down their backends.
+setThreadNiceness(NICENESS.control);
 await Promise.all(sides.flatMap((side) => POOLS.map((pool) => measure(side, pool, WARM_UP))));
 for (const [scenario, changes] of Object.entries(SCENARIOS)) {
   if (!chosen.includes(scenario)) continue;
@@ -150,6 +153,8 @@ for (const [scenario, changes] of Object.entries(SCENARIOS)) {
     await sleep(TAKEOVER_MS);
   }
   const workload = { ...USUAL, ...changes };
+  // Until V8 has optimized the code of every thread, this rate can overload a small machine.
+  if (scenario === 'short') for (const pool of POOLS) await compare('cold', pool, workload);
   if (scenario === 'long') await Promise.all(POOLS.map((pool) => compare(scenario, pool, workload)));
   else for (const pool of POOLS) await compare(scenario, pool, workload);
 }
