@@ -8,6 +8,11 @@ import { decodeNumbers, encodeNumbers } from './messages.ts';
 
 /** A claim consists of a backend slot, the connections that the node may open, and those that it wants. */
 const CLAIM_NUMBERS_COUNT = 3;
+/**
+ * If a limit is below the number of nodes, older nodes plan its connections for the highest demands. Unless this node's
+ * is among them, they plan with its share too, and none of them gets a connection.
+ */
+const HIGHEST_DEMAND_COUNT = 2 ** 20;
 
 /** Receives the most connections that a peer may have open, by backend slot, or null if it did not reply. */
 export type UsageListener = (peer: string, usage: ReadonlyMap<number, number> | null) => void;
@@ -27,10 +32,11 @@ export class FixedClaims {
     for (const [at, slot] of decodeNumbers(claims).entries()) if (at % CLAIM_NUMBERS_COUNT === 0) this.#slots.add(slot);
   }
 
-  encode({ connections }: Quotas): string {
+  encode({ connections, shares }: Quotas): string {
     const claims = [...this.#slots].flatMap((slot) => {
       const share = connections.share(slot);
-      return share > 0 ? [slot, share, share] : [];
+      if (share === 0) return [];
+      return [slot, share, connections.get(slot, 'limit') < shares.membersCount ? HIGHEST_DEMAND_COUNT : share];
     });
     return encodeNumbers(claims);
   }
