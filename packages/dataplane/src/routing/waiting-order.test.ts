@@ -1,5 +1,5 @@
 /** Tests that proxy threads share a full backend. Each thread is a registry and a queue over the same memory. */
-import { allocateQuotas, openQuotas } from '@flotilla/shared';
+import { allocateQuotas, openQuotas, PERMIT_RECOVERY_MAX_MS } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { Timers } from '../base/timers.ts';
@@ -82,6 +82,35 @@ test('wakes a queue that has left a connection to a request that no longer needs
   expect(served).toEqual([]);
   other.leave();
   await waitFor('the request to be served', () => served.length === 1);
+});
+
+test.each([
+  [0, 1_000],
+  [3_000, 4_000],
+  [Infinity, 1_000 + PERMIT_RECOVERY_MAX_MS],
+])('extends the queue timeout while the node recovers its permits for %d ms', (recoveryMs, expectedMs) => {
+  const quotas = openQuotas(allocateQuotas(64));
+  const { connections } = quotas;
+  for (const field of ['limit', 'share'] as const) connections.set(0, field, 1);
+  connections.setDeadline('fallback', Infinity);
+  const upstream = {
+    ...poolSpec('app').upstream,
+    maxConnections: 1,
+    maxConnectionsScope: 'cluster',
+    queueTimeoutMs: 1_000,
+  } as const;
+  const registry = new RuntimeRegistry({ ...privateCounts(1), quotas: () => quotas });
+  const runtime = registry.get('app', backendSpec('b1', { slot: 0 }));
+  let nowMs = 0;
+  const timers = new Timers(() => nowMs);
+  onTestFinished(() => timers.close());
+  const queue = new PoolQueue(timers);
+  queue.add({ exchange: {}, findBackend: () => runtime.tryBegin(upstream), leaveQueue() {}, fail() {} }, upstream, 1);
+  for (; queue.waitingCount > 0 && nowMs < 60_000; nowMs += 20) {
+    if (nowMs >= recoveryMs) connections.setDeadline('settled', Infinity);
+    timers.advance();
+  }
+  expect(nowMs / 1_000).toBeCloseTo(expectedMs / 1_000, 0);
 });
 
 test('reserves nothing for a request that has left its queue', async () => {

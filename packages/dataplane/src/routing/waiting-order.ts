@@ -6,7 +6,7 @@
  * requests leave one connection free for it. For a cluster-wide limit, it also holds the length of the queues, from
  * which the control thread requests permits.
  */
-import { type Quotas, sharedClockMs, TICKET_PRIORITY_MS } from '@flotilla/shared';
+import { PERMIT_RECOVERY_MAX_MS, type Quotas, sharedClockMs, TICKET_PRIORITY_MS } from '@flotilla/shared';
 
 /** A free connection is reserved for this long, because the waiting thread may be blocked or dead. */
 const RESERVATION_MS = 100;
@@ -37,10 +37,19 @@ interface Queue {
   readonly waitingCount: number;
 }
 
+export interface QueueDeadline {
+  readonly deadlineMs: number;
+  /** The `pausedMs` of the queue's head when the request arrived. */
+  readonly pausedMs: number;
+}
+
 /** The first request of one queue. */
 export class QueueHead {
   ticket = NO_TICKET;
   attemptsCount = 0;
+  /** The total time in which the node was recovering its permits. It does not count toward the queue timeout. */
+  pausedMs = 0;
+  #polledMs: number | null = null;
   /** The last attempt that each backend has refused. */
   readonly refusedBy = new Map<Reservation, number>();
   /** Called when a backend that has refused the request may have room. */
@@ -70,8 +79,20 @@ export class QueueHead {
     }
   }
 
+  /** Must be called at each poll of the queue, before `hasExpired`. */
+  countPause(nowMs: number): void {
+    if (this.#countedBy.values().some(({ isRecovering }) => isRecovering))
+      this.pausedMs += nowMs - (this.#polledMs ?? nowMs);
+    this.#polledMs = nowMs;
+  }
+
+  hasExpired({ deadlineMs, pausedMs }: QueueDeadline, nowMs: number): boolean {
+    return nowMs >= deadlineMs + Math.min(this.pausedMs - pausedMs, PERMIT_RECOVERY_MAX_MS);
+  }
+
   /** Must be called when the queue has become empty. */
   leave(): void {
+    this.#polledMs = null;
     this.#dropTicket();
     this.#publishLength();
   }
@@ -121,6 +142,10 @@ export class Reservation {
   constructor(quotas: () => Quotas, slot: number) {
     this.#quotas = quotas;
     this.#slot = slot;
+  }
+
+  get isRecovering(): boolean {
+    return this.#quotas().connections.isRecovering(this.#slot, sharedClockMs(performance.now()));
   }
 
   get isForAnother(): boolean {

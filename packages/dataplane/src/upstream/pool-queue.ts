@@ -6,7 +6,7 @@ import type { UpstreamSpec } from '@flotilla/shared';
 import type { Timers } from '../base/timers.ts';
 import { ERROR, type HttpError } from '../message/errors.ts';
 import { PENDING_DEFAULT_MAX_COUNT, QUEUE_POLL_MS } from '../limits.ts';
-import { QueueHead, takeTicket } from '../routing/waiting-order.ts';
+import { type QueueDeadline, QueueHead, takeTicket } from '../routing/waiting-order.ts';
 import { type CountedQueue, type RequestPath, trackQueue } from './queue-lengths.ts';
 import { Sweeper } from './sweeper.ts';
 
@@ -24,7 +24,7 @@ export class PoolQueue implements CountedQueue {
   readonly #sweeper: Sweeper;
   readonly #head: QueueHead = new QueueHead(this, () => this.serve());
   /** Waiting requests and their deadlines, oldest first. */
-  readonly #waiting = new Map<QueuedRequest, { readonly ticket: number; readonly deadlineMs: number }>();
+  readonly #waiting = new Map<QueuedRequest, QueueDeadline & { readonly ticket: number }>();
   #isServing = false;
 
   constructor(timers: Timers, isForOneBackend = false) {
@@ -47,6 +47,7 @@ export class PoolQueue implements CountedQueue {
     this.#waiting.set(request, {
       ticket: takeTicket(this.isForOneBackend),
       deadlineMs: this.#timers.nowMs + queueTimeoutMs,
+      pausedMs: this.#head.pausedMs,
     });
     this.#head.onAdded();
     trackQueue(this);
@@ -81,8 +82,10 @@ export class PoolQueue implements CountedQueue {
   /** Expires requests, and polls for capacity freed by other threads or by added or recovered backends. */
   #sweep(): void {
     this.serve();
-    for (const [request, { deadlineMs }] of this.#waiting) {
-      if (deadlineMs > this.#timers.nowMs) break;
+    const { nowMs } = this.#timers;
+    this.#head.countPause(nowMs);
+    for (const [request, deadline] of this.#waiting) {
+      if (!this.#head.hasExpired(deadline, nowMs)) break;
       this.#waiting.delete(request);
       request.fail(ERROR.queueTimeout);
     }

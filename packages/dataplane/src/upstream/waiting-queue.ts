@@ -4,17 +4,16 @@
  */
 import { ERROR } from '../message/errors.ts';
 import { PENDING_DEFAULT_MAX_COUNT, QUEUE_POLL_MS } from '../limits.ts';
-import { QueueHead, takeTicket } from '../routing/waiting-order.ts';
+import { type QueueDeadline, QueueHead, takeTicket } from '../routing/waiting-order.ts';
 import { ReconnectProbe } from './reconnect-probe.ts';
 import type { PoolSettings, UpstreamPoolOptions } from './pool-settings.ts';
 import { type CountedQueue, type RequestPath, trackQueue } from './queue-lengths.ts';
 import { Sweeper } from './sweeper.ts';
 import type { UpstreamUser } from './user.ts';
 
-interface Waiting {
+interface Waiting extends QueueDeadline {
   readonly user: UpstreamUser;
   readonly ticket: number;
-  readonly deadlineMs: number;
 }
 
 export interface WaitingQueueOptions extends UpstreamPoolOptions {
@@ -55,7 +54,12 @@ export class WaitingQueue implements CountedQueue {
       user.connectFailed(ERROR.queueFull);
       return false;
     }
-    this.#waiting.push({ user, ticket: takeTicket(true), deadlineMs: this.#options.timers.nowMs + queueTimeoutMs });
+    this.#waiting.push({
+      user,
+      ticket: takeTicket(true),
+      deadlineMs: this.#options.timers.nowMs + queueTimeoutMs,
+      pausedMs: this.#head.pausedMs,
+    });
     this.#head.onAdded();
     trackQueue(this);
     this.#sweepSoon();
@@ -108,7 +112,8 @@ export class WaitingQueue implements CountedQueue {
     // Other threads of the node may have freed slots.
     this.serve();
     const { nowMs } = this.#options.timers;
-    while (this.#waiting.length > 0 && (this.#waiting[0] as Waiting).deadlineMs <= nowMs)
+    this.#head.countPause(nowMs);
+    while (this.#waiting.length > 0 && this.#head.hasExpired(this.#waiting[0] as Waiting, nowMs))
       (this.#waiting.shift() as Waiting).user.connectFailed(ERROR.queueTimeout);
     if (this.#waiting.length > 0) this.#sweepSoon();
     else this.#head.leave();

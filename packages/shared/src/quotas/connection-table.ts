@@ -6,13 +6,15 @@ import type { QuotaShares } from './shares.ts';
 
 /** The ticket of a request that needs one backend is this much earlier. It is longer than any queue timeout. */
 export const TICKET_PRIORITY_MS = 2 ** 29;
+/** The longest time for which a node lacks its share after a loss of contact. */
+export const PERMIT_RECOVERY_MAX_MS = 10_000;
 
 /** What the end of a request does: nothing, wake the control thread, or also leave the permit free for it to take. */
 export const RELEASE = { ignore: 0, report: 1, reserve: 2 } as const;
 type Release = (typeof RELEASE)[keyof typeof RELEASE];
 
-/** The words of a slot. `limit` is 0 until the control thread has set the others. */
-const FIELD = { limit: 0, share: 1, cap: 2, release: 3 } as const;
+/** The words of a slot. `limit` is 0 until the control thread has set the others. `lentUntilSeconds` delays the fallback. */
+const FIELD = { limit: 0, share: 1, cap: 2, release: 3, lentUntilSeconds: 11 } as const;
 const TICKET = 4;
 const WAITING_FOR_POOL = 5;
 const WAITING_FOR_BACKEND = 6;
@@ -20,10 +22,13 @@ const WAITING_EPOCH = 7;
 const REFUSED_AT = 8;
 const USED_AT = 9;
 const HAS_YIELDED = 10;
-const SLOT_WORDS = 11;
+const SLOT_WORDS = 12;
 
-/** The times from which proxy threads stop using borrowed permits, use their whole share, and ignore `reserve`. */
-const DEADLINE = { lease: 0, fallback: 1, reserve: 2 } as const;
+/**
+ * The times from which proxy threads stop using borrowed permits, use their whole share, ignore `reserve`, and assume
+ * that permits cannot reach this node.
+ */
+const DEADLINE = { lease: 0, fallback: 1, reserve: 2, settled: 3 } as const;
 const DEADLINES_BYTES = 32;
 /** Every request writes this counter, so it has a cache line of its own. */
 const USES_OFFSET = 128;
@@ -55,11 +60,23 @@ export class ConnectionTable {
   /** Returns how many connections this node may have open. */
   allowed(slot: number, limit: number, nowMs: number): number {
     if (this.#load(slot, FIELD.limit) === 0) return this.#shares.membersCount === 1 ? limit : 0;
-    if (nowMs >= (this.#deadlines[DEADLINE.fallback] as number)) return this.share(slot);
+    if (this.hasFallenBack(slot, nowMs)) return this.share(slot);
     const cap = this.#load(slot, FIELD.cap);
     const valid = nowMs < (this.#deadlines[DEADLINE.lease] as number) ? cap : Math.min(cap, this.share(slot));
     const isReserved = this.#load(slot, FIELD.release) === RELEASE.reserve && nowMs < this.deadlineMs('reserve');
     return isReserved ? valid - 1 : valid;
+  }
+
+  hasFallenBack(slot: number, nowMs: number): boolean {
+    return (
+      nowMs >= (this.#deadlines[DEADLINE.fallback] as number) &&
+      nowMs >= 1_000 * this.#load(slot, FIELD.lentUntilSeconds)
+    );
+  }
+
+  /** Whether this node lacks permits because they cannot be passed at the moment, so that the backend may not be full. */
+  isRecovering(slot: number, nowMs: number): boolean {
+    return nowMs >= this.deadlineMs('settled') && this.allowed(slot, Infinity, nowMs) < Math.max(1, this.share(slot));
   }
 
   /** Returns the permits that this node may use without contact with its peers, or 0 for an invalid slot. */

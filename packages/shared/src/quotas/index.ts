@@ -1,5 +1,5 @@
 /** Cluster-wide rate limits and connection limits in shared memory. */
-export { RELEASE, TICKET_PRIORITY_MS } from './connection-table.ts';
+export { PERMIT_RECOVERY_MAX_MS, RELEASE, TICKET_PRIORITY_MS } from './connection-table.ts';
 export * from './quotas.ts';
 export type { BucketKey } from './rate-cells.ts';
 export type { BucketAmount, RateDecision } from './rate-table.ts';

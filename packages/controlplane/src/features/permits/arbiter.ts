@@ -2,6 +2,7 @@
  * Passes permits within a group of nodes. It grants free permits to the most urgent demand, and forwards the demands
  * that remain to the nodes that have permits. It uses only the shares of its group, so groups need no quorum.
  */
+import type { Notice } from './lasting-loans.ts';
 import { Ledger } from './ledger.ts';
 import {
   type Amount,
@@ -26,6 +27,8 @@ const RECALL_BURST_MS = 100;
 const RECALLS_MAX_COUNT = 256;
 /** A node mostly returns one permit at a time, so it needs only the rough size of a demand. */
 const RECALL_COUNT_FACTOR = 4;
+/** A ping confirms the previous order, so a responsive node was seen at most two intervals ago. */
+const OVERDUE_MS = 3 * PING_MS;
 
 class Account {
   readonly id: string;
@@ -58,6 +61,7 @@ export interface ArbiterOptions {
   readonly membership: () => Membership;
   readonly limitOf: (slot: number) => number | undefined;
   readonly olderLoans: () => ReadonlyMap<number, number>;
+  readonly lastingLoans: () => ReadonlyMap<string, Notice>;
   readonly send: Send;
 }
 
@@ -138,10 +142,15 @@ export class Arbiter {
   tick(nowMs: number): number {
     const ledger = this.#ledger;
     const { isWithholding } = ledger;
-    for (const account of this.#accounts.values())
-      if (nowMs - account.seenMs > TIMEOUT_MS && this.#mustPing(account)) this.dismiss(account.id, nowMs);
+    let isOverdue = false;
+    for (const account of this.#accounts.values()) {
+      if (nowMs - account.seenMs <= OVERDUE_MS || !this.#mustPing(account)) continue;
+      isOverdue = true;
+      if (nowMs - account.seenMs > TIMEOUT_MS) this.dismiss(account.id, nowMs);
+    }
     ledger.expire(nowMs);
     ledger.setOlderLoans(this.#options.olderLoans());
+    ledger.setLastingLoans([...this.#options.lastingLoans()].filter(([id]) => !this.#accounts.has(id)));
     if (ledger.isWithholding) this.#callRoll();
     if (isWithholding && !ledger.isWithholding) for (const account of this.#accounts.values()) account.order();
     for (const slot of ledger.changed) {
@@ -152,7 +161,8 @@ export class Arbiter {
     if (this.#free.size > 0) this.#grantFree(nowMs);
     ledger.changed.clear();
     if (this.#areRecallsDue && nowMs >= this.#recallAtMs) this.#recall(nowMs);
-    for (const account of this.#accounts.values()) this.#sendOrder(account, nowMs);
+    const isSettled = !isOverdue && !ledger.isRecovering;
+    for (const account of this.#accounts.values()) this.#sendOrder(account, isSettled, nowMs);
     return Math.min(
       (this.#free.values().next().value ?? Infinity) + KEEP_FREE_MS,
       this.#areRecallsDue ? this.#recallAtMs : Infinity,
@@ -249,7 +259,7 @@ export class Arbiter {
     }
   }
 
-  #sendOrder(account: Account, stampMs: number): void {
+  #sendOrder(account: Account, isSettled: boolean, stampMs: number): void {
     const { id, stay, draft, reportMs } = account;
     if (draft === null) return;
     account.draft = null;
@@ -261,6 +271,7 @@ export class Arbiter {
       stampMs,
       reportMs,
       isWithholding,
+      isSettled,
       ...draft,
     });
   }

@@ -10,7 +10,8 @@ import type { Member } from '../../node/member.ts';
 import { supportedLevel } from '../../state/held-version.ts';
 import { limitHolders } from '../../state/limit-holders.ts';
 import { Driver } from './driver.ts';
-import { FALLBACK_MS, type PoolLimit } from './protocol.ts';
+import { FALLBACK_MS, type Membership } from './protocol.ts';
+import { type LimitedPool, upgradeWarnings } from './upgrade-warnings.ts';
 
 const PERMITS_LEVEL = 8;
 /** The longest time for which a starting node is unready because it has no permits yet. */
@@ -27,7 +28,8 @@ class PermitService {
   readonly #node: NodeServices;
   readonly #member: Member;
   readonly #table: Quotas['connections'];
-  readonly #pools = new Map<string, PoolLimit>();
+  readonly #pools = new Map<string, LimitedPool>();
+  #membership: Membership = { holders: [], users: [] };
   #driver: Driver | null = null;
   /** The membership that the driver has, or '' if its limits are outdated. */
   #configured = '';
@@ -64,7 +66,10 @@ class PermitService {
         const { members } = this.#member.host.state;
         const absent = this.#driver?.participant.absent.filter((id) => members.get(id)?.alive === true) ?? [];
         const hint = 'check that the nodes can reach the API ports of each other';
-        return absent.length > 0 ? [`cannot share connection limits with ${absent.join(', ')}: ${hint}`] : [];
+        return [
+          ...(absent.length > 0 ? [`cannot share connection limits with ${absent.join(', ')}: ${hint}`] : []),
+          ...upgradeWarnings(this.#pools, this.#membership),
+        ];
       },
       close: () => {
         this.#isClosed = true;
@@ -75,10 +80,11 @@ class PermitService {
 
   #readLimits({ pools }: RoutingSnapshot, removed?: RemovedNames): void {
     for (const name of removed?.pools ?? this.#pools.keys()) if (this.#pools.delete(name)) this.#configured = '';
-    for (const { name, upstream, backends } of pools) {
+    for (const { name, upstream, backends, affinity, algorithm } of pools) {
       const limit = upstream.maxConnectionsScope === 'cluster' ? upstream.maxConnections : 0;
       if (this.#pools.delete(name) || limit > 0) this.#configured = '';
-      if (limit > 0) this.#pools.set(name, { limit, slots: backends.map(({ slot }) => slot) });
+      const isSticky = affinity !== null || algorithm === 'rendezvous' || algorithm === 'maglev';
+      if (limit > 0) this.#pools.set(name, { limit, isSticky, slots: backends.map(({ slot }) => slot) });
     }
   }
 
@@ -116,8 +122,9 @@ class PermitService {
     const configured = JSON.stringify([members, holders, users]);
     if (configured === this.#configured) return;
     this.#configured = configured;
+    this.#membership = { holders, users };
     this.#driver ??= new Driver(this.#node, this.#table);
-    this.#driver.configure(this.#pools.values(), { holders, users }, members);
+    this.#driver.configure(this.#pools.values(), this.#membership, members);
     if (this.#pools.size > 0) return;
     this.#driver.close();
     this.#driver = null;

@@ -2,6 +2,7 @@
  * An arbiter's record of who has the permits. A node without an entry, in the group or not, counts with its fixed share.
  * Permits count as taken when they are granted, but as free only when their node has reported that.
  */
+import type { Notice } from './lasting-loans.ts';
 import { type Claim, FALLBACK_MS, fixedShare } from './protocol.ts';
 
 interface Holding {
@@ -29,6 +30,7 @@ export class Ledger {
   /** When the loans of the nodes that have left end. */
   readonly #departures = new Map<string, number>();
   #olderLoans: ReadonlyMap<number, number> = new Map();
+  #lastingLoans: readonly (readonly [string, Notice])[] = [];
 
   constructor(holders: readonly string[], limitOf: (slot: number) => number | undefined) {
     this.#holders = holders;
@@ -37,6 +39,13 @@ export class Ledger {
 
   get isWithholding(): boolean {
     return this.#arrivals.size > 0;
+  }
+
+  /** Whether permits are held back for a limited time, because nodes outside the group may have them. */
+  get isRecovering(): boolean {
+    return (
+      this.isWithholding || this.#lastingLoans.length > 0 || this.#departures.keys().some((id) => this.hasEntries(id))
+    );
   }
 
   get isEmpty(): boolean {
@@ -73,7 +82,9 @@ export class Ledger {
 
   /** What a new node lacks may be in use outside the group, unless another node has brought it from the same arbiter. */
   grantable(slot: number): number {
-    const balance = this.balance(slot) - (this.#olderLoans.get(slot) ?? 0);
+    let balance = this.balance(slot) - (this.#olderLoans.get(slot) ?? 0);
+    for (const [id, { counts }] of this.#lastingLoans)
+      balance -= Math.max(0, (counts.get(slot) ?? 0) - this.count(id, slot));
     if (balance <= 0 || !this.isWithholding) return balance;
     const byOrigin = new Map<string, number>();
     for (const { origin, missing } of this.#arrivals.values())
@@ -105,6 +116,13 @@ export class Ledger {
     if (loans === this.#olderLoans) return;
     for (const slot of this.#olderLoans.keys()) this.changed.add(slot);
     this.#olderLoans = loans;
+  }
+
+  /** Sets the long-lived connections of the nodes outside the group. */
+  setLastingLoans(loans: readonly (readonly [string, Notice])[]): void {
+    for (const [, notice] of this.#lastingLoans)
+      if (!loans.some(([, other]) => other === notice)) for (const slot of notice.counts.keys()) this.changed.add(slot);
+    this.#lastingLoans = loans;
   }
 
   onLimitsChanged(): void {

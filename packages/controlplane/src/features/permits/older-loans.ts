@@ -4,20 +4,26 @@
  */
 import { fixedShare, type Membership } from './protocol.ts';
 
+/** A busy peer misses some calls without closing any connection. A dead one misses this many within a second or two. */
+const MISSED_MAX_COUNT = 4;
+
 type BySlot = ReadonlyMap<number, number>;
 
 export class OlderLoans {
   /** The connections that the older nodes together have beyond their shares. */
   counts: BySlot = new Map();
   readonly #usage = new Map<string, BySlot>();
+  readonly #missedCounts = new Map<string, number>();
   /** The peers from whose usage the loans were computed. */
   #peers = '';
 
   /** Takes a peer's connections, or null if it did not reply. */
   update(peer: string, usage: BySlot | null, nodes: Membership, limitOf: (slot: number) => number | undefined): void {
     const { holders, users } = nodes;
-    if (usage === null || users.includes(peer)) this.#usage.delete(peer);
-    else this.#usage.set(peer, usage);
+    const missedCount = usage === null ? (this.#missedCounts.get(peer) ?? 0) + 1 : 0;
+    this.#missedCounts.set(peer, missedCount);
+    if (missedCount >= MISSED_MAX_COUNT || users.includes(peer)) this.#usage.delete(peer);
+    else if (usage !== null) this.#usage.set(peer, usage);
     const older = holders.filter((id) => this.#usage.has(id) && !users.includes(id));
     // The usage includes requests that only wait. Nothing more can be borrowed, so the lowest value is the closest.
     const before = older.join() === this.#peers ? this.counts : null;

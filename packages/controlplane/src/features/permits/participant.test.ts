@@ -85,7 +85,45 @@ it('gives an upgraded node its share only as older nodes close the connections t
     cluster.run(5_000);
     return upgraded.table.allowed(0, cluster.limit, cluster.nowMs);
   }
-  expect([allowedWith(5, 4), allowedWith(5, 2), allowedWith(6, 0), allowedWith(6, 3)]).toEqual([0, 2, 3, 3]);
+  expect(allowedWith(5, 4)).toBe(0);
+  upgraded.participant!.onOlderUsage(cluster.holders[1]!, null);
+  expect([allowedWith(), allowedWith(5, 2), allowedWith(6, 0), allowedWith(6, 3)]).toEqual([0, 2, 3, 3]);
+});
+
+/** The second node has all permits, for connections that stay open. */
+function withLastingLoans(): Simulation {
+  const cluster = new Simulation({ limit: 9, backendsCount: 1 });
+  cluster.queueTimeoutMs = Infinity;
+  for (let count = 0; count < 9; count++) cluster.request(cluster.nodes[1]!, 1e6);
+  cluster.run(4_000);
+  for (const at of [0, 2]) cluster.request(cluster.nodes[at]!, 1e6);
+  cluster.run(500);
+  return cluster;
+}
+
+it.each(['0', '1', '2', '01', '012'])(
+  'keeps the limit with long-lived connections while nodes %s are blocked',
+  (ids) => {
+    const cluster = withLastingLoans();
+    for (const at of ids) cluster.nodes[Number(at)]!.blockedUntilMs = cluster.nowMs + 6_000;
+    cluster.run(20_000);
+    expect(cluster.peak).toBe(9);
+  },
+);
+
+it.each([
+  ['is cut off', 10_500, (cluster: Simulation) => void (cluster.isCut = () => true)],
+  ['has died', 3_000, (cluster: Simulation) => cluster.kill(cluster.nodes[1]!)],
+])('pauses queue timeouts until it takes back the permits of a peer that %s', (_, withinMs, fail) => {
+  const cluster = withLastingLoans();
+  const lenders = cluster.nodes.toSpliced(1, 1);
+  const pausedCount = () => lenders.filter(({ table }) => table.isRecovering(0, cluster.nowMs)).length;
+  expect(pausedCount()).toBe(0);
+  fail(cluster);
+  cluster.run(800);
+  expect(pausedCount()).toBe(2);
+  cluster.run(withinMs - 800);
+  expect([pausedCount(), ...lenders.map(({ servedCount }) => servedCount)]).toEqual([0, 1, 1]);
 });
 
 it.each(SEEDS)('keeps the limit with long requests through restarts, drains and new limits (seed %i)', (seed) => {

@@ -7,6 +7,7 @@
 import { RELEASE } from '@flotilla/shared';
 import { Arbiter } from './arbiter.ts';
 import { Handover } from './handover.ts';
+import { LastingLoans } from './lasting-loans.ts';
 import { OlderLoans } from './older-loans.ts';
 import { Pace } from './pace.ts';
 import {
@@ -68,9 +69,10 @@ export class Participant {
   readonly #stock: Stock;
   readonly #handover: Handover;
   readonly #pace = new Pace();
-  readonly #olderLoans = new OlderLoans();
+  readonly #lastingLoans: LastingLoans;
   readonly #linked = new Set<string>();
   readonly #toSelf: Message[] = [];
+  #olderLoans = new OlderLoans();
   #membership: Membership = { holders: [], users: [] };
   #arbiter: Arbiter | null = null;
   #stay: Stay | null = null;
@@ -85,6 +87,7 @@ export class Participant {
     this.#origin = options.session;
     this.#stock = new Stock(options);
     this.#handover = new Handover(this.#stock);
+    this.#lastingLoans = new LastingLoans(this.#stock);
   }
 
   /** On an arbiter, the nodes that are not in its group. */
@@ -97,7 +100,10 @@ export class Participant {
   }
 
   configure(pools: Iterable<PoolLimit>, membership: Membership, nowMs: number): void {
-    const mustRejoin = this.#stock.expire(nowMs) || membership.holders.join() !== this.#membership.holders.join();
+    const hasNewHolders = membership.holders.join() !== this.#membership.holders.join();
+    const mustRejoin = this.#stock.expire(nowMs) || hasNewHolders;
+    // A cluster that has grown may use a hub, and then no report would ever end the loans.
+    if (hasNewHolders) this.#olderLoans = new OlderLoans();
     this.#membership = membership;
     this.#stock.configure(pools, membership.holders, nowMs);
     // The reports end with the upgrade, so the loans must be recomputed for the new membership.
@@ -122,6 +128,7 @@ export class Participant {
 
   onClose(peer: string, nowMs: number): void {
     this.#linked.delete(peer);
+    this.#lastingLoans.onClose(peer, nowMs);
     this.#arbiter?.dismiss(peer, nowMs);
     if (this.#stay?.arbiter === peer) this.#search(nowMs);
   }
@@ -132,6 +139,8 @@ export class Participant {
     switch (message.type) {
       case 'probe':
         return this.#arbiter === null ? this.#checkArbiter(nowMs) : this.#offer(from, nowMs);
+      case 'lasting':
+        return this.#lastingLoans.set(from, message.counts, nowMs);
       case 'offer':
         if (message.holders !== this.#membership.holders.join()) return;
         return stay === null || from < stay.arbiter ? this.#join(from, message, nowMs) : this.#checkArbiter(nowMs);
@@ -151,6 +160,7 @@ export class Participant {
   /** Call it after every other method, on a signal of the table, and at the time that it returns. */
   tick(nowMs: number): number {
     const { self } = this.#options;
+    this.#lastingLoans.expire(this.#membership.users, nowMs);
     if (this.#stock.expire(nowMs)) this.#search(nowMs);
     if (nowMs >= this.#timeoutMs()) this.#search(nowMs, this.#stay?.arbiter);
     let arbiterMs: number;
@@ -174,7 +184,9 @@ export class Participant {
     const { table } = this.#options;
     // A reserved permit is idle until the next step.
     if (table.isSignaled(RELEASE.reserve)) return 0;
-    const isSignaled = table.isSignaled(RELEASE.report) && (this.#linked.size > 0 || this.#stock.deviating.size > 0);
+    // Queues pause their timeouts until an arbiter responds, even if that is this node because it reaches no peer.
+    const hasPeers = this.#linked.size > 0 || this.#membership.holders.length > 1;
+    const isSignaled = table.isSignaled(RELEASE.report) && (hasPeers || this.#stock.deviating.size > 0);
     return Math.min(this.#pingAtMs(), Math.max(this.#pace.nextStepMs, isSignaled ? 0 : this.#stepAtMs));
   }
 
@@ -190,6 +202,8 @@ export class Participant {
     const { holders, users } = this.#membership;
     const tripMs = Math.max(TRIP_MIN_MS, this.tripMs) + this.#pace.pauseMs / 2;
     const demands = this.#handover.step(tripMs, holders.includes(this.#options.self), nowMs);
+    const counts = this.#lastingLoans.takeOwn(nowMs);
+    if (counts !== null) for (const peer of this.#linked) this.#send(peer, { type: 'lasting', counts });
     const hasReported = this.#stay !== null && this.#reportChanges(this.#stay, demands, nowMs);
     const [usesCount, backendsCount] = [this.#options.table.takeUsesCount(), this.#handover.activeCount];
     this.#pace.count({ hasReported, usesCount, backendsCount, nodesCount: users.length }, nowMs);
@@ -269,6 +283,7 @@ export class Participant {
       membership: () => this.#membership,
       limitOf: (slot) => this.#stock.entries.get(slot)?.limit,
       olderLoans: () => this.#olderLoans.counts,
+      lastingLoans: () => this.#lastingLoans.notices,
       send: (to, message) => this.#send(to, message),
     });
     this.#join(this.#options.self, this.#arbiter.offer(nowMs), nowMs);

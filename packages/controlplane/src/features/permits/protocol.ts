@@ -97,6 +97,8 @@ export interface Order {
   readonly needsReply: boolean;
   /** True while the arbiter withholds permits that nodes outside its group may have. */
   readonly isWithholding: boolean;
+  /** False while permits are unavailable because a node is unresponsive, has left or has just joined. */
+  readonly isSettled: boolean;
   readonly grants: readonly Amount[];
   /** Caps that the node must not exceed. */
   readonly cuts: readonly Amount[];
@@ -110,6 +112,7 @@ export type Message =
   | Report
   | Order
   | { readonly type: 'probe' }
+  | { readonly type: 'lasting'; readonly counts: readonly Amount[] }
   | { readonly type: 'leave' | 'dismiss'; readonly stay: string };
 
 export type Send = (to: string, message: Message) => void;

@@ -1,6 +1,6 @@
 /** The permits that one node has. Its proxy threads use them without any message, until the node gives them up. */
 import { type Quotas, RELEASE } from '@flotilla/shared';
-import { type Claim, FALLBACK_MS, fixedShare, LEASE_MS, type Order, type PoolLimit } from './protocol.ts';
+import { type Claim, FALLBACK_MS, fixedShare, LEASE_MS, type Order, PING_MS, type PoolLimit } from './protocol.ts';
 
 export interface PoolStock {
   /** The permits of all backends: in the cluster, in this node's shares, and on this node. */
@@ -54,7 +54,6 @@ export class Stock {
     const { self, table } = this.#options;
     // A process that has just started may have lent its shares before.
     const isStarting = table.deadlineMs('fallback') === 0;
-    const hasFallenBack = nowMs >= table.deadlineMs('fallback');
     const removed = new Map(this.entries);
     for (const { limit, slots } of pools) {
       const pool = { total: limit * slots.length, share: 0, held: 0, yieldedMs: -Infinity };
@@ -62,7 +61,7 @@ export class Stock {
         const share = fixedShare(limit, slot, self, holders);
         const limitBefore = table.get(slot, 'limit');
         const initial = isStarting ? 0 : share;
-        const cap = limitBefore === 0 ? initial : table.get(slot, hasFallenBack ? 'share' : 'cap');
+        const cap = limitBefore === 0 ? initial : table.get(slot, table.hasFallenBack(slot, nowMs) ? 'share' : 'cap');
         const isNew = !removed.delete(slot);
         const entry = this.entries.getOrInsert(slot, {
           slot,
@@ -85,7 +84,7 @@ export class Stock {
       }
     }
     for (const [slot, entry] of removed) {
-      for (const field of ['limit', 'share', 'release'] as const) table.set(slot, field, 0);
+      for (const field of ['limit', 'share', 'release', 'lentUntilSeconds'] as const) table.set(slot, field, 0);
       if (this.deviating.delete(entry)) this.#unreported.add(slot);
       this.overdrawn.delete(entry);
       this.entries.delete(slot);
@@ -98,15 +97,19 @@ export class Stock {
     }
   }
 
+  openCount(slot: number): number {
+    return Atomics.load(this.#options.inFlight, slot);
+  }
+
   idleCount({ slot, cap }: Entry): number {
-    return Math.max(0, cap - Atomics.load(this.#options.inFlight, slot));
+    return Math.max(0, cap - this.openCount(slot));
   }
 
   setCap(entry: Entry, cap: number): void {
     const { slot, share } = entry;
     // A proxy thread counts its request and then reads the cap. With the opposite order here, one sees the other.
     this.table.set(slot, 'cap', cap);
-    const claim = Math.max(cap, Atomics.load(this.#options.inFlight, slot));
+    const claim = Math.max(cap, this.openCount(slot));
     if (cap > entry.cap) this.table.wakeQueues(slot);
     if (claim !== entry.claim) this.#unreported.add(slot);
     entry.pool.held += cap - entry.cap;
@@ -116,7 +119,8 @@ export class Stock {
     this.deviating[claim > cap || cap !== share ? 'add' : 'delete'](entry);
   }
 
-  apply({ cuts, grants, reportMs }: Order, nowMs: number): void {
+  apply({ cuts, grants, reportMs, isSettled }: Order, nowMs: number): void {
+    this.table.setDeadline('settled', isSettled ? nowMs + 2 * PING_MS : nowMs);
     this.table.setDeadline('fallback', nowMs + FALLBACK_MS);
     for (const [slot, cap] of cuts) {
       const entry = this.entries.get(slot);
@@ -137,9 +141,9 @@ export class Stock {
   /** Adopts the caps that the proxy threads use after the deadlines. Returns true if one rose without a grant. */
   expire(nowMs: number): boolean {
     if (nowMs < this.table.deadlineMs('lease')) return false;
-    const hasFallenBack = nowMs >= this.table.deadlineMs('fallback');
     let hasRisen = false;
     for (const entry of this.deviating) {
+      const hasFallenBack = this.table.hasFallenBack(entry.slot, nowMs);
       hasRisen ||= hasFallenBack && entry.cap < entry.share;
       if (hasFallenBack || entry.cap > entry.share) this.setCap(entry, entry.share);
     }
