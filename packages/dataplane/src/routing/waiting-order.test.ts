@@ -85,13 +85,15 @@ test('wakes a queue that has left a connection to a request that no longer needs
 });
 
 test.each([
-  [0, 1_000],
-  [3_000, 4_000],
-  [Infinity, 1_000 + PERMIT_RECOVERY_MAX_MS],
-])('extends the queue timeout while the node recovers its permits for %d ms', (recoveryMs, expectedMs) => {
+  [0, 1, 1_000],
+  [3_000, 1, 4_000],
+  [3_000, 0, 1_000],
+  [Infinity, 1, 1_000 + PERMIT_RECOVERY_MAX_MS],
+])('after a recovery of %d ms with a share of %d, times a session out at %d ms', (recoveryMs, share, expectedMs) => {
   const quotas = openQuotas(allocateQuotas(64));
   const { connections } = quotas;
-  for (const field of ['limit', 'share'] as const) connections.set(0, field, 1);
+  connections.set(0, 'limit', 1);
+  connections.set(0, 'share', share);
   connections.setDeadline('fallback', Infinity);
   const upstream = {
     ...poolSpec('app').upstream,
@@ -104,7 +106,7 @@ test.each([
   let nowMs = 0;
   const timers = new Timers(() => nowMs);
   onTestFinished(() => timers.close());
-  const queue = new PoolQueue(timers);
+  const queue = new PoolQueue(timers, true);
   queue.add({ exchange: {}, findBackend: () => runtime.tryBegin(upstream), leaveQueue() {}, fail() {} }, upstream, 1);
   for (; queue.waitingCount > 0 && nowMs < 60_000; nowMs += 20) {
     if (nowMs >= recoveryMs) connections.setDeadline('settled', Infinity);

@@ -81,7 +81,7 @@ export class QueueHead {
 
   /** Must be called at each poll of the queue, before `hasExpired`. */
   countPause(nowMs: number): void {
-    if (this.#countedBy.values().some(({ isRecovering }) => isRecovering))
+    if (this.#countedBy.values().some((reservation) => reservation.pausesTimeout(this.#queue)))
       this.pausedMs += nowMs - (this.#polledMs ?? nowMs);
     this.#polledMs = nowMs;
   }
@@ -144,8 +144,11 @@ export class Reservation {
     this.#slot = slot;
   }
 
-  get isRecovering(): boolean {
-    return this.#quotas().connections.isRecovering(this.#slot, sharedClockMs(performance.now()));
+  pausesTimeout({ isForOneBackend }: Queue): boolean {
+    const { connections } = this.#quotas();
+    // Without a share, no permit returns by itself, and the timeout lets the request move to another backend.
+    if (isForOneBackend && connections.share(this.#slot) === 0) return false;
+    return connections.isRecovering(this.#slot, sharedClockMs(performance.now()));
   }
 
   get isForAnother(): boolean {
