@@ -8,6 +8,7 @@ import type { PinTable } from '../affinity/pin-table.ts';
 import type { StatsRecorder } from '../metrics/stats-recorder.ts';
 import type { Backend, RoutingTable } from '../routing/table.ts';
 import type { LimitCounters } from './limit-counters.ts';
+import type { MemoryBudget } from './memory-budget.ts';
 import type { SpoolDisk } from './spool-disk.ts';
 import type { Timers } from './timers.ts';
 import type { Traces } from './traces.ts';
@@ -45,6 +46,7 @@ export interface DataplaneContext {
   /** Monotonic time from `performance.now`. Use {@link Timers.nowMs} if coarse time is enough. */
   nowMs(): number;
   readonly timers: Timers;
+  readonly memory: MemoryBudget;
   viaName(): string;
   /** The table of session pins. If absent, pins are local to this thread. */
   readonly pins?: PinTable;

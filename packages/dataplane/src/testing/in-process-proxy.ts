@@ -10,6 +10,7 @@ import { NO_EXTENSIONS } from '../base/connection.ts';
 import type { ClientConnection, ListenerHandle } from '../base/connection.ts';
 import type { DataplaneContext } from '../base/context.ts';
 import { LimitCounters } from '../base/limit-counters.ts';
+import { MemoryBudget } from '../base/memory-budget.ts';
 import { Timers } from '../base/timers.ts';
 import { Traces } from '../base/traces.ts';
 import { acceptHttp } from '../downstream/detect.ts';
@@ -159,6 +160,7 @@ export class InProcessProxy {
       limitCounters: new LimitCounters(this.timers, (limits) => this.limitUsage.push(...limits)),
       log: createLogger({ level: 'silent', nodeId: 'test', thread: 'proxy-0' }),
       shedRatio: () => this.shedRatio,
+      memory: new MemoryBudget(),
       traces: this.traces,
       ...(this.spans === null ? {} : { spans: { mayBegin: () => true, add: (span) => this.spans?.push({ ...span }) } }),
       accessLog: (access) => this.accessLines.push({ ...access }),

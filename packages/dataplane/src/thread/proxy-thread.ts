@@ -31,6 +31,7 @@ import { createLogger } from '@flotilla/shared/runtime';
 import { SharedPinTable } from '../affinity/shared-pin-table.ts';
 import type { DataplaneContext } from '../base/context.ts';
 import { LimitCounters } from '../base/limit-counters.ts';
+import { MemoryBudget } from '../base/memory-budget.ts';
 import { SpoolDisk } from '../base/spool-disk.ts';
 import { Timers } from '../base/timers.ts';
 import { Traces } from '../base/traces.ts';
@@ -179,6 +180,7 @@ class ProxyThread {
       draining: () => this.#drain.active,
       random: Math.random,
       shedRatio: () => this.#overload.shedRatio,
+      memory: new MemoryBudget(),
       nowMs: () => performance.now(),
       timers: this.#timers,
       pins: this.#pins,
