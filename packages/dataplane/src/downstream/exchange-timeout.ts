@@ -27,9 +27,7 @@ export function exchangeTimeout(pipeline: RequestPipeline, wait: ExchangeWait): 
   const { nowMs, clientSinceMs, readsBody } = wait;
   const inactiveMs = nowMs - Math.max(clientSinceMs, backendSinceMs);
   if (exchange.responseSent) return inactiveMs >= idleMs ? ERROR.upstreamTimeout : null;
-  // A client that is waiting for 100 (Continue) sends nothing more until the backend responds.
-  const awaitsContinue = exchange.head.expectContinue && exchange.bytesIn === exchange.head.sizeBytes;
-  if (exchange.requestDone || awaitsContinue)
+  if (exchange.requestDone || exchange.awaitsContinue)
     return nowMs - exchange.requestDoneMs >= requestMs ? ERROR.upstreamTimeout : null;
   if (inactiveMs < (readsBody ? uploadMs : idleMs)) return null;
   return readsBody ? ERROR.timeout : ERROR.upstreamTimeout;

@@ -208,7 +208,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     if (at < length) this.#handleSurplus(buffer, at, length);
     this.#pipeline?.requestFlush();
     if (this.#clientEnded) this.#onInputEnd();
-    else if (this.idle() && this.isEnding) this.#startClosing();
+    else if (this.idle() && this.#endsItself) this.#startClosing();
   }
 
   #handleSurplus(buffer: Buffer, start: number, end: number): void {
@@ -372,7 +372,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
         break;
       case STATE.body:
       case STATE.response:
-        if (this.#pipeline !== null) this.#checkExchange(this.#pipeline, nowMs);
+        if (this.#pipeline?.isUploading === false) this.#checkExchange(this.#pipeline, nowMs);
         break;
       case STATE.tunnel:
         if (nowMs - Math.max(this.#sinceMs, this.#pipeline?.pollBackendActivityMs() ?? 0) >= tunnelMs) this.destroy();

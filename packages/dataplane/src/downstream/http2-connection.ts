@@ -62,6 +62,10 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
     this.#headSinceMs = this.accepted.context.timers.nowMs;
   }
 
+  ping(): void {
+    this.#session.ping();
+  }
+
   // ---- calls from the listener ----
 
   idle(): boolean {

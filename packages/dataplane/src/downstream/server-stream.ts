@@ -34,6 +34,7 @@ export interface StreamClient {
   addresses(): ProxiedAddresses;
   readonly tls: TlsIdentity | null;
   endKeepAlive(): void;
+  ping(): void;
 }
 
 export class ServerStream implements ClientSide, StreamUser, RequestTraits {
@@ -167,12 +168,15 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
       return;
     }
     if (this.#pipeline === null) return;
-    const { exchange } = this.#pipeline;
+    const { exchange, isUploading } = this.#pipeline;
+    // If its upload ends after the response, curl 7.88 waits until any frame arrives.
+    if (isUploading) this.#client.ping();
     if (this.#bodyBytes >= exchange.head.contentLength) {
       if (!this.#pipeline.requestEnd(trailers)) this.#rejectMalformed();
     }
     // curl ends its upload as soon as it sees a redirect or an error, and still expects the rest of that response.
-    else if (!exchange.responseSent || exchange.status < 300) this.#rejectMalformed();
+    else if (isUploading || (exchange.responseSent && exchange.status >= 300)) this.#pipeline.requestTruncated();
+    else this.#rejectMalformed();
   }
 
   flush(): void {
@@ -258,6 +262,7 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
       } else if (this.#lingering().isOver(nowMs)) this.#stream.reset(CODE.noError);
       return;
     }
+    if (pipeline.isUploading) return;
     const { exchange } = pipeline;
     const deadlineMs = grpcDeadlineMs(exchange.head);
     if (this.#isTunnel || (isGrpc(exchange.head) && (exchange.responseSent || deadlineMs === 0))) {

@@ -13,6 +13,7 @@ import { poolQueueOf, upstreamPoolOf } from '../upstream/pool-factory.ts';
 import type { QueuedRequest } from '../upstream/pool-queue.ts';
 import type { BodyFraming, Refusal, ReuseCheck, UpstreamHandle, Upstreams, UpstreamUser } from '../upstream/user.ts';
 import type { Wire } from '../wire/wire.ts';
+import { recordBrokenResponse } from './attempt-outcomes.ts';
 import { BufferedRequest } from './buffered-request.ts';
 import { noteConnectionAuth, releaseConnection } from './connection-auth.ts';
 import type { Exchange } from './exchange.ts';
@@ -25,12 +26,11 @@ import type { BackendSource, ResponseSender, SenderHost } from './response-sende
 import { afterFailure, afterRefusal, afterStale, afterStatus, proofFor } from './retry.ts';
 import { STATE } from './states.ts';
 import { Tunnel } from './tunnel.ts';
+import { isRefusal, isUploading, setBodyWanted, Upload, type UploadHost } from './upload.ts';
 
 /** The pipeline, as its parts see it. */
-export interface AttemptHost extends SenderHost {
+export interface AttemptHost extends SenderHost, UploadHost {
   readonly sender: ResponseSender;
-  /** What is kept of the request body, or null if none has arrived. */
-  readonly body: ReplayBuffer | BufferedRequest | null;
   /** Ends a response of which the client has a part. */
   abort(reason: string): void;
   tunnelClosed(isOrderly: boolean): void;
@@ -44,6 +44,8 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
   #connection: UpstreamHandle | null = null;
   #timer: Timer | null = null;
   #tunnel: Tunnel | null = null;
+  /** Set if the request body outlasts the response. The sender then gets no more events. */
+  upload: Upload | null = null;
 
   constructor(exchange: Exchange, host: AttemptHost) {
     this.exchange = exchange;
@@ -146,15 +148,18 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
 
   flush(): void {
     const connection = this.#connection;
-    if (connection === null || connection.isConnecting) return;
-    connection.out.flush();
-    if (!this.exchange.requestDone && connection.out.isCongested) this.exchange.client.pauseReading();
+    if (connection?.isConnecting === false) {
+      connection.out.flush();
+      if (!this.exchange.requestDone && connection.out.isCongested) this.exchange.client.pauseReading();
+    }
+    this.upload?.advance();
   }
 
   upstreamDrain(): void {
     const { body } = this.#host;
-    if (body instanceof BufferedRequest) body.pump();
     this.exchange.client.resumeReading();
+    if (body instanceof BufferedRequest) body.pump();
+    this.upload?.advance();
   }
 
   // ---- the response ----
@@ -186,14 +191,16 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
     observeLatency(exchange);
     noteResponseHead(exchange);
     noteConnectionAuth(exchange, head);
+    if (exchange.head.hasBody) setBodyWanted(exchange, !isRefusal(head.status));
     return sender.head(head, framing);
   }
 
   bodyBytes(buffer: Buffer, start: number, end: number): void {
-    this.#host.sender.content(buffer, start, end);
+    if (this.upload === null) this.#host.sender.content(buffer, start, end);
   }
 
   spliceTarget(length: number): Wire | null {
+    if (this.upload !== null) return null;
     return this.#host.sender.isPassingThrough ? (this.exchange.client.out.spliceTarget?.(length) ?? null) : null;
   }
 
@@ -202,12 +209,13 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
   }
 
   responseEnd(trailers: readonly Field[] | null): void {
-    this.#host.sender.end(trailers);
+    if (this.upload === null) this.#host.sender.end(trailers);
+    else this.upload.responseEnded();
   }
 
   responseFlush(): void {
     // After `responseEnd`, the client's output may already belong to its next request.
-    if (this.exchange.state !== STATE.done) this.#host.sender.flush();
+    if (this.exchange.state !== STATE.done && this.upload === null) this.#host.sender.flush();
   }
 
   switchedProtocols(head: ResponseHead): void {
@@ -221,7 +229,7 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
   }
 
   pause(): void {
-    this.#connection?.pauseReading();
+    if (this.upload === null) this.#connection?.pauseReading();
   }
 
   resume(): void {
@@ -230,22 +238,38 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
 
   release(): void {
     const { connection } = this;
+    if (connection === null || this.upload !== null) return;
+    if (isUploading(this.exchange, this.#host, connection)) return this.#continueUpload().responseEnded();
     this.#connection = null;
-    if (connection === null) return;
-    const { body } = this.#host;
-    // The backend would take the next request for the rest of this one's body.
-    if (!this.exchange.requestDone || (body instanceof BufferedRequest && body.isSending)) connection.destroy();
-    else releaseConnection(this.exchange, connection);
+    releaseConnection(this.exchange, connection);
+  }
+
+  dropResponse(): void {
+    const { exchange, connection } = this;
+    if (connection === null || this.upload !== null) return;
+    if (exchange.isBodyWanted && isUploading(exchange, this.#host, connection)) this.#continueUpload();
+    else this.cancel();
+  }
+
+  #continueUpload(): Upload {
+    const upload = (this.upload = new Upload(this, this.#host));
+    this.resume();
+    return upload;
+  }
+
+  takeConnection(): UpstreamHandle | null {
+    const { connection } = this;
+    this.#connection = null;
+    return connection;
   }
 
   /** Leaves the queue or closes the connection. */
   cancel(): void {
     this.cancelTimer();
     this.#queue?.cancelWaiting(this);
-    this.#queue = null;
-    const { connection } = this;
-    this.#connection = null;
-    connection?.destroy();
+    this.upload?.close();
+    this.#queue = this.upload = null;
+    this.takeConnection()?.destroy();
   }
 
   // ---- failures and retries ----
@@ -276,10 +300,11 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
     const host = this.#host;
     this.#connection = null;
     if (exchange.state === STATE.done) return;
+    if (this.upload !== null) return this.upload.stop(null);
     if (this.#tunnel !== null) return host.tunnelClosed(this.#tunnel.hasBackendEnded);
     const isStale = connection !== null && !headSeen && afterStale(exchange, connection, this.#canReplay);
     // Any client can request a response that exceeds the limit, so that must not eject the backend.
-    if (!isStale && error !== ERROR.responseTooLarge) this.#recordBrokenResponse();
+    if (!isStale && error !== ERROR.responseTooLarge) recordBrokenResponse(exchange, host.sender.wasCongested);
     if (exchange.state === STATE.streaming) {
       if (error === ERROR.responseTooLarge) host.abort(error.reason);
       else host.sender.afterBacklog(() => host.abort(error.reason));
@@ -318,23 +343,6 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
 
   #giveUp(error: HttpError): void {
     this.#host.sender.reply(errorReply(error));
-  }
-
-  // ---- outcomes ----
-
-  /** Records that the wait for a response head ended with a timeout or the client's disconnect. */
-  recordNoResponse(hasTimedOut: boolean): void {
-    const { route, requestDone, responded } = this.exchange;
-    if (this.#connection === null || !requestDone || responded) return;
-    const isListenerTimeout = hasTimedOut && route?.spec.timeouts?.requestMs === undefined;
-    this.#record(isListenerTimeout ? OUTCOME.failed : OUTCOME.possiblyFailed);
-  }
-
-  /** A healthy backend also closes the connection if a client stalls or sends too much. */
-  #recordBrokenResponse(): void {
-    const { engine, backend, requestDone, responded, status } = this.exchange;
-    const outcome = requestDone && !this.#host.sender.wasCongested ? OUTCOME.failed : OUTCOME.possiblyFailed;
-    recordOutcome(engine.context, backend, outcome, { afterStatus: responded ? status : 0 });
   }
 
   #record(outcome: Outcome): void {

@@ -16,6 +16,7 @@ import { STATE } from './states.ts';
 interface Attempt {
   readonly connection: UpstreamHandle | null;
   startTimer(): void;
+  flush(): void;
   fail(error: HttpError): void;
 }
 
@@ -90,7 +91,7 @@ export class BufferedRequest {
         this.isSending = false;
         writeRequestEnd(exchange, out);
         if (exchange.state === STATE.forwarding) this.#attempt.startTimer();
-        out.flush();
+        this.#attempt.flush();
       },
       failed: (error) => this.#failWith(error),
     });

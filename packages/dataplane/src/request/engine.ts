@@ -37,6 +37,8 @@ export class HttpEngine {
   /** Limits the logging of unsampled requests that the proxy failed. A few per second are enough during an outage. */
   readonly errorLines: PerSecond;
   readonly failureReports: PerSecond;
+  /** Request bodies that outlast their responses. A drain waits for them, even if their clients have left. */
+  uploadsCount = 0;
   /** Set by tests. In production, an exception would end all other requests of the thread too. */
   throwsOnBugs = false;
 

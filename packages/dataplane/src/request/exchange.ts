@@ -108,6 +108,10 @@ export class Exchange implements RouteQuery {
   // ---- request/connection-auth.ts: NTLM and Negotiate ----
   offersConnectionAuth = false;
 
+  // ---- request/upload.ts: early responses ----
+  /** True if the backend has responded to a request with a body, and has not refused it. */
+  isBodyWanted = false;
+
   // ---- request/respond.ts: what was written to the client ----
   /** True if the proxy sent 100 Continue itself, so that Expect must not be forwarded. */
   dropsExpect = false;
@@ -175,6 +179,11 @@ export class Exchange implements RouteQuery {
   /** True once it is too late for another response. */
   get responseSent(): boolean {
     return this.state >= STATE.streaming;
+  }
+
+  /** True if the client may be holding back its body until it gets 100 (Continue). */
+  get awaitsContinue(): boolean {
+    return this.head.expectContinue && this.bytesIn === this.head.sizeBytes;
   }
 
   countReceived(bytes: number): void {

@@ -6,12 +6,15 @@
  */
 import { BodyReader } from '../filter/body-reader.ts';
 import type { ChainHost } from '../filter/chain.ts';
+import { isGrpc } from '../http2/grpc.ts';
+import { LINGER_MAX_BYTES } from '../limits.ts';
 import { ERROR, type HttpError } from '../message/errors.ts';
 import { type Field, NO_FIELDS } from '../message/field.ts';
 import type { RequestHead } from '../message/head.ts';
 import { errorReply, type Reply } from '../message/reply.ts';
 import { areValidTrailers } from '../message/trailers.ts';
 import { accept } from './accept.ts';
+import { recordNoResponse } from './attempt-outcomes.ts';
 import { Attempt, type AttemptHost } from './attempt.ts';
 import { BufferedRequest, shouldBuffer } from './buffered-request.ts';
 import { RequestSelector } from './choose-backend.ts';
@@ -30,6 +33,7 @@ import { chooseUpstream, runAction } from './route-action.ts';
 import { countIfStalled } from './route-counts.ts';
 import { STATE } from './states.ts';
 import type { Tunnel } from './tunnel.ts';
+import { setBodyWanted } from './upload.ts';
 
 export class RequestPipeline implements AttemptHost {
   readonly exchange: Exchange;
@@ -45,6 +49,11 @@ export class RequestPipeline implements AttemptHost {
 
   get isActive(): boolean {
     return this.exchange.state !== STATE.done;
+  }
+
+  /** True if the response is complete and only the request body is left, which has its own timeouts. */
+  get isUploading(): boolean {
+    return this.exchange.state === STATE.uploading;
   }
 
   get body(): ReplayBuffer | BufferedRequest | null {
@@ -127,15 +136,44 @@ export class RequestPipeline implements AttemptHost {
     this.attempt.start(false);
   }
 
-  responseDone(keepAlive: boolean): void {
+  responseDone(): void {
+    const { exchange, attempt } = this;
+    if (attempt.upload === null) return this.#complete();
+    if (!exchange.enter(STATE.uploading)) return;
+    this.sender.stop();
+    const { out } = exchange.client;
+    // A FIN makes many clients stop sending, so it is sent now only after a refusal or as the end of the response.
+    const sendsFin = exchange.responseFraming === 'close' || !(exchange.isBodyWanted || exchange.responseKeepAlive);
+    if (sendsFin && !out.framesBodies) out.end();
+    attempt.upload?.advance();
+  }
+
+  uploadEnded(error: HttpError | null): void {
+    const { client, requestDone, responseKeepAlive, bytesIn } = this.exchange;
+    // A client that was promised keep-alive may send its next request right after the body, so the rest is skipped.
+    const skipsRest = !requestDone && responseKeepAlive && !client.out.framesBodies && bytesIn <= LINGER_MAX_BYTES;
+    if (error !== null) this.#noteLostBody(error.reason);
+    if (this.isUploading && (error !== null || !skipsRest)) this.#complete();
+    else if (this.isActive && !requestDone) client.resumeReading();
+  }
+
+  /** It is normal for a body to remain incomplete after a refusal, or after the status of a gRPC call. */
+  #noteLostBody(reason: string): void {
+    const { isBodyWanted, awaitsContinue, head } = this.exchange;
+    if (isBodyWanted && !awaitsContinue && !isGrpc(head)) this.sender.interrupt(reason);
+  }
+
+  #complete(): void {
+    const { client, responseKeepAlive, requestDone } = this.exchange;
     this.#finish();
-    this.exchange.client.exchangeDone(keepAlive);
+    client.exchangeDone(responseKeepAlive && requestDone);
   }
 
   #finish(): void {
     const { exchange } = this;
     if (!exchange.enter(STATE.done)) return;
     this.attempt.cancelTimer();
+    if (this.attempt.upload !== null) this.attempt.cancel();
     this.#body?.close();
     this.#body = null;
     this.sender.stop();
@@ -150,8 +188,9 @@ export class RequestPipeline implements AttemptHost {
   fail(error: HttpError): void {
     if (!this.isActive) return;
     const { exchange, attempt } = this;
+    if (this.isUploading) return attempt.upload?.stop(error);
     const isTimeout = error === ERROR.upstreamTimeout;
-    if (isTimeout) attempt.recordNoResponse(true);
+    if (isTimeout && attempt.connection !== null) recordNoResponse(exchange, true);
     attempt.cancel();
     if (exchange.responseSent) return this.abort(error.reason);
     const cause = isTimeout && exchange.state === STATE.filtering ? ERROR.filterTimeout : error;
@@ -168,8 +207,11 @@ export class RequestPipeline implements AttemptHost {
   cancel(isOrderly = this.tunnel?.hasClientEnded === true): void {
     if (!this.isActive) return;
     const { exchange, attempt } = this;
-    if (exchange.state !== STATE.tunneling) {
-      attempt.recordNoResponse(false);
+    if (this.isUploading) {
+      if (exchange.requestDone) return attempt.upload?.clientLeft();
+      this.#noteLostBody('client-abort');
+    } else if (exchange.state !== STATE.tunneling) {
+      if (attempt.connection !== null) recordNoResponse(exchange, false);
       this.sender.interrupt('client-abort');
     } else if (isOrderly) attempt.connection?.finish();
     attempt.cancel();
@@ -191,7 +233,7 @@ export class RequestPipeline implements AttemptHost {
     const { filters } = exchange;
     exchange.countReceived(end - start);
     filters?.bodyBytes(buffer, start, end);
-    if (this.sender.isStreamingLocally) return;
+    if (this.attempt.upload === null ? this.sender.isStreamingLocally : this.attempt.connection === null) return;
     const body = (this.#body ??= new ReplayBuffer(exchange));
     if (body instanceof BufferedRequest) {
       body.add(buffer, start, end);
@@ -215,6 +257,12 @@ export class RequestPipeline implements AttemptHost {
     if (exchange.state === STATE.forwarding) attempt.startTimer();
     else if (exchange.state === STATE.buffering) this.#act();
     return true;
+  }
+
+  /** Called if the client reacts to the response by ending its body before the announced length. */
+  requestTruncated(): void {
+    if (this.exchange.status >= 300) setBodyWanted(this.exchange, false);
+    this.attempt.upload?.stop(ERROR.incomplete);
   }
 
   /** Called after each client event, to send all its data to the backend in one write. */

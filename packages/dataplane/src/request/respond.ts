@@ -12,6 +12,7 @@ import type { BodyFraming } from '../upstream/user.ts';
 import type { Exchange } from './exchange.ts';
 import { routeEdits } from './route-edits.ts';
 import { STATE } from './states.ts';
+import { isRefusal } from './upload.ts';
 
 const MASK = fieldMask(...HOP_BY_HOP);
 /** RFC 9110 §8.6: no Content-Length in 1xx and 204. */
@@ -124,21 +125,23 @@ export function discardUnflushed(exchange: Exchange): void {
   exchange.status = exchange.responseBytes = 0;
 }
 
-/** Sends a whole generated response. Returns whether another request may follow. */
-export function sendWhole(exchange: Exchange, reply: Reply): boolean {
+/** Sends a whole generated response. */
+export function sendWhole(exchange: Exchange, reply: Reply): void {
   const { head, client } = exchange;
   exchange.status = reply.status;
   exchange.responseBytes = head.method !== 'HEAD' && hasContent(reply.status) ? reply.body.length : 0;
-  const keepAlive = mayPersist(exchange) && head.minorVersion === 1;
+  const keepAlive = (exchange.responseKeepAlive = mayPersist(exchange) && head.minorVersion === 1);
   writeReply(client.out, reply, keepAlive, head.method !== 'HEAD');
-  return keepAlive;
 }
 
 /** Whether another request may follow on the client's connection. */
-function mayPersist({ head, requestDone, client }: Exchange): boolean {
+function mayPersist(exchange: Exchange): boolean {
+  const { head, requestDone, client } = exchange;
   const wanted = head.minorVersion === 1 ? !head.connectionClose : head.connectionKeepAlive;
-  // If the response comes before the end of the request, the rest of the body is not read, so close the connection.
-  return wanted && requestDone && !client.isEnding;
+  if (requestDone) return wanted && !client.isEnding;
+  // Clients stop sending when they see `Connection: close` (RFC 9112 §9.5), so even a drain omits it if the body is
+  // wanted. Without 100 (Continue), the next bytes could be either the body or another request.
+  return wanted && exchange.isBodyWanted && !isRefusal(exchange.status) && !exchange.awaitsContinue;
 }
 
 function framingFor({ head, client }: Exchange, framing: BodyFraming): BodyFraming {

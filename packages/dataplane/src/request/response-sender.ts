@@ -37,13 +37,15 @@ const TRANSFORM_FAILED = 'a filter failed to transform a body';
 export interface BackendSource extends ResponseSource {
   /** Called if the backend's response must not be forwarded. */
   refuseResponse(error: HttpError): void;
+  /** Called if a filter does not need the rest of the response. An accepted request body is still sent. */
+  dropResponse(): void;
 }
 
 /** The pipeline, as the sender sees it. */
 export interface SenderHost {
   readonly attempt: BackendSource;
   /** Called when the whole response has been written. */
-  responseDone(keepAlive: boolean): void;
+  responseDone(): void;
   fail(error: HttpError): void;
 }
 
@@ -253,7 +255,8 @@ export class ResponseSender {
       end: () => {
         this.#body = null;
         // A transform can end before its input does.
-        this.#source.cancel();
+        if (this.isStreamingLocally) this.#source.cancel();
+        else this.#host.attempt.dropResponse();
         this.#endBody(this.#trailers);
       },
       drain: () => this.#source.resume(),
@@ -274,7 +277,7 @@ export class ResponseSender {
     if (error !== null) return this.#host.attempt.refuseResponse(error);
     this.#flushOutput();
     this.#source.release();
-    this.#host.responseDone(exchange.responseKeepAlive && exchange.requestDone);
+    this.#host.responseDone();
   }
 
   #flushOutput(): void {
@@ -318,7 +321,7 @@ export class ResponseSender {
 
   /** A body that is not streamed is small, so it is transformed completely and sent with its length. */
   #sendFiltered({ status, reason, headers, transforms, stream, bodyBytes }: ResponseView, body: string): void {
-    this.#source.cancel();
+    this.#host.attempt.dropResponse();
     const reply = { status, reason, fields: headers.edited(), body };
     if (stream !== undefined) return this.#stream(reply, stream, bodyBytes, transforms);
     if (transforms.length === 0) return this.#send(reply);
@@ -338,7 +341,8 @@ export class ResponseSender {
 
   #send(reply: Reply): void {
     this.#exchange.reason = reply.reason;
-    this.#host.responseDone(sendWhole(this.#exchange, reply));
+    sendWhole(this.#exchange, reply);
+    this.#host.responseDone();
   }
 
   /** `bodyBytes` is the length after the transforms, or -1. */

@@ -24,8 +24,10 @@ export const STATE = {
   /** The client has a part of the final response, so a failure can only abort it. */
   streaming: 8,
   tunneling: 9,
+  /** The response is complete, and the backend still gets the request body. */
+  uploading: 10,
   /** The request is logged, and later events are ignored. */
-  done: 10,
+  done: 11,
 } as const;
 
 type StateName = keyof typeof STATE;
@@ -39,10 +41,11 @@ export const TRANSITIONS: Record<StateName, Partial<Record<StateName, string>>> 
   acting: { connecting: 'backend chosen', replying: 'reply or error' },
   connecting: { forwarding: 'connection ready', connecting: 'dequeued or retry', replying: 'error' },
   forwarding: { responding: 'response head', connecting: 'retry', replying: 'error or replaced' },
-  replying: { responding: 'streamed body', replying: 'error', done: 'sent whole' },
+  replying: { responding: 'streamed body', replying: 'error', uploading: 'request body left', done: 'sent whole' },
   responding: { streaming: 'flushed', connecting: 'retry', replying: 'error' },
-  streaming: { tunneling: 'status 101', done: 'complete or aborted' },
+  streaming: { tunneling: 'status 101', uploading: 'request body left', done: 'complete or aborted' },
   tunneling: { done: 'closed' },
+  uploading: { done: 'body sent or given up' },
   done: {},
 };
 

@@ -18,6 +18,7 @@ import { OUTCOME, type Outcome, recordOutcome } from '../upstream/outcome.ts';
 import { upstreamPoolOf } from '../upstream/pool-factory.ts';
 import { Selector } from '../upstream/selector.ts';
 import { type Refusal, REUSE_CHECK, type UpstreamHandle, type Upstreams, type UpstreamUser } from '../upstream/user.ts';
+import { isRefusal } from './upload.ts';
 
 const METHOD = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS']);
@@ -65,6 +66,8 @@ class PendingSubrequest implements UpstreamUser {
   #hasReconnected = false;
   #sentMs = Infinity;
   #status = 0;
+  /** True if the response is complete, and the backend still gets the request body. */
+  #isUploading = false;
   #headers: HeaderField[] = [];
   readonly #body = new BodyParts();
 
@@ -128,6 +131,7 @@ class PendingSubrequest implements UpstreamUser {
   }
 
   responseFailed(error: HttpError): void {
+    if (this.#isUploading) return this.#resolve();
     const connection = this.#connection;
     this.#connection = null;
     const wasStale = connection?.isReused === true && !connection.hasResponse;
@@ -153,19 +157,30 @@ class PendingSubrequest implements UpstreamUser {
 
   responseEnd(): void {
     const connection = this.#connection;
-    this.#connection = null;
-    // A backend that responds early may not have read the body, which it would then take for the next request.
-    if (connection?.out.isCongested === true) connection.destroy();
-    else connection?.release();
+    this.#isUploading = (this.#request.body?.length ?? 0) > 0 && connection?.awaitsSending() === true;
+    if (!this.#isUploading) {
+      this.#connection = null;
+      connection?.release();
+    }
+    if (!this.#isUploading || isRefusal(this.#status)) this.#resolve();
+  }
+
+  upstreamDrain(): void {
+    if (!this.#isUploading || this.#connection?.awaitsSending() !== false) return;
+    // A backend that responds early may ignore the body, which it would then take for the next request.
+    this.#connection.finish();
+    this.#resolve();
+  }
+
+  #resolve(): void {
     this.#release();
     this.#outcome.resolve({ status: this.#status, headers: this.#headers, body: Buffer.concat(this.#body.buffers()) });
   }
 
-  // No upgrade is offered, and the request is written at once, so these events need no handling.
+  // No upgrade is offered, and the response is collected, so these events need no handling.
   interimResponse(): void {}
   responseFlush(): void {}
   switchedProtocols(): void {}
-  upstreamDrain(): void {}
 
   #reconnect(error: HttpError): void {
     if (this.#hasReconnected) return this.#fail(error, OUTCOME.failed);
@@ -193,6 +208,7 @@ class PendingSubrequest implements UpstreamUser {
 
   /** A filter's timeout includes the time in the queue, which clients control, so only the pool's may eject a backend. */
   #timeOut(): void {
+    if (this.#isUploading) return this.#resolve();
     const responseTimeoutMs = this.#selector.pool?.spec.upstream.responseTimeoutMs ?? 0;
     const isOverdue = responseTimeoutMs > 0 && this.#context.nowMs() - this.#sentMs >= responseTimeoutMs;
     if (isOverdue) this.#record(OUTCOME.failed);

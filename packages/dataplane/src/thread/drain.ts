@@ -6,6 +6,7 @@ import type { DataplaneContext } from '../base/context.ts';
 import type { Timer } from '../base/timers.ts';
 import { DRAIN_CLOSE_IDLE_RATIO } from '../listeners/limits.ts';
 import type { ListenerSet } from '../listeners/listener-set.ts';
+import { engineOf } from '../request/engine.ts';
 
 /** How often a drain checks whether all connections have closed. */
 const DRAIN_CHECK_MS = 50;
@@ -37,12 +38,15 @@ export class Drain {
     this.active = true;
     this.#onStopped = onStopped;
     const { timers } = this.#context;
+    const engine = engineOf(this.#context);
     const check: Timer = timers.after(0, () => {
-      if (this.#listeners.isDrained()) this.#finish(0);
+      if (this.#listeners.isDrained() && engine.uploadsCount === 0) this.#finish(0);
       else timers.restart(check, DRAIN_CHECK_MS);
     });
     const idle = timers.after(deadlineMs * DRAIN_CLOSE_IDLE_RATIO, () => this.#listeners.closeConnections());
-    const deadline = timers.after(deadlineMs, () => this.#finish(this.#listeners.destroyConnections()));
+    // An upload may still have its client connection, so a sum could count it twice.
+    const cut = (): number => Math.max(engine.uploadsCount, this.#listeners.destroyConnections());
+    const deadline = timers.after(deadlineMs, () => this.#finish(cut()));
     this.#timers = [check, idle, deadline];
   }
 

@@ -13,16 +13,16 @@ import { parseResponse } from '../http1/parse-response.ts';
 import { SocketWriter } from '../http1/socket-writer.ts';
 import { DELIVERY_POLL_MAX_MS, HEAD_MAX_BYTES, INTERIM_MAX_COUNT } from '../limits.ts';
 import { ERROR, type HttpError } from '../message/errors.ts';
-import { NO_FIELDS } from '../message/field.ts';
+import { type Field, NO_FIELDS } from '../message/field.ts';
 import type { ResponseHead } from '../message/head.ts';
 import { wasOffered } from '../message/upgrade.ts';
 import { ackedNothingSince } from '../wire/delivery.ts';
 import { keepReadingOnWriteError } from '../wire/keep-reading.ts';
 import { NativeWire } from '../wire/native-wire.ts';
 import type { Wire } from '../wire/wire.ts';
-import type { BodyFraming, UpstreamHandle, UpstreamUser } from './user.ts';
+import { type BodyFraming, framingOf, type UpstreamHandle, type UpstreamUser } from './user.ts';
 
-const STATE = { connecting: 0, idle: 1, head: 2, body: 3, tunnel: 4, closed: 5 } as const;
+const STATE = { connecting: 0, idle: 1, head: 2, body: 3, responded: 4, tunnel: 5, closed: 6 } as const;
 
 /** The pool that owns a connection. */
 export interface ConnectionOwner {
@@ -118,6 +118,14 @@ export class UpstreamConnection implements UpstreamHandle {
 
   get isUnread(): boolean {
     return this.#closedBeforeDelivery || this.out.writtenBytes === this.#bytesBefore;
+  }
+
+  awaitsSending(): boolean {
+    this.out.writeFlushed();
+    if (this.out.isDelivered) return false;
+    // A Node.js socket emits `drain` only if its queue was long.
+    if (!(this.socket instanceof NativeWire)) this.socket.write(Buffer.alloc(0), () => this.#user?.upstreamDrain());
+    return true;
   }
 
   awaitsDelivery(): boolean {
@@ -254,7 +262,7 @@ export class UpstreamConnection implements UpstreamHandle {
 
   spliced(length: number): void {
     this.#user?.spliced?.(length);
-    if (this.#state === STATE.body && (this.#bodyLeft -= length) === 0) this.#user?.responseEnd(NO_FIELDS);
+    if (this.#state === STATE.body && (this.#bodyLeft -= length) === 0) this.#endResponse(NO_FIELDS);
   }
 
   #readHead(chunk: Buffer, length: number): void {
@@ -335,7 +343,12 @@ export class UpstreamConnection implements UpstreamHandle {
     if (!done) return;
     // Extra bytes after the response make the connection unsafe to reuse.
     if (offset < length) this.#reusable = false;
-    user.responseEnd(parseTrailers(trailers));
+    this.#endResponse(parseTrailers(trailers));
+  }
+
+  #endResponse(trailers: readonly Field[] | null): void {
+    if (this.#state === STATE.body) this.#state = STATE.responded;
+    this.#user?.responseEnd(trailers);
   }
 
   #onEnd(): void {
@@ -343,8 +356,11 @@ export class UpstreamConnection implements UpstreamHandle {
       this.#user?.tunnel?.backendEnd();
     } else if (this.#state === STATE.body && this.#framing === 'close') {
       const user = this.#user;
-      user?.responseEnd(NO_FIELDS);
+      this.#endResponse(NO_FIELDS);
       user?.responseFlush();
+    } else if (this.#state === STATE.responded) {
+      // The backend may still read the request body. If it does not, a write fails.
+      this.#reusable = false;
     } else {
       this.#closedBeforeDelivery = this.#isDeliveryUnconfirmed;
       this.#lost();
@@ -377,10 +393,4 @@ export class UpstreamConnection implements UpstreamHandle {
     this.#close();
     user?.connectFailed(error);
   }
-}
-
-function framingOf(head: ResponseHead, method: string): BodyFraming {
-  if (method === 'HEAD' || head.status === 204 || head.status === 304) return 'none';
-  if (head.chunked) return 'chunked';
-  return head.contentLength >= 0 ? 'length' : 'close';
 }

@@ -124,6 +124,14 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
     return false;
   }
 
+  awaitsSending(): boolean {
+    const stream = this.#stream;
+    if (stream === null || stream.localEnded) return false;
+    // The stream can close in the middle of a call from the user.
+    stream.onClose = () => queueMicrotask(() => this.drained());
+    return true;
+  }
+
   release(): void {
     this.#detachUser();
     const stream = this.#stream;

@@ -14,6 +14,12 @@ import type { RequestPath } from './queue-lengths.ts';
 /** How the body of a response ends (RFC 9112 §6.3). */
 export type BodyFraming = 'none' | 'length' | 'chunked' | 'close';
 
+export function framingOf(head: ResponseHead, method: string): BodyFraming {
+  if (method === 'HEAD' || head.status === 204 || head.status === 304) return 'none';
+  if (head.chunked) return 'chunked';
+  return head.contentLength >= 0 ? 'length' : 'close';
+}
+
 /** An HTTP/1.1 connection or HTTP/2 stream to a backend, as seen by its user. */
 export interface UpstreamHandle {
   readonly out: RequestOutput;
@@ -35,6 +41,8 @@ export interface UpstreamHandle {
    * have closed the connection. `upstreamDrain` is then called once the outcome is known.
    */
   awaitsDelivery(): boolean;
+  /** Returns true if a part of the request is still queued in this process. `upstreamDrain` or a failure then follows. */
+  awaitsSending(): boolean;
   /** Returns the connection to the pool after the whole response has been read. */
   release(): void;
   /** Like {@link release}, but reserves the connection for the same client. */
@@ -95,7 +103,7 @@ export interface UpstreamUser extends BodySink {
   connectFailed(error: HttpError): void;
   /** Called if the request was not processed (RFC 9113 §8.7). */
   requestRefused(error: HttpError, refusal: Refusal): void;
-  /** Called if the connection fails before the response is complete. `headSeen` is true if the head had arrived. */
+  /** Called if the connection fails before it is released. `headSeen` is true if the head had arrived. */
   responseFailed(error: HttpError, headSeen: boolean): void;
   interimResponse(head: ResponseHead): void;
   /**
