@@ -25,6 +25,7 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
   #headSinceMs = 0;
   /** The output that waited for the client at the last check of the timeouts. */
   #backlogBytes = 0;
+  #turnsCount = 0;
   /** Set while new requests are deferred. */
   #deferral: Timer | null = null;
   /** Shared by all streams. For HTTP/2 it is only a cache, which an idle connection drops. */
@@ -34,7 +35,7 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
     super(accepted);
     const { socket, context } = accepted;
     this.#idleSinceMs = context.timers.nowMs;
-    this.#session = new Http2Session(socket, 'server', { owner: this, nowMs: context.nowMs });
+    this.#session = new Http2Session(socket, 'server', { owner: this, nowMs: context.nowMs, memory: context.memory });
     this.#watch = context.timers.after(this.#watchMs(), () => this.#check());
     receive(socket, this);
     // Treat the client's FIN as the end of the whole connection, which cancels its open streams.
@@ -132,8 +133,6 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
 
   goingAway(): void {}
 
-  pong(): void {}
-
   ended(code: number): void {
     if (code === CODE.enhanceYourCalm) this.stats.error('http2-flood');
     else if (code !== CODE.noError) this.stats.error('http2-protocol-error');
@@ -167,7 +166,8 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
     const session = this.#session;
     const previousBytes = this.#backlogBytes;
     this.#backlogBytes = this.accepted.socket.writableLength > 0 ? backlogBytes(this.accepted.socket) : 0;
-    const hasRead = this.#backlogBytes < previousBytes;
+    const hasRead = this.#backlogBytes < previousBytes || session.scheduler.turnsCount > this.#turnsCount;
+    this.#turnsCount = session.scheduler.turnsCount;
     for (const { user, isClosed } of session.streams.all())
       if (!isClosed && user instanceof ServerStream) user.checkTimeouts(nowMs, hasRead);
     const { headerMs, idleMs } = this.listener().spec.timeouts;

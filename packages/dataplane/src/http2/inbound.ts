@@ -11,6 +11,7 @@ import { CONNECTION_WINDOW_BYTES } from './limits.ts';
 import type { OpenStreams } from './open-streams.ts';
 import type { Outbound } from './outbound.ts';
 import { CODE, FLAG, FRAME, STREAM_ID_MAX, WINDOW_MAX_BYTES } from './protocol.ts';
+import type { SendScheduler } from './send-scheduler.ts';
 import type { PeerSettings, Role } from './settings.ts';
 import type { Http2Stream } from './stream.ts';
 
@@ -22,6 +23,7 @@ export interface FrameHost {
   readonly role: Role;
   readonly limiter: FloodLimiter;
   readonly out: Outbound;
+  readonly scheduler: SendScheduler;
   readonly peer: PeerSettings;
   readonly streams: OpenStreams<Http2Stream>;
   readonly closedStreams: ClosedStreams;
@@ -35,7 +37,7 @@ export interface FrameHost {
   streamError(stream: Http2Stream, code: number): void;
   /** Closes the connection with an error code. */
   fail(code: number): void;
-  resumeWaiting(): void;
+  settingsAcknowledged(): void;
   settingsReceived(): void;
   pong(): void;
   /** Called on GOAWAY. The peer accepts no new streams and has not processed those after `lastStreamId`. */
@@ -235,8 +237,11 @@ export class Inbound implements FrameSink {
   }
 
   #settings(flags: number, buffer: Buffer, start: number, end: number): number {
-    if ((flags & FLAG.ack) !== 0) return end === start ? OK : CODE.frameSizeError;
     const session = this.#session;
+    if ((flags & FLAG.ack) !== 0) {
+      session.settingsAcknowledged();
+      return end === start ? OK : CODE.frameSizeError;
+    }
     if (!session.limiter.control()) return CODE.enhanceYourCalm;
     this.#hasSettings = true;
     const before = session.peer.initialWindowBytes;
@@ -261,7 +266,7 @@ export class Inbound implements FrameSink {
       if (bytes === 0) return CODE.protocolError;
       session.out.windowBytes += bytes;
       if (session.out.windowBytes > WINDOW_MAX_BYTES) return CODE.flowControlError;
-      session.resumeWaiting();
+      session.scheduler.resume();
       return OK;
     }
     const stream = session.streams.get(streamId);

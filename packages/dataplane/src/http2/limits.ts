@@ -2,11 +2,15 @@
 
 /** The largest frame accepted or sent. This is the protocol default, so it is not advertised. */
 export const FRAME_MAX_BYTES = 16_384;
-/** The receive window of a stream: how much a peer may send before we have forwarded it. */
+/** The initial receive window of a stream: how much a peer may send before we have forwarded it. */
 export const STREAM_WINDOW_BYTES = 131_072;
+/** The size to which the receive window of a stream can grow. */
+export const STREAM_WINDOW_MAX_BYTES = 8_388_608;
+/** The total growth of the stream windows of a client connection, so that it cannot take the whole memory budget. */
+export const CLIENT_WINDOW_GROWTH_MAX_BYTES = 8_388_608;
 /** The receive window of a connection. It is replenished on arrival, so that one stream cannot block the others. */
-export const CONNECTION_WINDOW_BYTES = 1_048_576;
-/** Together with the stream window, this limits the buffered input of a connection to 16 MiB. */
+export const CONNECTION_WINDOW_BYTES = 33_554_432;
+/** With stream windows of the initial size, this limits the buffered input of a connection to 16 MiB. */
 export const CONCURRENT_STREAMS_MAX_COUNT = 128;
 /** How many closed streams are remembered in order to handle late frames. */
 export const CLOSED_STREAMS_COUNT = 128;
@@ -57,5 +61,5 @@ export const RESET_PER_SECOND_COUNT = 50;
 export const GOAWAY_NOTICE_MS = 1_000;
 /** How often a connection checks its timeouts. */
 export const WATCH_MS = 1_000;
-/** A backend that left a request unanswered must acknowledge a PING within this time, or its connection is closed. */
+/** A backend that left a request unanswered must acknowledge a PING within this time, or its connection is replaced. */
 export const PROBE_TIMEOUT_MS = 2_000;

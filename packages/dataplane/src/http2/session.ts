@@ -13,12 +13,19 @@ import { FloodLimiter } from './flood-limiter.ts';
 import { FrameReader } from './frame-reader.ts';
 import { GracefulClose } from './graceful-close.ts';
 import { type FrameHost, Inbound } from './inbound.ts';
-import { CONNECTION_WINDOW_BYTES, GOAWAY_NOTICE_MS, OUTPUT_MAX_BYTES } from './limits.ts';
+import {
+  CLIENT_WINDOW_GROWTH_MAX_BYTES,
+  CONNECTION_WINDOW_BYTES,
+  GOAWAY_NOTICE_MS,
+  OUTPUT_MAX_BYTES,
+} from './limits.ts';
 import { OpenStreams } from './open-streams.ts';
 import { Outbound } from './outbound.ts';
 import { CODE, PREFACE, STREAM_ID_MAX, WINDOW_DEFAULT_BYTES } from './protocol.ts';
+import { SendScheduler } from './send-scheduler.ts';
 import { PeerSettings, type Role } from './settings.ts';
 import { Http2Stream, type StreamHost, type StreamUser } from './stream.ts';
+import type { WindowMemory } from './window-tuner.ts';
 
 /** How long a peer has to read a GOAWAY with an error before the socket is destroyed. */
 const LINGER_MS = 1_000;
@@ -32,9 +39,14 @@ export interface SessionOwner {
   released(stream: Http2Stream): void;
   /** Called when the peer sends GOAWAY. */
   goingAway(): void;
-  pong(): void;
   /** Called after the connection and all its streams have ended. `code` is the error that we detected, or 0. */
   ended(code: number): void;
+}
+
+export interface SessionOptions {
+  readonly owner: SessionOwner;
+  readonly nowMs: () => number;
+  readonly memory: WindowMemory;
 }
 
 export class Http2Session implements FrameHost, StreamHost {
@@ -50,7 +62,7 @@ export class Http2Session implements FrameHost, StreamHost {
   readonly #inbound = new Inbound(this);
   readonly #reader = new FrameReader(this.#inbound);
   readonly #touched: Http2Stream[] = [];
-  #waiting: Http2Stream[] = [];
+  readonly scheduler: SendScheduler = new SendScheduler(this);
   #prefaceLeft: string;
   /** The ID of the last stream that we processed, and of the last one that the peer opened. */
   #lastPeerId = 0;
@@ -62,22 +74,30 @@ export class Http2Session implements FrameHost, StreamHost {
   #receivedGoaway = false;
   #isEnded = false;
   #closing: GracefulClose | null = null;
-  readonly #nowMs: () => number;
+  readonly nowMs: () => number;
+  readonly memory: WindowMemory;
+  /** The time until the peer acknowledged our SETTINGS. PINGs are not used, because gRPC servers limit them. */
+  roundTripMs = 0;
+  growthLeftBytes: number;
+  #startedMs = 0;
 
-  constructor(socket: Wire, role: Role, options: { readonly owner: SessionOwner; readonly nowMs: () => number }) {
+  constructor(socket: Wire, role: Role, options: SessionOptions) {
     this.role = role;
     this.socket = socket;
     this.#owner = options.owner;
-    this.#nowMs = options.nowMs;
+    this.nowMs = options.nowMs;
+    this.memory = options.memory;
+    this.growthLeftBytes = role === 'server' ? CLIENT_WINDOW_GROWTH_MAX_BYTES : Infinity;
     this.limiter = new FloodLimiter(options.nowMs);
     this.out = new Outbound(socket);
     this.#prefaceLeft = role === 'server' ? PREFACE : '';
-    socket.on('drain', () => this.resumeWaiting());
+    socket.on('drain', () => this.scheduler.resume());
   }
 
   /** Sends the preface and initial settings. A client's socket must be connected. */
   start(maxHeaderBytes = HEAD_MAX_BYTES): void {
     this.maxHeaderBytes = maxHeaderBytes;
+    this.#startedMs = this.nowMs();
     this.out.sendPreface(this.role, maxHeaderBytes);
     this.out.window(0, CONNECTION_WINDOW_BYTES - WINDOW_DEFAULT_BYTES);
   }
@@ -130,7 +150,6 @@ export class Http2Session implements FrameHost, StreamHost {
     return isOurs ? streamId >= this.#nextId || this.role === 'server' : streamId > this.#lastOpenedId;
   }
 
-  /** Sends a PING. The owner's `pong` is called when it is acknowledged. */
   ping(): void {
     if (!this.#isEnded) this.out.ping();
   }
@@ -184,7 +203,7 @@ export class Http2Session implements FrameHost, StreamHost {
     this.out.flush();
     if (this.socket.destroyed) return;
     this.socket.end();
-    if (code === CODE.noError) this.#closing = new GracefulClose(this.socket, this.#nowMs);
+    if (code === CODE.noError) this.#closing = new GracefulClose(this.socket, this.nowMs);
     else setTimeout(() => this.socket.destroy(), LINGER_MS).unref();
   }
 
@@ -193,7 +212,6 @@ export class Http2Session implements FrameHost, StreamHost {
     this.#isEnded = true;
     for (const stream of this.streams.all()) stream.lost(CODE.cancel, false);
     this.streams.clear();
-    this.#waiting = [];
     this.#owner.ended(code);
   }
 
@@ -235,9 +253,12 @@ export class Http2Session implements FrameHost, StreamHost {
     this.#owner.settingsReceived();
   }
 
+  settingsAcknowledged(): void {
+    this.roundTripMs ||= this.nowMs() - this.#startedMs;
+  }
+
   pong(): void {
     if (this.role === 'server' && this.#isClosing) this.#sendFinalGoaway();
-    else this.#owner.pong();
   }
 
   goingAway(lastStreamId: number, code: number): void {
@@ -266,8 +287,8 @@ export class Http2Session implements FrameHost, StreamHost {
     this.out.headers(streamId, fields, endStream);
   }
 
-  roomFor(wanted: number): number {
-    return this.out.room(wanted);
+  roomFor(wanted: number, stream: Http2Stream): number {
+    return this.scheduler.claim(stream, wanted);
   }
 
   sendData(streamId: number, span: { buffer: Buffer; start: number; end: number }, endStream: boolean): void {
@@ -286,26 +307,9 @@ export class Http2Session implements FrameHost, StreamHost {
     this.out.window(streamId, bytes);
   }
 
-  wait(stream: Http2Stream): void {
-    if (stream.isWaiting) return;
-    stream.isWaiting = true;
-    this.#waiting.push(stream);
-  }
-
-  /** Lets the waiting streams send one frame each, round-robin, while the connection has capacity. */
-  resumeWaiting(): void {
-    while (this.#waiting.length > 0 && this.out.room(1) > 0) {
-      const waiting = this.#waiting;
-      this.#waiting = [];
-      for (const stream of waiting) {
-        stream.isWaiting = false;
-        stream.pump(1);
-      }
-    }
-  }
-
   closed(stream: Http2Stream): void {
     if (!this.streams.remove(stream)) return;
+    this.scheduler.closed(stream);
     const byPeer = stream.isResetByPeer ? ENDING.byPeer : ENDING.byUs;
     this.closedStreams.add(stream.id, stream.remoteEnded ? ENDING.complete : byPeer);
     this.#owner.released(stream);

@@ -8,6 +8,7 @@ import type { Field } from '../message/field.ts';
 import type { DecodedField } from './decoded-field.ts';
 import { STREAM_PENDING_BYTES, STREAM_WINDOW_BYTES } from './limits.ts';
 import { CODE } from './protocol.ts';
+import { type TunerHost, WindowTuner } from './window-tuner.ts';
 
 /** Receives the events of a stream. */
 export interface StreamUser {
@@ -26,24 +27,24 @@ export interface StreamUser {
 }
 
 /** The part of the session that its streams use. */
-export interface StreamHost {
+export interface StreamHost extends TunerHost {
   sendHeaders(streamId: number, fields: readonly Field[], endStream: boolean): void;
-  /** Returns how many of the `wanted` bytes can be sent in one DATA frame now. */
-  roomFor(wanted: number): number;
+  /** Returns how many of the `wanted` bytes can be sent in one DATA frame now. After 0, `pump` is called later. */
+  roomFor(wanted: number, stream: Http2Stream): number;
   sendData(streamId: number, span: { buffer: Buffer; start: number; end: number }, endStream: boolean): void;
   sendReset(streamId: number, code: number): void;
   sendWindow(streamId: number, bytes: number): void;
   ping(): void;
   /** Reports that the peer caused a stream error. */
   peerCausedReset(): void;
-  /** Queues a blocked stream. Its `pump` is called when the connection has capacity and it is the stream's turn. */
-  wait(stream: Http2Stream): void;
   /** Reports that the stream has ended in both directions or was reset. */
   closed(stream: Http2Stream): void;
 }
 
 /** A longer queue is joined into one buffer, because one-byte frames would take 100 times their size in memory. */
 const QUEUED_PARTS_MAX_COUNT = 128;
+/** Received parts are joined only up to this size, so that a slow consumer can take them gradually. */
+const HELD_PART_MIN_BYTES = 1_024;
 const EMPTY = Buffer.alloc(0);
 /** The placeholder used until a handler is attached. */
 const NO_USER: StreamUser = { fields() {}, data() {}, ended() {}, flush() {}, reset() {}, drained() {} };
@@ -73,6 +74,8 @@ export class Http2Stream {
   #receiveWindow = STREAM_WINDOW_BYTES;
   /** Bytes consumed since the last WINDOW_UPDATE. */
   #consumed = 0;
+  /** Created with the first WINDOW_UPDATE, which most streams never need. */
+  #tuner: WindowTuner | null = null;
   #pending: Span[] = [];
   #pendingBytes = 0;
   #endRequested = false;
@@ -128,17 +131,14 @@ export class Http2Stream {
     if (trailers !== null && trailers.length > 0) this.#trailers = trailers;
   }
 
-  /** Sends up to `maxFrames` frames, as flow control allows. Borrowed buffers that remain queued are copied. */
-  pump(maxFrames: number = Infinity): void {
-    for (let frames = 0; this.#pending.length > 0 && !this.isClosed; frames++) {
+  /** Sends what flow control and the other streams allow. Borrowed buffers that remain queued are copied. */
+  pump(): void {
+    while (this.#pending.length > 0 && !this.isClosed) {
       const first = this.#pending[0] as Span;
       const wanted = Math.min(first.end - first.start, this.sendWindow);
       if (wanted <= 0) break;
-      const taken = frames < maxFrames ? this.#host.roomFor(wanted) : 0;
-      if (taken === 0) {
-        this.#host.wait(this);
-        break;
-      }
+      const taken = this.#host.roomFor(wanted, this);
+      if (taken === 0) break;
       this.#sendFrom(first, taken);
     }
     if (this.#pending.length === 0) this.#sendEnd();
@@ -201,11 +201,13 @@ export class Http2Stream {
   resetMalformed(): void {
     this.#host.sendReset(this.id, CODE.protocolError);
     this.#close();
+    this.#tuner?.release();
     this.#host.peerCausedReset();
   }
 
   /** Resets the stream without notifying the handler. */
   reset(code: number): void {
+    this.#tuner?.release();
     if (this.isClosed) return;
     this.#host.sendReset(this.id, code);
     this.#close();
@@ -231,8 +233,9 @@ export class Http2Stream {
   }
 
   #hold(part: Buffer): void {
-    if (this.#held.length < QUEUED_PARTS_MAX_COUNT) this.#held.push(Buffer.concat([part]));
-    else this.#held = [Buffer.concat([...this.#held, part])];
+    const held = this.#held;
+    const joins = held.length >= QUEUED_PARTS_MAX_COUNT && (held.at(-1) as Buffer).length < HELD_PART_MIN_BYTES;
+    held.push(Buffer.concat(joins ? [held.pop() as Buffer, part] : [part]));
   }
 
   /** Charges padding to the receive window. Returns false if it exceeds the window. */
@@ -251,8 +254,9 @@ export class Http2Stream {
   #replenishWindow(bytes: number): void {
     this.#consumed += bytes;
     if (this.#consumed < STREAM_WINDOW_BYTES / 2 || this.remoteEnded || this.isClosed) return;
-    this.#host.sendWindow(this.id, this.#consumed);
-    this.#receiveWindow += this.#consumed;
+    const creditBytes = (this.#tuner ??= new WindowTuner(this.#host)).credit(this.#consumed);
+    if (creditBytes > 0) this.#host.sendWindow(this.id, creditBytes);
+    this.#receiveWindow += creditBytes;
     this.#consumed = 0;
   }
 
@@ -268,6 +272,7 @@ export class Http2Stream {
   }
 
   #deliverEnd(fields: DecodedField[] | null, tooLarge: boolean): void {
+    this.#tuner?.release();
     if (fields === null) this.user.ended();
     else this.user.fields(fields, true, tooLarge);
   }
@@ -275,6 +280,7 @@ export class Http2Stream {
   /** Discards the rest of the incoming message, and closes the stream once our side has been sent. */
   abandon(): void {
     this.#isAbandoned = true;
+    this.#tuner?.release();
     this.#held = [];
     this.#heldEnd = null;
     if (this.localEnded && !this.remoteEnded) this.reset(CODE.noError);
@@ -287,6 +293,7 @@ export class Http2Stream {
   linger(onDiscard: (bytes: number) => boolean): void {
     const held = this.#held.reduce((sum, { length }) => sum + length, 0);
     this.#onDiscard = onDiscard;
+    this.#tuner?.release();
     this.#held = [];
     this.#heldEnd = null;
     if (held > 0) this.#discard(held);
@@ -304,9 +311,15 @@ export class Http2Stream {
   resume(): void {
     if (!this.#paused) return;
     this.#paused = false;
+    let batchBytes = 0;
     while (this.#held.length > 0 && !this.#paused) {
       const buffer = this.#held.shift() as Buffer;
       this.#deliver(buffer, 0, buffer.length);
+      batchBytes += buffer.length;
+      if (batchBytes <= STREAM_WINDOW_BYTES || this.#held.length === 0) continue;
+      // A handler notices congestion when it flushes. Otherwise a large window would move into its queue at once.
+      batchBytes = 0;
+      this.user.flush();
     }
     if (this.#held.length === 0) this.#deliverRest();
   }
@@ -323,6 +336,7 @@ export class Http2Stream {
   lost(code: number, unprocessed: boolean): void {
     if (this.isClosed) return;
     this.#close();
+    this.#tuner?.release();
     if (this.deliversAfterReset && !unprocessed) this.#deliverRest();
     this.user.reset(code, unprocessed);
   }

@@ -5,6 +5,7 @@
 import type { UpstreamSpec } from '@flotilla/shared';
 import type { BackendCredentials } from '@flotilla/shared/runtime';
 import type { Timers } from '../base/timers.ts';
+import type { WindowMemory } from '../http2/window-tuner.ts';
 import { NO_WEBSOCKETS_REMEMBERED_MS, UPSTREAM_SWEEP_MS } from '../limits.ts';
 import { Http1Pool } from './http1-pool.ts';
 import { DnsWatch } from './dns-watch.ts';
@@ -39,6 +40,10 @@ export class Http2Pool implements Upstreams, SessionPool, StreamPool {
 
   get timers(): Timers {
     return this.#options.timers;
+  }
+
+  get memory(): WindowMemory {
+    return this.#options.memory;
   }
 
   /** Applies the current settings, and retires all connections if they have changed. Called for every request. */
@@ -81,14 +86,22 @@ export class Http2Pool implements Upstreams, SessionPool, StreamPool {
   assign(stream: UpstreamStream, waited: boolean): void {
     let session = this.#sessions.find((candidate) => candidate.isReady && candidate.hasRoom);
     session ??= this.#sessions.find((candidate) => candidate.hasRoom);
-    if (session === undefined) {
-      const { host, port, access } = this.#options;
-      session = new UpstreamSession(this, { host, port, access, dialer: this.#settings.dialer });
-      this.#sessions.push(session);
-      this.#sweeper.after(UPSTREAM_SWEEP_MS);
-    }
+    session ??= this.#connect();
     stream.session = session;
     session.add(stream, waited);
+  }
+
+  #connect(): UpstreamSession {
+    const { host, port, access } = this.#options;
+    const session = new UpstreamSession(this, { host, port, access, dialer: this.#settings.dialer });
+    this.#sessions.push(session);
+    this.#sweeper.after(UPSTREAM_SWEEP_MS);
+    return session;
+  }
+
+  replace(session: UpstreamSession): void {
+    if (session.takesStreams && this.#sessions.includes(session) && this.#sessions.every(({ isReady }) => isReady))
+      this.#connect();
   }
 
   streamEnded(stream: UpstreamStream): void {
@@ -101,6 +114,7 @@ export class Http2Pool implements Upstreams, SessionPool, StreamPool {
   }
 
   reached(): void {
+    for (const session of this.#sessions.filter(({ isUnresponsive }) => isUnresponsive)) session.retire();
     this.#queue.reached();
   }
 

@@ -27,7 +27,8 @@ export function upstreamPoolOf(backend: Backend, pool: Pool, context: DataplaneC
   // If the protocol has changed, retire the old pool. Its requests in flight finish normally.
   retireUpstream(runtime);
   const record = recordOutcome.bind(null, context, backend);
-  const options = { host: backend.host, port: backend.port, access: context, runtime, timers: context.timers, record };
+  const { timers, memory } = context;
+  const options = { host: backend.host, port: backend.port, access: context, runtime, timers, memory, record };
   const upstreams = new PoolClass(options, spec, tls);
   runtime.upstream = upstreams;
   return upstreams;

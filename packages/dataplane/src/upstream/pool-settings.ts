@@ -5,6 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { UpstreamSpec } from '@flotilla/shared';
 import type { BackendCredentials } from '@flotilla/shared/runtime';
+import type { MemoryBudget } from '../base/memory-budget.ts';
 import type { Timers } from '../base/timers.ts';
 import type { BackendRuntime } from '../routing/table.ts';
 import type { DialTarget } from '../wire/dial-lookup.ts';
@@ -14,6 +15,7 @@ import type { Outcome } from './outcome.ts';
 export interface UpstreamPoolOptions extends DialTarget {
   readonly runtime: BackendRuntime;
   readonly timers: Timers;
+  readonly memory: MemoryBudget;
   readonly record: (outcome: Outcome) => void;
 }
 

@@ -1,6 +1,6 @@
 /**
  * An HTTP/2 connection to a backend. It connects, waits for the backend's SETTINGS, carries as many streams as they
- * allow, and closes if the backend stops responding.
+ * allow, and is replaced if the backend stops responding.
  */
 import type { UpstreamSpec } from '@flotilla/shared';
 import { Roster } from '../base/roster.ts';
@@ -9,7 +9,9 @@ import { ERROR, type HttpError } from '../message/errors.ts';
 import { PROBE_TIMEOUT_MS, UPSTREAM_CANCELS_MAX_COUNT, UPSTREAM_STREAMS_DEFAULT_COUNT } from '../http2/limits.ts';
 import { Http2Session, type SessionOwner } from '../http2/session.ts';
 import type { Http2Stream, StreamUser } from '../http2/stream.ts';
+import type { WindowMemory } from '../http2/window-tuner.ts';
 import { HEAD_CEILING_BYTES } from '../limits.ts';
+import { deliveredBytes } from '../wire/delivery.ts';
 import { negotiatedProtocol } from '../wire/dial-tls.ts';
 import { keepReadingOnWriteError } from '../wire/keep-reading.ts';
 import type { DialTarget } from '../wire/dial-lookup.ts';
@@ -22,12 +24,15 @@ import type { Refusal } from './user.ts';
 
 export interface SessionPool {
   readonly timers: Timers;
+  readonly memory: WindowMemory;
   /** Called when a connection to the backend is established. */
   reached(): void;
   /** Called when connecting to the backend fails. */
   refused(): void;
   /** Assigns a stream to another connection, if the backend's SETTINGS leave no room for it on this one. */
   assign(stream: UpstreamStream, waited: boolean): void;
+  /** Opens another connection, and retires this one if it is still unresponsive when that is ready. */
+  replace(session: UpstreamSession): void;
   sessionClosed(session: UpstreamSession): void;
 }
 
@@ -40,6 +45,8 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
   /** When the connection became idle, by the coarse clock. */
   idleSinceMs: number;
   readonly openedMs: number;
+  /** True if nothing has arrived since a liveness check failed. */
+  isUnresponsive = false;
   readonly #pool: SessionPool;
   readonly #spec: UpstreamSpec;
   readonly #socket: Wire;
@@ -114,6 +121,8 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
     if (!this.takesStreams) return false;
     // A PROXY header identifies one client, so such a connection carries only one request.
     if (this.#spec.proxyProtocol !== 'none') return !this.#isUsed && this.isIdle;
+    // A new request body would have to wait until the backend reads those of other clients.
+    if (this.#session?.scheduler.isWindowLow === true && !this.isIdle) return false;
     const peerCount = this.#session?.peer.maxConcurrentStreams ?? UPSTREAM_STREAMS_DEFAULT_COUNT;
     return this.#streams.count < (this.#isReady ? peerCount : UPSTREAM_STREAMS_DEFAULT_COUNT);
   }
@@ -173,13 +182,17 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
     if (this.#spec.proxyProtocol !== 'none' && this.#spec.tls === null && addresses !== null)
       socket.write(proxyHeader(this.#spec.proxyProtocol, addresses), 'latin1');
     keepReadingOnWriteError(socket);
-    this.#session = new Http2Session(socket, 'client', { owner: this, nowMs: () => performance.now() });
+    const { memory } = this.#pool;
+    this.#session = new Http2Session(socket, 'client', { owner: this, nowMs: () => performance.now(), memory });
     // Listeners share the connection, so each stream applies the limit of its own.
     this.#session.start(HEAD_CEILING_BYTES);
   }
 
   #received(buffer: Buffer, length: number): void {
     this.#lastReceivedMs = this.#pool.timers.nowMs;
+    this.isUnresponsive = false;
+    this.#probe?.cancel();
+    this.#probe = null;
     this.#session?.receive(buffer.subarray(0, length));
   }
 
@@ -225,11 +238,6 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
     this.#receivedGoaway = true;
   }
 
-  pong(): void {
-    this.#probe?.cancel();
-    this.#probe = null;
-  }
-
   ended(): void {
     if (this.#isClosed) return;
     // Open streams have already been notified, and the socket is closing or closed.
@@ -240,24 +248,25 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
     for (const stream of this.#streams.all()) stream.connectFailed(ERROR.connectFailure);
   }
 
-  /** Checks that the backend is still alive, after a request ended without any response. */
+  /**
+   * Checks that the connection still works, after a request ended without any response. The result only decides where
+   * new requests go. The backend may just be busy, so open streams are left to their own timeouts.
+   */
   #checkLiveness(): void {
     const { timers } = this.#pool;
-    const session = this.#session;
-    if (
-      session === null ||
-      this.#isClosed ||
-      this.#probe !== null ||
-      timers.nowMs - this.#lastReceivedMs < PROBE_TIMEOUT_MS / 2
-    )
-      return;
-    if (!this.#mayPing) {
-      // Another PING is not allowed, but opening a new connection tests the backend just as well.
-      this.retire();
-      return;
-    }
+    const isQuiet = timers.nowMs - this.#lastReceivedMs >= PROBE_TIMEOUT_MS / 2;
+    if (!isQuiet || !this.#isReady || !this.takesStreams || this.#probe !== null) return;
+    // If another PING is not allowed, opening a new connection tests the backend just as well.
+    if (!this.#mayPing && this.isIdle) return this.retire();
+    if (this.#mayPing) this.#session?.ping();
     this.#mayPing = false;
-    session.ping();
-    this.#probe = timers.after(PROBE_TIMEOUT_MS, () => this.#lost(ERROR.upstreamTimeout));
+    const beforeBytes = deliveredBytes(this.#socket);
+    this.#probe = timers.after(PROBE_TIMEOUT_MS, () => {
+      this.#probe = null;
+      this.isUnresponsive = true;
+      // The kernel of a busy backend still acknowledges data. Its requests would time out on a new connection.
+      if (deliveredBytes(this.#socket) > beforeBytes) this.#pool.replace(this);
+      else this.retire();
+    });
   }
 }

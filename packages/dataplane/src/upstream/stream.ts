@@ -146,7 +146,9 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   destroy(): void {
     this.#detachUser();
     const stream = this.#stream;
-    if (stream === null || stream.isClosed) return;
+    if (stream === null) return;
+    // A closed stream may still hold its response, which counts toward the memory budget.
+    if (stream.isClosed) return stream.abandon();
     this.#carrier?.cancelled();
     if (!this.#isTunnel || !this.#headSeen) return stream.reset(CODE.cancel);
     stream.resetAfterData(CODE.cancel);
