@@ -4,6 +4,7 @@ export { configuredSnapshot, send, type SendOptions, startApp } from './configur
 export * from './distant-link.ts';
 export * from './http-backend.ts';
 export * from './in-process-proxy.ts';
+export { missingIoReason } from './io.ts';
 export * from './model-pool.ts';
 export * from './model-proxy.ts';
 export * from './proxy-threads.ts';
