@@ -141,9 +141,9 @@ describe('frames from a backend', () => {
   });
 });
 
-describe('HEADERS after an early response that waits for the window', () => {
+describe.each(['reads', 'has left'])('HEADERS after a blocked early response of a backend that %s', (state) => {
   async function blockedClient() {
-    const { backend, port } = await startFixture(() => null);
+    const { backend, port, proxy } = await startFixture(() => null);
     const zeroWindow = Buffer.from([0, 4, 0, 0, 0, 0]);
     const client = await RawHttp2.connect(port, frame(FRAME.settings, 0, 0, zeroWindow));
     closers.push(() => client.close());
@@ -151,7 +151,10 @@ describe('HEADERS after an early response that waits for the window', () => {
     const peer = await backend.peer();
     await peer.contains('\r\n\r\n');
     peer.send(OK_RESPONSE);
-    await peer.toEnd();
+    await waitFor('the response head', () => client.of(FRAME.headers).length > 0);
+    if (state === 'reads') return client;
+    peer.socket.resetAndDestroy();
+    await waitFor('the end of the request', () => proxy.backend('app', 'b1').runtime.inFlight() === 0);
     return client;
   }
 

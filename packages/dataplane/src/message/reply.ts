@@ -85,3 +85,6 @@ export function writeReply(out: ResponseOutput, reply: Reply, keepAlive: boolean
   if (out.framesBodies) out.trailers(NO_FIELDS);
   out.flush();
 }
+
+/** Whether a status means that the request was not carried out. Forms report success with redirects up to 303. */
+export const isRefusal = (status: number): boolean => status > 303;

@@ -7,7 +7,7 @@ import type { Timer } from '../base/timers.ts';
 import { ERROR, type HttpError } from '../message/errors.ts';
 import type { Field } from '../message/field.ts';
 import type { ResponseHead } from '../message/head.ts';
-import { errorReply } from '../message/reply.ts';
+import { errorReply, isRefusal } from '../message/reply.ts';
 import { OUTCOME, type Outcome, recordOutcome } from '../upstream/outcome.ts';
 import { poolQueueOf, upstreamPoolOf } from '../upstream/pool-factory.ts';
 import type { QueuedRequest } from '../upstream/pool-queue.ts';
@@ -26,7 +26,7 @@ import type { BackendSource, ResponseSender, SenderHost } from './response-sende
 import { afterFailure, afterRefusal, afterStale, afterStatus, proofFor } from './retry.ts';
 import { STATE } from './states.ts';
 import { Tunnel } from './tunnel.ts';
-import { isRefusal, isUploading, setBodyWanted, Upload, type UploadHost } from './upload.ts';
+import { isUploading, setBodyWanted, Upload, type UploadHost } from './upload.ts';
 
 /** The pipeline, as its parts see it. */
 export interface AttemptHost extends SenderHost, UploadHost {

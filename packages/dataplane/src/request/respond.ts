@@ -4,7 +4,7 @@ import { ERROR, type HttpError } from '../message/errors.ts';
 import { type Field, FieldName, fieldOf, NO_FIELDS, sectionBytes } from '../message/field.ts';
 import type { ResponseHead } from '../message/head.ts';
 import { FIELD } from '../message/known-fields.ts';
-import { CONNECTION_CLOSE, hasContent, localHead, type Reply, writeReply } from '../message/reply.ts';
+import { CONNECTION_CLOSE, hasContent, isRefusal, localHead, type Reply, writeReply } from '../message/reply.ts';
 import { droppedNames, fieldMask, HOP_BY_HOP, withoutFields } from '../message/select-fields.ts';
 import { areValidTrailers, forwardableTrailers } from '../message/trailers.ts';
 import { upgradeFields } from '../message/upgrade.ts';
@@ -12,7 +12,6 @@ import type { BodyFraming } from '../upstream/user.ts';
 import type { Exchange } from './exchange.ts';
 import { routeEdits } from './route-edits.ts';
 import { STATE } from './states.ts';
-import { isRefusal } from './upload.ts';
 
 const MASK = fieldMask(...HOP_BY_HOP);
 /** RFC 9110 §8.6: no Content-Length in 1xx and 204. */

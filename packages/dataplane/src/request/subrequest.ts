@@ -13,12 +13,12 @@ import { ERROR, type HttpError } from '../message/errors.ts';
 import { CONTENT_LENGTH, HOST_NAME, NO_FIELDS } from '../message/field.ts';
 import type { ResponseHead } from '../message/head.ts';
 import { FIELD } from '../message/known-fields.ts';
+import { isRefusal } from '../message/reply.ts';
 import type { Backend, Pool } from '../routing/table.ts';
 import { OUTCOME, type Outcome, recordOutcome } from '../upstream/outcome.ts';
 import { upstreamPoolOf } from '../upstream/pool-factory.ts';
 import { Selector } from '../upstream/selector.ts';
 import { type Refusal, REUSE_CHECK, type UpstreamHandle, type Upstreams, type UpstreamUser } from '../upstream/user.ts';
-import { isRefusal } from './upload.ts';
 
 const METHOD = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS']);

@@ -4,7 +4,7 @@ import { Agent, request } from 'node:http';
 import { type AddressInfo, createServer } from 'node:net';
 import type { Duplex, Writable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import type { RouteInput } from '@flotilla/shared';
+import type { ListenerInput } from '@flotilla/shared';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { configuredSnapshot, startApp } from '../testing/configured-proxy.ts';
@@ -13,6 +13,9 @@ import { Http2Backend, http2Client } from '../testing/http2-peers.ts';
 import { InProcessProxy } from '../testing/in-process-proxy.ts';
 import { startProxyThreads } from '../testing/proxy-threads.ts';
 import { rawClient } from '../testing/raw-tcp.ts';
+import { scripted, startScripted } from '../testing/scripted-filters.ts';
+
+type RouteInput = NonNullable<ListenerInput['routes']>[number];
 
 /** More than the buffers between a proxy and a backend hold. */
 const LARGE = Buffer.alloc(8_000_000, '#');
@@ -144,6 +147,17 @@ test('delivers a refusal to a client that reads only after sending, although the
       await until('the end of the request', () => inFlight(proxy) === 0);
     }),
   );
+});
+
+test('delivers an accepted body although a filter replaces the response', async () => {
+  const backend = await startEarlyBackend(1);
+  const filters = [scripted({ onResponse: (_, response) => response.replace({ status: 200, body: 'thanks' }) })];
+  const { port, proxy } = await startScripted({ filters }, undefined, { app: backend.port });
+  const client = await post(1, port, 4);
+  expect(await client.status).toBe(200);
+  client.body.end('body');
+  await backend.read(4);
+  await until('the end of the request', () => inFlight(proxy) === 0);
 });
 
 test('delivers the whole copy to a mirror that responds early', async () => {

@@ -29,9 +29,6 @@ interface Attempt {
   takeConnection(): UpstreamHandle | null;
 }
 
-/** Whether a status means that the request was not carried out. Forms report success with redirects up to 303. */
-export const isRefusal = (status: number): boolean => status > 303;
-
 export function setBodyWanted(exchange: Exchange, isWanted: boolean): void {
   exchange.isBodyWanted = isWanted;
 }
