@@ -12,6 +12,7 @@ import { type Case, Cases } from './cases.ts';
 import { withoutFixes } from './fixes.ts';
 import { releasedHpack, TABLE_SIZES } from './hpack.ts';
 import { ProxyUnderTest, type Received, type Setup } from './proxy.ts';
+import { isRepaired } from './repaired.ts';
 
 const { commit } = RELEASES['0.4.0'];
 const CASES_COUNT = Number(process.env['FLOTILLA_TEST_CASES'] ?? rounds(1_500, 30_000));
@@ -99,6 +100,7 @@ describe.skipIf(!hasRelease(commit))('the proxy compared with release 0.4.0', ()
         for (const proxy of proxies) proxy.use(setup);
         for (const end = count + CASES_PER_CONNECTION_COUNT; count < end; count++) {
           const item = cases.next();
+          if (isRepaired(item)) continue;
           describeCase = () => `case ${count} of seed ${TEST_SEED}: ${caseText(item, setup)}\n`;
           const results = await Promise.all(proxies.map((proxy) => proxy.run(item)));
           // After a timeout, the next test uses the nodes.

@@ -18,6 +18,8 @@ const PROTECTED = new Set(
   ),
 );
 
+const FRAMING_TRAILER = /(?<=(?:^|\n)0+(?:;.*)?\r\n(?:.+\r\n)*)(?:content-length|transfer-encoding):.*\r\n/gi;
+
 type Field = readonly [name: string, value: string];
 
 function pairs(raw: readonly string[]): Field[] {
@@ -113,7 +115,7 @@ export function isBeyondReference(text: string): boolean {
  * Normalizes the heads of a response and its interim responses as a proxy must, because the reference would reject them
  * or keep line breaks. Removes whitespace before a colon (RFC 9112 §5.1), ends lines with CRLF (§2.2), unfolds values
  * (§5.2), and merges duplicate lengths (§6.3). Drops Content-Length from a chunked response (§6.1), and both length and
- * coding if the status allows no body.
+ * coding if the status allows no body. Replaces control characters in values, and drops framing fields from trailers.
  */
 export function normalizeResponse(text: string): string {
   const endsWithLf = /^[^\r\n]*\n/.test(text);
@@ -133,9 +135,12 @@ export function normalizeResponse(text: string): string {
       /(?<=\r\n)(content-length:[ \t]*0*(\d+)[ \t]*\r\n)(?=(?:.*\r\n)*?content-length:[ \t]*0*\2[ \t]*\r\n)/gi,
       '',
     );
+  plain = plain.replaceAll(/(?<=\r\n(?!content-length|transfer-encoding)[^:\r\n]+:).*/gi, (value) =>
+    value.replaceAll(/[^\0\t -~\x80-\xff]/g, ' '),
+  );
   if (isInterim || head.startsWith('HTTP/1.1 204'))
     plain = plain.replaceAll(/(?<=\r\n)(?:content-length|transfer-encoding):.*\r\n/gi, '');
   else if (/\r\ntransfer-encoding:[ \t]*chunked[ \t]*\r\n/i.test(plain))
     plain = plain.replaceAll(/(?<=\r\n)content-length:[ \t]*\d+[ \t]*\r\n/gi, '');
-  return plain + (isInterim ? normalizeResponse(rest) : rest);
+  return plain + (isInterim ? normalizeResponse(rest) : rest.replaceAll(FRAMING_TRAILER, ''));
 }

@@ -188,7 +188,10 @@ function framesOf({ fields, body, trailers }: Stream, random: SeededRandom): Buf
 
 const ADDED = /^(x-forwarded-.*|x-real-ip|x-request-id|via|host|transfer-encoding|connection|content-length|cookie)$/;
 
-function isSame({ fields, body }: Stream, got: ParsedRequest): boolean {
+function isSame({ fields: raw, body }: Stream, got: ParsedRequest): boolean {
+  const fields = raw.map(
+    ([name, value]): Field => [name, /^(:|host$)/.test(name) ? value : value.replaceAll(/^[ \t]+|[ \t]+$/g, '')],
+  );
   const of = (name: string): string => fields.find((field) => field[0] === name)?.[1] ?? '';
   const sent = fields.map(([name, value]) => `${name}: ${value}`);
   const cookies = fields.filter(([name]) => name === 'cookie').map(([, value]) => value);

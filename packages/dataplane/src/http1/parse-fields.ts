@@ -8,7 +8,7 @@ import * as syntax from '../message/bytes.ts';
 import { FIELDS_MAX_COUNT, HEAD_MAX_BYTES } from '../limits.ts';
 import { ERROR, type HttpError } from '../message/errors.ts';
 import { Field, fieldOf, NO_FIELDS } from '../message/field.ts';
-import { fieldId } from '../message/known-fields.ts';
+import { FIELD, fieldId } from '../message/known-fields.ts';
 import { headBytes, HeadInput } from './head-input.ts';
 
 /** V8 treats a module's own constants as literals, but loads an imported one at each use, here for every byte. */
@@ -42,7 +42,7 @@ export function needMore(input: HeadInput, position: number): ParseResult {
 /**
  * `lenient` is for responses. It strips whitespace before a colon (RFC 9112 §5.1), unfolds continuation lines (§5.2),
  * and accepts bare LF line endings (§2.2) if the status line uses one. In any other head, a bare LF is treated as
- * header injection.
+ * header injection. Control characters, as in colored error texts, become spaces in fields that the proxy only forwards.
  */
 export function parseFields(input: HeadInput, lenient: boolean): ParseResult {
   const end = readableEnd(input);
@@ -102,6 +102,8 @@ function parseLine(input: HeadInput, end: number, lenient: boolean, bareLf: bool
   const valueStart = at;
   while (at + 4 <= end && isPlainWord(words.getInt32(at, true))) at += 4;
   while (at < end && ((BYTE_CLASS[bytes[at] as number] as number) & VALUE) !== 0) at++;
+  const validEnd = at;
+  if (bytes[at] !== CR && lenient && fieldId(bytes, start, nameEnd) === FIELD.other) at = skipControls(at, end);
   if (at >= end) return needMore(input, start);
   const stop = bytes[at];
   const isBare = stop === LF && bareLf;
@@ -116,13 +118,31 @@ function parseLine(input: HeadInput, end: number, lenient: boolean, bareLf: bool
   if (fields.length >= FIELDS_MAX_COUNT) return fail(input, ERROR.tooManyFields);
   const lineEnd = at + (isBare ? 1 : 2);
   const isPlain =
-    !isBare && colon === nameEnd && valueStart === colon + 2 && valueEnd === at && bytes[colon + 1] === SP;
+    !isBare &&
+    colon === nameEnd &&
+    valueStart === colon + 2 &&
+    valueEnd === at &&
+    validEnd === at &&
+    bytes[colon + 1] === SP;
   if (isPlain && !input.isReplaced)
     fields.push(new Field(fieldId(bytes, start, nameEnd), input.raw, start, colon, lineEnd));
-  else fields.push(fieldOf(bytes.toString('latin1', start, nameEnd), bytes.toString('latin1', valueStart, valueEnd)));
+  else
+    fields.push(
+      fieldOf(
+        bytes.toString('latin1', start, nameEnd),
+        syntax.blankControls(bytes.toString('latin1', valueStart, valueEnd)),
+      ),
+    );
   input.lastLine = start;
   input.position = lineEnd;
   return DONE;
+}
+
+/** Returns the offset of the next NUL, CR or LF. */
+function skipControls(start: number, end: number): number {
+  let at = start;
+  while (at < end && bytes[at] !== 0 && bytes[at] !== CR && bytes[at] !== LF) at++;
+  return at;
 }
 
 /** Returns true if the low seven bits of all four bytes are 0x20 to 0x7e. Such bytes are valid in a value. */

@@ -3,9 +3,11 @@
  * reference to a table entry needs no work. An invalid field is a table entry too, and fails each message that uses it.
  */
 import { isBlank } from '../http1/chunk-extension.ts';
-import { BYTE_CLASS, TOKEN, VALUE } from '../message/bytes.ts';
+import { blankControls, BYTE_CLASS, TOKEN, VALUE } from '../message/bytes.ts';
 import { ERROR, type HttpError } from '../message/errors.ts';
+import { trimBlanks } from '../message/field-lists.ts';
 import { type Field, FieldName, HOST_NAME, retained } from '../message/field.ts';
+import { FIELD } from '../message/known-fields.ts';
 import { H2_ERROR } from './errors.ts';
 import { ENTRY_OVERHEAD_BYTES } from './hpack-table.ts';
 
@@ -47,6 +49,8 @@ const KINDS = new Map<string, number>([
 ]);
 
 const RETAIN_AFTER_COUNT = 8;
+/** Fails a request. A response may use the field, in which the control characters have become spaces. */
+const HAS_CONTROLS: HttpError = { ...ERROR.badHeaderValue };
 
 export interface DecodedName {
   readonly text: string;
@@ -88,7 +92,7 @@ export function decodedName(text: string, classes: number): DecodedName {
 export function decodedField(name: DecodedName, value: string, classes: number): DecodedField {
   const { kind, text, fieldName } = name;
   const sizeBytes = text.length + value.length + ENTRY_OVERHEAD_BYTES;
-  return {
+  const decoded = {
     name,
     kind,
     value,
@@ -98,6 +102,29 @@ export function decodedField(name: DecodedName, value: string, classes: number):
     reuseCount: 0,
     sizeBytes,
   };
+  return decoded.error === ERROR.badHeaderValue ? repaired(decoded) : decoded;
+}
+
+/**
+ * gRPC libraries send values with surrounding white space, which is removed as in HTTP/1.1. The host and the length are
+ * never repaired. The size remains that of the original, because the peer's table counts it.
+ */
+function repaired(decoded: DecodedField): DecodedField {
+  const {
+    kind,
+    name,
+    field: { id },
+  } = decoded;
+  if (id === FIELD.host || id === FIELD.contentLength) return decoded;
+  const printable = id === FIELD.other ? blankControls(decoded.value) : decoded.value;
+  const value = trimBlanks(printable);
+  const classes = classesOf(Buffer.from(value, 'latin1'), 0, value.length);
+  const error = errorOf(kind, value, classes);
+  if (error !== null) return decoded;
+  const field = name.fieldName.with(value);
+  return printable === decoded.value
+    ? { ...decoded, value, classes, error, field }
+    : { ...decoded, error: HAS_CONTROLS, field };
 }
 
 /** Call this for each further use of a field, to make a frequent one cheaper to write. */
@@ -114,13 +141,22 @@ function errorOf(kind: number, value: string, classes: number): HttpError | null
   return isForbidden ? H2_ERROR.connectionField : null;
 }
 
-/** Returns the fields of a header list from an index on, or null if one of them is not a valid regular field. */
-export function regularFields(list: readonly DecodedField[], from = 0): Field[] | null {
+/** Returns the fields of a header list, or null if one of them is not a valid regular field. */
+export function regularFields(list: readonly DecodedField[]): Field[] | null {
+  return list.every(({ error }) => error === null) ? list.map(({ field }) => field) : null;
+}
+
+/**
+ * Returns the regular fields of a response, or null if it is malformed. Applications copy the headers of other messages
+ * into gRPC trailers, so a name that is not allowed there costs only its field, and not the status of the call.
+ */
+export function responseFields(list: readonly DecodedField[], section: 'head' | 'trailers'): Field[] | null {
   const fields: Field[] = [];
-  for (let at = from; at < list.length; at++) {
-    const { error, field } = list[at] as DecodedField;
-    if (error !== null) return null;
-    fields.push(field);
+  for (let at = section === 'head' ? 1 : 0; at < list.length; at++) {
+    const { error, field, kind } = list[at] as DecodedField;
+    if (error === null || error === HAS_CONTROLS) fields.push(field);
+    else if (kind !== KIND.te && (section === 'head' || (kind !== KIND.connectionSpecific && kind !== KIND.invalid)))
+      return null;
   }
   return fields;
 }

@@ -38,8 +38,10 @@ describe('malformed HTTP/2 requests', () => {
     ['LF in a value', getFields(['x-a', '1\nevil: 2'])],
     ['CR in a value', getFields(['x-a', '1\r2'])],
     ['NUL in a value', getFields(['x-a', '1\x002'])],
-    ['a space before a value', getFields(['x-a', ' 1'])],
-    ['a tab after a value', getFields(['x-a', '1\t'])],
+    ['a space before a length', getFields(['content-length', ' 0'])],
+    ['a tab after a host', getFields(['host', 'a\t'])],
+    ['CR LF in a padded value', getFields(['x-a', ' 1\r\nevil: 2 '])],
+    ['a control character in a value', getFields(['x-a', '1\x01'])],
     ['Host and :authority that differ', getFields(['host', 'b'])],
     ['two Hosts', getFields(['host', 'a'], ['host', 'b'])],
     [

@@ -5,7 +5,7 @@ import { ResponseHead } from '../message/head.ts';
 import { FIELD } from '../message/known-fields.ts';
 import { hasContent } from '../message/reply.ts';
 import { checkResponse } from './check-head.ts';
-import { type DecodedField, KIND, regularFields } from './decoded-field.ts';
+import { type DecodedField, KIND, responseFields } from './decoded-field.ts';
 import { acceptValue, WEBSOCKET_UPGRADE } from './websocket-key.ts';
 
 const ZERO_LENGTH = fieldOf('content-length', '0');
@@ -21,7 +21,7 @@ export function statusOf(list: readonly DecodedField[]): number {
 
 export function readResponse(list: readonly DecodedField[], isEmpty: boolean, maxBytes?: number): ResponseHead | null {
   const status = statusOf(list);
-  const fields = regularFields(list, 1);
+  const fields = responseFields(list, 'head');
   if (status < 100 || fields === null) return null;
   const head = new ResponseHead(status, status === 200 ? 'HTTP/1.1 200 \r\n' : `HTTP/1.1 ${status} \r\n`, fields);
   if (isEmpty && hasContent(status) && !head.has(FIELD.contentLength)) fields.push(ZERO_LENGTH);
@@ -30,7 +30,7 @@ export function readResponse(list: readonly DecodedField[], isEmpty: boolean, ma
 
 /** Converts the 200 response to an extended CONNECT into the 101 that an HTTP/1.1 client expects (RFC 8441 §5). */
 export function readSwitching(list: readonly DecodedField[], key: string, maxBytes?: number): ResponseHead | null {
-  const fields = regularFields(list, 1);
+  const fields = responseFields(list, 'head');
   if (fields === null) return null;
   const proof = fieldOf('sec-websocket-accept', acceptValue(key));
   const head = new ResponseHead(101, SWITCHING_LINE, [...WEBSOCKET_UPGRADE, proof, ...fields]);

@@ -61,3 +61,9 @@ export function equalsIgnoreCase(text: string, start: number, end: number, lower
   }
   return true;
 }
+
+/** Replaces control characters by spaces, except for tabs and for NUL, CR and LF, which can end a line or a string. */
+export function blankControls(text: string): string {
+  // oxlint-disable-next-line no-control-regex -- control characters are the subject
+  return text.replaceAll(/[\x01-\x08\x0b\x0c\x0e-\x1f\x7f]/g, ' ');
+}

@@ -4,7 +4,7 @@
  */
 import { ERROR, type HttpError } from './errors.ts';
 import { trimBlanks } from './field-lists.ts';
-import type { Field } from './field.ts';
+import { type Field, fieldOf } from './field.ts';
 import { readConnection, readContentLength, readTransferEncoding, replaceValue } from './framing-fields.ts';
 import type { ResponseHead } from './head.ts';
 import { FIELD } from './known-fields.ts';
@@ -19,7 +19,7 @@ export function applyResponseRules(head: ResponseHead): HttpError | null {
       lengthCount++;
       error = readLength(head, field);
     } else if (id === FIELD.transferEncoding) error = readTransferEncoding(head, field);
-    else if (id === FIELD.connection) error = readConnection(head, field);
+    else if (id === FIELD.connection && readConnection(head, field) !== null) readValidOptions(head, field);
     if (error !== null) return error;
   }
   if (lengthCount > 1) keepFirstLength(head);
@@ -37,6 +37,12 @@ export function applyResponseRules(head: ResponseHead): HttpError | null {
     head.fields = head.fields.filter(({ id }) => id !== FIELD.contentLength);
   }
   return null;
+}
+
+/** A malformed option, such as `Keep Alive`, leaves open whether the backend keeps the connection, so it is not reused. */
+function readValidOptions(head: ResponseHead, { name, value }: Field): void {
+  for (const option of value.split(',')) readConnection(head, fieldOf(name, option));
+  head.connectionClose = true;
 }
 
 /** Accepts repeated lengths, in one line or several, if they are equal. Only the first is forwarded (RFC 9112 §6.3). */

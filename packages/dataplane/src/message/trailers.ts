@@ -23,13 +23,13 @@ const FORBIDDEN_NAMES = ['authorization', 'content-encoding', 'content-type', 'c
  * Response trailers are filtered less. Clients do not act on the other fields, and gRPC servers put arbitrary metadata
  * there.
  */
-const FORBIDDEN_IN_RESPONSE = fieldMask(...HOP_BY_HOP, FIELD.trailer);
+const FORBIDDEN_IN_RESPONSE = fieldMask(...HOP_BY_HOP, FIELD.trailer, FIELD.contentLength);
 const FORBIDDEN_NAMES_IN_RESPONSE = FORBIDDEN_NAMES.slice(1);
 
-/** Framing fields make trailers invalid, because some parsers have applied them to the next message. */
-export const areValidTrailers = (trailers: readonly Field[]): boolean =>
+/** Some parsers have applied framing fields in trailers to the next message. They fail a request, and a response loses them. */
+export const areValidTrailers = (trailers: readonly Field[], isResponse = false): boolean =>
   trailers.length <= FIELDS_MAX_COUNT &&
-  trailers.every(({ id }) => id !== FIELD.contentLength && id !== FIELD.transferEncoding);
+  (isResponse || trailers.every(({ id }) => id !== FIELD.contentLength && id !== FIELD.transferEncoding));
 
 /** `dropped` lists the folded names that Connection, the route or a filter removed from the head. */
 export function forwardableTrailers(

@@ -168,7 +168,7 @@ export function writeEnd(exchange: Exchange, trailers: readonly Field[] | null):
   const { out } = client;
   if (exchange.isResponseTooLong(responseBytes)) return ERROR.responseTooLarge;
   if (responseFraming !== 'chunked' && !out.framesBodies) return null;
-  if (trailers === null || !areValidTrailers(trailers)) return ERROR.upstreamInvalid;
+  if (trailers === null || !areValidTrailers(trailers, true)) return ERROR.upstreamInvalid;
   if (responseFraming === 'chunked' && upstreamFraming === 'close') out.text(LAST_CHUNK);
   out.trailers(trailers.length === 0 ? trailers : responseTrailers(exchange, trailers));
   return null;

@@ -4,7 +4,7 @@
  */
 import type { ProxiedAddresses } from '../base/connection.ts';
 import type { RosterItem } from '../base/roster.ts';
-import { type DecodedField, regularFields } from '../http2/decoded-field.ts';
+import { type DecodedField, responseFields } from '../http2/decoded-field.ts';
 import { connectList, requestList } from '../http2/header-lists.ts';
 import { CODE } from '../http2/protocol.ts';
 import { readResponse, readSwitching, statusOf } from '../http2/read-response.ts';
@@ -257,7 +257,7 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   }
 
   #trailers(fields: DecodedField[], endStream: boolean): void {
-    const trailers = endStream && !this.#isTunnel ? regularFields(fields) : null;
+    const trailers = endStream && !this.#isTunnel ? responseFields(fields, 'trailers') : null;
     if (trailers === null || sectionBytes(trailers) > this.#maxHeaderBytes) this.#fail(ERROR.upstreamInvalid);
     else this.#ended(trailers);
   }
