@@ -65,6 +65,15 @@ export function resetOnClose(fd: number): boolean {
   return functions?.setsockopt(fd, SOL_SOCKET, SO_LINGER, LINGER_ZERO, LINGER_ZERO.length) === 0;
 }
 
+const TCP_LINGER2 = 8;
+const NEGATIVE = Buffer.alloc(4, 0xff);
+
+/** Makes the kernel drop a closed socket as soon as the peer has acknowledged its FIN. Other systems keep the default. */
+export function skipTimeWait(fd: number): void {
+  if (functions === undefined) functions = load();
+  functions?.setsockopt(fd, IPPROTO_TCP, TCP_LINGER2, NEGATIVE, NEGATIVE.length);
+}
+
 const readMemory = (fd: number, offset: number): number | null =>
   readOption(fd, SOL_SOCKET, SO_MEMINFO, MEMORY.end) ? value.readUInt32LE(offset) : null;
 

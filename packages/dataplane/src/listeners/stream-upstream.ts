@@ -4,9 +4,10 @@
  */
 import type { LookupFunction } from 'node:net';
 import { backendTlsName, type PoolSpec } from '@flotilla/shared';
+import { isLocalShortage } from '@flotilla/shared/runtime';
 import { type Accepted, proxiedAddresses } from '../base/connection.ts';
 import type { Timer } from '../base/timers.ts';
-import type { HttpError } from '../message/errors.ts';
+import { ERROR, type HttpError } from '../message/errors.ts';
 import type { Backend, BackendRuntime, Pool } from '../routing/table.ts';
 import { credentialsOf } from '../upstream/dial.ts';
 import { OUTCOME, recordOutcome } from '../upstream/outcome.ts';
@@ -30,7 +31,7 @@ export interface Upstream {
   receiver: Receiver | null;
 }
 
-/** `reason` is set if a queue has refused the stream. */
+/** `reason` is set if a queue has refused the stream, or this node had no socket for it. */
 type Done = (upstream: Upstream | null, reason?: string) => void;
 
 const RECONNECT_PAUSE_MS = 200;
@@ -61,6 +62,8 @@ class Connector implements QueuedRequest {
   /** Null until the first round of attempts has failed. */
   #reconnectUntilMs: number | null = null;
   #isCanceled = false;
+  /** True if the last attempt failed because of a shortage on this node. */
+  #hadNoSocket = false;
 
   constructor(accepted: Accepted, selector: Selector, onQueued: () => void, done: Done) {
     this.#accepted = accepted;
@@ -127,7 +130,11 @@ class Connector implements QueuedRequest {
       backend.runtime.end();
       if (!this.#isCanceled) this.#onConnectFailed(upstream, port);
     };
-    socket.on('error', () => socket.destroy());
+    this.#hadNoSocket = false;
+    socket.on('error', (error) => {
+      this.#hadNoSocket ||= isLocalShortage(error);
+      socket.destroy();
+    });
     socket.once('close', failed);
     socket.once(spec.upstream.tls === null ? 'connect' : 'secureConnect', () => {
       timer.cancel();
@@ -144,7 +151,7 @@ class Connector implements QueuedRequest {
     if (port === backend.port) {
       // The repeated attempts of one stream must not eject the backend that it is waiting for.
       const outcome = this.#reconnectUntilMs === null ? OUTCOME.streamConnectFailed : OUTCOME.unreachable;
-      recordOutcome(this.#accepted.context, backend, outcome);
+      if (!this.#hadNoSocket) recordOutcome(this.#accepted.context, backend, outcome);
     } else if (spec.affinity !== null) return this.#done(null);
     this.#retry();
   }
@@ -157,12 +164,13 @@ class Connector implements QueuedRequest {
   #reconnectOrGiveUp(): void {
     const { timers } = this.#accepted.context;
     const { pool, tried } = this.#selector;
+    const reason = this.#hadNoSocket ? ERROR.noSocket.reason : undefined;
     // No backend counts as tried if none was available, or if the pool allows no retries.
-    if (pool === null || tried.length === 0) return this.#done(null);
+    if (pool === null || tried.length === 0) return this.#done(null, reason);
     const { reconnectMs, queueTimeoutMs } = pool.latest.spec.upstream;
     this.#reconnectUntilMs ??= timers.nowMs + Math.min(reconnectMs, queueTimeoutMs);
     const leftMs = this.#reconnectUntilMs - timers.nowMs;
-    if (leftMs <= 0) return this.#done(null);
+    if (leftMs <= 0) return this.#done(null, reason);
     this.#pause = timers.after(Math.min(leftMs, RECONNECT_PAUSE_MS), () => {
       this.#selector.startOver();
       this.attempt();

@@ -212,7 +212,7 @@ export class UdpListener {
         expiry.cancel();
         if (this.#shared.get(key) === shared) this.#shared.delete(key);
         this.#suspect(target, reason);
-        if (reason === 'session-evicted') return;
+        if (reason !== 'backend-unreachable') return;
         // Hosts send only about one ICMP error per second, so on a new socket it stands for all datagrams so far.
         const lostCount = this.#context.nowMs() - openedMs < UDP_ESTABLISHED_MS ? shared.sentCount : 1;
         this.stats.route(shared.target.route).backendFailed(target.backend.pool, lostCount);
@@ -231,7 +231,7 @@ export class UdpListener {
         this.#suspect(target, reason);
         if (session().flow !== flow) return;
         this.stats.error(reason);
-        if (reason !== 'session-evicted') this.#countFailed(flow);
+        if (reason === 'backend-unreachable') this.#countFailed(flow);
         // The client's next datagram starts a new session, which can go to another backend.
         this.#end(session(), reason);
       },

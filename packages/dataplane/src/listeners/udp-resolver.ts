@@ -3,14 +3,15 @@
  * accepts, so the choice avoids those that have recently returned an ICMP error.
  */
 import dns from 'node:dns';
+import { isLocalShortage } from '@flotilla/shared/runtime';
 import type { Timer, Timers } from '../base/timers.ts';
 import { UDP_LOOKUP_CACHE_MS, UDP_UNREACHABLE_MS } from './limits.ts';
 
-/** Resolves with the IPv4 addresses first, and with none if the lookup fails. */
+/** Resolves with the IPv4 addresses first, and with none if the lookup fails. Rejects after a local shortage. */
 const lookUp = (host: string): Promise<string[]> =>
-  new Promise((resolve) => {
+  new Promise((resolve, reject) => {
     dns.lookup(host, { all: true, order: 'ipv4first' }, (error, found) =>
-      resolve(error === null ? found.map(({ address }) => address) : []),
+      isLocalShortage(error) ? reject(error) : resolve(error === null ? found.map(({ address }) => address) : []),
     );
   });
 
@@ -42,9 +43,7 @@ export class UdpResolver {
     this.#unreachable.set(key, { ip, expiry });
   }
 
-  async #lookUp(host: string): Promise<string[]> {
-    const ips = await lookUp(host);
-    this.#timers.after(UDP_LOOKUP_CACHE_MS, () => this.#lookups.delete(host));
-    return ips;
+  #lookUp(host: string): Promise<string[]> {
+    return lookUp(host).finally(() => this.#timers.after(UDP_LOOKUP_CACHE_MS, () => this.#lookups.delete(host)));
   }
 }

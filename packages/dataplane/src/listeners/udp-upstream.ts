@@ -1,5 +1,6 @@
 /** A UDP socket to one backend. It is connected, so that the kernel drops datagrams from other sources. */
 import { isIP } from 'node:net';
+import { isLocalShortage } from '@flotilla/shared/runtime';
 import type { DropReason } from '../metrics/stats-recorder.ts';
 import { type DatagramLink, type LinkEvents, openDatagramLink } from '../wire/datagram-link.ts';
 import { UDP_WAITING_ENTRY_BYTES, UDP_WAITING_MAX_BYTES } from './limits.ts';
@@ -16,8 +17,6 @@ export interface UpstreamUser {
 
 /** Errors that concern one datagram and say nothing about the backend. */
 const DATAGRAM_ERRORS = new Set(['EMSGSIZE', 'ENOBUFS', 'ENOMEM', 'EPERM', 'ECANCELED']);
-/** The machine has run out of ephemeral ports, descriptors or memory. */
-const RESOURCE_ERRORS = new Set(['EADDRINUSE', 'EAGAIN', 'EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM']);
 
 export class UdpUpstream implements Evictable, LinkEvents {
   readonly #budget: UdpBudget;
@@ -38,7 +37,11 @@ export class UdpUpstream implements Evictable, LinkEvents {
     this.#user = user;
     this.#port = port;
     budget.acquire();
-    if (isIP(host) === 0) void budget.resolver.resolve(host, port).then((ip) => this.#connect((this.#resolvedIp = ip)));
+    if (isIP(host) === 0)
+      void budget.resolver.resolve(host, port).then(
+        (ip) => this.#connect((this.#resolvedIp = ip)),
+        () => this.#fail('no-socket'),
+      );
     else process.nextTick(() => this.#connect(host));
   }
 
@@ -71,8 +74,9 @@ export class UdpUpstream implements Evictable, LinkEvents {
     for (const datagram of this.#takeWaiting()) this.send(datagram);
   }
 
-  notOpened({ code = '' }: NodeJS.ErrnoException): void {
-    if (!RESOURCE_ERRORS.has(code)) return this.#fail('backend-unreachable');
+  notOpened(error: NodeJS.ErrnoException): void {
+    // Unlike TCP, UDP never reports a lack of ports as EADDRNOTAVAIL.
+    if (error.code === 'EADDRNOTAVAIL' || !isLocalShortage(error)) return this.#fail('backend-unreachable');
     const ip = this.#retryIp;
     this.#retryIp = null;
     if (ip !== null && this.#budget.evictOldest(this)) openDatagramLink(ip, this.#port, this);

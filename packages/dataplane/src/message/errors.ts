@@ -64,6 +64,7 @@ export const ERROR = {
   noBackend: httpError(503, 'no-backend'),
   overload: httpError(503, 'overload'),
   bufferFull: httpError(503, 'buffer-full'),
+  noSocket: httpError(503, 'no-socket'),
   queueFull: httpError(503, 'queue-full'),
   queueTimeout: httpError(503, 'queue-timeout'),
   unsupportedUpstream: httpError(502, 'upstream-protocol-unsupported'),

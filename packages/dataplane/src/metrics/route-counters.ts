@@ -96,7 +96,7 @@ export class RouteCounters {
   streamError(reason: string, pool = ''): void {
     this.#count(ERRORS);
     if (ROUTINE_ENDINGS.has(reason)) this.#count(ROUTE_COUNT.clientErrors);
-    else this.blame(pool);
+    else if (reason !== 'no-socket') this.blame(pool);
   }
 
   moveTo(target: Uint32Array, offset: number): void {

@@ -37,7 +37,7 @@ export function log(exchange: Exchange, bytesOut: number): void {
   const durationMs = context.nowMs() - exchange.startedMs;
   const { stats } = client;
   const poolName = pool === null ? '' : pool.spec.name;
-  stats.request(poolName, backend === null ? '' : backend.id, status, durationMs);
+  stats.request(poolName, backend === null || reason === 'no-socket' ? '' : backend.id, status, durationMs);
   if (route !== null) countRequest(exchange, stats.route(route), poolName, durationMs);
   stats.bytesIn += exchange.bytesIn;
   stats.bytesOut += bytesOut;

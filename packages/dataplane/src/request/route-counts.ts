@@ -11,7 +11,7 @@ export function countRequest(exchange: Exchange, counters: RouteCounters, pool: 
   const failure = failureOf(exchange);
   if (failure !== null) counters.note(failure);
   else if (grpcStatus > 0 && status === 200) counters.note('rejected');
-  if (failure !== null || status >= 500) counters.blame(pool);
+  if (failure !== null || (status >= 500 && exchange.reason !== 'no-socket')) counters.blame(pool);
   if (exchange.filters?.hasReplied === true) counters.note('filtered');
 }
 

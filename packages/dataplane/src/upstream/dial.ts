@@ -1,7 +1,7 @@
 /** Opens plain or TLS sockets to a backend, with a PROXY header if the pool is configured for one. */
 import type { LookupFunction } from 'node:net';
 import { backendTlsName, type BackendTls, type UpstreamSpec } from '@flotilla/shared';
-import type { BackendCredentials } from '@flotilla/shared/runtime';
+import { type BackendCredentials, isLocalShortage } from '@flotilla/shared/runtime';
 import type { ProxiedAddresses } from '../base/connection.ts';
 import { ERROR, type HttpError } from '../message/errors.ts';
 import { RESUMPTION_PAUSE_MS } from '../limits.ts';
@@ -114,8 +114,9 @@ export function credentialsOf(tls: BackendTls, certificates: Certificates): Back
   return byClient.getOrInsertComputed(client ?? NONE, () => ({ ca, client }));
 }
 
-/** Classifies an error during connection setup as a connect failure or a TLS failure. */
+/** Classifies an error during connection setup as a shortage of this node, a connect failure or a TLS failure. */
 export function connectError(error: NodeJS.ErrnoException, spec: UpstreamSpec): HttpError {
+  if (isLocalShortage(error)) return ERROR.noSocket;
   // An AggregateError means that connecting failed for all addresses of a host name.
   const isTcp = error.syscall === 'connect' || error.syscall === 'getaddrinfo' || error instanceof AggregateError;
   return spec.tls !== null && !isTcp ? ERROR.tlsFailure : ERROR.connectFailure;

@@ -10,6 +10,8 @@ import type { UpstreamSpec } from '@flotilla/shared';
 import type { BackendCredentials } from '@flotilla/shared/runtime';
 import { ERROR } from '../message/errors.ts';
 import { HTTP10_REMEMBERED_MS, UPSTREAM_IDLE_MAX_COUNT, UPSTREAM_RECENT_MS, UPSTREAM_SWEEP_MS } from '../limits.ts';
+import { freePortOnClose } from '../wire/delivery.ts';
+import type { Wire } from '../wire/wire.ts';
 import { type ConnectionOwner, UpstreamConnection } from './connection.ts';
 import { connectError } from './dial.ts';
 import { DnsWatch } from './dns-watch.ts';
@@ -167,11 +169,13 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
     const { spec, dialer } = this.#settings;
     const queue = this.#queue;
     const addresses = spec.proxyProtocol === 'none' ? null : user.proxiedAddresses();
-    const socket = dialer.dial(this.#options, {
+    const socket: Wire = dialer.dial(this.#options, {
       // These closures live as long as the connection, so they must not refer to its first user.
       addresses: () => addresses,
       connected() {
         timeout.cancel();
+        // Some traffic needs a connection per request, and TIME_WAIT would limit it to about 470 requests per second.
+        freePortOnClose(socket);
         queue.reached();
         if (spec.proxyProtocol !== 'none' && spec.tls === null && addresses !== null)
           connection.out.text(proxyHeader(spec.proxyProtocol, addresses));

@@ -150,7 +150,9 @@ export abstract class Selector implements PickContext {
     // A request that has timed out in a queue is not queued again.
     if (error === ERROR.queueTimeout)
       return this.retry('connect-failure', (other, pool) => other.runtime !== failed?.runtime && !pool.isFull(other));
-    if (error !== ERROR.queueFull) recordOutcome(this.context, failed, OUTCOME.connectFailed);
+    // Each destination has its own supply of ports, so a retry can succeed even if this node had no socket.
+    if (error !== ERROR.queueFull && error !== ERROR.noSocket)
+      recordOutcome(this.context, failed, OUTCOME.connectFailed);
     return this.retry('connect-failure');
   }
 

@@ -42,7 +42,7 @@ function connectToAddress(wire: NativeWire, { host, port }: DialTarget): void {
     socket = TcpSocket.connect(ipSocketAddress(host, port), wire.loop.resources);
   } catch (error) {
     // The caller has not added its listeners yet. The delay also keeps its retries from starving the loop.
-    setImmediate(() => fail(wire, error as Error));
+    setImmediate(() => fail(wire, Object.assign(error as Error, { address: host })));
     return;
   }
   wire.attach(socket, { address: host, port });

@@ -12,6 +12,7 @@ export * from './plugin-files.ts';
 export * from './ports.ts';
 export * from './regex.ts';
 export * from './send-datagram.ts';
+export * from './shortage.ts';
 export * from './socket-address.ts';
 export * from './tcp-exchange.ts';
 export * from './text-file.ts';

@@ -57,6 +57,8 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
     onOpinion: (opinion) => onOpinion?.(opinion),
     ...previousHealth(() => attached),
     onFailure: (pool, id) => failedChecks?.emit('failure', pool, id),
+    onShortage: (detail) =>
+      log.warn({ detail }, 'skipping health checks, because this node lacks ports, file descriptors or memory'),
     onProbe: (pool, seconds) => metrics.probed(pool, seconds),
     onPoolRemoved: (pool) => metrics.forgetProbes(pool),
   });

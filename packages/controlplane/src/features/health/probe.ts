@@ -9,7 +9,13 @@ import { connect as connectTls } from 'node:tls';
 import { hasNativeIo } from '@flotilla/native';
 import { altNamesError } from '@flotilla/native';
 import { backendTlsName, hostText, isSocketPath, targetText } from '@flotilla/shared';
-import { exchangeOverTcp, type SocketAccess, type TcpExchangeEvents, UnixSocket } from '@flotilla/shared/runtime';
+import {
+  exchangeOverTcp,
+  isLocalShortage,
+  type SocketAccess,
+  type TcpExchangeEvents,
+  UnixSocket,
+} from '@flotilla/shared/runtime';
 import { examinesBody } from '@flotilla/shared/schema';
 import { networkErrorText } from '../../rpc/network-error.ts';
 import { PROBE_BODY_MAX_BYTES, PROBE_DETAIL_MAX_BYTES } from '../../limits.ts';
@@ -33,6 +39,9 @@ const canUseNativeIo = hasNativeIo();
 // After an event loop stall, a response may be waiting unread. `setImmediate` lets sockets be read before timing out.
 const timeouts = new Deadlines<Probe>((due) => void setImmediate(() => due.forEach((pending) => pending.expire())));
 
+/** The code of a probe for which this node lacked a port, a descriptor or memory. It shows nothing about the target. */
+export const NO_SOCKET = 'NO_SOCKET';
+
 /** `code` is that of the system error, if one ended the probe. A timeout has ETIMEDOUT. */
 type Done = (result: ProbeResult, code?: string) => void;
 
@@ -52,6 +61,7 @@ export function probe(target: ProbeTarget, done: Done, access?: SocketAccess): (
 class Probe implements Attempt {
   describeTimeout: Attempt['describeTimeout'] = null;
   readonly #startedMs = performance.now();
+  readonly #host: string;
   readonly #timeoutMs: number;
   readonly #deadline: Deadline<Probe>;
   #done: Done | null;
@@ -59,6 +69,7 @@ class Probe implements Attempt {
 
   constructor(target: ProbeTarget, done: Done, access: SocketAccess | undefined) {
     this.#done = done;
+    this.#host = target.host;
     this.#timeoutMs = target.health.timeoutMs;
     this.#deadline = timeouts.add(this, this.#timeoutMs);
     try {
@@ -78,7 +89,8 @@ class Probe implements Attempt {
   }
 
   fail(error: unknown): void {
-    this.settle(false, networkErrorText(error), (error as NodeJS.ErrnoException | null)?.code);
+    const code = isLocalShortage(error, this.#host) ? NO_SOCKET : (error as NodeJS.ErrnoException | null)?.code;
+    this.settle(false, networkErrorText(error), code);
   }
 
   expire(): void {

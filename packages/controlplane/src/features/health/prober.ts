@@ -14,7 +14,7 @@
  */
 import { PROBE_JITTER_RATIO, PROBE_LATE_MS } from '../../limits.ts';
 import { type Deadline, Deadlines } from './deadlines.ts';
-import { probe } from './probe.ts';
+import { NO_SOCKET, probe } from './probe.ts';
 import { ProbeQueue } from './probe-queue.ts';
 import type { ObservationInput } from './state/commands.ts';
 import type { VerdictRow } from './state/tables.ts';
@@ -33,6 +33,8 @@ export interface ProberOptions {
   readonly onProbe?: (pool: string, seconds: number) => void;
   /** Called for each failed probe, even if it changes no opinion. */
   readonly onFailure?: (pool: string, backend: string) => void;
+  /** Called at most once a minute while probes are skipped because this node cannot open sockets. */
+  readonly onShortage?: (detail: string) => void;
   /** Called when a pool has no backends left to probe. */
   readonly onPoolRemoved?: (pool: string) => void;
   /** True if a backend needs `healthyAfter` passes even for its first opinion. `hadFailed` refers to its previous check. */
@@ -83,6 +85,7 @@ const UNREACHABLE_CODES = new Set([
 ]);
 const softIntervalRatio = 0.2;
 const STARTING_RETRY_MS = 200;
+const SHORTAGE_REPORT_MS = 60_000;
 
 export class Prober {
   readonly #options: ProberOptions;
@@ -95,6 +98,7 @@ export class Prober {
     this.#queue.run();
   });
   readonly #unprobed = new Set<TargetState>();
+  #nextShortageReportMs = 0;
 
   constructor(options: ProberOptions) {
     this.#options = options;
@@ -244,6 +248,7 @@ export class Prober {
     entry.cancel = (this.#options.probe ?? probe)(entry.target, (result, code) => {
       entry.cancel = null;
       this.#queue.finished(entry.target.pool);
+      if (code === NO_SOCKET) return this.#skip(entry, result);
       if (performance.now() <= lateMs) {
         this.#recordResult(entry, result, code);
         if (!result.ok) this.#options.onFailure?.(entry.target.pool, entry.target.backend);
@@ -252,6 +257,15 @@ export class Prober {
       this.#restart(entry);
       this.#queue.run();
     });
+  }
+
+  #skip(entry: TargetState, { detail }: ProbeResult): void {
+    // One backend without free ports must not hold up what waits for the first results of all others.
+    this.#unprobed.delete(entry);
+    this.#schedule(entry, entry.target.health.intervalMs);
+    if (performance.now() < this.#nextShortageReportMs) return;
+    this.#nextShortageReportMs = performance.now() + SHORTAGE_REPORT_MS;
+    this.#options.onShortage?.(detail);
   }
 
   #recordResult(entry: TargetState, result: ProbeResult, code = ''): void {

@@ -19,6 +19,10 @@ const REASONS: Readonly<Record<string, Explanation>> = {
     'The node could not buffer the body.',
     'Raise `bufferMaxBytes`, or check `bufferDir`. The log has the cause.',
   ],
+  'no-socket': [
+    'The node had no port, file descriptor or memory for a backend connection.',
+    'Raise the limit of open files, or widen the range of local ports.',
+  ],
   'queue-full': ['Too many requests were waiting for a backend.', MORE_CAPACITY],
   'queue-timeout': ['The request waited for a backend longer than `upstream.queueTimeoutMs`.', MORE_CAPACITY],
   'upstream-connect-failure': ['None of the backends that were tried accepted the connection.', CHECK_NETWORK],
