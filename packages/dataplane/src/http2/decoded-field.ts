@@ -61,6 +61,7 @@ export interface DecodedName {
 export interface DecodedField {
   readonly name: DecodedName;
   readonly kind: number;
+  /** As received. That of `field` may have been repaired. */
   readonly value: string;
   /** The bits of `BYTE_CLASS` that all bytes of the value share, or 0 if white space surrounds it. */
   readonly classes: number;
@@ -119,12 +120,8 @@ function repaired(decoded: DecodedField): DecodedField {
   const printable = id === FIELD.other ? blankControls(decoded.value) : decoded.value;
   const value = trimBlanks(printable);
   const classes = classesOf(Buffer.from(value, 'latin1'), 0, value.length);
-  const error = errorOf(kind, value, classes);
-  if (error !== null) return decoded;
-  const field = name.fieldName.with(value);
-  return printable === decoded.value
-    ? { ...decoded, value, classes, error, field }
-    : { ...decoded, error: HAS_CONTROLS, field };
+  if (errorOf(kind, value, classes) !== null) return decoded;
+  return { ...decoded, error: printable === decoded.value ? null : HAS_CONTROLS, field: name.fieldName.with(value) };
 }
 
 /** Call this for each further use of a field, to make a frequent one cheaper to write. */

@@ -99,8 +99,9 @@ function addFields(fields: Field[], list: readonly DecodedField[], from: number,
     if (error !== null) return error;
     if (kind === KIND.cookie) {
       // RFC 9113 §8.2.3: cookies that were split for compression must be joined for HTTP/1.1.
-      cookies = cookies === '' ? value : cookies + '; ' + value;
-      hasEmptyCookie ||= value === '';
+      const cookie = decoded.classes === 0 ? trimBlanks(value) : value;
+      cookies = cookies === '' ? cookie : cookies + '; ' + cookie;
+      hasEmptyCookie ||= cookie === '';
     } else if (kind === KIND.host) {
       if (host === null) fields.unshift(HOST_NAME.with(value));
       else if (host.value.toLowerCase() !== value.toLowerCase()) return H2_ERROR.authority;
