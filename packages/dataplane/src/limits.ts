@@ -27,6 +27,8 @@ export const COALESCE_MAX_BYTES = 16_384;
 export const SPAN_AS_TEXT_MAX_BYTES = 4_096;
 /** Backpressure threshold: when a Node.js socket has more unsent bytes than this, its source is paused. */
 export const BACKPRESSURE_BYTES = 262_144;
+/** The same while memory is low. Below this size, a Node.js socket would not emit `drain`. */
+export const THROTTLED_BACKPRESSURE_BYTES = 65_536;
 /** The same for a native wire, which queues only if the kernel's buffer is full, and that holds enough. */
 export const NATIVE_BACKPRESSURE_BYTES = 4_096;
 /** The client is paused when more pipelined bytes than this are buffered behind the current request. */

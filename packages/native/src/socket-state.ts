@@ -3,6 +3,8 @@ import { constants } from 'node:os';
 import { libcFunctions } from './libc.ts';
 
 const [SOL_SOCKET, SO_ERROR, SO_LINGER, SO_MEMINFO, IPPROTO_TCP, TCP_INFO, TCP_CLOSE] = [1, 4, 13, 55, 6, 11, 7];
+const [SO_BUF_LOCK, SOCK_RCVBUF_LOCK, TCP_NOTSENT_LOWAT] = [72, 2, 25];
+const RESTRAINED_UNSENT_BYTES = 16_384;
 const [SO_DOMAIN, AF_UNIX] = [39, 1];
 /** Offsets in the kernel's `struct tcp_info`, which are the same on all 64-bit architectures. */
 const INFO = { state: 0, unacked: 24, bytesAcked: 120, notSentBytes: 144, end: 148 } as const;
@@ -72,6 +74,18 @@ const NEGATIVE = Buffer.alloc(4, 0xff);
 export function skipTimeWait(fd: number): void {
   if (functions === undefined) functions = load();
   functions?.setsockopt(fd, IPPROTO_TCP, TCP_LINGER2, NEGATIVE, NEGATIVE.length);
+}
+
+/**
+ * Keeps the receive buffer from growing (since Linux 5.14) and limits unsent data, or restores the defaults. Setting
+ * smaller sizes instead would drop data that the peer was already allowed to send.
+ */
+export function restrainBuffers(fd: number, isRestrained: boolean): void {
+  if (functions === undefined) functions = load();
+  value.writeInt32LE(isRestrained ? SOCK_RCVBUF_LOCK : 0);
+  functions?.setsockopt(fd, SOL_SOCKET, SO_BUF_LOCK, value, 4);
+  value.writeInt32LE(isRestrained ? RESTRAINED_UNSENT_BYTES : 0);
+  functions?.setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, value, 4);
 }
 
 const readMemory = (fd: number, offset: number): number | null =>

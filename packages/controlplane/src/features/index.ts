@@ -17,6 +17,7 @@ import { localPaths } from './local-paths/index.ts';
 import { locks } from './locks/index.ts';
 import { logins } from './logins/index.ts';
 import { membership } from './membership/index.ts';
+import { memory } from './memory/index.ts';
 import { permits } from './permits/index.ts';
 import { plugins } from './plugins/index.ts';
 import { providers } from './providers/index.ts';
@@ -64,4 +65,5 @@ export const FEATURES: readonly Feature[] = [
   commits,
   changeLog,
   upgrades,
+  memory,
 ];

@@ -41,7 +41,7 @@ export interface DataplaneContext {
   /** True while the node is draining, which disables keep-alive and closes idle connections. */
   draining(): boolean;
   random(): number;
-  /** The fraction of new requests to reject because this thread is overloaded. Normally 0. */
+  /** The fraction of new requests to reject because this thread lacks CPU time or memory. Normally 0. */
   shedRatio(): number;
   /** Monotonic time from `performance.now`. Use {@link Timers.nowMs} if coarse time is enough. */
   nowMs(): number;

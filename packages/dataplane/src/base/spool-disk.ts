@@ -4,14 +4,17 @@ import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { BUFFER_DISK_DEFAULT_BYTES, type BufferSettings } from '@flotilla/shared';
+import { MemoryBudget } from './memory-budget.ts';
 
 /** The same thread pool writes the Raft log, so a slow disk must not occupy much of it. */
 const OPERATIONS_MAX_COUNT = 2;
+const THREAD_MEMORY_MAX_BYTES = 33_554_432;
 
 export class SpoolDisk {
   readonly maxBytes: number;
   /** The bytes that this thread's spools have in memory. */
   memoryBytes = 0;
+  readonly #memory: MemoryBudget;
   readonly #directory: string;
   /** Each thread writes only its own element. */
   readonly #usedBytes: Float64Array;
@@ -20,7 +23,8 @@ export class SpoolDisk {
   #nextLane = 0;
 
   /** The supervisors of released versions provide no settings. */
-  constructor(settings?: BufferSettings, threadId = 0) {
+  constructor(settings?: BufferSettings, threadId = 0, memory = new MemoryBudget()) {
+this.#memory = memory;
     this.maxBytes = settings?.maxBytes ?? BUFFER_DISK_DEFAULT_BYTES;
     this.#directory = settings?.directory ?? tmpdir();
     this.#usedBytes = settings?.usedBytes ?? new Float64Array(threadId + 1);
@@ -28,6 +32,11 @@ export class SpoolDisk {
     // The files of a thread that has crashed are gone.
     this.#usedBytes[threadId] = 0;
   }
+
+  /** True while the spools of this thread have too much in memory. */
+get isMemoryTight(): boolean {
+return this.memoryBytes > this.#memory.fit(THREAD_MEMORY_MAX_BYTES);
+}
 
   /** Returns false if the node would then use more than `share` of the space. */
   reserve(bytes: number, share: number): boolean {

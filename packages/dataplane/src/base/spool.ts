@@ -1,11 +1,11 @@
 /** Holds a body: its newest bytes in memory, and the others in a file. It can be read while it grows, and read again. */
 import type { FileHandle } from 'node:fs/promises';
+import { readBytes } from '../wire/throttle.ts';
 import type { SpoolDisk } from './spool-disk.ts';
 
 /** A body goes to disk above this size, or above the lower one while all spools of the thread exceed their limit. */
 const MEMORY_MAX_BYTES = 65_536;
 const MEMORY_UNDER_PRESSURE_MAX_BYTES = 4_096;
-const THREAD_MEMORY_MAX_BYTES = 33_554_432;
 const READ_BYTES = 65_536;
 const EMPTY = Buffer.alloc(0);
 
@@ -44,7 +44,7 @@ export class Spool {
 
   /** True while the source must pause. */
   get isCongested(): boolean {
-    const isTight = this.#disk.memoryBytes > THREAD_MEMORY_MAX_BYTES;
+    const isTight = this.#disk.isMemoryTight;
     return this.error !== null || (this.#writing.length > 0 && (isTight || this.#tailBytes > MEMORY_MAX_BYTES));
   }
 
@@ -112,7 +112,7 @@ export class Spool {
 
   #spill(): void {
     const disk = this.#disk;
-    const maxBytes = disk.memoryBytes > THREAD_MEMORY_MAX_BYTES ? MEMORY_UNDER_PRESSURE_MAX_BYTES : MEMORY_MAX_BYTES;
+    const maxBytes = disk.isMemoryTight ? MEMORY_UNDER_PRESSURE_MAX_BYTES : MEMORY_MAX_BYTES;
     if (this.#tailBytes <= maxBytes || this.#writing.length > 0 || this.error !== null) return;
     if (!disk.reserve(this.#tailBytes, this.#share)) {
       this.error = new Error('the space for buffered bodies is used up; raise the node setting bufferMaxBytes');
@@ -145,7 +145,7 @@ export class Spool {
   async #read(offset: number): Promise<Buffer> {
     const file = await (this.#file as Promise<FileHandle>);
     return this.#disk.run(async () => {
-      const buffer = Buffer.allocUnsafe(Math.min(READ_BYTES, this.#fileBytes - offset));
+      const buffer = Buffer.allocUnsafe(Math.min(readBytes(READ_BYTES), this.#fileBytes - offset));
       const { bytesRead } = await file.read(buffer, 0, buffer.length, offset);
       if (bytesRead === 0) throw new Error('the file of a buffered body was truncated');
       return buffer.subarray(0, bytesRead);

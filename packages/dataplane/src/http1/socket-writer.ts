@@ -10,6 +10,7 @@ import {
   COALESCE_MAX_BYTES,
   NATIVE_BACKPRESSURE_BYTES,
   SPAN_AS_TEXT_MAX_BYTES,
+THROTTLED_BACKPRESSURE_BYTES,
 } from '../limits.ts';
 import type { Field } from '../message/field.ts';
 import type { OutgoingRequest, OutgoingResponse } from '../message/head.ts';
@@ -20,6 +21,7 @@ import { NativeWire } from '../wire/native-wire.ts';
 import { borrow, type Borrower } from '../wire/read-loan.ts';
 import type { Wire } from '../wire/wire.ts';
 import { atEndOfTurn, type TurnWriter } from '../wire/write-turn.ts';
+import { isThrottled } from '../wire/throttle.ts';
 
 const FREE_TRANSFERS_MAX_COUNT = 64;
 const freeTransfers: Buffer[] = [];
@@ -84,7 +86,8 @@ export class SocketWriter implements RequestOutput, ResponseOutput, TurnWriter, 
   }
 
   get isCongested(): boolean {
-    return this.#wire.writableLength > (this.#output === null ? BACKPRESSURE_BYTES : NATIVE_BACKPRESSURE_BYTES);
+if (this.#output !== null) return this.#wire.writableLength > NATIVE_BACKPRESSURE_BYTES;
+return this.#wire.writableLength > (isThrottled() ? THROTTLED_BACKPRESSURE_BYTES : BACKPRESSURE_BYTES);
   }
 
   /** A `drain` event needs a third of the kernel's buffer to be free, which can take a slow reader minutes. */

@@ -187,6 +187,7 @@ export class StreamListener implements ListenerHandle {
     const isProxy = this.#table.trustsProxyProtocol(peerIp);
     if (!isProxy && !this.#admitOrReset(socket, peerIp)) return;
     this.stats.accepted++;
+if (this.#environment.context.memory.pressure === 'refusing') return this.#refuse(socket, 'overload');
     this.#queue.serve();
     const hasSlot = this.#enter();
     const { queueMs = 0 } = spec.timeouts;
@@ -219,8 +220,8 @@ export class StreamListener implements ListenerHandle {
     return this.#environment.admission.enterListener(this.name, this.#table.spec.maxConnections);
   }
 
-  #refuse(socket: Wire): void {
-    this.stats.error('max-connections');
+  #refuse(socket: Wire, reason = 'max-connections'): void {
+    this.stats.error(reason);
     socket.resetAndDestroy();
   }
 

@@ -3,7 +3,8 @@
  * descriptor and an ephemeral port, so clients that use a new source port for each datagram would exhaust both.
  */
 import { openFilesLimit } from '@flotilla/native';
-import { UDP_EVICTABLE_FILES_RATIO, UDP_EVICTABLE_MAX_COUNT, UDP_SOCKETS_FILES_RATIO } from './limits.ts';
+import type { MemoryBudget } from '../base/memory-budget.ts';
+import { UDP_EVICTABLE_FILES_RATIO, UDP_EVICTABLE_MAX_COUNT, UDP_SOCKETS_FILES_RATIO, UDP_WAITING_MAX_BYTES } from './limits.ts';
 import type { ListenerEnvironment } from './stream-listener.ts';
 import { UdpResolver } from './udp-resolver.ts';
 
@@ -24,6 +25,7 @@ export class UdpBudget {
   /** The memory of the datagrams that wait for their sockets to connect. */
   waitingBytes = 0;
   readonly resolver: UdpResolver;
+readonly #memory: MemoryBudget;
   readonly #maxCount: number;
   readonly #evictableMaxCount: number;
   /** The least recently used comes first. */
@@ -32,10 +34,15 @@ export class UdpBudget {
 
   constructor({ admission, context }: ListenerEnvironment) {
     const files = openFilesLimit();
+this.#memory = context.memory;
     this.resolver = new UdpResolver(context.timers);
     this.#maxCount = admission.share(files * UDP_SOCKETS_FILES_RATIO);
     this.#evictableMaxCount = admission.share(Math.min(files * UDP_EVICTABLE_FILES_RATIO, UDP_EVICTABLE_MAX_COUNT));
   }
+
+get mayWait(): boolean {
+return this.waitingBytes < this.#memory.fit(UDP_WAITING_MAX_BYTES);
+}
 
   get isFull(): boolean {
     return this.#count >= this.#maxCount;

@@ -3,7 +3,7 @@ import { isIP } from 'node:net';
 import { isLocalShortage } from '@flotilla/shared/runtime';
 import type { DropReason } from '../metrics/stats-recorder.ts';
 import { type DatagramLink, type LinkEvents, openDatagramLink } from '../wire/datagram-link.ts';
-import { UDP_WAITING_ENTRY_BYTES, UDP_WAITING_MAX_BYTES } from './limits.ts';
+import { UDP_WAITING_ENTRY_BYTES } from './limits.ts';
 import type { Evictable, UdpBudget } from './udp-budget.ts';
 
 export type UpstreamFailure = 'backend-unreachable' | 'no-socket' | 'session-evicted';
@@ -48,7 +48,7 @@ export class UdpUpstream implements Evictable, LinkEvents {
   send(datagram: Buffer): void {
     if (this.#link !== null) {
       if (!this.#link.send(datagram)) this.#user.dropped('send-queue-full', 1);
-    } else if (this.#budget.waitingBytes < UDP_WAITING_MAX_BYTES) {
+    } else if (this.#budget.mayWait) {
       this.#budget.waitingBytes += datagram.length + UDP_WAITING_ENTRY_BYTES;
       this.#waiting.push(datagram);
     } else this.#user.dropped('connect-queue-full', 1);

@@ -37,6 +37,7 @@ export type DropReason =
   | 'no-listener'
   | 'no-route'
   | 'no-socket'
+  | 'overload'
   | 'receive-buffer-full'
   | 'reply-buffer-full'
   | 'send-failed'

@@ -31,7 +31,6 @@ import { createLogger } from '@flotilla/shared/runtime';
 import { SharedPinTable } from '../affinity/shared-pin-table.ts';
 import type { DataplaneContext } from '../base/context.ts';
 import { LimitCounters } from '../base/limit-counters.ts';
-import { MemoryBudget } from '../base/memory-budget.ts';
 import { SpoolDisk } from '../base/spool-disk.ts';
 import { Timers } from '../base/timers.ts';
 import { Traces } from '../base/traces.ts';
@@ -53,6 +52,7 @@ import { AccessLog } from './access-log.ts';
 import { ControlLink } from './control-link.ts';
 import { Drain } from './drain.ts';
 import { LoginRequests } from './login-requests.ts';
+import { MemoryWatch } from './memory-watch.ts';
 import { Overload, type ShedThresholds } from './overload.ts';
 import { protocols } from './protocol-table.ts';
 import { SpanLog } from './span-log.ts';
@@ -68,7 +68,11 @@ class ProxyThread {
   readonly #supervisor: MessagePort;
   readonly #io: ProxyIo;
   readonly #overload: Overload;
-  readonly #timers = new Timers(undefined, (delayMs) => this.#overload.recordDelay(delayMs));
+  readonly #memory: MemoryWatch;
+  readonly #timers = new Timers(undefined, (delayMs) => {
+this.#overload.recordDelay(delayMs);
+this.#memory.check();
+});
   readonly #stats = new StatsRecorder();
   readonly #reporter = new StatsReporter(
     this.#stats,
@@ -108,6 +112,7 @@ class ProxyThread {
     // After an upgrade in place, the supervisor is too old to close the descriptors of a thread that crashes.
     this.#io = selectIo(data.io?.wanted ?? 'node', data.io?.resources);
     this.#overload = new Overload(shed);
+    this.#memory = new MemoryWatch(data.memory, data.threadId);
     this.#supervisor = supervisor;
     this.#log = createLogger({ level: data.logLevel, nodeId: data.nodeId, thread: `proxy-${data.threadId}` });
     this.#link = new ControlLink((message) => this.#guarded(() => this.#fromControl(message)));
@@ -179,8 +184,8 @@ class ProxyThread {
       stats: this.#stats,
       draining: () => this.#drain.active,
       random: Math.random,
-      shedRatio: () => this.#overload.shedRatio,
-      memory: new MemoryBudget(),
+      shedRatio: () => (this.#memory.budget.pressure === 'refusing' ? 1 : this.#overload.shedRatio),
+      memory: this.#memory.budget,
       nowMs: () => performance.now(),
       timers: this.#timers,
       pins: this.#pins,
@@ -194,7 +199,7 @@ class ProxyThread {
       logins: (request) => this.#logins.send(request),
       log: this.#log,
       traces: this.#traces,
-      spoolDisk: new SpoolDisk(this.#data.buffers, this.#data.threadId),
+      spoolDisk: new SpoolDisk(this.#data.buffers, this.#data.threadId, this.#memory.budget),
       ...(this.#spans === null ? {} : { spans: this.#spans }),
       fileRoots: this.#data.fileRoots ?? [],
       socketDirs: this.#data.socketDirs ?? [],
@@ -290,6 +295,9 @@ class ProxyThread {
         return this.#listeners.endKeepAlive(new Set(message.ips));
       case 'client-counts':
         return this.#clientCounts.moveTo(message.memory);
+      case 'memory-reports':
+this.#memory.reports = message.reports;
+return;
       case 'traces':
         this.#traces.replace(message.traces);
         return;

@@ -6,10 +6,12 @@ import { connectWhenAccepted, ipSocketAddress, UnixSocket } from '@flotilla/shar
 import type { DialTarget } from './dial-lookup.ts';
 import { currentLoop, type IoLoop } from './io-loop.ts';
 import { NativeWire } from './native-wire.ts';
+import { isThrottled, readBytes, throttleable } from './throttle.ts';
 import type { DialedWire, Receiver } from './wire.ts';
 
 /** The read buffer shared by all Node.js sockets. */
 const READ_BUFFER = Buffer.allocUnsafeSlow(65_536);
+const nextBuffer = (): Buffer => (isThrottled() ? READ_BUFFER.subarray(0, readBytes(READ_BUFFER.length)) : READ_BUFFER);
 
 /** The wire allows half-open, and emits no `data`. */
 export function dialPlain(target: DialTarget, receiver: Receiver): DialedWire {
@@ -20,8 +22,9 @@ export function dialPlain(target: DialTarget, receiver: Receiver): DialedWire {
       receiver.received(READ_BUFFER, length);
       return true;
     };
-    const options = { allowHalfOpen: true, onread: { buffer: READ_BUFFER, callback } };
-    return isSocketPath(host) ? new UnixSocket(target, options) : connect({ ...target, ...options, noDelay: true });
+    const options = { allowHalfOpen: true, onread: { buffer: nextBuffer, callback } };
+    if (isSocketPath(host)) return new UnixSocket(target, options);
+return throttleable(connect({ ...target, ...options, noDelay: true }));
   }
   return dialNative(loop, target, receiver);
 }

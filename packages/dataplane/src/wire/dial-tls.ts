@@ -25,6 +25,7 @@ import { dialNative, fail } from './dial-plain.ts';
 import { currentLoop } from './io-loop.ts';
 import { keepReadingOnWriteError } from './keep-reading.ts';
 import { NativeWire } from './native-wire.ts';
+import { throttleable } from './throttle.ts';
 import type { DialedWire, Receiver, Wire } from './wire.ts';
 
 const { EAGAIN } = constants.errno;
@@ -44,7 +45,7 @@ let publicContext: TlsClientContext | undefined;
 /** The wire allows half-open. It emits `secureConnect` once the backend is verified, and otherwise `error`. */
 export function dialTls(target: DialTarget, options: TlsOptions, receiver: Receiver): DialedWire {
   const loop = currentLoop();
-  if (loop === null) return dialWithNode(target, options, receiver);
+  if (loop === null) return throttleable(dialWithNode(target, options, receiver));
   const wire = dialNative(loop, target, receiver);
   // These handshakes bypass the queue of `native-handshake.ts`, where a flood of clients would make them time out.
   const step = (): void => {

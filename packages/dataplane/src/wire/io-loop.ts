@@ -28,6 +28,8 @@ const BUSY = { turnsCount: 256, eventsCount: 2_048 } as const;
 
 /** The owner of a socket in the loop. */
 export interface IoHandler {
+  /** Absent unless the handler is a connection. */
+  readonly socket?: TcpSocket | null;
   /** Handles a combination of `POLL` events. Some may be outdated. */
   ready(events: number): void;
   /** Returns the socket if all that these events call for is a small read, which the loop may then do instead. */
@@ -105,6 +107,10 @@ export class IoLoop {
     this.#handlers[slot] = handler;
     this.#serials[slot] = ((this.#serials[slot] as number) + 1) | 0;
   }
+
+connections(): TcpSocket[] {
+return this.#handlers.flatMap((handler) => handler?.socket ?? []);
+}
 
   /** Changes the events of interest. Returns false if the kernel refuses. */
   watch(socket: TcpSocket, before: number, after: number): boolean {

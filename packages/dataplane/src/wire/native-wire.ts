@@ -5,10 +5,11 @@
  * Only a failure to connect emits `error`. Other errors emit `close` with `true`.
  */
 import { constants } from 'node:os';
-import { BATCH_READ_BYTES, type IpEndpoint, POLL, type TcpSocket, type TlsSession } from '@flotilla/native';
+import { BATCH_READ_BYTES, type IpEndpoint, POLL, restrainBuffers, type TcpSocket, type TlsSession } from '@flotilla/native';
 import type { IoHandler, IoLoop } from './io-loop.ts';
 import { NativeOutput } from './native-output.ts';
 import { beginLoan, endLoan } from './read-loan.ts';
+import { isThrottled, readBytes } from './throttle.ts';
 import { WireEmitter } from './wire-emitter.ts';
 import type { Receiver } from './wire.ts';
 
@@ -58,6 +59,7 @@ export class NativeWire extends WireEmitter implements IoHandler {
     this.socket = socket;
     this.#peer = peer;
     this.loop.add(socket, this);
+if (isThrottled()) restrainBuffers(socket.fd, true);
   }
 
   /** Stops reading, and reports these events to `ready` until the next call of this method or `start`. */
@@ -142,10 +144,10 @@ export class NativeWire extends WireEmitter implements IoHandler {
   #read(): void {
     const socket = this.socket as TcpSocket;
     if (this.tls !== null) return this.#readTls(this.tls);
-    if (this.#isBulk && this.#splice(socket)) return;
+    if (this.#isBulk && !isThrottled() && this.#splice(socket)) return;
     // What ends a run of splices is usually the head of a response, whose body can be spliced again.
     const isPrefix = this.#isBulk && this.#wasSpliced;
-    const result = isPrefix ? socket.read(PREFIX_BYTES) : socket.read();
+    const result = socket.read(isPrefix ? PREFIX_BYTES : readBytes(this.loop.input.length));
     this.#handleRead(result, this.loop.input);
     if (!isPrefix || result < PREFIX_BYTES || !this.#wantsRead) return;
     this.#isBulk = true;
@@ -161,7 +163,7 @@ export class NativeWire extends WireEmitter implements IoHandler {
       result = tls.read(length);
       length += Math.max(0, result);
       hasMore = result > 0 && tls.hasPending();
-    } while (hasMore && length + TLS_RECORD_BYTES <= input.length);
+    } while (hasMore && length + TLS_RECORD_BYTES <= readBytes(input.length));
     if (length > 0) this.#deliver(input, length);
     if (result <= 0 && (this.#wantsRead || result < 0)) this.#handleRead(result, input);
     // No event may follow for what OpenSSL has already read, including the peer's close_notify.

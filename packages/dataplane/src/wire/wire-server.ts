@@ -6,6 +6,7 @@ import { acceptDescriptor, descriptorOf, hasFfi, POLL, systemError, TcpSocket } 
 import { bindListeningSocket, canBindNatively, type ListeningAddress, reusePort } from '@flotilla/shared/runtime';
 import { currentLoop, type IoHandler, type IoLoop } from './io-loop.ts';
 import { NativeWire } from './native-wire.ts';
+import { throttleable } from './throttle.ts';
 import type { Wire } from './wire.ts';
 import { reportLater } from './write-turn.ts';
 
@@ -41,7 +42,7 @@ export async function listenForWires(address: ListeningAddress, events: WireServ
   const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
     // Keep an error from crashing the thread before the new owner has added its own handler.
     socket.on('error', () => socket.destroy());
-    events.accepted(socket);
+    events.accepted(throttleable(socket));
   });
   if (bindsNatively && !isBindAddress)
     server.listen({ fd: bindListeningSocket('tcp', address).detach() }, BACKLOG_COUNT);

@@ -145,7 +145,7 @@ export const SETTINGS = {
   },
   proxyThreads: {
     value: 'N',
-    help: 'The number of threads that handle traffic. The default is the number of cores minus one, and at least 1. On macOS it is always 1.',
+    help: 'The number of threads that handle traffic. The default is the number of cores minus one, at most one for each 128 MiB of memory beyond the first 128, and at least 1. On macOS it is always 1.',
   },
   proxyIo: {
     value: 'NAME',

@@ -17,7 +17,7 @@ import {
   parseDurationMs,
   PROXY_IO,
 } from '@flotilla/shared';
-import { readTextFile, reusePort, type TextFile } from '@flotilla/shared/runtime';
+import { readMemory, readTextFile, reusePort, type TextFile } from '@flotilla/shared/runtime';
 import {
   DRAIN_DEFAULT_MS,
   DRAIN_MAX_MS,
@@ -29,6 +29,7 @@ import {
   SNAPSHOT_EVERY_MAX_COUNT,
   SNAPSHOT_EVERY_MIN_COUNT,
 } from '../limits.ts';
+import { defaultProxyThreads } from '../sizing.ts';
 import { isLoopback, parseEndpoint } from './addresses.ts';
 import { readAuthority, readInitialJoinToken } from './authority.ts';
 import { checkTlsFiles } from './certificates.ts';
@@ -155,7 +156,8 @@ function assemble(reader: Reader): Omit<NodeSettings, 'exposedFiles' | 'credenti
 }
 
 function proxyThreads(reader: Reader): number {
-  const wanted = reader.integer('proxyThreads', defaultProxyThreads(), { min: 1, max: PROXY_THREADS_MAX });
+  const fitting = defaultProxyThreads(availableParallelism(), readMemory().limitBytes);
+  const wanted = reader.integer('proxyThreads', fitting, { min: 1, max: PROXY_THREADS_MAX });
   // Several threads need SO_REUSEPORT, because each has its own socket on every port.
   return Math.min(wanted, reusePort ? PROXY_THREADS_MAX : 1);
 }
@@ -185,8 +187,6 @@ function snapshotEvery(reader: Reader): number | null {
   const range = { min: SNAPSHOT_EVERY_MIN_COUNT, max: SNAPSHOT_EVERY_MAX_COUNT };
   return reader.integer('snapshotEvery', SNAPSHOT_EVERY_MAX_COUNT, range);
 }
-
-const defaultProxyThreads = (): number => Math.min(PROXY_THREADS_MAX, Math.max(1, availableParallelism() - 1));
 
 /** Returns the address to advertise for a wildcard listener, which is the host name, or null for any other listener. */
 const reachable = (listen: HostPort): HostPort | null =>

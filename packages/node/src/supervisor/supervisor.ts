@@ -15,23 +15,21 @@ import type {
   ProxyToSupervisor,
   SharedMemory,
 } from '@flotilla/shared';
-import { writeLogLines } from '@flotilla/shared/runtime';
+import { readMemory, writeLogLines } from '@flotilla/shared/runtime';
 import type { Logger } from '@flotilla/shared/runtime';
 import {
   ACCESS_CLOSE_MAX_MS,
   ACCESS_DROPS_WARN_MS,
   CONTROL_CLOSE_MS,
-  CONTROL_HEAP_MAX_MB,
   CONTROL_YOUNG_MAX_MB,
   KUBERNETES_YOUNG_MAX_MB,
-  PROXY_HEAP_MAX_MB,
-  PROXY_YOUNG_MAX_MB,
   STOP_GRACE_MS,
   TERMINATE_MAX_MS,
   WITHDRAW_MAX_MS,
   WITNESS_YOUNG_MAX_MB,
 } from '../limits.ts';
 import type { NodeSettings } from '../settings/index.ts';
+import { controlHeap, proxyHeap } from '../sizing.ts';
 import type { ControlThreadData, Inspection, ToControlThread } from '../threads/index.ts';
 import { AccessFile } from './access-file.ts';
 import { CodeLocation } from './code-location.ts';
@@ -222,7 +220,7 @@ export class Supervisor {
     const worker = new Worker(this.#code.thread('proxy-thread'), {
       name: `proxy-${threadId}`,
       workerData: data,
-      resourceLimits: { maxOldGenerationSizeMb: PROXY_HEAP_MAX_MB, maxYoungGenerationSizeMb: PROXY_YOUNG_MAX_MB },
+      resourceLimits: proxyHeap(readMemory().limitBytes, this.#settings.proxyThreads),
     });
     worker.once('exit', () => releaseResources(io.resources));
     worker.on('message', (message: ProxyToSupervisor) => {
@@ -249,10 +247,7 @@ export class Supervisor {
       name: 'control',
       workerData: data,
       transferList: proxyPorts.map(({ port }) => port),
-      resourceLimits: {
-        maxOldGenerationSizeMb: CONTROL_HEAP_MAX_MB,
-        maxYoungGenerationSizeMb: controlYoungMaxMb(this.#settings),
-      },
+      resourceLimits: controlHeap(readMemory().limitBytes, controlYoungMaxMb(this.#settings)),
     });
     worker.once('exit', () => releaseResources(resources));
     worker.on('message', (message: ControlToSupervisor) => this.#onControl(message, worker));

@@ -5,6 +5,7 @@ export type * from './explain.ts';
 export type * from './filter.ts';
 export type * from './kernel.ts';
 export * from './limit-usage.ts';
+export * from './memory-pressure.ts';
 export type * from './ports.ts';
 export * from './route.ts';
 export * from './routing-update.ts';

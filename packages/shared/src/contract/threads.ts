@@ -10,6 +10,7 @@ import type { AccessRecord } from '../api/index.ts';
 import type { LoginReply, LoginRequest } from '../logins/index.ts';
 import type { HealthOverlay } from './health-overlay.ts';
 import type { LimitUsage } from './limit-usage.ts';
+import type { MemoryReports } from './memory-pressure.ts';
 import type { RoutingUpdate } from './routing-update.ts';
 import type { BackendDelta } from './snapshot.ts';
 import type { TicketSecret } from './ticket-secret.ts';
@@ -153,6 +154,7 @@ export type ControlToProxy =
   | { readonly type: 'moved'; readonly ips: readonly string[] }
   /** Takes the role of `SharedMemory.clientCounts` if the supervisor is too old to provide it. */
   | { readonly type: 'client-counts'; readonly memory: SharedArrayBuffer }
+  | { readonly type: 'memory-reports'; readonly reports: MemoryReports }
   /** Replaces all active traces. */
   | { readonly type: 'traces'; readonly traces: readonly TraceSpec[] }
   /** The reply is null if the node has not loaded its list of members yet. */

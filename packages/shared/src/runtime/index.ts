@@ -8,6 +8,7 @@ export * from './listening-socket.ts';
 export * from './local-paths.ts';
 export * from './log.ts';
 export * from './log-output.ts';
+export * from './memory-gauge.ts';
 export * from './plugin-files.ts';
 export * from './ports.ts';
 export * from './regex.ts';

@@ -1,5 +1,6 @@
 /** Reads a part of an open file as a response body. */
 import { crc32 } from 'node:zlib';
+import { readBytes } from '../../wire/throttle.ts';
 import type { Disk } from './disk.ts';
 import type { OpenFile } from './open.ts';
 import { finishTag, startTag, type Version } from './versions.ts';
@@ -19,7 +20,7 @@ export function closeLater(disk: Disk, { handle }: OpenFile): void {
 
 /** Reads a range of a file into one reused buffer, so each chunk is valid only until the next one is requested. */
 async function* chunksOf(disk: Disk, { handle }: OpenFile, { start, length }: ByteRange): AsyncGenerator<Buffer> {
-  const buffer = Buffer.allocUnsafeSlow(Math.min(length, CHUNK_BYTES));
+  const buffer = Buffer.allocUnsafeSlow(Math.min(length, readBytes(CHUNK_BYTES)));
   for (let doneBytes = 0; doneBytes < length; ) {
     const part = { length: Math.min(buffer.length, length - doneBytes), position: start + doneBytes };
     const { bytesRead } = await disk.run(() => handle.read(buffer, part));

@@ -53,7 +53,7 @@ export class Directory {
     const path = resolve(root);
     this.#context = context;
     this.#shared = threads.getOrInsertComputed(context, () => ({
-      versions: new Versions(),
+      versions: new Versions(context.memory),
       lookups: new Map(),
       disks: new Map(),
       taggings: new Map(),

@@ -1,6 +1,7 @@
 /** Remembers the entity tags of files and the content of small ones, for as long as `stat` reports no change. */
 import { createHash, type Hash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
+import type { MemoryBudget } from '../../base/memory-budget.ts';
 import type { OpenFile } from './open.ts';
 
 const VERSIONS_MAX_COUNT = 16_384;
@@ -36,7 +37,12 @@ export const finishTag = (hash: Hash): string => `"${hash.digest('hex').slice(0,
 export class Versions {
   readonly #byIdentity = new Map<string, Version>();
   readonly #inMemory = new Set<Version>();
+readonly #budget: MemoryBudget;
   #memoryBytes = 0;
+
+constructor(budget: MemoryBudget) {
+this.#budget = budget;
+}
 
   of(stats: BigIntStats): Version {
     const nowMs = Date.now();
@@ -58,7 +64,7 @@ export class Versions {
   async load(version: Version, { handle, stats }: OpenFile): Promise<void> {
     const { sizeBytes } = version;
     if (this.#inMemory.delete(version)) return void this.#inMemory.add(version);
-    if (sizeBytes > CONTENT_MAX_BYTES) return;
+    if (sizeBytes > (this.#budget.pressure === 'none' ? CONTENT_MAX_BYTES : TEXT_MAX_BYTES)) return;
     const bytes = Buffer.allocUnsafeSlow(sizeBytes);
     const { bytesRead } = await handle.read(bytes, 0, sizeBytes, 0);
     if (bytesRead < sizeBytes || identityOf(await handle.stat({ bigint: true })) !== identityOf(stats)) return;
@@ -67,8 +73,9 @@ export class Versions {
     version.content = sizeBytes <= TEXT_MAX_BYTES ? bytes.toString('latin1') : bytes;
     this.#inMemory.add(version);
     this.#memoryBytes += sizeBytes;
+const maxBytes = this.#budget.fit(CONTENTS_TOTAL_MAX_BYTES);
     for (const old of this.#inMemory) {
-      if (this.#memoryBytes <= CONTENTS_TOTAL_MAX_BYTES && this.#inMemory.size <= VERSIONS_MAX_COUNT) break;
+      if (this.#memoryBytes <= maxBytes && this.#inMemory.size <= VERSIONS_MAX_COUNT) break;
       this.#dropContent(old);
     }
   }

@@ -12,6 +12,8 @@ const OUTPUT_BUFFER_BYTES = 32 * KIB;
 export interface Codec {
   /** The size that `compress` handles in about a millisecond. */
   readonly syncMaxBytes: number;
+  /** An estimate for one streamed response: the state of the library, and the input and output that wait. */
+  readonly memoryBytes: number;
   compress(body: Buffer): Buffer;
   /** The stream flushes after each write, so the client can decode everything that was written. */
   createStream(): Transform;
@@ -26,17 +28,20 @@ export function createCodecs(config: FilterConfigOf<'compress'>): Readonly<Recor
   const zstd = { [constants.ZSTD_c_compressionLevel]: zstdLevel, [constants.ZSTD_c_windowLog]: WINDOW_BITS };
   return {
     gzip: {
+memoryBytes: 768 * KIB,
       syncMaxBytes: (gzipLevel <= 4 ? 32 : gzipLevel <= 6 ? 16 : 4) * KIB,
       compress: (body) => zlib.gzipSync(body, { level: gzipLevel }),
       createStream: () => zlib.createGzip({ level: gzipLevel, flush: constants.Z_SYNC_FLUSH, chunkSize }),
     },
     br: {
+memoryBytes: (brotliLevel <= 4 ? 2_048 : 3_584) * KIB,
       syncMaxBytes: (brotliLevel <= 4 ? 16 : 8) * KIB,
       compress: (body) => zlib.brotliCompressSync(body, { params: brotli }),
       createStream: () =>
         zlib.createBrotliCompress({ params: brotli, flush: constants.BROTLI_OPERATION_FLUSH, chunkSize }),
     },
     zstd: {
+memoryBytes: (zstdLevel <= 3 ? 2_048 : 3_584) * KIB,
       syncMaxBytes: (zstdLevel <= 3 ? 64 : 24) * KIB,
       // With the size, zstd allocates smaller tables.
       compress: (body) => zlib.zstdCompressSync(body, { params: zstd, pledgedSrcSize: body.length }),

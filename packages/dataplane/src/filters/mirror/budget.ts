@@ -3,6 +3,7 @@
  * configuration changes multiply the memory and the connections that copies take.
  */
 import type { DataplaneContext } from '../../base/context.ts';
+import type { MemoryBudget } from '../../base/memory-budget.ts';
 
 const BODIES_MAX_BYTES = 64 * 1024 * 1024;
 
@@ -12,20 +13,26 @@ export class Budget {
   #bytes = 0;
   /** The number of copies that wait for a response, by pool. */
   readonly #pending = new Map<string, number>();
+readonly #memory: MemoryBudget;
+
+constructor(memory: MemoryBudget) {
+this.#memory = memory;
+}
 
   static of(context: DataplaneContext): Budget {
-    return budgets.getOrInsertComputed(context, () => new Budget());
+    return budgets.getOrInsertComputed(context, () => new Budget(context.memory));
   }
 
   /** Returns false, and reserves nothing, if the budget is too small. */
   reserveBytes(bytes: number): boolean {
-    if (this.#bytes + bytes > BODIES_MAX_BYTES) return false;
+    if (this.#bytes + bytes > BODIES_MAX_BYTES || !this.#memory.tryReserve(bytes)) return false;
     this.#bytes += bytes;
     return true;
   }
 
   releaseBytes(bytes: number): void {
     this.#bytes -= bytes;
+this.#memory.release(bytes);
   }
 
   /** Returns false if `maxCount` copies are already waiting for this pool. */

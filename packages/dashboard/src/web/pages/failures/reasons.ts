@@ -14,7 +14,7 @@ const REASONS: Readonly<Record<string, Explanation>> = {
     'Add a route. The Explain page shows which were tried.',
   ],
   'no-backend': ['The pool had no available backend.', 'The Backends page shows why each one is unavailable.'],
-  overload: ['The proxy thread was overloaded and rejected new requests.', 'Add nodes or proxy threads.'],
+  overload: ['The node lacked CPU time or memory and rejected new requests.', 'Add nodes, proxy threads or memory.'],
   'buffer-full': [
     'The node could not buffer the body.',
     'Raise `bufferMaxBytes`, or check `bufferDir`. The log has the cause.',

@@ -1,0 +1,52 @@
+/**
+ * Reports the steps that the proxy threads take when memory runs out. They decide without the control thread, which
+ * only provides their shared memory, because the supervisor may be an older one after an upgrade in place.
+ */
+import { allocateMemoryReports, MEMORY_PRESSURES } from '@flotilla/shared';
+import { alignedInterval, readMemory } from '@flotilla/shared/runtime';
+import { sample } from '../../metrics/exposition.ts';
+import { gauge } from '../../metrics/node-families.ts';
+import type { Feature } from '../../node/feature.ts';
+
+/** A proxy thread keeps each step for longer than this. */
+const POLL_MS = 500;
+const SECONDS_METRIC = 'flotilla_memory_pressure_seconds_total';
+const STEPS = MEMORY_PRESSURES.slice(1);
+const EFFECTS = ['responses are sent uncompressed', 'transfers are slowed', 'new connections and requests are refused'];
+
+const describe = (step: number): string =>
+  `memory is low: ${EFFECTS.slice(0, step).join(', ')}; raise the memory limit or add nodes`;
+
+export const memory: Feature = ({ publisher, links, log }) => {
+  const reports = allocateMemoryReports(links.memory.connections.byteLength / Int32Array.BYTES_PER_ELEMENT);
+  publisher.retain({ type: 'memory-reports', reports });
+  const seconds = STEPS.map(() => 0);
+  let step = 0;
+  const close = alignedInterval(POLL_MS, () => {
+    const previous = step;
+    step = Math.max(0, ...reports.steps);
+    for (let at = 0; at < step; at++) seconds[at] = (seconds[at] ?? 0) + POLL_MS / 1_000;
+    if (step === previous) return;
+    const fields = { step: MEMORY_PRESSURES[step], ...readMemory() };
+    if (step === 0) log.info(fields, 'memory is no longer low');
+    else log.warn(fields, describe(step));
+  });
+  return {
+    metrics() {
+      const { limitBytes, availableBytes } = readMemory();
+      return [
+        gauge('memory_limit_bytes', 'The memory limit of the container or machine.', limitBytes),
+        gauge('memory_available_bytes', 'The part of the memory limit that is free or reclaimable.', availableBytes),
+        gauge('memory_pressure', '0 normally, 1 if sending uncompressed, 2 if also slowing, 3 if also refusing.', step),
+        {
+          name: SECONDS_METRIC,
+          help: 'The time for which each step against low memory was in effect.',
+          type: 'counter',
+          lines: STEPS.map((name, at) => sample(SECONDS_METRIC, { step: name }, seconds[at] ?? 0)),
+        },
+      ];
+    },
+    attach: () => ({ warnings: () => (step === 0 ? [] : [describe(step)]) }),
+    close,
+  };
+};

@@ -1,0 +1,78 @@
+/** Tests when a thread takes the steps against low memory, and what they do to traffic. */
+import { randomBytes } from 'node:crypto';
+import { waitFor } from '@flotilla/shared/testing';
+import { afterEach, expect, test } from 'vitest';
+import { MemoryBudget } from '../base/memory-budget.ts';
+import { PROTOCOLS, send, startApp, startConfiguredProxy } from '../testing/configured-proxy.ts';
+import { listenOnLoopback } from '../testing/wire-server.ts';
+import { dialPlain } from '../wire/dial-plain.ts';
+import { isThrottled, setThrottled } from '../wire/throttle.ts';
+import { MemoryWatch } from './memory-watch.ts';
+
+const MIB = 1_048_576;
+const TEXT = Buffer.from(randomBytes(500_000).toString('hex'));
+
+afterEach(() => setThrottled(false));
+
+/** Returns a function that lets time pass in a node with 500 MiB, whose other thread holds `heldMib` for traffic. */
+function watching(heldMib: number) {
+  const reading = { limitBytes: 500 * MIB, availableBytes: 400 * MIB, socketBytes: 0 };
+  const memory = { connections: new SharedArrayBuffer(8), inFlight: new SharedArrayBuffer(4) };
+  const watch = new MemoryWatch(memory, 0, { read: () => reading });
+  watch.reports.heldBytes[1] = heldMib * MIB;
+  let nowMs = performance.now();
+  return (availableMib: number, afterMs = 2_000) => {
+    reading.availableBytes = availableMib * MIB;
+    watch.check((nowMs += afterMs));
+    return [watch.budget.pressure, watch.reports.steps[0], isThrottled()];
+  };
+}
+
+test('takes three steps as traffic fills the memory, and ends each only after a clear and lasting recovery', () => {
+  const at = watching(300);
+  expect(at(210)).toEqual(['none', 0, false]);
+  expect(at(190)).toEqual(['uncompressed', 1, false]);
+  expect(at(140)).toEqual(['slowed', 2, true]);
+  expect(at(60)).toEqual(['refusing', 3, true]);
+  expect(at(70)).toEqual(['refusing', 3, true]);
+  expect(at(400, 100)).toEqual(['refusing', 3, true]);
+  expect(at(100)).toEqual(['slowed', 2, true]);
+  expect(at(400)).toEqual(['none', 0, false]);
+});
+
+test('takes no step if something other than traffic fills the memory', () => {
+  expect(watching(20)(25)).toEqual(['none', 0, false]);
+  expect(watching(2)(0)).toEqual(['none', 0, false]);
+});
+
+test.each(PROTOCOLS)('delivers whole bodies uncompressed under pressure, and compresses afterwards: %s', async (protocol) => {
+  const memory = new MemoryBudget(MIB);
+  const app = await startApp((_, response) => void response.setHeader('content-type', 'text/plain').end(TEXT));
+  const routes = [{ match: {}, pool: 'app', filters: [{ type: 'compress' as const }] }];
+  const { port } = await startConfiguredProxy({ routes }, { pools: { app: app.port }, context: { memory } });
+  const accepting = (encoding: string) => ({ protocol, headers: { 'accept-encoding': encoding } });
+  memory.pressure = 'slowed';
+  setThrottled(true);
+  const { body } = await send(port, '/', { ...accepting('gzip'), method: 'POST', body: TEXT });
+  expect([body.equals(TEXT), app.seen[0]!.body.equals(TEXT), memory.hasSkippedCompression]).toEqual([true, true, true]);
+  memory.pressure = 'none';
+  setThrottled(false);
+  // The budget has room for gzip, but not for Brotli.
+  expect((await send(port, '/', accepting('br'))).headers['content-encoding']).toBeUndefined();
+  expect((await send(port, '/', accepting('gzip'))).headers['content-encoding']).toBe('gzip');
+  await waitFor('the reservation to be released', () => memory.reservedBytes === 0);
+});
+
+test('reads at most 16 KiB at once while throttled', async () => {
+  const server = await listenOnLoopback({}, (wire) => {
+    wire.write(TEXT);
+    wire.destroySoon();
+  });
+  setThrottled(true);
+  const lengths: number[] = [];
+  const wire = dialPlain({ host: '127.0.0.1', port: server.port }, { received: (_, length) => void lengths.push(length) });
+  await new Promise<void>((resolve) => void wire.once('end', resolve));
+  wire.destroy();
+  server.close();
+  expect([Math.max(...lengths), lengths.reduce((sum, length) => sum + length)]).toEqual([16_384, TEXT.length]);
+});

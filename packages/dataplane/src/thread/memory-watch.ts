@@ -1,0 +1,108 @@
+/**
+ * Measures the node's memory, and sets a proxy thread's budget and pressure. Each thread does this itself, so that the
+ * protection also works while the control thread is busy or down.
+ */
+import { allocateMemoryReports, MEMORY_PRESSURES, type MemoryReports, type SharedMemory } from '@flotilla/shared';
+import { MemoryGauge, type MemoryReading } from '@flotilla/shared/runtime';
+import { MemoryBudget } from '../base/memory-budget.ts';
+import { setThrottled } from '../wire/throttle.ts';
+import { BufferCollector } from './buffer-collector.ts';
+import { memoryStep } from './memory-steps.ts';
+
+const MIB = 1_048_576;
+/** All budgets together get this part of the limit, and can grow by at most this part of the available memory. */
+const BUDGET_LIMIT_RATIO = 0.2;
+const BUDGET_AVAILABLE_RATIO = 0.5;
+/** The part of the available memory that dead Buffers may take. */
+const GARBAGE_RATIO = 0.25;
+const GARBAGE_MIN_BYTES = 2 * MIB;
+/** An estimate for the objects and the TLS state of one connection or request. */
+const OPEN_ITEM_BYTES = 32_768;
+/** Several times the rate at which a thread can fill memory. It determines when the next check is due. */
+const FILL_PER_MS_BYTES = 8 * MIB;
+const CHECK_MAX_MS = 1_000;
+/** How often an idle thread checks whether the pressure has ended. */
+const RECOVERY_CHECK_MS = 250;
+/** Counting the open requests visits every backend slot, which is too slow for each check. */
+const COUNT_EVERY_MS = 100;
+/** A step lasts for this long after it was last needed. */
+const HOLD_MS = 1_000;
+
+export class MemoryWatch {
+  readonly budget = new MemoryBudget();
+  /** Private until the control thread provides the arrays that all threads share. */
+  reports: MemoryReports;
+  readonly #threadId: number;
+  readonly #connections: Int32Array;
+  readonly #requests: Int32Array;
+  readonly #gauge: Pick<MemoryGauge, 'read'>;
+  readonly #buffers = new BufferCollector();
+  #step = 0;
+  #dueMs = 0;
+  #neededMs = 0;
+  #skippedMs = -Infinity;
+  #countedMs = -Infinity;
+  #openCount = 0;
+  #recovery: NodeJS.Timeout | undefined;
+
+  /** The watch lasts as long as its thread, whose end closes the files of the gauge. */
+  constructor(memory: SharedMemory, threadId: number, gauge: Pick<MemoryGauge, 'read'> = new MemoryGauge()) {
+    this.#threadId = threadId;
+    this.#connections = new Int32Array(memory.connections);
+    this.#requests = new Int32Array(memory.inFlight);
+    this.#gauge = gauge;
+    this.reports = allocateMemoryReports(Math.max(threadId + 1, this.#connections.length));
+    this.check();
+  }
+
+  /** Call this on each tick of the thread's timers, so that an idle thread needs no wake-ups for it. */
+  check(nowMs = performance.now()): void {
+    if (nowMs < this.#dueMs) return;
+    const { budget, reports } = this;
+    const threadCount = reports.steps.length;
+    const reading = this.#gauge.read();
+    const availableBytes = reading.availableBytes / threadCount;
+    const isTight = memoryStep(reading, Infinity, this.#step) > 0;
+    if (isTight) this.#buffers.collect(Math.max(GARBAGE_MIN_BYTES, availableBytes * GARBAGE_RATIO), this.#step > 0);
+    reports.heldBytes[this.#threadId] = this.#buffers.bytes + budget.reservedBytes;
+    this.#enter(isTight ? this.#neededStep(this.#gauge.read(), nowMs) : 0, nowMs);
+    budget.maxBytes = Math.min(
+      (reading.limitBytes / threadCount) * BUDGET_LIMIT_RATIO,
+      budget.reservedBytes + availableBytes * BUDGET_AVAILABLE_RATIO,
+    );
+    const isLow = this.#report(nowMs) > 0;
+    this.#dueMs = isLow ? 0 : nowMs + Math.min(CHECK_MAX_MS, availableBytes / FILL_PER_MS_BYTES);
+    clearTimeout(this.#recovery);
+    if (isLow) this.#recovery = setTimeout(() => this.check(), RECOVERY_CHECK_MS).unref();
+  }
+
+  #neededStep(reading: MemoryReading, nowMs: number): number {
+    if (nowMs - this.#countedMs >= COUNT_EVERY_MS) {
+      this.#countedMs = nowMs;
+      this.#openCount = sum(this.#connections) + sum(this.#requests);
+    }
+    const heldBytes = this.reports.heldBytes.reduce((total, bytes) => total + bytes, reading.socketBytes);
+    return memoryStep(reading, heldBytes + this.#openCount * OPEN_ITEM_BYTES, this.#step);
+  }
+
+  #enter(step: number, nowMs: number): void {
+    if (step < this.#step && nowMs - this.#neededMs < HOLD_MS) return;
+    this.#neededMs = nowMs;
+    this.#step = step;
+    this.budget.pressure = MEMORY_PRESSURES[step] ?? 'refusing';
+    setThrottled(step >= MEMORY_PRESSURES.indexOf('slowed'));
+  }
+
+  /** A budget that has no room for a compressor has the effect of the first step, and is reported as that. */
+  #report(nowMs: number): number {
+    if (this.budget.hasSkippedCompression) this.#skippedMs = nowMs;
+    this.budget.hasSkippedCompression = false;
+    return (this.reports.steps[this.#threadId] = Math.max(this.#step, Number(nowMs - this.#skippedMs < HOLD_MS)));
+  }
+}
+
+function sum(counts: Int32Array): number {
+  let total = 0;
+  for (let at = 0; at < counts.length; at++) total += counts[at] as number;
+  return total;
+}
