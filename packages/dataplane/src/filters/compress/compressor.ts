@@ -21,6 +21,8 @@ export class Compressor extends Duplex {
   #heldBytes = 0;
   #holdTimer: NodeJS.Timeout | undefined;
   #isStreaming = false;
+  /** `readableLength` cannot tell this: during `_read`, it still includes the bytes that are being read. */
+  #hasRoom = true;
   #stream: Transform | null = null;
   #job: (() => void) | null = null;
   /** Continues the write or the end that is waiting for the current job, or for the client. */
@@ -62,6 +64,7 @@ export class Compressor extends Duplex {
   }
 
   override _read(): void {
+    this.#hasRoom = true;
     if (this.#job === null) this.#continue();
   }
 
@@ -112,7 +115,7 @@ export class Compressor extends Duplex {
   #createStream(): Transform {
     return this.#codec
       .createStream()
-      .on('data', (chunk: Buffer) => this.push(chunk))
+      .on('data', (chunk: Buffer) => (this.#hasRoom = this.push(chunk)))
       .on('error', (error) => this.destroy(error));
   }
 
@@ -120,10 +123,6 @@ export class Compressor extends Duplex {
     const job = this.#job;
     this.#job = null;
     if (job !== null) this.#capacity.release(job);
-  }
-
-  get #hasRoom(): boolean {
-    return this.readableLength < this.readableHighWaterMark;
   }
 
   #whenReady(next: () => void): void {

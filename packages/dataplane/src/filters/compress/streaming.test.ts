@@ -212,3 +212,16 @@ test('frees the slots of compressors that are destroyed while their jobs run or 
   expect(zlib.gunzipSync(await buffer(last)).equals(TEXT)).toBe(true);
   await waitFor('all slots to be free', () => capacity.compressorCount === 0, FAST);
 });
+
+test('continues when a stalled client reads again while further input is waiting', async () => {
+  const levels = { gzipLevel: 1, brotliLevel: 1, zstdLevel: 1 };
+  const codecs = createCodecs({ type: 'compress', encodings: ENCODINGS, contentTypes: [], minBytes: 0, ...levels });
+  const compressor = new Compressor(codecs.gzip, new Capacity());
+  compressor.write(TEXT);
+  compressor.end(TEXT);
+  await waitFor('the output to back up', () => !compressor.isWorking, FAST);
+  const chunks: Buffer[] = [];
+  compressor.on('data', (chunk: Buffer) => chunks.push(chunk));
+  await waitFor('the end of the body', () => compressor.readableEnded, FAST);
+  expect(zlib.gunzipSync(Buffer.concat(chunks)).length).toBe(2 * TEXT.length);
+});
