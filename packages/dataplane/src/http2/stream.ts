@@ -5,10 +5,13 @@
  * replenished only as data is forwarded.
  */
 import type { Field } from '../message/field.ts';
+import { isThrottled } from '../wire/throttle.ts';
 import type { DecodedField } from './decoded-field.ts';
 import { STREAM_PENDING_BYTES, STREAM_WINDOW_BYTES } from './limits.ts';
 import { CODE } from './protocol.ts';
 import { type TunerHost, WindowTuner } from './window-tuner.ts';
+
+const pendingMaxBytes = (): number => (isThrottled() ? 0 : STREAM_PENDING_BYTES);
 
 /** Receives the events of a stream. */
 export interface StreamUser {
@@ -105,7 +108,7 @@ export class Http2Stream {
   // ---- sending ----
 
   get isCongested(): boolean {
-    if (this.#pendingBytes <= STREAM_PENDING_BYTES) return false;
+    if (this.#pendingBytes <= pendingMaxBytes()) return false;
     this.#wasCongested = true;
     return true;
   }
@@ -144,7 +147,7 @@ export class Http2Stream {
     if (this.#pending.length === 0) this.#sendEnd();
     else if (this.#pending.length > QUEUED_PARTS_MAX_COUNT) this.#joinPending();
     else this.#copyBorrowed();
-    if (this.#wasCongested && this.#pendingBytes <= STREAM_PENDING_BYTES / 2) {
+    if (this.#wasCongested && this.#pendingBytes <= pendingMaxBytes() / 2) {
       this.#wasCongested = false;
       this.user.drained();
     }
