@@ -76,7 +76,10 @@ describe.skipIf(composeCommand() === null)('the image with a memory limit', () =
 
       const finishDownload = await clients.begin();
       const isRefusing = async (): Promise<boolean> => {
-        const isServed = await clients.stall().then(() => true, () => false);
+        const isServed = await clients.stall().then(
+          () => true,
+          () => false,
+        );
         if (isServed) return false;
         if ((await inspect('{{.State.Running}}')) !== 'true') throw new FatalError('the node was killed');
         return /memory is low.*refused/.test((await status()).warnings.join());

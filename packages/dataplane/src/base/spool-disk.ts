@@ -24,7 +24,7 @@ export class SpoolDisk {
 
   /** The supervisors of released versions provide no settings. */
   constructor(settings?: BufferSettings, threadId = 0, memory = new MemoryBudget()) {
-this.#memory = memory;
+    this.#memory = memory;
     this.maxBytes = settings?.maxBytes ?? BUFFER_DISK_DEFAULT_BYTES;
     this.#directory = settings?.directory ?? tmpdir();
     this.#usedBytes = settings?.usedBytes ?? new Float64Array(threadId + 1);
@@ -34,9 +34,9 @@ this.#memory = memory;
   }
 
   /** True while the spools of this thread have too much in memory. */
-get isMemoryTight(): boolean {
-return this.memoryBytes > this.#memory.fit(THREAD_MEMORY_MAX_BYTES);
-}
+  get isMemoryTight(): boolean {
+    return this.memoryBytes > this.#memory.fit(THREAD_MEMORY_MAX_BYTES);
+  }
 
   /** Returns false if the node would then use more than `share` of the space. */
   reserve(bytes: number, share: number): boolean {

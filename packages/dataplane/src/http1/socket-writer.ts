@@ -10,7 +10,7 @@ import {
   COALESCE_MAX_BYTES,
   NATIVE_BACKPRESSURE_BYTES,
   SPAN_AS_TEXT_MAX_BYTES,
-THROTTLED_BACKPRESSURE_BYTES,
+  THROTTLED_BACKPRESSURE_BYTES,
 } from '../limits.ts';
 import type { Field } from '../message/field.ts';
 import type { OutgoingRequest, OutgoingResponse } from '../message/head.ts';
@@ -86,8 +86,8 @@ export class SocketWriter implements RequestOutput, ResponseOutput, TurnWriter, 
   }
 
   get isCongested(): boolean {
-if (this.#output !== null) return this.#wire.writableLength > NATIVE_BACKPRESSURE_BYTES;
-return this.#wire.writableLength > (isThrottled() ? THROTTLED_BACKPRESSURE_BYTES : BACKPRESSURE_BYTES);
+    if (this.#output !== null) return this.#wire.writableLength > NATIVE_BACKPRESSURE_BYTES;
+    return this.#wire.writableLength > (isThrottled() ? THROTTLED_BACKPRESSURE_BYTES : BACKPRESSURE_BYTES);
   }
 
   /** A `drain` event needs a third of the kernel's buffer to be free, which can take a slow reader minutes. */

@@ -187,7 +187,7 @@ export class StreamListener implements ListenerHandle {
     const isProxy = this.#table.trustsProxyProtocol(peerIp);
     if (!isProxy && !this.#admitOrReset(socket, peerIp)) return;
     this.stats.accepted++;
-if (this.#environment.context.memory.pressure === 'refusing') return this.#refuse(socket, 'overload');
+    if (this.#environment.context.memory.pressure === 'refusing') return this.#refuse(socket, 'overload');
     this.#queue.serve();
     const hasSlot = this.#enter();
     const { queueMs = 0 } = spec.timeouts;

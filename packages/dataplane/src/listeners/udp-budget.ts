@@ -4,7 +4,12 @@
  */
 import { openFilesLimit } from '@flotilla/native';
 import type { MemoryBudget } from '../base/memory-budget.ts';
-import { UDP_EVICTABLE_FILES_RATIO, UDP_EVICTABLE_MAX_COUNT, UDP_SOCKETS_FILES_RATIO, UDP_WAITING_MAX_BYTES } from './limits.ts';
+import {
+  UDP_EVICTABLE_FILES_RATIO,
+  UDP_EVICTABLE_MAX_COUNT,
+  UDP_SOCKETS_FILES_RATIO,
+  UDP_WAITING_MAX_BYTES,
+} from './limits.ts';
 import type { ListenerEnvironment } from './stream-listener.ts';
 import { UdpResolver } from './udp-resolver.ts';
 
@@ -25,7 +30,7 @@ export class UdpBudget {
   /** The memory of the datagrams that wait for their sockets to connect. */
   waitingBytes = 0;
   readonly resolver: UdpResolver;
-readonly #memory: MemoryBudget;
+  readonly #memory: MemoryBudget;
   readonly #maxCount: number;
   readonly #evictableMaxCount: number;
   /** The least recently used comes first. */
@@ -34,15 +39,15 @@ readonly #memory: MemoryBudget;
 
   constructor({ admission, context }: ListenerEnvironment) {
     const files = openFilesLimit();
-this.#memory = context.memory;
+    this.#memory = context.memory;
     this.resolver = new UdpResolver(context.timers);
     this.#maxCount = admission.share(files * UDP_SOCKETS_FILES_RATIO);
     this.#evictableMaxCount = admission.share(Math.min(files * UDP_EVICTABLE_FILES_RATIO, UDP_EVICTABLE_MAX_COUNT));
   }
 
-get mayWait(): boolean {
-return this.waitingBytes < this.#memory.fit(UDP_WAITING_MAX_BYTES);
-}
+  get mayWait(): boolean {
+    return this.waitingBytes < this.#memory.fit(UDP_WAITING_MAX_BYTES);
+  }
 
   get isFull(): boolean {
     return this.#count >= this.#maxCount;

@@ -128,7 +128,7 @@ export class UdpListener {
     if (udp?.responses === 0) return this.#forwardOneWay(datagram, { client, port });
     // RFC 768 allows source port 0, but no reply can be sent to it.
     if (peer.port === 0) return this.#drop('source-port-zero');
-if (this.#context.memory.pressure === 'refusing') return this.#refuse('overload', null);
+    if (this.#context.memory.pressure === 'refusing') return this.#refuse('overload', null);
     if (this.#sessions.size >= this.#admission.share(maxConnections)) return this.#refuse('max-connections', null);
     const target = this.#choose({ client, port });
     if (target === null) return null;

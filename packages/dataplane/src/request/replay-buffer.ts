@@ -32,7 +32,7 @@ export class ReplayBuffer {
   close(): void {
     if (this.#parts.sizeBytes > 0) this.#parts = new BodyParts();
     this.#overflowed = false;
-if (this.#refusableBytes > 0) this.#exchange.engine.context.memory.release(this.#refusableBytes);
+    if (this.#refusableBytes > 0) this.#exchange.engine.context.memory.release(this.#refusableBytes);
     refusableTotalBytes -= this.#refusableBytes;
     this.#refusableBytes = 0;
   }
@@ -82,8 +82,8 @@ if (this.#refusableBytes > 0) this.#exchange.engine.context.memory.release(this.
     if (connection.mayBeRefused !== true || bytes > REFUSABLE_MAX_BYTES) return false;
     const totalBytes = refusableTotalBytes - this.#refusableBytes + bytes;
     if (totalBytes > REFUSABLE_TOTAL_MAX_BYTES) return false;
-const addedBytes = bytes - this.#refusableBytes;
-if (addedBytes !== 0 && !this.#exchange.engine.context.memory.tryReserve(addedBytes)) return false;
+    const addedBytes = bytes - this.#refusableBytes;
+    if (addedBytes !== 0 && !this.#exchange.engine.context.memory.tryReserve(addedBytes)) return false;
     refusableTotalBytes = totalBytes;
     this.#refusableBytes = bytes;
     return true;

@@ -15,7 +15,11 @@ const MARGIN_MAX_RATIO = 0.4;
 const MARGIN_MAX_BYTES = 1_024 * MIB;
 
 /** Returns an index into `MEMORY_PRESSURES`. `current` is the step that is in effect. */
-export function memoryStep({ limitBytes, availableBytes }: MemoryReading, trafficBytes: number, current: number): number {
+export function memoryStep(
+  { limitBytes, availableBytes }: MemoryReading,
+  trafficBytes: number,
+  current: number,
+): number {
   const marginBytes = Math.min(trafficBytes - TRAFFIC_MIN_BYTES, limitBytes * MARGIN_MAX_RATIO, MARGIN_MAX_BYTES);
   return STEP_RATIOS.filter((ratio, at) => availableBytes < marginBytes * ratio * (at < current ? RECOVERY_RATIO : 1))
     .length;

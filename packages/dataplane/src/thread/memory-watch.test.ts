@@ -45,23 +45,30 @@ test('takes no step if something other than traffic fills the memory', () => {
   expect(watching(2)(0)).toEqual(['none', 0, false]);
 });
 
-test.each(PROTOCOLS)('delivers whole bodies uncompressed under pressure, and compresses afterwards: %s', async (protocol) => {
-  const memory = new MemoryBudget(MIB);
-  const app = await startApp((_, response) => void response.setHeader('content-type', 'text/plain').end(TEXT));
-  const routes = [{ match: {}, pool: 'app', filters: [{ type: 'compress' as const }] }];
-  const { port } = await startConfiguredProxy({ routes }, { pools: { app: app.port }, context: { memory } });
-  const accepting = (encoding: string) => ({ protocol, headers: { 'accept-encoding': encoding } });
-  memory.pressure = 'slowed';
-  setThrottled(true);
-  const { body } = await send(port, '/', { ...accepting('gzip'), method: 'POST', body: TEXT });
-  expect([body.equals(TEXT), app.seen[0]!.body.equals(TEXT), memory.hasSkippedCompression]).toEqual([true, true, true]);
-  memory.pressure = 'none';
-  setThrottled(false);
-  // The budget has room for gzip, but not for Brotli.
-  expect((await send(port, '/', accepting('br'))).headers['content-encoding']).toBeUndefined();
-  expect((await send(port, '/', accepting('gzip'))).headers['content-encoding']).toBe('gzip');
-  await waitFor('the reservation to be released', () => memory.reservedBytes === 0);
-});
+test.each(PROTOCOLS)(
+  'delivers whole bodies uncompressed under pressure, and compresses afterwards: %s',
+  async (protocol) => {
+    const memory = new MemoryBudget(MIB);
+    const app = await startApp((_, response) => void response.setHeader('content-type', 'text/plain').end(TEXT));
+    const routes = [{ match: {}, pool: 'app', filters: [{ type: 'compress' as const }] }];
+    const { port } = await startConfiguredProxy({ routes }, { pools: { app: app.port }, context: { memory } });
+    const accepting = (encoding: string) => ({ protocol, headers: { 'accept-encoding': encoding } });
+    memory.pressure = 'slowed';
+    setThrottled(true);
+    const { body } = await send(port, '/', { ...accepting('gzip'), method: 'POST', body: TEXT });
+    expect([body.equals(TEXT), app.seen[0]!.body.equals(TEXT), memory.hasSkippedCompression]).toEqual([
+      true,
+      true,
+      true,
+    ]);
+    memory.pressure = 'none';
+    setThrottled(false);
+    // The budget has room for gzip, but not for Brotli.
+    expect((await send(port, '/', accepting('br'))).headers['content-encoding']).toBeUndefined();
+    expect((await send(port, '/', accepting('gzip'))).headers['content-encoding']).toBe('gzip');
+    await waitFor('the reservation to be released', () => memory.reservedBytes === 0);
+  },
+);
 
 test('reads at most 16 KiB at once while throttled', async () => {
   const server = await listenOnLoopback({}, (wire) => {
@@ -70,7 +77,10 @@ test('reads at most 16 KiB at once while throttled', async () => {
   });
   setThrottled(true);
   const lengths: number[] = [];
-  const wire = dialPlain({ host: '127.0.0.1', port: server.port }, { received: (_, length) => void lengths.push(length) });
+  const wire = dialPlain(
+    { host: '127.0.0.1', port: server.port },
+    { received: (_, length) => void lengths.push(length) },
+  );
   await new Promise<void>((resolve) => void wire.once('end', resolve));
   wire.destroy();
   server.close();

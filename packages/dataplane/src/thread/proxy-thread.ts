@@ -70,9 +70,9 @@ class ProxyThread {
   readonly #overload: Overload;
   readonly #memory: MemoryWatch;
   readonly #timers = new Timers(undefined, (delayMs) => {
-this.#overload.recordDelay(delayMs);
-this.#memory.check();
-});
+    this.#overload.recordDelay(delayMs);
+    this.#memory.check();
+  });
   readonly #stats = new StatsRecorder();
   readonly #reporter = new StatsReporter(
     this.#stats,
@@ -296,8 +296,8 @@ this.#memory.check();
       case 'client-counts':
         return this.#clientCounts.moveTo(message.memory);
       case 'memory-reports':
-this.#memory.reports = message.reports;
-return;
+        this.#memory.reports = message.reports;
+        return;
       case 'traces':
         this.#traces.replace(message.traces);
         return;

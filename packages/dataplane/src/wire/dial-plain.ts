@@ -24,7 +24,7 @@ export function dialPlain(target: DialTarget, receiver: Receiver): DialedWire {
     };
     const options = { allowHalfOpen: true, onread: { buffer: nextBuffer, callback } };
     if (isSocketPath(host)) return new UnixSocket(target, options);
-return throttleable(connect({ ...target, ...options, noDelay: true }));
+    return throttleable(connect({ ...target, ...options, noDelay: true }));
   }
   return dialNative(loop, target, receiver);
 }

@@ -108,9 +108,9 @@ export class IoLoop {
     this.#serials[slot] = ((this.#serials[slot] as number) + 1) | 0;
   }
 
-connections(): TcpSocket[] {
-return this.#handlers.flatMap((handler) => handler?.socket ?? []);
-}
+  connections(): TcpSocket[] {
+    return this.#handlers.flatMap((handler) => handler?.socket ?? []);
+  }
 
   /** Changes the events of interest. Returns false if the kernel refuses. */
   watch(socket: TcpSocket, before: number, after: number): boolean {

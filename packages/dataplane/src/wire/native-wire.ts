@@ -5,7 +5,14 @@
  * Only a failure to connect emits `error`. Other errors emit `close` with `true`.
  */
 import { constants } from 'node:os';
-import { BATCH_READ_BYTES, type IpEndpoint, POLL, restrainBuffers, type TcpSocket, type TlsSession } from '@flotilla/native';
+import {
+  BATCH_READ_BYTES,
+  type IpEndpoint,
+  POLL,
+  restrainBuffers,
+  type TcpSocket,
+  type TlsSession,
+} from '@flotilla/native';
 import type { IoHandler, IoLoop } from './io-loop.ts';
 import { NativeOutput } from './native-output.ts';
 import { beginLoan, endLoan } from './read-loan.ts';
@@ -59,7 +66,7 @@ export class NativeWire extends WireEmitter implements IoHandler {
     this.socket = socket;
     this.#peer = peer;
     this.loop.add(socket, this);
-if (isThrottled()) restrainBuffers(socket.fd, true);
+    if (isThrottled()) restrainBuffers(socket.fd, true);
   }
 
   /** Stops reading, and reports these events to `ready` until the next call of this method or `start`. */

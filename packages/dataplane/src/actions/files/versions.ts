@@ -37,12 +37,12 @@ export const finishTag = (hash: Hash): string => `"${hash.digest('hex').slice(0,
 export class Versions {
   readonly #byIdentity = new Map<string, Version>();
   readonly #inMemory = new Set<Version>();
-readonly #budget: MemoryBudget;
+  readonly #budget: MemoryBudget;
   #memoryBytes = 0;
 
-constructor(budget: MemoryBudget) {
-this.#budget = budget;
-}
+  constructor(budget: MemoryBudget) {
+    this.#budget = budget;
+  }
 
   of(stats: BigIntStats): Version {
     const nowMs = Date.now();
@@ -73,7 +73,7 @@ this.#budget = budget;
     version.content = sizeBytes <= TEXT_MAX_BYTES ? bytes.toString('latin1') : bytes;
     this.#inMemory.add(version);
     this.#memoryBytes += sizeBytes;
-const maxBytes = this.#budget.fit(CONTENTS_TOTAL_MAX_BYTES);
+    const maxBytes = this.#budget.fit(CONTENTS_TOTAL_MAX_BYTES);
     for (const old of this.#inMemory) {
       if (this.#memoryBytes <= maxBytes && this.#inMemory.size <= VERSIONS_MAX_COUNT) break;
       this.#dropContent(old);

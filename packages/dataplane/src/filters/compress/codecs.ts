@@ -28,20 +28,20 @@ export function createCodecs(config: FilterConfigOf<'compress'>): Readonly<Recor
   const zstd = { [constants.ZSTD_c_compressionLevel]: zstdLevel, [constants.ZSTD_c_windowLog]: WINDOW_BITS };
   return {
     gzip: {
-memoryBytes: 768 * KIB,
+      memoryBytes: 768 * KIB,
       syncMaxBytes: (gzipLevel <= 4 ? 32 : gzipLevel <= 6 ? 16 : 4) * KIB,
       compress: (body) => zlib.gzipSync(body, { level: gzipLevel }),
       createStream: () => zlib.createGzip({ level: gzipLevel, flush: constants.Z_SYNC_FLUSH, chunkSize }),
     },
     br: {
-memoryBytes: (brotliLevel <= 4 ? 2_048 : 3_584) * KIB,
+      memoryBytes: (brotliLevel <= 4 ? 2_048 : 3_584) * KIB,
       syncMaxBytes: (brotliLevel <= 4 ? 16 : 8) * KIB,
       compress: (body) => zlib.brotliCompressSync(body, { params: brotli }),
       createStream: () =>
         zlib.createBrotliCompress({ params: brotli, flush: constants.BROTLI_OPERATION_FLUSH, chunkSize }),
     },
     zstd: {
-memoryBytes: (zstdLevel <= 3 ? 2_048 : 3_584) * KIB,
+      memoryBytes: (zstdLevel <= 3 ? 2_048 : 3_584) * KIB,
       syncMaxBytes: (zstdLevel <= 3 ? 64 : 24) * KIB,
       // With the size, zstd allocates smaller tables.
       compress: (body) => zlib.zstdCompressSync(body, { params: zstd, pledgedSrcSize: body.length }),

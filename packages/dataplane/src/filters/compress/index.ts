@@ -21,7 +21,7 @@ interface CompressState {
 
 export const compress: BuiltInFilter<'compress', CompressState> = (config, services, context) => {
   const codecs = createCodecs(config);
-const { memory } = context;
+  const { memory } = context;
   const capacity = capacityOf(context);
   const eligibilityOf = eligibilityChecker(config);
   const choose = ({ headers }: FilterRequest): Encoding | null =>
@@ -48,15 +48,15 @@ const { memory } = context;
       // A generated response to HEAD always has the length of its uncompressed body.
       if (!hasBody && response.source === 'local') return;
       if (hasBody && capacity.isFull) return services.count('overloaded');
-const codec = codecs[encoding];
-if (hasBody && !memory.tryReserve(codec.memoryBytes)) {
-memory.hasSkippedCompression = true;
-return services.count('overloaded');
-}
-const compressor = new Compressor(codec, capacity);
-if (hasBody) compressor.once('close', () => memory.release(codec.memoryBytes));
-describeCompressed(headers, encoding);
-response.transformBody(compressor);
+      const codec = codecs[encoding];
+      if (hasBody && !memory.tryReserve(codec.memoryBytes)) {
+        memory.hasSkippedCompression = true;
+        return services.count('overloaded');
+      }
+      const compressor = new Compressor(codec, capacity);
+      if (hasBody) compressor.once('close', () => memory.release(codec.memoryBytes));
+      describeCompressed(headers, encoding);
+      response.transformBody(compressor);
       if (hasBody) services.count(encoding);
     },
   };

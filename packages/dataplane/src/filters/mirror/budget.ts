@@ -13,11 +13,11 @@ export class Budget {
   #bytes = 0;
   /** The number of copies that wait for a response, by pool. */
   readonly #pending = new Map<string, number>();
-readonly #memory: MemoryBudget;
+  readonly #memory: MemoryBudget;
 
-constructor(memory: MemoryBudget) {
-this.#memory = memory;
-}
+  constructor(memory: MemoryBudget) {
+    this.#memory = memory;
+  }
 
   static of(context: DataplaneContext): Budget {
     return budgets.getOrInsertComputed(context, () => new Budget(context.memory));
@@ -32,7 +32,7 @@ this.#memory = memory;
 
   releaseBytes(bytes: number): void {
     this.#bytes -= bytes;
-this.#memory.release(bytes);
+    this.#memory.release(bytes);
   }
 
   /** Returns false if `maxCount` copies are already waiting for this pool. */
