@@ -140,8 +140,9 @@ describe('RFC 9110', () => {
       expect(badRequest.got).toMatch(/^HTTP\/1\.1 400 /);
       expect(badRequest.sent).toBe('');
       const badResponse = await proxyRequest(get(), response(`X: ${value}\r\n`));
-      if (value.length === 1) expect(badResponse.got).toContain('\r\nX: \r\n');
-      else expect(badResponse.got).toMatch(/^HTTP\/1\.1 502 [^]*X-Flotilla-Error: upstream-invalid-response/);
+      expect(badResponse.got).toMatch(
+        value.length === 1 ? /\r\nX: \r\n/ : /^HTTP\/1\.1 502 [^]*X-Flotilla-Error: upstream-invalid-response/,
+      );
     },
   );
 
