@@ -1,6 +1,7 @@
 /**
  * Compares the speed of one HTTP/2 stream with HAProxy: an upload from a distant client, and a response from a distant
- * backend. Both proxies have their default windows. A relay adds the delay, so TCP's slow start is not included.
+ * backend. HAProxy gets a window of 1 MiB, because the default of version 2 allows only 0.6 MB/s at 100 ms. A relay adds
+ * the delay, so TCP's slow start is not included.
  *
  *   ./scripts/with-node node bench/distance.ts [--round-trip-ms 100] [--megabytes 10] [--rounds 3]
  *
@@ -38,6 +39,7 @@ function haproxy(testbed: Testbed, sinkPort: number, sourcePort: number): Contes
     'haproxy.cfg',
     `global
       maxconn 100
+      tune.h2.initial-window-size 1048576
     defaults
       mode http
       http-reuse always
