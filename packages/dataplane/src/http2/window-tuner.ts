@@ -2,7 +2,6 @@
  * Sizes the receive window of a stream by how much its consumer takes in one round trip. A distant peer can then send
  * at the consumer's speed, while near peers and slow consumers cost no more than the initial window.
  */
-import type { MemoryBudget } from '../base/memory-budget.ts';
 import { STREAM_WINDOW_BYTES, STREAM_WINDOW_MAX_BYTES } from './limits.ts';
 
 /** A window holds the data of this many round trips, so it grows by this factor in each one that it limits. */
@@ -10,7 +9,12 @@ const ROUND_TRIPS_COUNT = 4;
 /** About 1 Gbit/s. Without this limit, the socket buffers of a slow consumer would inflate the window of a near peer. */
 const RATE_MAX_BYTES_PER_MS = 131_072;
 
-export type WindowMemory = Pick<MemoryBudget, 'tryReserve' | 'release' | 'pressure'>;
+/** The part of the thread's memory budget that windows use. */
+export interface WindowMemory {
+  readonly pressure: string;
+  tryReserve(bytes: number): boolean;
+  release(bytes: number): void;
+}
 
 /** The connection of a stream. */
 export interface TunerHost {
