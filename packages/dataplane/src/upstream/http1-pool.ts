@@ -17,10 +17,13 @@ import { connectError } from './dial.ts';
 import { DnsWatch } from './dns-watch.ts';
 import { findLostAddresses } from './lost-address.ts';
 import { PoolSettings, type UpstreamPoolOptions } from './pool-settings.ts';
+import { PortBudget } from './port-budget.ts';
 import { proxyHeader } from './proxy-header-out.ts';
 import { Sweeper } from './sweeper.ts';
 import { REUSE_CHECK, type Upstreams, type UpstreamUser } from './user.ts';
 import { WaitingQueue } from './waiting-queue.ts';
+
+const portBudget = new PortBudget();
 
 export class Http1Pool implements ConnectionOwner, Upstreams {
   #speaksHttp10UntilMs = 0;
@@ -165,7 +168,7 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
   }
 
   #connect(user: UpstreamUser): UpstreamConnection {
-    const { timers } = this.#options;
+    const { host, port, timers } = this.#options;
     const { spec, dialer } = this.#settings;
     const queue = this.#queue;
     const addresses = spec.proxyProtocol === 'none' ? null : user.proxiedAddresses();
@@ -175,7 +178,7 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
       connected() {
         timeout.cancel();
         // Some traffic needs a connection per request, and TIME_WAIT would limit it to about 470 requests per second.
-        freePortOnClose(socket);
+        if (!portBudget.take(`${host}:${port}`, timers.nowMs)) freePortOnClose(socket);
         queue.reached();
         if (spec.proxyProtocol !== 'none' && spec.tls === null && addresses !== null)
           connection.out.text(proxyHeader(spec.proxyProtocol, addresses));

@@ -37,6 +37,8 @@ const PROGRAM = `(async () => {
     console.log(Object.entries(counts).sort().join(' '));
   };
   await report(8080, 100);
+  const waiting = require('node:child_process').execSync('ss -Htn state time-wait dport = :9100');
+  if (waiting.length === 0) console.log('even the first connections were reset');
   while (await once(net.connect(9101, '127.0.0.1'), 'connect').catch(() => false));
   await report(8081, 6);
   await report(8082, 6);
