@@ -1,6 +1,7 @@
 /**
- * A request that waits because its connection has cancelled too many others. It reaches no filter and no backend until
- * it is started, so cancelling it wastes almost nothing. Flow control bounds its buffered body.
+ * A request that waits because its connection has cancelled too many others, or has too many unfinished uploads. It
+ * reaches no filter and no backend until it is started, so cancelling it wastes almost nothing. Flow control bounds its
+ * buffered body.
  */
 import type { DecodedField } from '../http2/decoded-field.ts';
 import type { Http2Stream, StreamUser } from '../http2/stream.ts';

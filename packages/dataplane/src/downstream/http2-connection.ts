@@ -15,7 +15,10 @@ import { DeferredStream } from './deferred-stream.ts';
 import { HttpConnection } from './http-connection.ts';
 import { ServerStream, type StreamClient } from './server-stream.ts';
 
+const UPLOADS_POLL_MS = 20;
+
 export class Http2Connection extends HttpConnection implements ClientConnection, SessionOwner, StreamClient {
+  uploadsCount = 0;
   readonly #session: Http2Session;
   readonly #watch: Timer;
   /** Coarse time at which the last open stream closed. */
@@ -101,7 +104,9 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
   /** Returns true if new requests must wait, and schedules their start. */
   #defers(): boolean {
     if (this.#deferral !== null) return true;
-    const delayMs = this.#session.limiter.startDelayMs();
+    // The stream limit does not cover closed streams whose bodies still wait in memory for a backend.
+    const isFull = this.uploadsCount >= CONCURRENT_STREAMS_MAX_COUNT;
+    const delayMs = isFull ? UPLOADS_POLL_MS : this.#session.limiter.startDelayMs();
     if (delayMs === 0) return false;
     this.#deferral = this.accepted.context.timers.after(delayMs, () => this.#startDeferred());
     return true;

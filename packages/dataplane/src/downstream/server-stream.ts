@@ -35,6 +35,8 @@ export interface StreamClient {
   readonly tls: TlsIdentity | null;
   endKeepAlive(): void;
   ping(): void;
+  /** The request bodies that have outlasted their responses. Their streams may be closed already. */
+  uploadsCount: number;
 }
 
 export class ServerStream implements ClientSide, StreamUser, RequestTraits {
@@ -219,6 +221,10 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
     this.#isPaused = false;
     this.#sinceMs = this.#client.engine.context.timers.nowMs;
     this.#stream.resume();
+  }
+
+  countUpload(change: number): void {
+    this.#client.uploadsCount += change;
   }
 
   exchangeDone(): void {

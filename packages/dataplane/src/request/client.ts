@@ -23,6 +23,8 @@ export interface ClientSide {
   readonly isEnding: boolean;
   pauseReading(): void;
   resumeReading(): void;
+  /** Called with 1 when a request body outlasts its response, and with -1 when that upload ends. */
+  countUpload?(change: number): void;
   /** Called when the response is complete. `keepAlive` says whether another request may follow. */
   exchangeDone(keepAlive: boolean): void;
   /** Aborts an incomplete response so that the client can tell that it is truncated. */

@@ -7,6 +7,7 @@ import { buffer } from 'node:stream/consumers';
 import type { ListenerInput } from '@flotilla/shared';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { CONCURRENT_STREAMS_MAX_COUNT } from '../http2/limits.ts';
 import { configuredSnapshot, startApp } from '../testing/configured-proxy.ts';
 import { CLOSE, get, startFixture } from '../testing/http-fixture.ts';
 import { Http2Backend, http2Client } from '../testing/http2-peers.ts';
@@ -189,6 +190,31 @@ test('does not report a drain as complete while a backend has yet to read the bo
   thread.send({ type: 'drain', draining: true, deadlineMs: 60_000 });
   await backend.read(LARGE.length);
   expect(await waitFor('the drain', () => thread.of('drained')[1])).toMatchObject({ connections: 0 });
+});
+
+test('defers the requests of an HTTP/2 client while too many of its accepted bodies are unread', async () => {
+  const unread: Duplex[] = [];
+  const backend = await Http2Backend.start((stream) => {
+    unread.push(stream.pause());
+    stream.respond({ ':status': 202 });
+    stream.end('ok');
+  });
+  onTestFinished(() => backend.close());
+  const proxy = await startProxy(2, { app: backend.port }, {});
+  const session = await http2Client(proxy.port);
+  onTestFinished(() => session.destroy());
+  const body = LARGE.subarray(0, 80_000);
+  const open = () => session.request({ ':method': 'POST' }).resume();
+  for (let count = 0; count < CONCURRENT_STREAMS_MAX_COUNT; count++) await once(open().end(body), 'close');
+  const last = open();
+  const closed = once(last, 'close');
+  await new Promise((resolve) => last.write(body, resolve));
+  await new Promise((resolve) => session.ping(resolve));
+  expect(inFlight(proxy)).toBe(CONCURRENT_STREAMS_MAX_COUNT);
+  last.end();
+  unread[0]!.resume();
+  await closed;
+  expect((await buffer(unread[CONCURRENT_STREAMS_MAX_COUNT]!)).length).toBe(body.length);
 });
 
 describe('HTTP/1 connections', () => {

@@ -56,6 +56,7 @@ export class Upload {
     this.#timer = exchange.engine.context.timers.after(Math.min(POLL_MAX_MS, this.#timeoutMs), () => this.#poll());
     exchange.noteUploadProgress();
     exchange.engine.uploadsCount++;
+    exchange.client.countUpload?.(1);
   }
 
   responseEnded(): void {
@@ -91,7 +92,9 @@ export class Upload {
 
   close(): void {
     this.#timer.cancel();
-    this.#attempt.exchange.engine.uploadsCount--;
+    const { engine, client } = this.#attempt.exchange;
+    engine.uploadsCount--;
+    client.countUpload?.(-1);
   }
 
   get #awaitsBackend(): boolean {
