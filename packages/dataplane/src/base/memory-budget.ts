@@ -9,6 +9,8 @@ export class MemoryBudget {
   pressure: MemoryPressure = 'none';
   maxBytes: number;
   reservedBytes = 0;
+  /** The part of `reservedBytes` that HTTP/2 windows hold. */
+  windowBytes = 0;
   /** Set when a compressor did not fit, and cleared when that has been reported. */
   hasSkippedCompression = false;
 

@@ -14,12 +14,13 @@ const STEP_BYTES = 65_536;
 
 /** Returns a function that consumes 200 steps at the given interval and returns the resulting window. */
 function consumer(memory: MemoryBudget, roundTripMs = 100, growthLeftBytes = Infinity): (everyMs: number) => number {
+  const othersBytes = memory.reservedBytes;
   let nowMs = 0;
   let windowBytes = STREAM_WINDOW_BYTES;
   const tuner = new WindowTuner({ memory, roundTripMs, growthLeftBytes, nowMs: () => nowMs });
   return (everyMs) => {
     for (let step = 0; step < 200; step++, nowMs += everyMs) windowBytes += tuner.credit(STEP_BYTES) - STEP_BYTES;
-    expect(memory.reservedBytes).toBe(windowBytes - STREAM_WINDOW_BYTES);
+    expect(memory.reservedBytes - othersBytes).toBe(windowBytes - STREAM_WINDOW_BYTES);
     return windowBytes;
   };
 }
@@ -38,6 +39,13 @@ test('limits a window by the round-trip time, the memory budget and the allowanc
   for (const roundTripMs of [0, 0.5]) expect(consumer(new MemoryBudget(), roundTripMs)(0)).toBe(STREAM_WINDOW_BYTES);
   expect(consumer(new MemoryBudget(1e6))(1)).toBeLessThanOrEqual(STREAM_WINDOW_BYTES + 1e6);
   expect(consumer(new MemoryBudget(), 100, 1e6)(1)).toBe(STREAM_WINDOW_BYTES + 1e6);
+});
+
+test('leaves memory for later streams and other uses if streams go idle with grown windows', () => {
+  const memory = new MemoryBudget(24e6);
+  const windows = Array.from({ length: 100 }, () => consumer(memory)(1));
+  expect(windows[4]).toBeGreaterThan(1e6);
+  expect(memory.tryReserve(12e6)).toBe(true);
 });
 
 async function startDistant(side: string, handler: Http2Handler) {

@@ -8,10 +8,18 @@ import { STREAM_WINDOW_BYTES, STREAM_WINDOW_MAX_BYTES } from './limits.ts';
 const ROUND_TRIPS_COUNT = 4;
 /** About 1 Gbit/s. Without this limit, the socket buffers of a slow consumer would inflate the window of a near peer. */
 const RATE_MAX_BYTES_PER_MS = 131_072;
+/**
+ * An idle stream cannot give its window back. So all windows together get only a part of the memory budget, and each
+ * one gets only a part of what the others have left of that.
+ */
+const ALL_WINDOWS_RATIO = 0.5;
+const ONE_WINDOW_RATIO = 0.25;
 
 /** The part of the thread's memory budget that windows use. */
 export interface WindowMemory {
   readonly pressure: string;
+  readonly maxBytes: number;
+  windowBytes: number;
   tryReserve(bytes: number): boolean;
   release(bytes: number): void;
 }
@@ -42,7 +50,9 @@ export class WindowTuner {
   /** Returns the increment for a WINDOW_UPDATE. Credit cannot be revoked, so a window shrinks by returning less. */
   credit(consumedBytes: number): number {
     const host = this.#host;
-    const wantedBytes = Math.max(0, this.#targetBytes(consumedBytes) - STREAM_WINDOW_BYTES);
+    const leftBytes = host.memory.maxBytes * ALL_WINDOWS_RATIO - host.memory.windowBytes + this.#extraBytes;
+    const shareBytes = Math.floor(leftBytes * ONE_WINDOW_RATIO);
+    const wantedBytes = Math.max(0, Math.min(shareBytes, this.#targetBytes(consumedBytes) - STREAM_WINDOW_BYTES));
     const changeBytes = Math.max(-consumedBytes, Math.min(wantedBytes - this.#extraBytes, host.growthLeftBytes));
     return consumedBytes + (this.#resize(changeBytes) ? changeBytes : 0);
   }
@@ -67,6 +77,7 @@ export class WindowTuner {
     if (changeBytes > 0 && !host.memory.tryReserve(changeBytes)) return false;
     if (changeBytes < 0) host.memory.release(-changeBytes);
     this.#extraBytes += changeBytes;
+    host.memory.windowBytes += changeBytes;
     host.growthLeftBytes -= changeBytes;
     return true;
   }
