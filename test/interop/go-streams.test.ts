@@ -6,6 +6,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import {
   backendSpec,
   checkStreamIsolation,
+  checkSuccessiveStalls,
   InProcessProxy,
   listenerSpec,
   poolSpec,
@@ -59,6 +60,7 @@ describe.skipIf(!has('go'))('Go over HTTP/2', () => {
       routingSnapshot({ listeners: [listenerSpec('web')], pools: [pool] }),
     ).listen();
     onTestFinished(() => proxy.close());
+    await checkSuccessiveStalls(proxy.port);
     for (let round = 0; round < rounds(1, 20); round++) await checkStreamIsolation(proxy.port, TEST_SEED + round);
   });
 });

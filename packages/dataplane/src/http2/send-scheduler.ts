@@ -11,6 +11,8 @@ import type { Http2Stream } from './stream.ts';
  * deadlock with servers that replenish the window only when a quarter of it is left.
  */
 const OCCUPIED_TO_FREE_RATIO = 4;
+/** A smaller part of the window could stall a stream, because servers wait for a few KiB before they replenish it. */
+const PART_MIN_BYTES = 8_192;
 
 export interface SchedulerHost {
   readonly role: Role;
@@ -32,6 +34,8 @@ export class SendScheduler {
   #turnBytes = 0;
   /** The largest connection window so far, which approximates the size of the peer's buffer. */
   #peakBytes = WINDOW_DEFAULT_BYTES;
+  /** The number of unfinished request bodies, or 0 if they have not been counted since the last `resume`. */
+  #uploadsCount = 0;
 
   constructor(host: SchedulerHost) {
     this.#host = host;
@@ -66,7 +70,22 @@ export class SendScheduler {
     const { role, out, peer, streams } = this.#host;
     if (role === 'server' || streams.size === 1 || this.#peakBytes === WINDOW_DEFAULT_BYTES) return FRAME_MAX_BYTES;
     const occupiedBytes = Math.min(peer.initialWindowBytes - stream.sendWindow, this.#peakBytes - out.windowBytes);
-    return Math.ceil((OCCUPIED_TO_FREE_RATIO * out.windowBytes - occupiedBytes) / (OCCUPIED_TO_FREE_RATIO + 1));
+    const shareBytes = (OCCUPIED_TO_FREE_RATIO * out.windowBytes - occupiedBytes) / (OCCUPIED_TO_FREE_RATIO + 1);
+    return Math.ceil(Math.min(shareBytes, this.#equalPartBytes(occupiedBytes)));
+  }
+
+  /**
+   * Divides what one stalled upload leaves equally among all uploads, so that further stalls cannot use it up. This
+   * applies only if one stream can fill the window. Other servers may shrink theirs, which would look like a stall.
+   */
+  #equalPartBytes(occupiedBytes: number): number {
+    const { out, peer, streams } = this.#host;
+    const reserveBytes = this.#peakBytes / (OCCUPIED_TO_FREE_RATIO + 1);
+    const unreservedBytes = out.windowBytes - reserveBytes;
+    const canFill = peer.initialWindowBytes + WINDOW_DEFAULT_BYTES >= this.#peakBytes;
+    if (!canFill || unreservedBytes >= FRAME_MAX_BYTES) return FRAME_MAX_BYTES;
+    this.#uploadsCount ||= streams.all().filter(({ localEnded }) => !localEnded).length;
+    return Math.max(unreservedBytes, Math.max(PART_MIN_BYTES, reserveBytes / this.#uploadsCount) - occupiedBytes);
   }
 
   #enqueue(stream: Http2Stream): void {
@@ -80,6 +99,7 @@ export class SendScheduler {
   resume(): void {
     const { out } = this.#host;
     this.#peakBytes = Math.max(this.#peakBytes, out.windowBytes);
+    this.#uploadsCount = 0;
     if (this.#throttled.length > 0) for (const stream of this.#throttled.splice(0)) this.#enqueue(stream);
     while (this.#waiting.length > 0 && out.room(1) > 0) {
       const stream = this.#waiting.shift() as Http2Stream;

@@ -11,7 +11,7 @@ export * from './proxy-threads.ts';
 export * from './random.ts';
 export * from './raw-http2.ts';
 export * from './snapshots.ts';
-export { checkStreamIsolation } from './stream-isolation.ts';
+export { checkStreamIsolation, checkSuccessiveStalls } from './stream-isolation.ts';
 
 /** Loads the OpenID Connect provider on demand, because most tests do not need its large library. */
 export const loadIdentityProvider = () => import('./identity-provider.ts');

@@ -59,6 +59,21 @@ function openEcho(session: ClientHttp2Session, random: () => number): (scenario:
   };
 }
 
+/** Checks that an upload finishes after many others, which began at the same time, have stalled one by one. */
+export async function checkSuccessiveStalls(port: number): Promise<void> {
+  const session = await http2Client(port, { maxSessionMemory: 100 });
+  try {
+    const open = () => session.request({ ':method': 'POST', ':path': '/ignore' }).on('error', () => {});
+    const uploads = Array.from({ length: 10 }, open);
+    const finish = openEcho(session, () => 0.9);
+    await http2Get(session, { ':path': '/echo' });
+    for (const upload of uploads) await untilSteady('the upload', writeEndlessly(upload));
+    await finish('successive stalls');
+  } finally {
+    session.destroy();
+  }
+}
+
 /** Runs every disturbance, together with a random other one, through the h2c listener on `port`. */
 export async function checkStreamIsolation(port: number, seed: number): Promise<void> {
   const random = seededRandom(seed);
