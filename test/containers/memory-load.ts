@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type ClientHttp2Session, connect, createServer as createHttp2Server } from 'node:http2';
-import { type AddressInfo, connect as connectTcp, type Server } from 'node:net';
+import { type AddressInfo, connect as connectTcp, type Server, type Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { zstdDecompressSync } from 'node:zlib';
 import { onTestFinished } from 'vitest';
@@ -26,53 +26,67 @@ export async function startBackends(host: string): Promise<object> {
   });
   const stalled = createHttp2Server(HTTP2_OPTIONS).on('stream', (stream) => stream.on('error', ignore));
   const routes = [{ match: { pathPrefix: '/stalled' }, pool: 'stalled' }, { pool: 'pages' }];
+  const proxyProtocol = { accept: true, trusted: [`${host}/32`] };
   return {
-    listeners: [{ name: 'web', port: PORT, protocol: 'http', filters: [{ type: 'compress' }], routes }],
+    listeners: [{ name: 'web', port: PORT, protocol: 'http', proxyProtocol, filters: [{ type: 'compress' }], routes }],
     pools: [await pool('pages', 'http1', pages), await pool('stalled', 'h2c', stalled)],
   };
 }
 
 export class Clients {
   readonly #host: string;
-  readonly #open: { destroy(): void }[] = [];
+  readonly #open: Socket[] = [];
+  readonly #address: string | undefined;
 
-  constructor(host: string) {
+  /** Without `address`, each connection comes from a different client. */
+  constructor(host: string, address?: string) {
+    this.#address = address;
     this.#host = host;
     onTestFinished(() => this.leave());
   }
 
   /** Loads six pages at once, one of them with an upload. Returns their encodings. */
-  browse(): Promise<string[]> {
-    const session = this.#session();
+  async browse(): Promise<string[]> {
+    const session = await this.#session();
     return Promise.all(Array.from({ length: 6 }, async (_, at) => (await requestPage(session, at === 0))()));
   }
 
   /** Starts a download that stalls until the returned function is called. */
-  begin(): Promise<() => Promise<string>> {
-    return requestPage(this.#session(), false);
+  async begin(): Promise<() => Promise<string>> {
+    return requestPage(await this.#session(), false);
   }
 
   /** Adds stalled downloads and uploads. Rejects if the node refuses a request that follows them. */
   async stall(): Promise<void> {
-    const session = this.#session();
+    const session = await this.#session();
     for (let count = 0; count < 20; count++) session.request({ 'accept-encoding': 'br' }).on('error', ignore);
     for (let count = 0; count < 40; count++)
       session.request({ ':method': 'POST', ':path': '/stalled' }).on('error', ignore).write(PAGE);
-    for (let count = 0; count < 5; count++) {
-      const socket = connectTcp(PORT, this.#host).on('error', ignore);
-      socket.write('GET / HTTP/1.1\r\nHost: a\r\n\r\n');
-      this.#open.push(socket);
-    }
+    for (let count = 0; count < 5; count++) this.#connect().write('GET / HTTP/1.1\r\nHost: a\r\n\r\n');
     await requestPage(session, true);
+  }
+
+  get hasLostConnection(): boolean {
+    return this.#open.some(({ destroyed }) => destroyed);
   }
 
   leave(): void {
     for (const connection of this.#open.splice(0)) connection.destroy();
   }
 
-  #session(): ClientHttp2Session {
-    const socket = connectTcp(PORT, this.#host);
-    this.#open.push(socket);
+  #connect(): Socket {
+    const socket = connectTcp(PORT, this.#host).on('error', ignore);
+    const count = this.#open.push(socket);
+    const address = this.#address ?? `127.1.${(count >> 8) & 255}.${count & 255}`;
+    socket.write(`PROXY TCP4 ${address} ${this.#host} 1024 ${PORT}\r\n`);
+    return socket;
+  }
+
+  async #session(): Promise<ClientHttp2Session> {
+    const socket = this.#connect();
+    // Node.js aborts if a session takes over a socket that a failed write has closed.
+    const error = await new Promise((resolve) => void socket.write('', resolve));
+    if (error || socket.destroyed) throw new Error('the connection was refused');
     return connect(`http://${this.#host}`, { ...HTTP2_OPTIONS, createConnection: () => socket }).on('error', ignore);
   }
 }

@@ -57,7 +57,7 @@ describe.skipIf(composeCommand() === null)('the image with a memory limit', () =
     { limitMib: 256, cores: 64, threads: 1 },
     { limitMib: 512, cores: 64, threads: 3 },
   ])(
-    'serves mixed load in $limitMib MiB on $cores cores, reports each step, and recovers',
+    'serves mixed load in $limitMib MiB on $cores cores, reports each step, recovers, and evicts a client that holds too much',
     async ({ limitMib, cores, threads }) => {
       const host = await startNode(limitMib, cores);
       const call = apiOf(`http://${host}:7400`, { authorization: 'Bearer memory' });
@@ -94,6 +94,16 @@ describe.skipIf(composeCommand() === null)('the image with a memory limit', () =
       expect((await status()).warnings.join()).not.toContain('memory');
       expect(await clients.browse()).toContain('zstd');
       expect(await docker('logs', NAME)).toMatch(/"step":"refusing"[^]*memory is no longer low/);
+
+      const finishOtherDownload = await clients.begin();
+      const greedy = new Clients(host, '127.2.0.1');
+      const isEvicted = async (): Promise<boolean> => {
+        await Promise.allSettled([greedy.stall()]);
+        return greedy.hasLostConnection;
+      };
+      await waitFor('the greedy client to lose a connection', isEvicted, { ...SLOW, everyMs: 10 });
+      await finishOtherDownload();
+      await waitFor('another client to be served', async () => (await clients.browse()).length > 0);
     },
     TIMEOUT_MS,
   );

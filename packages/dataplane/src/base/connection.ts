@@ -115,6 +115,8 @@ export interface ClientConnection {
   reconfigure?(): void;
   /** Counts the requests that began in this period, and still wait for their response, as stalled. */
   countStalled?(afterMs: number, untilMs: number): void;
+  /** Counts the HTTP/2 streams whose data waits for its receiver. */
+  countBlockedStreams?(): number;
   /** Closes the connection immediately. The caller counts `reason`; a handler may log it. */
   destroy(reason?: string): void;
 }

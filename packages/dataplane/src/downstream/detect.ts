@@ -51,6 +51,10 @@ class UndecidedConnection implements ClientConnection {
     (this.#http2 ?? this.#http1).expire();
   }
 
+  countBlockedStreams(): number {
+    return this.#http2?.countBlockedStreams() ?? 0;
+  }
+
   countStalled(afterMs: number, untilMs: number): void {
     (this.#http2 ?? this.#http1).countStalled(afterMs, untilMs);
   }

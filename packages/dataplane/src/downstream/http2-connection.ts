@@ -112,6 +112,10 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
     return true;
   }
 
+  countBlockedStreams(): number {
+    return this.#session.streams.all().filter(({ isBlocked }) => isBlocked).length;
+  }
+
   countStalled(afterMs: number, untilMs: number): void {
     for (const { user } of this.#session.streams.all())
       if (user instanceof ServerStream) user.countStalled(afterMs, untilMs);

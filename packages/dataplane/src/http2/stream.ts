@@ -105,6 +105,11 @@ export class Http2Stream {
     this.sendWindow = sendWindow;
   }
 
+  /** True if data waits for its receiver in either direction. */
+  get isBlocked(): boolean {
+    return this.#pendingBytes > 0 || this.#paused;
+  }
+
   // ---- sending ----
 
   get isCongested(): boolean {

@@ -14,6 +14,7 @@ import {
 } from './limits.ts';
 import { PortGroup } from './port-group.ts';
 import { type PlannedPort, PortPlanner } from './port-planner.ts';
+import type { BlockedConnection } from './eviction.ts';
 import { type ListenerEnvironment, StreamListener } from './stream-listener.ts';
 import { TcpDiversion } from './tcp-diversion.ts';
 import { TcpEndpoint } from './tcp-endpoint.ts';
@@ -161,6 +162,10 @@ export class ListenerSet {
 
   endKeepAlive(localIps: ReadonlySet<string>): void {
     for (const listener of this.#all()) if (listener instanceof StreamListener) listener.endKeepAlive(localIps);
+  }
+
+  blockedConnections(): BlockedConnection[] {
+    return this.#all().flatMap((listener) => (listener instanceof StreamListener ? listener.blockedConnections() : []));
   }
 
   countStalled(afterMs: number, untilMs: number): void {

@@ -14,10 +14,12 @@ import type { Timer } from '../base/timers.ts';
 import type { ListenerStats } from '../metrics/stats-recorder.ts';
 import { canonicalAddress, clientNetwork } from '../routing/address.ts';
 import type { ListenerTable } from '../routing/table.ts';
+import { resetNow } from '../wire/delivery.ts';
 import type { Wire } from '../wire/wire.ts';
 import type { Admission } from './admission.ts';
 import { portMapping } from './backend-port.ts';
 import { ClientQueue } from './client-queue.ts';
+import { blockedBytes, type BlockedConnection } from './eviction.ts';
 import { CONNECTION_AGE_JITTER_RATIO } from './limits.ts';
 import { peekServerName } from './peek-server-name.ts';
 import type { Protocols } from './protocols.ts';
@@ -140,6 +142,20 @@ export class StreamListener implements ListenerHandle {
     if (protocol !== 'http' && protocol !== 'https') return;
     for (const { socket, accepted } of this.#connections.all())
       if (accepted !== null && localIps.has(canonicalAddress(socket.localAddress ?? ''))) accepted.hasMoved = true;
+  }
+
+  blockedConnections(): BlockedConnection[] {
+    return this.#connections.all().flatMap((tracked) => {
+      const { accepted, connection, client } = tracked;
+      if (accepted === null || connection === null || client === null) return [];
+      const bytes = blockedBytes(accepted.socket, connection);
+      const evict = (): void => {
+        // After an orderly close, the kernel would keep the unsent data.
+        resetNow(accepted.socket);
+        this.#cut(tracked, 'overload');
+      };
+      return bytes === 0 ? [] : { client, bytes, evict };
+    });
   }
 
   countStalled(afterMs: number, untilMs: number): void {

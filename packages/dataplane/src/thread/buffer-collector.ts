@@ -36,6 +36,11 @@ export class BufferCollector {
     this.#nextFullMs = performance.now() + ((user + system) / 1_000) * PAUSE_RATIO;
   }
 
+  /** Makes the next call under pressure collect without waiting. */
+  expectGarbage(): void {
+    this.#nextFullMs = -PRESSURE_INTERVAL_MS;
+  }
+
   /** The flag is set only on demand, because threads that start afterwards miss the compile cache. */
   #collector(): NodeJS.GCFunction {
     if (this.#gc === undefined) setFlagsFromString('--expose-gc');

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, test } from 'vitest';
 import { MemoryBudget } from '../base/memory-budget.ts';
+import type { BlockedConnection } from '../listeners/eviction.ts';
 import { PROTOCOLS, send, startApp, startConfiguredProxy } from '../testing/configured-proxy.ts';
 import { listenOnLoopback } from '../testing/wire-server.ts';
 import { dialPlain } from '../wire/dial-plain.ts';
@@ -15,11 +16,13 @@ const TEXT = Buffer.from(randomBytes(500_000).toString('hex'));
 afterEach(() => setThrottled(false));
 
 /** Returns a function that lets time pass in a node with 500 MiB, whose other thread holds `heldMib` for traffic. */
-function watching(heldMib: number) {
+function watching(heldMib: number, blocked: BlockedConnection[] = [], idleCount = 0) {
   const reading = { limitBytes: 500 * MIB, availableBytes: 400 * MIB, socketBytes: 0 };
   const memory = { connections: new SharedArrayBuffer(8), inFlight: new SharedArrayBuffer(4) };
   const watch = new MemoryWatch(memory, 0, { read: () => reading });
   watch.reports.heldBytes[1] = heldMib * MIB;
+  watch.blockedConnections = () => blocked;
+  new Int32Array(memory.connections)[1] = idleCount;
   let nowMs = performance.now();
   return (availableMib: number, afterMs = 2_000) => {
     reading.availableBytes = availableMib * MIB;
@@ -42,7 +45,19 @@ test('takes three steps as traffic fills the memory, and ends each only after a 
 
 test('takes no step if something other than traffic fills the memory', () => {
   expect(watching(20)(25)).toEqual(['none', 0, false]);
+  expect(watching(0, [], 4_000)(28)).toEqual(['none', 0, false]);
   expect(watching(2)(0)).toEqual(['none', 0, false]);
+});
+
+test('evicts the fullest connections of a client that holds too much before it refuses other clients', () => {
+  const evicted: string[] = [];
+  const connections = (client: string, sizesMib: number[]): BlockedConnection[] =>
+    sizesMib.map((mib) => ({ client, bytes: mib * MIB, evict: () => void evicted.push(`${client} ${mib}`) }));
+  const at = watching(300, [...connections('modest', [20]), ...connections('greedy', [1, 13, 16, 14, 15])]);
+  at(110);
+  expect(evicted).toEqual([]);
+  expect(at(90)).toEqual(['slowed', 2, true]);
+  expect(evicted).toEqual(['greedy 16', 'greedy 15']);
 });
 
 test.each(PROTOCOLS)(

@@ -5,9 +5,10 @@
 import { allocateMemoryReports, MEMORY_PRESSURES, type MemoryReports, type SharedMemory } from '@flotilla/shared';
 import { MemoryGauge, type MemoryReading } from '@flotilla/shared/runtime';
 import { MemoryBudget } from '../base/memory-budget.ts';
+import { type BlockedConnection, evictExcess } from '../listeners/eviction.ts';
 import { setThrottled } from '../wire/throttle.ts';
 import { BufferCollector } from './buffer-collector.ts';
-import { memoryStep } from './memory-steps.ts';
+import { memoryStep, needsEviction } from './memory-steps.ts';
 
 const MIB = 1_048_576;
 /** All budgets together get this part of the limit, and can grow by at most this part of the available memory. */
@@ -16,8 +17,12 @@ const BUDGET_AVAILABLE_RATIO = 0.5;
 /** The part of the available memory that dead Buffers may take. */
 const GARBAGE_RATIO = 0.25;
 const GARBAGE_MIN_BYTES = 2 * MIB;
-/** An estimate for the objects and the TLS state of one connection or request. */
-const OPEN_ITEM_BYTES = 32_768;
+/** A low estimate for one connection or request. A high one would blame idle clients for the memory of other programs. */
+const OPEN_ITEM_BYTES = 8_192;
+/** The part of the limit that the blocked transfers of one client can hold without being evicted. */
+const CLIENT_SHARE_RATIO = 0.1;
+/** The search for such clients visits every connection, so it pauses for this long for each if it found none. */
+const SEARCH_PAUSE_PER_ITEM_MS = 0.01;
 /** Several times the rate at which a thread can fill memory. It determines when the next check is due. */
 const FILL_PER_MS_BYTES = 8 * MIB;
 const CHECK_MAX_MS = 1_000;
@@ -32,6 +37,7 @@ export class MemoryWatch {
   readonly budget = new MemoryBudget();
   /** Private until the control thread provides the arrays that all threads share. */
   reports: MemoryReports;
+  blockedConnections: () => BlockedConnection[] = () => [];
   readonly #threadId: number;
   readonly #connections: Int32Array;
   readonly #requests: Int32Array;
@@ -43,6 +49,7 @@ export class MemoryWatch {
   #skippedMs = -Infinity;
   #countedMs = -Infinity;
   #openCount = 0;
+  #nextSearchMs = 0;
   #recovery: NodeJS.Timeout | undefined;
 
   /** The watch lasts as long as its thread, whose end closes the files of the gauge. */
@@ -65,7 +72,8 @@ export class MemoryWatch {
     const isTight = memoryStep(reading, Infinity, this.#step) > 0;
     if (isTight) this.#buffers.collect(Math.max(GARBAGE_MIN_BYTES, availableBytes * GARBAGE_RATIO), this.#step > 0);
     reports.heldBytes[this.#threadId] = this.#buffers.bytes + budget.reservedBytes;
-    this.#enter(isTight ? this.#neededStep(this.#gauge.read(), nowMs) : 0, nowMs);
+    if (isTight) this.#relieve(this.#gauge.read(), nowMs);
+    else this.#enter(0, nowMs);
     budget.maxBytes = Math.min(
       (reading.limitBytes / threadCount) * BUDGET_LIMIT_RATIO,
       budget.reservedBytes + availableBytes * BUDGET_AVAILABLE_RATIO,
@@ -76,13 +84,18 @@ export class MemoryWatch {
     if (isLow) this.#recovery = setTimeout(() => this.check(), RECOVERY_CHECK_MS).unref();
   }
 
-  #neededStep(reading: MemoryReading, nowMs: number): number {
+  #relieve(reading: MemoryReading, nowMs: number): void {
     if (nowMs - this.#countedMs >= COUNT_EVERY_MS) {
       this.#countedMs = nowMs;
       this.#openCount = sum(this.#connections) + sum(this.#requests);
     }
     const heldBytes = this.reports.heldBytes.reduce((total, bytes) => total + bytes, reading.socketBytes);
-    return memoryStep(reading, heldBytes + this.#openCount * OPEN_ITEM_BYTES, this.#step);
+    const trafficBytes = heldBytes + this.#openCount * OPEN_ITEM_BYTES;
+    this.#enter(memoryStep(reading, trafficBytes, this.#step), nowMs);
+    if (nowMs < this.#nextSearchMs || !needsEviction(reading, trafficBytes)) return;
+    const shareBytes = (reading.limitBytes / this.reports.steps.length) * CLIENT_SHARE_RATIO;
+    if (evictExcess(this.blockedConnections(), shareBytes)) this.#buffers.expectGarbage();
+    else this.#nextSearchMs = nowMs + this.#openCount * SEARCH_PAUSE_PER_ITEM_MS;
   }
 
   #enter(step: number, nowMs: number): void {

@@ -154,6 +154,7 @@ class ProxyThread {
       data,
       (state) => this.#link.send({ type: 'listener', ...state }),
     );
+    this.#memory.blockedConnections = () => this.#listeners.blockedConnections();
     this.#drain = new Drain(this.#listeners, context, (cutCount) =>
       this.#link.send({ type: 'drained', connections: cutCount }),
     );
