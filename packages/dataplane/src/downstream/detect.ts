@@ -59,8 +59,9 @@ class UndecidedConnection implements ClientConnection {
     (this.#http2 ?? this.#http1).countStalled(afterMs, untilMs);
   }
 
-  destroy(): void {
-    (this.#http2 ?? this.#http1).destroy();
+  destroy(reason?: string): void {
+    if (this.#http2 === null) this.#http1.destroy();
+    else this.#http2.destroy(reason);
   }
 
   received(buffer: Buffer, length: number): void {

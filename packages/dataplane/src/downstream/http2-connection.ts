@@ -88,6 +88,12 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
     this.close();
   }
 
+  override destroy(reason?: string): void {
+    super.destroy();
+    // Until `close` at the end of the turn, the streams would keep their data and read more from their backends.
+    if (reason === 'overload') this.#session.lost();
+  }
+
   // ---- session events ----
 
   opened(stream: Http2Stream): StreamUser | null {

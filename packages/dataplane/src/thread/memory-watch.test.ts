@@ -1,5 +1,6 @@
 /** Tests when a thread takes the steps against low memory, and what they do to traffic. */
 import { randomBytes } from 'node:crypto';
+import { setImmediate } from 'node:timers/promises';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, test } from 'vitest';
 import { MemoryBudget } from '../base/memory-budget.ts';
@@ -7,13 +8,17 @@ import type { BlockedConnection } from '../listeners/eviction.ts';
 import { PROTOCOLS, send, startApp, startConfiguredProxy } from '../testing/configured-proxy.ts';
 import { listenOnLoopback } from '../testing/wire-server.ts';
 import { dialPlain } from '../wire/dial-plain.ts';
+import { countRead, onBulkRead } from '../wire/read-meter.ts';
 import { isThrottled, setThrottled } from '../wire/throttle.ts';
 import { MemoryWatch } from './memory-watch.ts';
 
 const MIB = 1_048_576;
 const TEXT = Buffer.from(randomBytes(500_000).toString('hex'));
 
-afterEach(() => setThrottled(false));
+afterEach(() => {
+  setThrottled(false);
+  onBulkRead(() => {});
+});
 
 /** Returns a function that lets time pass in a node with 500 MiB, whose other thread holds `heldMib` for traffic. */
 function watching(heldMib: number, blocked: BlockedConnection[] = [], idleCount = 0) {
@@ -58,6 +63,19 @@ test('evicts the fullest connections of a client that holds too much before it r
   expect(evicted).toEqual([]);
   expect(at(90)).toEqual(['slowed', 2, true]);
   expect(evicted).toEqual(['greedy 16', 'greedy 15']);
+});
+
+test('checks the memory after a burst of reads, without waiting for a timer', async () => {
+  const reading = { limitBytes: 500 * MIB, availableBytes: 0, socketBytes: 0 };
+  const memory = { connections: new SharedArrayBuffer(4), inFlight: new SharedArrayBuffer(4) };
+  const watch = new MemoryWatch(memory, 0, { read: () => reading });
+  expect(watch.budget.pressure).toBe('none');
+  reading.socketBytes = 300 * MIB;
+  countRead(MIB);
+  await setImmediate();
+  expect(watch.budget.pressure).toBe('refusing');
+  reading.availableBytes = 400 * MIB;
+  watch.check(performance.now() + 2_000);
 });
 
 test.each(PROTOCOLS)(

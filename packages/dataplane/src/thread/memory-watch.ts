@@ -6,6 +6,7 @@ import { allocateMemoryReports, MEMORY_PRESSURES, type MemoryReports, type Share
 import { MemoryGauge, type MemoryReading } from '@flotilla/shared/runtime';
 import { MemoryBudget } from '../base/memory-budget.ts';
 import { type BlockedConnection, evictExcess } from '../listeners/eviction.ts';
+import { onBulkRead } from '../wire/read-meter.ts';
 import { setThrottled } from '../wire/throttle.ts';
 import { BufferCollector } from './buffer-collector.ts';
 import { memoryStep, needsEviction } from './memory-steps.ts';
@@ -59,6 +60,7 @@ export class MemoryWatch {
     this.#requests = new Int32Array(memory.inFlight);
     this.#gauge = gauge;
     this.reports = allocateMemoryReports(Math.max(threadId + 1, this.#connections.length));
+    onBulkRead(() => this.check());
     this.check();
   }
 

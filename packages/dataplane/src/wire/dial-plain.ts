@@ -6,6 +6,7 @@ import { connectWhenAccepted, ipSocketAddress, UnixSocket } from '@flotilla/shar
 import type { DialTarget } from './dial-lookup.ts';
 import { currentLoop, type IoLoop } from './io-loop.ts';
 import { NativeWire } from './native-wire.ts';
+import { countRead } from './read-meter.ts';
 import { isThrottled, readBytes, throttleable } from './throttle.ts';
 import type { DialedWire, Receiver } from './wire.ts';
 
@@ -19,6 +20,7 @@ export function dialPlain(target: DialTarget, receiver: Receiver): DialedWire {
   const loop = currentLoop();
   if (loop === null) {
     const callback = (length: number): boolean => {
+      countRead(length);
       receiver.received(READ_BUFFER, length);
       return true;
     };

@@ -25,6 +25,7 @@ import { dialNative, fail } from './dial-plain.ts';
 import { currentLoop } from './io-loop.ts';
 import { keepReadingOnWriteError } from './keep-reading.ts';
 import { NativeWire } from './native-wire.ts';
+import { countRead } from './read-meter.ts';
 import { throttleable } from './throttle.ts';
 import type { DialedWire, Receiver, Wire } from './wire.ts';
 
@@ -108,7 +109,10 @@ function dialWithNode(target: DialTarget, options: TlsOptions, receiver: Receive
   };
   const socket: TLSSocket = openSocket(target, settings, options.preface).setNoDelay(true);
   if (resumption !== undefined) socket.on('session', (session: Buffer) => (resumption.session = session));
-  return socket.on('data', (chunk: Buffer) => receiver.received(chunk, chunk.length));
+  return socket.on('data', (chunk: Buffer) => {
+    countRead(chunk.length);
+    receiver.received(chunk, chunk.length);
+  });
 }
 
 /** Returns the CAs that the backend sent and their trusted issuers, because Node.js hides the verified chain. */

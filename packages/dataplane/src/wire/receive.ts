@@ -1,5 +1,6 @@
 /** Connects a wire of either kind to the code that consumes its data. */
 import { NativeWire } from './native-wire.ts';
+import { countRead } from './read-meter.ts';
 import type { Receiver, Wire } from './wire.ts';
 
 /**
@@ -11,5 +12,8 @@ export function receive(wire: Wire, receiver: Receiver): void {
     return;
   }
   wire.removeAllListeners('data');
-  wire.on('data', (chunk) => receiver.received(chunk, chunk.length));
+  wire.on('data', (chunk) => {
+    countRead(chunk.length);
+    receiver.received(chunk, chunk.length);
+  });
 }
