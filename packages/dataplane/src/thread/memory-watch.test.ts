@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import { waitFor } from '@flotilla/shared/testing';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { MemoryBudget } from '../base/memory-budget.ts';
 import type { BlockedConnection } from '../listeners/eviction.ts';
 import { PROTOCOLS, send, startApp, startConfiguredProxy } from '../testing/configured-proxy.ts';
@@ -29,6 +29,11 @@ function watching(heldMib: number, blocked: BlockedConnection[] = [], idleCount 
   watch.blockedConnections = () => blocked;
   new Int32Array(memory.connections)[1] = idleCount;
   let nowMs = performance.now();
+  // A watch under pressure keeps checking, and would throttle the later tests of this process.
+  onTestFinished(() => {
+    reading.availableBytes = reading.limitBytes;
+    watch.check(nowMs + 2_000);
+  });
   return (availableMib: number, afterMs = 2_000) => {
     reading.availableBytes = availableMib * MIB;
     watch.check((nowMs += afterMs));
