@@ -83,4 +83,4 @@ it('explains any request identically on all replicas at the same index', async (
   // Make sure that the test compared real routing decisions, not only rejections.
   expect(decided).toBeGreaterThan(100);
   expect(pinned).toBeGreaterThan(0);
-}, 60_000);
+});
