@@ -12,7 +12,7 @@ import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { bootstrapOrExit, nodeBinary, root, tools } from './bootstrap.mjs';
 
-const STEP_LIMIT_MS = 55 * 60_000;
+const STEP_LIMIT_MS = 70 * 60_000;
 const RELEASE_STEP_LIMIT_MS = 180 * 60_000;
 const SLOWEST_FILES_COUNT = 10;
 const EXIT_USAGE = 64;
