@@ -121,6 +121,8 @@ it('checks the addresses and the port that a site reports, and leaves out the ad
   const joined = await a.cluster.join('n2', a.node, { bindAddress: second, publicAddresses: [second] });
   await joined.whenReady();
   await waitFor('the record', async () => (await a.node.request('/v1/backup')).body.tables.siteAddresses?.length > 0);
+  // Otherwise a report from before the join would end the wait for one node.
+  await waitFor('two nodes', async () => (await siteOf(a.node, 'a')).readyNodes === 2);
   expect((await a.node.request('/v1/members/n2?force=true', { method: 'DELETE' })).status).toBe(200);
   await joined.stop();
   await waitFor('one node', async () => (await siteOf(a.node, 'a')).readyNodes === 1);
