@@ -6,6 +6,7 @@ export type { ConfigSource, Merge, RefusalCode } from './config-source.ts';
 export * from './document-file.ts';
 export * from './file-base.ts';
 export * from './revision-line.ts';
+export * from './strict.ts';
 
 export const loadCheckFile = () => import('./check-file.ts');
 export const loadConcurrentChanges = () => import('./concurrent-changes.ts');

@@ -20,7 +20,9 @@ import {
   readFileBase,
   recordCommit,
   type RefusalCode,
+  rejectWarnings,
   renewComment,
+  strictOption,
   withConfigSource,
 } from '../../document/index.ts';
 import {
@@ -53,6 +55,7 @@ interface ApplyOptions extends GuardOptions {
   readonly overwrite?: boolean;
   readonly exact?: boolean;
   readonly force?: boolean;
+  readonly strict?: boolean;
   readonly wait: string;
 }
 
@@ -156,6 +159,7 @@ export function applyCommand(): Command {
       '--force',
       'apply even if a node lacks a plug-in or cannot open a port, no node could keep an address, or steering.bgp names a node that has not joined',
     )
+    .addOption(strictOption())
     .addOption(commitOption())
     .addOption(waitOption());
   return withGuardOptions(apply)
@@ -172,6 +176,7 @@ export function applyCommand(): Command {
       const forceQuery = options.force === true ? 'force=true' : '';
       const keep = options.exact === true ? '' : keepQuery(proposal);
       const { changes, body, revision, query } = await dryRun(client, proposal, joinQueries(forceQuery, keep));
+      if (options.strict === true) rejectWarnings(source.warnings);
       if ((changes !== '' || others !== null) && warning !== undefined) remark(colors.yellow(`warning: ${warning}`));
       // After a merge, or if values were kept, the file differs from the new revision and must not name it.
       const isSame = others === null && (body.kept ?? []).length === 0;

@@ -5,23 +5,26 @@
 import type { Command } from 'commander';
 import { oneLine } from '@flotilla/shared';
 import { apiCommand, apiContext } from '../../command-base/index.ts';
-import { loadCheckFile, withConfigSource } from '../../document/index.ts';
+import { loadCheckFile, rejectWarnings, strictOption, withConfigSource } from '../../document/index.ts';
 import { examples } from '../../invocation.ts';
 import { type OutputFormat, remark, showDone } from '../../output/index.ts';
 
 interface ValidateOptions {
   readonly expandEnv?: boolean;
+  readonly strict?: boolean;
   readonly output: OutputFormat;
 }
 
 export function registerValidate(program: Command): void {
   program.addCommand(
     withConfigSource(apiCommand('validate', 'Check a configuration or the settings of a node; works offline'))
-      .action(async (file: string, { expandEnv, output }: ValidateOptions, command: Command) => {
+      .addOption(strictOption())
+      .action(async (file: string, { expandEnv, strict, output }: ValidateOptions, command: Command) => {
         const isNodeNamed = command.getOptionValueSource('server') !== 'default';
         const client = isNodeNamed ? apiContext(command).client : null;
         const { checkFile } = await loadCheckFile();
         const { warnings, notChecked } = await checkFile(file, client, expandEnv);
+        if (strict === true) rejectWarnings(warnings);
         if (notChecked.length > 0)
           remark('Not checked, because it depends on the cluster (use --server to ask a node):');
         for (const { path, message } of notChecked) remark(oneLine(`  ${path}: ${message}`));
