@@ -96,12 +96,12 @@ async function findFailure(): Promise<void> {
 async function applyFailingHealthCheck(): Promise<void> {
   const apply = async (health: object) => {
     writeFileSync(file, stringify(documentOf(health)));
-    return (await run('apply', '--yes', file)).stderr;
+    return flotilla(['apply', '--yes', file, '--server', cluster.nodes[0]!.api]);
   };
   const warning = /warning: no backend of pool plain is up, so its requests get 503: b1: status 404\. .*health\.path/;
-  expect(await apply({})).toMatch(warning);
+  expect(await apply({})).toMatchObject({ code: 1, stderr: expect.stringMatching(warning) });
   expect((await run('status')).stdout).toMatch(warning);
-  expect(await apply({ path: '/' })).toBe('');
+  expect(await apply({ path: '/' })).toMatchObject({ code: 0, stderr: '' });
   expect((await run('status')).stdout).not.toContain('warning');
   const [node] = cluster.nodes;
   expect((await fetch(`http://127.0.0.1:${node!.webPort}/`)).status).toBe(200);

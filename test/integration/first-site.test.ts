@@ -152,7 +152,7 @@ async function runDoctor(): Promise<void> {
 /** Keeps edits on a second start, and replaces only the backends if the arguments differ. */
 async function editAndRestart(): Promise<void> {
   const file = join(directory, 'proxy.yaml');
-  writeFileSync(file, (await cli('get', 'config')).stdout.replace(`localhost:${first}`, `127.0.0.1:${second}`));
+  writeFileSync(file, (await cli('get', 'config')).stdout.replace(`localhost:${first}`, `127.0.0.1:${first}`));
   expect((await cli('apply', '--yes', file)).code).toBe(0);
   const edited = (await call('GET', '/v1/config')).body;
   expect((await startProxy(PROXY_ARGS)).output).toContain('The arguments are unchanged');

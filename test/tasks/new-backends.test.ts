@@ -1,7 +1,7 @@
 /** Moves the traffic of a site to new instances of its application. No client may notice it. */
-import { afterAll, beforeAll, it } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
-import { Cluster } from '../harness/cluster.ts';
+import { Cluster, WEB_PORT } from '../harness/cluster.ts';
 import { runTask, site, TASK_CLUSTER } from './task.ts';
 
 /** Longer than the default interval of health checks. */
@@ -37,6 +37,18 @@ it('adds a backend that starts slowly, and uses it only once it is ready', () =>
   runTask(cluster, async (task, b1, b2) => {
     const b3 = await task.application('b3', SLOW_BOOT_MS);
     await task.apply(site({ shop: [b1, b2, b3] }));
+    await task.waitServedBy(b1, b2, b3);
+  }));
+
+it('adds a server to a running site with `expose`, and keeps the sessions of the others', () =>
+  runTask(cluster, async (task, b1, b2) => {
+    const b3 = await task.application('b3');
+    const document = site({ shop: [b1, b2] });
+    const routes = [{ match: { host: '127.0.0.1' }, pool: 'shop' }];
+    await task.apply({ ...document, listeners: [{ ...document.listeners[0], routes }] });
+    const to = [b1, b2, b3].map(({ address }) => address).join();
+    const output = await task.cli('expose', '127.0.0.1', '--to', to, '--http-port', `${WEB_PORT}`, '--output', 'json');
+    expect(JSON.parse(output)).toMatchObject({ pool: 'shop', serving: true, problems: [] });
     await task.waitServedBy(b1, b2, b3);
   }));
 

@@ -42,7 +42,7 @@ export const HISTORY_MAX_COUNT = 1_000;
 /** How long a read waits for a quorum before it falls back to local state. */
 export const QUORUM_WAIT_MS = 2_000;
 
-/** How long `apply` waits for the first health checks of a changed pool. */
+/** How long a command waits for the first health checks of a changed pool. */
 export const FIRST_CHECKS_MS = 3_000;
 export const FIRST_CHECKS_POLL_MS = 100;
 

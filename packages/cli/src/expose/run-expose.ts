@@ -10,6 +10,7 @@ import { readText } from '../files.ts';
 import { awaitVerdict, type GuardOptions, guardQuery, isRejected } from '../guards/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { FIRST_CHECKS_POLL_MS } from '../limits.ts';
+import { reportOutcome } from '../outcome/index.ts';
 import { renderDiff } from '../output/diff.ts';
 import { colors, remark, show, showDone } from '../output/index.ts';
 import { backendLine, readBackends } from './backend-health.ts';
@@ -96,7 +97,8 @@ export async function runExpose(context: ApiContext, host: string, options: Expo
     if (!isRejected(guard) && certificate?.acme) print('Once it is confirmed, repeat this command to finish HTTPS.');
     return showUnfinished(guard);
   }
-  const hasBackend = await reportBackends(client, edit, print);
+  const poolProblems = await reportBackends(client, edit, revision, print);
+  const hasBackend = poolProblems.length === 0;
   if (site.to.some((target) => isLoopback(target.host))) await warnOfLoopback(client);
   const problems = [await waitForAddress(client, edit.address, print)];
   if (certificate === null && site.plainHttp !== true)
@@ -121,9 +123,10 @@ export async function runExpose(context: ApiContext, host: string, options: Expo
   } else if (edit.isRedirectDeferred)
     warn('HTTP does not redirect yet; repeat this command once the certificate is issued');
   const unsolved = problems.filter((problem) => problem !== null);
-  const outcome = outcomeOf(url, { node, edit, hasBackend, awaitsCertificate: order?.isIssued === false });
-  const final = { ...result, ...(guard && { guard }), problems: unsolved };
-  if (unsolved.length === 0) return showDone(format, outcome, final);
+  const obstacle = obstacleOf(url, { node, edit, hasBackend, awaitsCertificate: order?.isIssued === false });
+  const serving = obstacle === null && unsolved.length === 0;
+  const final = { ...result, ...(guard && { guard }), serving, problems: [...poolProblems, ...unsolved] };
+  if (unsolved.length === 0) return showDone(format, obstacle ?? `Serving ${url}`, final);
   if (format !== 'table') showDone(format, '', final);
   const advice = 'The site is configured and the cluster keeps trying. To check on it, repeat this command.';
   throw new CliError(EXIT.failure, [...unsolved.map(oneLine), advice].join('\n'));
@@ -136,11 +139,14 @@ interface Findings {
   readonly awaitsCertificate: boolean;
 }
 
-function outcomeOf(url: string, { node, edit, hasBackend, awaitsCertificate }: Findings): string {
+/** Returns why clients do not get the site, or null. */
+function obstacleOf(url: string, { node, edit, hasBackend, awaitsCertificate }: Findings): string | null {
   if (clientPort(node, edit.port) === null)
     return `${url} is configured, but only containers reach it, because port ${edit.port} is not published.\n${publishingAdvice(node, edit)}`;
   if (awaitsCertificate) return `${url} is served once its certificate is issued`;
-  return hasBackend ? `Serving ${url}` : `${url} is configured, but none of its backends has passed a health check`;
+  return hasBackend
+    ? null
+    : `${url} is configured, but none of its backends has passed a health check and is in service`;
 }
 
 const isKept = (guard: Guard): boolean => guard.endedAt !== null && !isRejected(guard);
@@ -184,18 +190,29 @@ async function poll<T>(read: () => Promise<T>, isFinal: (value: T) => boolean, t
   }
 }
 
-/** Returns whether any backend is up. */
-async function reportBackends(client: ApiClient, { document, pool }: SiteEdit, print: Print): Promise<boolean> {
+/** Returns the problems of the site's pool. */
+async function reportBackends(
+  client: ApiClient,
+  { document, pool }: SiteEdit,
+  revision: number,
+  print: Print,
+): Promise<string[]> {
   print('waiting for the health checks');
+  const deadlineMs = performance.now() + BACKEND_WAIT_MS;
+  const problems = await reportOutcome(client, {
+    revision,
+    concerns: (name) => name === pool,
+    waitMs: BACKEND_WAIT_MS,
+  });
   const states = await poll(
     async () => (await readBackends(client)).filter((state) => state.pool === pool),
-    (all) => all.every(({ verdict }) => verdict !== 'unknown') && all.some(({ verdict }) => verdict === 'up'),
-    BACKEND_WAIT_MS,
+    (all) => all.every(({ verdict }) => verdict !== 'unknown'),
+    deadlineMs - performance.now(),
   );
   const backends = document.pools.find(({ name }) => name === pool)?.backends ?? [];
   for (const state of states)
     print(backendLine(backends.find(({ id }) => id === state.id)?.address ?? state.id, state));
-  return states.some(({ verdict }) => verdict === 'up');
+  return problems;
 }
 
 async function warnOfLoopback(client: ApiClient): Promise<void> {

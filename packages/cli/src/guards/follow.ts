@@ -14,6 +14,7 @@ import { type ApiClient, ApiError, type ApiResult, UnreachableError } from '../c
 import type { ApiContext } from '../command-base/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { HISTORY_MAX_COUNT } from '../limits.ts';
+import { type Change, reportOutcome } from '../outcome/index.ts';
 import { exitAfterOutput, type OutputFormat, remark, show, showDone, showProgress } from '../output/index.ts';
 import { type GuardOptions, readGuards } from './options.ts';
 import { detachedText, isStoppedShort, progressText, resultText } from './text.ts';
@@ -252,16 +253,23 @@ export async function whenWritten(
   }
 }
 
-/** Prints the result of a write, and that of its guard if it has one. JSON and YAML get a single document. */
-export async function showWritten<Result extends Written>(
+/**
+ * Prints the result of a write, and that of its guard if it has one. Given a `diff` or `concerns`, it also reports pools
+ * that cannot serve. JSON and YAML get a single document.
+ */
+export async function showWritten<Result extends Written & Pick<Change, 'diff'>>(
   context: ApiContext,
   sentence: string,
   written: Result,
-  options: VerdictOptions,
+  options: VerdictOptions & Pick<Change, 'concerns'>,
 ): Promise<Guard | null> {
-  const { format } = context;
+  const { client, format } = context;
+  const { concerns, wait } = options;
   if (format === 'table') show(sentence);
   const guard = await awaitVerdict(context, written, options);
-  if (format !== 'table') showDone(format, '', guard === null ? written : { ...written, guard });
+  const isChecked = (written.diff ?? concerns) !== undefined && wait !== 'commit';
+  let problems = isRejected(guard) ? guard?.evidence : undefined;
+  if (isChecked) problems ??= await reportOutcome(client, { ...written, concerns });
+  if (format !== 'table') showDone(format, '', { ...written, ...(guard && { guard }), ...(problems && { problems }) });
   return guard;
 }

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { apiCommand, apiContext } from '../command-base/index.ts';
 import { serveLists } from '../testing/stub-api.ts';
-import { canRecover, describePoolsDown, findPoolsDown } from './pools-down.ts';
+import { describePoolsDown, findPoolsDown } from './pools-down.ts';
 
 it.each([
   [{}, []],
@@ -18,7 +18,7 @@ it.each([
   expect(await describePoolsDown(client, await findPoolsDown(client))).toEqual(warnings);
 });
 
-it('reports empty pools on request, and expects health checks to help only backends in service', async () => {
+it('reports empty pools on request', async () => {
   const server = await serveLists({
     health: [
       { pool: 'discovered', verdict: 'up' },
@@ -30,5 +30,5 @@ it('reports empty pools on request, and expects health checks to help only backe
   const { client } = apiContext(apiCommand('status', '').parse(['--server', server], { from: 'user' }));
   const down = await findPoolsDown(client, { includesEmpty: true });
   expect(await describePoolsDown(client, down)).toEqual(['pool empty has no backends, so its requests get 503']);
-  expect(['discovered', 'new', 'idle', 'empty'].filter((pool) => canRecover(down, pool))).toEqual(['new']);
+  expect([...down.keys()]).toEqual(['new', 'idle', 'empty']);
 });

@@ -10,7 +10,7 @@ type Health = MayLack<BackendHealth, 'state'>;
 /** Maps each pool that has no usable backend to the health of its backends. */
 export type PoolsDown = ReadonlyMap<string, readonly Health[]>;
 
-const isInService = ({ state = 'enabled', weight }: Health): boolean => state === 'enabled' && weight !== 0;
+export const isInService = ({ state = 'enabled', weight }: Health): boolean => state === 'enabled' && weight !== 0;
 
 export async function findPoolsDown(client: ApiClient, { includesEmpty = false } = {}): Promise<PoolsDown> {
   const { items } = await client.get('GET /v1/health', { query: LOCAL_READ });
@@ -21,9 +21,6 @@ export async function findPoolsDown(client: ApiClient, { includesEmpty = false }
   const isServing = (item: Health): boolean => item.verdict === 'up' && isInService(item);
   return new Map([...pools].filter(([, backends]) => !backends.some(isServing)));
 }
-
-/** Whether the pool is down, and a successful health check would change that. */
-export const canRecover = (down: PoolsDown, pool: string): boolean => down.get(pool)?.some(isInService) === true;
 
 /** Maximum number of backends to list in a warning. */
 const NAMED_COUNT = 3;

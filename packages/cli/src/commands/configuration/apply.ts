@@ -2,7 +2,6 @@
  * The `apply` and `diff` commands. Changes made in the cluster since the file was saved are shown, and are reverted
  * only on request.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { type ConfigDiff, type DryRunResponse, errorText, EXIT, FlotillaError, oneLine } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
@@ -34,17 +33,7 @@ import {
   withGuardOptions,
 } from '../../guards/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
-import { FIRST_CHECKS_MS, FIRST_CHECKS_POLL_MS } from '../../limits.ts';
-import {
-  canRecover,
-  colors,
-  describePoolsDown,
-  findPoolsDown,
-  remark,
-  renderValue,
-  show,
-  showDone,
-} from '../../output/index.ts';
+import { colors, remark, renderValue, show, showDone } from '../../output/index.ts';
 
 interface ApplyOptions extends GuardOptions {
   readonly expandEnv?: boolean;
@@ -215,7 +204,6 @@ export function applyCommand(): Command {
       if (written.guarded === true && (guard === null || guard.endedAt === null))
         return advanceBase(client, proposal, equal, 'undecided');
       await advanceBase(client, proposal, equal);
-      if (guard === null && options.wait !== 'commit') await warnOfPoolsDown(client, body.diff);
       // A file without a revision comment was not saved from the cluster, so `get config` must not replace it.
       if (isSame || proposal.fileBase === null) return;
       if (file === '-')
@@ -234,25 +222,6 @@ With a guard, apply waits for its result unless you add --wait commit, and exits
 If it finds no changes, it reports the result of the guards of the current configuration in the same way.
 `,
     );
-}
-
-/** Warns about pools without a healthy backend. Waits briefly for the first health checks of the changed pools. */
-async function warnOfPoolsDown(client: ApiClient, diff: ConfigDiff): Promise<void> {
-  const changed = new Set(
-    diff.changes.flatMap(({ path }) => (path.startsWith('pools.') ? [path.split('.')[1] ?? ''] : [])),
-  );
-  const deadlineMs = performance.now() + FIRST_CHECKS_MS;
-  try {
-    let down = await findPoolsDown(client);
-    while (performance.now() < deadlineMs && [...changed].some((pool) => canRecover(down, pool))) {
-      await sleep(FIRST_CHECKS_POLL_MS);
-      down = await findPoolsDown(client);
-    }
-    for (const warning of await describePoolsDown(client, down)) remark(colors.yellow(oneLine(`warning: ${warning}`)));
-  } catch (error) {
-    // The change is already applied, so a failed health query must not fail the command.
-    remark(`cannot read backend health: ${errorText(error)}`);
-  }
 }
 
 async function printConcurrentChanges(

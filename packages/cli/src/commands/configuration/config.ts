@@ -17,7 +17,7 @@ import {
 import { revisionLine } from '../../document/index.ts';
 import { type GuardOptions, guardQuery, showWritten, whenDeleted, withGuardOptions } from '../../guards/index.ts';
 import { examples } from '../../invocation.ts';
-import { remark, renderValue, show, showDone } from '../../output/index.ts';
+import { remark, renderValue, show } from '../../output/index.ts';
 import { applyCommand, diffCommand } from './apply.ts';
 import { registerHistory } from './history.ts';
 import { rollbackCommand } from './rollback.ts';
@@ -145,18 +145,23 @@ function deleteCommand(): Command {
   const remove = apiCommand('delete', 'Delete a listener, route, pool, backend, certificate or secret')
     .argument('<kind>', 'listeners, routes, pools, backends, certificates or secrets')
     .argument('<name>', 'resource name; for backends, POOL/ID; for routes, LISTENER/NAME')
-    .option('-y, --yes', 'do not ask for confirmation (implied without a terminal)');
+    .option('-y, --yes', 'do not ask for confirmation (implied without a terminal)')
+    .addOption(waitOption());
   return withGuardOptions(remove)
     .action(async (kind: string, name: string, options: GuardOptions & { yes?: boolean }, command: Command) => {
       const context = apiContext(command);
       const { client } = context;
       if (kind === 'backends') poolAndBackend(name);
       const path = resourcePath(kind, name);
-      const query = await guardQuery(client, options);
+      const query = joinQueries({ wait: options.wait }, await guardQuery(client, options));
       await confirmOnTerminal(`Delete ${kind.replace(/s$/, '')} ${name}?`, options);
       const guarding = { ...options, item: decodeURIComponent(path).replace('/v1/', '').replaceAll('/', '.') };
       const body = await whenDeleted(client, client.callResource('DELETE', path, { query }), guarding);
-      await showWritten(context, body.changed ? `revision ${body.revision}` : 'already deleted', body, guarding);
+      const concerns = path.includes('/backends/')
+        ? (pool: string) => path.startsWith(`/v1/pools/${pool}/`)
+        : undefined;
+      const sentence = body.changed ? `revision ${body.revision}` : 'already deleted';
+      await showWritten(context, sentence, body, { ...guarding, concerns });
     })
     .addHelpText('after', examples('delete backends api/b3', 'delete listeners web'));
 }
@@ -175,7 +180,10 @@ function routeCommand(): Command {
       const params = routeParams(target);
       const { wait, before } = options;
       const query = joinQueries({ wait, ...(before !== undefined && { before }) }, await guardQuery(client, options));
-      const guarding = { ...options, item: `listeners.${params.listener}.routes.${params.name}` };
+      // The server parses the route, so any of its words may be the name of a pool.
+      const words = new Set(yaml.split(/[^\w./-]+/));
+      const concerns = (pool: string): boolean => words.has(pool);
+      const guarding = { ...options, concerns, item: `listeners.${params.listener}.routes.${params.name}` };
       const { body } = await client.call('PUT /v1/listeners/:listener/routes/:name', { params, query, yaml });
       await showWritten(context, body.changed ? `revision ${body.revision}` : 'no changes', body, guarding);
     })
@@ -188,13 +196,19 @@ function weightCommand(): Command {
     .argument('<weight>', '0 (no new requests) to 1000', numberBetween(0, WEIGHT_MAX))
     .addOption(waitOption())
     .action(async (target: string, weight: number, options: { wait: string }, command: Command) => {
-      const { client, format } = apiContext(command);
-      const { body } = await client.call('PATCH /v1/pools/:pool/backends/:name', {
-        params: backendParams(target),
+      const context = apiContext(command);
+      const params = backendParams(target);
+      const { body } = await context.client.call('PATCH /v1/pools/:pool/backends/:name', {
+        params,
         query: { wait: options.wait },
         body: { weight },
       });
-      showDone(format, `revision ${body.revision}: ${target} has weight ${weight}`, body);
+      const sentence = `revision ${body.revision}: ${target} has weight ${weight}`;
+      await showWritten(context, sentence, body, {
+        ...options,
+        guard: false,
+        concerns: (pool) => pool === params.pool,
+      });
     })
     .addHelpText('after', examples('weight api/b1 50', 'weight api/b1 0   # no new requests to b1'));
 }

@@ -2,8 +2,8 @@
 import type { Command } from 'commander';
 import { type DryRunResponse, EXIT } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
-import { type ApiClient, ApiError } from '../../client/index.ts';
-import { apiCommand, apiContext, confirm, wholeNumber } from '../../command-base/index.ts';
+import { type ApiClient, ApiError, joinQueries } from '../../client/index.ts';
+import { apiCommand, apiContext, confirm, waitOption, wholeNumber } from '../../command-base/index.ts';
 import { type GuardOptions, guardQuery, showWritten, withGuardOptions } from '../../guards/index.ts';
 import { examples } from '../../invocation.ts';
 import { remark, show, showDone } from '../../output/index.ts';
@@ -24,14 +24,15 @@ export function rollbackCommand(): Command {
     .argument('<revision>', 'revision from `flotilla history`', wholeNumber)
     .option('-y, --yes', 'do not ask for confirmation (implied without a terminal)')
     .option('--dry-run', 'show the changes without applying them')
-    .option('--exact', 'also restore certificates, secrets and backend states (draining, maintenance)');
+    .option('--exact', 'also restore certificates, secrets and backend states (draining, maintenance)')
+    .addOption(waitOption());
   return withGuardOptions(rollback)
     .action(async (revision: number, options: Options, command: Command) => {
       const context = apiContext(command);
       const { client, format } = context;
       // The cluster's default guard does not apply to a rollback.
       const guarding = { ...options, guard: options.guard ?? (false as const) };
-      const query = await guardQuery(client, guarding);
+      const query = joinQueries({ wait: options.wait }, await guardQuery(client, guarding));
       const { body, preview, left } = await plan(client, revision, options.exact === true);
       const { renderDiff } = await import('../../output/diff.ts');
       const changes = renderDiff(preview.diff);
@@ -47,7 +48,8 @@ export function rollbackCommand(): Command {
       // If-Match ensures that exactly the confirmed changes are applied, or none.
       const ifMatch = shouldPrompt ? { ifMatch: String(preview.revision) } : {};
       const { body: written } = await client.call('POST /v1/config/rollback', { query, body, ...ifMatch });
-      await showWritten(context, `revision ${written.revision}: restored revision ${revision}`, written, guarding);
+      const result = { ...written, diff: preview.diff };
+      await showWritten(context, `revision ${written.revision}: restored revision ${revision}`, result, guarding);
     })
     .addHelpText(
       'after',

@@ -76,7 +76,8 @@ export function registerRollingRestart(program: Command): void {
         }
         const report = (id: string, step: string): void => showStep(format, `${id}: ${step}`, { id, step });
         const unchanged = await restartAll({ client, options, report, unhealthy }, chosen);
-        showStep(format, 'all nodes were restarted', { step: 'every node was restarted' });
+        const sentence = options.nodes === undefined ? 'all nodes were restarted' : `restarted ${chosen.join(', ')}`;
+        showStep(format, sentence, { step: 'every node was restarted', nodes: chosen });
         if (unchanged.length > 0) remark(colors.yellow(unchangedVersionWarning(unchanged)));
       })
       .addHelpText(

@@ -1,0 +1,96 @@
+/** Checks what clients get after a change, so that the text, the JSON and the exit code of a command agree with it. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type BackendHealth, type ConfigDiff, errorText, EXIT, oneLine, type PoolConfig } from '@flotilla/shared';
+import { type ApiClient, LOCAL_READ } from '../client/index.ts';
+import { FLOTILLA } from '../invocation.ts';
+import { FIRST_CHECKS_MS, FIRST_CHECKS_POLL_MS } from '../limits.ts';
+import { colors, describePoolsDown, isInService, remark } from '../output/index.ts';
+import { routedPools, switchedPools } from './switched-pools.ts';
+
+export interface Change {
+  /** If the command changed nothing, this is the current revision, so a repeated command has the same result. */
+  readonly revision: number;
+  /** The pools that differ get time for their first health checks. */
+  readonly diff?: ConfigDiff | undefined;
+  /** Selects the pools that the command is about. The default is all. */
+  readonly concerns?: ((pool: string) => boolean) | undefined;
+  /** Gives all those pools this long to come up, whether or not they differ. */
+  readonly waitMs?: number;
+}
+
+interface PoolHealth {
+  readonly pool: PoolConfig;
+  readonly backends: readonly BackendHealth[];
+}
+
+/**
+ * Prints and returns a problem for each pool without a usable backend. Sets the exit code only if the revision has
+ * switched an existing route to it: a new site may precede its servers, and an operator may take all backends out.
+ */
+export async function reportOutcome(client: ApiClient, change: Change): Promise<string[]> {
+  const problems: string[] = [];
+  const warn = (problem: string): void => {
+    problems.push(problem);
+    remark(colors.yellow(oneLine(`warning: ${problem}`)));
+  };
+  try {
+    const down = await awaitPools(client, change);
+    if (down.length === 0) return problems;
+    const describe = async (items: readonly PoolHealth[]): Promise<void> => {
+      const byName = new Map(items.map(({ pool, backends }) => [pool.name, backends]));
+      for (const problem of await describePoolsDown(client, byName)) warn(problem);
+    };
+    await describe(down.filter(({ backends }) => backends.length > 0));
+    // Whole configurations can be large, so they are read only if something is wrong.
+    const read = (revision: number) =>
+      client.get('GET /v1/config/history/:revision', { params: { revision }, query: LOCAL_READ });
+    const { config, previousRevision } = await read(change.revision);
+    const routed = routedPools(config);
+    await describe(down.filter(({ pool, backends }) => backends.length === 0 && routed.has(pool.name)));
+    const failing = down.filter(failsRequests).map(({ pool }) => pool.name);
+    if (failing.length === 0 || !previousRevision) return problems;
+    const switched = switchedPools((await read(previousRevision)).config, config);
+    const broken = failing.filter((name) => switched.has(name));
+    if (broken.length === 0) return problems;
+    remark(`${colors.red('flotilla:')} revision ${change.revision} leaves existing routes without a working backend in pool ${broken.join(', ')}
+The change stays in effect. Repair the pool, or run: ${FLOTILLA} rollback ${previousRevision}`);
+    process.exitCode ||= EXIT.failure;
+  } catch (error) {
+    // The change is already applied, so a failed query must not fail the command.
+    warn(`cannot check the effect of the change: ${errorText(error)}`);
+  }
+  return problems;
+}
+
+/** Returns the pools that have no usable backend. */
+async function awaitPools(client: ApiClient, { diff, concerns, waitMs }: Change): Promise<PoolHealth[]> {
+  const changed = new Set(diff?.changes.map(({ path }) => /^pools\.([^.]+)/.exec(path)?.[1]));
+  const isAwaited = ({ pool }: PoolHealth): boolean => waitMs !== undefined || changed.has(pool.name);
+  const deadlineMs = performance.now() + (waitMs ?? FIRST_CHECKS_MS);
+  const { items } = await client.get('GET /v1/pools', { query: LOCAL_READ });
+  const pools = items.filter(({ name }) => concerns?.(name) ?? true);
+  for (; ; await sleep(FIRST_CHECKS_POLL_MS)) {
+    const health = Map.groupBy((await client.get('GET /v1/health', { query: LOCAL_READ })).items, ({ pool }) => pool);
+    const all = pools.map((pool) => ({ pool, backends: health.get(pool.name) ?? [] }));
+    if (performance.now() < deadlineMs && all.some((item) => isAwaited(item) && awaitsPass(item))) continue;
+    return all.filter((item) => !hasVerdict(item, 'up') && (isAwaited(item) || !hasVerdict(item, 'unknown')));
+  }
+}
+
+const hasVerdict = ({ backends }: PoolHealth, verdict: BackendHealth['verdict']): boolean =>
+  backends.some((item) => isInService(item) && item.verdict === verdict);
+
+/** A changed check keeps the previous verdict until it has results, so the verdict alone proves nothing. */
+function awaitsPass({ pool, backends }: PoolHealth): boolean {
+  if (backends.length === 0) return Boolean(pool.discover);
+  const hasPassed = ({ verdict, observers }: BackendHealth): boolean =>
+    verdict === 'up' && (pool.health.protocol === 'none' || observers.some(({ ok }) => ok));
+  return backends.some(isInService) && !backends.filter(isInService).some(hasPassed);
+}
+
+/** With `failOpen`, a server that merely lacks the page of the check still serves its clients. */
+function failsRequests(item: PoolHealth): boolean {
+  const results = item.backends.filter(isInService).flatMap(({ observers }) => observers);
+  if (item.pool.failOpen && results.some(({ detail }) => /^status [234]/.test(detail))) return false;
+  return !hasVerdict(item, 'unknown');
+}
