@@ -1,6 +1,7 @@
 /** Maps errors to messages and exit codes. */
 import { CommanderError, InvalidArgumentError } from 'commander';
 import { EXIT, FlotillaError, oneLine } from '@flotilla/shared';
+import { inCliTerms } from './api-terms.ts';
 import { CliError } from './cli-error.ts';
 import { ApiError, UnknownOutcomeError, UnreachableError } from './client/index.ts';
 import { colors, writeError } from './output/terminal.ts';
@@ -17,7 +18,7 @@ export function report(error: unknown): number {
       writeError(`  ${oneLine(path || '(the whole document)')}: ${oneLine(message)}\n`);
     // The API's hint refers to the Authorization header, but CLI users need the option.
     const hint = error.code === 'UNAUTHENTICATED' ? 'Set a token with --token or FLOTILLA_TOKEN.' : error.hint;
-    if (hint !== '') writeError(`${colors.dim(oneLine(hint))}\n`);
+    if (hint !== '') writeError(`${colors.dim(oneLine(inCliTerms(hint)))}\n`);
     return exitCodeOf(error);
   }
   if (error instanceof UnreachableError) {
@@ -42,4 +43,4 @@ function exitCodeOf(error: ApiError | FlotillaError): number {
   return error.status >= 503 ? EXIT.unavailable : EXIT.failure;
 }
 
-const printError = (text: string): void => writeError(`${colors.red('flotilla:')} ${text}\n`);
+const printError = (text: string): void => writeError(`${colors.red('flotilla:')} ${inCliTerms(text)}\n`);

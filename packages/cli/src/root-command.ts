@@ -1,6 +1,7 @@
 /** Builds the root command and applies the help and error handling that all commands share. */
 import { Command } from 'commander';
 import { VERSION } from '@flotilla/node';
+import { setRunningCommand } from './api-terms.ts';
 import { examples, FLOTILLA } from './invocation.ts';
 
 export function rootCommand(steps: readonly ((program: Command) => void)[]): Command {
@@ -9,6 +10,7 @@ export function rootCommand(steps: readonly ((program: Command) => void)[]): Com
     .version(VERSION, '-V, --version')
     // Options belong to the command that they follow, so `members remove` has its own --server.
     .enablePositionalOptions()
+    .hook('preAction', (_root, command) => setRunningCommand(command))
     .addHelpText(
       'after',
       `${examples(

@@ -24,5 +24,6 @@ export * from './pins/index.ts';
 export * from './quotas/index.ts';
 export * from './schema/light.ts';
 export * from './splice.ts';
+export { UNIT_ADVICE } from './remedies/index.ts';
 export * from './stored-texts.ts';
 export * from './upgrade-hold.ts';

@@ -4,6 +4,8 @@
  * Those texts cannot be edited where they are written. Results are part of the state, so during a
  * rolling upgrade every version must produce the same bytes. They are reworded when they are shown instead.
  */
+import type { ErrorDetail } from './errors.ts';
+import { withRemedy } from './remedies/index.ts';
 
 const REWORDINGS: readonly (readonly [stored: string | RegExp, shown: string])[] = [
   // Shape of a document.
@@ -62,7 +64,7 @@ export function reword(text: string): string {
   return REWORDINGS.reduce((result, [stored, shown]) => result.replace(stored, shown), text);
 }
 
-/** Rewords the `message` of an error detail or a warning. */
-export function rewordMessage<T extends { readonly message: string }>(detail: T): T {
-  return { ...detail, message: reword(detail.message) };
+/** Rewords the `message` of an error detail or a warning, and adds its remedy. */
+export function rewordMessage<T extends ErrorDetail>(detail: T): T {
+  return { ...detail, message: withRemedy({ path: detail.path, message: reword(detail.message) }) };
 }

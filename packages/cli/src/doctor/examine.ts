@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { configuredDataDir, type NodeSettings, resolveSettings } from '@flotilla/node';
 import { DATA_FILES, formatHostPort, isWildcard } from '@flotilla/shared';
+import { inCliTerms } from '../api-terms.ts';
 import { ApiError } from '../client/index.ts';
 import type { ApiContext } from '../command-base/index.ts';
 import { AUTHORITY_DATES_FIX, authorityDatesError, lacksData, lostDataAdvice } from '../setup/diagnosis.ts';
@@ -58,7 +59,7 @@ export async function examine(context: ApiContext, local: LocalNode | null): Pro
   } catch (error) {
     if (error instanceof ApiError) {
       const isDenied = error.status === 401 || error.status === 403;
-      const fix = isDenied ? 'Set a token with --token or FLOTILLA_TOKEN.' : error.hint;
+      const fix = isDenied ? 'Set a token with --token or FLOTILLA_TOKEN.' : inCliTerms(error.hint);
       return [failure(`the API responds with ${error.code}: ${error.message}`, fix)];
     }
     reason = reasonOf(error);

@@ -1,14 +1,23 @@
 /** Reads a configuration from a file, a directory or standard input, and reports problems at their location in it. */
 import { readdirSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { type ErrorDetail, errorText, EXIT, FlotillaError, isObject, oneLine } from '@flotilla/shared';
+import { type ErrorDetail, errorText, EXIT, FlotillaError, isObject, oneLine, UNIT_ADVICE } from '@flotilla/shared';
 import { canonicalize, parseYaml, readCertificateFiles, YamlSyntaxError } from '@flotilla/shared/yaml';
 import { CliError } from '../cli-error.ts';
 import { ApiError } from '../client/index.ts';
 import { remark } from '../output/index.ts';
 import { combine } from './combine.ts';
 import { readDocument } from './document-file.ts';
-import { locate, type Located, locateIn, locationText, ownPath, type SourceFile, withLocation } from './locations.ts';
+import {
+  locate,
+  type Located,
+  locateIn,
+  locationText,
+  ownPath,
+  type SourceFile,
+  valueAt,
+  withLocation,
+} from './locations.ts';
 import { expandVariables, type Report, reportVariables } from './variables.ts';
 
 /** Skips hidden files, such as the lock files of editors and the internals of a Kubernetes volume. */
@@ -150,7 +159,17 @@ export class ConfigSource {
 
   /** Prints warnings with their locations, and adds them to `warnings`. */
   warn(details: readonly ErrorDetail[], merge?: Merge): void {
-    const located = this.#locate(details, merge);
+    // Validation sees only the number, also if the file has it with a unit.
+    const hasUnit = ({ path, message }: ErrorDetail): boolean => {
+      if (!message.includes(UNIT_ADVICE)) return false;
+      const own = merge === undefined ? path : ownPath(path, merge.merged, merge.own);
+      const written = own === null ? null : valueAt(this.document, own);
+      return typeof written === 'string' && /[a-z]$/i.test(written);
+    };
+    const located = this.#locate(
+      details.filter((detail) => !hasUnit(detail)),
+      merge,
+    );
     printWarnings(located);
     this.warnings.push(...located);
   }

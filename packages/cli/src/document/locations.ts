@@ -50,6 +50,8 @@ function child(value: unknown, step: Step): unknown {
   return isObject(value) && Object.hasOwn(value, step) ? value[step] : undefined;
 }
 
+export const valueAt = (document: unknown, path: string): unknown => stepsOf(path).reduce(child, document);
+
 const nameOf = (item: unknown): unknown => child(item, 'name') ?? child(item, 'id') ?? null;
 
 const positions = new WeakMap<SourceFile, Positions>();

@@ -10,6 +10,7 @@ import { errorText, FlotillaError } from '../errors.ts';
 import { escapeControlCharacters, hasControlCharacters } from '../control-characters.ts';
 import { DEPTH_MAX_COUNT, DOCUMENT_MAX_BYTES, VALUES_MAX_COUNT } from '../schema/limits.ts';
 import { isObject } from '../is-object.ts';
+import { COLON_ADVICE } from '../remedies/index.ts';
 import { hasCrLineEnds, invisibleCause } from './invisible.ts';
 import { blankJsonComments } from './json-comments.ts';
 import { jsYaml, MERGE_KEY, yaml } from './libraries.ts';
@@ -44,12 +45,21 @@ export class YamlSyntaxError extends FlotillaError {
       .join('')
       .trim();
     const position = found && { line: Number(found[1] ?? found[3]), column: Number(found[2] ?? found[4]) };
-    const cause = invisibleCause(text, position === null ? [] : [position.line, position.line - 1, position.line + 1]);
+    const cause =
+      invisibleCause(text, position === null ? [] : [position.line, position.line - 1, position.line + 1]) ||
+      syntaxAdvice(reason, position === null ? '' : (text.split('\n', position.line).at(-1) ?? ''));
     const message = SECRET_FIELD.test(text) || cause !== '' ? reason + where + cause : errorText(error);
     super('BAD_REQUEST', `invalid YAML: ${message}`);
     this.reason = reason + cause;
     this.position = position;
   }
+}
+
+/** Returns the remedy for a common mistake in the line of a syntax error, or ''. */
+function syntaxAdvice(reason: string, line: string): string {
+  if (/alias/i.test(reason) && /[\s[,]\*(?![\w-])/.test(line)) return '; a value that begins with * needs quotes';
+  if (reason.startsWith('Plain value cannot start')) return '; such a value needs quotes';
+  return /^[\s-]*[a-z]+:(?!\/\/)\S/i.test(line) ? `; ${COLON_ADVICE}` : '';
 }
 
 /** Parses YAML, or JSON with comments, and resolves aliases and merge keys. Throws BAD_REQUEST. */

@@ -12,6 +12,7 @@ import { heldHint } from '../../state/held-version.ts';
 import { checkPlannedCertificates, refuseUndecryptable } from './certificate-checks.ts';
 import { refuseContentErrors } from './content-checks.ts';
 import { refuseDnsErrors } from './dns-errors.ts';
+import { plannedMistakes } from './planned-mistakes.ts';
 import { planConfigCommand } from './state/config-commands.ts';
 import type { ConfigCommand, ConfigPlan } from './state/plan-result.ts';
 import { previewConfigCommand } from './state/preview.ts';
@@ -62,7 +63,11 @@ export async function preview(host: ClusterHost, sealing: Sealing, given: Draft)
   // Warnings about unchanged certificates are useful too, as long as there are few.
   const found = await checkPlan(host.state, sealing, planned.plan, !host.hasLargeConfig);
   const { changed, created, summary, diff } = planned;
-  const warnings = [...planned.warnings.map(rewordMessage), ...found];
+  const warnings = [
+    ...planned.warnings.map(rewordMessage),
+    ...found,
+    ...plannedMistakes(given, planned, sealing.keyring),
+  ];
   return { dryRun: true, revision, changed, created, summary, warnings, diff };
 }
 

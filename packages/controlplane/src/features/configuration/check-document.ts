@@ -10,7 +10,7 @@ import {
   type SecretConfig,
 } from '@flotilla/shared';
 import { checkCertificates } from '@flotilla/shared/runtime';
-import { findDnsErrors, validateConfig } from '@flotilla/shared/schema';
+import { findDnsErrors, findMistakes, validateConfig } from '@flotilla/shared/schema';
 import { parseYaml } from '@flotilla/shared/yaml';
 import { ALL_KEPT, canonicalConfig, KEPT_PLACEHOLDER } from './canonical.ts';
 import { isSealed } from '../../secrets/keyring.ts';
@@ -48,7 +48,11 @@ export function checkDocument(source: string | object): DocumentCheck {
   refuse(findings.errors);
   const ports = { path: 'listeners', message: 'whether every node can open the ports' };
   return {
-    warnings: [...validated.warnings.map(rewordMessage), ...findings.warnings],
+    warnings: [
+      ...validated.warnings.map(rewordMessage),
+      ...findings.warnings,
+      ...findMistakes(validated.config, { readSecret }),
+    ],
     notChecked: [
       ...(listeners.length === 0 ? [] : [ports]),
       ...certificates.flatMap((certificate, at) => skippedKeyCheck(certificate, `certificates[${at}].keyPem`)),
@@ -82,6 +86,9 @@ function refuse(details: readonly ErrorDetail[]): void {
 
 /** Returns true if the private key is stored in the cluster or only the cluster can decrypt it. */
 const needsCluster = ({ keyPem }: CertificateConfig): boolean => keyPem === KEPT_PLACEHOLDER || isSealed(keyPem);
+
+const readSecret = ({ value }: SecretConfig): string | null =>
+  value === KEPT_PLACEHOLDER || isSealed(value, 'secret') ? null : value;
 
 function skippedKeyCheck({ name, keyPem }: CertificateConfig, path: string): ErrorDetail[] {
   if (keyPem === KEPT_PLACEHOLDER)

@@ -10,7 +10,7 @@ import {
   startConfiguredProxy,
 } from '../../testing/configured-proxy.ts';
 import { rawClient } from '../../testing/raw-tcp.ts';
-import { parseHtpasswd } from './htpasswd.ts';
+import { parseHtpasswd } from '@flotilla/shared';
 import { UserList } from './user-list.ts';
 import { QUEUE_MAX_COUNT } from './verifier.ts';
 

@@ -1,7 +1,7 @@
 /** The users of one secret, and the passwords that have been verified for them. */
 import { createHmac, hash as digest, randomBytes } from 'node:crypto';
 import type { Credentials } from './credentials.ts';
-import { parseHtpasswd } from './htpasswd.ts';
+import { parseHtpasswd } from '@flotilla/shared';
 
 export class UserList {
   readonly #fingerprintKey = randomBytes(32);

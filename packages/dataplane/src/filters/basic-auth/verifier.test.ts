@@ -1,7 +1,7 @@
 /** Tests the verification of passwords in the worker thread, and its queue. */
 import { expect, onTestFinished, test } from 'vitest';
 import { Timers } from '../../base/timers.ts';
-import { parseHtpasswd } from './htpasswd.ts';
+import { parseHtpasswd } from '@flotilla/shared';
 import { QUEUE_MAX_COUNT, THREAD_IDLE_MS, Verifier } from './verifier.ts';
 
 const HEX_32 = '0123456789abcdef0123456789abcdef';

@@ -9,7 +9,7 @@ const SUPPORTED_HASHES = [
   /^\{SHA\}[+/A-Za-z0-9]{27}=$/,
 ];
 
-export interface Htpasswd {
+interface Htpasswd {
   /** The hash of each user. */
   readonly hashes: ReadonlyMap<string, string>;
   /** The numbers of the lines that are malformed, have an unsupported hash, or repeat a user. */

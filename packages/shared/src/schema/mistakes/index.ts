@@ -1,0 +1,49 @@
+/**
+ * Finds valid values that cannot do what their author meant. Only validation and dry runs call it, never the state
+ * machine, so its rules and texts can change without a feature level.
+ */
+import type { ErrorDetail } from '../../errors.ts';
+import { parseHtpasswd } from '../../http/index.ts';
+import type { Config, SecretConfig } from '../config.ts';
+import { filtersOf } from '../filters/relations.ts';
+import { ERRORS_MAX_COUNT } from '../limits.ts';
+import { listenerMistakes } from './listeners.ts';
+import { poolMistakes, usesOfPools } from './pools.ts';
+import { valueMistakes } from './values.ts';
+
+interface MistakeOptions {
+  /** Returns the plain text of a secret, or null if it is not available. */
+  readonly readSecret: (secret: SecretConfig) => string | null;
+  /** Selects the items to check. By default, all are checked. */
+  readonly includes?: (list: 'listeners' | 'pools' | 'secrets', name: string) => boolean;
+}
+
+/** `config` must be valid. */
+export function findMistakes(config: Config, options: MistakeOptions): ErrorDetail[] {
+  return mistakes(config, options).take(ERRORS_MAX_COUNT).toArray();
+}
+
+function* mistakes(config: Config, { readSecret, includes = () => true }: MistakeOptions): Generator<ErrorDetail> {
+  for (const [at, listener] of config.listeners.entries()) {
+    if (!includes('listeners', listener.name)) continue;
+    yield* valueMistakes(listener, `listeners[${at}]`);
+    yield* listenerMistakes(listener, `listeners[${at}]`);
+  }
+  const uses = usesOfPools(config.listeners);
+  for (const [at, pool] of config.pools.entries()) {
+    if (!includes('pools', pool.name)) continue;
+    yield* valueMistakes(pool, `pools[${at}]`);
+    yield* poolMistakes(pool, `pools[${at}]`, uses.get(pool.name) ?? []);
+  }
+  const filters = config.listeners.flatMap((listener) => filtersOf(listener));
+  const userLists = new Set(filters.flatMap((filter) => (filter.type === 'basic-auth' ? filter.users : [])));
+  for (const [at, secret] of config.secrets.entries()) {
+    if (!userLists.has(secret.name) || !includes('secrets', secret.name)) continue;
+    const [line] = parseHtpasswd(readSecret(secret) ?? '').ignoredLines;
+    if (line === undefined) continue;
+    yield {
+      path: `secrets[${at}].value`,
+      message: `basic-auth ignores line ${line}; each user needs one line with a password hash, as "htpasswd -nB USER" prints it`,
+    };
+  }
+}
