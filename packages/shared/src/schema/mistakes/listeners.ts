@@ -37,7 +37,7 @@ function redirectsToItself(
   // The next request may fail any other condition.
   const isUnset = (value: unknown): boolean => value === null || JSON.stringify(value) === '{}';
   if (!Object.entries(match).every(([name, value]) => URL_CONDITIONS.has(name) || isUnset(value))) return false;
-  const { scheme, host, port = listener.port } = target;
+  const { scheme, host, port = host === null ? listener.port : DEFAULT_PORTS[listener.protocol] } = target;
   if ((scheme ?? listener.protocol) !== listener.protocol || port !== listener.port) return false;
   if (host !== null && host.toLowerCase() !== match.host?.toLowerCase()) return false;
   if (target.path === null) return true;

@@ -99,9 +99,9 @@ function equivalentOf(name: string): string {
 }
 
 function wrongSyntax(path: string, text: string): string | null {
-  if (text.includes('/') && /\.((redirect|rewrite|health)\.host|serverName)$/.test(path)) {
+  if (text.includes('://') && /\.((redirect|rewrite|health)\.host|serverName)$/.test(path)) {
     const remedy = path.endsWith('.redirect.host') ? 'put a URL in redirect.location' : 'omit the scheme and the path';
-    return `is used as a host name, but contains "/"; ${remedy}`;
+    return `is used as a host name, but is a URL; ${remedy}`;
   }
   const condition = CONDITION.exec(path)?.[1];
   if (condition === 'method' && /^(\*|ANY|ALL)$|\|/.test(text))
