@@ -93,7 +93,7 @@ it.each([
 });
 
 it('suggests only fields and filters that exist', () => {
-  const at = (path: string): SchemaNode => nodeAt(ConfigSchema as SchemaNode, path.replaceAll('[]', '[0]'));
+  const at = (path: string): SchemaNode => nodeAt(ConfigSchema as object, path.replaceAll('[]', '[0]'));
   expect(Object.keys(FIELDS).filter((path) => Object.keys(at(path)).length === 0)).toEqual([]);
   expect(tagsOf(at('listeners[].filters[]'))).toEqual(expect.arrayContaining(Object.keys(FILTERS)));
 });
