@@ -111,7 +111,7 @@ async function exposeTwoAtOnce(): Promise<void> {
   );
   expect(results.map(({ code, stderr }) => [code, stderr])).toEqual([
     [0, ''],
-    [0, ''],
+    [0, expect.stringMatching(/^warning: no backend of pool b-internal is up.*\n$/)],
   ]);
   await call('PATCH', '/v1/pools/b-internal', { body: { health: { unhealthyAfter: 1, intervalMs: 2_000 } } });
   await proxy!.waitForOutput(`backend 127.0.0.1:${second} is down`);

@@ -1,4 +1,6 @@
 /** Compares the JSON and the exit code of commands that change a site with the response that a client then gets. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { Cluster, WEB_PORT } from '../harness/cluster.ts';
@@ -18,9 +20,10 @@ it('fails commands that break an existing route, and only warns of a new site or
   await using cluster = await Cluster.start({ nodes: 1, backends: 1, document: ([b1]) => documentOf(b1!.port) });
   const { api, webPort } = cluster.node('n1');
   const { port } = cluster.backends[0]!;
+  const file = join(cluster.directory, 'site.json');
   async function check(args: string[], [code, problemsCount, status]: number[], document?: object) {
-    const input = document && { input: JSON.stringify(document) };
-    const result = await flotilla([...args, '--output', 'json', '--server', api], { ...input });
+    if (document) writeFileSync(file, JSON.stringify(document));
+    const result = await flotilla([...args, '--output', 'json', '--server', api]);
     const context = `${args.join(' ')}: ${result.stderr}`;
     expect(result.code, context).toBe(code);
     const output = JSON.parse(result.stdout);
@@ -28,7 +31,7 @@ it('fails commands that break an existing route, and only warns of a new site or
     await waitFor(`status ${status}`, async () => (await fetch(`http://127.0.0.1:${webPort}/`)).status === status);
     return { ...output, stderr: result.stderr };
   }
-  const apply = ['apply', '--yes', '-'];
+  const apply = ['apply', '--yes', file];
   const expose = ['expose', '127.0.0.1', '--to', `127.0.0.1:${port}`, '--http-port', `${WEB_PORT}`];
 
   expect(await check(expose, [0, 0, 200])).toMatchObject({ serving: true });
