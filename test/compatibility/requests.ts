@@ -118,6 +118,8 @@ export const REQUESTS: readonly RecordedRequest[] = [
     { body: { id: 'abcdef0', saved: { revision: 1, at: 1 }, base: { revision: 1, at: 1 }, equalsBase: true } },
   ],
   ['GET', '/v1/applied-commit', 200],
+  ['POST', '/v1/config/inputs?dryRun=true', 200, { body: { file: { saved: { revision: 1, at: 1 } }, document: {} } }],
+  ['GET', '/v1/config/inputs', 200],
   ['POST', '/v1/upgrade/hold', 409, { body: { version: '0.5.0' } }],
   ['POST', '/v1/upgrade/hold', 200, { body: { version: '0.6.0' } }],
   ['GET', '/v1/upgrade', 200],

@@ -265,9 +265,21 @@ it('keeps the change of an operator when an older branch is merged', async () =>
   expect(await current()).toEqual([7, 2]);
 });
 
-it('applies a commit after the revision of the file has left the history', async () => {
+it('keeps the base and the audit trail when changes of weights have displaced the history', async () => {
+  const neverApplied = text();
+  commitField('b2', 'weight', 5);
+  await apply();
+  const [applied] = (await call('GET', '/v1/audit')).items;
   for (let batch = 0; batch < 21; batch++)
     await Promise.all(Array.from({ length: 50 }, (_, at) => patch('b1', { weight: 200 + (batch % 2) * 50 + at })));
+  const until = new Date(applied.timeMs + 1).toISOString();
+  expect((await call('GET', `/v1/audit?until=${until}`)).items).toContainEqual(applied);
+  const [weight] = await current();
+  git('revert', '--no-edit', 'HEAD');
+  await apply('--merge');
+  expect(await current()).toEqual([weight, 100]);
+  file = join(directory, 'other.yaml');
+  commit(neverApplied);
   commitField('b1', 'weight', 1);
   expect(await expectRefusal()).toContain('no longer stored');
   await apply('--overwrite');
@@ -325,16 +337,40 @@ it('leaves a file unchanged whose commit is named', async () => {
   expect(text()).toBe(content);
 });
 
-it('refuses a revert that would have no effect after values were kept', async () => {
+it('reverts a state and a secret after values were kept', async () => {
   commit(`${text().replace(/^secrets:.*\n/m, '')}secrets: [{ name: ignored, value: one }]\n`);
   await apply();
   await patch('b2', { state: 'draining' });
   commit(text().replace('value: one', 'value: two').replace('state: enabled', 'state: maintenance'));
   await apply('--overwrite');
   git('revert', '--no-edit', 'HEAD');
-  const { code, stderr } = await run('apply', '--yes', '--overwrite', file);
-  expect(code).toBe(1);
-  for (const path of ['b1.state', 'secrets.ignored']) expect(stderr.split('no effect')[1]).toContain(path);
-  await apply('--overwrite', '--exact');
-  expect(await diff()).toBe(0);
+  await apply('--overwrite');
+  const { stdout } = await run('diff', file, '--output', 'json');
+  expect(JSON.parse(stdout).changes).toMatchObject([{ path: 'pools.api.backends.b2.state' }]);
+});
+
+it('merges from the previous input after a guard has undone a commit', async () => {
+  commitField('b1', 'weight', 1);
+  await apply();
+  commitField('b1', 'weight', 2);
+  await apply('--guard', '60s');
+  await call('POST', `/v1/guards/${(await call('GET', '/v1/status')).revision}/abort`, {});
+  commitField('b2', 'weight', 3);
+  await apply();
+  expect(await current()).toEqual([2, 3]);
+});
+
+it('refuses to merge after a commit that an older version merged, until that commit is applied again', async () => {
+  const [{ revision, at }] = (await call('GET', '/v1/config/history')).items;
+  commitField('b1', 'weight', 1);
+  await Promise.all([patch('b1', { weight: 1 }), patch('b2', { weight: 7 })]);
+  const [id, saved] = [git('rev-parse', 'HEAD').trim(), { revision, at }];
+  await call('PUT', '/v1/applied-commit', { id, saved, base: saved, equalsBase: false });
+  git('revert', '--no-edit', 'HEAD');
+  expect(await expectRefusal()).toContain(id);
+  for (const target of [id, '-']) {
+    git('checkout', target);
+    await apply('--merge');
+  }
+  expect(await current()).toEqual([100, 7]);
 });

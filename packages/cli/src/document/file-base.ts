@@ -1,8 +1,11 @@
 /**
- * Reads and advances the base of a saved file: the latest revision that was equal to it. A file has its base in its
- * revision comment. All commits of a file in Git have the same comment, so the cluster stores their base instead.
+ * Finds the base of a saved file: its last input, which the cluster stores, or else the revision in its comment. Two
+ * users can save the same revision, so a file is identified by its comment together with its location.
  */
-import type { AppliedCommit } from '@flotilla/shared';
+import { hash } from 'node:crypto';
+import { hostname } from 'node:os';
+import { resolve } from 'node:path';
+import type { AppliedCommit, AppliedInput } from '@flotilla/shared';
 import { type ApiClient, ApiError } from '../client/index.ts';
 import { HISTORY_MAX_COUNT } from '../limits.ts';
 import { remark } from '../output/index.ts';
@@ -24,7 +27,12 @@ export interface FileBase {
   readonly commit: string | null;
   /** The path in the repository. It is null outside Git, and if the user has named the commit. */
   readonly gitPath: string | null;
-  /** The earlier commit of this file that the cluster had last, if any. */
+  /** Identifies the file to the cluster. Null if the cluster cannot store inputs yet. */
+  readonly identity: AppliedInput['file'] | null;
+  readonly input: AppliedInput | null;
+  /** Whether an input with the same comment exists, which standard input may or may not continue. */
+  readonly isAmbiguous: boolean;
+  /** The earlier commit of this file, as version 0.5.0 records it. It counts only without `input`. */
   readonly applied: AppliedCommit | null;
 }
 
@@ -43,18 +51,38 @@ export async function readFileBase(
   const saved = originOf(text);
   if (saved === null) return null;
   const head = given ?? headOf(path);
-  if (head === null) return { saved, commit: null, gitPath: null, applied: null };
-  const last = (await client.get('GET /v1/applied-commit').catch(nullIfUnsupported))?.commit ?? null;
-  const gitPath = given === undefined ? pathInRepository(path) : null;
-  // Two files that were saved at the same revision have the same comment.
-  const isSameFile = gitPath === null || last?.path === undefined || last.path === gitPath;
-  // For a branch that lacks the applied commit, that commit is the change of another user.
-  const isOwn =
-    last !== null &&
-    isSameFile &&
-    isSameOrigin(last.saved, saved) &&
-    (!hasFullHistory(path) || isAncestor(path, last.id, head));
-  return { saved, commit: given ?? (isCommitted(path, text) ? head : null), gitPath, applied: isOwn ? last : null };
+  const gitPath = head !== null && given === undefined ? pathInRepository(path) : null;
+  const commit = given ?? (head !== null && isCommitted(path, text) ? head : null);
+  const localPath = path === '-' ? null : hash('sha256', `${hostname()}:${resolve(path)}`);
+  const knowsAncestors = head !== null && hasFullHistory(path);
+  const isOwn = (file: AppliedInput['file']): boolean => {
+    if (!isSameOrigin(file.saved, saved)) return false;
+    if (file.commit === undefined) return file.path === localPath;
+    if (head === null || (gitPath !== null && (file.path ?? gitPath) !== gitPath)) return false;
+    // For a branch that lacks an applied commit, that commit is the change of another user.
+    return !knowsAncestors || isAncestor(path, file.commit, head);
+  };
+  const { isSupported = false, inputs = [] } =
+    (await client.get('GET /v1/config/inputs').catch(nullIfUnsupported)) ?? {};
+  const last = head === null ? null : (await client.get('GET /v1/applied-commit').catch(nullIfUnsupported))?.commit;
+  const applied = last && isOwn({ ...last, commit: last.id }) ? last : null;
+  const isByOlderVersion = applied !== null && !inputs.some(({ file }) => file.commit === applied.id);
+  const usable = isByOlderVersion ? [] : inputs.filter(({ isUndone }) => !isUndone);
+  const input =
+    usable.find(({ file }) => isOwn(file)) ??
+    usable.find(({ isEqual, result }) => isEqual && isSameOrigin(result, saved)) ??
+    null;
+  const location = commit === null ? localPath : gitPath;
+  const identity = { saved, ...(commit !== null && { commit }), ...(location !== null && { path: location }) };
+  return {
+    saved,
+    commit,
+    gitPath,
+    identity: isSupported ? identity : null,
+    input,
+    isAmbiguous: path === '-' && commit === null && usable.some(({ file }) => isSameOrigin(file.saved, saved)),
+    applied: isByOlderVersion || input !== null ? applied : null,
+  };
 }
 
 /** Returns the revision with its time, or null if it has left the history. */
@@ -64,7 +92,10 @@ export async function originAt(client: ApiClient, revision: number): Promise<Ori
   return found === undefined ? null : { revision, at: found.at };
 }
 
-/** `equal` is the revision that equals the file, or null after a merge. Returns whether the cluster has the record. */
+/**
+ * Writes the record that version 0.5.0 reads, and returns whether the cluster has it. `equal` is the revision that
+ * equals the file, or null after a merge.
+ */
 export async function recordCommit(
   client: ApiClient,
   { saved, commit, gitPath, applied }: FileBase,

@@ -17,6 +17,7 @@ export const coreState: StateFeature<CoreCommand, CoreTables> = {
   tables: () => ({
     history: new JournalTable('history', historyRow, writeHistoryRow),
     audit: new JournalTable('audit', auditRow, writeAuditRow),
+    lastingAudit: new Table('lastingAudit'),
     outcomes: new Table('outcomes'),
     features: new Table('features'),
     members: new Table('members'),
@@ -26,6 +27,7 @@ export const coreState: StateFeature<CoreCommand, CoreTables> = {
   secrecy: {
     history: { redact: redactHistory },
     audit: 'public',
+    lastingAudit: 'public',
     // The keys are the idempotency keys of clients.
     outcomes: { hidesKeys: true },
     features: 'public',

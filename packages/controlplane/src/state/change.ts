@@ -4,6 +4,7 @@ import type { AuditRow, HistoryRow, UndoRow } from './rows.ts';
 
 /** Describes a change. It must be immutable, because its properties may be read much later. */
 export interface ChangeDescription {
+  readonly isWeightOnly?: boolean;
   readonly target: string;
   /** A one-line, human-readable summary. */
   readonly summary: string;

@@ -7,7 +7,7 @@
 import type { FeaturesRaise } from './commands.ts';
 import { type Context, ok, refuse } from './context.ts';
 import { callHooks } from './feature.ts';
-import { recordAudit } from './journal.ts';
+import { recordAudit, startLastingAudit } from './journal.ts';
 import type { CommandResult } from './result.ts';
 import type { ReadonlyState, State } from './state.ts';
 
@@ -38,6 +38,8 @@ export const EXTERNAL_LOG_DRAIN_LEVEL = 5;
 
 /** From this level on, a member can lose its share of the cluster-wide limits. */
 export const TAKEOVER_LEVEL = 8;
+
+const LASTING_AUDIT_LEVEL = 8;
 
 /** The highest level that the first release supports. */
 export const RELEASED_LEVEL = 3;
@@ -84,6 +86,7 @@ export function applyRaise(context: Context, { level }: FeaturesRaise): CommandR
   state.features.set(ROW, { level, index: context.index, ...inherited });
   callHooks(state, 'onLevelRaised', context, previous);
   recordAudit(context, 'cluster', `feature level ${level}`);
+  if (level >= LASTING_AUDIT_LEVEL) startLastingAudit(state);
   return ok(context, true);
 }
 

@@ -1,8 +1,9 @@
 /** Appends to the two bounded journals: the configuration history with its undo records, and the audit log. */
-import { Change, type ChangeDescription } from './change.ts';
+import { auditRow, Change, type ChangeDescription } from './change.ts';
 import type { Context } from './context.ts';
 import { AUDIT_MAX_COUNT, HISTORY_MAX_BYTES, HISTORY_MAX_COUNT } from './limits.ts';
-import type { State } from './state.ts';
+import type { AuditRow } from './rows.ts';
+import type { ReadonlyState, State } from './state.ts';
 
 /**
  * Creates a new configuration revision. Each command that changes the configuration calls it once, after writing its
@@ -20,13 +21,27 @@ export function recordRevision(context: Context, description: ChangeDescription)
   addAudit(state, change);
 }
 
-export function recordAudit(context: Context, target: string, summary: string): void {
+export function recordAudit(context: Context, target: string, summary: string, isWeightOnly = false): void {
   const { revision } = context.state.meta;
-  addAudit(context.state, new Change(context, [revision, revision], { target, summary }));
+  addAudit(context.state, new Change(context, [revision, revision], { target, summary, isWeightOnly }));
 }
 
-function addAudit({ audit }: State, change: Change): void {
+function addAudit({ audit, lastingAudit }: State, change: Change): void {
   // The audit log is limited by row count only, so it needs no size estimate.
   audit.append(change, 0);
   while (audit.size > AUDIT_MAX_COUNT) audit.deleteOldest();
+  // The table is empty until `startLastingAudit` has run.
+  if (change.description.isWeightOnly === true || lastingAudit.size === 0) return;
+  lastingAudit.set(String(change.index), auditRow(change));
+  if (lastingAudit.size > AUDIT_MAX_COUNT) lastingAudit.deleteOldest();
+}
+
+/** From now on, changes of weights displace no other rows. The audit trail must not be empty. */
+export function startLastingAudit({ audit, lastingAudit }: State): void {
+  if (lastingAudit.size === 0) for (const [key, row] of audit.entries()) lastingAudit.set(key, row);
+}
+
+/** Returns the audit trail, newest first. */
+export function readAudit({ audit, lastingAudit }: ReadonlyState): AuditRow[] {
+  return [...new Map([...lastingAudit.entries(), ...audit.entries()]).values()].sort((a, b) => b.index - a.index);
 }

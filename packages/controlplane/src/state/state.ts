@@ -32,6 +32,8 @@ export interface CoreTables {
   readonly history: JournalTable<HistoryRow>;
   /** By index. */
   readonly audit: JournalTable<AuditRow>;
+  /** The audit trail without changes of weights, which a controller can make by the thousand. Since level 8. */
+  readonly lastingAudit: Table<AuditRow>;
   readonly outcomes: Table<OutcomeRow>;
   /** Empty at the first feature level. */
   readonly features: Table<FeatureRow>;

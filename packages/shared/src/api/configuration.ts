@@ -171,3 +171,23 @@ const AppliedCommitSchema = object({
 });
 export const AppliedCommitResponseSchema = object({ commit: nullable(AppliedCommitSchema) });
 export type AppliedCommit = Static<typeof AppliedCommitSchema>;
+
+const AppliedInputSchema = object({
+  id: integer(),
+  file: object({
+    saved: object(originFields, 'The revision in the first line of the file.'),
+    commit: optional(string('The Git commit, if the file was committed.')),
+    path: optional(string('With `commit`, the path in the repository. Otherwise a hash of the host name and path.')),
+  }),
+  result: object(originFields, 'The revision after the file was applied.'),
+  isEqual: boolean('False if that revision has values that the file does not have.'),
+  isUndone: boolean('A guard has undone that revision.'),
+});
+export const AppliedInputsSchema = object({
+  isSupported: boolean('False below feature level 8.'),
+  inputs: array(AppliedInputSchema),
+  config: optional(
+    Type.Unknown({ description: 'With `id`: the document without secrets, and with digests for certificates.' }),
+  ),
+});
+export type AppliedInput = Static<typeof AppliedInputSchema>;

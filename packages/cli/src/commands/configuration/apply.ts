@@ -53,6 +53,7 @@ interface Proposal extends Comparison {
   readonly source: ConfigSource;
   readonly fileBase: FileBase | null;
   readonly merge: Merge | undefined;
+  readonly own: object;
   readonly yaml: string;
 }
 
@@ -67,17 +68,22 @@ async function prepare(
   const own = await source.canonical();
   const { compareWithCluster } = await loadConcurrentChanges();
   const fileBase = await readFileBase(client, source, options.commit);
-  const found: Comparison =
+  const comparison: Comparison =
     fileBase === null
       ? { others: null, base: null }
-      : await compareWithCluster(client, { ...fileBase, source, document: own, mustMerge: options.merge === true });
-  const comparison = options.overwrite === true ? { others: null, base: found.base } : found;
+      : await compareWithCluster(client, {
+          ...fileBase,
+          document: own,
+          mustMerge: options.merge === true,
+          overwrites: options.overwrite === true,
+        });
   const merged = comparison.others?.merged ?? null;
   return {
     ...comparison,
     source,
     fileBase,
     merge: merged === null ? undefined : { merged, own },
+    own,
     yaml: JSON.stringify(merged ?? own),
   };
 }
@@ -90,11 +96,25 @@ function keepQuery({ others, base, isMerged = false }: Proposal): string {
   return `keep=certificates${isMerged ? '' : ',states'}${base === null ? '' : `&base=${base}`}`;
 }
 
+const inputQuery = ({ input }: Proposal): string => (input === undefined ? '' : `input=${input}`);
+
+/**
+ * Replaces the configuration, and stores the file as its next base. If-Match ensures that exactly the previewed changes
+ * are applied, or none. A change that others made between the comparison and the preview also fails it.
+ */
+function write(client: ApiClient, proposal: Proposal, query: string, previewed: string) {
+  const { fileBase, own, merge, yaml, revision } = proposal;
+  const options = { query: joinQueries(query, inputQuery(proposal)), ifMatch: revision?.toString() ?? previewed };
+  if (!fileBase?.identity) return client.call('PUT /v1/config', { ...options, yaml });
+  const body = { file: fileBase.identity, document: own, merged: merge?.merged };
+  return client.call('POST /v1/config/inputs', { ...options, body });
+}
+
 /** Asks the cluster what the document would change, without applying it. */
 async function dryRun(client: ApiClient, proposal: Proposal, query: string): Promise<DryRunResult> {
   const { source, merge, yaml } = proposal;
   const body = await source
-    .withLocations(client.dryRun('PUT /v1/config', { query, yaml }), merge)
+    .withLocations(client.dryRun('PUT /v1/config', { query: joinQueries(query, inputQuery(proposal)), yaml }), merge)
     .catch((error: unknown) => {
       const isTooOld =
         error instanceof ApiError &&
@@ -157,7 +177,7 @@ export function applyCommand(): Command {
       const { client, format } = context;
       // Since 0.1.0, apply exits with 1 for a file that cannot be parsed. For diff, 1 would mean differences.
       const proposal = await prepare(client, file, options, 'BAD_REQUEST');
-      const { source, others, merge, yaml, warning } = proposal;
+      const { source, others, merge, warning } = proposal;
       const guarding = await guardQuery(client, options);
       // Keep stdout clean for JSON and YAML. A user who is prompted still sees the changes on stderr.
       const print = format === 'table' ? show : remark;
@@ -173,9 +193,9 @@ export function applyCommand(): Command {
         print(others === null ? changes : `Changes in this file:\n${changes}`);
       if (others !== null) rejectUnconfirmedMerge(file, others, options);
       if (options.dryRun === true) return showDone(format, changes === '' ? 'no changes' : 'nothing was changed', body);
-      const { rejectIgnoredEdits } = await loadConcurrentChanges();
-      await rejectIgnoredEdits(source, proposal.fileBase, body.kept ?? []);
       if (changes === '') {
+        if (proposal.fileBase?.identity)
+          await write(client, proposal, joinQueries({ wait: 'commit' }, query), revision);
         const joined = await showWritten(context, 'no changes', body, { ...options, isWhole: isSame });
         if (isRejected(joined)) return;
         return advanceBase(
@@ -188,13 +208,7 @@ export function applyCommand(): Command {
       const question =
         others === null ? 'Apply these changes?' : 'Apply the changes in this file and keep the other changes?';
       if (options.yes !== true && !(await confirm(question))) throw new CliError(EXIT.failure, 'nothing was changed');
-      // If-Match ensures that exactly the previewed changes are applied, or none. A change that others made between
-      // the comparison and the preview also fails it.
-      const writing = client.call('PUT /v1/config', {
-        query: joinQueries({ wait: options.wait }, guarding, query),
-        yaml,
-        ifMatch: proposal.revision?.toString() ?? revision,
-      });
+      const writing = write(client, proposal, joinQueries({ wait: options.wait }, guarding, query), revision);
       const written = await source.withLocations(whenWritten(client, writing, body.revision), merge);
       const [sentence, result] = [`revision ${written.revision}`, { ...written, diff: body.diff }];
       const equal = isSame ? written.revision : null;
@@ -208,6 +222,7 @@ export function applyCommand(): Command {
       if (isSame || proposal.fileBase === null) return;
       if (file === '-')
         return remark(`The input is now out of date. Before you edit it again, save it with: ${FLOTILLA} get config`);
+      if (proposal.fileBase.identity !== null) return;
       return remark(`${file} is now out of date. Before you edit it again, run: ${FLOTILLA} get config > ${file}`);
     })
     .addHelpText(
@@ -215,7 +230,9 @@ export function applyCommand(): Command {
       `${examples('apply cluster.yaml', 'apply cluster.yaml --guard 60s', 'apply --yes - < cluster.yaml', 'apply --expand-env conf.d')}
 A file saved with \`get config\` records its revision. If the configuration has changed since then, apply shows both
 sets of changes and offers to merge them. With --yes it fails instead, unless you add --merge or --overwrite.
-If the file is in a Git repository, its own earlier commits do not count as such changes.
+The file's own earlier versions do not count as such changes, but commits that its Git branch lacks do. Only a full
+clone shows those. A file that is still as it was saved restores its revision, unless you add --merge.
+The first line of a committed file is updated only in a shallow clone, or if you commit that line separately.
 Renewed certificates, rotated secrets and backend states keep their current values, unless you edit them in the file or
 add --exact.
 With a guard, apply waits for its result unless you add --wait commit, and exits with 1 if the change is undone.
@@ -274,7 +291,7 @@ async function advanceBase(
     return false;
   });
   if (guard === undefined && equal !== null) renewComment(source, fileBase, equal, isRecorded);
-  if (guard === 'undecided' && !isRecorded && source.path !== '-')
+  if (guard === 'undecided' && !isRecorded && fileBase.identity === null && source.path !== '-')
     remark(`If the change stays, run this before you edit the file again: ${FLOTILLA} get config > ${source.path}`);
 }
 

@@ -19,7 +19,7 @@ type Backup = Parameters<typeof restoreInto>[1];
 const BACKUP_VERSION: Backup['version'] = 2;
 const KEY_ID = /-----BEGIN SEALED [A-Z ]+-----\\nKey-Id: ([0-9a-f]{8})/g;
 /** A cluster works without decrypting these tables: they describe the past, or are filled again. */
-const DISPENSABLE_TABLES = new Set(['history', 'outcomes', 'ticketSecrets']);
+const DISPENSABLE_TABLES = new Set(['history', 'inputs', 'outcomes', 'ticketSecrets']);
 
 export function registerRestore(program: Command): void {
   program.addCommand(

@@ -4,6 +4,7 @@ import { EVENT_KINDS } from '@flotilla/shared/api';
 import { closed, oneOf } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import Type from 'typebox';
+import { readAudit } from '../../state/journal.ts';
 import { type WatchEvent, watchIndex } from '../../host/watch-hub.ts';
 import { WATCH_BACKLOG_MAX_BYTES, WATCH_HEARTBEAT_MS } from '../../limits.ts';
 import { auditTarget } from '../../secrets/session-names.ts';
@@ -36,7 +37,7 @@ export function eventRoutes(app: FastifyInstance, context: ApiContext): void {
     { config: { role: 'viewer' }, schema: { tags, summary: 'Audit trail, newest first', querystring: AuditQuery } },
     async (request, reply) => {
       const host = await fresh(context, request, reply);
-      const rows = [...host.state.audit.entries()].map(([, row]) => row).sort((a, b) => b.index - a.index);
+      const rows = readAudit(host.state);
       const shown = filterRows(rows, request.query as JournalQuery).map((row) => ({
         ...row,
         target: auditTarget(host.state, row.target),

@@ -14,14 +14,18 @@ import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
 import { clusterLevel, type HistoryRow, KEEP_LEVEL } from '../../state-machine/index.ts';
 import { canonicalConfig } from './canonical.ts';
 import { withGuardParameters } from './guard-query.ts';
-import { intentOf } from './intent.ts';
+import { inputRoutes, storedInput } from './input-routes.ts';
+import { intentOf, intentSince } from './intent.ts';
+import { packInput } from './packed-input.ts';
 import type { ConfigRollback, Kept } from './state/commands.ts';
 import { readConfigAt } from './state/history.ts';
+import { InputFileSchema, INPUTS_LEVEL } from './state/inputs.ts';
 import { keepCurrent } from './state/keep-current.ts';
 import { diffOfRevision } from './state/preview.ts';
 import { readConfig, readHistory, redactConfig } from './state/reads.ts';
 import { readRollback } from './state/rollback.ts';
-import { type ConfigContext, submit, type WriteResult } from './submit.ts';
+import type { Input } from './state/tables.ts';
+import { type ConfigContext, needLevel, submit, type WriteResult } from './submit.ts';
 
 const RevisionParameters = closed({ revision: Type.Integer({ minimum: 0 }) });
 const RollbackBody = closed({
@@ -53,6 +57,12 @@ const ReplaceQuery = closed({
       description: 'For `keep`: the revision that the document is based on. Only differences from it count as changes.',
     }),
   ),
+  input: Type.Optional(Type.Integer({ minimum: 0, description: 'Like `base`, but the ID of an applied file.' })),
+});
+const InputBody = closed({
+  file: InputFileSchema,
+  document: Type.Unknown({ description: 'The content of the file.' }),
+  merged: Type.Optional(Type.Unknown({ description: 'The new configuration, if it is not `document`.' })),
 });
 const HistoryQuery = closed(JOURNAL_PARAMETERS);
 const tags = ['configuration'];
@@ -95,8 +105,27 @@ export function configRoutes(app: FastifyInstance, context: ConfigContext): void
       },
       bodyLimit: DOCUMENT_MAX_BYTES,
     },
-    (request, reply) => replace(context, request, reply),
+    (request, reply) => replace(context, request, reply, { document: request.body }),
   );
+  addRoute(
+    app,
+    'POST /v1/config/inputs',
+    {
+      config: { role: 'admin' },
+      schema: {
+        tags,
+        summary: 'Replace the configuration, and store the file as the base of its next merge',
+        querystring: withGuardParameters(ReplaceQuery),
+        body: InputBody,
+      },
+      bodyLimit: 2 * DOCUMENT_MAX_BYTES,
+    },
+    async (request, reply) => {
+      await needLevel(context.host(), INPUTS_LEVEL, 'stored inputs');
+      return replace(context, request, reply, request.body as Replacement);
+    },
+  );
+  inputRoutes(app, context);
   historyRoutes(app, context);
   addRoute(
     app,
@@ -174,18 +203,39 @@ function historyRoutes(app: FastifyInstance, context: ConfigContext): void {
   );
 }
 
-async function replace(context: ConfigContext, request: FastifyRequest, reply: FastifyReply): Promise<WriteResult> {
-  if (request.body === undefined || request.body === null)
+interface Replacement {
+  readonly document: unknown;
+  readonly merged?: unknown;
+  readonly file?: Input['file'];
+}
+
+async function replace(
+  context: ConfigContext,
+  request: FastifyRequest,
+  reply: FastifyReply,
+  body: Replacement,
+): Promise<WriteResult> {
+  if (body.document === undefined || body.document === null)
     throw new FlotillaError('BAD_REQUEST', 'the body must be a configuration');
-  const given = canonicalConfig(request.body);
-  const { keep, base } = request.query as { keep?: string; base?: number };
+  const own = canonicalConfig(body.document);
+  const given = body.merged ? canonicalConfig(body.merged) : own;
+  const { keep, base, input: parent } = request.query as { keep?: string; base?: number; input?: number };
   const host = context.host();
+  const { keyring } = context.sealing;
   // Both compare the document with the stored configuration, which must therefore be current.
   if (keep !== undefined || hasLargeBody(request)) await host.read('linearizable');
-  if (keep === undefined) return write(context, request, reply, { type: 'config.replace', document: given });
-  const rule = { keep: keep.split(',') as Kept[], intent: intentOf(host.state, base, context.sealing.keyring) };
-  const { document, kept } = keepCurrent(host.state, given, rule);
-  const result = await write(context, request, reply, { type: 'config.replace', document });
+  const { state } = host;
+  const send = (document: unknown, isEqual: boolean): Promise<WriteResult> => {
+    const { file } = body;
+    const content = file && packInput(own, keyring);
+    const input = file && content && { file, ...(parent !== undefined && { parent }), isEqual, ...content };
+    return write(context, request, reply, { type: 'config.replace', document, ...(input && { input }) });
+  };
+  if (keep === undefined) return send(given, given === own);
+  const intent =
+    parent === undefined ? intentOf(state, base, keyring) : intentSince(state, storedInput(state, parent), keyring);
+  const { document, kept } = keepCurrent(state, given, { keep: keep.split(',') as Kept[], intent });
+  const result = await send(document, given === own && kept.length === 0);
   return typeof result === 'string' ? result : { ...result, kept };
 }
 

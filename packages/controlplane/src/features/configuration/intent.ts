@@ -3,13 +3,32 @@
  * `state/keep-current.ts`.
  */
 import type { Config } from '@flotilla/shared';
-import { certificateFacts } from '@flotilla/shared/runtime';
+import { certificateDigest, certificateFacts } from '@flotilla/shared/runtime';
 import type { Keyring } from '../../secrets/keyring.ts';
 import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import type { HistoryRow, UndoRow } from '../../state/rows.ts';
+import { unpackInput } from './packed-input.ts';
 import { readConfigAt } from './state/history.ts';
 import type { Intent } from './state/keep-current.ts';
 import { readHistory } from './state/reads.ts';
+import type { Input } from './state/tables.ts';
+
+/** Treats exactly the differences from the file's previous input as intended. */
+export function intentSince(state: ReadonlyState, input: Input, keyring: Keyring): Intent {
+  const edits = editsOf(unpackInput(input));
+  const secrets = new Map(input.secrets.map(({ name, value }) => [name, value]));
+  return {
+    ...edits,
+    changesCertificate: ({ name, certPem }) => edits.changesCertificate({ name, certPem: certificateDigest(certPem) }),
+    changesSecret({ name, value }) {
+      const [wanted, current, previous] = [value, state.secrets.get(name)?.value, secrets.get(name)].map((text) => {
+        const opened = text === undefined ? null : keyring.open(name, text, 'secret');
+        return opened?.ok ? opened.text : null;
+      });
+      return wanted === null || wanted === current || wanted !== previous;
+    },
+  };
+}
 
 /** `base` is the revision that the document is based on, if known. */
 export function intentOf(state: ReadonlyState, base: number | undefined, keyring: Keyring): Intent {

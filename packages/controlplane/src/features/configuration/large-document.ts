@@ -24,7 +24,7 @@ const bytesOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(val
 export async function commitInSteps(host: ClusterHost, draft: Replace, plan: ConfigPlan): Promise<Draft> {
   // A retry with an idempotency key must produce the same command, which only the full document guarantees.
   if (draft.key !== undefined && bytesOf(draft) <= COMMAND_MAX_BYTES) return draft;
-  const { key: _key, ...envelope } = draft;
+  const { key: _key, input, ...envelope } = draft;
   const given = draft.document as Partial<Record<ListName, readonly Item[]>>;
   const changedPools = new Set(Object.keys(plan.backends).map((key) => key.slice(0, key.indexOf('/'))));
   const isChanged = (list: ListName, name: string): boolean =>
@@ -52,7 +52,7 @@ export async function commitInSteps(host: ClusterHost, draft: Replace, plan: Con
     for (const item of items) committed.add(item);
     leftBytes -= bytes;
   }
-  return command(document());
+  return { ...command(document()), ...(input && { input }) };
 }
 
 /** Certificates come first, because pools refer to them. */

@@ -1,6 +1,6 @@
 /**
  * Replaces the credentials that all nodes share, and compares the loaded ones with the files on disk.
- * @dependsOn acme, providers
+ * @dependsOn acme, configuration, providers
  */
 import { sample } from '../../metrics/exposition.ts';
 import type { Feature } from '../../node/feature.ts';

@@ -45,6 +45,10 @@ export class BackendSetPlan implements PlannedOk, ChangeDescription {
     return { ...emptyPlan(), backends: { [this.#key]: this.#config } };
   }
 
+  get isWeightOnly(): boolean {
+    return this.#config.state === this.#row.config.state;
+  }
+
   get target(): string {
     return `backend ${this.#key}`;
   }
@@ -103,7 +107,7 @@ export class BackendSetPlan implements PlannedOk, ChangeDescription {
   /** A conditional write always creates a revision, so that only one of several concurrent writers succeeds. */
   commit(context: Context, isConditional: boolean): void {
     writeBackend(context, this.#key, this.#config);
-    if (this.#isDiscovered && !isConditional) recordAudit(context, this.target, this.summary);
+    if (this.#isDiscovered && !isConditional) recordAudit(context, this.target, this.summary, this.isWeightOnly);
     else recordRevision(context, this);
   }
 }

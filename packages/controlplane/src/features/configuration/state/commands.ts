@@ -2,6 +2,7 @@
 import type { BackendState, ListedKind } from '@flotilla/shared';
 import type { GuardSettings } from '@flotilla/shared/schema';
 import type { Envelope } from '../../../state/commands.ts';
+import type { Input } from './tables.ts';
 
 /**
  * If `ifMatch` is set and is not the current revision (0 before the first), the command fails with REVISION_MISMATCH.
@@ -41,6 +42,7 @@ export interface ConfigReplace extends Envelope, Guardable {
   readonly document: unknown;
   /** See `partial-document.ts`. */
   readonly isPartial?: boolean;
+  readonly input?: Input;
 }
 
 /**

@@ -12,6 +12,7 @@ import { backendKey, type ReadonlyState } from '../../../state/state.ts';
 import { BackendSetPlan } from './backend-set-plan.ts';
 import type { BackendSet, ConfigReplace, ConfigRollback } from './commands.ts';
 import { commitPlan, emptyPlan, isEmptyPlan, planDocument } from './config-plan.ts';
+import { recordInput } from './inputs.ts';
 import { keptValues } from './kinds.ts';
 import { type Unchanged, validatePartial } from './partial-document.ts';
 import type { ConfigCommand, Planned } from './plan-result.ts';
@@ -67,10 +68,13 @@ export function applyConfigCommand(context: Context, command: ConfigCommand): Co
     planned.commit(context, command.ifMatch !== undefined);
     return ok(context, true);
   }
+  const input = command.type === 'config.replace' ? command.input : undefined;
   // A conditional write creates a revision even if nothing changes, so that only one concurrent writer succeeds.
-  if (changed || command.ifMatch !== undefined) {
+  // One that only stores its input overwrites nothing.
+  if (changed || (command.ifMatch !== undefined && input === undefined)) {
     commitPlan(context, planned.plan, planned.target, changed ? planned.summary : 'no change');
   }
+  if (input !== undefined) recordInput(context, input);
   return ok(context, changed, created);
 }
 

@@ -21,6 +21,7 @@ import { decodeWeightChange } from './backend-set-decoder.ts';
 import { applyClusterInit } from './cluster-init.ts';
 import type { ConfigurationFeatureCommand } from './commands.ts';
 import { applyConfigCommand } from './config-commands.ts';
+import { INPUTS_LEVEL, InputSchema } from './inputs.ts';
 import { IF_VERSION_LEVEL, VERSION_PATTERN } from './resource-version.ts';
 import { ROUTE_KEY_MAX_CHARS, ROUTE_LEVEL } from './route-keys.ts';
 import { CONFIGURATION_SECRECY, redactDocument } from './secrecy.ts';
@@ -42,6 +43,7 @@ export { commitPlan, isEmptyPlan, undoOf } from './config-plan.ts';
 export { backendIds, discoveredId, isDiscovered, markPool, readDiscover } from './found-backends.ts';
 export { readDocument, readPlannedParts } from './history.ts';
 export type * from './hooks.ts';
+export { undoInputs } from './inputs.ts';
 export { certificateNames, EMPTY_DOCUMENT, withoutReferences } from './item-relations.ts';
 export { KINDS, ownerOf } from './kinds.ts';
 export { compiledRoute, mergeRoutes, readProvidedRoutes } from './merged-routes.ts';
@@ -115,13 +117,20 @@ export const configurationState: StateFeature<ConfigurationFeatureCommand, Confi
     providedRoutes: new Table('providedRoutes'),
     endpoints: new Table('endpoints'),
     allocations: new Table('allocations'),
+    inputs: new Table('inputs'),
   }),
   secrecy: CONFIGURATION_SECRECY,
   commands: {
     'config.replace': {
-      schema: commandSchema({ document: anything, ifMatch, guard, isPartial: since(5, Type.Optional(Type.Boolean())) }),
+      schema: commandSchema({
+        document: anything,
+        ifMatch,
+        guard,
+        isPartial: since(5, Type.Optional(Type.Boolean())),
+        input: since(INPUTS_LEVEL, Type.Optional(InputSchema)),
+      }),
       apply: applyConfigCommand,
-      redact: (command) => ({ ...command, document: redactDocument(command.document) }),
+      redact: ({ input: _input, ...command }) => ({ ...command, document: redactDocument(command.document) }),
     },
     'config.rollback': {
       schema: commandSchema({

@@ -29,6 +29,7 @@ export const CONFIGURATION_SECRECY: SecrecyOf<ConfigurationTables> = {
   providedRoutes: 'public',
   endpoints: 'public',
   allocations: 'public',
+  inputs: { redact: (row) => ({ ...row, secrets: [] }) },
 };
 
 /** The history has previous rows of the lists, so each list's own declaration applies to them. */

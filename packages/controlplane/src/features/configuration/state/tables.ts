@@ -1,7 +1,9 @@
 /** The replicated tables of the configuration, and their rows. */
 import type {
+  AppliedInput,
   ForwardedPorts,
   ListName,
+  SecretConfig,
   StoredBackend,
   StoredListener,
   StoredSettings,
@@ -89,6 +91,16 @@ interface ProvidedTables {
   readonly allocations: Table<AllocationsRow>;
 }
 
+/** A file that `apply` has submitted. See `inputs.ts`. */
+export interface Input extends Pick<AppliedInput, 'file' | 'isEqual'> {
+  /** The ID of the input that was its base. */
+  readonly parent?: number;
+  /** The compressed document, which the state machine never reads. */
+  readonly packed: string;
+  /** The values in the file, encrypted like those of the configuration. */
+  readonly secrets: readonly SecretConfig[];
+}
+
 type ListTables = { readonly [L in ListName]: Table<ListRows[L]> };
 
 export interface ConfigurationTables extends ListTables, ProvidedTables {
@@ -100,6 +112,8 @@ export interface ConfigurationTables extends ListTables, ProvidedTables {
   readonly order: Table<readonly string[]>;
   /** Has one row once steering has been configured. */
   readonly steering: Table<StoredSteering>;
+  /** By ID, oldest first. */
+  readonly inputs: Table<Input & AppliedInput>;
 }
 
 declare module '../../../state/state.ts' {

@@ -1,6 +1,6 @@
 /**
  * Finds and replaces every copy of the private keys and secrets of the configuration: in the current rows, in what
- * providers have submitted, and in the history. A rollback therefore works after the old encryption key is gone.
+ * providers and `apply` have submitted, and in the history. A rollback therefore works after the old key is gone.
  */
 import { type Context, ok } from '../../../state/context.ts';
 import { hashText, newLanes } from '../../../state/hash.ts';
@@ -73,6 +73,8 @@ function rewrite(state: State, replacementOf: (value: SealedValue) => string | u
       if (row.kind !== kind) return row;
       return { ...row, claims: row.claims.map((claim) => ({ ...claim, value: replaced(claim.value, row.name) })) };
     });
+    if (kind === 'secret')
+      update(state.inputs, (row) => ({ ...row, secrets: row.secrets.map((item) => replaced(item, item.name)) }));
     update(state.history, (row) => {
       const items = Object.entries<unknown>(row.undo[list] ?? {}).map(
         ([name, item]) => [name, replaced(item, name)] as const,

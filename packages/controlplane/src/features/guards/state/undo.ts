@@ -3,7 +3,13 @@ import type { Config, Guard } from '@flotilla/shared';
 import type { Context } from '../../../state/context.ts';
 import { takesOverByDefault } from '../../../state/feature-level.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
-import { certificateNames, commitPlan, isEmptyPlan, planConfigCommand } from '../../configuration/state/index.ts';
+import {
+  certificateNames,
+  commitPlan,
+  isEmptyPlan,
+  planConfigCommand,
+  undoInputs,
+} from '../../configuration/state/index.ts';
 import { accessEdits } from './access.ts';
 import { type Edit, isKeyItem, revertEdits } from './edits.ts';
 import { endGuard, GUARD_AUTHOR, storeEnded } from './lifecycle.ts';
@@ -45,6 +51,7 @@ export function undoChange(given: Context, row: GuardRow, cause: Cause, evidence
   ];
   const summary = [`revision ${row.revision} undone: ${reason}`, ...remarks, planned.summary].join('; ');
   commitPlan(context, planned.plan, 'config', summary);
+  undoInputs(context.state, row.revision);
   storeEnded(context, {
     ...ended,
     status: isPartial ? 'undo-failed' : 'undone',
