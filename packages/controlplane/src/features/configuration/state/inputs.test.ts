@@ -33,6 +33,7 @@ it.each([7, 8])('keeps audit rows beyond 1,000 changes of weights only from leve
   const { revision } = log.run({ type: 'config.replace', document });
   log.announce('n1', level);
   expect(log.run({ type: 'features.raise', level }).ok).toBe(true);
+  log.isChecked = false;
   for (let count = 0; count < 1_050; count++)
     log.run({ type: 'backend.set', pool: 'api', id: 'b1', weight: count % 2 });
   expect(readAudit(log.state).some(({ index }) => index === revision)).toBe(level === 8);
