@@ -52,6 +52,29 @@ it('adds a server to a running site with `expose`, and keeps the sessions of the
     await task.waitServedBy(b1, b2, b3);
   }));
 
+it('protects a path of a running site, and keeps it protected when the site gets its name', () =>
+  runTask(cluster, async (task, b1, b2) => {
+    const statuses = () =>
+      Promise.all(
+        cluster.nodes.map(
+          async ({ webPort }) => (await fetch(`http://localhost:${webPort}/admin`, { method: 'HEAD' })).status,
+        ),
+      );
+    const filters = [{ type: 'deny', when: { not: [{ clientIp: ['10.1.0.0/16'] }] } }];
+    await task.cli(
+      'route',
+      'web/admin',
+      JSON.stringify({ match: { pathPrefix: '/admin' }, pool: 'shop', filters }),
+      '--wait',
+      'all',
+    );
+    expect(new Set(await statuses())).toEqual(new Set([403]));
+    await task.cli('expose', 'localhost', '--to', b1.address, '--to', b2.address, '--http-port', `${WEB_PORT}`);
+    expect(new Set(await statuses())).toEqual(new Set([403]));
+    await task.cli('delete', 'routes', 'web/admin');
+    expect(task.log.at(-1)).toContain('/admin without the deny filter');
+  }));
+
 it('switches from blue to green, and rolls back', () =>
   runTask(cluster, async (task, b1, b2) => {
     const green = await task.application('g1');

@@ -27,3 +27,4 @@ export * from './splice.ts';
 export { UNIT_ADVICE } from './remedies/index.ts';
 export * from './stored-texts.ts';
 export * from './upgrade-hold.ts';
+export * from './route-order/index.ts';

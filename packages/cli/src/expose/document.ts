@@ -2,11 +2,10 @@
  * The parts of a configuration that `proxy` and `expose` edit. All other fields pass through unchanged, including
  * those of newer versions. New items have no defaults, which the cluster adds.
  */
+import type { AnyRoute } from '@flotilla/shared';
 
-export interface Route {
+export interface Route extends AnyRoute {
   readonly name?: string;
-  readonly match?: { readonly host?: string | null; readonly pathPrefix?: string | null };
-  readonly pool?: string | null;
   readonly redirect?: { readonly scheme?: string | null; readonly host?: string | null; readonly port?: number } | null;
   readonly rewrite?: { readonly host?: string | null };
 }

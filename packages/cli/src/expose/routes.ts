@@ -1,31 +1,68 @@
 /** Finds and places the routes of a site among those of a listener, where the first match wins. */
+import {
+  admitsRequests,
+  coversHost,
+  hidesRoute,
+  isProtected,
+  isWholeSite,
+  missingFilters,
+  refusesAll,
+  requestSet,
+} from '@flotilla/shared';
 import type { Route } from './document.ts';
 
 /** A host pattern, or null for the site that serves all hosts. */
 export type SiteHost = string | null;
 
-const hostOf = (route: Route): SiteHost => route.match?.host?.toLowerCase().replace(/\.$/, '') ?? null;
+const hostOf = (route: Route): string => requestSet(route.match).host;
 
-export const isForHost = (route: Route, host: SiteHost): boolean => hostOf(route) === host;
+export const isForHost = (route: Route, host: SiteHost): boolean =>
+  !route.passthrough && hostOf(route) === (host ?? '*');
 
 export const forwards = (route: Route): boolean => typeof route.pool === 'string';
 
-/** Whether the route has a condition other than its host. */
-function isConditional({ match = {} }: Route): boolean {
-  return Object.entries(match).some(([name, value]: [string, unknown]) => {
-    if (name === 'host' || value === null || (name === 'pathPrefix' && value === '/')) return false;
-    return typeof value !== 'object' || Object.keys(value).length > 0;
-  });
-}
+const isConditional = (route: Route): boolean => !isWholeSite(requestSet(route.match));
 
 /** Returns the route for all requests to the host. */
 export const siteRoute = (routes: readonly Route[], host: SiteHost): Route | undefined =>
   routes.find((route) => isForHost(route, host) && !isConditional(route));
 
 /** Whether a route that is not specific to the host can match its requests. */
-function overlaps(route: Route, host: string): boolean {
-  const pattern = hostOf(route);
-  return pattern === null || (pattern !== host && pattern.startsWith('*.') && host.endsWith(pattern.slice(1)));
+const overlaps = (route: Route, host: string): boolean =>
+  !route.passthrough && hostOf(route) !== host && coversHost(hostOf(route), host);
+
+/** Returns the route that gets the host's remaining requests, which may be one for many hosts. */
+export const fallbackRoute = (routes: readonly Route[], host: SiteHost): Route | undefined =>
+  routes.find((route) => hidesRoute(route, { match: { host } }));
+
+/** Adds the access filters of the route that has served the site so far. One that refuses everything has not served it. */
+export function withFiltersOf(previous: Route | undefined, route: Route): Route {
+  const missing = previous === undefined || refusesAll(previous) ? [] : missingFilters(route, previous);
+  if (missing.length === 0) return route;
+  // Browsers send preflight requests without credentials, so `cors` must stay ahead of authentication.
+  const own = route.filters ?? [];
+  return { ...route, filters: own.toSpliced(own.findLastIndex(({ type }) => type === 'cors') + 1, 0, ...missing) };
+}
+
+/**
+ * Returns the routes that a site takes along to another listener, its main route last. These are its own routes, and copies
+ * of the general rules that protect it, with their exceptions.
+ */
+export function portableRoutes(routes: readonly Route[], host: string): Route[] {
+  const fallback = fallbackRoute(routes, host);
+  const own = siteRoute(routes, host);
+  const main = own ?? fallback;
+  if (main === undefined || !forwards(main)) return [];
+  const ahead = routes.slice(0, routes.indexOf(main)).filter(isConditional);
+  const rules = ahead.filter((route) => coversHost(hostOf(route), host) && isProtected(route));
+  const carried = ahead.flatMap((route) => {
+    if (isForHost(route, host)) return [route];
+    const { name: _name, ...copy } = { ...route, match: { ...route.match, host } };
+    const isCopied = ahead.slice(0, ahead.indexOf(route)).some((other) => hidesRoute(other, copy));
+    return overlaps(route, host) && !isCopied && rules.some((rule) => hidesRoute(rule, copy)) ? [copy] : [];
+  });
+  const last = withFiltersOf(fallback, own ?? { match: { host }, pool: main.pool ?? null });
+  return own !== undefined || rules.length > 0 || isProtected(last) ? [...carried, last] : [];
 }
 
 /** Whether requests for the host get anything but a redirect to HTTPS, also through a route for many hosts. */
@@ -35,28 +72,30 @@ export function servesPlainly(routes: readonly Route[], host: string): boolean {
   return main === undefined ? matching.some(forwards) : main.redirect?.scheme !== 'https';
 }
 
-/** Whether the route is for one of the hosts that a wildcard site covers. */
-const isBelow = (route: Route, host: string): boolean =>
-  host.startsWith('*.') && hostOf(route)?.endsWith(host.slice(1)) === true;
-
 /**
  * Replaces the site's route with `added`, whose last route is the new one. A new site goes ahead of catch-all routes
- * and of general routes to other pools. It stays behind more specific routes, and behind general rules that respond or
- * redirect, because those may deny access.
+ * and of general routes to other pools. It stays behind more specific routes, and behind general rules that respond,
+ * redirect or have an access filter. A redirect may pass the latter, because it gives access to nothing.
  */
 export function withSiteRoutes(routes: readonly Route[], host: SiteHost, added: readonly Route[]): Route[] {
   const current = siteRoute(routes, host);
   const at = current === undefined ? -1 : routes.indexOf(current);
   if (host === null) return at === -1 ? [...routes, ...added] : routes.toSpliced(at, 1, ...added);
   const isCatchAll = (route: Route): boolean => overlaps(route, host) && !isConditional(route);
-  if (at !== -1 && !routes.slice(0, at).some(isCatchAll)) return routes.toSpliced(at, 1, ...added);
+  const admits = added.some(admitsRequests);
+  const isRule = (route: Route): boolean =>
+    overlaps(route, host) && (!forwards(route) || (admits && isProtected(route)));
+  const opens =
+    admits &&
+    current !== undefined &&
+    !admitsRequests(current) &&
+    routes.slice(at).some((route) => isRule(route) && isConditional(route));
+  if (at !== -1 && !opens && !routes.slice(0, at).some(isCatchAll)) return routes.toSpliced(at, 1, ...added);
   const others = routes.filter((route) => route !== current);
   const indexOrEnd = (index: number): number => (index === -1 ? others.length : index);
   const reachable = others.slice(0, indexOrEnd(others.findIndex(isCatchAll)));
   const firstGeneral = reachable.findIndex((route) => overlaps(route, host) && forwards(route));
-  const lastAhead = reachable.findLastIndex(
-    (route) => isForHost(route, host) || isBelow(route, host) || (overlaps(route, host) && !forwards(route)),
-  );
+  const lastAhead = reachable.findLastIndex((route) => coversHost(host, hostOf(route)) || isRule(route));
   return others.toSpliced(firstGeneral === -1 ? reachable.length : Math.max(firstGeneral, lastAhead + 1), 0, ...added);
 }
 

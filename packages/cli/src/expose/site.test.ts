@@ -96,6 +96,31 @@ describe('routes', () => {
     expect(warnings).toEqual(['routes[0] of listener web sends some requests for a.test to pool old']);
   });
 
+  const office = [{ type: 'deny', when: { not: [{ clientIp: ['10.0.0.0/8'] }] } }];
+  const admin = { match: { pathPrefix: '/admin' }, pool: 'old', filters: office };
+  it.each(['a.test', '*.a.test'])('keeps %s behind a protected path', (host) => {
+    for (const own of [[], [{ match: { host }, redirect: { scheme: 'https' } }]]) {
+      const { document, pool } = expose(withRoutes(...own, admin, { pool: 'old' }), host);
+      expect(routesOf(document)).toEqual(['/admin>old', `${host}>${pool}`, '>old']);
+    }
+  });
+
+  it('gives a site the access filters of the wildcard that has served it, unless that refuses everything', () => {
+    const filtersAfter = (filters: object[]) =>
+      expose(withRoutes({ match: { host: '*.test' }, pool: 'old', filters }), 'a.test').document.listeners[0]!
+        .routes[0]!.filters;
+    expect([filtersAfter(office), filtersAfter(DENY)]).toMatchObject([office, undefined]);
+  });
+
+  it('copies a protected path of all hosts and its exception when a site changes to HTTPS', () => {
+    const open = { match: { pathPrefix: '/admin/up' }, pool: 'old' };
+    const before = stored({ ...withRoutes(open, admin, { pool: 'old' }), certificates: [ONE] });
+    const { document } = expose(before, 'a.test', ':1', { certificate: 'one' });
+    expect(routesOf(document)[0]).toBe('a.test>https');
+    expect(routesOf(document, 443)).toEqual(['a.test/admin/up>a-test', 'a.test/admin>a-test', 'a.test>a-test']);
+    expect(document.listeners[1]!.routes[1]!.filters).toMatchObject(office);
+  });
+
   it('puts exact names ahead of a wildcard site in either order', () => {
     for (const [first, second] of [
       ['*.a.test', 'x.a.test'],

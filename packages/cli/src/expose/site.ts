@@ -12,11 +12,14 @@ import { type Certificate, type Document, freeName, type Listener, namesOf, type
 import { type Backends, newPool, withBackends } from './pool.ts';
 import {
   divertingRoutes,
+  fallbackRoute,
   forwards,
   isForHost,
+  portableRoutes,
   servesPlainly,
   type SiteHost,
   siteRoute,
+  withFiltersOf,
   withSiteRoutes,
 } from './routes.ts';
 
@@ -119,9 +122,13 @@ function isServing({ routes }: Listener, host: string): boolean {
 
 /** Copies the routes of a site that changes its scheme, so that their filters, such as authentication, still apply. */
 function adopt(listener: Listener, previous: Listener | undefined, host: string): Listener {
-  if (previous === undefined || isServing(listener, host) || !isServing(previous, host)) return listener;
-  const main = siteRoute(previous.routes, host) ?? {};
-  const ahead = previous.routes.slice(0, previous.routes.indexOf(main)).filter((route) => isForHost(route, host));
+  if (previous === undefined || isServing(listener, host)) return listener;
+  // If general routes serve the host on both listeners, the rules of this one already apply.
+  if (!isServing(previous, host) && forwards(fallbackRoute(listener.routes, host) ?? {})) return listener;
+  const ahead = portableRoutes(previous.routes, host);
+  const last = ahead.pop();
+  if (last === undefined) return listener;
+  const main = withFiltersOf(fallbackRoute(listener.routes, host), last);
   const missing = ahead.filter((route) => !listener.routes.some((other) => isDeepStrictEqual(route, other)));
   return { ...listener, routes: withSiteRoutes(listener.routes, host, [...missing, main]) };
 }
@@ -170,7 +177,8 @@ function serve(document: Document, listener: Listener, host: SiteHost, backends:
     ...(isReusable ? found : host === null ? {} : { match: { host } }),
     pool: pool.name,
   };
-  const routes = withSiteRoutes(listener.routes, host, [route]).map((item) =>
+  const guarded = withFiltersOf(fallbackRoute(listener.routes, host), route);
+  const routes = withSiteRoutes(listener.routes, host, [guarded]).map((item) =>
     existing !== undefined && item.pool === existing.name && isForHost(item, host)
       ? { ...item, pool: pool.name }
       : item,
@@ -178,6 +186,7 @@ function serve(document: Document, listener: Listener, host: SiteHost, backends:
   const warnings = (host === null ? [] : divertingRoutes(routes, host)).map(
     (at) => `routes[${at}] of listener ${listener.name} sends some requests for ${host} to pool ${routes[at]?.pool}`,
   );
+  if (guarded !== route) warnings.push('the site keeps the access filters of the route that has served it so far');
   for (const other of host === null ? [] : document.listeners) {
     const otherPool = siteRoute(other.routes, host)?.pool ?? pool.name;
     if (other.name !== listener.name && other.protocol === listener.protocol && otherPool !== pool.name)

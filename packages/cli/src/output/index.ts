@@ -9,3 +9,4 @@ export * from './pools-down.ts';
 export * from './render.ts';
 export * from './terminal.ts';
 export { observersText } from './observers.ts';
+export * from './warnings.ts';

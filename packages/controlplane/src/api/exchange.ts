@@ -43,7 +43,7 @@ export const ConfigQuery = closed({
   force: Type.Optional(
     Type.Boolean({
       description:
-        'Apply the change even if a node lacks one of its plug-ins or directories or cannot open one of its ports, or steering.bgp names an unknown node.',
+        'Apply the change even if a node lacks one of its plug-ins or directories or cannot open one of its ports, steering.bgp names an unknown node, or a new route opens protected requests.',
     }),
   ),
 });

@@ -4,7 +4,7 @@
  * A path prefix matches on segment boundaries: `/api` matches `/api` and `/api/x` but not `/apix`. `/api/` matches only
  * paths that begin with `/api/`.
  */
-import { conditionsReadPath, fieldText, parseTemplate, targetText } from '@flotilla/shared';
+import { conditionsReadPath, fieldText, hasPathPrefix, parseTemplate, targetText } from '@flotilla/shared';
 import type { ConditionsConfig, RouteSpec } from '@flotilla/shared';
 import { Regex } from '@flotilla/shared/runtime';
 import { CidrSet } from './cidr.ts';
@@ -287,11 +287,4 @@ function hostTest(pattern: string): Test {
 
 function hostOf({ host }: RouteQuery, reading: Reading | null): string {
   return reading?.host ?? withoutFinalDot(host);
-}
-
-function hasPathPrefix(prefix: string, path: string): boolean {
-  if (!path.startsWith(prefix)) return false;
-  return (
-    path.length === prefix.length || prefix.endsWith('/') || path.charCodeAt(prefix.length) === 0x2f || prefix === ''
-  );
 }

@@ -5,21 +5,15 @@
  * Spellings with the same key are the same path. Beyond that, servers differ: some treat `%2F` and `\` as a slash, `;` as
  * the start of a parameter, and `//x` as a host. {@link readPath} lists the results.
  */
-import { targetText } from '@flotilla/shared';
+import { isAmbiguousPath, pathKey, withoutDotSegments } from '@flotilla/shared';
 
-/** Matches a dot after a slash, double slashes, escapes, backslashes and parameters. Other paths are unambiguous. */
-const AMBIGUOUS = /\/[./]|[%\\;]/;
+export { configuredPathKey, isAmbiguousPath, normalizedPath, pathKey, withoutDotSegments } from '@flotilla/shared';
+
 /** Matches what a lenient server reads differently from the key. */
 const LENIENT = /[\\;]|%(?:2f|5c|3b|0a)/i;
-const DOT_SEGMENT = /\/(?:\.|%2e){1,2}(?:\/|$)/i;
 const PARENT_SEGMENT = /\/\.\.(?:\/|$)/;
-/** An escape, or a percent sign that begins none. */
-const ESCAPE = /%(?:[0-9a-f]{2})?/gi;
 /** The parts of a path that become one character or one preserved escape of its key. */
 const KEY_UNIT = /%[0-9a-f]{2}|\/+|[^]/gi;
-const SLASHES = /\/{2,}/g;
-/** Escapes that are not decoded, because the decoded character would change the meaning of the path. */
-const PRESERVED_ESCAPES = ['%2F', '%5C', '%25'];
 /** What `new URL` and Python's `urlsplit` take for a host. */
 const LEADING_HOSTS = [/^\/[/\\]+[^/\\]*/, /^\/\/[^/]*/];
 /** Each reading is matched against the routes, so their number bounds the work for one request. */
@@ -57,45 +51,6 @@ export interface PathReadings {
   readonly lenient: readonly string[];
   /** The readings of servers that take the `x` of `//x/admin` for a host. */
   readonly afterHost: readonly string[];
-}
-
-export function isAmbiguousPath(path: string): boolean {
-  return AMBIGUOUS.test(path);
-}
-
-/** Removes dot segments as in RFC 3986 §5.2.4, also treating `%2e` as a dot. Never goes above the root. */
-export function withoutDotSegments(path: string): string {
-  if (!DOT_SEGMENT.test(path)) return path;
-  const output: string[] = [];
-  const segments = path.slice(1).split('/');
-  for (const [index, segment] of segments.entries()) {
-    const dots = segment.length > 6 ? segment : segment.replace(/%2e/gi, '.');
-    if (dots !== '.' && dots !== '..') {
-      output.push(segment);
-      continue;
-    }
-    if (dots === '..') output.pop();
-    if (index === segments.length - 1) output.push('');
-  }
-  return `/${output.join('/')}`;
-}
-
-/**
- * Returns the form of a path that rules are compared with: escapes decoded and repeated slashes collapsed. Every percent
- * sign in a key begins a preserved escape, so decoding cannot form a new one, as it would in `%%361`.
- */
-export function pathKey(path: string): string {
-  return path.replace(ESCAPE, decoded).replace(SLASHES, '/');
-}
-
-/** Returns the key of a request's path. */
-export function normalizedPath(path: string): string {
-  return isAmbiguousPath(path) ? pathKey(withoutDotSegments(path)) : path;
-}
-
-/** Returns the key for a path from the configuration, which may contain unescaped characters. */
-export function configuredPathKey(path: string): string {
-  return normalizedPath(targetText(path));
 }
 
 /**
@@ -178,13 +133,8 @@ export function offsetsInPath(path: string): number[] {
   const offsets: number[] = [];
   for (const { 0: unit, index } of path.matchAll(KEY_UNIT)) {
     offsets.push(index);
-    if (unit.startsWith('%') && decoded(unit).length > 1) offsets.push(index + unit.length, index + unit.length);
+    if (unit.startsWith('%') && pathKey(unit).length > 1) offsets.push(index + unit.length, index + unit.length);
   }
   offsets.push(path.length);
   return offsets;
-}
-
-function decoded(escape: string): string {
-  const upper = escape === '%' ? '%25' : escape.toUpperCase();
-  return PRESERVED_ESCAPES.includes(upper) ? upper : String.fromCharCode(Number.parseInt(escape.slice(1), 16));
 }

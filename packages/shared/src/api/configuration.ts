@@ -69,6 +69,9 @@ export const WriteSchema = object({
     array(string('After a change of the state of a backend: a node that may not have it yet.')),
   ),
   warning: Type.Optional(string('Set if a change of the state of a backend leaves its pool without a usable one.')),
+  warnings: Type.Optional(
+    array(detail, 'Present if the change hides a route, or takes an access filter from requests.'),
+  ),
   guarded: optional(boolean('Present if a guard watches the change: see `GET /v1/guards/{revision}`.')),
 });
 

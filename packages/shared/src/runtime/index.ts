@@ -13,6 +13,7 @@ export * from './memory-gauge.ts';
 export * from './plugin-files.ts';
 export * from './ports.ts';
 export * from './regex.ts';
+export * from './route-findings.ts';
 export * from './send-datagram.ts';
 export * from './shortage.ts';
 export * from './socket-address.ts';

@@ -336,18 +336,14 @@ describe('valid documents', () => {
     expect(kept).toMatchObject({ ok: true, config: { certificates: [{ keyPem: KEY }] } });
   });
 
-  it('warns about unreachable routes and pools without usable backends', () => {
+  it('warns about pools without usable backends', () => {
     const result = validateConfig({
       listeners: [web({ routes: [{ pool: 'api' }, { match: { path: '/x' }, pool: 'idle' }] })],
       pools: [api(), api({ name: 'idle', backends: [{ id: 'b1', address: 'a:1', weight: 0 }] }), { name: 'none' }],
     });
     expect(result).toMatchObject({
       ok: true,
-      warnings: [
-        { path: 'listeners[0].routes[1]', message: 'is never reached: listeners[0].routes[0] matches everything' },
-        { path: 'pools[1].backends' },
-        { path: 'pools[2].backends' },
-      ],
+      warnings: [{ path: 'pools[1].backends' }, { path: 'pools[2].backends' }],
     });
   });
 });

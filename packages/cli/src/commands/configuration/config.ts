@@ -17,7 +17,7 @@ import {
 import { revisionLine } from '../../document/index.ts';
 import { type GuardOptions, guardQuery, showWritten, whenDeleted, withGuardOptions } from '../../guards/index.ts';
 import { examples } from '../../invocation.ts';
-import { remark, renderValue, show } from '../../output/index.ts';
+import { remark, remarkWarnings, renderValue, show } from '../../output/index.ts';
 import { applyCommand, diffCommand } from './apply.ts';
 import { registerHistory } from './history.ts';
 import { rollbackCommand } from './rollback.ts';
@@ -157,6 +157,7 @@ function deleteCommand(): Command {
       await confirmOnTerminal(`Delete ${kind.replace(/s$/, '')} ${name}?`, options);
       const guarding = { ...options, item: decodeURIComponent(path).replace('/v1/', '').replaceAll('/', '.') };
       const body = await whenDeleted(client, client.callResource('DELETE', path, { query }), guarding);
+      remarkWarnings(body);
       const concerns = path.includes('/backends/')
         ? (pool: string) => path.startsWith(`/v1/pools/${pool}/`)
         : undefined;
@@ -171,20 +172,25 @@ function routeCommand(): Command {
     .argument('<listener/name>', 'the listener, and the name of the route or its host if it has no name')
     .argument('<route>', 'the whole route, as YAML or JSON')
     .option('--before <name>', 'put the route before this one')
+    .option('--force', 'add the route even if it takes requests from a protected route')
     .addOption(waitOption());
-  type Options = GuardOptions & { readonly wait: string; readonly before?: string };
+  type Options = GuardOptions & { readonly wait: string; readonly before?: string; readonly force?: true };
   return withGuardOptions(put)
     .action(async (target: string, yaml: string, options: Options, command: Command) => {
       const context = apiContext(command);
       const { client } = context;
       const params = routeParams(target);
-      const { wait, before } = options;
-      const query = joinQueries({ wait, ...(before !== undefined && { before }) }, await guardQuery(client, options));
+      const { wait, before, force } = options;
+      const query = joinQueries(
+        { wait, ...(before !== undefined && { before }), ...(force && { force }) },
+        await guardQuery(client, options),
+      );
       // The server parses the route, so any of its words may be the name of a pool.
       const words = new Set(yaml.split(/[^\w./-]+/));
       const concerns = (pool: string): boolean => words.has(pool);
       const guarding = { ...options, concerns, item: `listeners.${params.listener}.routes.${params.name}` };
       const { body } = await client.call('PUT /v1/listeners/:listener/routes/:name', { params, query, yaml });
+      remarkWarnings(body);
       await showWritten(context, body.changed ? `revision ${body.revision}` : 'no changes', body, guarding);
     })
     .addHelpText('after', examples("route web/cart '{match: {pathPrefix: /cart}, pool: api}'"));

@@ -6,7 +6,7 @@ import { type ApiClient, ApiError, joinQueries } from '../../client/index.ts';
 import { apiCommand, apiContext, confirm, waitOption, wholeNumber } from '../../command-base/index.ts';
 import { type GuardOptions, guardQuery, showWritten, withGuardOptions } from '../../guards/index.ts';
 import { examples } from '../../invocation.ts';
-import { remark, show, showDone } from '../../output/index.ts';
+import { remark, remarkWarnings, show, showDone } from '../../output/index.ts';
 
 interface Options extends GuardOptions {
   readonly yes?: boolean;
@@ -39,6 +39,7 @@ export function rollbackCommand(): Command {
       // Without a terminal, print the diff to stderr. Existing scripts expect a single line on stdout.
       const print = format === 'table' && (options.dryRun === true || process.stdin.isTTY) ? show : remark;
       if (changes !== '') print(changes);
+      remarkWarnings(preview);
       if (left !== '') remark(`Not restored (to include this, add --exact):\n${left}`);
       if (options.dryRun === true)
         return showDone(format, changes === '' ? 'no changes' : 'nothing was changed', preview);

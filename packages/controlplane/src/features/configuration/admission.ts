@@ -13,6 +13,7 @@ import { checkPlannedCertificates, refuseUndecryptable } from './certificate-che
 import { refuseContentErrors } from './content-checks.ts';
 import { refuseDnsErrors } from './dns-errors.ts';
 import { plannedMistakes } from './planned-mistakes.ts';
+import { plannedRouteWarnings } from './route-warnings.ts';
 import { planConfigCommand } from './state/config-commands.ts';
 import type { ConfigCommand, ConfigPlan } from './state/plan-result.ts';
 import { previewConfigCommand } from './state/preview.ts';
@@ -65,6 +66,7 @@ export async function preview(host: ClusterHost, sealing: Sealing, given: Draft)
   const { changed, created, summary, diff } = planned;
   const warnings = [
     ...planned.warnings.map(rewordMessage),
+    ...plannedRouteWarnings(host.state, given, planned.plan),
     ...found,
     ...plannedMistakes(given, planned, sealing.keyring),
   ];

@@ -17,6 +17,7 @@ import { isSealed } from '../../secrets/keyring.ts';
 import { secretSizeError } from '../../secrets/seal-draft.ts';
 import { RELEASED_LEVEL } from '../../state-machine/index.ts';
 import { findContentErrors } from './content-checks.ts';
+import { documentRouteWarnings } from './route-warnings.ts';
 
 export interface DocumentCheck {
   /** Settings that are valid but may be mistakes. */
@@ -50,6 +51,7 @@ export function checkDocument(source: string | object): DocumentCheck {
   return {
     warnings: [
       ...validated.warnings.map(rewordMessage),
+      ...documentRouteWarnings(listeners),
       ...findings.warnings,
       ...findMistakes(validated.config, { readSecret }),
     ],

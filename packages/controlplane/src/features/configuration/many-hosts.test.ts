@@ -91,6 +91,27 @@ it('reports the errors of a single route with paths that start at the route', as
   }
 });
 
+it('refuses to place a route where it opens a protected path, and warns if the client opens it', async () => {
+  const send = (method: string, path: string, body?: object) =>
+    node.request(`/v1/listeners/web${path}`, { method, body });
+  const route = (pathPrefix: string) => ({ match: { host: 'p5.example.com', pathPrefix }, pool: 'p5' });
+  const lost = (path: string) => [
+    { message: expect.stringContaining(`http://p5.example.com:8080${path} without the deny filter`) },
+  ];
+  const open = (await send('GET', '')).body;
+  expect(
+    (await send('PUT', '/routes/admin', { ...route('/admin'), filters: [{ type: 'deny' }] })).body.warnings,
+  ).toBeUndefined();
+  expect((await send('PUT', '/routes/up', route('/admin/up'))).status).toBe(409);
+  for (const query of ['before=admin&dryRun=true', 'force=true'])
+    expect((await send('PUT', `/routes/up?${query}`, route('/admin/up'))).body.warnings).toMatchObject(
+      lost('/admin/up'),
+    );
+  expect((await send('DELETE', '/routes/admin?dryRun=true')).body.warnings).toMatchObject(lost('/admin'));
+  for (const query of ['?dryRun=true', ''])
+    expect((await send('PUT', query, open)).body.warnings).toMatchObject(lost('/admin'));
+});
+
 it('writes a backup of a long list of routes that can be restored', async () => {
   const { text } = await node.request('/v1/backup');
   expect(restoreBackup(JSON.parse(text) as Backup, []).listeners.get('web')?.routes).toHaveLength(HOSTS_COUNT);

@@ -16,6 +16,7 @@ import { admit, preview } from './admission.ts';
 import { checkBgpNodes } from './bgp-checks.ts';
 import { GUARD_LEVEL, guardOf, type GuardParameters } from './guard-query.ts';
 import { commitInSteps } from './large-document.ts';
+import { checkSingleRoute, watchRoutes } from './route-warnings.ts';
 import type { ConfigCommand } from './state/plan-result.ts';
 import { findUnsupportedFields } from './state/unsupported-fields.ts';
 
@@ -53,7 +54,10 @@ export async function submit(
     const result = await preview(host, context.sealing, given);
     const bgpWarnings = checkBgpNodes(host, given, force);
     const found = await Promise.all([context.checkChange(request, given), takenPorts(context, request, given)]);
-    return { ...result, warnings: [...result.warnings, ...bgpWarnings, ...found.flat()] };
+    return {
+      ...result,
+      warnings: [...result.warnings, ...checkSingleRoute(host.state, given, force), ...bgpWarnings, ...found.flat()],
+    };
   }
   const ahead = findUnsupportedFields(host.state, { v: 1, ...given } as ConfigCommand);
   // A new cluster starts at the lowest feature level, which is raised once all members have reported theirs.
@@ -65,7 +69,11 @@ export async function submit(
   await refuseTakenPorts(context, request, draft);
   const isPartial = isLarge && plan !== null && clusterLevel(host.state) >= PARTIAL_LEVEL;
   const last = isPartial && draft.type === 'config.replace' ? await commitInSteps(host, draft, plan) : draft;
-  return commit(context, request, reply, guard === null ? last : ({ ...last, guard } as Draft));
+  const ofRoute = checkSingleRoute(host.state, draft, force);
+  const ofListeners = watchRoutes(() => host.state, draft);
+  const written = await commit(context, request, reply, guard === null ? last : ({ ...last, guard } as Draft));
+  const warnings = [...ofRoute, ...ofListeners()];
+  return warnings.length === 0 ? written : JSON.stringify({ ...(JSON.parse(written) as WriteResponse), warnings });
 }
 
 /** Throws unless all members support guards. */

@@ -16,22 +16,12 @@ const FIRST_ACTIONS = ACTION_DEFINITIONS.filter(({ level }) => level === 1);
 
 export function checkRoutes(listener: ListenerConfig, path: string, context: RelationContext): void {
   const http = listener.protocol === 'http' || listener.protocol === 'https';
-  let catchAll: number | null = null;
   for (const [at, route] of listener.routes.entries()) {
     const routePath = `${path}[${at}]`;
     checkActions(route, routePath, context);
-    if (route.passthrough === true) {
-      // It is selected before the handshake, so its position among the HTTP routes does not matter.
-      checkPassthrough(route, routePath, listener, context);
-      continue;
-    }
-    if (http) checkHttpRoute(route, routePath, context);
+    if (route.passthrough === true) checkPassthrough(route, routePath, listener, context);
+    else if (http) checkHttpRoute(route, routePath, context);
     else checkStreamRoute(route, routePath, listener, context);
-    if (catchAll !== null) {
-      context.warnings.add(routePath, `is never reached: ${path}[${catchAll}] matches everything`);
-    } else if (matchesAll(route)) {
-      catchAll = at;
-    }
   }
 }
 
@@ -43,18 +33,6 @@ function checkPassthrough(route: RouteConfig, path: string, listener: ListenerCo
   else checkStreamRoute(route, path, { ...listener, protocol: 'tls' }, context);
   if (listener.filters !== undefined || (listener.tls?.clientCa ?? null) !== null)
     warnings.add(`${path}.passthrough`, "bypasses the listener's filters and client certificates");
-}
-
-function matchesAll({ match }: RouteConfig): boolean {
-  return (
-    match.host === null &&
-    match.path === null &&
-    (match.pathPrefix === null || match.pathPrefix === '/') &&
-    match.method === null &&
-    match.sni === null &&
-    Object.keys(match.header).length === 0 &&
-    !CONDITION_NAMES.some((name) => name in match)
-  );
 }
 
 function checkActions(route: RouteConfig, path: string, context: RelationContext): void {

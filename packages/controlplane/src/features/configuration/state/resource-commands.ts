@@ -5,6 +5,7 @@
 import {
   type BackendConfig,
   type Config,
+  effectivePosition,
   type ErrorDetail,
   isSocketAddress,
   type ListedKind,
@@ -40,6 +41,8 @@ import { backendConfigRow, settingsRow } from './stored.ts';
 import { planSummary } from './summary.ts';
 
 const ID = new RegExp(ID_PATTERN, 'u');
+/** From this level on, a new route goes ahead of any route that would hide it. Below it, it goes where provided routes go. */
+const PLACEMENT_LEVEL = 8;
 
 export function planResource(state: ReadonlyState, command: ResourceCommand, level: number): Planned {
   const { kind, name } = command;
@@ -120,7 +123,6 @@ function planNamed(
   return { ok: true, plan, target, summary: planSummary(state, plan), warnings, created };
 }
 
-/** A new route goes where provided routes go, so that a route that matches everything does not hide it. */
 function planRoute(state: ReadonlyState, command: ResourceCommand, level: number): Planned {
   const { name, listener = '', before } = command;
   const target = nameOf(command);
@@ -152,7 +154,9 @@ function planRoute(state: ReadonlyState, command: ResourceCommand, level: number
   const validated = given.ok && keyOfRoute(given.value) !== name ? shaped('name') : given;
   if (!validated.ok) return invalid(target, validated.errors);
   if (keyOfRoute(validated.value) !== name) return invalid(target, [renamed('name', name)]);
-  const at = before === undefined ? position : others.findIndex((route) => keyOfRoute(route) === before);
+  const isPlaced = present === undefined && before === undefined && level >= PLACEMENT_LEVEL;
+  const chosen = isPlaced ? effectivePosition(others, validated.value) : position;
+  const at = before === undefined ? chosen : others.findIndex((route) => keyOfRoute(route) === before);
   if (at === -1) return refused('NOT_FOUND', `listener ${listener} has no other route ${before}`);
   const routes = others.toSpliced(at, 0, compact(RouteSchema, validated.value));
   return planWith(routes, present === undefined ? 'added' : 'changed', at);

@@ -116,3 +116,12 @@ it('does not turn the route of one host into a route for all hosts because its h
   const added = log.run({ type: 'resource.put', ...ref('new.test'), value: { pool: 'socket' } });
   expect(added).toMatchObject({ code: 'INVALID_CONFIG' });
 });
+
+it.each([
+  [7, 2],
+  [8, 1],
+])('at level %i, puts a new path of the second host at position %i', (level, position) => {
+  const log = start(listener(hosts(2)), level);
+  log.run({ type: 'resource.put', ...ref('cart'), value: { match: { host: 'h1', path: '/cart' }, pool: 'api' } });
+  expect(log.state.listeners.get('web')?.routes[position]?.name).toBe('cart');
+});
