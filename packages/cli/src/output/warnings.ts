@@ -2,6 +2,6 @@
 import { oneLine, type WriteResponse } from '@flotilla/shared';
 import { remark } from './terminal.ts';
 
-export function remarkWarnings({ warnings = [] }: Pick<WriteResponse, 'changed' | 'warnings'>): void {
+export function remarkWarnings({ warnings = [] }: Pick<WriteResponse, 'revision' | 'warnings'>): void {
   for (const { path, message } of warnings) remark(oneLine(`warning: ${path}: ${message}`));
 }

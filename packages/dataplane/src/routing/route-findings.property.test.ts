@@ -44,7 +44,7 @@ function routerOf(routes: readonly AnyRoute[]) {
   };
 }
 
-const oneOf = fc.constantFrom<AnyConditions>;
+const oneOf = (...choices: AnyConditions[]) => fc.constantFrom(...choices);
 const anyRoute = fc
   .tuple(
     oneOf({}, {}, { host: 'A.test' }, { host: '*.test' }, { host: '*.a.test' }, { host: 'b.a.test' }),
