@@ -360,17 +360,40 @@ it('merges from the previous input after a guard has undone a commit', async () 
   expect(await current()).toEqual([2, 3]);
 });
 
-it('refuses to merge after a commit that an older version merged, until that commit is applied again', async () => {
+it('reverts a commit that an older version merged without storing it', async () => {
   const [{ revision, at }] = (await call('GET', '/v1/config/history')).items;
   commitField('b1', 'weight', 1);
   await Promise.all([patch('b1', { weight: 1 }), patch('b2', { weight: 7 })]);
   const [id, saved] = [git('rev-parse', 'HEAD').trim(), { revision, at }];
   await call('PUT', '/v1/applied-commit', { id, saved, base: saved, equalsBase: false });
   git('revert', '--no-edit', 'HEAD');
-  expect(await expectRefusal()).toContain(id);
-  for (const target of [id, '-']) {
-    git('checkout', target);
-    await apply('--merge');
-  }
+  await apply('--merge');
   expect(await current()).toEqual([100, 7]);
+});
+
+it.runIf(process.platform === 'linux')('recognizes a file that is redirected to standard input', async () => {
+  await patch('b2', { weight: 7 });
+  commitField('b1', 'weight', 1);
+  await apply('--merge');
+  git('revert', '--no-edit', 'HEAD');
+  const args = ['apply', '--yes', '--merge', '--server', cluster.node('n1').api, '-'];
+  const { code, stderr } = await flotilla(args, { within: ['sh', '-c', 'exec "$@" < "$0"', file] });
+  expect([code, await current()]).toEqual([0, [100, 7]]);
+  expect(stderr).not.toContain('out of date');
+});
+
+it('changes nothing with --strict if there is a warning about a value or about the base', async () => {
+  await patch('b1', { weight: 1 });
+  for (const [content, warning] of [
+    [text(), 'reverts the later changes'],
+    [text().replace('responseTimeoutMs: 0', 'responseTimeoutMs: 1h'), 'is never reached'],
+  ] as const) {
+    commit(content);
+    const { code, stderr } = await run('apply', '--yes', '--strict', file);
+    expect([code, stderr, await current()]).toEqual([78, expect.stringContaining(warning), [1, 100]]);
+    expect(stderr).toContain('omit --strict');
+  }
+  await commitSaved();
+  commitField('b1', 'weight', 2);
+  await apply('--strict');
 });

@@ -6,7 +6,9 @@ import { type Config, FlotillaError, isSame, merge, type RevisionSummary } from 
 import { certificateDigest } from '@flotilla/shared/runtime';
 import type { ApiClient } from '../client/index.ts';
 import { HISTORY_MAX_COUNT } from '../limits.ts';
+import type { ConfigSource } from './config-source.ts';
 import type { FileBase } from './file-base.ts';
+import { contentAt } from './git-history.ts';
 import { KEY_PLACEHOLDER, normalize, toDocument } from './normalize.ts';
 import { isSameOrigin, type Origin } from './revision-line.ts';
 
@@ -41,7 +43,8 @@ export interface Comparison {
 }
 
 interface SavedFile extends FileBase {
-  /** In canonical form. */
+  readonly source: ConfigSource;
+  /** The canonical form of `source`. */
   readonly document: object;
   /** The user wants to keep the cluster's changes, even if the file has no edits. */
   readonly mustMerge: boolean;
@@ -78,7 +81,10 @@ async function compare(client: ApiClient, file: SavedFile, all: readonly Revisio
   // If the file is invalid, the API has the error message.
   if (yours === null && base !== null) return { others: null, base };
   const after = normalize(await client.get('GET /v1/config'));
-  const before = after && yours && (await readBase(client, file, base, { after, yours }));
+  const stored = after && yours && (await readBase(client, file, base, { after, yours }));
+  const previous =
+    stored && input === null && applied?.equalsBase === false ? await readCommit(file, applied.id, stored) : stored;
+  const before = previous ?? stored;
   if (!before || !after || !yours)
     return { others: { revision, items, changed: null, merged: null, conflicts: [] }, base };
   // Only the file as it was saved is a request to restore. A pipeline that repeats a later commit must discard nothing.
@@ -89,51 +95,62 @@ async function compare(client: ApiClient, file: SavedFile, all: readonly Revisio
   if (conflicts.length === 0 && isSame(value, yours)) return { others: null, base, isMerged: true };
   const hasSecretValues = value.secrets.some((secret) => secret.value !== KEY_PLACEHOLDER);
   const others = { revision, items, changed: { before, after }, merged: toDocument(value), hasSecretValues, conflicts };
-  const warning = 'without --commit, earlier input counts as the changes of others, so a merge does not revert it';
-  return { others, base, isMerged: true, ...(file.isAmbiguous && { warning }) };
+  if (previous !== null && !file.isAmbiguous) return { others, base, isMerged: true };
+  const earlier = file.isAmbiguous
+    ? 'without --commit, earlier input'
+    : 'the commit that was merged last was not stored. It';
+  return {
+    others,
+    base,
+    isMerged: true,
+    warning: `${earlier} counts as the changes of others, so a merge does not revert it`,
+  };
 }
 
 /** Returns what the file contained when it was last applied or saved, or null if that is no longer stored. */
 async function readBase(
   client: ApiClient,
-  { input, applied, commit, identity }: SavedFile,
+  { input }: SavedFile,
   revision: number | null,
   { after, yours }: { readonly after: Config; readonly yours: Config },
 ): Promise<Config | null> {
-  if (input !== null) {
-    const config = normalize((await client.get('GET /v1/config/inputs', { query: { id: input.id } })).config);
-    if (config === null) return null;
-    const pems = new Map(
-      [...after.certificates, ...yours.certificates].map(({ certPem }) => [certificateDigest(certPem), certPem]),
-    );
-    const certificates = config.certificates.map((item) => ({
-      ...item,
-      certPem: pems.get(item.certPem) ?? item.certPem,
-    }));
-    return { ...config, certificates };
-  }
-  if (applied?.equalsBase !== false) return configAt(client, revision);
-  if (applied.id === commit || isSame(withoutKeys(yours), after)) return withoutKeys(yours);
-  // An older base would silently miss a revert of the merged commit.
-  throw new FlotillaError(
-    'REVISION_MISMATCH',
-    `an older version merged commit ${applied.id} without storing it; nothing was changed`,
-    {
-      hint: `${identity === null ? 'Finish the upgrade of the cluster. ' : ''}Apply that commit again with --merge, and then this one. Or save the file again with get config and repeat your edits. To discard the changes of others, add --overwrite.`,
-    },
+  if (input === null) return configAt(client, revision);
+  const config = normalize((await client.get('GET /v1/config/inputs', { query: { id: input.id } })).config);
+  if (config === null) return null;
+  const pems = new Map(
+    [...after.certificates, ...yours.certificates].map(({ certPem }) => [certificateDigest(certPem), certPem]),
   );
+  const certificates = config.certificates.map((item) => ({
+    ...item,
+    certPem: pems.get(item.certPem) ?? item.certPem,
+  }));
+  return { ...config, certificates };
+}
+
+/**
+ * Version 0.5.0 stores only the ID of a commit that it merges, so the next merge must read it from Git. Git lacks the
+ * values of variables, secrets and certificate files. Returns null if the commit cannot be read.
+ */
+async function readCommit(
+  { source }: SavedFile,
+  id: string,
+  { certificates, secrets }: Config,
+): Promise<Config | null> {
+  const text = source.hasVariables ? null : contentAt(source.path, id);
+  try {
+    const config = text === null ? null : normalize(await source.withText(text).canonical());
+    return config && { ...config, certificates, secrets };
+  } catch (error) {
+    // The commit may name a certificate file that is gone.
+    if (error instanceof FlotillaError) return null;
+    throw error;
+  }
 }
 
 const configAt = async (client: ApiClient, revision: number | null): Promise<Config | null> =>
   revision === null
     ? null
     : normalize((await client.get('GET /v1/config/history/:revision', { params: { revision } })).config);
-
-const withoutKeys = (config: Config): Config => ({
-  ...config,
-  certificates: config.certificates.map((item) => ({ ...item, keyPem: item.keyPem && KEY_PLACEHOLDER })),
-  secrets: config.secrets.map((item) => ({ ...item, value: KEY_PLACEHOLDER })),
-});
 
 /** Removes differences that are no edits: the cluster hides private keys, and keeps `limitTakeover` if a file omits it. */
 function comparable(config: Config, yours: Config): Config {

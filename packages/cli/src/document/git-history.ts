@@ -21,15 +21,15 @@ function git(file: string, ...args: string[]): string | null {
 
 /** Returns the checked-out commit, if it has the file. */
 export const headOf = (file: string): string | null =>
-  committedText(file) === null ? null : (git(file, 'rev-parse', 'HEAD')?.trim() ?? null);
+  contentAt(file, 'HEAD') === null ? null : (git(file, 'rev-parse', 'HEAD')?.trim() ?? null);
 
 export function pathInRepository(file: string): string | null {
   const prefix = git(file, 'rev-parse', '--show-prefix');
   return prefix === null ? null : prefix.trimEnd() + basename(file);
 }
 
-const committedText = (file: string): string | null =>
-  git(file, 'cat-file', 'blob', '--end-of-options', `HEAD:./${basename(file)}`)?.replace(/^\uFEFF/, '') ?? null;
+export const contentAt = (file: string, commit: string): string | null =>
+  git(file, 'cat-file', 'blob', '--end-of-options', `${commit}:./${basename(file)}`)?.replace(/^\uFEFF/, '') ?? null;
 
 export const hasFullHistory = (file: string): boolean =>
   git(file, 'rev-parse', '--is-shallow-repository')?.trim() === 'false';
@@ -45,4 +45,4 @@ export function hasRevisionCommits(file: string): boolean {
 
 /** Whether `text` equals the file in HEAD. Line endings are ignored, because Git may convert them in a checkout. */
 export const isCommitted = (file: string, text: string): boolean =>
-  committedText(file)?.replaceAll('\r\n', '\n') === text.replaceAll('\r\n', '\n');
+  contentAt(file, 'HEAD')?.replaceAll('\r\n', '\n') === text.replaceAll('\r\n', '\n');

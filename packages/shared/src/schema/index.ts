@@ -25,7 +25,7 @@ export * from './limits.ts';
 export * from './listeners/listener.ts';
 export * from './listeners/addresses.ts';
 export * from './language/merge-patch.ts';
-export { findMistakes } from './mistakes/index.ts';
+export { findMistakes, valueMistakes } from './mistakes/index.ts';
 export * from './pools/pool.ts';
 export type { HealthStep } from './pools/health.ts';
 export {

@@ -73,6 +73,7 @@ async function prepare(
       ? { others: null, base: null }
       : await compareWithCluster(client, {
           ...fileBase,
+          source,
           document: own,
           mustMerge: options.merge === true,
           overwrites: options.overwrite === true,
@@ -185,8 +186,9 @@ export function applyCommand(): Command {
       const forceQuery = options.force === true ? 'force=true' : '';
       const keep = options.exact === true ? '' : keepQuery(proposal);
       const { changes, body, revision, query } = await dryRun(client, proposal, joinQueries(forceQuery, keep));
-      if (options.strict === true) rejectWarnings(source.warnings);
-      if ((changes !== '' || others !== null) && warning !== undefined) remark(colors.yellow(`warning: ${warning}`));
+      const surprises = (changes !== '' || others !== null) && warning !== undefined ? [warning] : [];
+      for (const text of surprises) remark(colors.yellow(`warning: ${text}`));
+      if (options.strict === true) rejectWarnings([...source.warnings, ...surprises]);
       // After a merge, or if values were kept, the file differs from the new revision and must not name it.
       const isSame = others === null && (body.kept ?? []).length === 0;
       if (changes !== '' && (format === 'table' || options.yes !== true))
@@ -220,9 +222,10 @@ export function applyCommand(): Command {
       await advanceBase(client, proposal, equal);
       // A file without a revision comment was not saved from the cluster, so `get config` must not replace it.
       if (isSame || proposal.fileBase === null) return;
+      const { identity } = proposal.fileBase;
+      if ((identity?.commit ?? identity?.path) !== undefined) return;
       if (file === '-')
         return remark(`The input is now out of date. Before you edit it again, save it with: ${FLOTILLA} get config`);
-      if (proposal.fileBase.identity !== null) return;
       return remark(`${file} is now out of date. Before you edit it again, run: ${FLOTILLA} get config > ${file}`);
     })
     .addHelpText(

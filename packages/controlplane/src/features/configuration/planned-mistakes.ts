@@ -1,9 +1,21 @@
-/** Finds the likely mistakes in the result of a dry run. */
-import type { Config, ErrorDetail, SecretConfig } from '@flotilla/shared';
-import { findMistakes } from '@flotilla/shared/schema';
+/** Finds the likely mistakes in the result of a dry run, and in the body of a write. */
+import { type Config, type ErrorDetail, isObject, type SecretConfig, UNIT_ADVICE } from '@flotilla/shared';
+import { findMistakes, valueMistakes } from '@flotilla/shared/schema';
 import type { Draft } from '../../host/cluster-host.ts';
 import type { Keyring } from '../../secrets/keyring.ts';
 import type { ConfigPlan } from './state/plan-result.ts';
+
+/**
+ * Checks the values in an accepted write of one resource, at a cost that does not grow with the configuration. A short
+ * duration is no sign of a mistake here, because clients convert units before they send it.
+ */
+export function writtenMistakes(draft: Draft): ErrorDetail[] {
+  if (draft.type !== 'resource.put' && draft.type !== 'resource.patch') return [];
+  const body = draft.type === 'resource.put' ? draft.value : draft.patch;
+  if (!isObject(body) || !['route', 'listener', 'pool'].includes(draft.kind)) return [];
+  const found = valueMistakes(body, '').filter(({ message }) => !message.includes(UNIT_ADVICE));
+  return found.map(({ path, message }) => ({ path: path.slice(1), message }));
+}
 
 /** If one resource changes, only that one is checked, and the paths are relative to it. */
 export function plannedMistakes(

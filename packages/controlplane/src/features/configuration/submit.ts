@@ -16,6 +16,7 @@ import { admit, preview } from './admission.ts';
 import { checkBgpNodes } from './bgp-checks.ts';
 import { GUARD_LEVEL, guardOf, type GuardParameters } from './guard-query.ts';
 import { commitInSteps } from './large-document.ts';
+import { writtenMistakes } from './planned-mistakes.ts';
 import { checkSingleRoute, watchRoutes } from './route-warnings.ts';
 import type { ConfigCommand } from './state/plan-result.ts';
 import { findUnsupportedFields } from './state/unsupported-fields.ts';
@@ -72,7 +73,7 @@ export async function submit(
   const ofRoute = checkSingleRoute(host.state, draft, force);
   const ofListeners = watchRoutes(() => host.state, draft);
   const written = await commit(context, request, reply, guard === null ? last : ({ ...last, guard } as Draft));
-  const warnings = [...ofRoute, ...ofListeners()];
+  const warnings = [...ofRoute, ...ofListeners(), ...writtenMistakes(draft)];
   return warnings.length === 0 ? written : JSON.stringify({ ...(JSON.parse(written) as WriteResponse), warnings });
 }
 

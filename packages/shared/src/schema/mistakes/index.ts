@@ -1,5 +1,5 @@
 /**
- * Finds valid values that cannot do what their author meant. Only validation and dry runs call it, never the state
+ * Finds valid values that cannot do what their author meant. Only validation and the API call it, never the state
  * machine, so its rules and texts can change without a feature level.
  */
 import type { ErrorDetail } from '../../errors.ts';
@@ -10,6 +10,8 @@ import { ERRORS_MAX_COUNT } from '../limits.ts';
 import { listenerMistakes } from './listeners.ts';
 import { poolMistakes, usesOfPools } from './pools.ts';
 import { valueMistakes } from './values.ts';
+
+export { valueMistakes };
 
 interface MistakeOptions {
   /** Returns the plain text of a secret, or null if it is not available. */
