@@ -9,7 +9,7 @@ import { CliError } from '../../cli-error.ts';
 import { LOCAL_READ } from '../../client/index.ts';
 import { apiCommand, apiContext } from '../../command-base/index.ts';
 import { examples } from '../../invocation.ts';
-import { remark, show } from '../../output/index.ts';
+import { type OutputFormat, remark, showDone } from '../../output/index.ts';
 
 /** Applied before the addresses are added. Otherwise the backend would briefly answer ARP requests for them. */
 const SETTINGS = [
@@ -18,21 +18,27 @@ const SETTINGS = [
   ['net.ipv4.tcp_mtu_probing=1', 'probe the path MTU, because ICMP errors go to the balancers'],
 ] as const;
 
+interface SetupOptions {
+  readonly apply?: boolean;
+  readonly output: OutputFormat;
+}
+
 export function registerBackendSetup(program: Command): void {
   program.addCommand(
     apiCommand('backend-setup', 'Print or run the commands that prepare a backend for the kernel engine')
       .argument('[address...]', 'virtual addresses (default: all virtual addresses of the cluster)', addAddress)
       .option('--apply', 'run the commands on this machine (requires root)')
-      .action(async (given: readonly string[], { apply }: { readonly apply?: boolean }, command: Command) => {
+      .action(async (given: readonly string[], { apply, output }: SetupOptions, command: Command) => {
         const addresses = given.length > 0 ? given : await clusterAddresses(command);
+        const result = { addresses, commands: script(addresses), applied: apply === true };
         if (apply !== true) {
-          show(script(addresses).join('\n'));
+          showDone(output, result.commands.join('\n'), result);
           remark('Run this as root on each backend, and again after every reboot.');
           return;
         }
-        const { status } = spawnSync('sh', ['-ec', script(addresses).join('\n')], { stdio: 'inherit' });
+        const { status } = spawnSync('sh', ['-ec', result.commands.join('\n')], { stdio: 'inherit' });
         if (status !== 0) throw new CliError(EXIT.failure, 'setup did not complete; run this command as root');
-        show(`this machine now accepts traffic for ${addresses.join(', ')}`);
+        showDone(output, `this machine now accepts traffic for ${addresses.join(', ')}`, result);
       })
       .addHelpText('after', examples('backend-setup', 'backend-setup --apply 10.0.0.100')),
   );
