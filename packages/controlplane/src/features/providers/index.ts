@@ -8,6 +8,7 @@ import { clusterLevel } from '../../state-machine/index.ts';
 import type { ProviderDefinition } from './definition.ts';
 import { EndpointTrust } from './endpoint-trust.ts';
 import { reportListenerFailures } from './failure-report.ts';
+import { lostProtection } from './lost-protection.ts';
 import { ProviderRunner } from './provider-runner.ts';
 import type { Update } from './provider.ts';
 import { providerRoutes } from './routes.ts';
@@ -27,7 +28,11 @@ export type { Batch, ResourceStore } from './resource-store.ts';
 export const providers: Feature = ({ api, links, log, publisher, settings, status }) => ({
   routes: (app) => providerRoutes(app, api),
   metrics: (member) => (member === null ? [] : providerFamilies(member.host, status.members())),
-  clusterWarnings: (state) => [...providerWarnings(state, status.members()), ...routeConflicts(state)],
+  clusterWarnings: (state) => [
+    ...providerWarnings(state, status.members()),
+    ...lostProtection(state),
+    ...routeConflicts(state),
+  ],
   attach(member) {
     const { host } = member;
     const trust = new EndpointTrust(member);
