@@ -1,6 +1,14 @@
 /** Defines what protects the requests of a route, and where a new route must go to take effect. */
 import { isSame } from '../merge.ts';
-import { type AnyConditions, coversHost, coversRequests, isWholeSite, mayOverlap, requestSet } from './request-set.ts';
+import {
+  type AnyConditions,
+  coversHost,
+  coversRequests,
+  isForOtherHost,
+  isWholeSite,
+  mayOverlap,
+  requestSet,
+} from './request-set.ts';
 
 export interface AnyFilter {
   readonly type: string;
@@ -54,6 +62,10 @@ export function undercutsRule(earlier: AnyRoute, rule: AnyRoute): boolean {
 /** Returns the last position at which a new route takes effect. There it takes the fewest requests from other routes. */
 export function effectivePosition(routes: readonly AnyRoute[], added: AnyRoute): number {
   const isRule = isProtected(added);
-  const at = routes.findIndex((route) => hidesRoute(route, added) || (isRule && undercutsRule(route, added)));
+  const { host } = requestSet(added.match);
+  const at = routes.findIndex(
+    (route) =>
+      !isForOtherHost(route.match, host) && (hidesRoute(route, added) || (isRule && undercutsRule(route, added))),
+  );
   return at === -1 ? routes.length : at;
 }

@@ -66,6 +66,17 @@ export function coversRequests(wide: RequestSet, narrow: RequestSet): boolean {
   });
 }
 
+const CASE_BIT = 0x20;
+
+/** True only if the conditions exclude `host`. This spares a scan of thousands of sites from looking up their sets. */
+export function isForOtherHost(conditions: AnyConditions | undefined, host: string): boolean {
+  const own = conditions?.host ?? conditions?.sni ?? '*';
+  if (own[0] === '*' || host[0] === '*') return false;
+  for (let at = 0; at < own.length && at < host.length; at++)
+    if ((own.charCodeAt(at) | CASE_BIT) !== (host.charCodeAt(at) | CASE_BIT)) return true;
+  return false;
+}
+
 /** False only if the sets have no request in common. */
 export const mayOverlap = (a: RequestSet, b: RequestSet): boolean =>
   (coversHost(a.host, b.host) || coversHost(b.host, a.host)) && (coversPath(a, b) || coversPath(b, a));

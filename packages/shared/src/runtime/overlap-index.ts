@@ -1,5 +1,5 @@
 /** Finds the routes that may share requests with given conditions, without comparing all pairs of a long list. */
-import { type AnyRoute, mayOverlap, type RequestSet, requestSet } from '../route-order/index.ts';
+import { type AnyRoute, isForOtherHost, mayOverlap, type RequestSet, requestSet } from '../route-order/index.ts';
 
 export interface PlacedRoute {
   readonly at: number;
@@ -54,6 +54,7 @@ export class OverlapIndex {
     const found: PlacedRoute[] = [];
     if (this.#scansCount++ < SCANS_MAX_COUNT) {
       this.#routes.forEach((route, at) => {
+        if (isForOtherHost(route.match, wanted.host)) return;
         const set = requestSet(route.match);
         if (mayOverlap(set, wanted)) found.push({ at, route, set });
       });

@@ -2,6 +2,7 @@
 import {
   type ErrorDetail,
   FlotillaError,
+  isForOtherHost,
   isObject,
   isProtected,
   isWholeSite,
@@ -66,7 +67,7 @@ export function checkSingleRoute(state: ReadonlyState, draft: Draft, force: bool
   if (!('kind' in draft) || draft.kind !== 'route') return [];
   const { listener = '', name, before } = draft;
   const command = { v: 1, ...draft } as ResourceCommand;
-  if (before === undefined && isIsolated(state.listeners.get(listener)?.routes ?? [], command)) return [];
+  if (isIsolated(state.listeners.get(listener)?.routes ?? [], command)) return [];
   const planned = planConfigCommand(state, command);
   const [next] = planned.ok ? Object.values(planned.plan.listeners) : [];
   if (!planned.ok || !next) return [];
@@ -93,7 +94,9 @@ function isIsolated(routes: readonly StoredRoute[], command: ResourceCommand): b
   const fields = ['host', 'sni', 'path', 'pathPrefix'].filter((field) => typeof match[field] === 'string');
   const own = requestSet(Object.fromEntries(fields.map((field) => [field, match[field]])));
   const isDefault = (set: typeof own): boolean => set.host === '*' && isWholeSite(set);
-  const other = routes.find((route) => route !== present && mayOverlap(requestSet(route.match), own));
+  const other = routes.find(
+    (route) => route !== present && !isForOtherHost(route.match, own.host) && mayOverlap(requestSet(route.match), own),
+  );
   if (other === undefined) return true;
   return other === routes.at(-1) && isDefault(requestSet(other.match)) && !isDefault(own) && !isProtected(other);
 }
