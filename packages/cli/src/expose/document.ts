@@ -7,6 +7,7 @@ import type { AnyRoute } from '@flotilla/shared';
 export interface Route extends AnyRoute {
   readonly name?: string;
   readonly redirect?: { readonly scheme?: string | null; readonly host?: string | null; readonly port?: number } | null;
+  readonly headers?: { readonly remove?: readonly string[] };
   readonly rewrite?: { readonly host?: string | null };
 }
 

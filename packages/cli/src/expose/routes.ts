@@ -31,6 +31,14 @@ export const siteRoute = (routes: readonly Route[], host: SiteHost): Route | und
 const overlaps = (route: Route, host: string): boolean =>
   !route.passthrough && hostOf(route) !== host && coversHost(hostOf(route), host);
 
+const copyFor = ({ name: _name, ...route }: Route, host: string): Route => ({
+  ...route,
+  match: { ...route.match, host },
+});
+
+const isHidden = (routes: readonly Route[], at: number, route: Route): boolean =>
+  routes.slice(0, at).some((other) => hidesRoute(other, route));
+
 /** Returns the route that gets the host's remaining requests, which may be one for many hosts. */
 export const fallbackRoute = (routes: readonly Route[], host: SiteHost): Route | undefined =>
   routes.find((route) => hidesRoute(route, { match: { host } }));
@@ -57,8 +65,8 @@ export function portableRoutes(routes: readonly Route[], host: string): Route[] 
   const rules = ahead.filter((route) => coversHost(hostOf(route), host) && isProtected(route));
   const carried = ahead.flatMap((route) => {
     if (isForHost(route, host)) return [route];
-    const { name: _name, ...copy } = { ...route, match: { ...route.match, host } };
-    const isCopied = ahead.slice(0, ahead.indexOf(route)).some((other) => hidesRoute(other, copy));
+    const copy = copyFor(route, host);
+    const isCopied = isHidden(ahead, ahead.indexOf(route), copy);
     return overlaps(route, host) && !isCopied && rules.some((rule) => hidesRoute(rule, copy)) ? [copy] : [];
   });
   const last = withFiltersOf(fallback, own ?? { match: { host }, pool: main.pool ?? null });
@@ -103,5 +111,19 @@ export function withSiteRoutes(routes: readonly Route[], host: SiteHost, added: 
 export function divertingRoutes(routes: readonly Route[], host: string): number[] {
   const own = siteRoute(routes, host);
   const ahead = own === undefined ? [] : routes.slice(0, routes.indexOf(own));
-  return ahead.flatMap((route, at) => (overlaps(route, host) && forwards(route) ? [at] : []));
+  return ahead.flatMap((route, at) =>
+    overlaps(route, host) && forwards(route) && !isHidden(ahead, at, copyFor(route, host)) ? [at] : [],
+  );
+}
+
+/**
+ * Makes the general rules for the site's previous pool follow it to its new one. Each copy directly precedes its
+ * original, so every request passes the same filters as before.
+ */
+export function withRulesFollowing(routes: readonly Route[], host: string, previous: Route['pool']): Route[] {
+  const pool = siteRoute(routes, host)?.pool ?? null;
+  const diverting = pool === previous ? [] : divertingRoutes(routes, host);
+  return routes.flatMap((route, at) =>
+    diverting.includes(at) && route.pool === previous ? [{ ...copyFor(route, host), pool }, route] : [route],
+  );
 }

@@ -101,7 +101,9 @@ describe('routes', () => {
   it.each(['a.test', '*.a.test'])('keeps %s behind a protected path', (host) => {
     for (const own of [[], [{ match: { host }, redirect: { scheme: 'https' } }]]) {
       const { document, pool } = expose(withRoutes(...own, admin, { pool: 'old' }), host);
-      expect(routesOf(document)).toEqual(['/admin>old', `${host}>${pool}`, '>old']);
+      const copies = own.length === 0 ? [`${host}/admin>${pool}`] : [];
+      expect(routesOf(document)).toEqual([...copies, '/admin>old', `${host}>${pool}`, '>old']);
+      expect(document.listeners[0]!.routes[0]!.filters).toMatchObject(office);
     }
   });
 

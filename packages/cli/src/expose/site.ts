@@ -20,6 +20,7 @@ import {
   type SiteHost,
   siteRoute,
   withFiltersOf,
+  withRulesFollowing,
   withSiteRoutes,
 } from './routes.ts';
 
@@ -172,20 +173,27 @@ function serve(document: Document, listener: Listener, host: SiteHost, backends:
   if (existing !== undefined && !isDeepStrictEqual(pool, existing) && isShared(document, existing.name, host))
     pool = { ...pool, name };
   const isReusable = found !== undefined && actionsOf({ ...found, pool: null }).length === 0;
+  const previous = fallbackRoute(listener.routes, host);
+  // These may be identity headers, which clients must not be able to send to the new pool either.
+  const remove = previous?.headers?.remove ?? [];
   const route: Route = {
+    ...(found === undefined && remove.length > 0 && { headers: { remove } }),
     ...nameField(found),
     ...(isReusable ? found : host === null ? {} : { match: { host } }),
     pool: pool.name,
   };
-  const guarded = withFiltersOf(fallbackRoute(listener.routes, host), route);
-  const routes = withSiteRoutes(listener.routes, host, [guarded]).map((item) =>
+  const guarded = withFiltersOf(previous, route);
+  const placed = withSiteRoutes(listener.routes, host, [guarded]).map((item) =>
     existing !== undefined && item.pool === existing.name && isForHost(item, host)
       ? { ...item, pool: pool.name }
       : item,
   );
+  const routes = host === null ? placed : withRulesFollowing(placed, host, previous?.pool);
   const warnings = (host === null ? [] : divertingRoutes(routes, host)).map(
     (at) => `routes[${at}] of listener ${listener.name} sends some requests for ${host} to pool ${routes[at]?.pool}`,
   );
+  if (routes.length > placed.length)
+    warnings.push(`${host} gets copies of the rules for pool ${previous?.pool}; make later changes to both`);
   if (guarded !== route) warnings.push('the site keeps the access filters of the route that has served it so far');
   for (const other of host === null ? [] : document.listeners) {
     const otherPool = siteRoute(other.routes, host)?.pool ?? pool.name;
