@@ -3,7 +3,6 @@
  * users can save the same revision, so a file is identified by its comment together with its location.
  */
 import { hash } from 'node:crypto';
-import { realpathSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import type { AppliedCommit, AppliedInput } from '@flotilla/shared';
@@ -20,6 +19,7 @@ import {
   pathInRepository,
 } from './git-history.ts';
 import { isSameOrigin, type Origin, originOf, renewOrigin } from './revision-line.ts';
+import { fileOfStandardInput } from './standard-input.ts';
 
 export interface FileBase {
   /** The revision in the file's comment. */
@@ -43,25 +43,11 @@ function nullIfUnsupported(error: unknown): null {
   throw error;
 }
 
-/** Returns the file of `apply - < FILE`, or '-' for a pipe and on systems that do not name the file. */
-function fileOfStandardInput(): string {
-  try {
-    const path = realpathSync.native('/proc/self/fd/0');
-    return statSync(path).isFile() ? path : '-';
-  } catch {
-    return '-';
-  }
-}
-
 /** Returns null if the file has no revision comment. `given` is the commit of a file that Git cannot be asked about. */
-export async function readFileBase(
-  client: ApiClient,
-  { path: argument, text }: ConfigSource,
-  given?: string,
-): Promise<FileBase | null> {
-  const saved = originOf(text);
+export async function readFileBase(client: ApiClient, source: ConfigSource, given?: string): Promise<FileBase | null> {
+  const saved = originOf(source.text);
   if (saved === null) return null;
-  const path = argument === '-' && given === undefined ? fileOfStandardInput() : argument;
+  const { path, text } = (source.path === '-' && given === undefined && fileOfStandardInput(source.text)) || source;
   const head = given ?? headOf(path);
   const gitPath = head !== null && given === undefined ? pathInRepository(path) : null;
   const commit = given ?? (head !== null && isCommitted(path, text) ? head : null);

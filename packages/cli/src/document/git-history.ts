@@ -31,6 +31,12 @@ export function pathInRepository(file: string): string | null {
 export const contentAt = (file: string, commit: string): string | null =>
   git(file, 'cat-file', 'blob', '--end-of-options', `${commit}:./${basename(file)}`)?.replace(/^\uFEFF/, '') ?? null;
 
+/** Searches the tracked files below the working directory, or else the files directly in it. */
+export function filesContaining(text: string): string[] {
+  const search = (...options: string[]) => git('.', 'grep', ...options, '--no-color', '-lzIF', '-e', text);
+  return (search() ?? search('--no-index', '--max-depth=0') ?? '').split('\0').slice(0, -1);
+}
+
 export const hasFullHistory = (file: string): boolean =>
   git(file, 'rev-parse', '--is-shallow-repository')?.trim() === 'false';
 

@@ -103,12 +103,16 @@ const inputQuery = ({ input }: Proposal): string => (input === undefined ? '' : 
  * Replaces the configuration, and stores the file as its next base. If-Match ensures that exactly the previewed changes
  * are applied, or none. A change that others made between the comparison and the preview also fails it.
  */
-function write(client: ApiClient, proposal: Proposal, query: string, previewed: string) {
+async function write(client: ApiClient, proposal: Proposal, query: string, previewed: string) {
   const { fileBase, own, merge, yaml, revision } = proposal;
   const options = { query: joinQueries(query, inputQuery(proposal)), ifMatch: revision?.toString() ?? previewed };
   if (!fileBase?.identity) return client.call('PUT /v1/config', { ...options, yaml });
   const body = { file: fileBase.identity, document: own, merged: merge?.merged };
-  return client.call('POST /v1/config/inputs', { ...options, body });
+  const response = await client.call('POST /v1/config/inputs', { ...options, body });
+  // The preview has shown the warnings about the document.
+  for (const { path, message } of response.body.warnings ?? [])
+    if (path === 'file') remark(colors.yellow(`warning: ${message}`));
+  return response;
 }
 
 /** Asks the cluster what the document would change, without applying it. */

@@ -203,6 +203,12 @@ function historyRoutes(app: FastifyInstance, context: ConfigContext): void {
   );
 }
 
+const NOT_STORED = {
+  path: 'file',
+  message:
+    'the file is too large to store, or invalid without the merge, so the next merge cannot revert its edits. Save it again before you edit it',
+};
+
 interface Replacement {
   readonly document: unknown;
   readonly merged?: unknown;
@@ -225,11 +231,14 @@ async function replace(
   // Both compare the document with the stored configuration, which must therefore be current.
   if (keep !== undefined || hasLargeBody(request)) await host.read('linearizable');
   const { state } = host;
-  const send = (document: unknown, isEqual: boolean): Promise<WriteResult> => {
+  const send = async (document: unknown, isEqual: boolean): Promise<WriteResult> => {
     const { file } = body;
     const content = file && packInput(own, keyring);
     const input = file && content && { file, ...(parent !== undefined && { parent }), isEqual, ...content };
-    return write(context, request, reply, { type: 'config.replace', document, ...(input && { input }) });
+    const written = await write(context, request, reply, { type: 'config.replace', document, ...(input && { input }) });
+    if (content !== null || typeof written !== 'string') return written;
+    const { warnings = [], ...rest } = JSON.parse(written) as { warnings?: unknown[] };
+    return JSON.stringify({ ...rest, warnings: [...warnings, NOT_STORED] });
   };
   if (keep === undefined) return send(given, given === own);
   const intent =
