@@ -43,6 +43,12 @@ const isHidden = (routes: readonly Route[], at: number, route: Route): boolean =
 export const fallbackRoute = (routes: readonly Route[], host: SiteHost): Route | undefined =>
   routes.find((route) => hidesRoute(route, { match: { host } }));
 
+/** A site inherits these from the route that has served it, because clients must not be able to send identity headers. */
+export function removedHeaders(previous: Route | undefined): Route {
+  const remove = previous?.headers?.remove ?? [];
+  return remove.length === 0 ? {} : { headers: { remove } };
+}
+
 /** Adds the access filters of the route that has served the site so far. One that refuses everything has not served it. */
 export function withFiltersOf(previous: Route | undefined, route: Route): Route {
   const missing = previous === undefined || refusesAll(previous) ? [] : missingFilters(route, previous);
@@ -69,7 +75,7 @@ export function portableRoutes(routes: readonly Route[], host: string): Route[] 
     const isCopied = isHidden(ahead, ahead.indexOf(route), copy);
     return overlaps(route, host) && !isCopied && rules.some((rule) => hidesRoute(rule, copy)) ? [copy] : [];
   });
-  const last = withFiltersOf(fallback, own ?? { match: { host }, pool: main.pool ?? null });
+  const last = withFiltersOf(fallback, own ?? { ...removedHeaders(main), match: { host }, pool: main.pool ?? null });
   return own !== undefined || rules.length > 0 || isProtected(last) ? [...carried, last] : [];
 }
 

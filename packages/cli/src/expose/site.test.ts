@@ -123,6 +123,13 @@ describe('routes', () => {
     expect(document.listeners[1]!.routes[1]!.filters).toMatchObject(office);
   });
 
+  it.each([{}, { certificate: 'one' }])('keeps removing an identity header from the open paths: %j', (options) => {
+    const headers = { remove: ['x-user'] };
+    const before = stored({ ...withRoutes(admin, { pool: 'old', headers }), certificates: [ONE] });
+    const { routes } = expose(before, 'a.test', ':1', options).document.listeners.at(-1)!;
+    expect(routes.findLast(({ pool }) => pool === 'a-test')).toMatchObject({ headers });
+  });
+
   it('puts exact names ahead of a wildcard site in either order', () => {
     for (const [first, second] of [
       ['*.a.test', 'x.a.test'],

@@ -16,6 +16,7 @@ import {
   forwards,
   isForHost,
   portableRoutes,
+  removedHeaders,
   servesPlainly,
   type SiteHost,
   siteRoute,
@@ -174,10 +175,8 @@ function serve(document: Document, listener: Listener, host: SiteHost, backends:
     pool = { ...pool, name };
   const isReusable = found !== undefined && actionsOf({ ...found, pool: null }).length === 0;
   const previous = fallbackRoute(listener.routes, host);
-  // These may be identity headers, which clients must not be able to send to the new pool either.
-  const remove = previous?.headers?.remove ?? [];
   const route: Route = {
-    ...(found === undefined && remove.length > 0 && { headers: { remove } }),
+    ...(found === undefined && removedHeaders(previous)),
     ...nameField(found),
     ...(isReusable ? found : host === null ? {} : { match: { host } }),
     pool: pool.name,

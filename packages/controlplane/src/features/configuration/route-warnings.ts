@@ -76,7 +76,7 @@ export function checkSingleRoute(state: ReadonlyState, draft: Draft, force: bool
   if (lost.length === 0 || planned.created !== true || before !== undefined || force) return detailsOf(findings);
   throw new FlotillaError('CONFLICT', `route ${name} would take requests from a protected route; nothing was changed`, {
     details: detailsOf(lost),
-    hint: 'Give the new route an access filter too. If it is meant to be open, add --force (in the API, force=true).',
+    hint: 'Give the new route an access filter too. If it is meant to be open, add ?force=true.',
   });
 }
 
