@@ -10,7 +10,7 @@ import { DesiredState, type Translators } from './desired-state.ts';
 import { deniedMessage } from './gateway/backend-tls.ts';
 import { COLLECTIONS, KINDS } from './kinds.ts';
 import type { Membership } from './membership.ts';
-import type { ServedHosts } from './served-hosts.ts';
+import type { HostOwners } from './host-owners.ts';
 import { StatusWriter } from './status-writer.ts';
 import type { TranslatorOptions } from './translator.ts';
 
@@ -36,7 +36,7 @@ export interface ControllerOptions {
   readonly client: ApiClient;
   readonly code: Translators;
   readonly options: TranslatorOptions;
-  readonly served?: ServedHosts;
+  readonly owners?: HostOwners;
   readonly report: (report: Report) => void;
 }
 
@@ -64,14 +64,14 @@ export class Controller {
   #areStatusesDue = false;
   #error: string | null = null;
 
-  constructor({ client, code, options, served, report }: ControllerOptions) {
+  constructor({ client, code, options, owners, report }: ControllerOptions) {
     this.#client = client;
     this.#report = report;
     this.#plainPools = new Set(options.plainPools);
     this.#allocatedIps = new Map(options.allocatedIps);
     this.#options = { ...options, plainPools: this.#plainPools, allocatedIps: this.#allocatedIps };
     this.#configMaps = new ConfigMapWatch(client, this.#cache, () => this.#onChange({ type: 'objects' }));
-    this.#desired = new DesiredState(code, this.#cache, this.#options, served);
+    this.#desired = new DesiredState(code, this.#cache, this.#options, owners);
     const warn = (message: string): void => report({ type: 'warning', message });
     this.#writer = new StatusWriter({ client, apiOf: (kind) => this.#cache.apiOf(kind), warn });
     const { signal } = this.#abort;

@@ -1,10 +1,14 @@
 /** Tests what is preserved from one translation to the next. */
+import type { Resource } from '@flotilla/controlplane/provider';
 import { expect, it } from 'vitest';
 import { Cache } from './cache.ts';
 import { DesiredState } from './desired-state.ts';
+import { translateIngresses } from './ingress/index.ts';
+import { submittedOwners } from './legacy-owners.ts';
 import { endpointsOf } from './services/endpoints.ts';
 import type { Service } from './services/types.ts';
 import { classManifest, ingressManifest, translateIngressManifests } from './testing/ingress.ts';
+import { type Manifest, objectsOf } from './testing/objects.ts';
 import type { Translator } from './translator.ts';
 
 const translate: Translator = (objects) => {
@@ -37,11 +41,45 @@ it('keeps the owner of a host while its IngressClass is deleted and created agai
   const rivals = [ingressManifest('old', ['x.test'], { namespace: 'blog' }), owner];
   const withoutClass = [{ ...classManifest(), metadata: { name: 'other' } }, ...rivals];
   const steps = [[owner], withoutClass, withoutClass, rivals];
-  const next: Translator = (_objects, _options, served) => translateIngressManifests(steps.shift() ?? [], served);
+  const next: Translator = (_objects, _options, owners) => translateIngressManifests(steps.shift() ?? [], owners);
   const options = { controllerName: 'flotilla.dev/controller', isDefault: false, targets: 'pods' } as const;
   const desired = new DesiredState({ translators: { next }, endpointsOf }, new Cache(() => undefined), options);
   while (steps.length > 1) desired.translate();
   expect(desired.translate()).toMatchObject({
     resources: expect.arrayContaining([expect.objectContaining({ kind: 'route', object: 'Ingress shop/new' })]),
   });
+});
+
+it('stores the owner of a host as a route below feature level 8, and as a host from then on', () => {
+  let stored: readonly Resource[] = [];
+  const lead = (level: number, ...manifests: Manifest[]): string[] => {
+    const next: Translator = (_objects, ...rest) => translateIngresses(objectsOf(manifests), ...rest);
+    const membership = { level, nodes: [] };
+    const options = {
+      controllerName: 'flotilla.dev/controller',
+      isDefault: false,
+      targets: 'pods',
+      membership,
+    } as const;
+    const owners = submittedOwners(stored.map((it) => ({ kind: it.kind, claims: [it] })));
+    const update = new DesiredState(
+      { translators: { next }, endpointsOf },
+      new Cache(() => undefined),
+      options,
+      owners,
+    ).translate();
+    stored = update?.type === 'complete' ? update.resources : [];
+    return stored.filter(({ object }) => object.startsWith('Ingress ')).map(({ kind, object }) => `${kind} ${object}`);
+  };
+  const [rival, owner] = [
+    ingressManifest('old', ['x.test'], { namespace: 'blog' }),
+    ingressManifest('new', ['x.test']),
+  ];
+  const [route, host] = ['route Ingress shop/new', 'host Ingress shop/new'];
+  lead(7, classManifest(), owner);
+  expect(lead(7, rival, owner)).toEqual([route]);
+  expect(lead(8, rival, owner)).toEqual([host]);
+  expect(lead(8, classManifest({}, 'flotilla', 'mistyped'), rival, owner)).toEqual([host]);
+  expect(new Set(lead(8, classManifest(), rival, owner))).toEqual(new Set([route, host]));
+  expect(lead(8, rival)).toEqual([]);
 });

@@ -3,7 +3,8 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Endpoint, Outcome, Resource, Update } from '@flotilla/controlplane/provider';
 import { errorText } from '@flotilla/shared';
 import { type Change, keyOf } from './cache.ts';
-import { type ServedHosts, translatedHosts } from './served-hosts.ts';
+import { canStoreOwners, type HostOwners, hostResources } from './host-owners.ts';
+import { withStatusOwners } from './legacy-owners.ts';
 import type { IndexedObjects } from './services/endpoints.ts';
 import type { EndpointSource, ObjectUpdate, Translation, Translator, TranslatorOptions } from './translator.ts';
 
@@ -30,11 +31,11 @@ export class DesiredState {
   /** The Service of each source, as it was translated. */
   #services = new Map<EndpointSource, object | undefined>();
   #sent: Map<string, Resource> | null = null;
-  #served: ServedHosts;
+  #owners: HostOwners;
 
-  /** `served` is what the cluster serves before the first translation, for example from an earlier leader. */
-  constructor(code: Translators, objects: IndexedObjects, options: TranslatorOptions, served: ServedHosts = new Set()) {
-    this.#served = served;
+  /** `owners` are those that earlier leaders have stored. */
+  constructor(code: Translators, objects: IndexedObjects, options: TranslatorOptions, owners: HostOwners = []) {
+    this.#owners = owners;
     this.#code = code;
     this.#objects = objects;
     this.#options = options;
@@ -47,8 +48,9 @@ export class DesiredState {
   /** Translates all objects. Returns null if nothing has changed, or if the first result would be incomplete. */
   translate(): Update | null {
     this.#errors.clear();
+    if (this.#sent === null) this.#owners = withStatusOwners(this.#owners, this.#objects, this.#options.controllerName);
     for (const [name, translator] of Object.entries(this.#code.translators))
-      this.#attempt(name, () => this.#translations.set(name, translator(this.#objects, this.#options, this.#served)));
+      this.#attempt(name, () => this.#translations.set(name, translator(this.#objects, this.#options, this.#owners)));
     const translations = Object.keys(this.#code.translators).flatMap((name) => this.#translations.get(name) ?? []);
     const sources = translations.flatMap(({ endpointSources }) => endpointSources);
     this.#sources = Map.groupBy(sources, ({ namespace, service }) => keyOf(namespace, service));
@@ -59,7 +61,9 @@ export class DesiredState {
     const sent = this.#sent;
     if (sent === null && this.#errors.size > 0) return null;
     this.#sent = next;
-    this.#served = translatedHosts([...next.values()], this.#served);
+    this.#owners = translations.flatMap(({ owners = [] }) => owners);
+    if (canStoreOwners(this.#options.membership))
+      for (const resource of hostResources(this.#owners)) next.set(idOf(resource), resource);
     if (sent === null) return { type: 'complete', resources: [...next.values()] };
     const resources = [...next].flatMap(([id, resource]) =>
       isDeepStrictEqual(sent.get(id), resource) ? [] : resource,

@@ -6,7 +6,7 @@ import type { Outcome, Provider, ReadonlyState, Update } from '@flotilla/control
 import type { Logger } from '@flotilla/shared/runtime';
 import type { Applied, Report } from './controller.ts';
 import { type Membership, membershipOf } from './membership.ts';
-import { submittedHosts } from './served-hosts.ts';
+import { submittedOwners } from './legacy-owners.ts';
 import type { KubernetesSettings } from './settings.ts';
 
 const THREAD = new URL('thread.ts', import.meta.url);
@@ -29,7 +29,7 @@ export class KubernetesProvider implements Provider {
   }
 
   async *watch(signal: AbortSignal): AsyncGenerator<Update> {
-    const served = submittedHosts(Array.from(this.#state().submissions.entries(), ([, row]) => row));
+    const owners = submittedOwners(Array.from(this.#state().submissions.entries(), ([, row]) => row));
     const plainPools = new Set<string>();
     for (const [name, { upstream }] of this.#state().pools.entries()) if (upstream.tls === null) plainPools.add(name);
     const poolsBeforeAltNames = new Set<string>();
@@ -42,7 +42,7 @@ export class KubernetesProvider implements Provider {
     let membership = this.#membership();
     const worker = new Worker(THREAD, {
       name: 'kubernetes',
-      workerData: { ...this.#settings, served, plainPools, poolsBeforeAltNames, allocatedIps, membership },
+      workerData: { ...this.#settings, owners, plainPools, poolsBeforeAltNames, allocatedIps, membership },
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB },
     });
     // An error while the thread is being terminated must not crash the control thread.

@@ -7,14 +7,14 @@ import { ApiClient } from './client/api-client.ts';
 import { kubeconfigCredentials, serviceAccountCredentials } from './client/credentials.ts';
 import { type Applied, Controller } from './controller.ts';
 import type { Membership } from './membership.ts';
-import type { ServedHosts } from './served-hosts.ts';
+import type { HostOwners } from './host-owners.ts';
 import type { KubernetesSettings } from './settings.ts';
 import { TRANSLATORS } from './translators.ts';
 
 if (parentPort === null) throw new Error('thread.ts is started by the Kubernetes provider, as a worker thread');
 const port = parentPort;
-const { kubeconfig, served, ...options } = workerData as KubernetesSettings & {
-  readonly served: ServedHosts;
+const { kubeconfig, owners, ...options } = workerData as KubernetesSettings & {
+  readonly owners: HostOwners;
   readonly plainPools: ReadonlySet<string>;
   readonly allocatedIps: ReadonlyMap<string, string>;
   readonly membership: Membership;
@@ -28,7 +28,7 @@ const controller = new Controller({
   client: new ApiClient(() => (kubeconfig === null ? serviceAccountCredentials() : kubeconfigCredentials(kubeconfig))),
   code: TRANSLATORS,
   options,
-  served,
+  owners,
   report: (report) => port.postMessage(report),
 });
 port.on('message', (message: Applied | Membership) =>

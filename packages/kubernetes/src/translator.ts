@@ -1,7 +1,7 @@
 /** The interface of the pure functions that turn Kubernetes objects into resources and statuses. */
 import type { Outcome, Resource } from '@flotilla/controlplane/provider';
 import type { Membership } from './membership.ts';
-import type { ServedHosts } from './served-hosts.ts';
+import type { HostOwners } from './host-owners.ts';
 
 export type Kind =
   | 'Service'
@@ -74,6 +74,8 @@ export interface ObjectUpdate {
 export interface Translation {
   readonly resources: readonly Resource[];
   readonly endpointSources: readonly EndpointSource[];
+  /** The owners of hosts, which the next translation receives. */
+  readonly owners?: HostOwners;
   /** Whether a change of the Nodes, or of the EndpointSlices of a Service, requires another translation. */
   isOutdatedBy?(change: { readonly type: string; readonly service?: string }): boolean;
   /** Called once the resources are committed. `now` is an RFC 3339 time. */
@@ -100,4 +102,4 @@ export interface TranslatorOptions {
 }
 
 /** An invalid object must affect only its own resources and status. */
-export type Translator = (objects: Objects, options: TranslatorOptions, served?: ServedHosts) => Translation;
+export type Translator = (objects: Objects, options: TranslatorOptions, owners?: HostOwners) => Translation;

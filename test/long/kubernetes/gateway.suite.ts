@@ -75,7 +75,7 @@ if (!hasGatewayApi)
   console.log('skipping the Gateway API tests: set FLOTILLA_TEST_GATEWAY_API to the directory with its definitions');
 
 describe.skipIf(!hasGatewayApi)('Gateway API', () => {
-  it('serves routes, follows grants, and keeps a host name in its namespace', async () => {
+  it('serves routes, follows grants, and keeps a host name in its namespace during a renewal', async () => {
     const { server } = sharedKubernetes();
     await using pod = await PodServer.start('10.244.30.1');
     const web = gateway([{}, { protocol: 'UDP', port: 53 }], {}, 'default/web');
@@ -102,6 +102,16 @@ describe.skipIf(!hasGatewayApi)('Gateway API', () => {
     await waitForReasons(guest, 'Accepted ResolvedRefs');
     await waitForResult(ip, '/other', pod.ip);
     await waitFor('one attached route', async () => (await server.get(web)).status.listeners[0].attachedRoutes === 1);
+
+    // cert-manager renews the guest's certificate from the namespace of the Gateway.
+    await using solver = await PodServer.start('10.244.30.29');
+    const path = { type: 'Exact', value: '/.well-known/acme-challenge/a-B_1' };
+    await create(
+      ...service('gw-solver', solver.ip),
+      route('default/solver', [to('gw-solver', { path })], attachedTo('web', 'shop.test')),
+    );
+    await waitForResult(ip, path.value, solver.ip);
+    await waitForResult(ip, '/other', pod.ip);
 
     await server.delete(web);
     await waitForReasons(guest, 'NoMatchingParent');

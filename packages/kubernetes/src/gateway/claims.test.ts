@@ -1,22 +1,38 @@
-/** Tests that the statuses of routes preserve the owner of a host name from one translation to the next. */
+/** Tests that a host name keeps its owner from one leader to the next, and who may solve its ACME challenges. */
 import { expect, test } from 'vitest';
-import { gatewayApi } from '../testing/gateway.ts';
+import { hostResources, storedOwners } from '../host-owners.ts';
+import { gatewayApi, type TranslatedGateways } from '../testing/gateway.ts';
 import type { Manifest } from '../testing/objects.ts';
 
-const { gateway, route, to, translate } = gatewayApi;
+const { gateway, route, to, translate, translateWith } = gatewayApi;
 
 const site = (id: string, host = 'a.test', sectionName = 'l0') =>
   route(id, [to('a')], { hostnames: [host], parentRefs: [{ namespace: 'infra', name: 'main', sectionName }] });
 const RIVALS = [site('blog/old'), site('shop/new')];
 
-/** Translates each step with the statuses of the previous one, and returns the routes that are served in the end. */
+const servedBy = ({ resources }: TranslatedGateways) =>
+  resources.map(({ object }) => object).filter((object) => object.startsWith('HTTPRoute'));
+
+/**
+ * Returns the routes that are served in the end. Before the upgrade, a step has only the statuses of the previous one,
+ * and afterwards only the stored owners. The time of the upgrade must not matter.
+ */
 function servedAfter(...steps: Manifest[][]): string[] {
-  let result = translate();
-  for (const manifests of steps) {
-    const statuses = result.statuses();
-    result = translate(...manifests.map((it) => ({ ...it, status: statuses[`${it.kind} ${it.metadata.name}`] })));
-  }
-  return result.resources.map(({ object }) => object).filter((object) => object.startsWith('HTTPRoute'));
+  const [first = [], ...others] = steps.map((_, upgrade) => {
+    let result = translate();
+    for (const [at, manifests] of steps.entries()) {
+      const statuses = at > upgrade ? {} : result.statuses();
+      const stored = at > upgrade ? hostResources(result.owners ?? []) : [];
+      const owners = storedOwners(stored.map((it) => ({ kind: it.kind, claims: [it] })));
+      result = translateWith(
+        { owners },
+        ...manifests.map((it) => ({ ...it, status: statuses[`${it.kind} ${it.metadata.name}`] })),
+      );
+    }
+    return servedBy(result);
+  });
+  for (const other of others) expect(other).toEqual(first);
+  return first;
 }
 
 test.each([
@@ -55,4 +71,52 @@ test.each<[string, Manifest[]]>([
 ])('%s', (_, gateways) => {
   const steps = [gateways, gateways, [gateway()]].map((it) => [...it, ...RIVALS]);
   expect(servedAfter([gateway(), site('shop/new')], ...steps)).toEqual(['HTTPRoute shop/new']);
+});
+
+test('prefers the stored owner of a host name to the status of a route', () => {
+  const status = translate(gateway(), site('blog/old')).statuses()['HTTPRoute old'];
+  const { owners = [] } = translate(gateway(), site('shop/new'));
+  const result = translateWith({ owners }, gateway(), { ...site('blog/old'), status }, site('shop/renamed'));
+  expect(servedBy(result)).toEqual(['HTTPRoute shop/renamed']);
+});
+
+test('releases a host name with its last route, although the namespace has a route for all names', () => {
+  const rest = [gateway(), route('shop/rest', [to('a')])];
+  const { owners = [] } = translate(...rest, site('shop/new'));
+  expect(translateWith({ owners }, ...rest).owners).toMatchObject([{ host: '*' }]);
+});
+
+const TOKEN = { path: { type: 'Exact', value: '/.well-known/acme-challenge/a-B_1' } };
+const solver = (namespace: string, rules = [to('b', TOKEN)]) =>
+  route(`${namespace}/solver`, rules, { hostnames: ['a.test'] });
+const certifiedByBlog = (hostname: string) =>
+  gateway([
+    {},
+    { port: 443, protocol: 'HTTPS', hostname, tls: { certificateRefs: [{ namespace: 'blog', name: 'new' }] } },
+  ]);
+
+test.each([
+  ['serves a challenge from the namespace of the Gateway', gateway(), solver('infra'), true],
+  ['serves a challenge from the namespace of the certificate', certifiedByBlog('a.test'), solver('blog'), true],
+  ['refuses a challenge from the namespace of another certificate', certifiedByBlog('b.test'), solver('blog'), false],
+  [
+    "refuses a challenge from the namespace of a wildcard's certificate",
+    certifiedByBlog('*.test'),
+    solver('blog'),
+    false,
+  ],
+  ['refuses a challenge with a rule for all paths', gateway(), solver('infra', [to('b', TOKEN), to('b')]), false],
+  ['refuses a challenge with a second match', gateway(), solver('infra', [to('b', TOKEN, {})]), false],
+])('%s on the host name of a site', (_, shared, challenge, isServed) => {
+  const served = servedAfter([shared, site('shop/new')], [shared, challenge, site('shop/new')]);
+  const solvers = isServed ? [`HTTPRoute ${challenge.metadata.namespace}/solver`] : [];
+  expect(served).toEqual([...solvers, 'HTTPRoute shop/new']);
+});
+
+test('gives the namespace of a challenge no claim to its host name', () => {
+  const first = [gateway(), solver('infra')];
+  expect(servedAfter(first, [...first, site('shop/new'), site('infra/late')])).toEqual([
+    'HTTPRoute infra/solver',
+    'HTTPRoute shop/new',
+  ]);
 });

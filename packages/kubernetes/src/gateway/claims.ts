@@ -2,66 +2,64 @@
  * Gives each host name of a Gateway to one namespace. The specification would merge the routes of all namespaces, so
  * that any of them could take the paths of another by matching more specifically.
  */
+import { type HostOwner, type HostOwners, ownerKey, retainedOwners } from '../host-owners.ts';
 import type { Binding, Parent } from './attachment.ts';
+import { isTrustedSolver } from './challenges.ts';
 import type { CheckedGateway } from './gateways.ts';
 import { intersect, widerPatterns } from './hosts.ts';
 import type { Listener } from './listeners.ts';
-import { type Condition, keyOf, namespaceOf, type Route } from './types.ts';
+import { keyOf, namespaceOf, type ParentReference, type Route, type RouteKind } from './types.ts';
 
 export const SHARING_ANNOTATION = 'flotilla.dev/share-hostnames';
-const HOSTS_AT_END = /Host names: ([-a-z0-9.*, ]+)$/;
 
-/** The message of a route's Accepted condition. It records the claims, so its format must not change. */
-export const hostsMessage = (hosts: readonly string[]): string => `Host names: ${hosts.join(', ')}`;
+export const scopeOf = (route: Route, { namespace = namespaceOf(route), name }: ParentReference): string =>
+  `Gateway ${namespace}/${name}`;
 
 export interface Claims {
   /** The bindings whose host name belongs to another namespace. */
   readonly refused: ReadonlySet<Binding>;
   /** Host names whose unmatched requests would otherwise reach a wildcard route of another namespace. */
   readonly closed: readonly Binding[];
-  /**
-   * Returns the names that stay on record while no listener of the route has them. Without the record, a passing mistake
-   * in the Gateway would hand them to the oldest route. A name that another namespace now uses is dropped.
-   */
-  readonly retained: (route: Route) => readonly string[];
+  readonly granted: HostOwners;
+  /** Whether another namespace now has a wildcard that includes the host. */
+  readonly isTaken: (owner: HostOwner) => boolean;
 }
 
 interface Claim {
   readonly binding: Binding;
-  readonly namespace: string;
+  readonly claimant: HostOwner;
   /** A route without host names on a wildcard listener serves what is left. It claims no particular name. */
   readonly isFallback: boolean;
-  /** Whether the route's status shows that it already has the name. */
+  /** Whether the namespace already owns the name. */
   readonly isHeld: boolean;
 }
 
-/** `parents` must be sorted by the age of their routes. */
-export function claimHosts(gateway: CheckedGateway, parents: readonly Parent[], controllerName: string): Claims {
+/** `parents` must be sorted by the age of their routes. `held` has the `ownerKey` of each present owner. */
+export function claimHosts(gateway: CheckedGateway, parents: readonly Parent[], held: ReadonlySet<string>): Claims {
+  const home = namespaceOf(gateway.object);
+  const claims = parents.flatMap((parent): Claim[] => {
+    const { kind, route, reference, bindings } = parent;
+    const namespace = namespaceOf(route);
+    if (redirectsAtHome(route, reference) || isTrustedSolver(parent)) return [];
+    const hasHosts = (route.spec.hostnames ?? []).length > 0;
+    return bindings.map((binding) => {
+      const { host } = binding;
+      const claimant = { scope: scopeOf(route, reference), host, namespace, object: `${kind} ${keyOf(route)}` };
+      return { binding, claimant, isFallback: !hasHosts && host.startsWith('*'), isHeld: held.has(ownerKey(claimant)) };
+    });
+  });
   const refused = new Set<Binding>();
   if (gateway.object.metadata.annotations?.[SHARING_ANNOTATION] === 'true')
-    return { refused, closed: [], retained: () => [] };
-  const home = namespaceOf(gateway.object);
-  const claims = parents.flatMap(({ route, bindings }): Claim[] => {
-    const namespace = namespaceOf(route);
-    // The owner of a Gateway commonly redirects HTTP to HTTPS for the host names of all namespaces.
-    if (namespace === home && onlyRedirects(route)) return [];
-    const held = heldHosts(route, gateway, controllerName);
-    const hasHosts = (route.spec.hostnames ?? []).length > 0;
-    return bindings.map((binding) => ({
-      binding,
-      namespace,
-      isFallback: !hasHosts && binding.host.startsWith('*'),
-      isHeld: held.includes(binding.host),
-    }));
-  });
+    return { refused, closed: [], granted: claims.map(({ claimant }) => claimant), isTaken: () => false };
 
   const owners = new Map<string, string>();
   const ownerOf = (patterns: readonly string[]): string | undefined =>
     patterns.map((pattern) => owners.get(pattern)).find((found) => found !== undefined);
   const wildcardUsers = new Map<string, Map<Listener, string>>();
   // Age alone is not enough, because an old route could be edited to take a name from a newer one.
-  for (const { binding, namespace, isFallback, isHeld } of claims.toSorted((a, b) => +b.isHeld - +a.isHeld)) {
+  for (const { binding, claimant, isFallback, isHeld } of claims.toSorted((a, b) => +b.isHeld - +a.isHeld)) {
     const { host, listener } = binding;
+    const { namespace } = claimant;
     const patterns = isHeld || isFallback ? [host] : [host, ...widerPatterns(host)];
     const owner = ownerOf(patterns);
     const users = wildcardUsers.get(host) ?? new Map<Listener, string>();
@@ -80,34 +78,43 @@ export function claimHosts(gateway: CheckedGateway, parents: readonly Parent[], 
       .filter(([, user]) => user !== owner && user !== home)
       .map(([listener]) => ({ listener, host })),
   );
-  const byRoute = Map.groupBy(parents, ({ route }) => route);
-  const retained = (route: Route): string[] => {
-    const bound = new Set(byRoute.get(route)?.flatMap(({ bindings }) => bindings.map(({ host }) => host)));
-    return [...new Set(heldHosts(route, gateway, controllerName)).difference(bound)]
-      .filter((host) => intersect(host, route.spec.hostnames ?? []).includes(host))
-      .filter((host) => {
-        const owner = ownerOf([host, ...widerPatterns(host)]);
-        return [owner, ...(wildcardUsers.get(host)?.values() ?? [])].every(
-          (user) => user === undefined || user === namespaceOf(route),
-        );
-      });
+  const granted = claims.filter(({ binding }) => !refused.has(binding)).map(({ claimant }) => claimant);
+  const isTaken = ({ scope, host, namespace }: HostOwner): boolean =>
+    scope === `Gateway ${keyOf(gateway.object)}` && (ownerOf(widerPatterns(host)) ?? namespace) !== namespace;
+  return { refused, closed, granted, isTaken };
+}
+
+/** Returns the owners whose routes have lost their listener or Gateway. A passing mistake must not release their hosts. */
+export function retainHosts(
+  previous: HostOwners,
+  claims: readonly Claims[],
+  routes: readonly { readonly kind: RouteKind; readonly route: Route }[],
+): HostOwner[] {
+  const byObject = new Map<string, Route>(routes.map(({ kind, route }) => [`${kind} ${keyOf(route)}`, route]));
+  const claimants = new Map<string, string>();
+  for (const [object, route] of byObject)
+    for (const reference of route.spec.parentRefs ?? [])
+      for (const host of route.spec.hostnames ?? []) {
+        const namespace = namespaceOf(route);
+        if (!redirectsAtHome(route, reference))
+          claimants.getOrInsert(ownerKey({ scope: scopeOf(route, reference), host, namespace }), object);
+      }
+  // A route can also have got its name from a listener. It keeps that name for as long as it would accept it.
+  const stillAccepts = ({ scope, host, object }: HostOwner): boolean => {
+    const route = byObject.get(object);
+    if (route?.spec.parentRefs?.some((it) => scopeOf(route, it) === scope && !redirectsAtHome(route, it)) !== true)
+      return false;
+    return intersect(host, route.spec.hostnames ?? []).includes(host);
   };
-  return { refused, closed, retained };
-}
-
-function onlyRedirects({ spec }: Route): boolean {
-  return spec.rules?.every(({ filters }) => filters?.some(({ type }) => type === 'RequestRedirect')) === true;
-}
-
-function heldHosts(route: Route, gateway: CheckedGateway, controllerName: string): string[] {
-  return (route.status?.parents ?? []).flatMap(({ parentRef, controllerName: writer, conditions }) => {
-    const parent = `${parentRef.namespace ?? namespaceOf(route)}/${parentRef.name}`;
-    return writer === controllerName && parent === keyOf(gateway.object) ? recordedHosts(conditions) : [];
+  const granted = claims.flatMap((it) => it.granted);
+  return retainedOwners(previous, granted, (owner) => {
+    if (claims.some(({ isTaken }) => isTaken(owner))) return undefined;
+    return stillAccepts(owner) ? owner.object : claimants.get(ownerKey(owner));
   });
 }
 
-export function recordedHosts(conditions: readonly Condition[]): string[] {
-  const message = conditions.find(({ type }) => type === 'Accepted')?.message ?? '';
-  // Errors come first in the message, and can quote the route. Only the end is entirely our own text.
-  return HOSTS_AT_END.exec(message)?.[1]?.split(', ') ?? [];
+/** The owner of a Gateway commonly redirects HTTP to HTTPS for the host names of all namespaces. That claims nothing. */
+export function redirectsAtHome(route: Route, { namespace = namespaceOf(route) }: ParentReference): boolean {
+  if (namespace !== namespaceOf(route)) return false;
+  return route.spec.rules?.every(({ filters }) => filters?.some(({ type }) => type === 'RequestRedirect')) === true;
 }

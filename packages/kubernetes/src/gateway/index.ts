@@ -1,10 +1,11 @@
 /** Translates Gateway API objects into resources and statuses. */
 import type { Resource } from '@flotilla/controlplane/provider';
+import { ownerKey } from '../host-owners.ts';
 import { withSettings } from '../listener-settings/apply.ts';
 import type { Translator } from '../translator.ts';
 import { type Parent, parentsOf } from './attachment.ts';
 import { deniedMessage } from './backend-tls.ts';
-import { claimHosts } from './claims.ts';
+import { claimHosts, type Claims, retainHosts } from './claims.ts';
 import { classUpdate, gatewayUpdate } from './gateway-status.ts';
 import type { StatusContext } from './conditions.ts';
 import { type CheckedGateway, checkGateways } from './gateways.ts';
@@ -22,7 +23,7 @@ const POLICIES_DENIED = {
   message: `${deniedMessage('backendtlspolicies')} Until then, new backends are refused, and new policies have no effect.`,
 };
 
-export const translateGateways: Translator = (objects, options) => {
+export const translateGateways: Translator = (objects, options, owners = []) => {
   const { controllerName } = options;
   const classes = objects.list<GatewayClass>('GatewayClass').filter((it) => it.spec.controllerName === controllerName);
   const references = new References(objects, options);
@@ -35,8 +36,16 @@ export const translateGateways: Translator = (objects, options) => {
   const rulesOf = ({ kind, route, gateway }: Parent, passesThrough: boolean): Rules =>
     translateRules(route, { kind, namespace: namespaceOf(route), gateway: gateway.object, passesThrough }, references);
   const warnings = objects.isDenied?.('BackendTLSPolicy') ? [POLICIES_DENIED] : [];
-  const served = [...gateways.values()].map((gateway) =>
-    serveGateway(gateway, parents.get(gateway) ?? [], rulesOf, controllerName),
+  const held = new Set(owners.map(ownerKey));
+  const served = [...gateways.values()].map((gateway) => {
+    const own = parents.get(gateway) ?? [];
+    const claims = claimHosts(gateway, own, held);
+    return { claims, ...serveGateway(gateway, own, rulesOf, claims) };
+  });
+  const retained = retainHosts(
+    owners,
+    served.map(({ claims }) => claims),
+    routes,
   );
 
   // Gateways can share a certificate, and two parentRefs can select the same listener.
@@ -46,9 +55,11 @@ export const translateGateways: Translator = (objects, options) => {
   return {
     resources: [...pools.resources, ...references.filters.secrets([...unique.values()]), ...unique.values()],
     endpointSources: pools.endpointSources,
+    owners: [...served.flatMap(({ claims }) => claims.granted), ...retained],
     updates({ rejected, addresses }, now) {
       const reasons = new Map(rejected.map(({ kind, name, reason }) => [`${kind} ${name}`, reason]));
       const context: StatusContext = { now, addresses, rejection: ({ kind, name }) => reasons.get(`${kind} ${name}`) };
+      const retainedBy = Map.groupBy(retained, ({ object }) => object);
       const byRoute = Map.groupBy(
         served.flatMap(({ attachments }) => attachments),
         ({ parent }) => parent.route,
@@ -60,7 +71,7 @@ export const translateGateways: Translator = (objects, options) => {
           warnings,
         })),
         ...routes.flatMap((it) =>
-          routeUpdate(it, byRoute.get(it.route) ?? [], controllerName, { ...context, objects }),
+          routeUpdate(it, byRoute.get(it.route) ?? [], controllerName, { ...context, objects, retainedBy }),
         ),
         ...references.filters.updates(context),
         ...policyUpdates(references.policies, { ...context, objects, controllerName, users: references.users }),
@@ -79,10 +90,9 @@ function serveGateway(
   gateway: CheckedGateway,
   parents: readonly Parent[],
   rulesOf: (parent: Parent, passesThrough: boolean) => Rules,
-  controllerName: string,
+  { refused, closed }: Claims,
 ): { gateway: CheckedGateway; attachments: Attachment[]; resources: Resource[] } {
   const { object, addresses, listeners } = gateway;
-  const { refused, closed, retained } = claimHosts(gateway, parents, controllerName);
   const attachments = parents.map((parent) => {
     // A TLSRoute can be on listeners of both modes. Its status then describes the one that terminates TLS.
     const terminates =
@@ -96,7 +106,6 @@ function serveGateway(
       parent,
       rules,
       granted,
-      retained: retained(parent.route),
       resources: usable.flatMap((binding) => routeResources(parent, binding, rulesOn(binding.listener))),
     };
   });

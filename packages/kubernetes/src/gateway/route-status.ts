@@ -1,13 +1,17 @@
 /** Computes the statuses of routes. The entries of other controllers stay unchanged, and in their positions. */
+import type { HostOwners } from '../host-owners.ts';
+import { hostsMessage } from '../legacy-owners.ts';
 import { forwardedName } from '../listener-settings/apply.ts';
 import type { Objects, ObjectUpdate } from '../translator.ts';
 import type { Binding, Parent } from './attachment.ts';
-import { hostsMessage, recordedHosts, SHARING_ANNOTATION } from './claims.ts';
+import { isTrustedSolver } from './challenges.ts';
+import { scopeOf, SHARING_ANNOTATION } from './claims.ts';
 import { conditionsOf, type Finding, holds, type StatusContext } from './conditions.ts';
 import { poolsOf, type RouteResource } from './routes.ts';
 import type { Rules } from './rules.ts';
 import {
   type Gateway,
+  keyOf,
   namespaceOf,
   type ParentReference,
   type ParentStatus,
@@ -20,12 +24,14 @@ export interface Attachment {
   readonly parent: Parent;
   readonly rules: Rules;
   readonly granted: readonly Binding[];
-  /** The host names that the route had before it lost their listeners. */
-  readonly retained: readonly string[];
   readonly resources: readonly RouteResource[];
 }
 
-type RouteContext = StatusContext & { readonly objects: Objects };
+type RouteContext = StatusContext & {
+  readonly objects: Objects;
+  /** By route, the host names that it had before it lost their listeners. */
+  readonly retainedBy: ReadonlyMap<string, HostOwners>;
+};
 
 /** Returns nothing for a route that neither has nor needs an entry of ours. */
 export function routeUpdate(
@@ -37,42 +43,55 @@ export function routeUpdate(
   const previous = route.status?.parents ?? [];
   const isOurs = (entry: ParentStatus): boolean => entry.controllerName === controllerName;
   if (attachments.length === 0 && !previous.some(isOurs)) return [];
+  const retainedOn = (reference: ParentReference): string[] => {
+    const owners = context.retainedBy.get(`${kind} ${keyOf(route)}`) ?? [];
+    return [...new Set(owners.filter(({ scope }) => scope === scopeOf(route, reference)).map(({ host }) => host))];
+  };
   const own = new Map<string, ParentStatus>();
   for (const attachment of attachments) {
     const parentRef = attachment.parent.reference;
     const key = referenceKey(parentRef);
     const before = previous.find((entry) => isOurs(entry) && referenceKey(entry.parentRef) === key)?.conditions;
-    const conditions = conditionsOf(findingsOf(attachment, context), route, before, context.now);
+    const conditions = conditionsOf(findingsOf(attachment, retainedOn(parentRef), context), route, before, context.now);
     own.set(key, { parentRef, controllerName, conditions });
   }
   const kept = previous.flatMap((entry) =>
-    isOurs(entry) ? (own.get(referenceKey(entry.parentRef)) ?? orphaned(route, entry, context)) : entry,
+    isOurs(entry)
+      ? (own.get(referenceKey(entry.parentRef)) ?? orphaned(route, entry, retainedOn(entry.parentRef), context))
+      : entry,
   );
   return [{ kind, object: route, status: { parents: [...new Set([...kept, ...own.values()])] } }];
 }
 
-/** Keeps a route's host names on record while its Gateway or the class is missing, since either may return. */
-function orphaned(route: Route, entry: ParentStatus, { objects, now }: RouteContext): ParentStatus[] {
+/** Keeps a route's entry while its Gateway or the class is missing, since either may return. */
+function orphaned(
+  route: Route,
+  entry: ParentStatus,
+  retained: readonly string[],
+  { objects, now }: RouteContext,
+): ParentStatus[] {
   const { parentRef, conditions } = entry;
   const gateway = objects.get<Gateway>('Gateway', parentRef.namespace ?? namespaceOf(route), parentRef.name);
   const gatewayClass = gateway && objects.get('GatewayClass', undefined, gateway.spec.gatewayClassName);
   const isWanted = (route.spec.parentRefs ?? []).some((it) => referenceKey(it) === referenceKey(parentRef));
-  const hosts = recordedHosts(conditions);
-  if (gatewayClass !== undefined || !isWanted || hosts.length === 0) return [];
-  const message = `The Gateway or its class does not exist. ${hostsMessage(hosts)}`;
+  if (gatewayClass !== undefined || !isWanted) return [];
+  const message = `The Gateway or its class does not exist.${recordOf(retained)}`;
   const finding = holds('Accepted', { reason: 'NoMatchingParent', message });
   return [{ ...entry, conditions: conditionsOf([finding], route, conditions, now) }];
 }
+
+const recordOf = (hosts: readonly string[]): string => (hosts.length === 0 ? '' : ` ${hostsMessage(hosts)}`);
 
 const referenceKey = ({ namespace, name, sectionName, port }: ParentReference): string =>
   [namespace, name, sectionName, port].join('/');
 
 function findingsOf(
-  { parent, rules, granted, retained, resources }: Attachment,
+  { parent, rules, granted, resources }: Attachment,
+  retained: readonly string[],
   { rejection }: StatusContext,
 ): Finding[] {
   const resolved = holds('ResolvedRefs', rules.unresolved);
-  const record = retained.length === 0 ? '' : ` ${hostsMessage(retained)}`;
+  const record = recordOf(retained);
   if (parent.problem !== null) {
     const message = parent.problem.message + record;
     return [holds('Accepted', { ...parent.problem, message }), resolved];
@@ -97,7 +116,10 @@ function findingsOf(
   const conflicts = taken.length > 0 ? [conflict] : [];
   const problems = [...new Set([...rules.invalid, ...rejected, ...ofCopies, ...conflicts])].join('. ');
   const detached = retained.length === 0 ? '' : `No longer served: ${retained.join(', ')}. `;
-  const hosts = detached + hostsMessage([...hostsOf(granted), ...retained]);
+  // An older version would make the solver the owner of any host names that its status lists.
+  const hosts = isTrustedSolver(parent)
+    ? 'An ACME challenge claims no host name.'
+    : detached + hostsMessage([...hostsOf(granted), ...retained]);
   const reason = 'UnsupportedValue';
   // An invalid route keeps its host names, so that a mistake does not hand them to another namespace.
   if (!rules.hasValidRule || (rejected.length > 0 && rejected.length === resources.length))

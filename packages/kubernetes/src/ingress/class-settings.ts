@@ -2,9 +2,8 @@
 import { type Resource, resourceName } from '@flotilla/controlplane/provider';
 import { requiresCertificates, withSettings } from '../listener-settings/apply.ts';
 import { meansSettings, resolveSettings } from '../listener-settings/resolve.ts';
-import type { ServedHosts } from '../served-hosts.ts';
+import type { HostOwners } from '../host-owners.ts';
 import { addAddress, translateClass, type TranslatedClass } from './ingress-class.ts';
-import { reserveHosts } from './orphans.ts';
 import type { Output } from './output.ts';
 import { settingsOf } from './settings.ts';
 import type { Ingress, IngressClass } from './types.ts';
@@ -13,25 +12,24 @@ export function translateWithSettings(
   ingressClass: IngressClass,
   ingresses: readonly Ingress[],
   output: Output,
-  served: ServedHosts,
+  owners: HostOwners,
 ): TranslatedClass & { readonly isClosed?: true } {
   const { name } = ingressClass.metadata;
   const parameters = ingressClass.spec?.parameters;
   const reference = parameters && { ...parameters, group: parameters.apiGroup ?? '' };
   // A class that was taken over from another controller may still have the parameters of that one.
   if (reference === undefined || !meansSettings(reference))
-    return translateClass(ingressClass, ingresses, output, { served });
+    return translateClass(ingressClass, ingresses, output, { owners });
   const settings = resolveSettings(reference, output.objects);
   if ('error' in settings) {
     output.warn(ingressClass, 'InvalidParameters', `No Ingress of this class is served. ${settings.error}`);
     for (const ingress of ingresses)
       output.warn(ingress, 'NotServed', `The IngressClass ${name} has invalid parameters. ${settings.error}`);
-    reserveHosts(name, ingresses, output, served);
     // The addresses stay in the statuses, because DNS records may be derived from them.
     const published = ingresses.filter(({ status }) => status?.loadBalancer?.ingress !== undefined);
     return { address: addAddress(ingressClass, output), servedIngresses: new Set(published), isClosed: true };
   }
-  const translated = translateClass(ingressClass, ingresses, output, { served, settings });
+  const translated = translateClass(ingressClass, ingresses, output, { owners, settings });
   const listeners = new Set(['http', 'https'].map((scheme) => resourceName('ingress', name, scheme)));
   const isOwn = (it: Resource): boolean =>
     it.kind === 'route' ? listeners.has(it.value.listener) : it.kind === 'listener' && listeners.has(it.name);

@@ -2,7 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 import { CERTIFICATE_ONE, CERTIFICATE_TWO } from '@flotilla/shared/testing';
 import { expect, test } from 'vitest';
-import { submittedHosts } from '../served-hosts.ts';
+import { submittedOwners } from '../legacy-owners.ts';
 import {
   classManifest,
   ingressManifest as ingress,
@@ -99,15 +99,15 @@ test.each([
   ['is a closed alias', annotated('y.test', { 'auth-tls-secret': 'ca', 'server-alias': 'x.test' })],
 ])('keeps a host that %s from an older Ingress of another namespace', (_, owner) => {
   const invalid = { object: 'Ingress blog/old', value: { listener: 'http', route: null } };
-  const served = submittedHosts(translate([owner]).resources.map((it) => ({ kind: it.kind, claims: [it, invalid] })));
-  const { warnings } = translate([ingress('old', ['x.test'], { namespace: 'blog' }), owner], served);
+  const owners = submittedOwners(translate([owner]).resources.map((it) => ({ kind: it.kind, claims: [it, invalid] })));
+  const { warnings } = translate([ingress('old', ['x.test'], { namespace: 'blog' }), owner], owners);
   expect(warnings[0]).toMatch(/^old HostConflict/);
 });
 
 const OTHER_CLASS = classManifest({}, 'other');
 /** What a new leader reads from the replicated state. */
 const storedHosts = ({ resources }: ReturnType<typeof translate>) =>
-  submittedHosts(resources.map((it) => ({ kind: it.kind, claims: [it] })));
+  submittedOwners(resources.map((it) => ({ kind: it.kind, claims: [it] })));
 
 test.each([
   ['a host', 'x.test', ingress('app', ['x.test'])],
@@ -117,10 +117,10 @@ test.each([
 ])('keeps the owner of %s if leaders change while the IngressClass is deleted', (_, host, owner) => {
   const own = classManifest({ 'ingressclass.kubernetes.io/is-default-class': 'true' });
   const rival = ingress('old', [host], { namespace: 'blog' });
-  let served = storedHosts(translate([own, owner]));
-  for (let leader = 0; leader < 2; leader++) served = storedHosts(translate([OTHER_CLASS, rival, owner], served));
-  expect(translate([own, rival, owner], served).warnings[0]).toMatch(/^old HostConflict/);
-  expect(translate([OTHER_CLASS, rival], served).resources).toEqual(translate([OTHER_CLASS]).resources);
+  let owners = storedHosts(translate([own, owner]));
+  for (let leader = 0; leader < 2; leader++) owners = storedHosts(translate([OTHER_CLASS, rival, owner], owners));
+  expect(translate([own, rival, owner], owners).warnings[0]).toMatch(/^old HostConflict/);
+  expect(translate([OTHER_CLASS, rival], owners).resources).toEqual(translate([OTHER_CLASS]).resources);
 });
 
 test.each([

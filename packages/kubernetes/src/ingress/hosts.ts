@@ -25,14 +25,14 @@ export const wildcardOf = (host: string): string => host.replace(/^[^.]+(?=\.)/,
 const isValid = (host: string): boolean => host === ANY_HOST || isHostName(host.replace(/^\*\./, ''));
 
 /**
- * `ingresses` are sorted by age. Returns those that may use each host, in the same order. A namespace keeps a host for
- * which it already has routes (`isServed`). A free host goes to the oldest Ingress, and to a rule before an alias.
+ * `ingresses` are sorted by age. Returns those that may use each host, in the same order. A namespace keeps a host that
+ * it already owns (`isHeld`). A free host goes to the oldest Ingress, and to a rule before an alias.
  */
 export function claimHosts(
   ingressClass: IngressClass,
   ingresses: readonly Ingress[],
   output: Output,
-  isServed: (ingress: Ingress, host: string) => boolean,
+  isHeld: (ingress: Ingress, host: string) => boolean,
 ) {
   const assigned = assignedHosts(ingressClass, output);
   const claimed = new Map<string, readonly string[]>();
@@ -41,7 +41,7 @@ export function claimHosts(
   const ordered = ingresses.toSorted((a, b) => Number(settingsOf(a).isCanary) - Number(settingsOf(b).isCanary));
   const wanted = ordered.flatMap(aliasesOf);
   const keep = (ingress: Ingress, host: string): void => {
-    if (isServed(ingress, host)) claimed.getOrInsert(host, [ingress.metadata.namespace ?? '']);
+    if (isHeld(ingress, host)) claimed.getOrInsert(host, [ingress.metadata.namespace ?? '']);
   };
   for (const ingress of ordered) for (const host of hostsOf(ingress)) keep(ingress, host);
   for (const { ingress, name } of wanted) keep(ingress, name);
@@ -73,9 +73,22 @@ export function claimHosts(
     if (!hostsOf(ingress).has(name))
       output.warn(ingress, 'HostConflict', `${name} does not lead to ${target}, because a rule or an alias has it.`);
   }
+  const generalOf = (host: string): string => {
+    const wildcard = aliases.get(wildcardOf(host))?.target ?? wildcardOf(host);
+    return hosts.has(wildcard) ? wildcard : ANY_HOST;
+  };
+  // A challenge must not take the other paths of its name from a more general rule of the same namespace.
+  for (const [name, users] of hosts) {
+    if (name.startsWith('*') || aliases.has(name) || !users.every((user) => hasOnlyChallenges(user, name))) continue;
+    const target = generalOf(name);
+    const ingress = users.find((user) =>
+      hosts.get(target)?.every((it) => it.metadata.namespace === user.metadata.namespace),
+    );
+    if (ingress !== undefined) aliases.set(name, { ingress, name, target, redirects: false });
+  }
   // Until its owner uses an assigned host, the host must not reach a more general rule of another namespace.
   for (const [host, owners] of assigned) {
-    const general = hosts.get(aliases.get(wildcardOf(host))?.target ?? wildcardOf(host)) ?? hosts.get(ANY_HOST) ?? [];
+    const general = hosts.get(generalOf(host)) ?? [];
     if (
       !hosts.has(host) &&
       !aliases.has(host) &&

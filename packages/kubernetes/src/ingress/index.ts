@@ -1,15 +1,18 @@
 /** Translates IngressClasses and Ingresses, and reports their addresses and problems. */
 import type { Outcome } from '@flotilla/controlplane/provider';
+import { canStoreOwners } from '../host-owners.ts';
+import { placeholderRoute } from '../legacy-owners.ts';
 import type { KubernetesObject, ObjectUpdate, Translator } from '../translator.ts';
 import { translateWithSettings } from './class-settings.ts';
-import { reserveHosts } from './orphans.ts';
+import { namesOf } from './hosts.ts';
 import { labelOf, Output } from './output.ts';
+import { retainHosts, scopeOf } from './owners.ts';
 import type { Ingress, IngressClass } from './types.ts';
 
 const CLASS_ANNOTATION = 'kubernetes.io/ingress.class';
 const DEFAULT_ANNOTATION = 'ingressclass.kubernetes.io/is-default-class';
 
-export const translateIngresses: Translator = (objects, options, served = new Set()) => {
+export const translateIngresses: Translator = (objects, options, owners = []) => {
   const output = new Output(objects, options);
   const allClasses = oldestFirst(objects.list<IngressClass>('IngressClass'));
   // Of several default classes, the API server also chooses the newest.
@@ -24,13 +27,22 @@ export const translateIngresses: Translator = (objects, options, served = new Se
     .map((ingressClass) => {
       const ingresses = byClass.get(ingressClass.metadata.name) ?? [];
       byClass.delete(ingressClass.metadata.name);
-      return { ingressClass, ingresses, ...translateWithSettings(ingressClass, ingresses, output, served) };
+      return { ingressClass, ingresses, ...translateWithSettings(ingressClass, ingresses, output, owners) };
     });
-  const orphans = new Set(
-    [...byClass]
-      .filter(([name]) => allClasses.every(({ metadata }) => metadata.name !== name))
-      .flatMap(([name, ingresses]) => reserveHosts(name, ingresses, output, served)),
+  const closed = classes
+    .filter((it) => it.isClosed)
+    .map((it) => [it.ingressClass.metadata.name, it.ingresses] as const);
+  const retained = retainHosts(owners, output.owners, [...byClass, ...closed]);
+  const foreign = allClasses
+    .filter(({ metadata }) => byClass.has(metadata.name))
+    .map((it) => scopeOf(it.metadata.name));
+  const orphaned = retained.filter(
+    ({ scope }) => !foreign.includes(scope) && !output.resources.has(`listener ${scope}`),
   );
+  if (!canStoreOwners(options.membership)) for (const owner of orphaned) output.add(placeholderRoute(owner));
+  const orphanedHosts = new Set(orphaned.map(({ namespace, host }) => `${namespace} ${host}`));
+  const isOrphan = (ingress: Ingress): boolean =>
+    namesOf(ingress).some((host) => orphanedHosts.has(`${ingress.metadata.namespace} ${host}`));
 
   function updates({ addresses, rejected, releasedIps = [] }: Outcome): ObjectUpdate[] {
     const rejections = Map.groupBy(rejected, ({ object }) => object);
@@ -59,14 +71,19 @@ export const translateIngresses: Translator = (objects, options, served = new Se
     const ips = new Set(classes.flatMap(({ address }) => addresses[address] ?? []));
     const moved = [...byClass.values()].flat().flatMap((object): ObjectUpdate[] => {
       const listed = object.status?.loadBalancer?.ingress ?? [];
-      const isOurs = (ip: string): boolean => ips.has(ip) || (orphans.has(object) && releasedIps.includes(ip));
+      const isOurs = (ip: string): boolean => ips.has(ip) || (releasedIps.includes(ip) && isOrphan(object));
       const isStale = listed.length > 0 && listed.every(({ ip = '' }) => isOurs(ip));
       return isStale ? [{ kind: 'Ingress', object, status: { loadBalancer: {} } }] : [];
     });
     return [...own, ...moved];
   }
 
-  return { resources: [...output.resources.values()], endpointSources: [...output.endpointSources.values()], updates };
+  return {
+    resources: [...output.resources.values()],
+    endpointSources: [...output.endpointSources.values()],
+    owners: [...output.owners, ...retained],
+    updates,
+  };
 };
 
 function oldestFirst<T extends KubernetesObject>(objects: readonly T[]): T[] {

@@ -8,12 +8,13 @@ import {
 import { canonicalIp } from '@flotilla/shared/schema';
 import type { Settings } from '../listener-settings/check.ts';
 import { NO_SETTINGS } from '../listener-settings/resolve.ts';
-import { type ServedHosts, servedKey } from '../served-hosts.ts';
+import { type HostOwners, ownerKey } from '../host-owners.ts';
 import { Refusal } from './annotations.ts';
 import { HEADER_DEFAULT_BYTES } from './buffers.ts';
 import { certificatesOf } from './certificates.ts';
 import { ANY_HOST, claimHosts } from './hosts.ts';
 import { labelOf, type Output } from './output.ts';
+import { ownerOf } from './owners.ts';
 import { challengeRoutesOf, routesOf } from './routes.ts';
 import { applyPolicy, settingsOf } from './settings.ts';
 import { SNIPPETS_ANNOTATION } from './snippets.ts';
@@ -35,7 +36,7 @@ export function translateClass(
   ingressClass: IngressClass,
   ingresses: readonly Ingress[],
   output: Output,
-  { served, settings = NO_SETTINGS }: { readonly served: ServedHosts; readonly settings?: Settings },
+  { owners, settings = NO_SETTINGS }: { readonly owners: HostOwners; readonly settings?: Settings },
 ): TranslatedClass {
   const className = ingressClass.metadata.name;
   const object = `IngressClass ${className}`;
@@ -55,9 +56,12 @@ export function translateClass(
     http: resourceName('ingress', className, 'http'),
     https: resourceName('ingress', className, 'https'),
   };
+  const held = new Set(owners.map(ownerKey));
   const { hosts, aliases } = claimHosts(ingressClass, ingresses, output, (ingress, host) =>
-    served.has(servedKey(listeners.http, host, labelOf(ingress))),
+    held.has(ownerKey(ownerOf(listeners.http, host, ingress))),
   );
+  for (const { name, ingress } of aliases.values()) output.owners.push(ownerOf(listeners.http, name, ingress));
+  for (const [name, users] of hosts) for (const user of users) output.owners.push(ownerOf(listeners.http, name, user));
   if (!hosts.has(ANY_HOST)) hosts.set(ANY_HOST, []);
   const { tls, secureHosts } = certificatesOf(ingressClass, hosts, aliases, output);
   const servedIngresses = new Set<Ingress>();
@@ -72,7 +76,7 @@ export function translateClass(
     for (const { key, order, ingress, http, https } of [...challenges, ...routesOf(host, output)]) {
       const add = (scheme: 'http' | 'https', route: RouteInput): void => {
         const value = { listener: listeners[scheme], order, route };
-        // The owners of routes record which namespace has a host, so even a host that only refuses requests needs one.
+        // Below feature level 8, routes record the owner of a host, even if the host only refuses requests.
         const claimant = ingress ?? alias?.ingress ?? users[0];
         const owner = claimant === undefined ? object : labelOf(claimant);
         output.add({ kind: 'route', name: routeName(`${className} ${scheme}://${name} ${key}`), object: owner, value });

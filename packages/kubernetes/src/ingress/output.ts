@@ -1,5 +1,6 @@
 /** Collects the resources and warnings of one translation, without duplicates. */
 import { type Resource, resourceName, type ResourceValues } from '@flotilla/controlplane/provider';
+import type { HostOwner } from '../host-owners.ts';
 import { type PoolRequest, servicePool } from '../services/backend.ts';
 import type { EndpointSource, KubernetesObject, Objects, TranslatorOptions } from '../translator.ts';
 import { Refusal } from './annotations.ts';
@@ -8,6 +9,7 @@ export class Output {
   readonly objects: Objects;
   readonly resources = new Map<string, Resource>();
   readonly endpointSources = new Map<string, EndpointSource>();
+  readonly owners: HostOwner[] = [];
   /** The reason of each message. */
   readonly #warnings = new Map<KubernetesObject, Map<string, string>>();
   readonly #variants = new Map<string, string>();

@@ -21,6 +21,10 @@ export interface PathCondition {
 
 export const textOf = ({ path = '' }: IngressPath): string => (path === '' ? '/' : path);
 
+/** With `edit-in-place`, cert-manager adds such a path to the Ingress of the site, before the others. */
+export const isSolverPath = (path: IngressPath): boolean =>
+  ACME_PATH.test(textOf(path)) && path.backend?.service?.name.startsWith('cm-acme-http-solver-') === true;
+
 const escaped = (text: string): string => text.replaceAll(SPECIAL, '\\$&');
 const isUsable = (text: string): boolean => text.length <= PATH_MAX_CHARS && /^\/\P{Cc}*$/u.test(text);
 

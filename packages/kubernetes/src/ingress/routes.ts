@@ -7,7 +7,7 @@ import { type AuthServer, usersOf } from './authentication.ts';
 import { type CertificateFilter, certificateFilter } from './client-certificates.ts';
 import { type Alias, ANY_HOST, nameOf } from './hosts.ts';
 import { labelOf, type Output } from './output.ts';
-import { accepts, ACME_PATH, conditionOf, literalPrefix, type PathCondition, textOf } from './paths.ts';
+import { accepts, ACME_PATH, conditionOf, isSolverPath, literalPrefix, type PathCondition, textOf } from './paths.ts';
 import { authPool, backendPool } from './pools.ts';
 import { allFilters, type Handling, settingsOf } from './settings.ts';
 import { type HeaderEdit, withHidden } from './snippets.ts';
@@ -68,7 +68,11 @@ export function routesOf(host: Host, output: Output): HostRoute[] {
     const message = `${host.name} is not served: ${verification.message}.`;
     for (const ingress of host.ingresses) output.warn(ingress, 'NotServed', message);
     routes = [{ key: 'default', order: '3', http: CLOSED, https: CLOSED }];
-  } else if (entries[0] !== undefined && settingsOf(entries[0].ingress).isPassthrough) {
+  } else if (
+    entries[0] !== undefined &&
+    settingsOf(entries[0].ingress).isPassthrough &&
+    !entries.every(({ path }) => isSolverPath(path))
+  ) {
     routes = passthroughRoutes(host, entries[0], entries, output);
   } else {
     const serverEdits = serverEditsOf(host);
@@ -203,7 +207,8 @@ function entryRoute(host: Host, entry: Entry, entries: readonly Entry[], output:
   const closed = { ...common, http: { ...CLOSED, match }, https: { ...CLOSED, match } };
   if (handling instanceof Refusal) return closed;
   const https = attempt(host, entry, output, () => {
-    if (isPassthrough) throw new Refusal('ssl-passthrough needs the whole host, which an older Ingress uses');
+    if (isPassthrough && !isSolverPath(path))
+      throw new Refusal('ssl-passthrough needs the whole host, which an older Ingress uses');
     return { ...servedRoute({ ...entry, host }, handling, entries, output), match };
   });
   if (https === null) return closed;
@@ -240,6 +245,8 @@ function servedRoute(
   else if (authServer !== null) serverPool = authPool(ingress, authServer.host, authServer, output);
   const filters = allFilters(effective, entry.host.serverEdits, serverPool);
   if (filters.length > OWN_FILTERS_MAX_COUNT) throw new Refusal('its snippets have too many add_header directives');
+  // The solver speaks plain HTTP and checks the Host header, whatever the annotations specify for the site's backend.
+  if (isSolverPath(path)) return { filters, pool: backendPool(ingress, path, {}, output) };
   const rewrites = rewrite !== null && rewrite.target !== textOf(path) && condition.match.pathRegex !== undefined;
   const route = rewrites && !isChallenge ? rewrite.route : handling.route;
   return {
@@ -269,7 +276,8 @@ function poolOnHost({ filter }: AuthServer, entries: readonly Entry[], output: O
 function passthroughRoutes(host: Host, first: Entry, entries: readonly Entry[], output: Output): HostRoute[] {
   const { ingress } = first;
   const { handling } = settingsOf(ingress);
-  const entry = entries.find((other) => other.ingress === ingress && textOf(other.path) === '/') ?? first;
+  const own = entries.filter((other) => other.ingress === ingress && !isSolverPath(other.path));
+  const entry = own.find(({ path }) => textOf(path) === '/') ?? own[0] ?? first;
   const passthrough =
     handling instanceof Refusal
       ? null
@@ -285,7 +293,7 @@ function passthroughRoutes(host: Host, first: Entry, entries: readonly Entry[], 
     // A browser can reuse a decrypted connection of another host. 421 makes it open a new one.
     { key: 'default', order: '3', ingress, http: TO_HTTPS, https: MISDIRECTED },
   ];
-  for (const other of entries.filter((candidate) => candidate.ingress !== ingress)) {
+  for (const other of entries.filter((candidate) => !own.includes(candidate))) {
     const text = textOf(other.path);
     if (ACME_PATH.test(text)) routes.push(entryRoute(host, other, entries, output));
     else {

@@ -5,7 +5,6 @@ import { translateGateways } from '../gateway/index.ts';
 import { SUPPORTED_FEATURES } from '../gateway/supported-features.ts';
 import type { ListenerSpec } from '../gateway/types.ts';
 import { translateIngresses } from '../ingress/index.ts';
-import { translatedHosts } from '../served-hosts.ts';
 import { gatewayApi } from '../testing/gateway.ts';
 import { classManifest, ingressManifest, secretManifest, translateIngressManifests } from '../testing/ingress.ts';
 import { type Manifest, objectsOf } from '../testing/objects.ts';
@@ -179,7 +178,7 @@ describe('an IngressClass', () => {
   test.each([ours, { ...ours, apiGroup: undefined }, { ...ours, kind: 'Settings' }, { ...ours, namespace: undefined }])(
     'closes its ports, but keeps its address and hosts, if %j cannot be used',
     (parameters) => {
-      const served = translatedHosts(translateIngressManifests([site, ...SECRETS]).resources, new Set());
+      const served = translateIngressManifests([site, ...SECRETS]).owners;
       const published = { ...site, status: { loadBalancer: { ingress: [{ ip: '10.0.0.1' }] } } };
       const translation = translateIngresses(objectsOf([classWith(parameters), published]), OPTIONS, served);
       const address = translation.resources.find((it) => it.kind === 'address')!.name;

@@ -3,6 +3,8 @@ import type { Outcome, Resource } from '@flotilla/controlplane/provider';
 import { byCodeUnit } from '@flotilla/controlplane/testing';
 import type { Config } from '@flotilla/shared';
 import { validateConfig } from '@flotilla/shared/schema';
+import type { HostOwners } from '../host-owners.ts';
+import { withStatusOwners } from '../legacy-owners.ts';
 import { type Manifest, objectsOf } from './objects.ts';
 import type { Translation, TranslatorOptions } from '../translator.ts';
 import { translateGateways } from '../gateway/index.ts';
@@ -84,8 +86,14 @@ export interface TranslatedGateways extends Translation {
 /** Adds the class `flotilla`, and the namespaces `infra`, `shop` and `blog` with the Services `a`, `b` and `c`. */
 const translate = (...manifests: Manifest[]): TranslatedGateways => translateWith({}, ...manifests);
 
-function translateWith(options: Partial<TranslatorOptions>, ...manifests: Manifest[]): TranslatedGateways {
-  const translation = translateGateways(objectsOf([CLASS, ...SURROUNDINGS, ...manifests]), { ...OPTIONS, ...options });
+/** Like a new leader, imports from the statuses the hosts that have none of the stored `owners`. */
+function translateWith(
+  { owners = [], ...options }: Partial<TranslatorOptions> & { readonly owners?: HostOwners },
+  ...manifests: Manifest[]
+): TranslatedGateways {
+  const objects = objectsOf([CLASS, ...SURROUNDINGS, ...manifests]);
+  const known = withStatusOwners(owners, objects, OPTIONS.controllerName);
+  const translation = translateGateways(objects, { ...OPTIONS, ...options }, known);
   const requests = translation.resources.filter(({ kind }) => kind === 'address');
   const addresses = Object.fromEntries(requests.map(({ name }, at) => [name, `127.0.0.${at + 1}`]));
   return {

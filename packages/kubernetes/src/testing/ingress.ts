@@ -4,7 +4,7 @@ import { byCodeUnit } from '@flotilla/controlplane/testing';
 import type { Config } from '@flotilla/shared';
 import { validateConfig } from '@flotilla/shared/schema';
 import { type Manifest, objectsOf } from './objects.ts';
-import type { ServedHosts } from '../served-hosts.ts';
+import type { HostOwners } from '../host-owners.ts';
 import type { Translation } from '../translator.ts';
 import { translateIngresses } from '../ingress/index.ts';
 
@@ -70,9 +70,9 @@ export interface TranslatedIngresses extends Translation {
 }
 
 /** Adds the Services `a`, `b` and `auth` of the namespaces `shop` and `blog`, and a class unless there is one. */
-export function translateIngressManifests(manifests: readonly Manifest[], served?: ServedHosts): TranslatedIngresses {
+export function translateIngressManifests(manifests: readonly Manifest[], owners?: HostOwners): TranslatedIngresses {
   const classes = manifests.some(({ kind }) => kind === 'IngressClass') ? [] : [classManifest()];
-  const translation = translateIngresses(objectsOf([...SERVICES, ...classes, ...manifests]), OPTIONS, served);
+  const translation = translateIngresses(objectsOf([...SERVICES, ...classes, ...manifests]), OPTIONS, owners);
   const warnings = translation
     .updates({ addresses: {}, rejected: [] }, '')
     .flatMap(({ object, warnings: list = [] }) =>

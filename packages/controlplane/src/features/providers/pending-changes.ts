@@ -10,8 +10,17 @@ import type { ResourceKey } from './state/resources.ts';
 
 type Kind = ResourceKey['kind'];
 
-/** A kind comes after those that it refers to. A pool has its endpoints before a route sends it traffic. */
-const PUT_ORDER: readonly Kind[] = ['address', 'certificate', 'secret', 'pool', 'endpoints', 'listener', 'route'];
+/** A kind comes after those that it refers to. Before a route exists, its host has an owner and its pool endpoints. */
+const PUT_ORDER: readonly Kind[] = [
+  'host',
+  'address',
+  'certificate',
+  'secret',
+  'pool',
+  'endpoints',
+  'listener',
+  'route',
+];
 export const REMOVAL_ORDER = PUT_ORDER.toReversed();
 /** Other kinds keep their order of arrival, so that a resource that changes often cannot delay the rest. */
 const SORTED_KINDS: readonly Kind[] = ['address', 'route'];

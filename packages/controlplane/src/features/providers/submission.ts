@@ -48,7 +48,7 @@ function sealedContent(sealing: Sealing, { kind, name, value }: Resource): Pick<
 }
 
 function errorsOf({ kind, name, value }: Resource): readonly ErrorDetail[] {
-  if (kind === 'secret') return [];
+  if (kind === 'secret' || kind === 'host') return [];
   if (kind !== 'certificate') return contentErrors(kind, kind === 'route' ? value.route : value);
   const certificate = { ...value, name, certPem: value.certPem ?? '', keyPem: value.keyPem ?? '' };
   const { errors } = checkCertificate(certificate as Parameters<typeof checkCertificate>[0], '', {

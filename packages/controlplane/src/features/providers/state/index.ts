@@ -18,7 +18,7 @@ export { type Problem, providerReportsState } from './reports.ts';
 export type { Endpoint, Resource } from './resources.ts';
 export { claimOwner } from './reviewer.ts';
 
-const key = { kind: oneOf(KINDS_IN_ORDER), name: textField };
+const key = { kind: oneOf(KINDS_IN_ORDER, 'Kind of resource.', { host: 8 }), name: textField };
 const submission = closed({
   ...key,
   object: textField,

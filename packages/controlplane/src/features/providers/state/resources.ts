@@ -38,6 +38,15 @@ export interface AddressRequest {
   readonly forwarding?: NonNullable<AllocationsRow['allocated'][number]['forwarding']>;
 }
 
+/** Records which tenants of a provider may use a host name. It needs feature level 8. */
+interface OwnedHost {
+  /** Where the name is served, such as one Gateway. */
+  readonly scope: string;
+  readonly host: string;
+  /** Each has one of the objects with which it uses the name. */
+  readonly owners: readonly { readonly namespace: string; readonly object: string }[];
+}
+
 export interface ResourceValues {
   readonly address: AddressRequest;
   readonly certificate: Omit<CertificateInput, 'name'>;
@@ -47,11 +56,12 @@ export interface ResourceValues {
   readonly endpoints: readonly Endpoint[];
   readonly listener: Omit<ListenerInput, 'name' | 'routes'>;
   readonly route: ProvidedRoute;
+  readonly host: OwnedHost;
 }
 
 export interface ResourceKey {
   readonly kind: keyof ResourceValues;
-  /** A name as in the configuration. That of a route can be any text. */
+  /** A name as in the configuration. That of a route or a host can be any text. */
   readonly name: string;
 }
 

@@ -31,6 +31,7 @@ const pool = fc.oneof(
 const VALUES = {
   address: fc.constant({ family: 'ipv4' }),
   secret: fc.constantFrom({ value: 'x' }, {}),
+  host: fc.constantFrom({ scope: 'a', host: 'a.test', owners: [] }, {}),
   certificate,
   pool,
   endpoints: fc.array(

@@ -7,6 +7,7 @@ import { clusterLevel } from '../../../state/feature-level.ts';
 import type { State } from '../../../state/state.ts';
 import { byCodeUnit } from '../../../state/table.ts';
 import { reviewEndpoints } from './endpoints.ts';
+import { reviewHost } from './hosts.ts';
 import { reviewItem } from './items.ts';
 import { resourceKey } from './reads.ts';
 import { addressRank, reviewAddress } from './requested-addresses.ts';
@@ -18,7 +19,16 @@ import type { Rejection, SubmissionRow } from './tables.ts';
 type Kind = ResourceKey['kind'];
 
 /** A resource can refer only to the kinds before its own. */
-export const KINDS_IN_ORDER = ['address', 'secret', 'certificate', 'pool', 'endpoints', 'listener', 'route'] as const;
+export const KINDS_IN_ORDER = [
+  'address',
+  'secret',
+  'certificate',
+  'pool',
+  'endpoints',
+  'listener',
+  'route',
+  'host',
+] as const;
 
 const REVIEWERS: Readonly<Record<Kind, Reviewer>> = {
   address: reviewAddress,
@@ -28,6 +38,7 @@ const REVIEWERS: Readonly<Record<Kind, Reviewer>> = {
   endpoints: reviewEndpoints,
   listener: (context, row) => reviewItem(context, row, 'listeners'),
   route: reviewRoute,
+  host: reviewHost,
 };
 
 /** Collects the resources that one command affects. */

@@ -12,6 +12,7 @@ const HAS_SECRETS: Readonly<Record<ResourceKey['kind'], boolean>> = {
   endpoints: false,
   listener: false,
   route: false,
+  host: false,
 };
 
 export function redactSubmission(row: SubmissionRow): SubmissionRow {
