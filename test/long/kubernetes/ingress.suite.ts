@@ -117,6 +117,19 @@ describe('Ingress', () => {
     await waitForResponse('http://unknown.test/', '404');
   });
 
+  it("forwards cert-manager's challenge, and then serves the certificate from a Secret of any type", async () => {
+    const path = '/.well-known/acme-challenge/token';
+    const tls = [{ hosts: ['issued.test'], secretName: 'issued' }];
+    await create(ingress('issued', 'issued.test / Prefix ingress-web', {}, { tls }));
+    await waitForResponse(`http://issued.test${path}`, `308 https://issued.test${path}`);
+    const everyone = { 'whitelist-source-range': '0.0.0.0/0,::/0' };
+    await create(ingress('solver', `issued.test ${path} Exact ingress-web`, everyone));
+    await waitForResponse(`http://issued.test${path}`, `web ${path}`);
+    const { certPem, keyPem } = await authority.issue('issued.test');
+    await create({ ...secretManifest('issued', { 'tls.crt': certPem, 'tls.key': keyPem }, 'default'), type: 'Opaque' });
+    await waitForResponse('https://issued.test/a', 'web /a');
+  });
+
   it('passes a host through on the same port', async () => {
     await waitForResponse('https://vault.test/', 'vault');
   });

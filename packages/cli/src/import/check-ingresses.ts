@@ -1,4 +1,4 @@
-/** Runs `flotilla import --check-ingresses`: lists the Ingresses that would be refused. It connects to nothing. */
+/** Runs `flotilla import --check-ingresses`: previews a migration from ingress-nginx. It connects to nothing. */
 import { checkIngresses } from '@flotilla/node';
 import { errorText, EXIT } from '@flotilla/shared';
 import { readTextFile } from '@flotilla/shared/runtime';
@@ -30,22 +30,21 @@ export async function runIngressCheck(paths: readonly string[], options: CheckOp
     const subject = options.class === undefined ? 'Ingress' : `Ingress of the class ${options.class}`;
     throw new CliError(
       EXIT.usage,
-      `the input has no ${subject}; use kubectl get ingress,ingressclass,service,secret -A -o json`,
+      `the input has no ${subject}; use kubectl get ingress,ingressclass,service,secret,configmap,deploy,ds -A -o json`,
     );
   }
-  const refusedCount = ingresses.filter(({ refusals }) => refusals.length > 0).length;
+  const count = (wanted: string): number => ingresses.filter(({ verdict }) => verdict === wanted).length;
   const lines = [
-    ...ingresses.flatMap(({ name, className, refusals, warnings }) => [
-      `${refusals.length > 0 ? 'refused' : 'ok     '}  ${name} (class ${className})`,
-      ...refusals.map((message) => `         ${message}`),
-      ...warnings.map((message) => `         Warning: ${message}`),
+    ...ingresses.flatMap(({ name, className, verdict, refusals, warnings, unknowns }) => [
+      `${verdict.padEnd(7)}  ${name} (class ${className})`,
+      ...[...refusals, ...warnings, ...unknowns].map((message) => `         ${message}`),
     ]),
     '',
     ...notChecked.map((subject) => `Not checked: ${subject}.`),
-    `${refusedCount} of ${ingresses.length} Ingresses would be refused, in whole or in part.`,
+    `Ingresses: ${['ok', 'differs', 'refused', 'unknown'].map((verdict) => `${count(verdict)} ${verdict}`).join(', ')}.`,
   ];
   show(options.output === 'table' ? lines.join('\n') : renderValue(options.output, result));
-  if (refusedCount > 0) process.exitCode = EXIT.failure;
+  if (count('refused') + count('differs') > 0) process.exitCode = EXIT.failure;
 }
 
 function documentsIn(path: string): unknown[] {

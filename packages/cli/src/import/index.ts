@@ -20,7 +20,7 @@ export function registerImport(program: Command): void {
     .addOption(
       new Option(
         '--check-ingresses',
-        'instead, read Kubernetes objects and list the Ingresses that would be refused',
+        'instead, read Kubernetes objects and list the Ingresses that would be refused or differ',
       ).conflicts(['from', 'root', 'replay']),
     )
     .option('--class <name>', 'with --check-ingresses, check only the Ingresses of this class')
@@ -44,7 +44,7 @@ export function registerImport(program: Command): void {
         'import --check-ingresses --class nginx objects.json',
       )}
 The configuration goes to standard output, and a report on what needs attention to standard error. Nothing is applied.
-Exit codes: 0 ready to review, 1 routes or servers are closed or missing, replayed requests differ, or an Ingress would be refused, 78 the result is invalid.
+Exit codes: 0 ready to review, 1 routes or servers are closed or missing, replayed requests differ, or an Ingress would be refused or differ, 78 the result is invalid.
 `,
     );
 }

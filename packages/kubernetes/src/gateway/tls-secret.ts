@@ -1,4 +1,4 @@
-/** Turns Secrets of type `kubernetes.io/tls` into certificates, for Gateways and Ingresses. */
+/** Turns TLS Secrets into certificates, for Gateways and Ingresses. */
 import { type Resource, resourceName } from '@flotilla/controlplane/provider';
 import { certificateFacts, checkCertificate } from '@flotilla/shared/runtime';
 import { validateCertificate } from '@flotilla/shared/schema';
@@ -28,8 +28,10 @@ const checked = new WeakMap<Secret, TlsSecret>();
 export function tlsSecret(objects: Objects, namespace: string, name: string, user: 'gateway' | 'ingress'): TlsSecret {
   const secret = objects.get<Secret>('Secret', namespace, name);
   const object = `Secret ${namespace}/${name}`;
-  if (secret?.type !== 'kubernetes.io/tls')
-    return { ok: false, reason: `${object} does not exist, or its type is not kubernetes.io/tls` };
+  if (secret === undefined) return { ok: false, reason: `${object} does not exist` };
+  // ingress-nginx reads the keys of a Secret of any type.
+  if (user === 'gateway' && secret.type !== 'kubernetes.io/tls')
+    return { ok: false, reason: `${object} does not have the type kubernetes.io/tls` };
   const result = checked.getOrInsertComputed(secret, () => check(secret, object));
   if (!result.ok) return result;
   return { ...result, resource: { ...result.resource, name: resourceName(user, namespace, name) } };

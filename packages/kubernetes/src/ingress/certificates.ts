@@ -1,7 +1,7 @@
 /** Chooses the certificates of an IngressClass. Each is bound to the hosts of its Ingress, whatever names it contains. */
 import { resourceName } from '@flotilla/controlplane/provider';
 import type { ListenerInput } from '@flotilla/shared';
-import { tlsSecret } from '../gateway/tls-secret.ts';
+import { type TlsSecret, tlsSecret } from '../gateway/tls-secret.ts';
 import { Refusal } from './annotations.ts';
 import { type Alias, ANY_HOST, wildcardOf } from './hosts.ts';
 import type { Output } from './output.ts';
@@ -18,12 +18,21 @@ export interface Certificates {
   readonly secureHosts: ReadonlySet<string>;
 }
 
+type Usable = Extract<TlsSecret, { readonly ok: true }>;
+
+export const covers = (names: readonly string[], host: string): boolean =>
+  names.includes(host) || names.includes(wildcardOf(host));
+
 export function certificatesOf(
   ingressClass: IngressClass,
   hosts: ReadonlyMap<string, readonly Ingress[]>,
   aliases: ReadonlyMap<string, Alias>,
   output: Output,
 ): Certificates {
+  const ofClass = defaultCertificate(ingressClass, output);
+  // As in ingress-nginx, the default certificate replaces one that is for other names.
+  const fitting = (own: Usable, host: string): Usable =>
+    ofClass !== undefined && !covers(own.dnsNames, host) && covers(ofClass.dnsNames, host) ? ofClass : own;
   const byHost = new Map<string, string>();
   const secureHosts = new Set<string>();
   const lacking = new Set<Ingress>();
@@ -33,7 +42,7 @@ export function certificatesOf(
       const { isCanary, isPassthrough, handling, clientAuth } = settingsOf(ingress);
       const certificate = isCanary || isPassthrough || byHost.has(host) ? undefined : choose(ingress, host, output);
       if (certificate !== undefined) secureHosts.add(host);
-      if (typeof certificate === 'string') byHost.set(host, certificate);
+      if (certificate) byHost.set(host, output.add(fitting(certificate, host).resource));
       const isForced = !isPassthrough && !(handling instanceof Refusal) && handling.redirectsToHttps === 'always';
       if (certificate === null || isForced || clientAuth !== null) lacking.add(ingress);
     }
@@ -43,7 +52,7 @@ export function certificatesOf(
     if (certificate !== undefined) byHost.getOrInsert(name, certificate);
     if (secureHosts.has(target)) secureHosts.add(name);
   }
-  const fallback = defaultCertificate(ingressClass, output) ?? byHost.get(ANY_HOST);
+  const fallback = ofClass === undefined ? byHost.get(ANY_HOST) : output.add(ofClass.resource);
   byHost.delete(ANY_HOST);
   // Otherwise these hosts would get the wildcard's certificate, which can belong to another namespace.
   for (const [host] of names)
@@ -63,31 +72,31 @@ function selfSigned({ metadata }: IngressClass, users: ReadonlySet<Ingress>, out
   return output.add({ kind: 'certificate', name, object, value: selfSignedCertificate() });
 }
 
-/** Returns the name of a certificate, null if the host needs the default one, or undefined if it has no TLS. */
-function choose(ingress: Ingress, host: string, output: Output): string | null | undefined {
+/** Returns a certificate, null if the host needs the default one, or undefined if it has no TLS. */
+function choose(ingress: Ingress, host: string, output: Output): Usable | null | undefined {
   const entries = (ingress.spec?.tls ?? []).map(({ hosts, secretName = '' }) => ({
     hosts: hosts?.map((name) => name.toLowerCase()) ?? [],
     secret:
       secretName === '' ? null : tlsSecret(output.objects, ingress.metadata.namespace ?? '', secretName, 'ingress'),
   }));
-  const covers = (names: readonly string[]): boolean => names.includes(host) || names.includes(wildcardOf(host));
   const entry =
     entries.find(({ hosts }) => hosts.includes(host)) ??
-    entries.find(({ hosts, secret }) => covers(hosts) || (secret?.ok === true && covers(secret.dnsNames))) ??
+    entries.find(({ secret }) => secret?.ok === true && covers(secret.dnsNames, host)) ??
+    entries.find(({ hosts }) => covers(hosts, host)) ??
     entries.find(({ hosts }) => hosts.length === 0);
   if (entry === undefined) return undefined;
   const { secret } = entry;
-  if (secret?.ok === true) return output.add(secret.resource);
+  if (secret?.ok === true) return secret;
   if (secret !== null) output.warn(ingress, 'InvalidCertificate', `${host} has no certificate: ${secret.reason}.`);
   return null;
 }
 
-function defaultCertificate(ingressClass: IngressClass, output: Output): string | undefined {
+function defaultCertificate(ingressClass: IngressClass, output: Output): Usable | undefined {
   const reference = ingressClass.metadata.annotations?.[DEFAULT_ANNOTATION];
   if (reference === undefined) return undefined;
   const [namespace = '', name = ''] = reference.split('/');
   const secret = tlsSecret(output.objects, namespace, name, 'ingress');
-  if (secret.ok) return output.add(secret.resource);
+  if (secret.ok) return secret;
   output.warn(ingressClass, 'InvalidCertificate', `${DEFAULT_ANNOTATION} must be NAMESPACE/NAME: ${secret.reason}.`);
   return undefined;
 }

@@ -1,7 +1,13 @@
-/** Reports which Ingresses the translator would refuse, from a list of objects instead of an API server. */
+/** Predicts from a list of objects whether each Ingress would work as it does under ingress-nginx. */
+import { type Resource, resourceName } from '@flotilla/controlplane/provider';
 import { isObject } from '@flotilla/shared';
-import type { Kind, KubernetesObject, Objects } from '../translator.ts';
+import type { KubernetesObject } from '../translator.ts';
+import { namesOf, wildcardOf } from './hosts.ts';
 import { translateIngresses } from './index.ts';
+import { compareWithNginx, nginxFlags } from './migration/nginx.ts';
+import { type Challenge, challengesOf } from './migration/renewal.ts';
+import { differs, type Finding, type Input, lacks, type Site } from './migration/site.ts';
+import { labelOf } from './output.ts';
 import { SNIPPETS_ANNOTATION } from './snippets.ts';
 import type { Ingress, IngressClass } from './types.ts';
 
@@ -25,9 +31,13 @@ export interface IngressCheck {
     /** NAMESPACE/NAME. */
     readonly name: string;
     readonly className: string;
+    readonly verdict: 'ok' | 'refused' | Finding['verdict'];
     /** Why the Ingress, or one of its hosts or paths, would not be served. */
     readonly refusals: readonly string[];
+    /** What would differ from ingress-nginx. */
     readonly warnings: readonly string[];
+    /** What the input lacks for a verdict. */
+    readonly unknowns: readonly string[];
   }[];
   readonly notChecked: readonly string[];
 }
@@ -42,12 +52,13 @@ export function checkIngresses(documents: readonly unknown[], options: CheckOpti
   const defaultClass = given.findLast(
     ({ metadata }) => metadata.annotations?.['ingressclass.kubernetes.io/is-default-class'] === 'true',
   );
-  const ingresses = ((byKind.get('Ingress') ?? []) as (Item & Ingress)[])
-    .map((ingress) => {
-      const named = ingress.spec?.ingressClassName ?? ingress.metadata.annotations?.['kubernetes.io/ingress.class'];
-      const ingressClassName = named ?? defaultClass?.metadata.name ?? NO_CLASS;
-      return { ...ingress, spec: { ...ingress.spec, ingressClassName } };
-    })
+  const withClass = (ingress: Ingress) => {
+    const named = ingress.spec?.ingressClassName ?? ingress.metadata.annotations?.['kubernetes.io/ingress.class'];
+    const ingressClassName = named ?? defaultClass?.metadata.name ?? NO_CLASS;
+    return { ...ingress, kind: 'Ingress', spec: { ...ingress.spec, ingressClassName } };
+  };
+  const ingresses = (byKind.get('Ingress') ?? [])
+    .map(withClass)
     .filter(({ spec }) => spec.ingressClassName === (options.className ?? spec.ingressClassName));
   const classes = [...new Set(ingresses.map(({ spec }) => spec.ingressClassName))].map((name) =>
     ownClass(
@@ -56,29 +67,99 @@ export function checkIngresses(documents: readonly unknown[], options: CheckOpti
       options,
     ),
   );
-  const objects = indexed(byKind.set('Ingress', ingresses).set('IngressClass', classes));
-  const translation = translateIngresses(objects, { controllerName: CONTROLLER, isDefault: false, targets: 'pods' });
-  const updates = translation.updates({ addresses: {}, rejected: [] }, '');
-  const found = new Map(updates.map(({ object, warnings }) => [object, warnings ?? []]));
+  const input = indexed(byKind.set('Ingress', ingresses).set('IngressClass', classes));
+  const { resources, warningsOf } = translate(input);
+  const byOwner = Map.groupBy(resources, ({ object }) => object);
+  const ofClasses = new Map<string, ReturnType<typeof classFacts>>();
+  const sites = ingresses.map((ingress) => {
+    const className = ingress.spec.ingressClassName;
+    const facts = ofClasses.getOrInsertComputed(className, () => classFacts(className, given, input, resources));
+    const site = { ...facts, ingress, className, input, resources: byOwner.get(labelOf(ingress)) ?? [] };
+    const challenges = [...challengesOf(site)].map((it) =>
+      'solver' in it ? { ...it, solver: withClass(it.solver) } : it,
+    );
+    return { ...site, challenges };
+  });
+  const solvers = sites.flatMap(({ challenges }) => challenges.flatMap((it) => ('solver' in it ? [it.solver] : [])));
+  const renewal = translate(indexed(new Map(byKind).set('Ingress', [...ingresses, ...solvers])));
   return {
-    ingresses: ingresses.map((ingress) => {
-      const className = ingress.spec.ingressClassName;
-      const ofClass = found.get(objects.get('IngressClass', undefined, className) as KubernetesObject) ?? [];
-      const all = [...ofClass, ...(found.get(ingress) ?? [])].filter(
-        ({ message }) => !notChecked.some(({ missing }) => missing.test(message)),
-      );
-      const messages = (isRefusal: boolean): string[] =>
-        all.filter(({ reason }) => REFUSALS.has(reason) === isRefusal).map(({ message }) => message);
-      const name = `${ingress.metadata.namespace}/${ingress.metadata.name}`;
-      const refusals = [...classRefusals(className, given), ...messages(true)];
-      return { name, className, refusals, warnings: messages(false) };
+    ingresses: sites.map((site) => {
+      const { ingress, className, flags } = site;
+      const events = [...warningsOf(input.get('IngressClass', undefined, className)), ...warningsOf(ingress)];
+      const refusals = classRefusals(className, given);
+      const findings = [...compareWithNginx(site, flags)];
+      for (const { reason, message } of events) {
+        const lookup = notChecked.find(({ missing }) => missing.test(message));
+        if (lookup !== undefined) findings.push(lacks(`${lookup.kind}s`));
+        else if (REFUSALS.has(reason)) refusals.push(message);
+        else findings.push(differs(message));
+      }
+      for (const it of site.challenges)
+        findings.push(...('solver' in it ? renewalProblems(site, it, renewal.warningsOf(it.solver)) : [it]));
+      if (flags === undefined && !site.isOurs) findings.push(lacks('the Deployment or DaemonSet of ingress-nginx'));
+      return {
+        name: `${ingress.metadata.namespace}/${ingress.metadata.name}`,
+        className,
+        ...summary(refusals, findings),
+      };
     }),
     notChecked: [
       ...notChecked.map(({ kind, subject }) => `${subject}, because the input has no ${kind}`),
       ...(given.length === 0 ? ['the settings of classes, because the input has no IngressClass'] : []),
-      'the ConfigMap of ingress-nginx, which Flotilla does not read',
+      'whether sites rely on HSTS, request buffering or other defaults that differ; see docs/kubernetes/ingress.md',
     ],
   };
+}
+
+function translate(input: Input) {
+  const translation = translateIngresses(input, { controllerName: CONTROLLER, isDefault: false, targets: 'pods' });
+  const updates = translation.updates({ addresses: {}, rejected: [] }, '');
+  const found = new Map(updates.map(({ object, warnings }) => [object, warnings]));
+  const warningsOf = (object: KubernetesObject | undefined) => (object && found.get(object)) ?? [];
+  return { resources: translation.resources, warningsOf };
+}
+
+/** The certificates are read from the translated listener, so they are those that clients would get. */
+function classFacts(name: string, given: readonly IngressClass[], input: Input, resources: readonly Resource[]) {
+  const controller = given.find(({ metadata }) => metadata.name === name)?.spec?.controller;
+  const listener = resourceName('ingress', name, 'https');
+  const tls = resources.filter((it) => it.kind === 'listener').find((it) => it.name === listener)?.value.tls;
+  const secrets = new Map(
+    resources.filter(({ kind }) => kind === 'certificate').map((it) => [it.name, /^Secret (.*)/.exec(it.object)?.[1]]),
+  );
+  const byHost = tls?.certificateByName ?? {};
+  return {
+    isOurs: controller === CONTROLLER,
+    flags: nginxFlags(input, name, controller),
+    boundSecret: (host: string) => secrets.get(byHost[host] ?? byHost[wildcardOf(host)] ?? ''),
+    defaultSecret: secrets.get(tls?.certificates?.[0] ?? ''),
+  };
+}
+
+function renewalProblems(
+  { ingress, className }: Site,
+  { host, issuer, solver }: Challenge,
+  events: readonly { readonly reason: string; readonly message: string }[],
+): Finding[] {
+  const failure = `cert-manager cannot renew the certificate for ${host}`;
+  const used = solver.spec?.ingressClassName;
+  // Another name of the certificate may rightly lead to another class.
+  if (used !== className && namesOf(ingress).some((name) => name === host || name === wildcardOf(host)))
+    return [differs(`${failure}: the solver of the ${issuer} has the class ${used}; change it to ${className}.`)];
+  // cert-manager creates the Service together with the Ingress.
+  return events
+    .filter(({ reason, message }) => REFUSALS.has(reason) && !LOOKUPS.some(({ missing }) => missing.test(message)))
+    .map(({ message }) => differs(`${failure} from the namespace ${solver.metadata.namespace}. ${message}`));
+}
+
+function summary(refusals: readonly string[], findings: readonly Finding[]) {
+  const messages = (wanted: Finding['verdict']): string[] => [
+    ...new Set(findings.filter(({ verdict }) => verdict === wanted).map(({ message }) => message)),
+  ];
+  const lists = { refusals, warnings: messages('differs'), unknowns: messages('unknown') };
+  if (refusals.length > 0) return { verdict: 'refused', ...lists } as const;
+  if (lists.warnings.length > 0) return { verdict: 'differs', ...lists } as const;
+  return { verdict: lists.unknowns.length > 0 ? 'unknown' : 'ok', ...lists } as const;
 }
 
 /** Other controllers can serve an Ingress without an IngressClass, but Flotilla ignores it. */
@@ -95,7 +176,7 @@ function itemsOf(document: unknown): Item[] {
   const { kind, metadata, items } = document;
   if (Array.isArray(items)) return items.flatMap(itemsOf);
   if (typeof kind !== 'string' || !isObject(metadata) || typeof metadata['name'] !== 'string') return [];
-  const namespace = kind === 'IngressClass' ? undefined : (metadata['namespace'] ?? 'default');
+  const namespace = ['IngressClass', 'ClusterIssuer'].includes(kind) ? undefined : (metadata['namespace'] ?? 'default');
   const plain = isObject(document['stringData']) ? Object.entries(document['stringData']) : [];
   const encoded = plain.map(([key, value]) => [key, Buffer.from(String(value)).toString('base64')]);
   const data = { ...(isObject(document['data']) && document['data']), ...Object.fromEntries(encoded) };
@@ -123,14 +204,14 @@ function ownClass(name: string, given: IngressClass | undefined, options: CheckO
   return { kind: 'IngressClass', metadata, spec };
 }
 
-function indexed(byKind: ReadonlyMap<string, readonly Item[]>): Objects {
+function indexed(byKind: ReadonlyMap<string, readonly Item[]>): Input {
   const all = [...byKind.values()].flat();
   const byKey = new Map<string, KubernetesObject>(
     all.map((item) => [`${item.kind} ${item.metadata.namespace} ${item.metadata.name}`, item]),
   );
   return {
-    list: <T>(kind: Kind) => (byKind.get(kind) ?? []) as readonly T[],
-    get: <T>(kind: Kind, namespace: string | undefined, name: string) =>
+    list: <T>(kind: string) => (byKind.get(kind) ?? []) as readonly T[],
+    get: <T>(kind: string, namespace: string | undefined, name: string) =>
       byKey.get(`${kind} ${namespace} ${name}`) as T | undefined,
   };
 }

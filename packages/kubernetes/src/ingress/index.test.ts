@@ -50,7 +50,7 @@ describe('classes', () => {
     expect(statuses([...classes, ...ingresses])).toEqual(Object.fromEntries(names.map((name) => [name, served])));
   });
 
-  test('removes the address from Ingresses that are refused or have moved to another controller', () => {
+  test('gives no address to Ingresses that were always refused or have moved to another controller', () => {
     const moved = { ...ingresses[3]!, status: served };
     const refused = ingress('refused', ['a.test'], { annotations: { 'configuration-snippet': 'deny all;' } });
     expect(statuses([moved, refused])).toEqual({ foreign: { loadBalancer: {} }, refused: { loadBalancer: {} } });

@@ -3,10 +3,12 @@ import type { Outcome } from '@flotilla/controlplane/provider';
 import { canStoreOwners } from '../host-owners.ts';
 import { placeholderRoute } from '../legacy-owners.ts';
 import type { KubernetesObject, ObjectUpdate, Translator } from '../translator.ts';
+import { Refusal } from './annotations.ts';
 import { translateWithSettings } from './class-settings.ts';
 import { namesOf } from './hosts.ts';
 import { labelOf, Output } from './output.ts';
 import { retainHosts, scopeOf } from './owners.ts';
+import { settingsOf } from './settings.ts';
 import type { Ingress, IngressClass } from './types.ts';
 
 const CLASS_ANNOTATION = 'kubernetes.io/ingress.class';
@@ -55,13 +57,14 @@ export const translateIngresses: Translator = (objects, options, owners = []) =>
     ];
     const own = classes.flatMap(({ ingressClass, ingresses, address, servedIngresses, isClosed }): ObjectUpdate[] => {
       const ip = addresses[address];
+      const isPublished = (it: Ingress): boolean => servedIngresses.has(it) || (!isClosed && needsAddress(it, output));
       const warnings = warningsOf(ingressClass, `IngressClass ${ingressClass.metadata.name}`);
       return [
         { kind: 'IngressClass', object: ingressClass, warnings },
         ...ingresses.map((object) => ({
           kind: 'Ingress' as const,
           object,
-          status: { loadBalancer: ip !== undefined && servedIngresses.has(object) ? { ingress: [{ ip }] } : {} },
+          status: { loadBalancer: ip !== undefined && isPublished(object) ? { ingress: [{ ip }] } : {} },
           // The routes that reserve the hosts of a closed class are always rejected.
           warnings: isClosed ? output.warningsOf(object) : warningsOf(object, labelOf(object)),
         })),
@@ -85,6 +88,15 @@ export const translateIngresses: Translator = (objects, options, owners = []) =>
     updates,
   };
 };
+
+/**
+ * Whether an Ingress without a served path gets the address. Without one, external-dns deletes its records, which
+ * outlasts the cause in DNS caches, and Argo CD does not start the next wave, which may have the missing Service.
+ */
+function needsAddress(ingress: Ingress, output: Output): boolean {
+  if (output.warningsOf(ingress).some(({ reason }) => reason === 'HostConflict')) return false;
+  return (ingress.status?.loadBalancer?.ingress ?? []).length > 0 || !(settingsOf(ingress).handling instanceof Refusal);
+}
 
 function oldestFirst<T extends KubernetesObject>(objects: readonly T[]): T[] {
   const keyed = objects.map((object) => {
