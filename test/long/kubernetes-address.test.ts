@@ -13,7 +13,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { parseYaml } from '@flotilla/shared/yaml';
 import { KubernetesServer, renderChart } from '../harness/kubernetes-server.ts';
-import { canMakeNetworks, SLOW_POLL } from '../harness/lan.ts';
+import { canMakeNetworks, run, SLOW_POLL } from '../harness/lan.ts';
 import { listenOn } from '../harness/lan-listener.ts';
 import { REPOSITORY } from '../harness/process.ts';
 import { SteeredCluster } from '../harness/steered-cluster.ts';
@@ -21,6 +21,7 @@ import { SCENARIO_TIMEOUT_MS } from '../harness/scenario-timeout.ts';
 
 const API = '10.77.0.100';
 const [SHOP, BLOG] = ['10.77.0.101', '10.77.0.102'];
+const POD = '10.244.0.1';
 const POD_PORT = 8_080;
 const KUBELET_PORT = 10_250;
 const WAIT = { ...SLOW_POLL, timeoutMs: 30_000 };
@@ -58,12 +59,25 @@ describe.skipIf(!isPossible)('Kubernetes behind a virtual address', () => {
     const settings = { FLOTILLA_KUBECONFIG: kubeconfig, FLOTILLA_KUBERNETES_DEFAULT: '1' };
     cluster = new SteeredCluster([API, SHOP, BLOG], () => settings, ['cp1', 'cp2']);
     resources.defer(() => cluster.remove());
+    const addresses = [{ type: 'InternalIP', address: cluster.lan.machine('cp2').address }];
+    await server.request('POST', '/api/v1/nodes', { metadata: { name: 'cp2' }, status: { addresses } });
+    runOn('cp2', `ip address add ${POD}/32 dev lo`);
+    for (const name of cluster.nodes.keys()) podRoute(name, 'add');
     const pod = createServer((_, response) => response.end('pod'));
     const listener = await listenOn(cluster.lan.machine('cp2'), POD_PORT);
     listener.on('connection', (socket) => pod.emit('connection', socket));
     resources.defer(() => void listener.close());
   });
   afterAll(() => resources.disposeAsync());
+
+  function runOn(machine: string, command: string): void {
+    const [program = '', ...args] = [...cluster.lan.machine(machine).within, ...command.split(' ')];
+    run(program, args);
+  }
+
+  function podRoute(machine: string, action: 'add' | 'delete'): void {
+    runOn(machine, `ip route ${action} ${POD} via ${cluster.lan.machine('cp2').address}`);
+  }
 
   /** Makes the API server reachable on a machine. Returns a function that makes it fail there. */
   async function serveApi(machine: string): Promise<() => void> {
@@ -104,7 +118,7 @@ describe.skipIf(!isPossible)('Kubernetes behind a virtual address', () => {
       metadata: { name, labels: { 'kubernetes.io/service-name': name } },
       addressType: 'IPv4',
       ports: [{ name: '', port: POD_PORT }],
-      endpoints: [{ addresses: [cluster.lan.machine('cp2').address] }],
+      endpoints: [{ addresses: [POD], nodeName: 'cp2' }],
     });
     const address = async () => (await server.get(service)).status.loadBalancer.ingress?.[0].ip as string;
     return waitFor(`the address of ${name}`, address, WAIT);
@@ -159,6 +173,30 @@ describe.skipIf(!isPossible)('Kubernetes behind a virtual address', () => {
     expect(JSON.stringify(document)).not.toContain(SHOP);
   }
 
+  async function waitForNodesWithoutPods(...expected: string[]): Promise<void> {
+    const ids = async (): Promise<string[]> => {
+      const { body } = await cluster.client.call('GET', cluster.api('n1', '/v1/steering'));
+      const { nodes = [] } = (body ?? {}) as { nodes?: { id: string; reasons: string[] }[] };
+      return nodes.filter(({ reasons }) => reasons.join().includes('reaches no pods')).map(({ id }) => id);
+    };
+    await expect.poll(ids, { interval: WAIT.everyMs, timeout: WAIT.timeoutMs }).toEqual(expected);
+  }
+
+  /** The address leaves a machine without a route to the pod, even if a policy drops the probes of the closed port. */
+  async function losePodNetwork(): Promise<void> {
+    runOn(
+      'cp2',
+      `nft table ip policy { chain in { type filter hook input priority 0 ; ip daddr ${POD} tcp dport 9 drop ; } ; }`,
+    );
+    const holder = await cluster.holder(SHOP);
+    podRoute(holder, 'delete');
+    await waitForNodesWithoutPods(holder);
+    await waitFor('another holder', () => cluster.watch.holders(SHOP).some((other) => other !== holder), WAIT);
+    await expectServed(SHOP);
+    podRoute(holder, 'add');
+    await waitForNodesWithoutPods();
+  }
+
   /** Both addresses move, and new Services are served afterwards. */
   async function killHolders(): Promise<void> {
     for (const ip of [SHOP, API]) {
@@ -167,7 +205,13 @@ describe.skipIf(!isPossible)('Kubernetes behind a virtual address', () => {
       cluster.lan.powerOff(holder);
       await waitFor('another holder', () => cluster.watch.holders(ip).some((other) => other !== holder), WAIT);
       await expectServed(SHOP);
-      if (ip === SHOP) cluster.node(holder).start();
+      if (ip !== SHOP) continue;
+      // After a reboot, the node runs before the network plug-in.
+      podRoute(holder, 'delete');
+      cluster.node(holder).start();
+      await waitForNodesWithoutPods(holder);
+      expect(cluster.watch.holders(SHOP)).not.toContain(holder);
+      podRoute(holder, 'add');
     }
     expect(await createService('blog')).toBe(BLOG);
     await expectServed(BLOG);
@@ -178,6 +222,7 @@ describe.skipIf(!isPossible)('Kubernetes behind a virtual address', () => {
   }, async () => {
     await balanceApiServers();
     await serveService();
+    await losePodNetwork();
     await killHolders();
   });
 });

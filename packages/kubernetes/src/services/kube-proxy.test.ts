@@ -59,6 +59,15 @@ function translate(manifests: readonly Manifest[], options = {}) {
   };
 }
 
+it('avoids a Node whose network is unavailable, unless no other is left', () => {
+  const status = { conditions: [{ type: 'NetworkUnavailable', status: 'True' }] };
+  const manifests = [service('web'), { kind: 'Node', metadata: { name: 'booting' }, status }];
+  const nodesWith = (others: typeof MEMBERS) =>
+    translate(manifests, { membership: { level: 7, nodes: [...others, { id: 'booting', hosts: [] }] } }).forwardings[0]
+      ?.nodes;
+  expect([nodesWith(MEMBERS), nodesWith([])]).toEqual([['a', 'b-lan'], ['booting']]);
+});
+
 it('requests only addresses, on the nodes that run on a Node, with the source ranges of each family', () => {
   const ports = [{ port: 22 }, { port: 53, protocol: 'UDP' }];
   const spec = { ports, ipFamilies: ['IPv4', 'IPv6'], loadBalancerSourceRanges: [' 10.0.0.0/8'] };

@@ -59,8 +59,17 @@ export class KubeProxyPlan {
       else this.#warn(service, 'NoEligibleNode', this.#noNodeMessage(own.length > 0));
     }
     if (services.length === address.services.length) nodes ??= [];
+    // Flotilla does not probe the pods behind kube-proxy, so the report of the network plug-in decides.
+    const connected = nodes?.filter((id) => this.#hasPodNetwork(id)) ?? [];
+    if (connected.length > 0) nodes = connected;
     const ports = services.flatMap((service) => this.#portsOf(service, family, nodes ?? []));
     this.forwardings.set(address, { ports, ...(nodes && { nodes }) });
+  }
+
+  #hasPodNetwork(id: string): boolean {
+    const conditions =
+      this.#objects.get<Node>('Node', undefined, this.#machines.get(id) ?? '')?.status?.conditions ?? [];
+    return !conditions.some(({ type, status }) => type === 'NetworkUnavailable' && status === 'True');
   }
 
   /** `nodes` are those that may hold the address. */

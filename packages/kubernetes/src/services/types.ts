@@ -61,5 +61,8 @@ export interface EndpointSlice extends KubernetesObject {
 
 export interface Node extends KubernetesObject {
   readonly spec?: { readonly taints?: readonly { readonly key: string }[] };
-  readonly status?: { readonly addresses?: readonly { readonly type: string; readonly address: string }[] };
+  readonly status?: {
+    readonly addresses?: readonly { readonly type: string; readonly address: string }[];
+    readonly conditions?: readonly { readonly type: string; readonly status: string }[];
+  };
 }

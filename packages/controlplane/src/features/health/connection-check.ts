@@ -21,7 +21,7 @@ export const TCP_CHECK: Omit<HealthSpec, 'intervalMs' | 'timeoutMs'> = {
 /** Connects once, and calls `done` within the timeout. */
 export function probeConnection(
   { host, port, timeoutMs }: { readonly host: string; readonly port: number; readonly timeoutMs: number },
-  done: (result: ProbeResult) => void,
+  done: (result: ProbeResult, errorCode?: string) => void,
 ): void {
   const health = { ...TCP_CHECK, intervalMs: timeoutMs, timeoutMs };
   const plain = { http2: false, proxyProtocol: 'none', tls: null, secret: () => undefined } as const;

@@ -6,7 +6,8 @@ import { STEERING_SETTLED_MS } from '../../limits.ts';
 import { clusterLevel } from '../../state-machine/index.ts';
 import { activeSteering } from '../configuration/state/index.ts';
 import { agentFacts, unknownFacts } from './agent-report.ts';
-import type { SteeringAgentRow } from './state/tables.ts';
+import { POD_REACH_LEVEL } from './state/pod-reachability.ts';
+import type { PodReach, SteeringAgentRow } from './state/tables.ts';
 
 /** A test instance with a port offset must not take the addresses of the real node: clients would find no listener on them. */
 const PORT_OFFSET_REASON =
@@ -18,6 +19,7 @@ export interface AgentReporterOptions {
   /** The latest status of the agent, or null if it has not reported yet. */
   readonly status: () => SteeringReport | null;
   readonly isLeaving: () => boolean;
+  readonly pods: () => PodReach | undefined;
   readonly hasPortOffset: boolean;
   readonly log: Logger;
 }
@@ -61,6 +63,8 @@ export class AgentReporter {
       return isPreviousRun ? { session, sinceMs: 0, ...unknownFacts(row) } : null;
     }
     const reasons = hasPortOffset && activeSteering(host.state).addresses.length > 0 ? [PORT_OFFSET_REASON] : [];
-    return { session, sinceMs: 0, ...agentFacts(status, isLeaving(), reasons, clusterLevel(host.state)) };
+    const level = clusterLevel(host.state);
+    const pods = level >= POD_REACH_LEVEL ? this.#options.pods() : undefined;
+    return { session, sinceMs: 0, ...agentFacts(status, isLeaving(), reasons, level), ...(pods && { pods }) };
   }
 }

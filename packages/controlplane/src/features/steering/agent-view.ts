@@ -5,7 +5,13 @@ import type { ReadonlyState } from '../../state-machine/index.ts';
 import { isStalled } from '../../state/members.ts';
 import { activeSteering, mayHold } from '../configuration/state/index.ts';
 import { isIsolated } from '../health/state/index.ts';
-import { addressLease, eligibleAddresses, foreignHolder, planAddresses } from './state/address-plan.ts';
+import {
+  addressLease,
+  announcedWithPods,
+  eligibleAddresses,
+  foreignHolder,
+  planAddresses,
+} from './state/address-plan.ts';
 
 /**
  * The renewal status of a lease that this node holds.
@@ -22,6 +28,8 @@ export interface LocalNode {
   readonly session: string;
   /** Whether the node should receive traffic. */
   readonly ready: boolean;
+  /** Whether the node reaches no pods, and has a quorum from which to learn whether others do. */
+  readonly lacksPods?: boolean;
   /** Whether the node is shutting down gracefully, or was removed from the cluster. */
   readonly leaving: boolean;
   /** Whether the shutdown has reached the point at which the node accepts no new connections. */
@@ -46,13 +54,15 @@ export function steeredAddresses(state: ReadonlyState, node: LocalNode): Steered
   const { takeWithoutQuorum } = activeSteering(state);
   const plan = planAddresses(state);
   const anycast = anycastTask(state, node);
+  const leftToOthers = node.lacksPods === true ? announcedWithPods(state, nodeId) : new Set();
   let eligible: ReadonlySet<string> | undefined;
   const isEligible = (name: string): boolean => (eligible ??= eligibleAddresses(state, nodeId)).has(name);
   return activeSteering(state).addresses.map(({ name, address, mode, interface: device }) => {
     const common = { name, address, mode, interface: device, formerLink: null, isOrphan: false };
     const isAllowed = mayHold(state, nodeId, name);
     // A graceful withdrawal could outlast the pod that this machine forwards to.
-    if (mode === 'anycast') return { ...common, task: isAllowed ? anycast : 'none', token: 0 };
+    if (mode === 'anycast')
+      return { ...common, task: isAllowed && !leftToOthers.has(name) ? anycast : 'none', token: 0 };
     const lease = state.leases.get(addressLease(address));
     const status = lease === undefined ? undefined : leaseStatuses?.get(lease.token);
     const orphan = { ...common, task: 'hold', token: ORPHAN_TOKEN, isOrphan: true } as const;

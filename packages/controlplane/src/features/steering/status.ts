@@ -8,8 +8,11 @@ import type { PreviousHolder } from '../locks/state/index.ts';
 import { rangeUsage } from '../providers/state/index.ts';
 import { NO_OVERLAY } from './dns/endpoints.ts';
 import { dnsNames } from './dns/name-status.ts';
-import { addressLease, foreignHolder, planAddresses } from './state/address-plan.ts';
+import { addressLease, announcedWithPods, foreignHolder, planAddresses } from './state/address-plan.ts';
 import type { SteeringAgentRow } from './state/tables.ts';
+
+const NO_PODS_REASON =
+  'reaches no pods, so nodes that do get their addresses. Check the network plug-in on its machine';
 
 export type SteeringStatus = Omit<ApiResponse<'GET /v1/steering'>, 'sessions'>;
 
@@ -44,7 +47,9 @@ export function steeringStatus(state: ReadonlyState, overlay = NO_OVERLAY): Stee
 }
 
 /** Shows the BGP sessions of an unresponsive node as down, because its last report is stale. */
-function agentView(state: ReadonlyState, id: string, { can, reasons, bgp = [] }: SteeringAgentRow): SteeringNode {
+function agentView(state: ReadonlyState, id: string, row: SteeringAgentRow): SteeringNode {
+  const { can, pods, bgp = [] } = row;
+  const reasons = pods === 'unreached' ? [...row.reasons, NO_PODS_REASON] : row.reasons;
   const { alive = false, aliveSinceMs: since = 0 } = state.members.get(id) ?? {};
   const down = { established: false, since, reason: 'the node does not respond' };
   if (alive) return { id, can, reasons, bgp };
@@ -57,6 +62,7 @@ function previousHolderOf(state: ReadonlyState, former: PreviousHolder | undefin
 
 function anycastView(state: ReadonlyState, item: Pick<AddressPlacement, 'name' | 'address'>): AddressPlacement {
   const holders = state.steerers.sortedKeys().filter((id) => {
+    if (state.steerers.get(id)?.pods === 'unreached' && announcedWithPods(state, id).has(item.name)) return false;
     const member = state.members.get(id);
     const can = state.steerers.get(id)?.can.includes(item.name) === true && mayHold(state, id, item.name);
     return can && member?.ready === true && member.alive && !state.drains.has(id);

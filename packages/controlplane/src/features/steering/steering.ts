@@ -48,6 +48,7 @@ import { monotonicMs } from './keep-alive/link.ts';
 import { kernelServices } from './kernel-services.ts';
 import { MovedAddresses } from './moved-addresses.ts';
 import { OrphanTimer } from './orphan-timer.ts';
+import { PodNetwork } from './pod-network.ts';
 import { PortFeed } from './port-feed.ts';
 import { type Renewable, Renewals } from './renewals.ts';
 import type { SteeringOptions } from './steering-options.ts';
@@ -67,6 +68,7 @@ export class Steering {
   readonly portFeed: PortFeed;
   readonly #unserved = new UnservedAddresses();
   readonly #moved = new MovedAddresses();
+  readonly #pods = new PodNetwork();
   readonly #renewals: Renewals;
   #port: SteeringPort | null = null;
   #status: SteeringReport | null = null;
@@ -96,6 +98,7 @@ export class Steering {
       session: this.session,
       status: () => this.#status && this.#unserved.amend(this.#status),
       isLeaving: () => this.#leaving,
+      pods: () => this.#pods.reach,
       hasPortOffset: this.#hasPortOffset,
       log: options.log,
     });
@@ -174,6 +177,7 @@ export class Steering {
     this.#services = isServing ? kernelServices(host.state, publisher.overlay, publisher.withheld) : [];
     this.#watchHolders(this.#services.length > 0 && !host.isRemoved);
     this.#unserved.update(host.state, this.#options);
+    if (host.state.allocations.size > 0) void this.#pods.check(host.state);
     this.portFeed.update(this.#port, host.state);
     const view = this.#view();
     const text = JSON.stringify(view);
@@ -305,7 +309,8 @@ export class Steering {
     const takesOrphans = !leaving && this.#orphanTimer.isDue(host) && handover === undefined;
     const own = { nodeId: host.nodeId, session: this.session, returned: this.#released, isDelayed, handover };
     const shutdown = { leaving, areListenersClosing: this.#areListenersClosing };
-    return { ...own, ...shutdown, ready: ready(), takesOrphans, leaseStatuses: this.#renewals.statuses };
+    const lacksPods = this.#pods.reach === 'unreached' && host.status().quorum;
+    return { ...own, ...shutdown, ready: ready(), lacksPods, takesOrphans, leaseStatuses: this.#renewals.statuses };
   }
 
   #view(): SteeringView {

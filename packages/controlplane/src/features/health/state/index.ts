@@ -18,7 +18,7 @@ import { dropReplaced, rebuildHealth, reviewVoters } from './voting.ts';
 
 export { isReturningMaster } from './admission.ts';
 export { backendFacts, routedVerdict } from './backend-facts.ts';
-export { reviewOutages } from './machines.ts';
+export { machineAddress, machineOf, reviewOutages } from './machines.ts';
 export { dropObservations, forgetObserver, recordHeartbeat } from './observations.ts';
 export { observersOf } from './observer-sets.ts';
 export { isIsolated } from './reads.ts';

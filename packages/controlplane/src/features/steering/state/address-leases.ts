@@ -23,7 +23,7 @@ import type { AgentLeaveCommand, AgentReportCommand } from './commands.ts';
  */
 export function applyAgentReport(context: Context, command: AgentReportCommand): CommandResult {
   const { state, timeMs } = context;
-  const { id, session, can, reasons, secretHash, foreign, bgp, unreachable, drained } = command;
+  const { id, session, can, reasons, secretHash, foreign, bgp, unreachable, drained, pods } = command;
   if (!state.members.has(id)) return refuse(context, 'NOT_FOUND', `there is no member ${id}`);
   const before = state.steerers.get(id);
   const sinceMs = before?.session === session ? before.sinceMs : timeMs;
@@ -36,7 +36,7 @@ export function applyAgentReport(context: Context, command: AgentReportCommand):
     ...(unreachable && { unreachable }),
     ...(drained && { drained }),
   };
-  state.steerers.set(id, { ...row, ...(foreign && { foreign }), ...(bgp && { bgp }) });
+  state.steerers.set(id, { ...row, ...(foreign && { foreign }), ...(bgp && { bgp }), ...(pods && { pods }) });
   recordBgpChanges(context, command, before?.bgp ?? []);
   notifyLease(context.changes, '');
   reviewAddresses(context);

@@ -13,6 +13,7 @@ import { activeSteering, mayHold } from '../../configuration/state/index.ts';
 import { isIsolated, lostPoolCount } from '../../health/state/index.ts';
 import type { LeaseRow } from '../../locks/state/index.ts';
 import { limitToAnnouncers } from './bgp-reachability.ts';
+import { limitToPodNetwork, servedWithPods } from './pod-reachability.ts';
 
 export type Plan = ReadonlyMap<string, string | null>;
 
@@ -57,7 +58,7 @@ export function planAddresses(state: ReadonlyState): Plan {
   const addresses = singleAddresses(state);
   const plan = new Map<string, string | null>();
   if (addresses.length === 0) return plan;
-  const nodes = limitToAnnouncers(state, candidates(state));
+  const nodes = fittest(state);
   const free: VirtualAddress[] = [];
   for (const vip of addresses) {
     if (foreignHolder(state, vip.name) !== null) {
@@ -91,7 +92,8 @@ export function planAddresses(state: ReadonlyState): Plan {
 export function earlyTakeoverNode(state: ReadonlyState, { name, address, prefer }: VirtualAddress): string | null {
   if (foreignHolder(state, name) !== null) return null;
   const { holder, keepAlive } = state.leases.get(addressLease(address)) ?? {};
-  const capable = candidates(state).flatMap(({ id, can }) => (id !== holder && can.has(name) ? [id] : []));
+  const others = candidates(state).filter(({ id }) => id !== holder);
+  const capable = limitToPodNetwork(state, others).flatMap(({ id, can }) => (can.has(name) ? [id] : []));
   const voters = capable.filter((id) => keepAlive?.voters.includes(state.members.get(id)?.replica ?? '') === true);
   const best = voters.length > 0 && clusterLevel(state) >= 7 ? voters : capable;
   return prefer.find((id) => best.includes(id)) ?? best[0] ?? null;
@@ -99,7 +101,20 @@ export function earlyTakeoverNode(state: ReadonlyState, { name, address, prefer 
 
 /** Returns the names of the addresses for which the node is as fit as any other, apart from preference and balance. */
 export function eligibleAddresses(state: ReadonlyState, id: string): ReadonlySet<string> {
-  return limitToAnnouncers(state, candidates(state)).find((node) => node.id === id)?.can ?? new Set();
+  return fittest(state).find((node) => node.id === id)?.can ?? new Set();
+}
+
+/** Returns the addresses that a node which reaches no pods need not announce, because a better node does. */
+export function announcedWithPods(state: ReadonlyState, without: string): ReadonlySet<string> {
+  const announces = (id: string): boolean =>
+    activeSteering(state).bgp === null || state.steerers.get(id)?.bgp?.some(({ established }) => established) === true;
+  const others = readyNodes(state).filter(({ id }) => id !== without && announces(id));
+  return servedWithPods(state, others);
+}
+
+/** BGP comes first, because a node without a session would get no traffic for its pods. */
+function fittest(state: ReadonlyState): Candidate[] {
+  return limitToPodNetwork(state, limitToAnnouncers(state, candidates(state)));
 }
 
 interface Candidate {

@@ -7,6 +7,8 @@ export interface SerialRow {
   readonly value: number;
 }
 
+export type PodReach = 'reached' | 'unreached';
+
 /** The latest report of a node's steering agent. */
 export interface SteeringAgentRow {
   readonly session: string;
@@ -26,6 +28,8 @@ export interface SteeringAgentRow {
   readonly drained?: readonly string[];
   /** The node's BGP sessions. Omitted if it has no neighbors. */
   readonly bgp?: readonly BgpSession[];
+  /** Whether pods respond to the node. Omitted if there are none, or in doubt. */
+  readonly pods?: PodReach;
 }
 
 export interface SteeringTables {

@@ -1,0 +1,120 @@
+/**
+ * Checks whether this node reaches the pods. They have no health checks here, and after a reboot the node runs before
+ * the network plug-in has restored the routes to them. `state/pod-reachability.ts` compares the results of the nodes.
+ */
+import { networkInterfaces } from 'node:os';
+import { parseAddress } from '@flotilla/shared/schema';
+import type { ReadonlyState } from '../../state-machine/index.ts';
+import { probeConnection } from '../health/index.ts';
+import { machineAddress, machineOf } from '../health/state/index.ts';
+import type { PodReach } from './state/tables.ts';
+
+const INTERVAL_MS = 1_000;
+const TIMEOUT_MS = 500;
+const SAMPLE_COUNT = 8;
+/**
+ * A result is withdrawn at once, but its opposite needs this many rounds. If the pods themselves fail or return, the
+ * nodes therefore do not contradict each other, although they notice it at different times.
+ */
+const CERTAIN_ROUNDS_COUNT = 4;
+/** The pod's kernel refuses connections to the discard port, so the application sees nothing. */
+const CLOSED_PORT = 9;
+
+interface Pod {
+  readonly key: string;
+  readonly host: string;
+  readonly port: number;
+  readonly machine: string;
+  readonly isLocal: boolean;
+}
+
+export class PodNetwork {
+  /** The number of consecutive rounds that passed, or if negative, that failed. It is 0 while there are no pods. */
+  #streak = 0;
+  /** While this pod responds, no other is probed. */
+  #responder: Pod | undefined;
+  /** True if pods respond only on their own ports, as under a NetworkPolicy. */
+  #isFiltered = false;
+  #isRunning = false;
+  #dueMs = 0;
+
+  /** Undefined if there are no pods, or if the result has just changed. */
+  get reach(): PodReach | undefined {
+    if (Math.abs(this.#streak) < CERTAIN_ROUNDS_COUNT) return undefined;
+    return this.#streak > 0 ? 'reached' : 'unreached';
+  }
+
+  /** Runs a round if one is due. */
+  async check(state: ReadonlyState, nowMs = performance.now()): Promise<void> {
+    if (this.#isRunning || nowMs < this.#dueMs) return;
+    this.#dueMs = nowMs + INTERVAL_MS;
+    this.#isRunning = true;
+    try {
+      const passed = await this.#round(state);
+      if (passed === undefined) this.#streak = 0;
+      else this.#streak = passed ? Math.max(this.#streak, 0) + 1 : Math.min(this.#streak, 0) - 1;
+    } finally {
+      this.#isRunning = false;
+    }
+  }
+
+  async #round(state: ReadonlyState): Promise<boolean | undefined> {
+    const last = this.#responder;
+    if (last?.isLocal === false && state.backends.has(last.key) && (await knock(last.host)) === 'response') return true;
+    const pods = samplePods(state);
+    if (pods.length === 0) return undefined;
+    // A node that has just started must prove that it reaches the pods.
+    if (this.#streak === 0) this.#streak = -CERTAIN_ROUNDS_COUNT;
+    const results = await Promise.all(pods.map(({ host }) => knock(host)));
+    this.#responder = pods[results.indexOf('response')];
+    if (this.#responder !== undefined || results.every((result) => result === 'no-route')) {
+      this.#isFiltered = false;
+      return this.#responder !== undefined;
+    }
+    // A success is not repeated, because some servers block a client that keeps connecting without a login.
+    this.#isFiltered ||= (await Promise.all(pods.map(({ host, port }) => knock(host, port)))).includes('response');
+    return this.#isFiltered;
+  }
+}
+
+function knock(host: string, port = CLOSED_PORT): Promise<'response' | 'no-route' | 'failure'> {
+  return new Promise((resolve) =>
+    probeConnection({ host, port, timeoutMs: TIMEOUT_MS }, ({ ok }, code) => {
+      if (ok || code === 'ECONNREFUSED' || code === 'ECONNRESET') resolve('response');
+      else resolve(code === 'ENETUNREACH' ? 'no-route' : 'failure');
+    }),
+  );
+}
+
+/** Draws one pod each from several machines. Local pods need no routes, so they count only if there are no others. */
+function samplePods(state: ReadonlyState): Pod[] {
+  const pods: Pod[] = [];
+  const hosts = new Map<string, string | undefined>();
+  let ownIps: ReadonlySet<string | undefined> | undefined;
+  for (const [key, { config }] of state.backends.entries()) {
+    const machine = machineOf(state, key);
+    if (machine === undefined || config.state !== 'enabled' || state.machines.get(machine)?.verdict === 'down')
+      continue;
+    const address = parseAddress(config.address);
+    const machineHost = hosts.getOrInsertComputed(machine, () => parseAddress(machineAddress(machine))?.host);
+    // Node ports and pods in the host's network respond without the pod network.
+    if (address === null || address.host === machineHost) continue;
+    ownIps ??= localIps();
+    pods.push({ key, ...address, machine, isLocal: ownIps.has(machineHost) });
+  }
+  const remote = pods.filter(({ isLocal }) => !isLocal);
+  const groups = [...Map.groupBy(remote.length > 0 ? remote : pods, ({ machine }) => machine).values()];
+  return Array.from({ length: SAMPLE_COUNT }, () => draw(draw(groups).flat())).flat();
+}
+
+/** Removes a random item, if there is one. */
+const draw = <T>(items: T[]): T[] => items.splice(Math.floor(Math.random() * items.length), 1);
+
+function localIps(): Set<string> {
+  try {
+    return new Set(Object.values(networkInterfaces()).flatMap((items = []) => items.map(({ address }) => address)));
+  } catch {
+    // The listing fails without a free file descriptor. All pods then count as remote for one round.
+    return new Set();
+  }
+}
