@@ -18,12 +18,12 @@ export class KubernetesProvider implements Provider {
   readonly #settings: KubernetesSettings;
   readonly #log: Logger;
   readonly #state: () => ReadonlyState;
-  readonly #membership: () => Membership;
+  readonly #membership: (previous?: Membership) => Membership;
   #current: { readonly worker: Worker; sequence: number } | null = null;
 
   constructor(settings: KubernetesSettings, log: Logger, state: () => ReadonlyState, level: () => number) {
     this.#state = state;
-    this.#membership = () => membershipOf(state(), level());
+    this.#membership = (previous) => membershipOf(state(), level(), previous);
     this.#settings = settings;
     this.#log = log;
   }
@@ -51,7 +51,7 @@ export class KubernetesProvider implements Provider {
     this.#current = current;
     const timer = setInterval(() => {
       const previous = membership;
-      membership = this.#membership();
+      membership = this.#membership(previous);
       if (!isDeepStrictEqual(previous, membership)) worker.postMessage(membership);
     }, MEMBERSHIP_CHECK_MS);
     try {

@@ -132,9 +132,9 @@ function hashSource(on: string): HashSource {
 
 function affinitySpec(affinity: PoolConfig['affinity']): AffinitySpec | null {
   if (affinity === null) return null;
-  const { type, ttlMs, strict, cookie } = affinity;
+  const { type, ttlMs, strict, cookie, scopes } = affinity;
   const name = type === 'source-ip' ? '' : affinity.name === '' ? AFFINITY_COOKIE : affinity.name;
-  return { type, name, ttlMs, strict, cookie };
+  return { type, name, ttlMs, strict, cookie, ...(scopes && { scopes }) };
 }
 
 function backendSpec(state: ReadonlyState, pool: string, id: string): BackendSpec | undefined {

@@ -148,12 +148,12 @@ export class Affinity {
   }
 
   /** Returns an unexpired cookie of this pool, preferably one whose backend can serve it. */
-  #liveCookie(pool: Pool, { name }: AffinitySpec, { pick, affinityKey }: Client): CookieContent | null {
+  #liveCookie(pool: Pool, { name, scopes }: AffinitySpec, { pick, affinityKey }: Client): CookieContent | null {
     if (affinityKey === '') return null;
     const scope = { key: affinityKey, pool: pool.spec.name };
     let found: CookieContent | null = null;
     findCookieKey(pick.header('cookie'), name, (value) => {
-      const content = this.#cookies.read(scope, value);
+      const content = this.#cookies.read(scope, value, scopes);
       if (content === null || content.expiresMs <= this.#clock.logNowMs()) return false;
       const backend = pool.backend(content.backendId);
       const serves = backend !== null && pool.servesPinned(backend);
@@ -190,7 +190,7 @@ export class Affinity {
     const { pick, isSecure, affinityKey } = request;
     // Without a signing key, clients could forge cookies and choose their backend, so disable stickiness.
     if (affinityKey === '') return { backend: pool.pick(pick), setCookie: '' };
-    const scope = { key: affinityKey, pool: pool.spec.name };
+    const scope = { key: affinityKey, pool: affinity.scopes?.[0] ?? pool.spec.name };
     const logNowMs = this.#clock.logNowMs();
     const content = this.#liveCookie(pool, affinity, request);
     const pinned = content === null ? null : pool.backend(content.backendId);

@@ -3,7 +3,7 @@
  * it locally. A forged or expired cookie, or one from another cluster, is ignored.
  *
  * Format: `<backend id>.<expiry in seconds, base 36>.<HMAC-SHA-256, 128 bits, base64url>`. The signature also covers
- * the pool name.
+ * the pool name, or a scope that several pools share.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { AffinitySpec } from '@flotilla/shared';
@@ -89,19 +89,24 @@ export class CookieReader {
   #key = '';
   readonly #verified = new Map<string, { readonly pool: string; readonly content: CookieContent }>();
 
-  read(scope: CookieScope, value: string): CookieContent | null {
+  /** `shared` has further names for which the cookie may be signed. */
+  read(scope: CookieScope, value: string, shared?: readonly string[]): CookieContent | null {
     if (scope.key !== this.#key) {
       this.#verified.clear();
       this.#key = scope.key;
     }
     const cached = this.#verified.get(value);
-    // A signature is valid for only one pool, so the other pools of a split need no HMAC either.
-    if (cached !== undefined) return cached.pool === scope.pool ? cached.content : null;
-    const content = decodeCookie(scope, value);
-    // Cache only valid cookies, so that a flood of forged ones cannot evict them.
-    if (content === null) return null;
-    if (this.#verified.size >= VERIFIED_MAX_COUNT) this.#verified.clear();
-    this.#verified.set(value, { pool: scope.pool, content });
-    return content;
+    // A signature is valid for only one name, so the other pools of a split need no HMAC either.
+    if (cached !== undefined)
+      return cached.pool === scope.pool || shared?.includes(cached.pool) ? cached.content : null;
+    for (const pool of [...(shared ?? []), scope.pool]) {
+      const content = decodeCookie({ key: scope.key, pool }, value);
+      // Cache only valid cookies, so that a flood of forged ones cannot evict them.
+      if (content === null) continue;
+      if (this.#verified.size >= VERIFIED_MAX_COUNT) this.#verified.clear();
+      this.#verified.set(value, { pool, content });
+      return content;
+    }
+    return null;
   }
 }

@@ -2,6 +2,7 @@
 import { type Resource, resourceName, type ResourceValues } from '@flotilla/controlplane/provider';
 import type { HostOwner } from '../host-owners.ts';
 import { type PoolRequest, servicePool } from '../services/backend.ts';
+import { withSessionScopes } from '../services/sessions.ts';
 import type { EndpointSource, KubernetesObject, Objects, TranslatorOptions } from '../translator.ts';
 import { Refusal } from './annotations.ts';
 
@@ -33,7 +34,9 @@ export class Output {
   ): string {
     const key = JSON.stringify(settings);
     const variant = this.#variants.getOrInsertComputed(key, () => `ingress-${resourceName(key).split('-').at(-1)}`);
-    const result = servicePool(this.objects, this.#options, { ...request, variant, settings });
+    // The scopes are not part of the name, for which earlier releases have signed cookies.
+    const scoped = withSessionScopes(this.objects, this.#options, request, settings);
+    const result = servicePool(this.objects, this.#options, { ...request, variant, settings: scoped });
     if (!result.ok) throw new Refusal(result.message.replace(/\.$/, ''));
     this.endpointSources.set(result.pool.name, result.endpointSource);
     return this.add(result.pool);

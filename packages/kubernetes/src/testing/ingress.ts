@@ -5,7 +5,7 @@ import type { Config } from '@flotilla/shared';
 import { validateConfig } from '@flotilla/shared/schema';
 import { type Manifest, objectsOf } from './objects.ts';
 import type { HostOwners } from '../host-owners.ts';
-import type { Translation } from '../translator.ts';
+import type { Translation, TranslatorOptions } from '../translator.ts';
 import { translateIngresses } from '../ingress/index.ts';
 
 export type { Manifest } from './objects.ts';
@@ -70,9 +70,17 @@ export interface TranslatedIngresses extends Translation {
 }
 
 /** Adds the Services `a`, `b` and `auth` of the namespaces `shop` and `blog`, and a class unless there is one. */
-export function translateIngressManifests(manifests: readonly Manifest[], owners?: HostOwners): TranslatedIngresses {
+export function translateIngressManifests(
+  manifests: readonly Manifest[],
+  owners?: HostOwners,
+  options: Partial<TranslatorOptions> = {},
+): TranslatedIngresses {
   const classes = manifests.some(({ kind }) => kind === 'IngressClass') ? [] : [classManifest()];
-  const translation = translateIngresses(objectsOf([...SERVICES, ...classes, ...manifests]), OPTIONS, owners);
+  const translation = translateIngresses(
+    objectsOf([...SERVICES, ...classes, ...manifests]),
+    { ...OPTIONS, ...options },
+    owners,
+  );
   const warnings = translation
     .updates({ addresses: {}, rejected: [] }, '')
     .flatMap(({ object, warnings: list = [] }) =>

@@ -150,6 +150,8 @@ export interface AffinitySpec {
   readonly strict: boolean;
   /** Attributes of the cookie that Flotilla sets. */
   readonly cookie: CookieAttributes;
+  /** Cookies are signed for the first of these names, and accepted for all of them and for the pool's name. */
+  readonly scopes?: readonly string[];
 }
 
 export interface CookieAttributes {

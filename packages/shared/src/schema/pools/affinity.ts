@@ -1,6 +1,6 @@
 /** Schema of a pool's sticky sessions. */
 import Type from 'typebox';
-import { closed, oneOf, orNull, since, withDefault } from '../language/build.ts';
+import { closed, oneOf, orNull, since, sparse, withDefault } from '../language/build.ts';
 import { PIN_TTL_MAX_MS, TEXT_MAX_CHARS } from '../limits.ts';
 
 /**
@@ -73,6 +73,14 @@ export const AffinitySchema = closed(
       false,
     ),
     cookie: since(4, withDefault(AffinityCookieSchema, {})),
+    scopes: sparse(
+      8,
+      Type.Array(Type.String({ pattern: '^[A-Za-z0-9._-]+$', maxLength: 128 }), {
+        maxItems: 16,
+        description:
+          "For `cookie`: names under which pools with the same backend IDs share sessions. New cookies are signed for the first. Those for any of them, or for the pool's name, are accepted.",
+      }),
+    ),
   },
   'Sticky sessions, which send the requests of a client to the same backend.',
 );

@@ -1,0 +1,27 @@
+/**
+ * Lets all pools of one port of a Service accept each other's cookies. A port has one pool for each path and each set
+ * of annotations, and an edit replaces the pool.
+ */
+import type { ResourceValues } from '@flotilla/controlplane/provider';
+import type { Objects, TranslatorOptions } from '../translator.ts';
+import { type PoolRequest, servicePool } from './backend.ts';
+
+type Pool = ResourceValues['pool'];
+
+const SCOPES_LEVEL = 8;
+/** The limit of `affinity.scopes`. A pool that does not fit still accepts its own cookies. */
+const SCOPES_MAX_COUNT = 16;
+
+export function withSessionScopes(
+  objects: Objects,
+  options: TranslatorOptions,
+  request: PoolRequest,
+  settings: Pool,
+): Pool {
+  const { level = 0, cookiePools } = options.membership ?? {};
+  if (settings.affinity?.type !== 'cookie' || level < SCOPES_LEVEL) return settings;
+  const shared = servicePool(objects, options, { ...request, variant: 'sessions' });
+  if (!shared.ok) return settings;
+  const scopes = [shared.pool.name, ...(cookiePools?.get(shared.pool.object) ?? [])].slice(0, SCOPES_MAX_COUNT);
+  return { ...settings, affinity: { ...settings.affinity, scopes } };
+}
