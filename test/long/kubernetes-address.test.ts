@@ -186,7 +186,7 @@ describe.skipIf(!isPossible)('Kubernetes behind a virtual address', () => {
   async function losePodNetwork(): Promise<void> {
     runOn(
       'cp2',
-      `nft table ip policy { chain in { type filter hook input priority 0 ; ip daddr ${POD} tcp dport 9 drop ; } ; }`,
+      `nft table ip pods { chain deny { type filter hook input priority 0 ; ip daddr ${POD} tcp dport 9 drop ; } ; }`,
     );
     const holder = await cluster.holder(SHOP);
     podRoute(holder, 'delete');
