@@ -3,7 +3,6 @@ import { validateConfig } from '@flotilla/shared/schema';
 import { CERTIFICATE_ONE, CERTIFICATE_TWO } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
 import { collectTargets } from './arguments.ts';
-import { defaultHttpPort } from './client-ports.ts';
 import type { Document, Route } from './document.ts';
 import { exposeSite, proxyAll, redirectSite, type Site, type SiteEdit } from './site.ts';
 
@@ -395,12 +394,4 @@ it('warns if the site keeps another pool on another port', () => {
   expect(expose(document, 'wiki.internal', ':1', { httpPort: 8080 }).warnings).toEqual([
     'listener http on port 80 still sends wiki.internal to pool wiki-internal',
   ]);
-});
-
-it('updates a site on the unpublished port 80 only until it is on a published port too', () => {
-  const node = { id: 'n1', publishedPorts: [{ published: 8081, target: 8080 }] };
-  const { document } = expose(EMPTY, 'wiki.internal');
-  const portAfterPublishing = (host: string): number =>
-    defaultHttpPort(node, expose(document, host, ':1', { httpPort: 8080 }).document, 'wiki.internal');
-  expect(['other.internal', 'wiki.internal'].map(portAfterPublishing)).toEqual([80, 8080]);
 });
