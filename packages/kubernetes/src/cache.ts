@@ -48,8 +48,11 @@ export class Cache implements IndexedObjects {
 
   /** Why some objects may be stale, or null. */
   get error(): string | null {
-    const kind = this.#tables.keys().find((candidate) => this.#table(candidate).error !== null);
-    return kind === undefined ? null : `cannot watch ${kind} objects: ${this.#table(kind).error}`;
+    for (const [kind, { error, isDenied, objects }] of this.#tables) {
+      const reason = error ?? (isDenied && objects.size > 0 ? 'the permission to list them is missing' : null);
+      if (reason !== null) return `cannot watch ${kind} objects: ${reason}`;
+    }
+    return null;
   }
 
   isDenied(kind: Kind): boolean {

@@ -110,7 +110,7 @@ export class Controller {
     if (change.type === 'denied') {
       const consequence =
         change.kind === 'ListenerSettings' || change.kind === 'RouteFilter'
-          ? `Until then, objects that refer to a ${change.kind} object are not served.`
+          ? `Until then, new and changed ${change.kind} objects have no effect.`
           : 'Until then, Gateways refuse backends that may need TLS, unless they are already in use.';
       this.#report({ type: 'warning', message: `${deniedMessage(COLLECTIONS[change.kind].plural)} ${consequence}` });
       return;

@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Endpoint, Outcome, Resource, Update } from '@flotilla/controlplane/provider';
 import { errorText } from '@flotilla/shared';
 import { type Change, keyOf } from './cache.ts';
+import { KindNeeded, requireOwnKinds } from './denied-kinds.ts';
 import { canStoreOwners, type HostOwners, hostResources } from './host-owners.ts';
 import { withStatusOwners } from './legacy-owners.ts';
 import type { IndexedObjects } from './services/endpoints.ts';
@@ -49,8 +50,10 @@ export class DesiredState {
   translate(): Update | null {
     this.#errors.clear();
     if (this.#sent === null) this.#owners = withStatusOwners(this.#owners, this.#objects, this.#options.controllerName);
+    const options = this.#sent === null ? this.#options : { ...this.#options, inherited: undefined };
+    this.#attempt('references', () => requireOwnKinds(this.#objects, options));
     for (const [name, translator] of Object.entries(this.#code.translators))
-      this.#attempt(name, () => this.#translations.set(name, translator(this.#objects, this.#options, this.#owners)));
+      this.#attempt(name, () => this.#translations.set(name, translator(this.#objects, options, this.#owners)));
     const translations = Object.keys(this.#code.translators).flatMap((name) => this.#translations.get(name) ?? []);
     const sources = translations.flatMap(({ endpointSources }) => endpointSources);
     this.#sources = Map.groupBy(sources, ({ namespace, service }) => keyOf(namespace, service));
@@ -116,7 +119,8 @@ export class DesiredState {
     try {
       return work();
     } catch (error) {
-      this.#errors.set(subject, `cannot translate ${subject}: ${errorText(error)}; please report this as a bug`);
+      const bug = `cannot translate ${subject}: ${errorText(error)}; please report this as a bug`;
+      this.#errors.set(subject, error instanceof KindNeeded ? error.message : bug);
       return undefined;
     }
   }

@@ -39,10 +39,12 @@ export class KubernetesProvider implements Provider {
     const allocatedIps = new Map<string, string>();
     for (const [, { allocated }] of this.#state().allocations.entries())
       for (const { name, ip } of allocated) allocatedIps.set(name, ip);
+    const { listeners, pools } = this.#state();
+    const inherited = new Set([...listeners.entries(), ...pools.entries()].map(([name]) => name));
     let membership = this.#membership();
     const worker = new Worker(THREAD, {
       name: 'kubernetes',
-      workerData: { ...this.#settings, owners, plainPools, poolsBeforeAltNames, allocatedIps, membership },
+      workerData: { ...this.#settings, owners, inherited, plainPools, poolsBeforeAltNames, allocatedIps, membership },
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB },
     });
     // An error while the thread is being terminated must not crash the control thread.

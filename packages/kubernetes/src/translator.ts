@@ -95,6 +95,8 @@ export interface TranslatorOptions {
   readonly annotationPrefix?: string;
   /** The names of the pools that are in use without TLS. They stay in use if BackendTLSPolicies may not be listed. */
   readonly plainPools?: ReadonlySet<string>;
+  /** The names of the listeners and pools that the leader took over. Only its first translation gets them. */
+  readonly inherited?: ReadonlySet<string> | undefined;
   /** The pools that were in use with TLS while the cluster did not support `subjectAltNames` yet. */
   readonly poolsBeforeAltNames?: ReadonlySet<string>;
   /** The allocated IP addresses, by resource name. The status of a Service can lag behind its allocation. */

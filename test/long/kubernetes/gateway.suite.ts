@@ -247,6 +247,51 @@ describe.skipIf(!hasGatewayApi)('Gateway API', () => {
     await waitForResult(ip, '/new', pod.ip, targets);
   });
 
+  it('keeps the last valid settings and filters through an invalid edit and a restart without permissions', async () => {
+    const { server } = sharedKubernetes();
+    await using pod = await PodServer.start('10.244.30.19');
+    const { node } = await startSecond({});
+    const metadata = { name: 'edited' };
+    const own = (kind: string) => ({ group: 'flotilla.dev', kind, ...metadata });
+    const withDuration = (ms: string): Manifest[] => [
+      { kind: 'ListenerSettings', metadata, spec: { maxConnectionAgeMs: ms } },
+      { kind: 'RouteFilter', metadata, spec: { filters: [{ type: 'rate-limit', requests: 10_000, perMs: ms }] } },
+    ];
+    const infrastructure = { parametersRef: own('ListenerSettings') };
+    const edited = gateway([{}], { gatewayClassName: 'edited', infrastructure }, 'default/edited');
+    const filters = [{ type: 'ExtensionRef', extensionRef: own('RouteFilter') }];
+    const routeAt = (name: string) =>
+      route(`default/${name}`, [{ ...to('gw-edited', prefix(`/${name}`)), filters }], attachedTo('edited'));
+    const waitInStatuses = async (part: string): Promise<void> => {
+      for (const object of withDuration(''))
+        await waitFor(part, async () => JSON.stringify((await server.get(object)).status).includes(part));
+    };
+    await create(
+      { kind: 'GatewayClass', metadata, spec: { controllerName: SECOND_CONTROLLER } },
+      ...withDuration('1m'),
+      ...service('gw-edited', pod.ip),
+      edited,
+      routeAt('before'),
+    );
+    const ip = await waitForGateway(edited);
+    const targets = [{ id: 'second', host: ip, port: 80 + SECOND_PORT_OFFSET }];
+    await waitForReasons(routeAt('before'), 'Accepted ResolvedRefs');
+    await waitInStatuses('60000');
+    await server.apply(...withDuration('soon'));
+    await waitInStatuses('stay in use');
+
+    await node.process.end('SIGKILL');
+    await permitSecond(/^(routefilters|listenersettings)/);
+    await create(routeAt('after'));
+    node.process.start();
+    await waitFor('the warning', async () =>
+      JSON.stringify((await node.call('GET', '/v1/status')).body.warnings).includes('may not list routefilters'),
+    );
+    await waitForResult(ip, '/before', pod.ip, targets);
+    await permitSecond();
+    await waitForResult(ip, '/after', pod.ip, targets);
+  });
+
   it('keeps WebSockets open while routes and listeners change', async () => {
     const { server } = sharedKubernetes();
     const echo = new WebSocketServer({ host: '10.244.30.4', port: POD_PORT });

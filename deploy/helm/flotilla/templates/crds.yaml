@@ -42,6 +42,10 @@ spec:
             status:
               type: object
               properties:
+                lastValidSpec:
+                  description: Stays in use after an invalid edit that does not concern access.
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 conditions:
                   type: array
                   x-kubernetes-list-type: map

@@ -78,6 +78,15 @@ it.each([
   await waitFor('the recovery', () => cache.error === null);
 });
 
+it.each([500, 200])('keeps the objects of a kind that is denied while /readyz responds with %i', async (ready) => {
+  const { server, cache, names, watching } = await reflect('RouteFilter');
+  await watching('abc');
+  server.intercept = ({ url }) => ({ readyz: ready, routefilters: 403 })[url.pathname.split('/').at(-1)!];
+  server.disconnect();
+  await waitFor('the error', () => cache.error?.includes(ready === 200 ? 'permission' : 'status 500'));
+  expect([names(), cache.isDenied('RouteFilter')]).toEqual(['abc', ready === 200]);
+});
+
 it('finds a kind that is installed later, in an older version', async () => {
   const { server, cache, watching, errors } = await reflect('TLSRoute', {}, (starting) => {
     starting.intercept = ({ url }) => (url.pathname === '/readyz' ? undefined : 404);

@@ -44,6 +44,9 @@ interface Listing {
   readonly resourceVersion: string;
 }
 
+/** Why a kind has no listing. */
+type Missing = 'absent' | 'denied';
+
 type WatchEvent =
   | { readonly type: 'ADDED' | 'MODIFIED' | 'DELETED' | 'BOOKMARK'; readonly object: KubernetesObject }
   | { readonly type: 'ERROR'; readonly object: { readonly code: number; readonly message?: string } };
@@ -52,7 +55,7 @@ export class Reflector {
   readonly #client: ApiClient;
   readonly #collection: Collection;
   readonly #sink: Sink;
-  #isAbsent = false;
+  #missing: Missing | null = null;
   #failures = 0;
 
   constructor(client: ApiClient, collection: Collection, sink: Sink) {
@@ -68,41 +71,36 @@ export class Reflector {
   async run(signal: AbortSignal): Promise<void> {
     const { retryMinMs, retryMaxMs } = this.#client.timing;
     while (!signal.aborted) {
-      let isListed = false;
       try {
         const position = await this.#synchronize();
-        isListed = true;
         if (position !== null) await this.#watch(position, signal);
       } catch (error) {
-        if (this.#collection.mayBeDenied && !isListed && hasStatus(error, FORBIDDEN)) {
-          this.#sink.deny();
-          this.#sink.setError(null);
-        } else if (!hasStatus(error, GONE) || this.#failures > 0) {
-          // An expired version is routine, unless it keeps happening.
-          this.#sink.setError(errorText(error));
-        }
+        // An expired version is routine, unless it keeps happening.
+        if (!hasStatus(error, GONE) || this.#failures > 0) this.#sink.setError(errorText(error));
         this.#failures++;
       }
-      const waitMs = this.#isAbsent ? retryMaxMs : Math.min(retryMaxMs, retryMinMs * 2 ** (this.#failures - 1));
+      const waitMs = this.#missing !== null ? retryMaxMs : Math.min(retryMaxMs, retryMinMs * 2 ** (this.#failures - 1));
       await delay(waitMs * (0.5 + Math.random() / 2), null, { signal }).catch(() => null);
     }
   }
 
   async #synchronize(): Promise<Omit<Listing, 'objects'> | null> {
     let listing = await this.#list();
-    if (listing === null && !this.#isAbsent) {
-      // A server that is still starting may not know the definitions yet, and believing it would remove all routes.
+    if (typeof listing === 'string' && listing !== this.#missing) {
+      // A server that is still starting may not know the definitions and roles yet.
       await this.#client.send({ method: 'GET', path: '/readyz' });
       listing = await this.#list();
     }
-    this.#isAbsent = listing === null;
-    this.#sink.replace(listing?.objects ?? [], listing?.api ?? null);
+    this.#missing = typeof listing === 'string' ? listing : null;
+    if (listing === 'denied') this.#sink.deny();
+    else if (listing === 'absent') this.#sink.replace([], null);
+    else this.#sink.replace(listing.objects, listing.api);
     this.#sink.setError(null);
-    return listing && { api: listing.api, resourceVersion: listing.resourceVersion };
+    return typeof listing === 'string' ? null : { api: listing.api, resourceVersion: listing.resourceVersion };
   }
 
-  async #list(): Promise<Listing | null> {
-    const { apis, isOptional = false, trim } = this.#collection;
+  async #list(): Promise<Listing | Missing> {
+    const { apis, isOptional = false, mayBeDenied, trim } = this.#collection;
     for (const api of apis) {
       try {
         const objects: KubernetesObject[] = [];
@@ -115,10 +113,12 @@ export class Reflector {
           next = metadata.continue;
         }
       } catch (error) {
-        if (!isOptional || !(await this.#meansAbsent(error, api))) throw error;
+        if (isOptional && (await this.#meansAbsent(error, api))) continue;
+        if (mayBeDenied && hasStatus(error, FORBIDDEN)) return 'denied';
+        throw error;
       }
     }
-    return null;
+    return 'absent';
   }
 
   /** The server checks permissions before it looks for the kind, but discovery needs no permission. */

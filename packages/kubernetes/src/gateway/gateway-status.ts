@@ -54,9 +54,9 @@ export function gatewayUpdate(
   return { kind: 'Gateway', object, status };
 }
 
-function acceptance({ notAccepted, listeners }: CheckedGateway): Finding {
+function acceptance({ notAccepted, listeners, settings }: CheckedGateway): Finding {
   const invalid = listeners.filter((listener) => listener.notAccepted !== null).map(({ spec }) => spec.name);
-  if (notAccepted !== null || invalid.length === 0) return holds('Accepted', notAccepted);
+  if (notAccepted !== null || invalid.length === 0) return holds('Accepted', notAccepted, settings.ignored);
   return {
     type: 'Accepted',
     status: invalid.length < listeners.length ? 'True' : 'False',

@@ -4,6 +4,7 @@ import type { FilterInput } from '@flotilla/shared';
 import { portOf, type PoolRequest, servicePool, type ServicePool } from '../services/backend.ts';
 import type { Service } from '../services/types.ts';
 import type { EndpointSource, Objects, TranslatorOptions } from '../translator.ts';
+import { KindNeeded } from '../denied-kinds.ts';
 import { BackendTlsPolicies, type CheckedPolicy, deniedMessage } from './backend-tls.ts';
 import { RouteFilters } from './route-filters.ts';
 import { tlsSecret, type TlsSecret } from './tls-secret.ts';
@@ -122,6 +123,12 @@ export class References {
     )
       result = poolWith(released);
     if (!result.ok) return { reason: 'BackendNotFound', message: result.message };
+
+    const lacking = policy === undefined ? 'BackendTLSPolicy' : policy.unresolved && 'ConfigMap';
+    if (!passesThrough && lacking && this.#objects.isDenied?.(lacking)) {
+      const secure = poolWith(NO_TLS);
+      if (secure.ok && this.#options.inherited?.has(secure.pool.name)) throw new KindNeeded(lacking);
+    }
 
     const refuse = (why: string): Problem => ({ reason: 'UnsupportedProtocol', message: `Service ${key} ${why}` });
     if (policy !== undefined) {

@@ -1,16 +1,20 @@
 /** Validates the `spec` of a RouteFilter, and confines its filters to their namespace. It reads no other objects. */
 import { hash } from 'node:crypto';
-import { findContentErrors } from '@flotilla/controlplane/content-checks';
+import { isDeepStrictEqual } from 'node:util';
 import { resourceName } from '@flotilla/controlplane/provider';
-import { type ErrorDetail, type FilterInput, isObject } from '@flotilla/shared';
+import { type FilterInput, isObject } from '@flotilla/shared';
 import { namesUsedBy, validateConfig } from '@flotilla/shared/schema';
-import type { KubernetesObject } from '../translator.ts';
-import { type Condition, namespaceOf } from './types.ts';
+import {
+  changesOnlyResponses,
+  describeErrors,
+  type OwnObject,
+  type Reading,
+  readSpec,
+  type Spec,
+} from '../own-specs.ts';
+import { namespaceOf } from './types.ts';
 
-export interface RouteFilter extends KubernetesObject {
-  readonly spec?: unknown;
-  readonly status?: { readonly conditions?: readonly Condition[] };
-}
+export type RouteFilter = OwnObject;
 
 export interface SecretUse {
   readonly path: string;
@@ -46,17 +50,27 @@ const SERVICE_PORT = /^[a-z\d-]{1,63}:[a-z\d-]{1,63}$/;
 const PLACEHOLDER_POOL = 'pool';
 const LIMIT_NAME_MAX_CHARS = 46;
 const LIMIT_HASH_CHARS = 16;
-const ERRORS_SHOWN_COUNT = 5;
 
-/** Returns the errors as text if the object is invalid. */
-export function checkSpec(object: RouteFilter): CheckedSpec | string {
-  const { filters: given, ...others } = isObject(object.spec) ? object.spec : { filters: null };
+export const readFilters = (object: RouteFilter): Reading<CheckedSpec> =>
+  readSpec(object, {
+    kind: 'route',
+    check: (spec) => checkSpec(spec, object),
+    substitute: (invalid, lastValid) => (isDeepStrictEqual(accessOf(invalid), accessOf(lastValid)) ? lastValid : null),
+  });
+
+/** Returns the parts of a spec that may decide about access. A rate limit must exist, but may keep its old values. */
+function accessOf(spec: Spec): Spec {
+  if (!Array.isArray(spec['filters'])) return spec;
+  const filters = (spec['filters'] as unknown[])
+    .filter((it) => !changesOnlyResponses(it))
+    .map((it) => (isObject(it) && it['type'] === 'rate-limit' ? it['type'] : it));
+  return { ...spec, filters };
+}
+
+function checkSpec({ filters: given, ...others }: Spec, object: RouteFilter): CheckedSpec | string {
   const [unknown] = Object.keys(others);
   if (unknown !== undefined) return `spec.${unknown}: is not a known field`;
   if (!Array.isArray(given)) return 'spec.filters: must be a list of filters';
-  // These errors come first, because the others can quote a misplaced key.
-  const content = findContentErrors({ kind: 'route', value: { filters: given } });
-  if (content.length > 0) return describe(content);
 
   const secrets: SecretUse[] = [];
   const filters: FilterInput[] = [];
@@ -88,14 +102,7 @@ function validationError(given: readonly FilterInput[], secrets: readonly Secret
     pools: [{ name: PLACEHOLDER_POOL }],
     secrets: Array.from(new Set(secrets.map(({ resource }) => resource)), (name) => ({ name, value: name })),
   });
-  return result.ok ? null : describe(result.errors);
-}
-
-function describe(errors: readonly ErrorDetail[]): string {
-  return errors
-    .slice(0, ERRORS_SHOWN_COUNT)
-    .map(({ path, message }) => `spec.${path.replace(/^(listeners\[0]\.routes\[0])?\./, '')}: ${message}`)
-    .join('; ');
+  return result.ok ? null : describeErrors(result.errors);
 }
 
 /** Budgets and logins are otherwise shared by all filters of the cluster that have the same name or client. */

@@ -67,6 +67,34 @@ test.each([OIDC, { type: 'jwt', jwksUrl: 'https://id.test/keys' }])(
   },
 );
 
+const DENY = { type: 'deny', when: { path: '/a' } };
+const LIMIT = { type: 'rate-limit', requests: 5, perMs: '1m' };
+
+test.each<[object[], boolean]>([
+  [[DENY, { ...LIMIT, perMs: 'soon' }], true],
+  [[DENY, LIMIT, { type: 'Compress', typo: 1 }], true],
+  [
+    [
+      { ...DENY, when: { path: '/b' } },
+      { ...LIMIT, perMs: 'soon' },
+    ],
+    false,
+  ],
+  [[DENY, LIMIT, { type: 'basic-aut' }], false],
+  [[DENY, LIMIT, { type: 'rate-limit' }], false],
+  [[DENY, LIMIT, { type: 'headers', request: 1 }], false],
+])('after the invalid edit %j, uses the last valid filters: %s', (filters, isServed) => {
+  const valid = translate(gateway(), ...site({ filters: [DENY, LIMIT] }));
+  const [user, edited] = site({ filters });
+  const result = translate(gateway(), user!, { ...edited!, status: valid.statuses()['RouteFilter f'] });
+  const expected = isServed ? valid.config().listeners[0]!.routes[0]! : { respond: { status: 500 } };
+  expect(result.config().listeners[0]?.routes[0]).toMatchObject(expected);
+  expect(result.statuses()['RouteFilter f']).toMatchObject({
+    conditions: [{ status: 'False', message: expect.stringContaining(isServed ? 'stay in use' : 'is invalid') }],
+    lastValidSpec: { filters: [DENY, { perMs: 60_000 }] },
+  });
+});
+
 test('gives the logins of two namespaces their own secrets and tenants', () => {
   const { listeners, secrets } = translate(gateway(), ...site(one(OIDC), 'shop'), ...site(one(OIDC), 'blog')).config();
   const filters = listeners[0]?.routes.flatMap((it) => it.filters ?? []).filter((it) => it.type === 'oidc') ?? [];

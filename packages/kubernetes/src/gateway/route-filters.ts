@@ -2,12 +2,13 @@
 import type { Resource } from '@flotilla/controlplane/provider';
 import type { FilterInput } from '@flotilla/shared';
 import { namesUsedBy } from '@flotilla/shared/schema';
+import type { Reading } from '../own-specs.ts';
 import { isRemote } from '../remote-host.ts';
 import type { PoolRequest } from '../services/backend.ts';
 import type { KubernetesObject, Objects, ObjectUpdate, TranslatorOptions } from '../translator.ts';
 import { deniedMessage } from './backend-tls.ts';
 import { conditionsOf, holds, type StatusContext } from './conditions.ts';
-import { type CheckedSpec, checkSpec, type RouteFilter, type SecretUse } from './route-filter-spec.ts';
+import { type CheckedSpec, readFilters, type RouteFilter, type SecretUse } from './route-filter-spec.ts';
 import { keyOf, namespaceOf, type Problem } from './types.ts';
 
 interface Secret extends KubernetesObject {
@@ -26,7 +27,7 @@ const SESSION_KEY_MIN_CHARS = 32;
 const NOTHING = { filters: [], secrets: [], services: [] };
 
 /** Validating is too slow to repeat for all objects after each change. */
-const checkedSpecs = new WeakMap<RouteFilter, CheckedSpec | string>();
+const readings = new WeakMap<RouteFilter, Reading<CheckedSpec>>();
 
 export class RouteFilters {
   readonly #objects: Objects;
@@ -42,9 +43,8 @@ export class RouteFilters {
 
   use(namespace: string, name: string): Resolved {
     const object = this.#objects.get<RouteFilter>('RouteFilter', namespace, name);
-    // Without the permission, a cached object may have been changed or deleted.
+    if (object !== undefined) return this.#used.getOrInsertComputed(object, () => this.#resolve(object));
     const isDenied = this.#objects.isDenied?.('RouteFilter') === true;
-    if (object !== undefined && !isDenied) return this.#used.getOrInsertComputed(object, () => this.#resolve(object));
     const message = isDenied ? deniedMessage('routefilters') : `RouteFilter ${namespace}/${name} does not exist.`;
     return { ...NOTHING, problem: { reason: 'FilterNotFound', message } };
   }
@@ -68,14 +68,16 @@ export class RouteFilters {
         const reason = rejection(secret);
         return reason === undefined ? [] : invalid(object, `Flotilla rejected ${secret.object}: ${reason}`);
       });
-      const conditions = conditionsOf([holds('Accepted', resolved.problem ?? rejected ?? null)], object, previous, now);
-      return [{ kind: 'RouteFilter', object, status: { conditions } }];
+      const { ignoredEdit, lastValidSpec } = readings.getOrInsertComputed(object, readFilters);
+      const problem = resolved.problem ?? rejected ?? (ignoredEdit === null ? null : invalid(object, ignoredEdit));
+      const conditions = conditionsOf([holds('Accepted', problem)], object, previous, now);
+      return [{ kind: 'RouteFilter', object, status: { conditions, lastValidSpec } }];
     });
   }
 
   #resolve(object: RouteFilter): Resolved {
     const refuse = (text: string): Resolved => ({ ...NOTHING, problem: invalid(object, text) });
-    const spec = checkedSpecs.getOrInsertComputed(object, checkSpec);
+    const spec = readings.getOrInsertComputed(object, readFilters).result;
     if (typeof spec === 'string') return refuse(spec);
     const namespace = namespaceOf(object);
     const secrets: Resource[] = [];

@@ -1,13 +1,20 @@
 /** Validates ListenerSettings objects with the schema of listeners, and reports the result in their statuses. */
-import { findContentErrors } from '@flotilla/controlplane/content-checks';
 import { type Resource, resourceName, type ResourceValues } from '@flotilla/controlplane/provider';
 import { isObject } from '@flotilla/shared';
-import { validateCertificate, validateConfig } from '@flotilla/shared/schema';
+import { closestName, validateCertificate, validateConfig } from '@flotilla/shared/schema';
 import { authorityOf } from '../gateway/backend-tls.ts';
 import { conditionsOf, holds } from '../gateway/conditions.ts';
-import { type Condition, namespaceOf } from '../gateway/types.ts';
+import { namespaceOf } from '../gateway/types.ts';
 import type { Secret } from '../ingress/types.ts';
-import type { KubernetesObject, Objects, Translator } from '../translator.ts';
+import {
+  changesOnlyResponses,
+  describeErrors,
+  type OwnObject,
+  type Reading,
+  readSpec,
+  type Spec,
+} from '../own-specs.ts';
+import type { Objects, Translator } from '../translator.ts';
 
 /** The other fields of a listener belong to the translators, or would reach beyond the namespace. */
 const FIELDS = [
@@ -24,6 +31,8 @@ const FIELDS = [
   'tls',
   'trustedProxies',
 ] as const;
+/** These decide who may connect, and which client address the access rules see. */
+export const ACCESS_FIELDS = ['proxyProtocol', 'tls', 'trustedProxies'];
 const TLS_FIELDS = ['clientAuth', 'clientCa', 'minVersion'];
 /** A listener must have room for those of a class, those of a Gateway, and the four that Flotilla adds. */
 const OWN_FILTERS_MAX_COUNT = 30;
@@ -36,24 +45,37 @@ export interface Settings {
   readonly fields: Fields;
   /** The CA bundle that `tls.clientCa` names. */
   readonly resources: readonly Resource[];
+  /** Why fields of a Gateway have no effect. */
+  readonly ignored?: string;
 }
 
 export interface Invalid {
   readonly error: string;
 }
 
-export interface ListenerSettings extends KubernetesObject {
-  readonly spec?: Readonly<Record<string, unknown>>;
-  readonly status?: { readonly conditions?: readonly Condition[] };
-}
+export type ListenerSettings = OwnObject;
 
 /** Validation is too slow to repeat for all objects after each change. */
-const errorsOf = new WeakMap<ListenerSettings, readonly string[]>();
+const readings = new WeakMap<ListenerSettings, Reading<Fields>>();
+const readingOf = (object: ListenerSettings): Reading<Fields> =>
+  readings.getOrInsertComputed(object, () => readSpec(object, { kind: 'listener', check: checkSpec, substitute }));
+
+/** An unknown field may be meant as a restriction, unless it is a misspelling of a field that is none. */
+function concernsAccess([key, value]: readonly [string, unknown]): boolean {
+  const field = closestName(key, FIELDS);
+  if (field === 'filters') return ![value].flat().every(changesOnlyResponses);
+  return field === null || ACCESS_FIELDS.includes(field);
+}
+
+/** The fields about access always come from the edit, so they either take effect or close the ports. */
+function substitute(invalid: Spec, lastValid: Spec): Spec {
+  const others = Object.entries(lastValid).filter((entry) => !concernsAccess(entry));
+  return Object.fromEntries([...others, ...Object.entries(invalid).filter(concernsAccess)]);
+}
 
 export function checkSettings(object: ListenerSettings, objects: Objects): Settings | Invalid {
-  const errors = errorsOf.getOrInsertComputed(object, ({ spec = {} }) => specErrors(spec));
-  if (errors.length > 0) return { error: `${errors.slice(0, REPORTED_ERRORS_MAX_COUNT).join('; ')}.` };
-  const fields: Fields = object.spec ?? {};
+  const fields = readingOf(object).result;
+  if (typeof fields === 'string') return { error: `${fields}.` };
   const name = fields.tls?.clientCa;
   if (typeof name !== 'string') return { fields, resources: [] };
   const certPem = authorityOf({ kind: 'Secret', name }, namespaceOf(object), objects);
@@ -78,12 +100,9 @@ function unsupported(value: object, path: string, allowed: readonly string[]): s
   });
 }
 
-function specErrors(spec: Readonly<Record<string, unknown>>): string[] {
-  // These errors come first, because the others can quote a misplaced key.
-  const content = findContentErrors({ kind: 'listener', value: spec });
-  if (content.length > 0) return content.map(({ path, message }) => `spec.${path.replace(/^\./, '')}: ${message}`);
+function checkSpec(spec: Spec): Fields | string {
   const { tls = {}, filters } = spec;
-  if (!isObject(tls)) return ['spec.tls: must be an object'];
+  if (!isObject(tls)) return 'spec.tls: must be an object';
   const errors = [...unsupported(spec, 'spec', FIELDS), ...unsupported(tls, 'spec.tls', TLS_FIELDS)];
   const { clientCa, clientAuth } = tls;
   if ((clientCa ?? clientAuth) !== undefined && typeof clientCa !== 'string')
@@ -93,13 +112,11 @@ function specErrors(spec: Readonly<Record<string, unknown>>): string[] {
   for (const [at, filter] of (Array.isArray(filters) ? (filters as unknown[]) : []).entries())
     if (!isObject(filter) || filter['type'] !== 'headers' || 'request' in filter)
       errors.push(`spec.filters[${at}]: must be a headers filter that changes only responses; use a RouteFilter`);
-  if (errors.length > 0) return errors;
+  if (errors.length > 0) return errors.slice(0, REPORTED_ERRORS_MAX_COUNT).join('; ');
   const standIn = { ...tls, certificates: [ANY_CERTIFICATE.name], clientCa: null };
   const listener = { ...spec, name: 'any', port: 443, protocol: 'https', tls: standIn };
   const result = validateConfig({ listeners: [listener], pools: [], certificates: [ANY_CERTIFICATE] });
-  return result.ok
-    ? []
-    : result.errors.map(({ path, message }) => `${path.replace('listeners[0]', 'spec')}: ${message}`);
+  return result.ok ? spec : describeErrors(result.errors);
 }
 
 /** Unused objects get a status too, so that they can be checked before a class or Gateway depends on them. */
@@ -112,9 +129,11 @@ export const translateListenerSettings: Translator = (objects) => {
     endpointSources: [],
     updates: (_outcome, now) =>
       checked.map(({ object, result }) => {
-        const accepted = holds('Accepted', 'error' in result ? { reason: 'Invalid', message: result.error } : null);
+        const { ignoredEdit, lastValidSpec } = readingOf(object);
+        const message = 'error' in result ? result.error : ignoredEdit;
+        const accepted = holds('Accepted', message === null ? null : { reason: 'Invalid', message });
         const conditions = conditionsOf([accepted], object, object.status?.conditions, now);
-        return { kind: 'ListenerSettings', object, status: { conditions } };
+        return { kind: 'ListenerSettings', object, status: { conditions, lastValidSpec } };
       }),
   };
 };

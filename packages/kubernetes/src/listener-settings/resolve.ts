@@ -3,7 +3,14 @@ import { isDeepStrictEqual } from 'node:util';
 import { deniedMessage } from '../gateway/backend-tls.ts';
 import type { Reference } from '../gateway/types.ts';
 import type { Objects } from '../translator.ts';
-import { checkSettings, type Fields, type Invalid, type ListenerSettings, type Settings } from './check.ts';
+import {
+  ACCESS_FIELDS,
+  checkSettings,
+  type Fields,
+  type Invalid,
+  type ListenerSettings,
+  type Settings,
+} from './check.ts';
 
 const GROUP = 'flotilla.dev';
 const KIND = 'ListenerSettings';
@@ -19,23 +26,30 @@ export function resolveSettings(reference: Reference | undefined, objects: Objec
   if (group !== GROUP || kind !== KIND)
     return { error: `The parameters must have the group ${GROUP} and the kind ${KIND}.` };
   if (namespace === undefined) return { error: `The reference to ${KIND} ${name} needs a namespace.` };
-  if (objects.isDenied?.(KIND)) return { error: deniedMessage('listenersettings') };
   const label = `${KIND} ${namespace}/${name}`;
   const object = objects.get<ListenerSettings>(KIND, namespace, name);
-  if (object === undefined) return { error: `${label} does not exist.` };
+  if (object === undefined)
+    return { error: objects.isDenied?.(KIND) ? deniedMessage('listenersettings') : `${label} does not exist.` };
   const result = checkSettings(object, objects);
   return 'error' in result ? { error: `${label} is invalid: ${result.error}` } : result;
 }
 
-/** A contradiction is an error, because overriding either side could drop a restriction that its owner relies on. */
+/** The class decides a contradiction. One about access is an error, because either owner may rely on its restriction. */
 export function combineSettings(ofClass: Settings, ofGateway: Settings): Settings | Invalid {
-  const [fixed, own] = [ofClass.fields, ofGateway.fields];
+  const [fixed, own] = [ofClass.fields, { ...ofGateway.fields }];
   const fixedValues = valuesOf(fixed);
-  for (const [path, value] of valuesOf(own))
-    if (fixedValues.has(path) && !isDeepStrictEqual(fixedValues.get(path), value))
-      return { error: `The GatewayClass sets ${path}. Remove it from the ${KIND} of the Gateway.` };
-  if (own.accessLog?.format === 'combined' && fixed.accessLog === undefined)
-    return { error: 'Only a class can set accessLog.format to combined, which writes to a file of the nodes.' };
+  const ignored: string[] = [];
+  for (const [path, value] of valuesOf(own)) {
+    if (!fixedValues.has(path) || isDeepStrictEqual(fixedValues.get(path), value)) continue;
+    const error = `The GatewayClass sets ${path}. Remove it from the ${KIND} of the Gateway.`;
+    if (ACCESS_FIELDS.some((field) => path.startsWith(field))) return { error };
+    ignored.push(error);
+  }
+  if (own.accessLog?.format === 'combined' && fixed.accessLog === undefined) {
+    const { format: _format, ...permitted } = own.accessLog;
+    own.accessLog = permitted;
+    ignored.push('Only a class can set accessLog.format to combined, which writes to a file of the nodes.');
+  }
   const fields: Fields = {
     ...own,
     ...fixed,
@@ -44,7 +58,7 @@ export function combineSettings(ofClass: Settings, ofGateway: Settings): Setting
     // A response passes the filters from last to first, so those of the class decide.
     ...(own.filters && { filters: [...(fixed.filters ?? []), ...own.filters] }),
   };
-  return { fields, resources: [...ofClass.resources, ...ofGateway.resources] };
+  return { fields, resources: [...ofClass.resources, ...ofGateway.resources], ignored: ignored.join(' ') };
 }
 
 function valuesOf({ tls, timeouts, filters: _filters, ...others }: Fields): Map<string, unknown> {

@@ -70,7 +70,9 @@ describe('ListenerSettings', () => {
     [{ filters: Array(31).fill({ type: 'headers' }) }, 'False', 'spec.filters: must have at most 30 items'],
   ])('reports %j as accepted: %s', (spec, status, message) => {
     const translation = translateListenerSettings(objectsOf([settings('infra', spec), ...SECRETS]), OPTIONS);
-    expect(translation.updates({ addresses: {}, rejected: [] }, '')[0]?.status).toEqual(accepted(status, message));
+    expect(translation.updates({ addresses: {}, rejected: [] }, '')[0]?.status).toMatchObject(
+      accepted(status, message),
+    );
   });
 });
 
@@ -91,7 +93,6 @@ describe('a Gateway', () => {
     [{}, { port: 1 }, 'spec.port: is not supported'],
     [{ tls: { clientCa: 'ca' } }, { tls: { clientCa: 'own-ca' } }, 'The GatewayClass sets tls.clientCa'],
     [{ trustedProxies: [] }, PROXIES, 'The GatewayClass sets trustedProxies'],
-    [{}, { accessLog: { format: 'combined' } }, 'Only a class can set accessLog.format'],
   ])('keeps only its address if its class has %j and it has %j', (ofClass, own, message) => {
     const result = translate(...gatewayWith(ofClass, own));
     expect(result.resources.map((it) => it.kind)).toEqual(['address']);
@@ -101,8 +102,36 @@ describe('a Gateway', () => {
     });
   });
 
-  test('keeps only its address if ListenerSettings may not be listed', () => {
-    const objects = { ...objectsOf(gatewayWith({})), isDenied: (denied: string) => denied === kind };
+  test.each<[object, object, string]>([
+    [{ maxHeaderBytes: 65_536 }, { maxHeaderBytes: 32_768 }, 'The GatewayClass sets maxHeaderBytes'],
+    [{}, { accessLog: { format: 'combined' } }, 'Only a class can set accessLog.format'],
+  ])('uses %j of its class instead of its own %j, and reports that', (ofClass, own, message) => {
+    const result = translate(...gatewayWith(ofClass, own));
+    expect(result.config().listeners[0]).toMatchObject(ofClass);
+    expect(result.config().listeners[0]).not.toMatchObject(own);
+    expect(result.statuses()['Gateway main']).toMatchObject(accepted('True', message));
+  });
+
+  test.each<[object, object | null]>([
+    [{ ...PROXIES, maxConnectionAgeMs: '10m' }, { maxConnectionAgeMs: 600_000 }],
+    [
+      { ...PROXIES, maxConnectionAgeMs: 'soon' },
+      { ...PROXIES, maxConnectionAgeMs: 60_000 },
+    ],
+    [{ ...PROXIES, maxConectionAgeMs: 1 }, { maxConnectionAgeMs: 60_000 }],
+    [{ trustedProxies: '10.1.0.0/16', maxHeaderBytes: '10M' }, { trustedProxies: ['10.1.0.0/16'] }],
+    [{ trustedProxies: ['cdn'] }, null],
+    [{ clientCa: 'own-ca' }, null],
+    [{ tls: { clientCa: 'missing' }, timeouts: 1 }, null],
+    [{ filters: [{ type: 'deny' }] }, null],
+  ])('after an edit of valid settings to %j, has the listener %j', (spec, expected) => {
+    const status = { lastValidSpec: { ...PROXIES, maxConnectionAgeMs: 60_000 } };
+    const { listeners } = translate(...gatewayWith({}, null, [{}]), { ...settings('infra', spec), status }).config();
+    expect(listeners).toMatchObject(expected === null ? [] : [expected]);
+  });
+
+  test('keeps only its address if its ListenerSettings could never be listed', () => {
+    const objects = { ...objectsOf(gatewayWith(null, null)), isDenied: (denied: string) => denied === kind };
     expect(translateGateways(objects, OPTIONS).resources.map((it) => it.kind)).toEqual(['address']);
   });
 

@@ -25,6 +25,7 @@ export * from './limits.ts';
 export * from './listeners/listener.ts';
 export * from './listeners/addresses.ts';
 export * from './language/merge-patch.ts';
+export { closestName } from './language/message-helpers.ts';
 export { findMistakes, valueMistakes } from './mistakes/index.ts';
 export * from './pools/pool.ts';
 export type { HealthStep } from './pools/health.ts';
