@@ -212,3 +212,15 @@ it('locates an address during a load, and gives a restarted process the regions 
   await once(children[0]!, 'exit');
   expect(await waitFor('an answer', () => overTcp(port), { timeoutMs: 60_000 })).toEqual([NYC]);
 }, 120_000);
+
+it('answers with the next site only for the address family that the nearest site has lost', async () => {
+  const sites = [site('fra', [FRA, '2001:db8::1']), site('nyc', ['2001:db8::2'], { priority: 1 })];
+  const zones = new Zones({ ...view(), sets: { sites } });
+  for (const [type, data] of [
+    ['A', FRA],
+    ['AAAA', '2001:db8::2'],
+  ] as const)
+    expect((await respond(query('www', type, '0001 18 00 140203'), { zones })).packet.answers).toMatchObject([
+      { data },
+    ]);
+});

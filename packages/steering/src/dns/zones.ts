@@ -9,6 +9,7 @@ import {
   type DnsView,
   type DnsZone,
   hasHostName,
+  isIpv6,
   preferEndpoints,
   selectEndpoints,
 } from '@flotilla/shared';
@@ -214,7 +215,9 @@ function setRecords(owner: Draft, records: readonly DnsRecord[]): void {
 
 function destinationOf(entry: Entry): Destination {
   const { name, endpoints, ttlSeconds, mayBeAlias } = entry;
-  const selected = shuffled(selectEndpoints(endpoints, mayBeAlias));
+  const selected = shuffled(
+    name.isByRegion === true ? selectPerFamily(endpoints) : selectEndpoints(endpoints, mayBeAlias),
+  );
   if (!selected.some(hasHostName))
     return {
       alias: null,
@@ -231,8 +234,19 @@ function recordsByRegion({ name, endpoints, ttlSeconds }: Entry): Owner['byRegio
   if (name.isByRegion !== true || endpoints.filter(({ available }) => available).length === 1) return null;
   const cache = new WeakMap<Region, Owner['records']>();
   const create = ({ prefer }: Region): Owner['records'] =>
-    addressChoices(shuffled(selectEndpoints(preferEndpoints(endpoints, prefer), false)), ttlSeconds, name.maxAnswers);
+    addressChoices(shuffled(selectPerFamily(preferEndpoints(endpoints, prefer))), ttlSeconds, name.maxAnswers);
   return (region) => cache.get(region) ?? cache.getOrInsertComputed(region, create);
+}
+
+/** If the nearest site has lost an address family, the next one answers for that family. */
+function selectPerFamily(endpoints: readonly DnsEndpoint[]): DnsEndpoint[] {
+  const anyAvailable = endpoints.some(({ available }) => available);
+  return [false, true].flatMap((isV6) => {
+    const candidates = endpoints
+      .map((endpoint) => ({ ...endpoint, hosts: endpoint.hosts.filter((host) => isIpv6(host) === isV6) }))
+      .filter(({ hosts, available }) => hosts.length > 0 && (available || !anyAvailable));
+    return selectEndpoints(candidates, false);
+  });
 }
 
 /** Shuffles in place. Adjacent items tend to be picked together, so a fixed order would always give the same groups. */

@@ -3,12 +3,15 @@ import { Agent } from 'node:https';
 import { errorText, formatHostPort } from '@flotilla/shared';
 import { sendRequest } from '@flotilla/shared/runtime';
 import { networkErrorText } from '../../rpc/network-error.ts';
+import type { ReadonlyState } from '../../state-machine/index.ts';
 import { probeConnection } from '../health/index.ts';
+import { reachesBackend } from './check-ports.ts';
 import { type SiteKey, TLS_OPTIONS } from './keys.ts';
 import type { Knowledge } from './knowledge.ts';
 import {
   CONNECT_TIMEOUT_INTERVALS,
   MESSAGE_MAX_BYTES,
+  READER_HEADER,
   REPORT_PATH,
   REPORT_TIMEOUT_INTERVALS,
   TICK_MS,
@@ -52,11 +55,18 @@ export class Checker {
   }
 
   /** Starts the checks that are due. Must be called at each tick. */
-  run(nowMs: number): void {
+  run(nowMs: number, state: ReadonlyState): void {
     const { servers, site } = this.#knowledge.plan;
     for (const check of servers) if (this.#isDue(check, nowMs)) void this.#read(check);
     for (const check of this.#knowledge.addressChecks)
-      if (check.site !== site && this.#isDue(check, nowMs)) this.#connect(check);
+      if (check.site !== site && this.#isDue(check, nowMs) && this.#isSafe(check, state)) this.#connect(check);
+  }
+
+  /** Only a port that the site has reported is checked. A site of an older version probably has this site's listeners. */
+  #isSafe({ site, port }: Check, state: ReadonlyState): boolean {
+    const { names = {}, hasSafeCheckPorts = false } = this.#knowledge.report(site)?.report ?? {};
+    const isReported = Object.values(names).some(({ checkPort }) => checkPort === port);
+    return isReported && (hasSafeCheckPorts || !reachesBackend(state, port));
   }
 
   /** Reads all reports now. Resolves when each site has responded, or when all of its name servers have failed. */
@@ -127,7 +137,13 @@ export class Checker {
     const signal = AbortSignal.timeout(REPORT_TIMEOUT_INTERVALS * plan.intervalMs);
     try {
       const url = `https://${formatHostPort({ host: check.address, port: check.port })}${REPORT_PATH}`;
-      const request = { method: 'GET', agent, signal, responseMaxBytes: MESSAGE_MAX_BYTES };
+      const request = {
+        method: 'GET',
+        headers: { [READER_HEADER]: plan.site },
+        agent,
+        signal,
+        responseMaxBytes: MESSAGE_MAX_BYTES,
+      };
       const { status, text } = await sendRequest(url, request);
       if (status !== 200) throw new Error(status === 503 ? 'its control thread hangs' : `status ${status}`);
       const message = parseMessage(text);

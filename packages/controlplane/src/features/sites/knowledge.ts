@@ -3,7 +3,14 @@
  * and merging keeps the newer one, so the order and the path of messages do not matter. It has no clock or I/O.
  */
 import type { SiteTargetConfig } from '@flotilla/shared/schema';
-import { FAILURE_INTERVALS, FRESH_INTERVALS } from './limits.ts';
+import { FAMILIES, type Family } from './families.ts';
+import {
+  FAILURE_INTERVALS,
+  FRESH_INTERVALS,
+  GAP_EXTRA_MS,
+  NEXT_REPORT_INTERVALS,
+  QUERY_COUNT_DELAY_MS,
+} from './limits.ts';
 import type { Gossip, SiteMessage, SiteReport } from './message.ts';
 import { addressKey, type Check, type SiteName, type SitePlan } from './plan.ts';
 import { isNewerDrain, type SiteDrain } from './state/index.ts';
@@ -19,7 +26,9 @@ interface CheckTimes {
   failedMs: number;
 }
 
-export const outageKey = (name: string, site: string): string => `${name} ${site}`;
+/** Without a family, the outage is that of the whole site. */
+export const outageKey = (name: string, site: string, family?: Family): string =>
+  family === undefined ? `${name} ${site}` : `${name} ${site} ${family}`;
 
 export class Knowledge {
   /**
@@ -33,8 +42,14 @@ export class Knowledge {
   #checks = new Map<string, CheckTimes>();
   #outages = new Map<string, { lastMs: number; readonly keptMs: number }>();
   #addressChecks: readonly Check[] = [];
-  /** The digests of the reports from which the checks were derived, or null after a change of the plan. */
-  #digests: string | null = null;
+  /** By site, the reported addresses and ports from which the checks were derived. */
+  readonly #places = new Map<string, string>();
+  /** When each site last requested this node's report. */
+  readonly #readMs = new Map<string, number>();
+  /** When this site was last one of two that have no contact. */
+  #aloneMs = -Infinity;
+  /** When this node first received a DNS query after the reports of all other sites had stopped. */
+  #queriedMs = -Infinity;
   readonly #drains = new Map<string, SiteDrain>();
 
   constructor(plan: SitePlan) {
@@ -50,22 +65,29 @@ export class Knowledge {
     return FRESH_INTERVALS * this.#plan.intervalMs;
   }
 
+  /** How long a site that is known to run may be unreachable or unready before its names move. */
+  get gapMs(): number {
+    return this.freshMs + GAP_EXTRA_MS;
+  }
+
+  get #nextReportMs(): number {
+    return NEXT_REPORT_INTERVALS * this.#plan.intervalMs;
+  }
+
   /** Keeps the facts about the sites, addresses and names that the new plan still has. */
   setPlan(plan: SitePlan, nowMs: number): void {
     // A longer failback delay must not revive an outage whose delay has ended.
     for (const [key, { lastMs, keptMs }] of this.#outages) if (nowMs - lastMs > keptMs) this.#outages.delete(key);
     this.#plan = plan;
     this.#reports = new Map(plan.members.map(({ name }) => [name, this.#reports.get(name) ?? new Map()]));
-    this.#digests = null;
     this.#updateChecks(nowMs);
     const outages = plan.names.flatMap(({ name, policy, targets, failbackMs }) =>
-      (policy === 'failover' ? targets : []).map(({ site }) => {
-        const key = outageKey(name, site);
-        return [key, { lastMs: this.lastOutageMs(key), keptMs: failbackMs + this.freshMs }] as const;
-      }),
+      (policy === 'failover' ? targets : [])
+        .flatMap(({ site }) => [undefined, ...FAMILIES].map((family) => outageKey(name, site, family)))
+        .map((key) => [key, { lastMs: this.lastOutageMs(key), keptMs: failbackMs + this.freshMs }] as const),
     );
     this.#outages = new Map(outages);
-    for (const bySite of [this.#drains, this.metSites])
+    for (const bySite of [this.#drains, this.metSites, this.#places, this.#readMs])
       for (const site of bySite.keys()) if (!this.#reports.has(site)) bySite.delete(site);
   }
 
@@ -84,10 +106,7 @@ export class Knowledge {
   }
 
   #updateChecks(nowMs: number): void {
-    const { members, names, servers } = this.#plan;
-    const digests = members.map(({ name }) => this.report(name)?.report.digest).join();
-    if (digests === this.#digests) return;
-    this.#digests = digests;
+    const { names, servers } = this.#plan;
     const checks = names.flatMap((name) =>
       name.targets.flatMap(({ site, ...target }) => {
         const { addresses, checkPort: port } = this.placeOf(name, { site, ...target });
@@ -100,9 +119,9 @@ export class Knowledge {
     this.#addressChecks = [...new Map(checks.map((check) => [check.key, check])).values()];
     // A site keeps its state until a new address or port has been tried, because opening it may take a moment.
     const first = (site: string): CheckTimes => {
-      if (previous.get(site)?.every(({ key }) => this.isFailing(key, nowMs)))
+      if (previous.get(site)?.every(({ key }) => this.keepsFailing(key, nowMs)))
         return { passedMs: -Infinity, failedMs: nowMs };
-      return { passedMs: this.isFresh(site, nowMs) ? nowMs : -Infinity, failedMs: -Infinity };
+      return { passedMs: this.#places.has(site) && this.isFresh(site, nowMs) ? nowMs : -Infinity, failedMs: -Infinity };
     };
     this.#checks = new Map([...servers, ...checks].map(({ site, key }) => [key, this.#checks.get(key) ?? first(site)]));
   }
@@ -130,7 +149,35 @@ export class Knowledge {
     this.metSites.getOrInsert(report.site, { isOff: false });
     const oldestMs = this.seenMs(report.site) - this.freshMs;
     for (const [node, seen] of byNode) if (seen.seenMs < oldestMs) byNode.delete(node);
-    this.#updateChecks(seenMs);
+    const names = Object.entries(this.report(report.site)?.report.names ?? {});
+    const places = names.map(([name, { addresses, checkPort }]) => `${name} ${checkPort} ${addresses.join()}`).join();
+    if (places !== this.#places.get(report.site)) this.#updateChecks(seenMs);
+    this.#places.set(report.site, places);
+  }
+
+  noteReader(site: string, nowMs: number): void {
+    if (this.#reports.has(site)) this.#readMs.set(site, nowMs);
+  }
+
+  /** Records that this node's count of DNS queries has risen. */
+  noteQuery(atMs: number): void {
+    const cutMs = this.#othersSeenMs + this.#nextReportMs + QUERY_COUNT_DELAY_MS;
+    if (this.#queriedMs <= cutMs && atMs > cutMs) this.#queriedMs = atMs;
+  }
+
+  get #othersSeenMs(): number {
+    const { members, site } = this.#plan;
+    return Math.max(...members.map(({ name }) => (name === site ? -Infinity : this.seenMs(name))));
+  }
+
+  /** Whether this site has contact with no other and yet is not cut off, as happens with two sites. */
+  isAlone(nowMs: number): boolean {
+    return nowMs - this.#othersSeenMs > this.freshMs && nowMs - this.contactMs(nowMs) <= this.freshMs;
+  }
+
+  /** Recent queries do not count: when the node's own uplink returns, they arrive just before the next report. */
+  isQueriedAlone(nowMs: number): boolean {
+    return this.#queriedMs > this.#othersSeenMs && nowMs - this.#queriedMs > this.#nextReportMs;
   }
 
   noteCheck(key: string, hasPassed: boolean, startedMs: number): void {
@@ -218,7 +265,8 @@ export class Knowledge {
   }
 
   /** Must be called before each decision. */
-  noteOffSites(nowMs: number): void {
+  noteContact(nowMs: number): void {
+    if (this.isAlone(nowMs)) this.#aloneMs = nowMs;
     for (const [site, known] of this.metSites)
       this.metSites.set(site, { isOff: this.isOff(site, nowMs) ?? known.isOff });
   }
@@ -226,14 +274,24 @@ export class Knowledge {
   /** Whether the site's reports had stopped well before `contactMs`. */
   isLost(site: string, contactMs: number, nowMs: number): boolean {
     const seenMs = this.seenMs(site);
+    // A site that still requests reports is running, and may only be moving the address of its name server.
+    const isRunning = (this.#readMs.get(site) ?? -Infinity) - seenMs > this.#nextReportMs;
+    if (isRunning && nowMs - seenMs <= this.gapMs) return false;
     return seenMs === -Infinity || (!this.isFresh(site, nowMs) && this.#isLongAfter(contactMs, seenMs));
   }
 
   /** Whether another site has recently tried the check, and none has succeeded for some time. */
   isFailing(key: string, contactMs: number): boolean {
     const { passedMs = -Infinity, failedMs = -Infinity } = this.#checks.get(key) ?? {};
-    const isRecent = contactMs - failedMs <= 2 * this.freshMs;
+    // A check over a link that was cut shows nothing about either end.
+    const isRecent = contactMs - failedMs <= 2 * this.freshMs && failedMs > this.#aloneMs;
     return isRecent && this.#isLongAfter(Math.min(failedMs, contactMs), passedMs);
+  }
+
+  /** Whether the check has been failing for longer than a short gap. */
+  keepsFailing(key: string, contactMs: number): boolean {
+    const { passedMs = -Infinity, failedMs = -Infinity } = this.#checks.get(key) ?? {};
+    return this.isFailing(key, contactMs) && Math.min(failedMs, contactMs) - passedMs >= this.gapMs;
   }
 
   #isLongAfter(failedMs: number, passedMs: number): boolean {

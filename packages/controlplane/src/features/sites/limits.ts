@@ -3,11 +3,14 @@
 export const TICK_MS = 250;
 /** A report or a failed check counts for this long. */
 export const FRESH_INTERVALS = 3;
-/**
- * A site or an address is down only if it was still unreachable this long after its last success. That outlasts the
- * failover of a virtual address within the site.
- */
+/** A site or an address is down only if it was still unreachable this long after its last success. */
 export const FAILURE_INTERVALS = 2.25;
+/** A site that is known to run gets this much longer, so that a busy one can move an address or open a listener. */
+export const GAP_EXTRA_MS = 3_000;
+/** Over a working link, the next report arrives within this time. */
+export const NEXT_REPORT_INTERVALS = 1.5;
+/** The DNS server reports its counters this often. */
+export const QUERY_COUNT_DELAY_MS = 1_000;
 /** A request for a report may need three round trips between continents. */
 export const REPORT_TIMEOUT_INTERVALS = 2;
 export const CONNECT_TIMEOUT_INTERVALS = 0.9;
@@ -21,6 +24,8 @@ export const STALL_MAX_MS = 10_000;
 export const CHALLENGE_WAIT_MAX_MS = 22_000;
 
 export const REPORT_PATH = '/v1/site-report';
+/** Names the site of the node that requests a report. */
+export const READER_HEADER = 'flotilla-site';
 export const SECRET_MIN_CHARS = 16;
 export const MESSAGE_MAX_BYTES = 4_194_304;
 export const HANDSHAKES_MAX_COUNT = 256;

@@ -24,6 +24,8 @@ const ReportSchema = Type.Object({
   index: count,
   digest: text,
   readyNodes: count,
+  /** Set by versions that report no `checkPort` whose connections reach a backend. */
+  hasSafeCheckPorts: Type.Optional(Type.Boolean()),
   requestsPerSecond: countOrNull,
   connections: countOrNull,
   /** Public addresses of nodes that are not ready. */

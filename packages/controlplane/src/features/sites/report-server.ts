@@ -14,6 +14,12 @@ export class ReportServer {
   readonly #served = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   #worker: Worker | null = null;
   #listen: ReportListen | null = null;
+  readonly #onReader: (site: string) => void;
+
+  /** `onReader` is called for each request that names its site. */
+  constructor(onReader: (site: string) => void) {
+    this.#onReader = onReader;
+  }
 
   /** The number of messages that were served. It wraps around. */
   get servedCount(): number {
@@ -39,7 +45,9 @@ export class ReportServer {
       if (error !== '') this.#listen = null;
     };
     return new Worker(THREAD, { name: 'site-report', workerData: this.#served, resourceLimits })
-      .on('message', onResult)
+      .on('message', (message: string | { reader: string }) =>
+        typeof message === 'string' ? onResult(message) : this.#onReader(message.reader),
+      )
       .on('error', (error) => {
         this.#worker = null;
         onResult(errorText(error));

@@ -6,7 +6,14 @@ import { createServer, type Server } from 'node:https';
 import type { Socket } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
 import { type SiteKey, TLS_OPTIONS } from './keys.ts';
-import { HANDSHAKE_TIMEOUT_MS, HANDSHAKES_MAX_COUNT, KEEP_ALIVE_MS, REPORT_PATH, STALL_MAX_MS } from './limits.ts';
+import {
+  HANDSHAKE_TIMEOUT_MS,
+  HANDSHAKES_MAX_COUNT,
+  KEEP_ALIVE_MS,
+  READER_HEADER,
+  REPORT_PATH,
+  STALL_MAX_MS,
+} from './limits.ts';
 
 export interface ReportListen {
   readonly host: string;
@@ -38,11 +45,12 @@ function listen({ host, port, keys }: ReportListen): void {
   const pskCallback = (_socket: unknown, identity: string) =>
     keys.find((key) => key.identity === identity)?.psk ?? null;
   const options = { ...TLS_OPTIONS, pskCallback, handshakeTimeout: HANDSHAKE_TIMEOUT_MS };
-  const server = createServer({ ...options, keepAliveTimeout: KEEP_ALIVE_MS }, ({ method, url }, response) => {
+  const server = createServer({ ...options, keepAliveTimeout: KEEP_ALIVE_MS }, ({ method, url, headers }, response) => {
     const delayMs = Math.ceil(Number(process.hrtime.bigint() - (latest?.builtNs ?? 0n)) / 1e6);
     if (method !== 'GET' || url !== REPORT_PATH) return void response.writeHead(404).end();
     if (delayMs > STALL_MAX_MS) return void response.writeHead(503).end();
     Atomics.add(served, 0, 1);
+    if (READER_HEADER in headers) parentPort?.postMessage({ reader: headers[READER_HEADER] });
     response.setHeader('content-type', 'application/json').end(`{"delayMs":${delayMs},"gossip":${latest?.gossip}}`);
   });
   const handshakes = limitHandshakes(server);

@@ -123,13 +123,46 @@ it('lets both of two sites claim the name over a cut link, unless there is an ob
   two.run(SETTLE_MS);
   expect(two.answers('failover')).toEqual({ a: 'a', b: 'b' });
   two.cuts.clear();
-  two.run(3 * INTERVAL_MS);
-  two.run(2 * FAILBACK_MS, () => expect(two.answers('failover')).toEqual({ a: 'a', b: 'a' }));
+  two.run(FAILBACK_MS + 3 * INTERVAL_MS);
+  two.run(FAILBACK_MS, () => expect(two.answers('failover')).toEqual({ a: 'a', b: 'a' }));
 
   const observed = started({ ...THREE, c: [] });
   observed.cut('a', 'b');
   observed.run(SETTLE_MS);
   expect(observed.answers('failover')).toEqual(everywhere('a'));
+});
+
+it.for([
+  ['a', 'b'],
+  ['b', 'a'],
+] as const)('keeps the name of two sites away from %s while its uplink flaps', ([flapping, steady]) => {
+  const property = fc.property(phases, fc.nat(3), (phaseList, ticks) => {
+    const world = started({ a: THREE.a, b: THREE.b }, phaseList);
+    const unchanged = (): void => expect(world.answers('failover')[steady]).toBe(steady);
+    for (const onTick of [undefined, unchanged]) {
+      world.cut('a', 'b');
+      world.unqueried.add(flapping);
+      world.run(SETTLE_MS + ticks * 250, onTick);
+      world.cuts.clear();
+      world.unqueried.clear();
+      world.run(FAILBACK_MS / 2, unchanged);
+      expect(world.answers('failover')).toEqual({ a: steady, b: steady });
+    }
+  });
+  fc.assert(property, options);
+});
+
+it('moves no name while the only address of a site, which is also its name server, moves for four seconds', () => {
+  const property = fc.property(phases, fc.nat(3), (phaseList, ticks) => {
+    const world = started(THREE, phaseList);
+    const unchanged = (): void => expect(world.answers('failover')).toEqual(everywhere('a'));
+    world.run(ticks * 250);
+    world.cuts.add('b a').add('c a');
+    world.run(4_000, unchanged);
+    world.cuts.clear();
+    world.run(SETTLE_MS, unchanged);
+  });
+  fc.assert(property, options);
 });
 
 it('fails back at once if the site that took over fails', () => {
@@ -147,7 +180,7 @@ it('fails back at once if the site that took over fails', () => {
   expect(world.answers('failover')).toEqual({ a: 'a', b: 'a' });
 });
 
-it('omits a blocked address, and a site that has lost a whole address family which others still have', () => {
+it('omits a blocked address, and moves only the address family that a site has lost', () => {
   const world = started({ a: ['10.1.0.1', '10.1.0.2', 'fd01::1'], b: ['10.2.0.1', 'fd02::1'], c: [] });
   world.blocked.add('10.1.0.2');
   world.run(SETTLE_MS);
@@ -155,7 +188,14 @@ it('omits a blocked address, and a site that has lost a whole address family whi
     expect(world.verdict(site, 'weighted').targets[0]?.addresses).toEqual(['10.1.0.1', 'fd01::1']);
   world.blocked.add('fd01::1');
   world.run(SETTLE_MS);
-  expect(world.answers('weighted')).toEqual(everywhere('b'));
+  const answered = (policy: 'weighted' | 'failover'): string[] =>
+    world.verdict('c', policy).targets.flatMap(({ state, addresses }) => (state === 'serving' ? addresses : []));
+  expect(answered('weighted')).toEqual(['10.1.0.1', '10.2.0.1', 'fd02::1']);
+  world.blocked.delete('fd01::1');
+  world.run(FAILBACK_MS - INTERVAL_MS, () => expect(answered('failover')).toEqual(['10.1.0.1', 'fd02::1']));
+  world.run(SETTLE_MS);
+  expect(answered('failover')).toEqual(['10.1.0.1', 'fd01::1']);
+  world.blocked.add('fd01::1');
   world.blocked.add('fd02::1');
   world.run(SETTLE_MS);
   expect(world.answers('weighted')).toEqual(everywhere('a b'));

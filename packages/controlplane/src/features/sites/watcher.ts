@@ -4,10 +4,13 @@ import { type DnsChallenge, type DnsEndpoint, isIpv6 } from '@flotilla/shared';
 import { alignedInterval } from '@flotilla/shared/runtime';
 import type { NodeServices } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
+import { STOPPING_REASON } from '../../state/members.ts';
 import { ownNameServers, type SiteAnswers } from '../steering/index.ts';
+import { withSafeCheckPorts } from './check-ports.ts';
 import { Checker } from './checker.ts';
+import { GapFilter } from './gaps.ts';
 import type { SiteKey } from './keys.ts';
-import { Knowledge, outageKey } from './knowledge.ts';
+import { Knowledge } from './knowledge.ts';
 import { SETTLE_MAX_MS, STALL_MIN_MS, TICK_MS } from './limits.ts';
 import { ownReport } from './own-report.ts';
 import type { SitePlan } from './plan.ts';
@@ -25,7 +28,8 @@ export interface WatcherOptions {
 export class SiteWatcher {
   readonly knowledge: Knowledge;
   readonly checker: Checker;
-  readonly server = new ReportServer();
+  readonly server = new ReportServer((site) => this.knowledge.noteReader(site, performance.now()));
+  readonly #gaps = new GapFilter();
   readonly #options: WatcherOptions;
   readonly #stopTimer: () => void;
   /** Null until the first reports have arrived or failed. */
@@ -37,6 +41,7 @@ export class SiteWatcher {
   /** True while the knowledge is too old to act on, because of a start or a pause. */
   #isSettling = false;
   #served = { count: 0, atMs: -Infinity };
+  #queriesCount = 0;
   #reported = '';
   #isClosed = false;
 
@@ -82,7 +87,7 @@ export class SiteWatcher {
       this.#isSettling = true;
       void this.refresh().then(() => (this.#isSettling = false));
     }
-    this.checker.run(nowMs);
+    this.checker.run(nowMs, this.#options.member.host.state);
     this.#update(!this.#isSettling);
     this.#notify();
   }
@@ -98,7 +103,11 @@ export class SiteWatcher {
       if (stored !== undefined) knowledge.metSites.getOrInsert(name, stored);
     }
     if (server.servedCount !== this.#served.count) this.#served = { count: server.servedCount, atMs: nowMs };
-    const own = ownReport({ node, member, knowledge }, nowMs - this.#served.atMs <= knowledge.freshMs, nowMs);
+    const current = ownReport({ node, member, knowledge }, nowMs - this.#served.atMs <= knowledge.freshMs, nowMs);
+    const { state } = member.host;
+    const leavingCount = state.drains.size + Number(node.status.traffic().reasons.includes(STOPPING_REASON));
+    const steady = this.#gaps.apply(current, leavingCount, nowMs, knowledge.gapMs);
+    const own = withSafeCheckPorts(steady, state, knowledge.plan);
     knowledge.noteReport(own, nowMs);
     if (decides) this.#decide(nowMs);
     const { bindAddress, portOffset } = node.settings;
@@ -109,12 +118,15 @@ export class SiteWatcher {
 
   #decide(nowMs: number): void {
     const { knowledge } = this;
-    knowledge.noteOffSites(nowMs);
+    const { responses = {} } = this.#options.member.service('steering').status ?? {};
+    const queriesCount = Object.values(responses).reduce((sum, count) => sum + count, 0);
+    if (queriesCount > this.#queriesCount) knowledge.noteQuery(nowMs);
+    this.#queriesCount = queriesCount;
+    knowledge.noteContact(nowMs);
     const verdicts = decide(knowledge, nowMs);
     // An outage delays a failback in all sites, so it must not rest on the first results after a gap.
     if (nowMs - this.#watchingSinceMs > knowledge.freshMs && nowMs - this.#tickMs <= STALL_MIN_MS)
-      for (const { name, outages } of verdicts.names)
-        for (const site of outages) knowledge.noteOutage(outageKey(name, site), nowMs);
+      for (const { key, atMs } of verdicts.names.flatMap(({ outages }) => outages)) knowledge.noteOutage(key, atMs);
     this.#logChanges(verdicts);
     this.verdicts = verdicts;
     const endpoints = Object.fromEntries(verdicts.names.map((verdict) => [verdict.name, endpointsOf(verdict)]));

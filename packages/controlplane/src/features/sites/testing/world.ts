@@ -1,6 +1,6 @@
 /** Simulates sites of one node each, with virtual time. The nodes use the real knowledge, messages and verdicts. */
 import { validateConfig } from '@flotilla/shared/schema';
-import { Knowledge, outageKey } from '../knowledge.ts';
+import { Knowledge } from '../knowledge.ts';
 import { TICK_MS } from '../limits.ts';
 import { parseMessage, type SiteReport } from '../message.ts';
 import { type SitePlan, sitePlan } from '../plan.ts';
@@ -22,6 +22,8 @@ export class SiteWorld {
   nowMs = 0;
   readonly dead = new Set<string>();
   readonly withoutBackends = new Set<string>();
+  /** Sites that no resolver reaches. */
+  readonly unqueried = new Set<string>();
   /** Public addresses that accept no connections. */
   readonly blocked = new Set<string>();
   /** `a b` means that a cannot connect to b. */
@@ -79,10 +81,11 @@ export class SiteWorld {
         const { knowledge, phase, startedMs } = this.#node(site);
         knowledge.noteReport(this.#report(site), this.nowMs);
         if ((this.nowMs + phase * TICK_MS) % INTERVAL_MS === 0) this.#check(site);
-        knowledge.noteOffSites(this.nowMs);
+        if (!this.unqueried.has(site)) knowledge.noteQuery(this.nowMs);
+        knowledge.noteContact(this.nowMs);
         if (this.nowMs - startedMs <= knowledge.freshMs) continue;
-        for (const { name, outages } of decide(knowledge, this.nowMs).names)
-          for (const other of outages) knowledge.noteOutage(outageKey(name, other), this.nowMs);
+        for (const { outages } of decide(knowledge, this.nowMs).names)
+          for (const { key, atMs } of outages) knowledge.noteOutage(key, atMs);
       }
     }
   }
@@ -109,6 +112,7 @@ export class SiteWorld {
       if (other === site) continue;
       knowledge.noteCheck(key, reaches(other), this.nowMs);
       if (!reaches(other)) continue;
+      this.#node(other).knowledge.noteReader(site, this.nowMs);
       const gossip = this.#node(other).knowledge.gossip(this.#report(other), this.nowMs);
       knowledge.merge(parseMessage(JSON.stringify({ delayMs: 0, gossip })), this.nowMs);
     }
