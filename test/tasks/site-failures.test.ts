@@ -64,8 +64,8 @@ it('keeps a name at the least bad site through gaps, a cut link and lost backend
   await using fra = await start('fra');
   await using nyc = await start('nyc');
   const nodes = { fra: fra.node('n1'), nyc: nyc.node('n1') };
-  const put = async (path: string, body: object) =>
-    expect((await nodes.fra.call('PUT', path, body)).status).toBeLessThan(300);
+  const put = async (path: string, body: object, node = nodes.fra) =>
+    expect((await node.call('PUT', path, { body })).status).toBeLessThan(300);
   const lookUp = async (site: Site): Promise<string> => {
     const resolver = new Resolver();
     resolver.setServers([`${ADDRESSES[site]}:${dnsPort}`]);
@@ -98,12 +98,12 @@ it('keeps a name at the least bad site through gaps, a cut link and lost backend
   await untilAnswer('fra', 10);
 
   // As during the move of a virtual address, fra reaches nyc but cannot be reached: it accepts only its own secret.
-  await nodes.nyc.call('PUT', '/v1/secrets/sites', { value: `a secret that only nyc has\n${secret.value}` });
+  await put('/v1/secrets/sites', { value: `a secret that only nyc has\n${secret.value}` }, nodes.nyc);
   const hasLostContact = async () =>
     ((await nodes.nyc.call('GET', '/v1/sites')).body as SitesStatus).sites[0]?.contact === 'none';
   await waitFor('the gap', hasLostContact, POLL);
   expect(await lookUp('nyc')).toBe(ADDRESSES.fra);
-  await nodes.nyc.call('PUT', '/v1/secrets/sites', secret);
+  await put('/v1/secrets/sites', secret, nodes.nyc);
   await untilAnswer('fra', 15);
 
   // Different secrets cut the link in both directions.

@@ -62,20 +62,24 @@ function addressesOf(name: SiteName, target: SiteTargetConfig, { knowledge, cont
   const { addresses: all, checkPort } = knowledge.placeOf(name, target);
   const report = knowledge.report(target.site)?.report;
   const keyOf = (address: string): string => (checkPort === null ? '' : addressKey(target.site, address, checkPort));
-  const withdrawn = all.filter((address) => report?.withdrawn.includes(canonicalIp(address) ?? ''));
+  const withdrawn = all.filter((address) => report?.withdrawn.some((other) => other === canonicalIp(address)));
   const failing = all.filter((address) => knowledge.isFailing(keyOf(address), contactMs));
   const served = all.filter((address) => !withdrawn.includes(address));
-  const usable = served.filter((address) => !knowledge.keepsFailing(keyOf(address), contactMs));
+  const usable = served.filter(
+    (address) => !failing.includes(address) || !knowledge.keepsFailing(keyOf(address), contactMs),
+  );
   const passing = usable.filter((address) => !failing.includes(address));
   const problems = [
     failing.length > 0 && `no other site can connect to port ${checkPort} of ${failing.join(', ')}`,
     withdrawn.length > 0 && `no ready node has ${withdrawn.join(', ')}`,
   ];
   const bestOf = (family: Family): string[] =>
-    [passing, usable, served, all].map((list) => inFamily(list, family)).find(({ length }) => length > 0) ?? [];
+    inFamily([passing, usable, served].find((list) => inFamily(list, family).length > 0) ?? all, family);
   return {
     addresses: FAMILIES.flatMap(bestOf),
-    lostFamilies: FAMILIES.filter((family) => bestOf(family).some((address) => !usable.includes(address))),
+    lostFamilies: FAMILIES.filter(
+      (family) => inFamily(all, family).length > 0 && inFamily(usable, family).length === 0,
+    ),
     isReachable: usable.length > 0,
     problems: problems.filter(Boolean).join('; '),
   };

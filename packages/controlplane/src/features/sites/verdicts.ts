@@ -35,7 +35,7 @@ export function decide(knowledge: Knowledge, nowMs: number): Verdicts {
     );
     return {
       ...statusOf(name, conditions, moment),
-      outages: isCutOff ? [] : outagesOf(name, seen, moment),
+      outages: isCutOff || name.policy !== 'failover' ? [] : outagesOf(name, seen, moment),
       essential: [...new Set(essential.map(({ target }) => target.site))],
     };
   });
