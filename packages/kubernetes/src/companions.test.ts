@@ -4,6 +4,12 @@ import { gatewayApi } from './testing/gateway.ts';
 import { ingressManifest as ingress, type Manifest, translateIngressManifests } from './testing/ingress.ts';
 
 const CHALLENGE = '/.well-known/acme-challenge/to-K_en';
+const SOLVER = 'cm-acme-http-solver-x7k2p';
+const SERVICE: Manifest = {
+  kind: 'Service',
+  metadata: { name: SOLVER, namespace: 'shop' },
+  spec: { ports: [{ port: 80 }] },
+};
 const PUBLISHED = { loadBalancer: { ingress: [{ ip: '10.0.0.1' }] } };
 
 function lastStatus(...manifests: Manifest[]) {
@@ -33,14 +39,14 @@ test.each<Record<string, string>>([
   { 'ssl-passthrough': 'true' },
 ])('forwards separate and in-place challenges to the solver for a site with %j', (annotations) => {
   const options = { annotations, spec: { tls: [{ hosts: ['a.test'], secretName: 'pending' }] } };
-  for (const rule of [`a.test ${CHALLENGE} Exact b`, `a.test ${CHALLENGE} Other b`]) {
+  for (const rule of [`a.test ${CHALLENGE} Exact ${SOLVER}`, `a.test ${CHALLENGE} Other ${SOLVER}`]) {
     const solver = ingress('solver', [rule], { annotations: { 'whitelist-source-range': '0.0.0.0/0,::/0' } });
     for (const manifests of [
       [ingress('web', ['a.test'], options), solver],
       [ingress('web', [rule, 'a.test'], options)],
     ]) {
-      const first = translateIngressManifests(manifests).config.listeners[0]?.routes[0];
-      expect(first?.pool).toContain('shop-b');
+      const first = translateIngressManifests([SERVICE, ...manifests]).config.listeners[0]?.routes[0];
+      expect(first?.pool).toContain('cm-acme');
       expect(JSON.stringify(first)).not.toMatch(/forward-auth|\/app/);
     }
   }
