@@ -92,7 +92,7 @@ function* challengesFor({ metadata, spec = {} }: Certificate, { input }: Site): 
     }
     const ingressClassName = target?.spec?.ingressClassName ?? ownClass ?? settings.ingressClassName ?? settings.class;
     const annotations = (target ?? settings.ingressTemplate)?.metadata?.annotations ?? {};
-    const backend = { service: { name: 'cm-acme-http-solver', port: { number: 8089 } } };
+    const backend = { service: { name: 'cm-acme-http-solver-next', port: { number: 8089 } } };
     const paths = [{ path: '/.well-known/acme-challenge/TOKEN', pathType: 'Exact', backend }];
     const solver = {
       // A solver is newer than all other Ingresses.
