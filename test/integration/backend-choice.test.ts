@@ -10,8 +10,8 @@ import {
   compileRouting,
   dnsEndpoints,
   kernelServices,
-  ownReport,
-  type ReportSources,
+  ClientPaths,
+  nameReport,
   TestLog,
 } from '@flotilla/controlplane/testing';
 import { InProcessProxy, send, startProxyThreads } from '@flotilla/dataplane/testing';
@@ -230,26 +230,11 @@ test.for(WITHOUT_TRAFFIC)(
   'a site counts the healthy backends of a pool that %s',
   ([, backends, result, { pool, healthy } = {}]) => {
     const state = stateOf(backends, { pool });
-    const names = [1, 2, 3].map((minHealthy) => ({
-      name: `needs-${minHealthy}`,
-      pool: 'app',
-      minHealthy,
-      targets: [{ site: 'here' }],
-    }));
-    const services = { steering: { dns: { servedChallenges: [] } }, healthOverlay: { isActive: false } };
-    const sources = {
-      node: {
-        status: { traffic: () => ({ ready: true }) },
-        publisher: { overlay: { down: [] } },
-        api: { recentLoad: () => null },
-      },
-      member: {
-        host: { state, nodeId: 'n1', raft: {}, status: () => ({ quorum: true }) },
-        service: (name: keyof typeof services) => services[name],
-      },
-      knowledge: { plan: { site: 'here', names }, drains: [] },
-    } as unknown as ReportSources;
-    const met = Object.values(ownReport(sources, false, 0).names).filter(({ shortage }) => shortage === '');
+    const sources = { state, paths: new ClientPaths(), others: [], localVerdict: () => undefined };
+    const met = [1, 2, 3].filter((minHealthy) => {
+      const name = { name: 'www', pool: 'app', minHealthy, checkPort: null, policy: 'weighted' } as const;
+      return nameReport(sources, { ...name, targets: [], failbackMs: 0, ttlSeconds: 1 }, ['127.0.0.1']).shortage === '';
+    });
     expect(met).toHaveLength(healthy ?? result.replace('!', '').length);
   },
 );

@@ -18,4 +18,5 @@ export { LoadExchange } from '../features/load/exchange.ts';
 export { endpointsOf as dnsEndpoints } from '../features/steering/dns/endpoints.ts';
 export { kernelServices } from '../features/steering/kernel-services.ts';
 export { compileRouting } from '../state-machine/index.ts';
-export { ownReport, type ReportSources } from '../features/sites/own-report.ts';
+export { ClientPaths } from '../features/sites/client-paths.ts';
+export { nameReport } from '../features/sites/name-report.ts';

@@ -13,6 +13,7 @@ import type { Job } from './job.ts';
 import { createKey, openKey } from './keys.ts';
 import { ATTEMPT_MAX_MS, NOT_FOUND_RETRIES_COUNT, POLL_DELAY_MAX_MS, POLL_FIRST_MS, POLL_MAX_MS } from './limits.ts';
 import { canWaitFor, initialSchedule, type Validity } from './renewal.ts';
+import { isValidatedBySites } from './site-challenge.ts';
 import type { AcmeStep } from './state/commands.ts';
 import { issuedCertificate } from './state/reads.ts';
 
@@ -41,8 +42,8 @@ export class OrderAttempt {
   readonly #account: Account;
   readonly #attempt: number;
   #isNew = false;
-  /** The URLs of the authorizations that are not valid yet. */
-  readonly #open = new Set<string>();
+  /** The challenge types of the authorizations that are not valid yet, by URL. */
+  readonly #open = new Map<string, string>();
 
   constructor(job: Job, account: Account, attempt: number) {
     this.#job = job;
@@ -133,7 +134,7 @@ export class OrderAttempt {
   }
 
   async #authorize({ authorizations }: Order): Promise<void> {
-    const { acme, whenServed, signal } = this.#job;
+    const { acme, state, whenServed, signal } = this.#job;
     const challenges: AcmeChallenge[] = [];
     const unstarted: string[] = [];
     for (const url of authorizations) {
@@ -142,8 +143,10 @@ export class OrderAttempt {
       if (authorization.status === 'valid') continue;
       if (authorization.status !== 'pending') throw validationError(authorization);
       const identifier = identifierOf(authorization);
-      const type = acmeChallengeFor(acme, identifier);
       const offered = authorization.challenges ?? [];
+      const needsDns =
+        offered.some((item) => item.type === 'dns-01') && (await isValidatedBySites(state(), identifier));
+      const type = needsDns ? 'dns-01' : acmeChallengeFor(acme, identifier);
       const chosen = offered.find((challenge) => challenge.type === type);
       if (chosen === undefined) {
         const types = offered.map((challenge) => challenge.type).join(', ');
@@ -152,7 +155,7 @@ export class OrderAttempt {
       const { token = '' } = chosen;
       if (!/^[\w-]{1,512}$/.test(token)) throw new AcmeError(`the CA sent an invalid token for ${identifier}`);
       challenges.push({ type, identifier, token, keyAuthorization: keyAuthorization(this.#account, token) });
-      this.#open.add(url);
+      this.#open.set(url, type);
       // Posting a failed challenge again requests a retry (§8.2).
       if (chosen.status === 'pending' || (chosen.status === 'processing' && chosen.error)) unstarted.push(chosen.url);
     }
@@ -166,7 +169,7 @@ export class OrderAttempt {
    * returns the delay that the CA requests.
    */
   async #pollValidations(pollMs: number): Promise<number> {
-    for (const url of this.#open) {
+    for (const [url, type] of this.#open) {
       const response = await this.#postToOrder(url);
       const authorization = bodyOf<Authorization>(response);
       if (authorization.status === 'valid') {
@@ -174,7 +177,6 @@ export class OrderAttempt {
         continue;
       }
       const delayMs = retryAfterMs(response.headers);
-      const type = acmeChallengeFor(this.#job.acme, identifierOf(authorization));
       const failed = authorization.challenges?.find((challenge) => challenge.type === type && challenge.error);
       // While the CA is processing a retry, the error is still that of the previous validation.
       const isRetrying = failed?.status === 'processing' && pollMs < POLL_MAX_MS;

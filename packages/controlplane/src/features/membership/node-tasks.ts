@@ -4,7 +4,7 @@ import type { ClusterHost } from '../../host/cluster-host.ts';
 import { REASONS_MAX_COUNT } from '../../limits.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
-import { servedAddresses } from '../../node/public-addresses.ts';
+import { announcedAddresses } from '../../node/public-addresses.ts';
 import { CALL_KEY_LEVEL, clusterLevel, type MemberRow } from '../../state-machine/index.ts';
 import { VOTERS_LEVEL } from '../../state/feature-level.ts';
 import { STALLED_REASON } from '../../state/members.ts';
@@ -19,7 +19,9 @@ export async function announceMember({ settings, identity }: NodeServices, membe
   const { raftAddress: raft, api } = member.options;
   const facts = { raft, api, ...announcedRelease(host.state, settings) };
   const hasCallKeys = clusterLevel(host.state) >= CALL_KEY_LEVEL;
-  const newerFields = hasCallKeys ? { callKey: identity.publicKey, publicAddresses: servedAddresses(settings) } : {};
+  const newerFields = hasCallKeys
+    ? { callKey: identity.publicKey, publicAddresses: announcedAddresses(settings, host.state) }
+    : {};
   const zone = settings.zone && clusterLevel(host.state) >= VOTERS_LEVEL ? { zone: settings.zone } : {};
   const wanted = { id: host.nodeId, replica: host.raft.replica, ...facts, ...newerFields, ...zone };
   const row = host.state.members.get(host.nodeId);

@@ -1,6 +1,6 @@
 /**
  * Sites: independent clusters that serve the same DNS names, and exchange reports instead of sharing a log.
- * @dependsOn configuration, health, steering
+ * @dependsOn acme, configuration, health, steering
  */
 import { FlotillaError, type SiteChoice } from '@flotilla/shared';
 import type { Feature } from '../../node/feature.ts';
@@ -37,7 +37,11 @@ export const sites: Feature = (node) => {
       member.provide('sites', service);
       member.service('steering').dns.setSites(service);
       return {
-        onRouting: ({ secrets }) => secrets && service.setSecrets(secrets),
+        onRouting(snapshot, removed) {
+          service.paths.update(snapshot, removed);
+          if (snapshot.secrets) service.setSecrets(snapshot.secrets);
+        },
+        leaderTasks: [{ run: () => service.retryOrders() }],
         onNodeRound: () => void service.watcher(),
         nodeTasks: [() => service.store()],
         warnings: () => service.warnings(),

@@ -33,8 +33,11 @@ const ReportSchema = Type.Object({
   /** The names that the site serves. */
   names: map(
     Type.Object({
-      /** Why the site is short of backends, or an empty text. */
+      /** Why the site cannot serve the name or is short of backends, or an empty text. */
       shortage: text,
+      /** Whether the site has a route, and a valid certificate, for the name itself rather than for an alias. */
+      hasRoute: Type.Optional(Type.Boolean()),
+      hasCertificate: Type.Optional(Type.Boolean()),
       addresses: Type.Unsafe<readonly string[]>(
         Type.Array(Type.String({ format: 'ip' }), { minItems: 1, maxItems: SITE_ADDRESSES_MAX_COUNT }),
       ),

@@ -1,18 +1,15 @@
 /** Describes what this node's site can serve. Without a quorum, it uses the node's own checks. */
-import { canonicalIp, gradeBackend, overlayVerdicts } from '@flotilla/shared';
+import { canonicalIp, overlayVerdicts } from '@flotilla/shared';
 import { SERIES_STEP_MS } from '../../limits.ts';
 import { Load } from '../../metrics/load.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
-import { backendKey } from '../../state-machine/index.ts';
-import { backendIds } from '../configuration/state/index.ts';
-import { backendFacts } from '../health/state/index.ts';
 import { isNodeAvailable } from '../steering/index.ts';
 import type { Knowledge } from './knowledge.ts';
 import type { SiteReport } from './message.ts';
-import type { SiteName } from './plan.ts';
+import { nameReport } from './name-report.ts';
 
-export interface ReportSources {
+interface ReportSources {
   readonly node: Pick<NodeServices, 'status' | 'publisher' | 'api'>;
   readonly member: Member;
   readonly knowledge: Knowledge;
@@ -33,13 +30,17 @@ export function ownReport(sources: ReportSources, isRead: boolean, nowMs: number
   const ready = ids.filter(isReady);
   const addressesOf = (nodes: readonly string[]) =>
     new Set(nodes.flatMap((id) => state.members.get(id)?.publicAddresses ?? []).map((ip) => canonicalIp(ip) ?? ip));
+  const nameSources = {
+    state,
+    paths: member.service('sites').paths,
+    others: plan.members.flatMap(({ name }) => (name === plan.site ? [] : (knowledge.report(name)?.report ?? []))),
+    // With a quorum, one node's own failures must not take the whole site out.
+    localVerdict: member.service('healthOverlay').isActive ? overlayVerdicts(node.publisher.overlay) : () => undefined,
+  };
   const names = plan.names.flatMap((item) =>
     item.targets
       .filter(({ site }) => site === plan.site)
-      .map(
-        ({ addresses }) =>
-          [item.name, { shortage: shortageOf(sources, item), addresses, checkPort: item.checkPort }] as const,
-      ),
+      .map(({ addresses }) => [item.name, nameReport(nameSources, item, addresses)] as const),
   );
   const { dns } = member.service('steering');
   return {
@@ -57,22 +58,6 @@ export function ownReport(sources: ReportSources, isRead: boolean, nowMs: number
     challenges: dns.ownChallenges,
     servedChallenges: dns.servedChallenges.map(({ value }) => value),
   };
-}
-
-function shortageOf({ node, member }: ReportSources, { pool, minHealthy }: SiteName): string {
-  if (pool === null) return '';
-  const { state } = member.host;
-  const row = state.pools.get(pool);
-  const here = overlayVerdicts(node.publisher.overlay);
-  let count = 0;
-  for (const id of row === undefined ? [] : backendIds(state, row)) {
-    // With a quorum, one node's own failures must not take the whole site out.
-    const local = member.service('healthOverlay').isActive ? here(pool, id) : undefined;
-    // A backend that awaits its check counts, so that the moment between two steps of a deployment moves no clients.
-    const { takesNew } = gradeBackend(backendFacts(state, backendKey(pool, id), local), 'unchecked');
-    if (takesNew && ++count >= minHealthy) return '';
-  }
-  return `pool ${pool} has ${count} healthy ${count === 1 ? 'backend' : 'backends'} and needs ${minHealthy}`;
 }
 
 function trafficOf(

@@ -2,16 +2,20 @@
 import { canonicalIp, type DnsChallenge } from '@flotilla/shared';
 import type { NodeServices } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
+import { failedFirstOrders } from '../acme/state/index.ts';
 import { steeringOf } from '../configuration/state/index.ts';
 import { dnsConfig, ownNameServers, sharedDigest, type SiteAnswers, type SiteSource } from '../steering/index.ts';
+import { ClientPaths } from './client-paths.ts';
 import { secretLines, type SiteKey, siteKeys } from './keys.ts';
 import { CHALLENGE_WAIT_MAX_MS, SECRET_MIN_CHARS } from './limits.ts';
+import { addressWarnings, poolWarnings } from './path-warnings.ts';
 import { type SitePlan, sitePlan } from './plan.ts';
 import { isNewerDrain } from './state/index.ts';
 import { sitesStatus, siteWarnings } from './status.ts';
 import { SiteWatcher } from './watcher.ts';
 
 export class Sites implements SiteSource {
+  readonly paths = new ClientPaths();
   readonly #node: NodeServices;
   readonly #member: Member;
   #watcher: SiteWatcher | null = null;
@@ -21,6 +25,8 @@ export class Sites implements SiteSource {
   #keys: { readonly secret: string; readonly keys: readonly SiteKey[] } = { secret: '', keys: [] };
   /** When each list of challenges was first checked. */
   readonly #askedMs = new WeakMap<object, number>();
+  /** The certificates that were ordered again under each plan. */
+  readonly #retried = new WeakMap<SitePlan, Set<string>>();
   #isClosed = false;
 
   constructor(node: NodeServices, member: Member) {
@@ -81,6 +87,20 @@ export class Sites implements SiteSource {
         await host.proposeOwn({ type: 'site.drain', drain });
   }
 
+  /** The orders of a new site or zone fail until all sites have it, and by then their backoff may be hours. */
+  async retryOrders(): Promise<void> {
+    const knowledge = this.watcher()?.knowledge;
+    if (knowledge === undefined) return;
+    const { plan } = knowledge;
+    if (plan.members.some(({ name }) => knowledge.report(name)?.report.digest !== plan.digest)) return;
+    const { host } = this.#member;
+    const retried = this.#retried.getOrInsert(plan, new Set());
+    const name = failedFirstOrders(host.state).find((item) => !retried.has(item));
+    if (name === undefined) return;
+    await host.proposeOwn({ type: 'acme.renew', name });
+    retried.add(name);
+  }
+
   warnings(): string[] {
     const watcher = this.watcher();
     if (watcher === null) return [];
@@ -92,6 +112,8 @@ export class Sites implements SiteSource {
       ...(isWeak ? [`secret ${secret} can be guessed: give each line at least ${SECRET_MIN_CHARS} characters`] : []),
       ...(watcher.server.error === '' ? [] : [`cannot serve the report: ${watcher.server.error}`]),
       ...this.#bindWarnings(),
+      ...poolWarnings(watcher.knowledge.plan, this.paths),
+      ...addressWarnings(this.#member.host.state),
       ...siteWarnings(sitesStatus(watcher, this.#member.host.nodeId)),
     ].map((warning) => `sites: ${warning}`);
   }

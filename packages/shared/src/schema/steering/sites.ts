@@ -138,14 +138,20 @@ export const SiteRecordSchema = closed(
       }),
       [],
     ),
-    pool: orNull(id('The pool behind the name in each of its sites. If null, a site needs only a ready node.')),
+    pool: orNull(
+      id('The pool behind the name. If the routes of the name lead only to other pools, those count instead.'),
+    ),
     minHealthy: withDefault(
-      Type.Integer({ minimum: 1, maximum: 100_000, description: 'How many healthy backends a site needs in `pool`.' }),
+      Type.Integer({
+        minimum: 1,
+        maximum: 100_000,
+        description: 'How many healthy backends a site needs in the pool of the name.',
+      }),
       1,
     ),
     checkPort: withDefault(
       Type.Union([
-        port('The TCP port that the other sites connect to, to check the addresses. If null, they are not checked.'),
+        port('The TCP port that clients use. If null, the addresses, certificate and route are not checked.'),
         Type.Null(),
       ]),
       443,

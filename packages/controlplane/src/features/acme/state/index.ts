@@ -19,7 +19,7 @@ import { applyBegin, applyFailed, applyIssued, applySchedule, applyStep } from '
 import { issuedCertificate, pendingChallenges } from './reads.ts';
 import type { AcmeTables } from './tables.ts';
 
-export { certificateId, storedKeys } from './reads.ts';
+export { certificateId, failedFirstOrders, storedKeys } from './reads.ts';
 
 /** It contains the directory and all domains. */
 const id = Type.String({ maxLength: 32_768 });

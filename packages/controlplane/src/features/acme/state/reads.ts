@@ -55,6 +55,13 @@ export function issuedCertificate(state: ReadonlyState, name: string): ServedCer
   return { certPem: issued.certPem, keyPem: issued.keyPem, sealedFor: ACME_KEY_OWNER };
 }
 
+/** Returns the names of the certificates that were never issued, and wait for another attempt. */
+export function failedFirstOrders({ acmeCertificates, acmeOrders }: ReadonlyState): string[] {
+  return [...acmeCertificates.entries()].flatMap(([id, { issued, attempts, names }]) =>
+    issued === null && attempts > 0 && !acmeOrders.get(id)?.attempt ? names.slice(0, 1) : [],
+  );
+}
+
 /** Running attempts come first, because a node can answer only one tls-alpn-01 challenge per name. */
 export function pendingChallenges(state: ReadonlyState): AcmeChallenge[] {
   const orders = Array.from(state.acmeOrders.entries(), ([, order]) => order);

@@ -1,0 +1,81 @@
+/** Decides whether this site can serve a name, by checking each step of a client's path. */
+import { gradeBackend, isIpv6, type ListenerSpec, type RoutedVerdict } from '@flotilla/shared';
+import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
+import { backendIds } from '../configuration/state/index.ts';
+import { backendFacts } from '../health/state/index.ts';
+import type { ClientPath } from './client-path.ts';
+import type { ClientPaths } from './client-paths.ts';
+import type { SiteReport } from './message.ts';
+import type { SiteName } from './plan.ts';
+
+type NameReport = SiteReport['names'][string];
+
+interface Sources {
+  readonly state: ReadonlyState;
+  readonly paths: ClientPaths;
+  /** The last reports of the other sites. */
+  readonly others: readonly SiteReport[];
+  readonly localVerdict: (pool: string, id: string) => RoutedVerdict | undefined;
+}
+
+export function nameReport(sources: Sources, name: SiteName, addresses: readonly string[]): NameReport {
+  const checked = addresses.map((address) => {
+    const path = sources.paths.path(name, address);
+    return { address, path, problem: (path && pathProblem(sources, name, path)) || shortageOf(sources, name, path) };
+  });
+  const working = checked.filter(({ problem }) => problem === '');
+  // Other sites would give empty answers for a family that the report has no address of.
+  const lost = checked.find(({ address }) => !working.some((item) => isIpv6(item.address) === isIpv6(address)));
+  const paths = checked.flatMap(({ path }) => path ?? []);
+  return {
+    shortage: lost?.problem ?? '',
+    addresses: lost === undefined ? working.map(({ address }) => address) : addresses,
+    checkPort: name.checkPort,
+    hasRoute: paths.some(({ route }) => route === 'named'),
+    hasCertificate: paths.some(
+      ({ host, terminatesTls, listener }) =>
+        host === name.name && terminatesTls && isCertified(sources, listener, host),
+    ),
+  };
+}
+
+function isCertified({ state, paths }: Sources, listener: ListenerSpec, host: string): boolean {
+  const { isNamed, untilMs } = paths.coverage(state, listener, host);
+  return isNamed && untilMs > Date.now();
+}
+
+function pathProblem(sources: Sources, { name }: SiteName, path: ClientPath): string {
+  const { state, paths, others } = sources;
+  const { listener, host, route, terminatesTls } = path;
+  if (terminatesTls && paths.coverage(state, listener, host).untilMs <= Date.now())
+    return `listener ${listener.name} has no valid certificate for ${host}`;
+  // If another site has a route or a certificate for the name itself, clients do not only use aliases.
+  const isExpected = (part: 'hasRoute' | 'hasCertificate'): boolean => others.some(({ names }) => names[name]?.[part]);
+  if (route === 'none' && (listener.routes.length === 0 || isExpected('hasRoute')))
+    return `listener ${listener.name} has no route for ${name}`;
+  if (!isExpected('hasCertificate') || (!terminatesTls && listener.protocol !== 'http')) return '';
+  // The other site redirects its clients to HTTPS, and they may then come here.
+  const secure = terminatesTls ? [listener] : paths.listeners;
+  return secure.some((item) => isCertified(sources, item, name)) ? '' : `it has no valid certificate for ${name}`;
+}
+
+/** Other sites parse this text, to distinguish too few backends from none. */
+function shortageOf(sources: Sources, { pool: recorded, minHealthy }: SiteName, path: ClientPath | null): string {
+  const pools = path !== null && path.pools.length > 0 ? path.pools : recorded === null ? [] : [recorded];
+  const counts = pools.map((pool) => ({ pool, count: healthyCount(sources, pool, minHealthy) }));
+  const [worst] = counts.sort((a, b) => a.count - b.count);
+  if (worst === undefined || worst.count >= minHealthy) return '';
+  const { pool, count } = worst;
+  return `pool ${pool} has ${count} healthy ${count === 1 ? 'backend' : 'backends'} and needs ${minHealthy}`;
+}
+
+function healthyCount({ state, localVerdict }: Sources, pool: string, enough: number): number {
+  const row = state.pools.get(pool);
+  let count = 0;
+  for (const id of row === undefined ? [] : backendIds(state, row)) {
+    // A backend that awaits its check counts, so that the moment between two steps of a deployment moves no clients.
+    const { takesNew } = gradeBackend(backendFacts(state, backendKey(pool, id), localVerdict(pool, id)), 'unchecked');
+    if (takesNew && ++count >= enough) break;
+  }
+  return count;
+}
