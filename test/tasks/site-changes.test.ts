@@ -12,7 +12,7 @@ it('keeps a site in the answers only while it has the pool, route and certificat
   await using sites = await LoopbackSites.start();
   const get = async (site: SiteName, path: string) => (await sites.node(site).call('GET', `/v1/${path}`)).body;
   const put = async (site: SiteName, path: string, body: object): Promise<void> => {
-    const response = await sites.node(site).call('PUT', `/v1/${path}?force=true`, { body });
+    const response = await sites.node(site).call('PUT', `/v1/${path}`, { body });
     expect(response.status, JSON.stringify(response.body)).toBe(200);
   };
   const stateOf = async (site: SiteName) => {

@@ -202,3 +202,17 @@ it('sends no request to a server that offers a certificate instead of the key', 
   await untilProblem((await startSite('a', port)).node, 'b', 'it is not a site');
   expect(requestsCount).toBe(0);
 });
+
+it('assigns an address of the site to the node that has it on an interface', async () => {
+  const [port = 0] = await freePorts(1);
+  const cluster = new TestCluster({ bindAddress: '0.0.0.0', publicAddresses: [] });
+  onTestFinished(() => cluster.close());
+  const [node] = (await cluster.start(1)) as [TestNode];
+  await node.whenReady();
+  const document = documentOf('a', port);
+  document.steering.dns.sites.members[0]?.addresses.push('127.0.0.1');
+  await put(node, '/v1/config', document);
+  const recorded = async () => JSON.stringify((await node.request('/v1/backup')).body.tables.siteAddresses ?? []);
+  await waitFor('the record', async () => (await recorded()).includes('127.0.0.1'));
+  expect(await recorded()).not.toContain(ADDRESSES.a);
+});
