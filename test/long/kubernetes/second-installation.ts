@@ -23,6 +23,8 @@ export async function create(...manifests: readonly Manifest[]): Promise<void> {
 export async function permitSecond(except?: RegExp): Promise<void> {
   const role = (await renderChart()).find(({ kind }) => kind === 'ClusterRole');
   for (const rule of role.rules) rule.resources = rule.resources.filter((name: string) => !except?.test(name));
+  // The API server refuses a rule without resources.
+  role.rules = role.rules.filter((rule: { resources: string[] }) => rule.resources.length > 0);
   const metadata = { name: 'second' };
   const roleRef = { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'second' };
   const subjects = [{ kind: 'ServiceAccount', name: 'second', namespace: 'default' }];
