@@ -14,7 +14,7 @@ const HOST = 'shop.x.test';
 const authority = await TestAuthority.create();
 async function secret(name: string, host: string, namespace = 'shop') {
   const { cert, key } = await authority.issue(host);
-  return secretManifest(name, { 'tls.crt': cert, 'tls.key': key }, namespace);
+  return secretManifest(name, { 'tls.crt': String(cert), 'tls.key': String(key) }, namespace);
 }
 const [OWN, WRONG] = [await secret('tls', HOST), await secret('tls', 'other.test')];
 const WILDCARD = await secret('wildcard', '*.x.test', 'edge');
@@ -80,6 +80,7 @@ test.each<[string, Item[]]>([
   ['a certificate for other names', [WRONG]],
   ['Secret shop/gone does not exist', [site({}, [{ hosts: [HOST], secretName: 'gone' }])]],
   ['default-certificate: edge/wildcard', [site({}, []), NGINX_DEFAULT]],
+  ['Port 443 stays closed', [site({}, [])]],
   ['no longer redirected', [site({}, [{ hosts: ['other.test'] }]), NGINX_DEFAULT, OUR_DEFAULT]],
   ['sets whitelist-source-range;', [config(ALLOWLIST)]],
   ['upstream-hash-by is not supported', [site({ 'upstream-hash-by': '$uri' })]],

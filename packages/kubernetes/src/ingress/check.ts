@@ -131,6 +131,7 @@ function classFacts(name: string, given: readonly IngressClass[], input: Input, 
   return {
     isOurs: controller === CONTROLLER,
     flags: nginxFlags(input, name, controller),
+    isHttpsOpen: resources.some((it) => it.kind === 'listener' && it.name === listener),
     boundSecret: (host: string) => secrets.get(byHost[host] ?? byHost[wildcardOf(host)] ?? ''),
     defaultSecret: secrets.get(tls?.certificates?.[0] ?? ''),
   };

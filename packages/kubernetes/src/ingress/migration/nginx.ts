@@ -98,7 +98,10 @@ function* compareTls(site: Site, nginxDefault: string): Generator<Finding> {
   }
 }
 
-function* compareGlobals({ ingress, input }: Site, flags: Flags): Generator<Finding> {
+function* compareGlobals({ ingress, input, isHttpsOpen }: Site, flags: Flags): Generator<Finding> {
+  // ingress-nginx always has a self-signed certificate, which is enough for a CDN that does not verify it.
+  if (!isHttpsOpen && !settingsOf(ingress).isPassthrough && !flags.has('default-ssl-certificate'))
+    yield differs('Port 443 stays closed, because no host of the class has TLS; if a CDN uses it, add a section tls.');
   if (settingsOf(ingress).isPassthrough && flags.get('enable-ssl-passthrough') !== 'true')
     yield differs('ingress-nginx ignores ssl-passthrough without --enable-ssl-passthrough; remove the annotation.');
   if (flags.has('default-backend-service') && ingress.spec?.defaultBackend === undefined)

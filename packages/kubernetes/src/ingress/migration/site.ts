@@ -15,6 +15,7 @@ export interface Site {
   readonly input: Input;
   /** What the translator has made of the Ingress. */
   readonly resources: readonly Resource[];
+  readonly isHttpsOpen: boolean;
   /** The Secret that the class binds to a host or to its wildcard, as NAMESPACE/NAME. */
   readonly boundSecret: (host: string) => string | undefined;
   /** The Secret for all other hosts. */
