@@ -2,6 +2,7 @@
  * Reads the `spec` of ListenerSettings and RouteFilters. The API server does not validate it, so the status holds the
  * last valid one, where every leader finds it after an invalid edit.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { findContentErrors } from '@flotilla/controlplane/content-checks';
 import { type ErrorDetail, isObject } from '@flotilla/shared';
 import { ListenerSchema, RouteSchema } from '@flotilla/shared/schema';
@@ -21,14 +22,14 @@ export interface SpecRules<T> {
   readonly kind: keyof typeof SCHEMAS;
   /** Validates a canonical spec. Returns the errors as text if it is invalid. */
   readonly check: (spec: Spec) => T | string;
-  /** Returns what to use instead of an invalid spec, or null. It must not admit clients that the edit may exclude. */
-  readonly substitute: (invalid: Spec, lastValid: Spec) => Spec | null;
+  /** Returns the parts of a spec, valid or not, that may decide about access. */
+  readonly accessOf: (spec: Spec) => Spec;
 }
 
 export interface Reading<T> {
   /** The errors as text if nothing can be used. */
   readonly result: T | string;
-  /** The errors of the spec if `result` is a substitute for it. */
+  /** The errors of the spec if `result` comes from the last valid one. */
   readonly ignoredEdit: string | null;
   readonly lastValidSpec: Spec | undefined;
 }
@@ -36,7 +37,7 @@ export interface Reading<T> {
 const SCHEMAS = { listener: ListenerSchema, route: RouteSchema };
 const ERRORS_SHOWN_COUNT = 5;
 
-export function readSpec<T extends object>(object: OwnObject, { kind, check, substitute }: SpecRules<T>): Reading<T> {
+export function readSpec<T extends object>(object: OwnObject, { kind, check, accessOf }: SpecRules<T>): Reading<T> {
   const read = (given: Spec): { readonly spec: Spec; readonly result: T | string } => {
     const { value, errors: refused } = canonicalize(SCHEMAS[kind], given);
     const spec = value as Spec;
@@ -47,9 +48,10 @@ export function readSpec<T extends object>(object: OwnObject, { kind, check, sub
   const { spec, result } = read(object.spec ?? {});
   if (typeof result !== 'string') return { result, ignoredEdit: null, lastValidSpec: spec };
   const lastValidSpec = object.status?.lastValidSpec;
-  const candidate = lastValidSpec && substitute(spec, lastValidSpec);
+  // No part of an invalid edit applies, because wrong indentation can make a restriction look removed.
+  const keepsAccess = lastValidSpec !== undefined && isDeepStrictEqual(accessOf(spec), accessOf(lastValidSpec));
   // Flotilla may not be the only writer of the status, so its content is validated too.
-  const used = candidate ? read(candidate).result : result;
+  const used = keepsAccess ? read(lastValidSpec).result : result;
   if (typeof used === 'string') return { result, ignoredEdit: null, lastValidSpec };
   const ignoredEdit = `${result.replace(/\.$/, '')}. The last valid settings stay in use.`;
   return { result: used, ignoredEdit, lastValidSpec };

@@ -1,6 +1,5 @@
 /** Validates the `spec` of a RouteFilter, and confines its filters to their namespace. It reads no other objects. */
 import { hash } from 'node:crypto';
-import { isDeepStrictEqual } from 'node:util';
 import { resourceName } from '@flotilla/controlplane/provider';
 import { type FilterInput, isObject } from '@flotilla/shared';
 import { namesUsedBy, validateConfig } from '@flotilla/shared/schema';
@@ -52,11 +51,7 @@ const LIMIT_NAME_MAX_CHARS = 46;
 const LIMIT_HASH_CHARS = 16;
 
 export const readFilters = (object: RouteFilter): Reading<CheckedSpec> =>
-  readSpec(object, {
-    kind: 'route',
-    check: (spec) => checkSpec(spec, object),
-    substitute: (invalid, lastValid) => (isDeepStrictEqual(accessOf(invalid), accessOf(lastValid)) ? lastValid : null),
-  });
+  readSpec(object, { kind: 'route', check: (spec) => checkSpec(spec, object), accessOf });
 
 /** Returns the parts of a spec that may decide about access. A rate limit must exist, but may keep its old values. */
 function accessOf(spec: Spec): Spec {

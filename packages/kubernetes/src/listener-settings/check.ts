@@ -58,7 +58,7 @@ export type ListenerSettings = OwnObject;
 /** Validation is too slow to repeat for all objects after each change. */
 const readings = new WeakMap<ListenerSettings, Reading<Fields>>();
 const readingOf = (object: ListenerSettings): Reading<Fields> =>
-  readings.getOrInsertComputed(object, () => readSpec(object, { kind: 'listener', check: checkSpec, substitute }));
+  readings.getOrInsertComputed(object, () => readSpec(object, { kind: 'listener', check: checkSpec, accessOf }));
 
 /** An unknown field may be meant as a restriction, unless it is a misspelling of a field that is none. */
 function concernsAccess([key, value]: readonly [string, unknown]): boolean {
@@ -67,11 +67,7 @@ function concernsAccess([key, value]: readonly [string, unknown]): boolean {
   return field === null || ACCESS_FIELDS.includes(field);
 }
 
-/** The fields about access always come from the edit, so they either take effect or close the ports. */
-function substitute(invalid: Spec, lastValid: Spec): Spec {
-  const others = Object.entries(lastValid).filter((entry) => !concernsAccess(entry));
-  return Object.fromEntries([...others, ...Object.entries(invalid).filter(concernsAccess)]);
-}
+const accessOf = (spec: Spec): Spec => Object.fromEntries(Object.entries(spec).filter(concernsAccess));
 
 export function checkSettings(object: ListenerSettings, objects: Objects): Settings | Invalid {
   const fields = readingOf(object).result;

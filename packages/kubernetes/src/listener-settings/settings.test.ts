@@ -119,7 +119,8 @@ describe('a Gateway', () => {
       { ...PROXIES, maxConnectionAgeMs: 60_000 },
     ],
     [{ ...PROXIES, maxConectionAgeMs: 1 }, { maxConnectionAgeMs: 60_000 }],
-    [{ trustedProxies: '10.1.0.0/16', maxHeaderBytes: '10M' }, { trustedProxies: ['10.1.0.0/16'] }],
+    [{ trustedProxies: '10.1.0.0/16', maxHeaderBytes: '10M' }, null],
+    [{ trustedProxies: '10.0.0.0/8', maxHeaderBytes: '10M' }, PROXIES],
     [{ trustedProxies: ['cdn'] }, null],
     [{ clientCa: 'own-ca' }, null],
     [{ tls: { clientCa: 'missing' }, timeouts: 1 }, null],
@@ -128,6 +129,12 @@ describe('a Gateway', () => {
     const status = { lastValidSpec: { ...PROXIES, maxConnectionAgeMs: 60_000 } };
     const { listeners } = translate(...gatewayWith({}, null, [{}]), { ...settings('infra', spec), status }).config();
     expect(listeners).toMatchObject(expected === null ? [] : [expected]);
+  });
+
+  test('closes its ports if wrong indentation hides that it requires client certificates', () => {
+    const lastValidSpec = { tls: { clientCa: 'own-ca' } };
+    const edited = { ...settings('infra', { timeouts: lastValidSpec }), status: { lastValidSpec } };
+    expect(translate(...gatewayWith({}, null), edited).resources.map((it) => it.kind)).toEqual(['address']);
   });
 
   test('keeps only its address if its ListenerSettings could never be listed', () => {
