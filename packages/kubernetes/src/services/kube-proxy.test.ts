@@ -61,7 +61,7 @@ function translate(manifests: readonly Manifest[], options = {}) {
 
 it('avoids a Node whose network is unavailable, unless no other is left', () => {
   const status = { conditions: [{ type: 'NetworkUnavailable', status: 'True' }] };
-  const manifests = [service('web'), { kind: 'Node', metadata: { name: 'booting' }, status }];
+  const manifests: Manifest[] = [service('web'), { kind: 'Node', metadata: { name: 'booting' }, status }];
   const nodesWith = (others: typeof MEMBERS) =>
     translate(manifests, { membership: { level: 7, nodes: [...others, { id: 'booting', hosts: [] }] } }).forwardings[0]
       ?.nodes;

@@ -50,10 +50,7 @@ it('gives the address to a node without pods when the better one leaves', () => 
   expect(steeringStatus(log.state).addresses[1]?.holders).toEqual(['n2']);
 });
 
-it.for([
-  ['a pod that refuses', '127.1.0.1:1', ['unreached', undefined, undefined, undefined, 'reached']],
-  ["a pod in the host's network", '127.0.0.2:1', [undefined, undefined, undefined, undefined, undefined]],
-] as const)('reports the result before each round for %s', async ([, address, expected]) => {
+function clusterWithPod(address: string): TestLog {
   const log = cluster('single');
   const tags = { [MACHINE_TAG]: machineTag('worker', '127.0.0.2:9') };
   const put = [
@@ -61,10 +58,27 @@ it.for([
     { ...COMMON, kind: 'endpoints', value: [{ address, state: 'ready', tags }] },
   ] as const;
   log.run({ type: 'provider.update', provider: 'kubernetes', put, remove: [] });
+  return log;
+}
+
+it.for([
+  ['a pod that refuses', '127.1.0.1:1', ['unreached', undefined, undefined, undefined, 'reached']],
+  ["a pod in the host's network", '127.0.0.2:1', [undefined, undefined, undefined, undefined, undefined]],
+] as const)('reports the result before each round for %s', async ([, address, expected]) => {
+  const log = clusterWithPod(address);
   const network = new PodNetwork();
   for (const [at, reach] of expected.entries()) {
     const round = network.check(log.state, at * 1_000);
     expect(network.reach).toBe(reach);
     await round;
   }
+});
+
+it('does not report a failure when a deployment replaces the only pod', async () => {
+  const network = new PodNetwork();
+  await network.check(clusterWithPod('127.1.0.1:1').state, 0);
+  await network.check(cluster('single').state, 1_000);
+  const round = network.check(clusterWithPod('127.1.0.2:1').state, 2_000);
+  expect(network.reach).toBeUndefined();
+  await round;
 });

@@ -35,6 +35,7 @@ export class PodNetwork {
   #responder: Pod | undefined;
   /** True if pods respond only on their own ports, as under a NetworkPolicy. */
   #isFiltered = false;
+  #hasPassed = false;
   #isRunning = false;
   #dueMs = 0;
 
@@ -51,6 +52,7 @@ export class PodNetwork {
     this.#isRunning = true;
     try {
       const passed = await this.#round(state);
+      this.#hasPassed ||= passed === true;
       if (passed === undefined) this.#streak = 0;
       else this.#streak = passed ? Math.max(this.#streak, 0) + 1 : Math.min(this.#streak, 0) - 1;
     } finally {
@@ -63,8 +65,8 @@ export class PodNetwork {
     if (last?.isLocal === false && state.backends.has(last.key) && (await knock(last.host)) === 'response') return true;
     const pods = samplePods(state);
     if (pods.length === 0) return undefined;
-    // A node that has just started must prove that it reaches the pods.
-    if (this.#streak === 0) this.#streak = -CERTAIN_ROUNDS_COUNT;
+    // A node that has just started must prove that it reaches the pods. It need not do so again for new pods.
+    if (!this.#hasPassed) this.#streak = -CERTAIN_ROUNDS_COUNT;
     const results = await Promise.all(pods.map(({ host }) => knock(host)));
     this.#responder = pods[results.indexOf('response')];
     if (this.#responder !== undefined || results.every((result) => result === 'no-route')) {
