@@ -1,12 +1,24 @@
 /** Tests that a site obtains a certificate for a shared name although the CA queries the name server of another site. */
+import { createSocket } from 'node:dgram';
+import { connect, createServer } from 'node:net';
+import { pipeline } from 'node:stream';
 import { waitFor } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { LoopbackSites } from '../harness/loopback-sites.ts';
 import { Pebble } from '../harness/pebble.ts';
 import { has } from '../interop/tools.ts';
 
+/** Responds like a name server that has the address 127.0.0.1 for every name, and no other records. */
+function addressOnly(query: Buffer): Buffer {
+  const typeAt = query.indexOf(0, 12) + 1;
+  const isA = query.readUInt16BE(typeAt) === 1;
+  const header = [0x84, 0, 0, 1, 0, Number(isA), 0, 0, 0, 0];
+  const record = isA ? [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 1, 0, 4, 127, 0, 0, 1] : [];
+  return Buffer.from([...query.subarray(0, 2), ...header, ...query.subarray(12, typeAt + 4), ...record]);
+}
+
 it.skipIf(!has('pebble'))(
-  'chooses dns-01 for a shared name and passes it at the first attempt through another site',
+  'validates a shared name with dns-01 through another site, or with http-01 if the CA does not see the zone',
   async () => {
     const pebble = new Pebble();
     onTestFinished(() => pebble.close());
@@ -25,5 +37,18 @@ it.skipIf(!has('pebble'))(
       return item.status !== 'pending' && item;
     });
     expect(result).toMatchObject({ status: 'valid', fault: '' });
+
+    const { port } = (await node.call('GET', '/v1/config')).body.listeners[0];
+    pebble.dnsHost = '127.0.9.1';
+    pebble.targets = [port];
+    await using publicDns = createSocket('udp4').bind(port + 2, pebble.dnsHost);
+    publicDns.on('message', (query, from) => publicDns.send(addressOnly(query), from.port, from.address));
+    const nat = createServer((client) => pipeline(client, connect(port, '127.0.2.1'), client, () => undefined));
+    nat.listen(port, '127.0.0.1');
+    onTestFinished(() => void nat.close());
+    await node.call('PUT', '/v1/certificates/db', { body: { acme: { ...acme, domains: ['db.sites.test'] } } });
+    await expect
+      .poll(async () => (await node.call('GET', '/v1/acme/certificates')).body.items, { timeout: 45_000 })
+      .toContainEqual(expect.objectContaining({ name: 'db', status: 'valid' }));
   },
 );

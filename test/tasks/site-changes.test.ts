@@ -3,6 +3,7 @@ import { TestAuthority } from '@flotilla/dataplane/testing';
 import type { SitesStatus } from '@flotilla/shared';
 import { freePorts } from '@flotilla/shared/testing';
 import { expect, it } from 'vitest';
+import { TEST_HEALTH } from '../harness/cluster.ts';
 import { LoopbackSites, type SiteName } from '../harness/loopback-sites.ts';
 
 const HOST = 'www.sites.test';
@@ -57,4 +58,12 @@ it('keeps a site in the answers only while it has the pool, route and certificat
   expect(refused.body.error.message).toMatch(/fra is the last site .*no valid certificate/);
   await secure('nyc', 'api', '*.sites.test');
   await until('nyc', 'serving');
+
+  // A backend that only fails its check still serves with `failOpen`, which is better than having none.
+  const [closedPort] = await freePorts(1);
+  const backends = [`127.0.0.1:${sites.cluster('nyc').backends[0]!.port}`];
+  await put('nyc', 'pools/api', { backends, failOpen: true, health: { ...TEST_HEALTH, port: closedPort } });
+  await put('fra', 'pools/next', { backends: [] });
+  for (const site of ['fra', 'nyc'] as const) await until(site, 'has 0 healthy');
+  await expect.poll(async () => (await get('ams', 'sites')).names[0].answers, WAIT).toEqual(['nyc']);
 });

@@ -134,7 +134,9 @@ export class OrderAttempt {
   }
 
   async #authorize({ authorizations }: Order): Promise<void> {
-    const { acme, state, whenServed, signal } = this.#job;
+    const { acme, id, state, whenServed, signal } = this.#job;
+    // The CA may not see a shared zone, as with split DNS, so every second attempt uses the configured challenge.
+    const prefersDns = (state().acmeCertificates.get(id)?.attempts ?? 1) % 2 === 1;
     const challenges: AcmeChallenge[] = [];
     const unstarted: string[] = [];
     for (const url of authorizations) {
@@ -145,7 +147,7 @@ export class OrderAttempt {
       const identifier = identifierOf(authorization);
       const offered = authorization.challenges ?? [];
       const needsDns =
-        offered.some((item) => item.type === 'dns-01') && (await isValidatedBySites(state(), identifier));
+        prefersDns && offered.some((item) => item.type === 'dns-01') && (await isValidatedBySites(state(), identifier));
       const type = needsDns ? 'dns-01' : acmeChallengeFor(acme, identifier);
       const chosen = offered.find((challenge) => challenge.type === type);
       if (chosen === undefined) {

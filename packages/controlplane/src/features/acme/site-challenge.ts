@@ -1,4 +1,4 @@
-/** Detects the names for which a CA's connection may arrive at another site. Only dns-01 can validate those. */
+/** Detects the names for which a CA's connection may arrive at another site. They are best validated with dns-01. */
 import { Resolver } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { absolute, enclosingZone, isSharedZone } from '@flotilla/shared/schema';

@@ -7,6 +7,7 @@ import type { ClientPath } from './client-path.ts';
 import type { ClientPaths } from './client-paths.ts';
 import type { SiteReport } from './message.ts';
 import type { SiteName } from './plan.ts';
+import { FAILS_OPEN } from './ranking.ts';
 
 type NameReport = SiteReport['names'][string];
 
@@ -62,19 +63,26 @@ function pathProblem(sources: Sources, { name }: SiteName, path: ClientPath): st
 /** Other sites parse this text, to distinguish too few backends from none. */
 function shortageOf(sources: Sources, { pool: recorded, minHealthy }: SiteName, path: ClientPath | null): string {
   const pools = path !== null && path.pools.length > 0 ? path.pools : recorded === null ? [] : [recorded];
-  const counts = pools.map((pool) => ({ pool, count: healthyCount(sources, pool, minHealthy) }));
+  // A backend that awaits its check counts, so that the moment between two steps of a deployment moves no clients.
+  const counts = pools.map((pool) => ({ pool, count: usableCount(sources, pool, minHealthy, 'unchecked') }));
   const [worst] = counts.sort((a, b) => a.count - b.count);
   if (worst === undefined || worst.count >= minHealthy) return '';
   const { pool, count } = worst;
-  return `pool ${pool} has ${count} healthy ${count === 1 ? 'backend' : 'backends'} and needs ${minHealthy}`;
+  const text = `pool ${pool} has ${count} healthy ${count === 1 ? 'backend' : 'backends'} and needs ${minHealthy}`;
+  const failsOpen = count === 0 && sources.state.pools.get(pool)?.failOpen && usableCount(sources, pool, 1, 'all') > 0;
+  return failsOpen ? text + FAILS_OPEN : text;
 }
 
-function healthyCount({ state, localVerdict }: Sources, pool: string, enough: number): number {
+function usableCount(
+  { state, localVerdict }: Sources,
+  pool: string,
+  enough: number,
+  fallback: 'unchecked' | 'all',
+): number {
   const row = state.pools.get(pool);
   let count = 0;
   for (const id of row === undefined ? [] : backendIds(state, row)) {
-    // A backend that awaits its check counts, so that the moment between two steps of a deployment moves no clients.
-    const { takesNew } = gradeBackend(backendFacts(state, backendKey(pool, id), localVerdict(pool, id)), 'unchecked');
+    const { takesNew } = gradeBackend(backendFacts(state, backendKey(pool, id), localVerdict(pool, id)), fallback);
     if (takesNew && ++count >= enough) break;
   }
   return count;

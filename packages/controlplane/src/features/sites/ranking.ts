@@ -9,15 +9,18 @@ import { addressKey, reportKey, type SiteName } from './plan.ts';
 export const RANKS = {
   up: { order: 0, serves: true, isOutage: false },
   tooFewBackends: { order: 1, serves: true, isOutage: true },
-  cannotServe: { order: 2, serves: false, isOutage: true },
-  unreachable: { order: 3, serves: false, isOutage: true },
-  drained: { order: 4, serves: false, isOutage: false },
-  withoutName: { order: 5, serves: false, isOutage: false },
+  failsOpen: { order: 2, serves: false, isOutage: true },
+  cannotServe: { order: 3, serves: false, isOutage: true },
+  unreachable: { order: 4, serves: false, isOutage: true },
+  drained: { order: 5, serves: false, isOutage: false },
+  withoutName: { order: 6, serves: false, isOutage: false },
 } as const;
 type Rank = (typeof RANKS)[keyof typeof RANKS];
 
 /** This text is part of the protocol between sites, because older versions report the number in no other form. */
 const HAS_SOME_BACKENDS = /^pool \S+ has [1-9]\d* healthy backends? and needs/;
+/** Ends the shortage of a pool whose failed backends still get requests. */
+export const FAILS_OPEN = '; it uses the failed ones (failOpen)';
 
 export interface Condition {
   readonly target: SiteTargetConfig;
@@ -54,6 +57,7 @@ export function conditionOf(name: SiteName, target: SiteTargetConfig, moment: Mo
   if (!isReachable) return ranked(RANKS.unreachable, problems);
   const shortage = report.names[name.name]?.shortage ?? '';
   if (shortage === '') return ranked(RANKS.up, problems);
+  if (shortage.endsWith(FAILS_OPEN)) return ranked(RANKS.failsOpen, shortage);
   return ranked(HAS_SOME_BACKENDS.test(shortage) ? RANKS.tooFewBackends : RANKS.cannotServe, shortage);
 }
 

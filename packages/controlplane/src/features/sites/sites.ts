@@ -95,10 +95,13 @@ export class Sites implements SiteSource {
     if (plan.members.some(({ name }) => knowledge.report(name)?.report.digest !== plan.digest)) return;
     const { host } = this.#member;
     const retried = this.#retried.getOrInsert(plan, new Set());
-    const name = failedFirstOrders(host.state).find((item) => !retried.has(item));
-    if (name === undefined) return;
-    await host.proposeOwn({ type: 'acme.renew', name });
-    retried.add(name);
+    // Attempts alternate between two challenges, and each gets one retry.
+    const failed = failedFirstOrders(host.state)
+      .map(({ name, attempts }) => ({ name, key: `${name} ${attempts % 2}` }))
+      .find(({ key }) => !retried.has(key));
+    if (failed === undefined) return;
+    await host.proposeOwn({ type: 'acme.renew', name: failed.name });
+    retried.add(failed.key);
   }
 
   warnings(): string[] {

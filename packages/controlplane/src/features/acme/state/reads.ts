@@ -55,10 +55,15 @@ export function issuedCertificate(state: ReadonlyState, name: string): ServedCer
   return { certPem: issued.certPem, keyPem: issued.keyPem, sealedFor: ACME_KEY_OWNER };
 }
 
-/** Returns the names of the certificates that were never issued, and wait for another attempt. */
-export function failedFirstOrders({ acmeCertificates, acmeOrders }: ReadonlyState): string[] {
+/** Returns the certificates that were never issued, and wait for another attempt. */
+export function failedFirstOrders({
+  acmeCertificates,
+  acmeOrders,
+}: ReadonlyState): { name: string; attempts: number }[] {
   return [...acmeCertificates.entries()].flatMap(([id, { issued, attempts, names }]) =>
-    issued === null && attempts > 0 && !acmeOrders.get(id)?.attempt ? names.slice(0, 1) : [],
+    issued === null && attempts > 0 && !acmeOrders.get(id)?.attempt
+      ? names.slice(0, 1).map((name) => ({ name, attempts }))
+      : [],
   );
 }
 
