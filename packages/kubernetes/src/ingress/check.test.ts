@@ -103,3 +103,17 @@ test.each(['Service', 'Secret', 'Deployment', 'ConfigMap', 'Certificate', 'Clust
     expect(result).toMatchObject({ verdict: 'unknown', unknowns: [expect.stringContaining(missing)] });
   },
 );
+
+test.each<[object, object, string]>([
+  [{ 'ssl-protocols': 'TLSv1.3' }, { tls: { minVersion: '1.3' } }, 'ok'],
+  [{ 'ssl-protocols': 'TLSv1.3' }, {}, 'differs'],
+  [{ 'use-proxy-protocol': 'true' }, { proxyProtocol: { accept: true, trusted: ['10.0.0.0/8'] } }, 'ok'],
+  [{ 'use-proxy-protocol': 'true' }, {}, 'differs'],
+  [{ 'use-forwarded-headers': 'true', 'proxy-real-ip-cidr': '10.0.0.0/8' }, { trustedProxies: ['10.0.0.0/8'] }, 'ok'],
+  [{ 'proxy-real-ip-cidr': '10.1.0.0/16' }, { trustedProxies: ['10.0.0.0/8'] }, 'differs'],
+])('compares the ConfigMap %j with the ListenerSettings %j', (data, spec, verdict) => {
+  const kind = 'ListenerSettings';
+  const parameters = { apiGroup: 'flotilla.dev', kind, scope: 'Namespace', namespace: 'edge', name: 's' };
+  const ofClass = { ...nginxClass(), spec: { controller: 'k8s.io/ingress-nginx', parameters } };
+  expect(check([...CLUSTER, ofClass, config(data), item(kind, 'edge', 's', { spec })])).toMatchObject({ verdict });
+});

@@ -123,7 +123,9 @@ function translate(input: Input) {
 function classFacts(name: string, given: readonly IngressClass[], input: Input, resources: readonly Resource[]) {
   const controller = given.find(({ metadata }) => metadata.name === name)?.spec?.controller;
   const listener = resourceName('ingress', name, 'https');
-  const tls = resources.filter((it) => it.kind === 'listener').find((it) => it.name === listener)?.value.tls;
+  const listeners = resources.filter((it) => it.kind === 'listener');
+  const https = listeners.find((it) => it.name === listener)?.value;
+  const tls = https?.tls;
   const secrets = new Map(
     resources.filter(({ kind }) => kind === 'certificate').map((it) => [it.name, /^Secret (.*)/.exec(it.object)?.[1]]),
   );
@@ -131,7 +133,8 @@ function classFacts(name: string, given: readonly IngressClass[], input: Input, 
   return {
     isOurs: controller === CONTROLLER,
     flags: nginxFlags(input, name, controller),
-    isHttpsOpen: resources.some((it) => it.kind === 'listener' && it.name === listener),
+    isHttpsOpen: https !== undefined,
+    listener: https ?? listeners.find((it) => it.name === resourceName('ingress', name, 'http'))?.value,
     boundSecret: (host: string) => secrets.get(byHost[host] ?? byHost[wildcardOf(host)] ?? ''),
     defaultSecret: secrets.get(tls?.certificates?.[0] ?? ''),
   };

@@ -6,6 +6,7 @@ import { covers } from '../certificates.ts';
 import { ANY_HOST, nameOf, namesOf } from '../hosts.ts';
 import { ACME_PATH, textOf } from '../paths.ts';
 import { settingsOf } from '../settings.ts';
+import { isMoved } from './moved-keys.ts';
 import { differs, type Finding, type Input, lacks, partsOf, type Site } from './site.ts';
 
 const DEFAULT_CONTROLLER = 'k8s.io/ingress-nginx';
@@ -98,7 +99,8 @@ function* compareTls(site: Site, nginxDefault: string): Generator<Finding> {
   }
 }
 
-function* compareGlobals({ ingress, input, isHttpsOpen }: Site, flags: Flags): Generator<Finding> {
+function* compareGlobals(site: Site, flags: Flags): Generator<Finding> {
+  const { ingress, input, isHttpsOpen } = site;
   // ingress-nginx always has a self-signed certificate, which is enough for a CDN that does not verify it.
   if (!isHttpsOpen && !settingsOf(ingress).isPassthrough && !flags.has('default-ssl-certificate'))
     yield differs('Port 443 stays closed, because no host of the class has TLS; if a CDN uses it, add a section tls.');
@@ -112,12 +114,16 @@ function* compareGlobals({ ingress, input, isHttpsOpen }: Site, flags: Flags): G
   for (const flag of ['configmap', 'tcp-services-configmap', 'udp-services-configmap']) {
     const reference = flags.get(flag) ?? '';
     if (reference === '') continue;
-    const map = input.get<KubernetesObject & { readonly data: object }>('ConfigMap', ...partsOf(reference));
+    const map = input.get<KubernetesObject & { readonly data: Record<string, unknown> }>(
+      'ConfigMap',
+      ...partsOf(reference),
+    );
     if (map === undefined) yield lacks(`the ConfigMap ${reference}`);
     // Only the keys are reported, because a value can contain credentials.
     const keys = Object.entries(map?.data ?? {})
       .filter(([key, value]) => !INTERNAL_KEYS.test(key) && !(SWITCHES.test(key) && value === 'false'))
       .map(([key]) => key)
+      .filter((key) => !isMoved(key, map?.data ?? {}, site))
       .filter((key) => key.endsWith('snippet') || annotations.text(key.replace(/^global-/, '')) === undefined);
     const replacement = flag === 'configmap' ? 'annotations or ListenerSettings' : 'Services of type LoadBalancer';
     if (keys.length > 0) yield differs(`The ConfigMap ${reference} sets ${keys.join(', ')}; use ${replacement}.`);

@@ -15,6 +15,8 @@ export interface Site {
   readonly input: Input;
   /** What the translator has made of the Ingress. */
   readonly resources: readonly Resource[];
+  /** The HTTPS listener of the class, or else the one for HTTP. */
+  readonly listener: Extract<Resource, { readonly kind: 'listener' }>['value'] | undefined;
   readonly isHttpsOpen: boolean;
   /** The Secret that the class binds to a host or to its wildcard, as NAMESPACE/NAME. */
   readonly boundSecret: (host: string) => string | undefined;
