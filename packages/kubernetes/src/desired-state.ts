@@ -5,6 +5,7 @@ import { errorText } from '@flotilla/shared';
 import { type Change, keyOf } from './cache.ts';
 import { KindNeeded, requireOwnKinds } from './denied-kinds.ts';
 import { canStoreOwners, type HostOwners, hostResources } from './host-owners.ts';
+import { LastValid } from './last-valid.ts';
 import { withStatusOwners } from './legacy-owners.ts';
 import type { IndexedObjects } from './services/endpoints.ts';
 import type { EndpointSource, ObjectUpdate, Translation, Translator, TranslatorOptions } from './translator.ts';
@@ -28,6 +29,7 @@ export class DesiredState {
   /** The last result of each translator. It stays in use while the translator throws. */
   readonly #translations = new Map<string, Translation>();
   readonly #errors = new Map<string, string>();
+  readonly #lastValid = new LastValid();
   #sources = new Map<string, EndpointSource[]>();
   /** The Service of each source, as it was translated. */
   #services = new Map<EndpointSource, object | undefined>();
@@ -52,8 +54,9 @@ export class DesiredState {
     if (this.#sent === null) this.#owners = withStatusOwners(this.#owners, this.#objects, this.#options.controllerName);
     const options = this.#sent === null ? this.#options : { ...this.#options, inherited: undefined };
     this.#attempt('references', () => requireOwnKinds(this.#objects, options));
+    const objects = this.#lastValid.view(this.#objects);
     for (const [name, translator] of Object.entries(this.#code.translators))
-      this.#attempt(name, () => this.#translations.set(name, translator(this.#objects, options, this.#owners)));
+      this.#attempt(name, () => this.#translations.set(name, translator(objects, options, this.#owners)));
     const translations = Object.keys(this.#code.translators).flatMap((name) => this.#translations.get(name) ?? []);
     const sources = translations.flatMap(({ endpointSources }) => endpointSources);
     this.#sources = Map.groupBy(sources, ({ namespace, service }) => keyOf(namespace, service));
@@ -97,9 +100,10 @@ export class DesiredState {
 
   /** Returns the statuses that the objects should have, except for those of translators that have failed. */
   updates(outcome: Outcome, now: string): readonly ObjectUpdate[] {
-    return [...this.#translations].flatMap(([name, translation]) =>
+    const updates = [...this.#translations].flatMap(([name, translation]) =>
       this.#errors.has(name) ? [] : (this.#attempt(name, () => translation.updates(outcome, now)) ?? []),
     );
+    return [...updates, ...this.#lastValid.updates];
   }
 
   #serviceOf({ namespace, service }: EndpointSource): object | undefined {

@@ -4,7 +4,7 @@ import { certificateFacts, checkCertificate } from '@flotilla/shared/runtime';
 import { validateCertificate } from '@flotilla/shared/schema';
 import type { KubernetesObject, Objects } from '../translator.ts';
 
-interface Secret extends KubernetesObject {
+export interface Secret extends KubernetesObject {
   readonly type?: string;
   readonly data?: Readonly<Record<string, string>> | null;
 }
@@ -32,12 +32,15 @@ export function tlsSecret(objects: Objects, namespace: string, name: string, use
   // ingress-nginx reads the keys of a Secret of any type.
   if (user === 'gateway' && secret.type !== 'kubernetes.io/tls')
     return { ok: false, reason: `${object} does not have the type kubernetes.io/tls` };
-  const result = checked.getOrInsertComputed(secret, () => check(secret, object));
+  const result = checkKeyPair(secret);
   if (!result.ok) return result;
   return { ...result, resource: { ...result.resource, name: resourceName(user, namespace, name) } };
 }
 
-function check({ data }: Secret, object: string): TlsSecret {
+export const checkKeyPair = (secret: Secret): TlsSecret => checked.getOrInsertComputed(secret, check);
+
+function check({ data, metadata }: Secret): TlsSecret {
+  const object = `Secret ${metadata.namespace}/${metadata.name}`;
   const decode = (key: string): string => Buffer.from(data?.[key] ?? '', 'base64').toString();
   const value = { certPem: decode('tls.crt'), keyPem: decode('tls.key') };
   // Without a key, the certificate would pass as a CA bundle.

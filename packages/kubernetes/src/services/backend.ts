@@ -6,7 +6,7 @@ import type { Service, ServicePort } from './types.ts';
 
 type PoolSettings = ResourceValues['pool'];
 
-const TARGETS_ANNOTATION = 'flotilla.dev/targets';
+export const TARGETS_ANNOTATION = 'flotilla.dev/targets';
 const NO_CHECK = { protocol: 'none' } as const;
 const NODE_CHECK = { intervalMs: 2_000, timeoutMs: 1_000, healthyAfter: 1, tls: false } as const;
 
