@@ -35,6 +35,8 @@ const ReportSchema = Type.Object({
     Type.Object({
       /** Why the site cannot serve the name or is short of backends, or an empty text. */
       shortage: text,
+      /** Set if the shortage affects only this address family. */
+      shortFamily: Type.Optional(text),
       /** Whether the site has a route, and a valid certificate, for the name itself rather than for an alias. */
       hasRoute: Type.Optional(Type.Boolean()),
       hasCertificate: Type.Optional(Type.Boolean()),

@@ -5,6 +5,7 @@ import { backendIds } from '../configuration/state/index.ts';
 import { backendFacts } from '../health/state/index.ts';
 import type { ClientPath } from './client-path.ts';
 import type { ClientPaths } from './client-paths.ts';
+import { FAMILIES, inFamily } from './families.ts';
 import type { SiteReport } from './message.ts';
 import type { SiteName } from './plan.ts';
 import { FAILS_OPEN } from './ranking.ts';
@@ -27,9 +28,13 @@ export function nameReport(sources: Sources, name: SiteName, addresses: readonly
   const working = checked.filter(({ problem }) => problem === '');
   // Other sites would give empty answers for a family that the report has no address of.
   const lost = checked.find(({ address }) => !working.some((item) => isIpv6(item.address) === isIpv6(address)));
+  const shortFamily = FAMILIES.find((family) =>
+    checked.every(({ address, problem }) => problem === '' || inFamily([address], family).length > 0),
+  );
   const paths = checked.flatMap(({ path }) => path ?? []);
   return {
     shortage: lost?.problem ?? '',
+    ...(lost && working.length > 0 && shortFamily && { shortFamily }),
     addresses: lost === undefined ? working.map(({ address }) => address) : addresses,
     checkPort: name.checkPort,
     hasRoute: paths.some(({ route }) => route === 'named'),

@@ -29,6 +29,8 @@ export interface Condition {
   readonly addresses: readonly string[];
   /** The families in which the site has addresses, but none that works. */
   readonly lostFamilies: readonly Family[];
+  /** The worse rank of one family, if only its listener has a shortage. */
+  readonly short?: { readonly family: Family; readonly rank: Rank };
 }
 
 export interface Moment {
@@ -55,10 +57,17 @@ export function conditionOf(name: SiteName, target: SiteTargetConfig, moment: Mo
     return ranked(RANKS.withoutName, 'its configuration does not give it this name');
   if (report.readyNodes === 0) return ranked(RANKS.unreachable, 'no node is ready');
   if (!isReachable) return ranked(RANKS.unreachable, problems);
-  const shortage = report.names[name.name]?.shortage ?? '';
+  const { shortage = '', shortFamily } = report.names[name.name] ?? {};
   if (shortage === '') return ranked(RANKS.up, problems);
-  if (shortage.endsWith(FAILS_OPEN)) return ranked(RANKS.failsOpen, shortage);
-  return ranked(HAS_SOME_BACKENDS.test(shortage) ? RANKS.tooFewBackends : RANKS.cannotServe, shortage);
+  const rank = rankOf(shortage);
+  const family = FAMILIES.find((item) => item === shortFamily);
+  if (family === undefined || addresses.lostFamilies.some((item) => item !== family)) return ranked(rank, shortage);
+  return { ...ranked(RANKS.up, `${family}: ${shortage}`), short: { family, rank } };
+}
+
+function rankOf(shortage: string): Rank {
+  if (shortage.endsWith(FAILS_OPEN)) return RANKS.failsOpen;
+  return HAS_SOME_BACKENDS.test(shortage) ? RANKS.tooFewBackends : RANKS.cannotServe;
 }
 
 /** A failing address is left out early if its family has another. The last one gets the time to move to another node. */

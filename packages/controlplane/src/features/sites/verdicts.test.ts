@@ -201,6 +201,19 @@ it('omits a blocked address, and moves only the address family that a site has l
   expect(world.answers('weighted')).toEqual(everywhere('a b'));
 });
 
+it('moves only the family whose listener cannot serve, and delays its failback', () => {
+  const world = started({ a: ['10.1.0.1', 'fd01::1'], b: ['10.2.0.1', 'fd02::1'], c: [] });
+  const answered = (): string[] =>
+    world.verdict('c', 'failover').targets.flatMap(({ state, addresses }) => (state === 'serving' ? addresses : []));
+  world.shortFamily = 'IPv6';
+  world.withoutBackends.add('a');
+  world.run(SETTLE_MS);
+  world.withoutBackends.clear();
+  world.run(FAILBACK_MS - INTERVAL_MS, () => expect(answered()).toEqual(['10.1.0.1', 'fd02::1']));
+  world.run(SETTLE_MS);
+  expect(answered()).toEqual(['10.1.0.1', 'fd01::1']);
+});
+
 it('never answers with nothing, and agrees on the healthy sites after any sequence of failures', () => {
   const site = fc.constantFrom(...NAMES);
   const kinds = ['kill', 'restart', 'cut', 'heal', 'backends', 'block', 'drain', 'undrain'] as const;

@@ -29,7 +29,7 @@ export function decide(knowledge: Knowledge, nowMs: number): Verdicts {
     const assumed = isCutOff && name.policy === 'failover' ? assumeOthersServe(name, moment) : null;
     const conditions = (assumed ?? seen).map((item) => withDrain(item, knowledge));
     const essential = FAMILIES.flatMap((family) =>
-      (forFamily(seen, family) ?? seen).filter((item, _at, all) =>
+      (forFamily(seen, family) ?? withShortages(seen, family)).filter((item, _at, all) =>
         all.every((other) => other === item || withDrain(other, knowledge).rank.order > item.rank.order),
       ),
     );
@@ -76,13 +76,18 @@ function outagesOf({ name }: SiteName, seen: readonly Condition[], moment: Momen
   const { knowledge, nowMs } = moment;
   const own = knowledge.plan.site;
   const ownAt = seen.findIndex(({ target }) => target.site === own);
-  return seen.flatMap(({ target: { site }, rank, lostFamilies }, at) => {
-    if (!rank.isOutage) return lostFamilies.map((family) => ({ key: outageKey(name, site, family), atMs: nowMs }));
+  return seen.flatMap(({ target: { site }, rank, lostFamilies, short }, at) => {
+    const failed = FAMILIES.filter((family) => lostFamilies.includes(family) || family === short?.family);
+    if (!rank.isOutage) return failed.map((family) => ({ key: outageKey(name, site, family), atMs: nowMs }));
     const key = outageKey(name, site);
     if (site === own || !knowledge.isAlone(nowMs)) return { key, atMs: nowMs };
     if (at > ownAt) return { key, atMs: knowledge.lastOutageMs(outageKey(name, own)) };
     return knowledge.isQueriedAlone(nowMs) ? { key, atMs: nowMs } : [];
   });
+}
+
+function withShortages(conditions: readonly Condition[], family: Family): Condition[] {
+  return conditions.map((item) => (item.short?.family === family ? demote(item, item.short.rank) : item));
 }
 
 /**
@@ -91,7 +96,7 @@ function outagesOf({ name }: SiteName, seen: readonly Condition[], moment: Momen
  * what fails, and there is no better site anyway.
  */
 function forFamily(conditions: readonly Condition[], family: Family): Condition[] | null {
-  const ranked = conditions.map((item) =>
+  const ranked = withShortages(conditions, family).map((item) =>
     item.lostFamilies.includes(family) ? demote(item, RANKS.unreachable) : item,
   );
   return ranked.some(({ rank, addresses }) => rank.serves && inFamily(addresses, family).length > 0) ? ranked : null;
@@ -100,7 +105,7 @@ function forFamily(conditions: readonly Condition[], family: Family): Condition[
 /** Returns the sites in the answers of one family, and the remaining failback delays by site. */
 function choose(name: SiteName, conditions: readonly Condition[], family: Family, { knowledge, nowMs }: Moment) {
   const ofFamily = forFamily(conditions, family);
-  const ranked = ofFamily ?? conditions;
+  const ranked = ofFamily ?? withShortages(conditions, family);
   const bestOrder = Math.min(...ranked.map(({ rank }) => rank.order));
   const best = ranked.flatMap(({ rank, target }) => (rank.order === bestOrder ? target.site : []));
   const delays = new Map<string, number>();

@@ -22,6 +22,8 @@ export class SiteWorld {
   nowMs = 0;
   readonly dead = new Set<string>();
   readonly withoutBackends = new Set<string>();
+  /** Limits the lack of backends to the listeners of one family. */
+  shortFamily = '';
   /** Sites that no resolver reaches. */
   readonly unqueried = new Set<string>();
   /** Public addresses that accept no connections. */
@@ -123,7 +125,10 @@ export class SiteWorld {
     const { addresses = [] } = this.#plans.get(site)?.members.find(({ name }) => name === site) ?? {};
     const served = addresses.length === 0 ? [] : POLICIES;
     const names = Object.fromEntries(
-      served.map((policy) => [`${policy}.test`, { shortage, addresses, checkPort: 443 }]),
+      served.map((policy) => [
+        `${policy}.test`,
+        { shortage, shortFamily: this.shortFamily, addresses, checkPort: 443 },
+      ]),
     );
     const rest = { withdrawn: [], drains: {}, challenges: [], servedChallenges: [], digest: '', readyNodes: 1 };
     const traffic = { requestsPerSecond: null, connections: null };
