@@ -57,6 +57,7 @@ export function checkRelations(
 
 function checkCertificateItems({ certificates, listeners, steering }: Config, context: RelationContext): void {
   const answerable = answerableChallenges(listeners, steering.dns !== null);
+  const cluster = { dns: steering.dns, level: context.level };
   for (const [at, certificate] of certificates.entries()) {
     if (certificate.acme === undefined) {
       checkPem(certificate, `certificates[${at}]`, context);
@@ -64,7 +65,7 @@ function checkCertificateItems({ certificates, listeners, steering }: Config, co
     }
     checkAcme(certificate, `certificates[${at}]`, context);
     if (context.errors.any) continue;
-    for (const { path, message } of acmeWarnings(certificate.acme, `certificates[${at}].acme`, answerable))
+    for (const { path, message } of acmeWarnings(certificate.acme, `certificates[${at}].acme`, answerable, cluster))
       context.warnings.add(path, message);
   }
 }

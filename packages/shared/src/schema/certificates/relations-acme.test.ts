@@ -40,6 +40,18 @@ it.each([
   expect(findings({ acme: { domains: ['shop.test'], ...settings } })).toEqual([expect.stringContaining(text)]);
 });
 
+it.each([
+  ['www.shop.test', 8, false],
+  ['www.shop.test', 7, true],
+  ['www.other.test', 8, true],
+])('beside a shared zone, warns about http-01 for %s at level %i: %s', (domain, level, warns) => {
+  const members = [1, 2].map((at) => ({ name: `s${at}`, addresses: [`10.0.0.${at}`], nameServers: [`10.9.0.${at}`] }));
+  const zones = [{ name: 'shop.test', records: [{ name: 'www', sites: { policy: 'weighted' } }] }];
+  const steering = { site: 's1', dns: { sites: { secret: 's', members }, zones } };
+  const found = findings({ acme: { domains: [domain] } }, { steering, secrets: [{ name: 's', value: 'x' }] }, level);
+  expect(found.join().includes('http-01')).toBe(warns);
+});
+
 it('requires either certPem or acme, and keeps the messages of level 4', () => {
   const acme = { domains: ['shop.test'] };
   expect(findings({})).toEqual(['certPem is required, unless acme is set']);

@@ -2,9 +2,11 @@
 import type { ErrorDetail } from '../../errors.ts';
 import { acmeChallengeFor, type AcmeChallengeType, type AcmeConfig, acmeDomains } from './acme.ts';
 import { canonicalIp, isHostName } from '../../net/index.ts';
-import type { CertificateConfig } from '../config.ts';
+import type { CertificateConfig, Config } from '../config.ts';
 import { HTTP_URL } from '../filters/jwt-claims.ts';
 import { checkCertificateName, type RelationContext } from '../language/relation-context.ts';
+import { absolute, enclosingZone } from '../steering/dns-names.ts';
+import { isSharedZone } from '../steering/sites.ts';
 
 const OBSTACLES: Readonly<Record<AcmeChallengeType, string>> = {
   'http-01': 'needs an http listener on port 80 for http-01, unless that port is forwarded to another one',
@@ -15,6 +17,8 @@ const OBSTACLES: Readonly<Record<AcmeChallengeType, string>> = {
 const LETS_ENCRYPT = /^https:\/\/[^/]+\.letsencrypt\.org[:/]/i;
 /** The limit of Let's Encrypt for the profiles `shortlived` and `tlsserver`. */
 const PROFILE_DOMAINS_MAX_COUNT = 25;
+/** From this level on, the warnings consider that names in a shared zone are validated with dns-01. */
+const SHARED_ZONE_LEVEL = 8;
 
 export function checkAcme({ certPem, keyPem, acme }: CertificateConfig, path: string, context: RelationContext): void {
   const { errors, secrets } = context;
@@ -76,10 +80,15 @@ export function acmeWarnings(
   acme: AcmeConfig,
   path: string,
   answerable: ReturnType<typeof answerableChallenges>,
+  { dns, level }: { readonly dns: Config['steering']['dns']; readonly level: number },
 ): ErrorDetail[] {
+  const zones = level >= SHARED_ZONE_LEVEL ? (dns?.zones ?? []) : [];
+  const zoneNames = new Set(zones.map(({ name }) => absolute(name)));
   const isLetsEncrypt = LETS_ENCRYPT.test(acme.directory);
   const messages = new Set(isLetsEncrypt ? profileWarnings(acme) : []);
   for (const domain of acmeDomains(acme)) {
+    const zoneName = enclosingZone(domain, zoneNames);
+    if (zones.some((zone) => absolute(zone.name) === zoneName && isSharedZone(zone))) continue;
     const type = acmeChallengeFor(acme, domain.replace(/^\*\./, ''));
     if (domain.startsWith('*.') && type !== 'dns-01') messages.add('has a wildcard, which needs the challenge dns-01');
     else if (type === 'dns-01' && canonicalIp(domain) !== null)

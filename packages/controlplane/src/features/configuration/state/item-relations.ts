@@ -62,8 +62,9 @@ export function validateInIsolation(
   const { acme } = item as Partial<CertificateConfig>;
   if (acme === undefined) return { errors: [], warnings: relative(validated.warnings.filter(isNotAboutAcme)) };
   const listeners = Array.from(state.listeners.entries(), ([, row]) => row);
-  const answerable = answerableChallenges(listeners, steeringOf(state).dns !== null);
-  return { errors: [], warnings: acmeWarnings(acme, 'acme', answerable) };
+  const { dns } = steeringOf(state);
+  const answerable = answerableChallenges(listeners, dns !== null);
+  return { errors: [], warnings: acmeWarnings(acme, 'acme', answerable, { dns, level }) };
 }
 
 /** Whether challenges can be answered depends on listeners, which a small document lacks. */
