@@ -2,11 +2,13 @@
 import type { ErrorDetail } from '../../errors.ts';
 import { acmeChallengeFor, type AcmeChallengeType, type AcmeConfig, acmeDomains } from './acme.ts';
 import { canonicalIp, isHostName } from '../../net/index.ts';
-import type { CertificateConfig, Config } from '../config.ts';
+import type { CertificateConfig } from '../config.ts';
 import { HTTP_URL } from '../filters/jwt-claims.ts';
 import { checkCertificateName, type RelationContext } from '../language/relation-context.ts';
 import { absolute, enclosingZone } from '../steering/dns-names.ts';
 import { isSharedZone } from '../steering/sites.ts';
+
+type Zone = Parameters<typeof isSharedZone>[0] & { readonly name: string };
 
 const OBSTACLES: Readonly<Record<AcmeChallengeType, string>> = {
   'http-01': 'needs an http listener on port 80 for http-01, unless that port is forwarded to another one',
@@ -80,7 +82,7 @@ export function acmeWarnings(
   acme: AcmeConfig,
   path: string,
   answerable: ReturnType<typeof answerableChallenges>,
-  { dns, level }: { readonly dns: Config['steering']['dns']; readonly level: number },
+  { dns, level }: { readonly dns: { readonly zones: readonly Zone[] } | null; readonly level: number },
 ): ErrorDetail[] {
   const zones = level >= SHARED_ZONE_LEVEL ? (dns?.zones ?? []) : [];
   const zoneNames = new Set(zones.map(({ name }) => absolute(name)));
