@@ -1,6 +1,6 @@
 /**
  * Sets up a clone: installs the pinned Node.js and pnpm into `.tools/` and the locked dependencies into
- * `node_modules/`, and builds the dashboard. An npm installation already has those and only needs Node.js.
+ * `node_modules/`, and builds the dashboard and the bundles. An npm installation only needs Node.js.
  * FLOTILLA_NODEJS selects a different Node.js.
  *
  * This script must run on plain Node 20 with npm, so it imports only built-in modules. Every entry point calls it
@@ -19,6 +19,7 @@ import {
   realpathSync,
   renameSync,
   rmSync,
+  utimesSync,
   writeFileSync,
 } from 'node:fs';
 import { homedir, userInfo } from 'node:os';
@@ -343,11 +344,31 @@ async function provideDashboard() {
   });
 }
 
+function provideBundles() {
+  const { status } = spawnSync(nodeBinary, [join(root, 'scripts/bundle.mjs')], { stdio: ['ignore', 2, 2] });
+  if (status !== 0) log('continuing with the sources, which start more slowly and need more memory');
+  return status === 0;
+}
+
+/** Lets the launcher skip the setup until a file is newer than the start of this process. */
+function markReady() {
+  const [file, started] = [join(tools, 'ready'), new Date(performance.timeOrigin)];
+  try {
+    writeFileSync(`${file}.${process.pid}`, `${root}\n`);
+    utimesSync(`${file}.${process.pid}`, started, started);
+    renameSync(`${file}.${process.pid}`, file);
+  } catch {
+    // A read-only clone is checked again at its next start.
+  }
+}
+
 async function bootstrap(need = 'everything') {
   await provideTools(need);
   if (!isClone || NEEDS.indexOf(need) < NEEDS.indexOf('runtime')) return;
+  const isBundled = need === 'runtime' && chosenNode === undefined && provideBundles();
   try {
     await provideDashboard();
+    if (isBundled) markReady();
   } catch (error) {
     // A node must start and carry traffic even without a current dashboard.
     if (need !== 'runtime') throw error;

@@ -147,11 +147,11 @@ function loopbackOnly() {
 async function prepareNodes() {
   // Installing the dependencies of released versions may need the registry.
   const installed = execute([nodeBinary, 'test/runner/install-releases.ts']);
-  // A release run loads the sources, as users do.
-  const error = options.release ? null : await execute([nodeBinary, 'test/runner/bundle.ts']);
+  // A release run covers the sources, which a clone falls back to.
+  const error = options.release ? null : await execute([nodeBinary, 'scripts/bundle.mjs']);
   await installed;
   if (error !== null) return null;
-  const preload = `--import=${pathToFileURL(join(root, 'test/runner/use-bundles.mjs')).href}`;
+  const preload = `--import=${pathToFileURL(join(tools, 'use-bundles.mjs')).href}`;
   return options.release ? {} : { NODE_OPTIONS: `${environment.NODE_OPTIONS ?? ''} ${preload}`.trim() };
 }
 

@@ -4,15 +4,14 @@
  */
 import { execFile, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
-import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
-import { pathToFileURL } from 'node:url';
+import { cp } from 'node:fs/promises';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { REPOSITORY } from './process.ts';
 
 const run = promisify(execFile);
 const RELEASES_DIRECTORY = join(REPOSITORY, '.tools/releases');
-const BUNDLES = '.tools/bundles';
+const BUNDLES = '.tools/bundles.bin';
 /** The parts of a checkout that are needed to run a node and to record its interface. */
 const PARTS = [
   'package.json',
@@ -80,19 +79,13 @@ export async function releasedCode(commit: string): Promise<string> {
 export async function installCode(clone: string, directory: string): Promise<void> {
   mkdirSync(directory, { recursive: true });
   await run('rm', ['-rf', 'packages', 'node_modules', BUNDLES], { cwd: directory });
-  await run('cp', ['-RP', join(clone, 'packages'), join(clone, 'package.json'), directory]);
+  await run('cp', [
+    '-RP',
+    join(clone, 'packages'),
+    join(clone, 'package.json'),
+    join(clone, 'pnpm-lock.yaml'),
+    directory,
+  ]);
   symlinkSync(join(clone, 'node_modules'), join(directory, 'node_modules'));
-  if (existsSync(join(clone, BUNDLES))) await copyBundles(clone, directory);
-}
-
-/** Copies the bundles of a checkout. They contain the paths of their sources, which must point to the copy. */
-async function copyBundles(clone: string, directory: string): Promise<void> {
-  const [from, to] = [join(clone, 'packages/'), join(directory, 'packages/')];
-  const names = await readdir(join(clone, BUNDLES), { recursive: true });
-  for (const name of names.filter((each) => each.endsWith('.mjs'))) {
-    const code = await readFile(join(clone, BUNDLES, name), 'utf8');
-    const copy = join(directory, BUNDLES, name);
-    await mkdir(dirname(copy), { recursive: true });
-    await writeFile(copy, code.replaceAll(pathToFileURL(from).href, pathToFileURL(to).href).replaceAll(from, to));
-  }
+  if (existsSync(join(clone, BUNDLES))) await cp(join(clone, BUNDLES), join(directory, BUNDLES));
 }

@@ -6,7 +6,7 @@ import { execFileSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { hasRelease, releasedCode, RELEASES } from '../harness/released-code.ts';
 
-const BUNDLE = fileURLToPath(new URL('bundle.ts', import.meta.url));
+const BUNDLE = fileURLToPath(new URL('../../scripts/bundle.mjs', import.meta.url));
 
 for (const { commit } of Object.values(RELEASES)) {
   if (hasRelease(commit)) execFileSync(process.execPath, [BUNDLE, await releasedCode(commit)], { stdio: 'inherit' });

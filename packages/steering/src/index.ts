@@ -89,7 +89,11 @@ export function startSteering(
   const start = (): void => {
     // The child runs detached, so that Ctrl-C and signals to the node's process group do not reach it.
     const env = { ...process.env, FLOTILLA_ADDRESS_HOOK: hook ?? '', FLOTILLA_GEOIP_FILE: geoipFile ?? '' };
-    const execArgv = ['--max-old-space-size=128', '--disable-sigusr1'];
+    // The launcher of a clone preloads the loader of its bundles.
+    const loader = process.execArgv.filter(
+      (flag) => flag.endsWith('/use-bundles.mjs') && flag.startsWith('--require='),
+    );
+    const execArgv = [...loader, '--max-old-space-size=128', '--disable-sigusr1'];
     const started = (child = fork(ENTRY, [], { detached: true, env, execArgv }));
     const startedMs = performance.now();
     watchdog = new Watchdog();

@@ -14,6 +14,8 @@ const LAUNCHER = 'FLOTILLA_LAUNCHER';
 const ENTRY_DEPTH = 'packages/cli/src/main.ts'.split('/').length;
 /** The directory next to the launcher that contains the compiled JavaScript of an npm installation. */
 const BUILT = 'dist';
+/** The launcher of a clone preloads this file, which replaces sources with bundles. */
+const LOADER = '.tools/use-bundles.mjs';
 
 export interface CodeLinks {
   readonly launcher: string | undefined;
@@ -40,6 +42,13 @@ export class CodeLocation {
 
   thread(name: 'control-thread' | 'proxy-thread'): URL {
     return entryIn(this.#root, name);
+  }
+
+  /** After a switch, threads must not inherit the loader of the first directory, which the operator may delete. */
+  threadOptions(): { readonly execArgv?: string[] } {
+    if (this.#root === OWN_ROOT || !process.execArgv.some((flag) => flag.endsWith(LOADER))) return {};
+    const loader = join(this.#root, LOADER);
+    return { execArgv: existsSync(loader) ? [`--require=${loader}`] : [] };
   }
 
   /** Resolves the links again. Returns null on success, or the reason why the previous directory stays in use. */

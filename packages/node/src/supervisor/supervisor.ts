@@ -218,6 +218,7 @@ export class Supervisor {
     const own = { nodeId, threadId, logLevel, io, buffers: this.#buffers, spans: this.#spans !== null, ...location };
     const data: ProxyThreadData = { ...own, ...(pluginDir === null ? {} : { pluginDir }), memory: this.#memory };
     const worker = new Worker(this.#code.thread('proxy-thread'), {
+      ...this.#code.threadOptions(),
       name: `proxy-${threadId}`,
       workerData: data,
       resourceLimits: proxyHeap(readMemory().limitBytes, this.#settings.proxyThreads),
@@ -244,6 +245,7 @@ export class Supervisor {
     const resources = allocateResources();
     const data: ControlThreadData = { settings: this.#settings, memory: this.#memory, proxyPorts, resources };
     const worker = new Worker(this.#code.thread('control-thread'), {
+      ...this.#code.threadOptions(),
       name: 'control',
       workerData: data,
       transferList: proxyPorts.map(({ port }) => port),
