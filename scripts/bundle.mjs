@@ -153,6 +153,8 @@ function replaceFile(file, content) {
 }
 
 async function bundle() {
+  // The bundler's allocator would otherwise hold on to nearly twice as much memory.
+  Object.assign(process.env, { MIMALLOC_PURGE_DELAY: '0', MIMALLOC_ALLOW_THP: '0' });
   const { build } = await import('rolldown');
   const manifests = find(MANIFESTS);
   for (const file of manifests) readInput(file);

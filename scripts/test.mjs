@@ -147,10 +147,12 @@ function loopbackOnly() {
 async function prepareNodes() {
   // Installing the dependencies of released versions may need the registry.
   const installed = execute([nodeBinary, 'test/runner/install-releases.ts']);
-  // A release run covers the sources, which a clone falls back to.
-  const error = options.release ? null : await execute([nodeBinary, 'scripts/bundle.mjs']);
+  const error = await execute([nodeBinary, 'scripts/bundle.mjs']);
   await installed;
   if (error !== null) return null;
+  // Otherwise, each test that runs the launcher in an overlay or as another user would repeat the setup.
+  await bootstrapOrExit('runtime');
+  // A release run covers the sources, which a clone falls back to.
   const preload = `--import=${pathToFileURL(join(tools, 'use-bundles.mjs')).href}`;
   return options.release ? {} : { NODE_OPTIONS: `${environment.NODE_OPTIONS ?? ''} ${preload}`.trim() };
 }

@@ -13,7 +13,7 @@ declare -A machine
 
 mount_clone() {
   mount -t tmpfs none /opt
-  # Bundles and the compile cache depend on the path, which a link keeps. But other users must be able to follow it.
+  # The launcher's checks and the compile cache depend on the path, which a link keeps. But other users must be able to follow it.
   if setpriv --reuid 65534 --regid 65534 --clear-groups test -r "$clone/flotilla"; then
     ln -s "$clone" /opt/flotilla
   else
