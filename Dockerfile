@@ -52,15 +52,15 @@ ENV NODE_ENV=production \
     FLOTILLA_DATA_DIR=/var/lib/flotilla
 COPY --from=libraries /opt/flotilla/node_modules /opt/flotilla/node_modules
 COPY --from=build /opt/flotilla/dist /opt/flotilla
-# Fill the compile cache, which is specific to the user and to V8's flags. The worker threads load their code with one
-# more flag, which packages/node/src/threads/startup-memory.ts sets. Here they fail after loading, because they have no
+# Fill the compile cache, which is specific to the user and to V8's flags. The worker threads load their code with more
+# flags, which the files in packages/node/src/threads set. Here they fail after loading, because they have no
 # settings. The Helm chart runs the image as root, so both users get a cache.
 RUN install -m 755 /opt/flotilla/deploy/flotilla /usr/local/bin/ \
  && install -d -o node -g node /var/lib/flotilla \
  && install -d -m 1777 /var/cache/flotilla \
  && cd /opt/flotilla/packages \
  && flags='--single-threaded-gc --no-allocation-site-pretenuring --compaction-max-evacuated-bytes-mb=1' \
- && node $flags cli/src/main.js --help >/dev/null \
+ && node --single-threaded-gc cli/src/main.js --help >/dev/null \
  && load="Promise.allSettled(['control', 'proxy'].map((name) => import('./node/src/threads/' + name + '-thread.js')))" \
  && node $flags -e "v8.setFlagsFromString('--semi-space-growth-factor=1'); new worker_threads.Worker(process.argv[1], { eval: true })" "$load" \
  && for cache in /var/cache/flotilla/*-0; do cp -r "$cache" "${cache%0}$(id -u node)" && chown -R node: "${cache%0}$(id -u node)"; done
@@ -73,6 +73,5 @@ HEALTHCHECK --interval=10s --timeout=3s --start-period=30s --retries=3 \
   CMD ["node", "/opt/flotilla/deploy/healthcheck.mjs", "/live"]
 # The process is PID 1 and handles its signals itself.
 # The launcher script explains the flags.
-ENTRYPOINT ["node", "--single-threaded-gc", "--no-allocation-site-pretenuring", "--compaction-max-evacuated-bytes-mb=1", \
-  "--disable-sigusr1", "/opt/flotilla/packages/cli/src/main.js"]
+ENTRYPOINT ["node", "--single-threaded-gc", "--disable-sigusr1", "/opt/flotilla/packages/cli/src/main.js"]
 CMD ["node"]

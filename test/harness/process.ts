@@ -8,11 +8,8 @@ import { IS_RELEASE_RUN, NodeLog, waitFor } from '@flotilla/shared/testing';
 import { waitUntilStopped } from './stopped.ts';
 
 export const REPOSITORY = fileURLToPath(new URL('../../', import.meta.url));
-const LAUNCHER_FLAGS = [
-  '--single-threaded-gc',
-  '--no-allocation-site-pretenuring',
-  '--compaction-max-evacuated-bytes-mb=1',
-];
+/** The launchers of earlier releases pass these flags, which a node now sets itself. */
+const RELEASED_FLAGS = ['--no-allocation-site-pretenuring', '--compaction-max-evacuated-bytes-mb=1'];
 const CRASH_SIGNALS = new Set<string | null>(['SIGSEGV', 'SIGABRT', 'SIGBUS', 'SIGILL', 'SIGTRAP']);
 /** Commands that cannot run in a thread: they handle signals, spawn, open a data directory or call `process.exit`. */
 const PROCESS_COMMANDS = new Set(
@@ -23,7 +20,8 @@ const COMMAND_VARIABLES = new Set(['FLOTILLA_SERVER', 'FLOTILLA_TOKEN', 'FLOTILL
 
 /** Returns the Node.js arguments that the `./flotilla` launcher of a checkout would use. */
 const launch = (code: string, args: readonly string[]): string[] => [
-  ...LAUNCHER_FLAGS,
+  '--single-threaded-gc',
+  ...(code === REPOSITORY ? [] : RELEASED_FLAGS),
   join(code, 'packages/cli/src/main.ts'),
   ...args,
 ];

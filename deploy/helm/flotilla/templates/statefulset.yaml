@@ -50,8 +50,6 @@ spec:
           command:
             - node
             - --single-threaded-gc
-            - --no-allocation-site-pretenuring
-            - --compaction-max-evacuated-bytes-mb=1
             - --disable-sigusr1
             - /opt/flotilla/packages/cli/src/helm/main.js
           args: [start, {{ dict "name" .Release.Name "namespace" .Release.Namespace | toJson | quote }}]

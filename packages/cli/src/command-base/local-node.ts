@@ -2,10 +2,9 @@
 import { readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { parse } from 'yaml';
 import { EXIT, errorText, formatHostPort, parseHostPort } from '@flotilla/shared';
 import { readTextFile } from '@flotilla/shared/runtime';
-import { blankJsonComments } from '@flotilla/shared/yaml';
+import { blankJsonComments, yaml } from '@flotilla/shared/yaml';
 import { CliError } from '../cli-error.ts';
 
 export const SYSTEM_DIRECTORY = '/etc/flotilla';
@@ -47,9 +46,8 @@ export function localNodeIn(directory: string): LocalNode | null {
 
 function readSettings(file: string): Readonly<Record<string, unknown>> {
   try {
-    return {
-      ...(parse(blankJsonComments(readTextFile(file).text), { logLevel: 'error', uniqueKeys: false }) as object),
-    };
+    const text = blankJsonComments(readTextFile(file).text);
+    return { ...(yaml().parse(text, { logLevel: 'error', uniqueKeys: false }) as object) };
   } catch {
     // Commands for other clusters must keep working if this file is missing, private or invalid.
     return {};

@@ -2,10 +2,10 @@
  * Collects settings from `flotilla.yaml`, the environment and flags, in increasing order of precedence. Each value
  * keeps its origin, so that errors can say where to correct it.
  */
-import { parseDocument } from 'yaml';
+import type { Document } from 'yaml';
 import { type ErrorDetail, errorText, isObject } from '@flotilla/shared';
 import { readTextFile, type TextFile } from '@flotilla/shared/runtime';
-import { blankJsonComments, invisibleCause } from '@flotilla/shared/yaml';
+import { blankJsonComments, invisibleCause, yaml } from '@flotilla/shared/yaml';
 import { environmentName, flagName, SETTING_KEYS } from './definitions.ts';
 import type { SettingKey } from './definitions.ts';
 
@@ -52,7 +52,7 @@ function readFile(path: string | undefined, errors: ErrorDetail[]): GivenSetting
     if (path !== undefined) errors.push({ path: file, message: `cannot be read: ${errorText(error)}` });
     return {};
   }
-  const document = parseDocument(blankJsonComments(read.text));
+  const document: Document = yaml().parseDocument(blankJsonComments(read.text));
   if (document.errors.length > 0) {
     if (read.error !== null) errors.push({ path: file, message: read.error });
     else

@@ -21,6 +21,7 @@ export { omitDefaults } from '../traversal.ts';
 export { readCertificateFiles } from './certificate-files.ts';
 export { invisibleCause } from './invisible.ts';
 export { blankJsonComments } from './json-comments.ts';
+export { yaml } from './libraries.ts';
 export { type Position, Positions, type Step } from './positions.ts';
 
 const LARGE_CHARS = 1_048_576;
