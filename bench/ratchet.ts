@@ -1,20 +1,20 @@
 /**
  * Compares the working tree with the last release, and fails unless every cost is shown to be at most 5 % higher.
- * The default run takes about six minutes.
+ * The default run takes about five minutes.
  *
- *   ./scripts/with-node node bench/ratchet.ts [--against VERSION|COMMIT] [--only h1,h2,...] [--starts 4]
+ *   ./scripts/with-node node bench/ratchet.ts [--against VERSION|COMMIT,...] [--only h1,h2,...] [--starts 4]
  *       [--io epoll]
  *
  * `MEASURES` lists the values of --only. The exit code is 0 for a pass, 1 for a loss or an error, and 2 if a measure is
  * inconclusive. In that case, repeat it with more --starts. --io sets `proxyIo` for the requests to the working tree,
  * so together with `--against HEAD` it compares an I/O implementation with the default.
  *
- * Both versions run at the same time, and under load they take short turns. Two processes with the same code still
+ * All versions run at the same time, and under load they take short turns. Two processes with the same code still
  * differ by a few percent, in what the JIT compiler and the allocator have done. So all turns of one start count as a
- * single ratio, and the confidence interval comes from several starts, in alternating order.
+ * single ratio, and the confidence interval comes from several starts, in rotating order.
  *
- * Needs the Git history, two cores, nginx, wrk, openssl, ports 8110-8511, 9001-9023, 17410-17511 of 127.0.0.1 and those
- * of the demo plus 4000 and 4010. The first run against a version also needs the npm registry.
+ * Needs the Git history, two cores, nginx, wrk, h2load, openssl, ports 8110-8519, 9001-9023, 17410-17519 of 127.0.0.1
+ * and those of the demo plus 4000, 4010 and so on. The first run against a version also needs the npm registry.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -22,20 +22,23 @@ import { waitFor } from '@flotilla/shared/testing';
 import { alternate } from './harness/alternate.ts';
 import { LAST_RELEASE, launcherOf } from './harness/baseline.ts';
 import { addDemo, leaderNumber, WEIGHT_CHANGES } from './harness/demo-run.ts';
-import { saturate, scripted } from './harness/load.ts';
+import { paced, saturate, scripted } from './harness/load.ts';
 import { flotilla, GRPC_OFFSET, TLS_OFFSET } from './harness/peers.ts';
 import { replaying } from './harness/replay.ts';
-import { joinLoadCpu, LAUNCHER, median, residentMiB, serves, startCpuClock, withTestbed } from './harness/testbed.ts';
+import { cpuUs, joinLoadCpu, LAUNCHER, median, residentMiB, serves, startCpuClock, withTestbed } from './harness/testbed.ts';
 import type { Testbed } from './harness/testbed.ts';
 import { BROWSER_FIELDS, BROWSERS, GRPC_CLIENTS } from './harness/traffic.ts';
 import { estimate, exitCodeOf, LIMIT, sum } from './harness/verdict.ts';
 
 /** All are costs, so lower is better. */
 const MEASURES = {
+  'start-up': 'CPU ms until the first response',
   h1: 'CPU µs per request',
+  'low-load': 'CPU µs per request',
+  connections: 'CPU µs per connection',
   h2: 'CPU µs per request',
   grpc: 'CPU µs per call',
-  'peak-memory': 'MiB of a node, after all three',
+  'peak-memory': 'MiB of a node, after all loads',
   'idle-cpu': '% of a core, three nodes',
   'idle-memory': 'MiB, three nodes',
   'writes-64': 'elapsed µs per write',
@@ -46,15 +49,19 @@ type Measure = keyof typeof MEASURES;
 type Report = (measure: Measure, costs: readonly number[]) => void;
 
 const CONCURRENCY = 64;
+const LOW_LOAD = { connections: 10, perSecond: 1_000 };
 const SECONDS = {
-  requests: { warmUp: 3, measured: 2 },
+  requests: { warmUp: 2.1, measured: 1.5 },
+  lowLoad: { measured: 2 },
   idle: { warmUp: 8, measured: 6 },
-  writes: { warmUp: 9, measured: 3 },
+  writes: { warmUp: 6, measured: 2 },
 };
 const [browsers, grpcClients] = [replaying(BROWSERS), replaying(GRPC_CLIENTS)];
 const REQUESTS = {
   h1: (port: number, seconds: number) =>
     saturate(`http://127.0.0.1:${port}/shop/`, seconds, CONCURRENCY, BROWSER_FIELDS),
+  connections: (port: number, seconds: number) =>
+    saturate(`http://127.0.0.1:${port}/`, seconds, CONCURRENCY, ['Connection: close']),
   h2: (port: number, seconds: number) => browsers(`https://localhost:${port + TLS_OFFSET}`, seconds, CONCURRENCY),
   grpc: (port: number, seconds: number) => grpcClients(`http://127.0.0.1:${port + GRPC_OFFSET}`, seconds, CONCURRENCY),
 };
@@ -69,8 +76,9 @@ const { values } = parseArgs({
 });
 const starts = Number(values.starts);
 if (!Number.isInteger(starts) || starts < 1) throw new Error('--starts must be a positive integer.');
-/** For each selected measure, the costs of each start. */
-const results = new Map<Measure, { readonly before: number; readonly after: number }[]>();
+const versions = values.against.split(',');
+/** For each selected measure and each start, the costs of the working tree and then of `versions`. */
+const results = new Map<Measure, (readonly number[])[]>();
 for (const name of values.only.split(',')) {
   if (!Object.hasOwn(MEASURES, name))
     throw new Error(`Unknown measure ${name}. Use ${Object.keys(MEASURES).join(', ')}.`);
@@ -78,9 +86,19 @@ for (const name of values.only.split(',')) {
 }
 const wants = (...measures: readonly Measure[]): boolean => measures.some((measure) => results.has(measure));
 
+/** The nodes take no turns here, because requests would pile up during a pause and then share one wake-up. */
+async function lowLoadCost({ pid, port }: { readonly pid: number; readonly port: number }): Promise<number> {
+  const { connections, perSecond } = LOW_LOAD;
+  const usedUs = startCpuClock(pid);
+  await paced(`http://127.0.0.1:${port}/shop/`, SECONDS.lowLoad.measured, connections, perSecond);
+  return usedUs() / (SECONDS.lowLoad.measured * perSecond);
+}
+
 async function measureNodes(testbed: Testbed, launchers: readonly string[], report: Report): Promise<void> {
-  const workloads = (['h1', 'h2', 'grpc'] as const).filter((name) => wants(name, 'peak-memory'));
-  if (workloads.length === 0) return;
+  const workloads = (['h1', 'connections', 'h2', 'grpc'] as const).filter(
+    (name) => wants(name, 'peak-memory') || (name === 'h1' && wants('low-load')),
+  );
+  if (workloads.length === 0 && !wants('start-up')) return;
   await testbed.startOrigin();
   const nodes = await Promise.all(
     launchers.map(async (launcher, slot) => {
@@ -88,16 +106,22 @@ async function measureNodes(testbed: Testbed, launchers: readonly string[], repo
       const node = flotilla(`flotilla${io}@${launcher}`, slot);
       const pid = await testbed.start(node, '0');
       await waitFor(`a response from ${node.name}`, () => serves(node.port));
-      return { pid, port: node.port };
+      return { pid, port: node.port, startUpMs: cpuUs(pid) / 1000 };
     }),
   );
+  const startUps = nodes.map(({ startUpMs }) => startUpMs);
+  report('start-up', startUps);
   for (const name of workloads) {
     const sides = nodes.map(({ pid, port }) => ({ pid, load: (seconds: number) => REQUESTS[name](port, seconds) }));
     // Closing connections invalidates compiled code the first time, so that has to happen within the warm-up.
     await alternate(sides, SECONDS.requests.warmUp / 3);
     await alternate(sides, (SECONDS.requests.warmUp * 2) / 3);
-    const costs = (await alternate(sides, SECONDS.requests.measured)).map(({ cpuUs }) => cpuUs);
+    const costs = (await alternate(sides, SECONDS.requests.measured)).map((cost) => cost.cpuUs);
     report(name, costs);
+    if (name !== 'h1' || !wants('low-load')) continue;
+    // Most of the code is compiled by now. The first run is the warm-up for the rest.
+    await Promise.all(nodes.map(lowLoadCost));
+    report('low-load', await Promise.all(nodes.map(lowLoadCost)));
   }
   const peaks = nodes.map(({ pid }) => residentMiB(pid, 'VmHWM'));
   report('peak-memory', peaks);
@@ -130,36 +154,38 @@ async function measureClusters(testbed: Testbed, launchers: readonly string[], r
       report(`writes-${connections}`, await write(connections, SECONDS.writes.measured));
 }
 
-const launchers = [launcherOf(values.against), LAUNCHER];
+const launchers = [LAUNCHER, ...versions.map(launcherOf)];
 joinLoadCpu();
 // A start that has to fill the compile cache takes more memory than any later one.
 await withTestbed((testbed) => Promise.all(launchers.map((launcher, slot) => addDemo(testbed, launcher, slot))));
 for (let start = 1; start <= starts; start += 1) {
   console.error(`[${start}/${starts}, ${process.uptime().toFixed(0)} s]`);
-  const ordered = <T>(both: readonly T[]): readonly T[] => (start % 2 === 1 ? both : both.toReversed());
-  const report: Report = (measure, costs) => {
-    const [before = NaN, after = NaN] = ordered(costs);
+  const ordered = launchers.map((_, slot) => launchers[(slot + start) % launchers.length] as string);
+  const report: Report = (measure, bySlot) => {
     if (!wants(measure)) return;
-    results.get(measure)?.push({ before, after });
-    console.error(`  ${measure}: ${after.toFixed(1)} / ${before.toFixed(1)} = ${(after / before).toFixed(3)}`);
+    const costs = launchers.map((launcher) => bySlot[ordered.indexOf(launcher)] ?? NaN);
+    results.get(measure)?.push(costs);
+    console.error(`  ${measure}: ${costs.map((cost) => cost.toFixed(1)).join(' / ')}`);
   };
-  await withTestbed((testbed) => measureNodes(testbed, ordered(launchers), report));
-  await withTestbed((testbed) => measureClusters(testbed, ordered(launchers), report));
+  await withTestbed((testbed) => measureNodes(testbed, ordered, report));
+  await withTestbed((testbed) => measureClusters(testbed, ordered, report));
 }
 
-console.log(`| measure | unit | ${values.against} | working tree | ratio | 90 % interval | limit ${LIMIT} |`);
-console.log('|---|---|---:|---:|---:|---:|---|');
-const rows = [...results].map(([measure, pairs]) => ({
-  measure,
-  pairs,
-  ...estimate(pairs.map(({ before, after }) => after / before)),
-}));
-for (const { measure, pairs, ratio, low, high, verdict } of rows) {
+console.log(`| measure | unit | against | its cost | working tree | ratio | 90 % interval | limit ${LIMIT} |`);
+console.log('|---|---|---|---:|---:|---:|---:|---|');
+const rows = versions.flatMap((version, at) =>
+  [...results].map(([measure, all]) => {
+    const pairs = all.map(([after = NaN, ...others]) => ({ before: others[at] ?? NaN, after }));
+    return { measure, version, pairs, ...estimate(pairs.map(({ before, after }) => after / before)) };
+  }),
+);
+for (const { measure, version, pairs, ratio, low, high, verdict } of rows) {
   const medians = (['before', 'after'] as const).map((side) => median(pairs.map((pair) => pair[side])).toFixed(1));
   const interval = Number.isNaN(low) ? 'unknown' : `${low.toFixed(3)}–${high.toFixed(3)}`;
-  console.log(`| ${[measure, MEASURES[measure], ...medians, ratio.toFixed(3), interval, verdict].join(' | ')} |`);
+  const cells = [measure, MEASURES[measure], version, ...medians, ratio.toFixed(3), interval, verdict];
+  console.log(`| ${cells.join(' | ')} |`);
 }
-const open = rows.filter(({ verdict }) => verdict === 'inconclusive').map(({ measure }) => measure);
+const open = [...new Set(rows.filter(({ verdict }) => verdict === 'inconclusive').map(({ measure }) => measure))];
 if (open.length > 0)
   console.log(`\nSome measures are inconclusive. Run again with --only ${open.join()} --starts ${starts * 3}.`);
 process.exitCode = exitCodeOf(rows.map(({ verdict }) => verdict));

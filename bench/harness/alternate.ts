@@ -3,8 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Completed } from './load.ts';
 import { processes, signalEach, startCpuClock } from './testbed.ts';
 
-/** Long enough to make refilling the processor's caches negligible, and far below the election timeout. */
-const TURN_MS = 50;
+/** How long a side waits for the turns of all others: far below the election timeout, far above a refill of caches. */
+const PAUSE_MS = 50;
 
 export interface Loaded {
   readonly pid: number;
@@ -22,6 +22,7 @@ export interface Cost {
 export async function alternate(sides: readonly Loaded[], seconds: number): Promise<Cost[]> {
   const all = sides.map(({ pid, load }) => ({ load, pids: processes(pid), usedUs: startCpuClock(pid), ranMs: 0 }));
   const totalSeconds = seconds * all.length;
+  const turnMs = PAUSE_MS / (all.length - 1);
   const takeTurns = async (): Promise<void> => {
     const endMs = performance.now() + totalSeconds * 1000;
     for (const { pids } of all) signalEach(pids, 'SIGSTOP');
@@ -30,7 +31,7 @@ export async function alternate(sides: readonly Loaded[], seconds: number): Prom
         const startedMs = performance.now();
         if (startedMs >= endMs) break;
         signalEach(side.pids, 'SIGCONT');
-        await sleep(Math.min(TURN_MS, endMs - startedMs));
+        await sleep(Math.min(turnMs, endMs - startedMs));
         signalEach(side.pids, 'SIGSTOP');
         side.ranMs += performance.now() - startedMs;
       }

@@ -35,7 +35,7 @@ const SHOP = {
     add_header X-Content-Type-Options nosniff; add_header X-Trace-Id $request_id; add_header Set-Cookie $new_cookie;
     return 200 "hello world\\n"; }`,
 };
-const START_MS = 30_000;
+const START_MS = 60_000;
 /** CPU time in /proc is counted in hundredths of a second. */
 const TICK_US = 10_000;
 
@@ -230,11 +230,12 @@ function statOf(pid: number): string[] | null {
   }
 }
 
-/** Returns the CPU time of a process and its descendants, in microseconds. */
+/** Returns the CPU time of a process and its descendants, including those that have exited, in microseconds. */
 export function cpuUs(root: number): number {
   return processes(root).reduce((sum, pid) => {
-    const fields = statOf(pid);
-    return fields === null ? sum : sum + (Number(fields[11]) + Number(fields[12])) * TICK_US;
+    // These are utime, stime, cutime and cstime of proc_pid_stat(5).
+    const times = statOf(pid)?.slice(11, 15) ?? [];
+    return times.reduce((total, ticks) => total + Number(ticks) * TICK_US, sum);
   }, 0);
 }
 
