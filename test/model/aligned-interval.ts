@@ -9,6 +9,9 @@ export function replaceAlignedInterval(): void {
   });
 }
 
+/** Wake-ups cost nothing in the model, so no time is better than another. */
+export const nearestAlignedMs = (atMs: number): number => atMs;
+
 export function alignedInterval(everyMs: number, run: () => void): () => void {
   const wait = (): NodeJS.Timeout =>
     setTimeout(

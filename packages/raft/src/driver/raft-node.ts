@@ -199,10 +199,11 @@ export class RaftNode {
     const core = runtime.core.status(runtime.clock.nowMs());
     // A leader loses its quorum as soon as the connections to its peers are gone, without waiting for a timeout.
     const quorum = !runtime.stopped && core.quorum && (core.role !== 'leader' || runtime.view.quorumReachable);
-    return {
-      ...core,
+    // Periodic tasks and API requests all call this. Spreading `core` into a new object would take most of its time.
+    return Object.assign(core, {
       // A stopped node reports itself as a follower, whatever its last role was.
-      ...(runtime.stopped ? { role: 'follower', leader: null } : {}),
+      role: runtime.stopped ? ('follower' as const) : core.role,
+      leader: runtime.stopped ? null : core.leader,
       quorum,
       applied: runtime.applier.index,
       clusterId: this.clusterId,
@@ -211,7 +212,7 @@ export class RaftNode {
       linked: runtime.links.list(),
       pendingProposals: runtime.proposals.count,
       staleMs: core.role === 'leader' && quorum ? 0 : core.leaderSilentMs,
-    };
+    });
   }
 
   /**

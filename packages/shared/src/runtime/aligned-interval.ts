@@ -30,6 +30,11 @@ export function alignedInterval(everyMs: number, run: () => void): () => void {
   };
 }
 
+/** Returns the value of `performance.now()` nearest to `atMs` at which the shared timer wakes the thread anyway. */
+export function nearestAlignedMs(atMs: number): number {
+  return Math.round(atMs / STEP_MS) * STEP_MS;
+}
+
 function waitAfter(previous: number): void {
   const delayMs = Math.ceil((previous + 1) * STEP_MS - performance.now());
   timer = setTimeout(() => {

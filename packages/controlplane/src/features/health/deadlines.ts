@@ -34,9 +34,18 @@ export class Deadlines<T> {
     const nowMs = performance.now();
     const stepMs = Math.min(SLACK_MAX_MS, Math.ceil(delayMs * SLACK_RATIO));
     const dueMs = Math.ceil((nowMs + delayMs) / stepMs) * stepMs;
-    const slot = this.#slots.get(dueMs) ?? this.#createSlot(dueMs, Math.ceil(dueMs - nowMs));
+    return this.addAt(item, dueMs);
+  }
+
+  /** `dueMs` is a future value of `performance.now()`, and is not rounded. */
+  addAt(item: T, dueMs: number): Deadline<T> {
+    const slot = this.#slots.get(dueMs) ?? this.#createSlot(dueMs, Math.ceil(dueMs - performance.now()));
     slot.pendingCount++;
     return { slot, at: slot.items.push(item) - 1 };
+  }
+
+  countAt(dueMs: number): number {
+    return this.#slots.get(dueMs)?.pendingCount ?? 0;
   }
 
   /** Does nothing if the deadline has passed or was cancelled. */

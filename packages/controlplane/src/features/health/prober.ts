@@ -12,6 +12,7 @@
  * A backend that is starting has not failed, so one pass brings it up. Its probes back off from `STARTING_RETRY_MS` to
  * the interval, which adds at most a fifth to the time of its start.
  */
+import { nearestAlignedMs } from '@flotilla/shared/runtime';
 import { PROBE_JITTER_RATIO, PROBE_LATE_MS } from '../../limits.ts';
 import { type Deadline, Deadlines } from './deadlines.ts';
 import { NO_SOCKET, probe } from './probe.ts';
@@ -85,6 +86,8 @@ const UNREACHABLE_CODES = new Set([
 ]);
 const softIntervalRatio = 0.2;
 const STARTING_RETRY_MS = 200;
+/** More probes than this are spread out, so that they do not reach the backends in bursts. */
+const ALIGNED_PROBES_MAX_COUNT = 16;
 const SHORTAGE_REPORT_MS = 60_000;
 
 export class Prober {
@@ -317,6 +320,13 @@ export class Prober {
     const jitter = 1 + (this.#random() * 2 - 1) * PROBE_JITTER_RATIO;
     const startingMs = performance.now() - (entry.startingSinceMs ?? -Infinity);
     const delayMs = Math.min(intervalMs, Math.max(STARTING_RETRY_MS, startingMs * softIntervalRatio));
-    entry.next = this.#intervals.add(entry, Math.max(10, delayMs * jitter));
+    // A wake-up costs about as much as a probe, so the probe shares one if that is within the range of the jitter.
+    const nowMs = performance.now();
+    const alignedMs = nearestAlignedMs(nowMs + delayMs * jitter);
+    const isNear = Math.abs(alignedMs - nowMs - delayMs) <= delayMs * PROBE_JITTER_RATIO;
+    entry.next =
+      isNear && this.#intervals.countAt(alignedMs) < ALIGNED_PROBES_MAX_COUNT
+        ? this.#intervals.addAt(entry, alignedMs)
+        : this.#intervals.add(entry, Math.max(10, delayMs * jitter));
   }
 }
