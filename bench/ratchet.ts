@@ -21,11 +21,20 @@ import { parseArgs } from 'node:util';
 import { waitFor } from '@flotilla/shared/testing';
 import { alternate } from './harness/alternate.ts';
 import { LAST_RELEASE, launcherOf } from './harness/baseline.ts';
-import { addDemo, leaderNumber, WEIGHT_CHANGES } from './harness/demo-run.ts';
+import { addDemo, type Demo, leaderNumber, WEIGHT_CHANGES } from './harness/demo-run.ts';
 import { paced, saturate, scripted } from './harness/load.ts';
 import { flotilla, GRPC_OFFSET, TLS_OFFSET } from './harness/peers.ts';
 import { replaying } from './harness/replay.ts';
-import { cpuUs, joinLoadCpu, LAUNCHER, median, residentMiB, serves, startCpuClock, withTestbed } from './harness/testbed.ts';
+import {
+  cpuUs,
+  joinLoadCpu,
+  LAUNCHER,
+  median,
+  residentMiB,
+  serves,
+  startCpuClock,
+  withTestbed,
+} from './harness/testbed.ts';
 import type { Testbed } from './harness/testbed.ts';
 import { BROWSER_FIELDS, BROWSERS, GRPC_CLIENTS } from './harness/traffic.ts';
 import { estimate, exitCodeOf, LIMIT, sum } from './harness/verdict.ts';
@@ -53,7 +62,8 @@ const LOW_LOAD = { connections: 10, perSecond: 1_000 };
 const SECONDS = {
   requests: { warmUp: 2.1, measured: 1.5 },
   lowLoad: { measured: 2 },
-  idle: { warmUp: 8, measured: 6 },
+  // A younger node spends up to a fifth of its time on compiling, so its cost would depend on its exact age.
+  idle: { warmUp: 30, measured: 6 },
   writes: { warmUp: 6, measured: 2 },
 };
 const [browsers, grpcClients] = [replaying(BROWSERS), replaying(GRPC_CLIENTS)];
@@ -86,8 +96,27 @@ for (const name of values.only.split(',')) {
 }
 const wants = (...measures: readonly Measure[]): boolean => measures.some((measure) => results.has(measure));
 
+interface StartedNode {
+  readonly pid: number;
+  readonly port: number;
+  readonly startUpMs: number;
+}
+
+async function startNodes(testbed: Testbed, launchers: readonly string[]): Promise<StartedNode[]> {
+  await testbed.startOrigin();
+  return Promise.all(
+    launchers.map(async (launcher, slot) => {
+      const io = launcher === LAUNCHER && values.io !== undefined ? `:${values.io}` : '';
+      const node = flotilla(`flotilla${io}@${launcher}`, slot);
+      const pid = await testbed.start(node, '0');
+      await waitFor(`a response from ${node.name}`, () => serves(node.port));
+      return { pid, port: node.port, startUpMs: cpuUs(pid) / 1000 };
+    }),
+  );
+}
+
 /** The nodes take no turns here, because requests would pile up during a pause and then share one wake-up. */
-async function lowLoadCost({ pid, port }: { readonly pid: number; readonly port: number }): Promise<number> {
+async function lowLoadCost({ pid, port }: StartedNode): Promise<number> {
   const { connections, perSecond } = LOW_LOAD;
   const usedUs = startCpuClock(pid);
   await paced(`http://127.0.0.1:${port}/shop/`, SECONDS.lowLoad.measured, connections, perSecond);
@@ -99,16 +128,7 @@ async function measureNodes(testbed: Testbed, launchers: readonly string[], repo
     (name) => wants(name, 'peak-memory') || (name === 'h1' && wants('low-load')),
   );
   if (workloads.length === 0 && !wants('start-up')) return;
-  await testbed.startOrigin();
-  const nodes = await Promise.all(
-    launchers.map(async (launcher, slot) => {
-      const io = launcher === LAUNCHER && values.io !== undefined ? `:${values.io}` : '';
-      const node = flotilla(`flotilla${io}@${launcher}`, slot);
-      const pid = await testbed.start(node, '0');
-      await waitFor(`a response from ${node.name}`, () => serves(node.port));
-      return { pid, port: node.port, startUpMs: cpuUs(pid) / 1000 };
-    }),
-  );
+  const nodes = await startNodes(testbed, launchers);
   const startUps = nodes.map(({ startUpMs }) => startUpMs);
   report('start-up', startUps);
   for (const name of workloads) {
@@ -127,11 +147,18 @@ async function measureNodes(testbed: Testbed, launchers: readonly string[], repo
   report('peak-memory', peaks);
 }
 
-async function measureClusters(testbed: Testbed, launchers: readonly string[], report: Report): Promise<void> {
-  if (!wants('idle-cpu', 'idle-memory', 'writes-64', 'writes-256')) return;
-  const demos = await Promise.all(launchers.map((launcher, slot) => addDemo(testbed, launcher, slot)));
+async function startDemos(testbed: Testbed, launchers: readonly string[]): Promise<Demo[]> {
+  if (!wants('idle-cpu', 'idle-memory', 'writes-64', 'writes-256')) return [];
+  return Promise.all(launchers.map((launcher, slot) => addDemo(testbed, launcher, slot)));
+}
+
+/** The single nodes are measured while the demos warm up. */
+async function measureAll(testbed: Testbed, launchers: readonly string[], report: Report): Promise<void> {
+  const demos = await startDemos(testbed, launchers);
+  const warmMs = performance.now() + SECONDS.idle.warmUp * 1000;
+  await testbed.scoped(() => measureNodes(testbed, launchers, report));
   if (wants('idle-cpu', 'idle-memory')) {
-    await sleep(SECONDS.idle.warmUp * 1000);
+    await sleep(Math.max(0, warmMs - performance.now()));
     const clocks = demos.map(({ nodePids }) => nodePids.map(startCpuClock));
     await sleep(SECONDS.idle.measured * 1000);
     const percents = clocks.map((own) => sum(own.map((usedUs) => usedUs())) / SECONDS.idle.measured / 1e4);
@@ -157,7 +184,9 @@ async function measureClusters(testbed: Testbed, launchers: readonly string[], r
 const launchers = [LAUNCHER, ...versions.map(launcherOf)];
 joinLoadCpu();
 // A start that has to fill the compile cache takes more memory than any later one.
-await withTestbed((testbed) => Promise.all(launchers.map((launcher, slot) => addDemo(testbed, launcher, slot))));
+await withTestbed(async (testbed) => {
+  if ((await startDemos(testbed, launchers)).length === 0) await startNodes(testbed, launchers);
+});
 for (let start = 1; start <= starts; start += 1) {
   console.error(`[${start}/${starts}, ${process.uptime().toFixed(0)} s]`);
   const ordered = launchers.map((_, slot) => launchers[(slot + start) % launchers.length] as string);
@@ -167,8 +196,7 @@ for (let start = 1; start <= starts; start += 1) {
     results.get(measure)?.push(costs);
     console.error(`  ${measure}: ${costs.map((cost) => cost.toFixed(1)).join(' / ')}`);
   };
-  await withTestbed((testbed) => measureNodes(testbed, ordered, report));
-  await withTestbed((testbed) => measureClusters(testbed, ordered, report));
+  await withTestbed((testbed) => measureAll(testbed, ordered, report));
 }
 
 console.log(`| measure | unit | against | its cost | working tree | ratio | 90 % interval | limit ${LIMIT} |`);

@@ -119,6 +119,13 @@ export class Testbed {
     }
   }
 
+  /** Runs `use`, and stops what it has started. After an error, that is left to `close`. */
+  async scoped(use: () => Promise<void>): Promise<void> {
+    const earlierCount = this.#children.length;
+    await use();
+    await Promise.all(this.#children.slice(earlierCount).map(stop));
+  }
+
   async close(): Promise<void> {
     for (const child of this.#children.toReversed()) await stop(child);
     rmSync(this.folder, { recursive: true, force: true });
