@@ -340,8 +340,9 @@ export const LEASE_CHECK_MAX_MS = 250;
  */
 export const DNS_REST_RATIO = 20;
 /** How often a DNS server confirms that its state is current, and for how long it may then answer NXDOMAIN. */
-export const DNS_CONFIRM_EVERY_MS = 1_000;
+export const DNS_CONFIRM_EVERY_MS = 1_750;
 export const DNS_CURRENT_FOR_MS = 4_000;
+export const DNS_CONFIRM_RETRY_MS = 500;
 /**
  * Timeout and retry delay for fetching a peer's flow table. It is fetched one listener at a time, and large tables are
  * slow.

@@ -3,7 +3,12 @@
  * date.
  */
 import type { ClusterHost } from '../../../host/cluster-host.ts';
-import { DNS_CONFIRM_EVERY_MS, DNS_CURRENT_FOR_MS, PEER_POLL_TIMEOUT_MS } from '../../../limits.ts';
+import {
+  DNS_CONFIRM_EVERY_MS,
+  DNS_CONFIRM_RETRY_MS,
+  DNS_CURRENT_FOR_MS,
+  PEER_POLL_TIMEOUT_MS,
+} from '../../../limits.ts';
 import { servedAddresses } from '../../../node/public-addresses.ts';
 import type { ControlSettings } from '../../../ports.ts';
 import type { MemberCall } from '../../../rpc/peer-client.ts';
@@ -94,7 +99,8 @@ export class LocalDns {
   confirm(onCaughtUp: (state: ReadonlyState) => void): void {
     const { host } = this.#options;
     const startMs = performance.now();
-    const isDue = startMs - this.#readStartedMs >= DNS_CONFIRM_EVERY_MS;
+    const isDue =
+      startMs - this.#confirmedMs >= DNS_CONFIRM_EVERY_MS && startMs - this.#readStartedMs >= DNS_CONFIRM_RETRY_MS;
     if (this.#isReading || !isDue || !host.status().quorum) return;
     this.#isReading = true;
     this.#readStartedMs = startMs;
