@@ -9,8 +9,8 @@ export function replaceAlignedInterval(): void {
   });
 }
 
-/** Wake-ups cost nothing in the model, so no time is better than another. */
-export const nearestAlignedMs = (atMs: number): number => atMs;
+/** The model has no shared timer, so no time is near one of its wake-ups. */
+export const nearestAlignedMs = (): number => Infinity;
 
 export function alignedInterval(everyMs: number, run: () => void): () => void {
   const wait = (): NodeJS.Timeout =>
