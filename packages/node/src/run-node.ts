@@ -16,7 +16,7 @@ import { CONTROL_CLOSE_MS, STOP_GRACE_MS, WITHDRAW_MAX_MS } from './limits.ts';
 import { openReloadResult, serviceManagerOf } from './service-manager/index.ts';
 import { type NodeSettings, warnOfMalformedTokens } from './settings/index.ts';
 import { Supervisor } from './supervisor/index.ts';
-import { setCollectorFlags } from './threads/index.ts';
+import { setCollectorFlags, shrinkMainHeapLater } from './threads/index.ts';
 import { VERSION } from './version.ts';
 
 const OWNER_ONLY_MASK = 0o077;
@@ -130,6 +130,7 @@ function superviseUntilStopped(
     if (process.env.FLOTILLA_DEBUG === 'diverge') process.on('SIGUSR2', () => supervisor.divergeControl());
     if (settings.stopOnStdinClose) watchStdin(() => stopCode === null && onSignal('stdin closed'));
     setCollectorFlags();
+    shrinkMainHeapLater();
     supervisor.start();
     // Frees this thread's copy of its compiled code.
     flushCompileCache();

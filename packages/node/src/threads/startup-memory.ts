@@ -7,6 +7,7 @@
  */
 import { flushCompileCache } from 'node:module';
 import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { getEnvironmentData, setEnvironmentData, type Worker } from 'node:worker_threads';
 import { releaseFreeMemory } from '@flotilla/native';
 import { LOADING_MAX_MS } from '../limits.ts';
@@ -37,6 +38,17 @@ export function spawnCompactly(spawn: () => Worker, maxMs = LOADING_MAX_MS): Wor
     setTimeout(releaseFreeMemory, SETTLED_AFTER_MS).unref();
   });
   return spawn().once('exit', () => Atomics.notify(cell, 0));
+}
+
+/**
+ * Shrinks the main thread's heap once after the start. That thread allocates so little that V8 would never do it, and
+ * neither requests nor Raft wait for it. Call this before any thread starts, because it briefly changes V8's flags.
+ */
+export function shrinkMainHeapLater(): void {
+  setFlagsFromString('--expose-gc');
+  const collect = runInNewContext('gc') as NodeJS.GCFunction;
+  setFlagsFromString('--no-expose-gc');
+  setTimeout(() => collect({ type: 'major', flavor: 'last-resort' }), SETTLED_AFTER_MS).unref();
 }
 
 /** Called by each thread once its modules are loaded, and before it has work that must not be delayed. */
