@@ -1,5 +1,4 @@
 /** Builds the responses of one `files` route. */
-import mime from 'mime';
 import type { HttpError } from '../../message/errors.ts';
 import { type Field, FieldName, fieldOf, NO_FIELDS } from '../../message/field.ts';
 import { errorReply, type Reply } from '../../message/reply.ts';
@@ -8,6 +7,7 @@ import { withoutFields } from '../../message/select-fields.ts';
 import type { ResponseEdits } from '../action.ts';
 import type { ByteRange } from './body.ts';
 import { type Conditions, evaluate } from './conditions.ts';
+import { mediaTypeOf } from './media-type.ts';
 import type { Selected } from './select.ts';
 import type { Version } from './versions.ts';
 
@@ -68,7 +68,7 @@ export class Replies {
     const { tag } = version;
     const known = this.#heads.get(version);
     if (known?.name === name && known.path === path && known.tag === tag) return known.fields;
-    const type = mime.getType(name.slice(name.lastIndexOf('/'))) ?? 'application/octet-stream';
+    const type = mediaTypeOf(name);
     const fields = this.#edited([
       fieldOf('Content-Type', type.startsWith('text/') ? `${type}; charset=utf-8` : type),
       ...(encoding === null ? [] : [fieldOf('Content-Encoding', encoding)]),
