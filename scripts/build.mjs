@@ -14,6 +14,7 @@ import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, write
 import { dirname, join, relative, resolve } from 'node:path';
 import { build } from 'rolldown';
 import { commitOf } from '../packages/node/src/commit.ts';
+import { builtinImports } from './builtin-imports.mjs';
 
 /** Other entry points are found through `new URL('NAME.ts', import.meta.url)` and `import()`. */
 const ENTRIES = [
@@ -93,7 +94,7 @@ const { output } = await build({
   input: {},
   platform: 'node',
   external: Object.keys(manifest.dependencies).map((name) => new RegExp(`^${name}(/|$)`)),
-  plugins: [keepPaths],
+  plugins: [keepPaths, builtinImports],
   output: {
     dir: dist,
     chunkFileNames: 'chunks/[name]-[hash].js',

@@ -4,7 +4,7 @@ import { request as httpsRequest } from 'node:https';
 import { checkServerIdentity, type ConnectionOptions, type PeerCertificate } from 'node:tls';
 
 /** Use this instead of importing `node:http`, which also loads Node's WebSocket client: 60 ms in each thread. */
-export const nodeHttp = process.getBuiltinModule('node:http');
+export const nodeHttp = /* @__PURE__ */ process.getBuiltinModule('node:http');
 
 type TlsOptions = Pick<ConnectionOptions, 'ca' | 'checkServerIdentity' | 'rejectUnauthorized'>;
 
