@@ -28,8 +28,6 @@ function replaceImport(_statement, defaultName, names, id) {
 
 export const builtinImports = {
   name: 'builtin-imports',
-  // Otherwise a thread would load each unused module that imports a built-in one.
-  resolveId: { filter: { id: /^node:/ }, handler: (id) => ({ id, external: true, moduleSideEffects: false }) },
   // No line moves, so the source map stays valid.
   renderChunk: (code) => ({ code: code.replace(BUILTIN_IMPORT, replaceImport), map: null }),
 };

@@ -18,6 +18,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
+import { builtinImports } from './builtin-imports.mjs';
 import { withLock } from './lock.mjs';
 import { ARCHIVE, hashOf, openCurrent } from './use-bundles.mjs';
 
@@ -37,8 +38,9 @@ const root = realpathSync(process.argv[2] ?? join(import.meta.dirname, '..'));
 const tools = join(root, '.tools');
 /** Running nodes preload this copy into new threads, so it must outlast the checkout of a release that has none. */
 const loaderCopy = join(tools, 'use-bundles.mjs');
-const loader = readFileSync(join(import.meta.dirname, 'use-bundles.mjs'), 'utf8');
-const builder = hashOf(readFileSync(import.meta.filename, 'utf8') + loader);
+const readScript = (name) => readFileSync(join(import.meta.dirname, name), 'utf8');
+const loader = readScript('use-bundles.mjs');
+const builder = hashOf(readScript('bundle.mjs') + readScript('builtin-imports.mjs') + loader);
 
 const find = (patterns) => globSync(patterns, { cwd: root }).map((path) => join(root, path));
 const isCurrent = () => existsSync(loaderCopy) && openCurrent(root, '*')?.builder === builder;
@@ -164,7 +166,8 @@ async function bundle() {
     platform: 'node',
     // Released checkouts are extracted without theirs.
     tsconfig: join(import.meta.dirname, '../tsconfig.json'),
-    plugins: [trackSources, keepLocations],
+    // Earlier releases were not built with the last plug-in.
+    plugins: [trackSources, keepLocations, existsSync(join(root, 'scripts/builtin-imports.mjs')) && builtinImports],
     write: false,
     onLog(_level, { code, id, message }) {
       // Libraries may have optional dependencies.

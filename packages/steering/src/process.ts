@@ -2,6 +2,8 @@
  * The entry point of the steering agent's process. It outlives its node just long enough to remove the node's addresses
  * and notify the peers. If it dies itself, the kernel removes the addresses when their lifetimes expire.
  */
+import { flushCompileCache } from 'node:module';
+import { releaseFreeMemory } from '@flotilla/native';
 import type { ToSteering } from '@flotilla/shared';
 import { NICENESS, setThreadNiceness } from '@flotilla/shared/thread-priority';
 import { SteeringAgent } from './agent.ts';
@@ -33,3 +35,7 @@ process.on('message', (message: ToSteering | HookState | 'ping') => {
   else if (message.type === 'stop') stop(false);
   else agent.receive(message);
 });
+
+// Node.js would otherwise hold a copy of all compiled code until the process exits.
+flushCompileCache();
+releaseFreeMemory();

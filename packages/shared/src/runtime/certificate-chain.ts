@@ -3,7 +3,8 @@
  * problem goes unnoticed until another client fails to connect.
  */
 import { X509Certificate } from 'node:crypto';
-import { rootCertificates } from 'node:tls';
+// A named import would make each thread hold the text of all root certificates.
+import tls from 'node:tls';
 
 /**
  * Returns the name of the leaf's issuer if its certificate is missing, otherwise null. The issuer of an intermediate is
@@ -44,7 +45,7 @@ let roots: Map<string, X509Certificate[]> | null = null;
 function publicRoots(subject: string): readonly X509Certificate[] {
   if (roots === null) {
     roots = new Map();
-    for (const root of rootCertificates.map((pem) => new X509Certificate(pem)))
+    for (const root of tls.rootCertificates.map((pem) => new X509Certificate(pem)))
       roots.set(root.subject, [...(roots.get(root.subject) ?? []), root]);
   }
   return roots.get(subject) ?? [];

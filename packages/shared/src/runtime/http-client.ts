@@ -3,9 +3,6 @@ import type { Agent, IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { checkServerIdentity, type ConnectionOptions, type PeerCertificate } from 'node:tls';
 
-/** Use this instead of importing `node:http`, which also loads Node's WebSocket client: 60 ms in each thread. */
-export const nodeHttp = /* @__PURE__ */ process.getBuiltinModule('node:http');
-
 type TlsOptions = Pick<ConnectionOptions, 'ca' | 'checkServerIdentity' | 'rejectUnauthorized'>;
 
 export interface HttpRequest {
@@ -53,7 +50,10 @@ export function openRequest(url: URL | string, request: HttpRequest): Promise<In
   return new Promise((resolve, reject) => {
     const isTls = new URL(url).protocol === 'https:';
     const options = { method, headers, agent, signal, timeout: idleTimeoutMs, ...(path === undefined ? {} : { path }) };
-    const outgoing = isTls ? httpsRequest(url, { ...options, ...request.tls }) : nodeHttp.request(url, options);
+    // Most proxy threads never send a request, so they should not load the module.
+    const outgoing = isTls
+      ? httpsRequest(url, { ...options, ...request.tls })
+      : process.getBuiltinModule('node:http').request(url, options);
     const timeOut = (what: string) => () => outgoing.destroy(new Error(`${what} timed out`));
     const connectTimer =
       connectTimeoutMs === undefined ? undefined : setTimeout(timeOut('connection'), connectTimeoutMs);
