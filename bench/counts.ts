@@ -97,7 +97,7 @@ await withTestbed(async (testbed) => {
   for (const contestant of all)
     await testbed.during(contestant, '0', async (pid) => {
       const { name, port } = contestant;
-      await waitFor(`a response from ${name}`, () => serves(port));
+      if (!values.add.includes(name)) await waitFor(`a response from ${name}`, () => serves(port));
       for (const [workload, load] of Object.entries(WORKLOADS)) {
         if (workload === 'h2' && values.add.includes(name)) continue;
         await load(port, name.startsWith('flotilla') ? WARM_UP_SECONDS.node : WARM_UP_SECONDS.peer);
