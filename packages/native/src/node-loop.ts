@@ -7,7 +7,7 @@
  */
 import { requireFunctions } from './libc.ts';
 import { type ReadableWatch, watchReadable } from './readable-watch.ts';
-import { Region } from './region.ts';
+import { ADDRESS, Region } from './region.ts';
 import { checked, libc } from './tcp-socket.ts';
 
 const NONBLOCK_CLOEXEC = 0o2004000;
@@ -17,9 +17,9 @@ const COUNTER_BYTES = 8;
 export class NodeLoop {
   readonly #uv = requireFunctions({
     eventfd: { arguments: ['uint32', 'int32'], return: 'int32' },
-    uv_backend_fd: { arguments: ['pointer'], return: 'int32' },
-    uv_backend_timeout: { arguments: ['pointer'], return: 'int32' },
-    uv_update_time: { arguments: ['pointer'] },
+    uv_backend_fd: { arguments: [ADDRESS], return: 'int32' },
+    uv_backend_timeout: { arguments: [ADDRESS], return: 'int32' },
+    uv_update_time: { arguments: [ADDRESS] },
   });
   readonly #loop = process.getBuiltinModule('node:ffi').getCurrentEventLoop();
   readonly #runTicks = (process as unknown as { _tickCallback: () => void })._tickCallback;

@@ -1,8 +1,8 @@
 /** A buffer at a fixed address. Passing its address to a call is much cheaper than passing a `Buffer`. */
 
 /**
- * The argument type for addresses in calls with more than three arguments, and in calls that invoke callbacks. It makes
- * Node.js use its shared-buffer path, which is three times as fast for those, and allows JavaScript to run.
+ * The argument type for addresses in frequent calls, and in calls that invoke callbacks. It makes Node.js use its
+ * shared-buffer path, which has cheaper argument checks than that of `pointer`, and allows JavaScript to run.
  */
 export const ADDRESS = 'function';
 

@@ -77,10 +77,10 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
   }
 
   get isEnding(): boolean {
-    return this.#endsItself || this.accepted.listener.closing() || this.accepted.hasMoved === true;
+    return this.#endsItself() || this.accepted.listener.closing() || this.accepted.hasMoved === true;
   }
 
-  get #endsItself(): boolean {
+  #endsItself(): boolean {
     // Requests that the client sent before its FIN still get responses.
     return this.#draining || (this.#clientEnded && this.#rest === null && !this.#isPipelined);
   }
@@ -136,7 +136,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     if (this.#processing) return;
     // A drain that began during the response leaves the connection open: the client was told that it can reuse it.
     if (this.#rest !== null) this.#processRest();
-    else if (this.#endsItself) this.#startClosing();
+    else if (this.#endsItself()) this.#startClosing();
     if (this.#state === STATE.head) this.resumeReading();
   }
 
@@ -208,7 +208,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     if (at < length) this.#handleSurplus(buffer, at, length);
     this.#pipeline?.requestFlush();
     if (this.#clientEnded) this.#onInputEnd();
-    else if (this.idle() && this.#endsItself) this.#startClosing();
+    else if (this.idle() && this.#endsItself()) this.#startClosing();
   }
 
   #handleSurplus(buffer: Buffer, start: number, end: number): void {

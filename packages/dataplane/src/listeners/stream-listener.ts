@@ -113,7 +113,7 @@ export class StreamListener implements ListenerHandle {
     return this.#table;
   }
 
-  get #terminatesTls(): boolean {
+  #terminatesTls(): boolean {
     const { protocol, tls } = this.#table.spec;
     return protocol === 'https' || (protocol === 'tcp' && tls !== null);
   }
@@ -188,7 +188,7 @@ export class StreamListener implements ListenerHandle {
 
   #configureTls(): string {
     const { spec } = this.#table;
-    if (!this.#terminatesTls) return '';
+    if (!this.#terminatesTls()) return '';
     return this.#tls.configure(spec, this.#environment.context.table());
   }
 
@@ -295,7 +295,7 @@ export class StreamListener implements ListenerHandle {
   /** Starts the TLS handshake or the protocol handler. */
   #onClientIdentified(tracked: Tracked, endpoints: Endpoints): void {
     const { socket } = tracked;
-    if (!this.#terminatesTls) this.#start(tracked, { socket, endpoints, tls: null });
+    if (!this.#terminatesTls()) this.#start(tracked, { socket, endpoints, tls: null });
     else if (this.#table.passesThrough) this.#passOrTerminate(tracked, endpoints);
     else this.#terminate(tracked, endpoints);
   }

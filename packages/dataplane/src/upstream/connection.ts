@@ -104,7 +104,7 @@ export class UpstreamConnection implements UpstreamHandle {
     this.socket.resume();
   }
 
-  get #isTunnel(): boolean {
+  #isTunnel(): boolean {
     return this.#state === STATE.tunnel;
   }
 
@@ -129,20 +129,20 @@ export class UpstreamConnection implements UpstreamHandle {
   }
 
   awaitsDelivery(): boolean {
-    if (!this.#isDeliveryUnconfirmed) return false;
+    if (!this.#isDeliveryUnconfirmed()) return false;
     if (!this.#isPollingDelivery) setImmediate(() => this.#pollDelivery(1));
     this.#isPollingDelivery = true;
     return true;
   }
 
   /** True if the connection is reused and the backend has neither responded nor acknowledged any of the request. */
-  get #isDeliveryUnconfirmed(): boolean {
+  #isDeliveryUnconfirmed(): boolean {
     const isSettled = this.#state !== STATE.head || this.#hasResponseBytes || !this.isReused;
     return !isSettled && ackedNothingSince(this.socket, this.#wireBytesBefore);
   }
 
   #pollDelivery(nextMs: number): void {
-    if (this.#isDeliveryUnconfirmed) {
+    if (this.#isDeliveryUnconfirmed()) {
       setTimeout(() => this.#pollDelivery(Math.min(2 * nextMs, DELIVERY_POLL_MAX_MS)), nextMs).unref();
       return;
     }
@@ -222,7 +222,7 @@ export class UpstreamConnection implements UpstreamHandle {
 
   #close(): void {
     const wasIdle = this.#state === STATE.idle;
-    const wasTunnel = this.#isTunnel;
+    const wasTunnel = this.#isTunnel();
     this.#state = STATE.closed;
     this.#input = null;
     this.out.discard();
@@ -257,7 +257,7 @@ export class UpstreamConnection implements UpstreamHandle {
   /** Bytes beyond the end of the body must take the ordinary path, which refuses to reuse the connection. */
   spliceTarget(length: number): Wire | null {
     const isBody = this.#state === STATE.body && this.#framing === 'length' && length <= this.#bodyLeft;
-    return isBody || this.#isTunnel ? (this.#user?.spliceTarget?.(length) ?? null) : null;
+    return isBody || this.#isTunnel() ? (this.#user?.spliceTarget?.(length) ?? null) : null;
   }
 
   spliced(length: number): void {
@@ -282,7 +282,7 @@ export class UpstreamConnection implements UpstreamHandle {
       if (result !== DONE || input.head === null) return this.#fail(ERROR.upstreamInvalid);
       offset += input.position - before;
       this.#headDone(input.head);
-      if (this.#isTunnel && offset < length) this.#user?.tunnel?.backendBytes(chunk, offset, length);
+      if (this.#isTunnel() && offset < length) this.#user?.tunnel?.backendBytes(chunk, offset, length);
     }
     if (this.#state === STATE.body) this.#readBody(chunk, offset, length);
   }
@@ -362,7 +362,7 @@ export class UpstreamConnection implements UpstreamHandle {
       // The backend may still read the request body. If it does not, a write fails.
       this.#reusable = false;
     } else {
-      this.#closedBeforeDelivery = this.#isDeliveryUnconfirmed;
+      this.#closedBeforeDelivery = this.#isDeliveryUnconfirmed();
       this.#lost();
     }
   }

@@ -150,7 +150,7 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
     // A closed stream may still hold its response, which counts toward the memory budget.
     if (stream.isClosed) return stream.abandon();
     this.#carrier?.cancelled();
-    if (!this.#isTunnel || !this.#headSeen) return stream.reset(CODE.cancel);
+    if (!this.#isTunnel() || !this.#headSeen) return stream.reset(CODE.cancel);
     stream.resetAfterData(CODE.cancel);
     if (!stream.isClosed) setTimeout(() => stream.reset(CODE.cancel), TUNNEL_FLUSH_MS).unref();
   }
@@ -207,13 +207,13 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   }
 
   #head(fields: DecodedField[], endStream: boolean): void {
-    const head = readResponse(fields, endStream && this.#user?.method !== 'HEAD', this.#maxHeaderBytes);
+    const head = readResponse(fields, endStream && this.#user?.method !== 'HEAD', this.#maxHeaderBytes());
     if (head === null) this.#fail(ERROR.upstreamInvalid);
     else if (head.status < 200) this.#interim(head, endStream);
     else this.#final(head, endStream);
   }
 
-  get #maxHeaderBytes(): number {
+  #maxHeaderBytes(): number {
     return this.#user?.exchange.listener?.spec.maxHeaderBytes ?? HEAD_MAX_BYTES;
   }
 
@@ -240,7 +240,7 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   }
 
   #switched(fields: DecodedField[], endStream: boolean): void {
-    const head = readSwitching(fields, this.#tunnelKey, this.#maxHeaderBytes);
+    const head = readSwitching(fields, this.#tunnelKey, this.#maxHeaderBytes());
     if (head === null) return this.#fail(ERROR.upstreamInvalid);
     this.#headSeen = true;
     this.#user?.switchedProtocols(head);
@@ -257,12 +257,12 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   }
 
   #trailers(fields: DecodedField[], endStream: boolean): void {
-    const trailers = endStream && !this.#isTunnel ? responseFields(fields, 'trailers') : null;
-    if (trailers === null || sectionBytes(trailers) > this.#maxHeaderBytes) this.#fail(ERROR.upstreamInvalid);
+    const trailers = endStream && !this.#isTunnel() ? responseFields(fields, 'trailers') : null;
+    if (trailers === null || sectionBytes(trailers) > this.#maxHeaderBytes()) this.#fail(ERROR.upstreamInvalid);
     else this.#ended(trailers);
   }
 
-  get #isTunnel(): boolean {
+  #isTunnel(): boolean {
     return this.#tunnelKey !== '' && this.#framing === 'none';
   }
 
@@ -270,7 +270,7 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
     const user = this.#user;
     if (user === null) return;
     if (!this.#headSeen) this.#fail(ERROR.upstreamInvalid);
-    else if (this.#isTunnel) user.tunnel?.backendBytes(buffer, start, end);
+    else if (this.#isTunnel()) user.tunnel?.backendBytes(buffer, start, end);
     else if (this.#framing === 'close') user.bodyBytes(buffer, start, end);
     else {
       this.#remainingBytes -= end - start;
@@ -280,7 +280,7 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   }
 
   ended(): void {
-    if (this.#isTunnel && this.#headSeen) this.#tunnelEnded();
+    if (this.#isTunnel() && this.#headSeen) this.#tunnelEnded();
     else this.#ended(NO_FIELDS);
   }
 

@@ -105,16 +105,17 @@ export class NativeWire extends WireEmitter implements IoHandler {
 
   // ---- events of the loop ----
 
-  get #wantsRead(): boolean {
+  /** Not a getter, because V8 can take a slow call into its runtime to load a private one. */
+  #wantsRead(): boolean {
     return !this.#isPaused && !this.#peerEnded && !this.destroyed && this.#unread === null && this.#setup === null;
   }
 
-  get #readEvents(): number {
-    return this.#wantsRead ? (this.tls?.readWaitsFor ?? POLL.readable) : 0;
+  #readEvents(): number {
+    return this.#wantsRead() ? (this.tls?.readWaitsFor ?? POLL.readable) : 0;
   }
 
   updateWatch(): void {
-    const wanted = this.#setup?.events ?? this.#readEvents | this.output.awaitedEvents;
+    const wanted = this.#setup?.events ?? this.#readEvents() | this.output.awaitedEvents;
     if (wanted === this.#watched || this.socket === null) return;
     if (this.loop.watch(this.socket, this.#watched, wanted)) this.#watched = wanted;
     else this.#close(true);
@@ -126,18 +127,18 @@ export class NativeWire extends WireEmitter implements IoHandler {
     // The next read or write reports what went wrong.
     const possible = (events & POLL.failed) === 0 ? events : POLL.readable | POLL.writable;
     if ((possible & this.output.awaitedEvents) !== 0) this.output.flush();
-    if ((possible & this.#readEvents) !== 0) this.#read();
+    if ((possible & this.#readEvents()) !== 0) this.#read();
     this.updateWatch();
   }
 
   socketToRead(events: number): TcpSocket | null {
-    return events === POLL.readable && this.tls === null && !this.#isBulk && this.#wantsRead ? this.socket : null;
+    return events === POLL.readable && this.tls === null && !this.#isBulk && this.#wantsRead() ? this.socket : null;
   }
 
   wasRead(result: number, buffer: Buffer): void {
     if (this.destroyed) return;
     // An earlier handler of the turn may have paused this wire. The end of the stream can be read again, but no error.
-    if (this.#wantsRead || result < 0) this.#handleRead(result, buffer);
+    if (this.#wantsRead() || result < 0) this.#handleRead(result, buffer);
     else if (result > 0) this.#unread = Buffer.concat([this.takeUnread(), buffer.subarray(0, result)]);
     this.updateWatch();
   }
@@ -156,7 +157,7 @@ export class NativeWire extends WireEmitter implements IoHandler {
     const isPrefix = this.#isBulk && this.#wasSpliced;
     const result = socket.read(isPrefix ? PREFIX_BYTES : readBytes(this.loop.input.length));
     this.#handleRead(result, this.loop.input);
-    if (!isPrefix || result < PREFIX_BYTES || !this.#wantsRead) return;
+    if (!isPrefix || result < PREFIX_BYTES || !this.#wantsRead()) return;
     this.#isBulk = true;
     this.#read();
   }
@@ -172,7 +173,7 @@ export class NativeWire extends WireEmitter implements IoHandler {
       hasMore = result > 0 && tls.hasPending();
     } while (hasMore && length + TLS_RECORD_BYTES <= readBytes(input.length));
     if (length > 0) this.#deliver(input, length);
-    if (result <= 0 && (this.#wantsRead || result < 0)) this.#handleRead(result, input);
+    if (result <= 0 && (this.#wantsRead() || result < 0)) this.#handleRead(result, input);
     // No event may follow for what OpenSSL has already read, including the peer's close_notify.
     else if (hasMore) this.#readSoon();
   }
@@ -231,7 +232,7 @@ export class NativeWire extends WireEmitter implements IoHandler {
       this.#unread = null;
       try {
         if (bytes !== null) this.#deliver(bytes, bytes.length);
-        if (this.tls !== null && this.#wantsRead) this.#readTls(this.tls);
+        if (this.tls !== null && this.#wantsRead()) this.#readTls(this.tls);
       } catch (error) {
         // The bytes are lost, so the stream must not continue.
         this.crashed();
