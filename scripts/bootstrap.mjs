@@ -346,7 +346,9 @@ async function provideDashboard() {
   });
 }
 
-function provideBundles() {
+function provideBundles(command) {
+  // A node that restarts has clients waiting, and its sources load sooner than a build ends.
+  if (command === 'node' && existsSync(join(tools, 'bundles.bin'))) return false;
   const availableBytes = Math.min(freemem(), process.constrainedMemory() || Infinity);
   if (process.platform === 'linux' && availableBytes < BUNDLING_BYTES) return false;
   const { status } = spawnSync(nodeBinary, [join(root, 'scripts/bundle.mjs')], { stdio: ['ignore', 2, 2] });
@@ -366,10 +368,10 @@ function markReady() {
   }
 }
 
-async function bootstrap(need = 'everything') {
+async function bootstrap(need, command) {
   await provideTools(need);
   if (!isClone || NEEDS.indexOf(need) < NEEDS.indexOf('runtime')) return;
-  const isBundled = need === 'runtime' && chosenNode === undefined && provideBundles();
+  const isBundled = need === 'runtime' && chosenNode === undefined && provideBundles(command);
   try {
     await provideDashboard();
     if (isBundled) markReady();
@@ -380,10 +382,10 @@ async function bootstrap(need = 'everything') {
   }
 }
 
-/** Runs the setup. On failure, prints a message and exits with 69 (EX_UNAVAILABLE). */
-export async function bootstrapOrExit(need) {
+/** Runs the setup for a command of the launcher, if any. On failure, prints a message and exits with 69 (EX_UNAVAILABLE). */
+export async function bootstrapOrExit(need = 'everything', command = '') {
   try {
-    await bootstrap(need);
+    await bootstrap(need, command);
   } catch (error) {
     log(error instanceof SetupError ? error.message : `set-up failed: ${error.stack}`);
     process.exit(69);
@@ -391,5 +393,5 @@ export async function bootstrapOrExit(need) {
 }
 
 if (process.argv[1] !== undefined && realpathSync(process.argv[1]) === fileURLToPath(import.meta.url)) {
-  await bootstrapOrExit(process.argv[2]);
+  await bootstrapOrExit(process.argv[2], process.argv[3]);
 }

@@ -71,6 +71,8 @@ test('runs an edit in each new process and thread, while running threads keep th
   fs.utimesSync(join(clone, WORD), 1, 1);
   first.child.stdin?.end();
   expect((await first).stdout).toBe('waiting\none from bundles\ntwo from sources\n');
+  // A node does not wait for the build.
+  expect(await launch('node')).toEqual(printed('two from sources'));
   expect(await launch()).toEqual(printed('two from bundles'));
   second.child.stdin?.end();
   expect((await second).stdout).toBe('waiting\none from bundles\ntwo from bundles\n');
@@ -83,4 +85,19 @@ test('runs the sources while the build fails or the archive is damaged', async (
   expect(await launch()).toEqual(printed('one from bundles'));
   fs.truncateSync(join(clone, '.tools/bundles.bin'), 4);
   expect(await launch()).toEqual(printed('one from sources'));
+});
+
+test('keeps each form of import of a built-in module working, and loads a rare one at its first call', async () => {
+  write(
+    WORD,
+    `import 'node:os';
+    import path, { basename as base } from 'node:path';
+    import * as util from 'node:util';
+    import { Agent } from 'node:https';
+    import { createSocket } from 'node:dgram';
+    const isLoaded = () => process.moduleLoadList.includes('NativeModule dgram');
+    export const word = () =>
+      util.format(path.sep, base('a/b'), new Agent().protocol, isLoaded(), createSocket('udp4').type, isLoaded());`,
+  );
+  expect((await launch('node')).stdout).toBe('/ b https: false udp4 true\n');
 });
