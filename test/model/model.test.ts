@@ -1,4 +1,4 @@
-/** Runs the model tests, which docs/chaos.md and docs/simulator.md describe, with the seed of this test run. */
+/** Runs the model tests, which README.md describes, with the seed of this test run. */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';

@@ -5,7 +5,7 @@
  *
  * The kinds are: start, stop, pause, resume (processes); open, role, conf, commit, restore, halt (Raft nodes); send,
  * lose (messages); disk (the keys of a durable batch); fault (injected faults); call, return (clients); and phase.
- * `docs/simulator.md` shows an example.
+ * The README of this package shows an example.
  */
 import { createHash } from 'node:crypto';
 import type { Hash } from 'node:crypto';

@@ -1,4 +1,4 @@
-/** Relates the voters of address leases to the voters of the built-in log. docs/leases.md has the argument. */
+/** Relates the voters of address leases to the voters of the built-in log. steering/keep-alive/README.md has the argument. */
 import type { ReadonlyState } from '../../../state/state.ts';
 import { isAddressLease } from './leases.ts';
 import type { LeaseRow } from './tables.ts';

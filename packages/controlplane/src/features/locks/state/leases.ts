@@ -3,7 +3,7 @@
  * than real time, so a holder keeps its lease for at least `ttlMs` after it sent a renewal.
  *
  * The holder of an address also extends its lease with keep-alives, which bypass the log. Such a lease ends only when
- * enough voters have promised to acknowledge no more of them: see docs/leases.md.
+ * enough voters have promised to acknowledge no more of them: see steering/keep-alive/README.md.
  */
 import { LEASE_DEFAULT_MS } from '@flotilla/shared/schema';
 import { type Context, ok, refuse } from '../../../state/context.ts';

@@ -22,7 +22,7 @@ export interface LeaseRow {
   readonly keepAlive?: KeepAliveRow;
 }
 
-/** The conditions under which a holder may extend a lease without the log: see docs/leases.md. */
+/** The conditions under which a holder may extend a lease without the log: see steering/keep-alive/README.md. */
 export interface KeepAliveTerms {
   /** Replicas that acknowledge keep-alives. Empty: only the log extends the lease. */
   readonly voters: readonly string[];

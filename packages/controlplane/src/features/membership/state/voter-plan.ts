@@ -2,7 +2,7 @@
  * Decides which members vote. The others are Raft learners, and full members in every other way.
  *
  * Each change adds or removes one vote, because the voters of a lease may be at most one change behind: see
- * docs/leases.md. A replacement is a promotion, after which there is a surplus and the worst voter is demoted. That
+ * steering/keep-alive/README.md. A replacement is a promotion, after which there is a surplus and the worst voter is demoted. That
  * needs no memory, so a new leader completes it.
  *
  * Only a member that has the log gains a vote, and such a member loses its vote only if all voters have the log. So no

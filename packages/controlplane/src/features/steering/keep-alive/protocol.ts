@@ -1,5 +1,5 @@
 /**
- * The inputs, messages and effects of the keep-alive protocol, which extends address leases without a disk. docs/leases.md has the
+ * The inputs, messages and effects of the keep-alive protocol, which extends address leases without a disk. README.md has the
  * rules and the safety argument. Times are milliseconds of the monotonic clock of the node that uses them.
  */
 import type { KeepAliveRow, KeepAliveTerms, LeaseTerms, LeaseVote } from '../../locks/state/index.ts';
