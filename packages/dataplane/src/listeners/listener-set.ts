@@ -12,15 +12,15 @@ import {
   PORTS_PER_TURN_COUNT,
   REMOVED_LISTENER_DEADLINE_MS,
 } from './limits.ts';
-import { PortGroup } from './port-group.ts';
-import { type PlannedPort, PortPlanner } from './port-planner.ts';
-import type { BlockedConnection } from './eviction.ts';
-import { type ListenerEnvironment, StreamListener } from './stream-listener.ts';
-import { TcpDiversion } from './tcp-diversion.ts';
-import { TcpEndpoint } from './tcp-endpoint.ts';
-import { joinRanges } from './thread-ports.ts';
-import { UdpEndpoint } from './udp-endpoint.ts';
-import { UdpListener } from './udp-listener.ts';
+import { PortGroup } from './ports/port-group.ts';
+import { type PlannedPort, PortPlanner } from './ports/port-planner.ts';
+import type { BlockedConnection } from './tcp/eviction.ts';
+import { type ListenerEnvironment, StreamListener } from './tcp/stream-listener.ts';
+import { TcpDiversion } from './tcp/tcp-diversion.ts';
+import { TcpEndpoint } from './tcp/tcp-endpoint.ts';
+import { joinRanges } from './ports/thread-ports.ts';
+import { UdpEndpoint } from './udp/udp-endpoint.ts';
+import { UdpListener } from './udp/udp-listener.ts';
 
 type Listener = StreamListener | UdpListener;
 

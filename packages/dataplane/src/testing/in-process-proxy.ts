@@ -14,7 +14,7 @@ import { MemoryBudget } from '../base/memory-budget.ts';
 import { Timers } from '../base/timers.ts';
 import { Traces } from '../base/traces.ts';
 import { acceptHttp } from '../downstream/detect.ts';
-import { StreamProxy } from '../listeners/stream-proxy.ts';
+import { StreamProxy } from '../listeners/tcp/stream-proxy.ts';
 import { StatsRecorder } from '../metrics/stats-recorder.ts';
 import { engineOf, type HttpEngine } from '../request/engine.ts';
 import { buildTable } from '../routing/build-table.ts';

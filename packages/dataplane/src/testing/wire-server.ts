@@ -1,9 +1,9 @@
 /** Accepts plain or TLS wires in the current thread, as a listener does. */
 import type { KeyPair } from '@flotilla/native';
 import type { ProxyIo } from '@flotilla/shared';
-import { peekServerName } from '../listeners/peek-server-name.ts';
-import { TlsAcceptor } from '../listeners/tls-acceptor.ts';
-import { TicketKey } from '../listeners/tls-ticket-key.ts';
+import { peekServerName } from '../listeners/tls/peek-server-name.ts';
+import { TlsAcceptor } from '../listeners/tls/tls-acceptor.ts';
+import { TicketKey } from '../listeners/tls/tls-ticket-key.ts';
 import { selectIo } from '../wire/io-loop.ts';
 import { listenForWires, type WireServer } from '../wire/wire-server.ts';
 import type { Wire } from '../wire/wire.ts';

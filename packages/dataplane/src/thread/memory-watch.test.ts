@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { MemoryBudget } from '../base/memory-budget.ts';
-import type { BlockedConnection } from '../listeners/eviction.ts';
+import type { BlockedConnection } from '../listeners/tcp/eviction.ts';
 import { PROTOCOLS, send, startApp, startConfiguredProxy } from '../testing/configured-proxy.ts';
 import { listenOnLoopback } from '../testing/wire-server.ts';
 import { dialPlain } from '../wire/dial-plain.ts';

@@ -5,7 +5,7 @@
 import { allocateMemoryReports, MEMORY_PRESSURES, type MemoryReports, type SharedMemory } from '@flotilla/shared';
 import { MemoryGauge, type MemoryReading } from '@flotilla/shared/runtime';
 import { MemoryBudget } from '../base/memory-budget.ts';
-import { type BlockedConnection, evictExcess } from '../listeners/eviction.ts';
+import { type BlockedConnection, evictExcess } from '../listeners/tcp/eviction.ts';
 import { onBulkRead } from '../wire/read-meter.ts';
 import { setThrottled } from '../wire/throttle.ts';
 import { BufferCollector } from './buffer-collector.ts';

@@ -1,0 +1,395 @@
+/**
+ * A TCP-based listener on one proxy thread. It admits connections from the sockets in `tcp-endpoint.ts`, identifies the
+ * client, passes the connection to its protocol handler, and enforces connection age limits and drains.
+ *
+ * A configuration change replaces only its table. A new listener is created only if it keeps none of its ports.
+ */
+import { AccessList, CLIENT_DENIED } from '../../base/access-list.ts';
+import { type Accepted, NO_EXTENSIONS } from '../../base/connection.ts';
+import type { ClientConnection, Endpoints, ListenerHandle, PortMapping, TlsIdentity } from '../../base/connection.ts';
+import type { DataplaneContext } from '../../base/context.ts';
+import { Roster } from '../../base/roster.ts';
+import type { RosterItem } from '../../base/roster.ts';
+import type { Timer } from '../../base/timers.ts';
+import type { ListenerStats } from '../../metrics/stats-recorder.ts';
+import { canonicalAddress, clientNetwork } from '../../routing/address.ts';
+import type { ListenerTable } from '../../routing/table.ts';
+import { resetNow } from '../../wire/delivery.ts';
+import type { Wire } from '../../wire/wire.ts';
+import type { Admission } from '../admission.ts';
+import { portMapping } from '../backend-port.ts';
+import { ClientQueue } from './client-queue.ts';
+import { blockedBytes, type BlockedConnection } from './eviction.ts';
+import { CONNECTION_AGE_JITTER_RATIO } from '../limits.ts';
+import { peekServerName } from '../tls/peek-server-name.ts';
+import type { Protocols } from './protocols.ts';
+import { readProxyHeader } from './proxy-header-reader.ts';
+import { hostAuthority } from '../tls/host-authority.ts';
+import { TlsTermination } from '../tls/tls-termination.ts';
+import type { SessionTickets } from '../tls/tls-tickets.ts';
+import type { UdpSocketUse } from '../udp/udp-socket-use.ts';
+
+export interface ListenerEnvironment {
+  readonly context: DataplaneContext;
+  readonly admission: Admission;
+  readonly protocols: Protocols;
+  readonly tickets: SessionTickets;
+  readonly udpSockets: UdpSocketUse;
+}
+
+interface Tracked extends RosterItem {
+  readonly socket: Wire;
+  readonly backendPort: PortMapping;
+  /** False while the client waits at the listener's connection limit. */
+  hasSlot: boolean;
+  /** Null until the client is identified. */
+  clientIp: string | null;
+  /** Null while waiting for a PROXY header or the TLS handshake. */
+  accepted: Accepted | null;
+  connection: ClientConnection | null;
+  /** The listener's setup key when the connection was accepted. */
+  readonly setupKey: string;
+  startedMs: number;
+  age: Timer | null;
+  /** The address or network that counts toward the per-client limit. Null until the client is identified. */
+  client: string | null;
+}
+
+export class StreamListener implements ListenerHandle {
+  readonly name: string;
+  readonly stats: ListenerStats;
+  readonly #environment: ListenerEnvironment;
+  readonly #connections = new Roster<Tracked>();
+  readonly #tls: TlsTermination;
+  readonly #access = new AccessList();
+  readonly #queue: ClientQueue;
+  #table: ListenerTable;
+  /** The serialized settings that take effect only while a connection is being set up. */
+  #setupKey = '';
+  #removed = false;
+
+  constructor(table: ListenerTable, environment: ListenerEnvironment) {
+    this.name = table.spec.name;
+    this.stats = environment.context.stats.listener(this.name);
+    this.#environment = environment;
+    this.#table = table;
+    this.#tls = new TlsTermination(this.name, environment.context.timers, environment.tickets);
+    this.#queue = new ClientQueue(environment.context.timers, {
+      enter: () => this.#enter(),
+      refuse: (socket) => this.#refuse(socket),
+    });
+  }
+
+  /** Applies the table to new and open connections. Returns '' or the error in its TLS settings. */
+  update(table: ListenerTable): string {
+    const previous = this.#table;
+    this.#table = table;
+    if (this.#access.update(table.spec)) this.#closeDenied();
+    const { verificationKey } = this.#tls;
+    const error = this.#configureTls();
+    const needsVerification = Boolean(table.spec.tls?.clientCa) && verificationKey !== this.#tls.verificationKey;
+    const { protocol, proxyProtocol, maxHeaderBytes, maxConnectionAgeMs } = table.spec;
+    const key = JSON.stringify([protocol, proxyProtocol, maxHeaderBytes]) + this.#tls.settingsKey;
+    // Connections share one string for as long as it is unchanged, because it can contain a large CA bundle.
+    if (key !== this.#setupKey) this.#setupKey = key;
+    for (const tracked of this.#connections.all()) {
+      this.#endIfOutdated(tracked);
+      if (needsVerification && tracked.accepted !== null) tracked.accepted.needsVerification = true;
+      if (maxConnectionAgeMs !== previous.spec.maxConnectionAgeMs) this.#limitAge(tracked);
+      tracked.connection?.reconfigure?.();
+    }
+    return error;
+  }
+
+  /** Raw streams and tunnels continue, because they cannot end without a loss. */
+  #endIfOutdated({ accepted, setupKey }: Tracked): void {
+    if (accepted === null) return;
+    const { tls } = accepted;
+    const wouldPassThrough = this.#table.passesThrough && tls !== null && this.#table.matchSni(tls.serverName) !== null;
+    if (setupKey !== this.#setupKey || wouldPassThrough) accepted.hasMoved = true;
+  }
+
+  table(): ListenerTable {
+    return this.#table;
+  }
+
+  #terminatesTls(): boolean {
+    const { protocol, tls } = this.#table.spec;
+    return protocol === 'https' || (protocol === 'tcp' && tls !== null);
+  }
+
+  closing(): boolean {
+    return this.#removed || this.#environment.context.draining();
+  }
+
+  get connectionCount(): number {
+    return this.#connections.count;
+  }
+
+  /** Marks the listener as closing. Open connections continue until they are closed or destroyed. */
+  stopAccepting(): void {
+    this.#removed = true;
+    this.#tls.close();
+  }
+
+  closeConnections(): void {
+    for (const { connection } of this.#connections.all()) connection?.close();
+  }
+
+  /** Tells the HTTP clients of these local addresses to open a new connection for later requests. */
+  endKeepAlive(localIps: ReadonlySet<string>): void {
+    const { protocol } = this.#table.spec;
+    if (protocol !== 'http' && protocol !== 'https') return;
+    for (const { socket, accepted } of this.#connections.all())
+      if (accepted !== null && localIps.has(canonicalAddress(socket.localAddress ?? ''))) accepted.hasMoved = true;
+  }
+
+  blockedConnections(): BlockedConnection[] {
+    return this.#connections.all().flatMap((tracked) => {
+      const { accepted, connection, client } = tracked;
+      if (accepted === null || connection === null || client === null) return [];
+      const bytes = blockedBytes(accepted.socket, connection);
+      const evict = (): void => {
+        // After an orderly close, the kernel would keep the unsent data.
+        resetNow(accepted.socket);
+        this.#cut(tracked, 'overload');
+      };
+      return bytes === 0 ? [] : { client, bytes, evict };
+    });
+  }
+
+  countStalled(afterMs: number, untilMs: number): void {
+    for (const { connection } of this.#connections.all()) connection?.countStalled?.(afterMs, untilMs);
+  }
+
+  /** Destroys all connections at the drain deadline. Counts the unfinished ones as errors and returns their number. */
+  destroyConnections(): number {
+    let cutCount = 0;
+    for (const tracked of this.#connections.all())
+      if (tracked.connection?.isFinished?.() === true) tracked.connection.destroy('drain-deadline');
+      else {
+        this.#cut(tracked, 'drain-deadline');
+        cutCount++;
+      }
+    return cutCount;
+  }
+
+  /** Without this, a client could keep its access for as long as it keeps a connection open. */
+  #closeDenied(): void {
+    for (const tracked of this.#connections.all())
+      if (tracked.clientIp !== null && !this.#access.admits(tracked.clientIp)) this.#cut(tracked, CLIENT_DENIED);
+  }
+
+  #cut({ connection, socket }: Tracked, reason: string): void {
+    this.stats.error(reason);
+    if (connection === null) socket.destroy();
+    else connection.destroy(reason);
+  }
+
+  #configureTls(): string {
+    const { spec } = this.#table;
+    if (!this.#terminatesTls()) return '';
+    return this.#tls.configure(spec, this.#environment.context.table());
+  }
+
+  /** `port` is the configured port of the listening socket. */
+  accept(socket: Wire, port: number): void {
+    const { spec } = this.#table;
+    const peerIp = socket.remoteAddress;
+    if (peerIp === undefined) {
+      socket.destroy();
+      return;
+    }
+    const isProxy = this.#table.trustsProxyProtocol(peerIp);
+    if (!isProxy && !this.#admitOrReset(socket, peerIp)) return;
+    this.stats.accepted++;
+    if (this.#environment.context.memory.pressure === 'refusing') return this.#refuse(socket, 'overload');
+    this.#queue.serve();
+    const hasSlot = this.#enter();
+    const { queueMs = 0 } = spec.timeouts;
+    if (!hasSlot && (queueMs === 0 || this.#queue.isFull)) return this.#refuse(socket);
+    const backendPort = portMapping(spec, port);
+    const tracked: Tracked = {
+      socket,
+      backendPort,
+      hasSlot,
+      clientIp: null,
+      accepted: null,
+      connection: null,
+      setupKey: this.#setupKey,
+      startedMs: 0,
+      age: null,
+      client: null,
+      position: -1,
+    };
+    this.#connections.add(tracked);
+    this.stats.open++;
+    socket.on('close', () => this.#onClosed(tracked));
+    const endpoints = new SocketEndpoints(socket, peerIp);
+    // Waiting connections count toward the client's limit, so that one client cannot fill the queue.
+    if (!isProxy && !this.#enterClient(tracked, endpoints)) return;
+    if (!hasSlot) this.#queue.add(socket, queueMs, () => this.#onAdmitted(tracked, endpoints));
+    else this.#onAdmitted(tracked, endpoints);
+  }
+
+  #enter(): boolean {
+    return this.#environment.admission.enterListener(this.name, this.#table.spec.maxConnections);
+  }
+
+  #refuse(socket: Wire, reason = 'max-connections'): void {
+    this.stats.error(reason);
+    socket.resetAndDestroy();
+  }
+
+  #onAdmitted(tracked: Tracked, peer: Endpoints): void {
+    tracked.hasSlot = true;
+    if (tracked.clientIp !== null) return this.#onClientIdentified(tracked, peer);
+    const { socket } = tracked;
+    const limits = { timers: this.#environment.context.timers, timeoutMs: this.#table.spec.timeouts.headerMs };
+    readProxyHeader(socket, limits, (result) => {
+      if (result.type === 'error') return this.#reject(socket, result.reason);
+      const endpoints = result.endpoints ?? peer;
+      if (this.#admitOrReset(socket, endpoints.clientIp) && this.#enterClient(tracked, endpoints))
+        this.#onClientIdentified(tracked, endpoints);
+    });
+    if (socket.isPaused()) socket.resume();
+  }
+
+  #admitOrReset(socket: Wire, clientIp: string): boolean {
+    if (this.#access.admits(clientIp)) return true;
+    this.stats.error(CLIENT_DENIED);
+    socket.resetAndDestroy();
+    return false;
+  }
+
+  #onClosed(tracked: Tracked): void {
+    const { admission } = this.#environment;
+    this.#connections.remove(tracked);
+    this.stats.open--;
+    const { accepted } = tracked;
+    const isUnused = accepted?.isUsed === false && accepted.tls !== null && this.#table.spec.protocol === 'https';
+    // A drain or an access list closes connections that have nothing wrong with them.
+    if (isUnused && !this.closing() && this.#access.admits(accepted.endpoints.clientIp)) this.stats.unused++;
+    tracked.age?.cancel();
+    if (tracked.hasSlot) admission.leaveListener(this.name);
+    if (tracked.client !== null) admission.leaveClient(this.name, tracked.client);
+    this.#queue.serve();
+  }
+
+  /** Enforces the per-client limit. Returns false if it has closed the connection. */
+  #enterClient(tracked: Tracked, endpoints: Endpoints): boolean {
+    const { admission } = this.#environment;
+    const { spec } = this.#table;
+    const { socket } = tracked;
+    const client = clientNetwork(endpoints.clientIp);
+    if (!admission.enterClient(spec, client)) {
+      this.#environment.context.limitCounters.connectionRefused(this.name, client);
+      this.#reject(socket, 'max-connections-per-client');
+      return false;
+    }
+    tracked.client = client;
+    tracked.clientIp = endpoints.clientIp;
+    return true;
+  }
+
+  /** Starts the TLS handshake or the protocol handler. */
+  #onClientIdentified(tracked: Tracked, endpoints: Endpoints): void {
+    const { socket } = tracked;
+    if (!this.#terminatesTls()) this.#start(tracked, { socket, endpoints, tls: null });
+    else if (this.#table.passesThrough) this.#passOrTerminate(tracked, endpoints);
+    else this.#terminate(tracked, endpoints);
+  }
+
+  #passOrTerminate(tracked: Tracked, endpoints: Endpoints): void {
+    const { socket } = tracked;
+    const { timers } = this.#environment.context;
+    const timeout = timers.after(this.#table.spec.timeouts.headerMs, () =>
+      this.#reject(socket, 'client-hello-timeout'),
+    );
+    socket.once('close', () => timeout.cancel());
+    peekServerName(socket, (hello) => {
+      timeout.cancel();
+      const isChallenge = this.#tls.challengeFor(hello) !== undefined;
+      if (isChallenge || this.#table.matchSni(hello.serverName) === null) this.#terminate(tracked, endpoints);
+      else this.#start(tracked, { socket, endpoints, tls: null });
+    });
+  }
+
+  #terminate(tracked: Tracked, endpoints: Endpoints): void {
+    const { socket } = tracked;
+    const { context } = this.#environment;
+    const hostCa = (serverName: string) => context.table().certificates.get(hostAuthority(this.#table, serverName));
+    this.#tls.handshake(socket, hostCa, (result) => {
+      if (result.type === 'error') this.#reject(socket, result.reason);
+      else this.#start(tracked, { socket: result.socket, endpoints, tls: result.identity });
+    });
+  }
+
+  #start(tracked: Tracked, client: { socket: Wire; endpoints: Endpoints; tls: TlsIdentity | null }): void {
+    if (tracked.socket.destroyed) return;
+    const { context, protocols } = this.#environment;
+    const { spec } = this.#table;
+    if (spec.protocol === 'udp') return;
+    // The queue or the PROXY header paused the socket. Resume it first, because the protocol handler may pause it again.
+    if (client.socket.isPaused()) client.socket.resume();
+    const isPassedThrough = spec.protocol === 'https' && client.tls === null;
+    tracked.accepted = {
+      socket: client.socket,
+      endpoints: client.endpoints,
+      tls: client.tls,
+      listener: this,
+      context,
+      backendPort: tracked.backendPort,
+      hasMoved: false,
+      needsVerification: false,
+      isUsed: false,
+    };
+    tracked.connection = protocols[isPassedThrough ? 'tls' : spec.protocol](tracked.accepted);
+    tracked.startedMs = context.timers.nowMs;
+    this.#endIfOutdated(tracked);
+    this.#limitAge(tracked);
+  }
+
+  #limitAge(tracked: Tracked): void {
+    const { context } = this.#environment;
+    const { maxConnectionAgeMs } = this.#table.spec;
+    const { connection } = tracked;
+    tracked.age?.cancel();
+    if (connection === null || maxConnectionAgeMs <= 0) return;
+    const jitter = 1 + (context.random() * 2 - 1) * CONNECTION_AGE_JITTER_RATIO;
+    const leftMs = tracked.startedMs + maxConnectionAgeMs * jitter - context.timers.nowMs;
+    // Connections that are already older than a new limit must not all end at the same moment.
+    const delayMs = leftMs > 0 ? leftMs : maxConnectionAgeMs * CONNECTION_AGE_JITTER_RATIO * context.random();
+    tracked.age = context.timers.after(delayMs, () => {
+      if (connection.expire === undefined) connection.close();
+      else connection.expire();
+    });
+  }
+
+  #reject(socket: Wire, reason: string): void {
+    this.stats.error(reason);
+    socket.destroy();
+  }
+}
+
+/** The addresses of a socket. The local address is read on demand, which saves most connections a system call. */
+class SocketEndpoints implements Endpoints {
+  readonly clientIp: string;
+  readonly clientPort: number;
+  readonly extensions = NO_EXTENSIONS;
+  readonly #socket: Wire;
+
+  constructor(socket: Wire, peerIp: string) {
+    this.clientIp = canonicalAddress(peerIp);
+    this.clientPort = socket.remotePort ?? 0;
+    this.#socket = socket;
+  }
+
+  get localIp(): string {
+    return canonicalAddress(this.#socket.localAddress ?? '');
+  }
+
+  get localPort(): number {
+    return this.#socket.localPort ?? 0;
+  }
+}

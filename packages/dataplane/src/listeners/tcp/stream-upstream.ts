@@ -1,0 +1,219 @@
+/**
+ * Connects a raw stream to a backend. It waits for one that is full or restarting, and retries others on failure. No
+ * client data is sent before the connection is established, so a retry is always safe.
+ */
+import type { LookupFunction } from 'node:net';
+import { backendTlsName, type PoolSpec } from '@flotilla/shared';
+import { isLocalShortage } from '@flotilla/shared/runtime';
+import { type Accepted, proxiedAddresses } from '../../base/connection.ts';
+import type { Timer } from '../../base/timers.ts';
+import { ERROR, type HttpError } from '../../message/errors.ts';
+import type { Backend, BackendRuntime, Pool } from '../../routing/table.ts';
+import { credentialsOf } from '../../upstream/dial.ts';
+import { OUTCOME, recordOutcome } from '../../upstream/outcome.ts';
+import { poolQueueOf } from '../../upstream/pool-factory.ts';
+import { PoolQueue, type QueuedRequest } from '../../upstream/pool-queue.ts';
+import { proxyHeader } from '../../upstream/proxy-header-out.ts';
+import type { Selector } from '../../upstream/selector.ts';
+import { rotatingLookup } from '../../wire/dial-lookup.ts';
+import { dialPlain } from '../../wire/dial-plain.ts';
+import { dialTls } from '../../wire/dial-tls.ts';
+import type { DialedWire, Receiver } from '../../wire/wire.ts';
+import { FIXED_PORT } from '../backend-port.ts';
+import { withTlsExtensions } from '../tls/tls-extensions.ts';
+
+export interface Upstream {
+  readonly backend: Backend;
+  /** The pool's settings when the backend was dialed. They can be newer than those that the client was routed with. */
+  readonly spec: PoolSpec;
+  readonly socket: DialedWire;
+  /** Receives data from the backend. */
+  receiver: Receiver | null;
+}
+
+/** `reason` is set if a queue has refused the stream, or this node had no socket for it. */
+type Done = (upstream: Upstream | null, reason?: string) => void;
+
+const RECONNECT_PAUSE_MS = 200;
+
+/** The streams that wait for one backend, because of their session or hash. They must not block the pool's queue. */
+const backendQueues = new WeakMap<BackendRuntime, PoolQueue>();
+const lookups = new WeakMap<BackendRuntime, LookupFunction>();
+
+/**
+ * Calls `done` once, with a connected upstream that counts as in flight on its backend, or with null. Returns a
+ * function that cancels the attempt. The selector must have made its first choice.
+ */
+export function connectUpstream(accepted: Accepted, selector: Selector, onQueued: () => void, done: Done): () => void {
+  const connector = new Connector(accepted, selector, onQueued, done);
+  connector.attempt();
+  return () => connector.cancel();
+}
+
+class Connector implements QueuedRequest {
+  readonly exchange = {};
+  readonly #accepted: Accepted;
+  readonly #selector: Selector;
+  readonly #onQueued: () => void;
+  readonly #done: Done;
+  #queue: PoolQueue | null = null;
+  #socket: DialedWire | null = null;
+  #pause: Timer | null = null;
+  /** Null until the first round of attempts has failed. */
+  #reconnectUntilMs: number | null = null;
+  #isCanceled = false;
+  /** True if the last attempt failed because of a shortage on this node. */
+  #hadNoSocket = false;
+
+  constructor(accepted: Accepted, selector: Selector, onQueued: () => void, done: Done) {
+    this.#accepted = accepted;
+    this.#selector = selector;
+    this.#onQueued = onQueued;
+    this.#done = done;
+  }
+
+  attempt(): void {
+    const { context } = this.#accepted;
+    const { backend, pool, waitsForPool: takesAny } = this.#selector;
+    if (backend === null || pool === null) return this.#reconnectOrGiveUp();
+    // A slot that another thread has freed goes to the streams that are already waiting.
+    backendQueues.get(backend.runtime)?.serve();
+    if (reserve(backend, pool)) return this.#connect(backend, pool);
+    this.#queue = takesAny
+      ? poolQueueOf(pool, context)
+      : backendQueues.getOrInsertComputed(backend.runtime, () => new PoolQueue(context.timers, true));
+    this.#onQueued();
+    this.#queue.add(this, pool.spec.upstream, takesAny ? pool.backends.length : 1);
+  }
+
+  cancel(): void {
+    this.#isCanceled = true;
+    this.#queue?.cancelWaiting(this);
+    this.#pause?.cancel();
+    this.#socket?.destroy();
+  }
+
+  findBackend(): boolean {
+    this.#selector.chooseFromQueue();
+    const { backend, pool } = this.#selector;
+    return backend === null || pool === null || reserve(backend, pool);
+  }
+
+  leaveQueue(): void {
+    this.#queue = null;
+    const { backend, pool } = this.#selector;
+    if (backend === null || pool === null) this.#reconnectOrGiveUp();
+    else this.#connect(backend, pool);
+  }
+
+  /** A stream that could not get its own backend may use another one that has room now. Backups take no overflow. */
+  fail(error: HttpError): void {
+    const priority = this.#selector.backend?.spec.priority;
+    const accepts = (other: Backend, pool: Pool): boolean => other.spec.priority === priority && reserve(other, pool);
+    if (this.#selector.retry('connect-failure', accepts)) this.leaveQueue();
+    else this.#done(null, error.reason);
+  }
+
+  #connect(backend: Backend, { spec }: Pool): void {
+    const { context, backendPort = FIXED_PORT } = this.#accepted;
+    const port = backendPort(backend.port);
+    if (port === null) {
+      backend.runtime.end();
+      return this.#retry();
+    }
+    const upstream = dial(this.#accepted, backend, port, spec);
+    const { socket } = upstream;
+    this.#socket = socket;
+    const timer = context.timers.after(spec.upstream.connectTimeoutMs, () => socket.destroy());
+    const failed = (): void => {
+      timer.cancel();
+      backend.runtime.end();
+      if (!this.#isCanceled) this.#onConnectFailed(upstream, port);
+    };
+    this.#hadNoSocket = false;
+    socket.on('error', (error) => {
+      this.#hadNoSocket ||= isLocalShortage(error);
+      socket.destroy();
+    });
+    socket.once('close', failed);
+    socket.once(spec.upstream.tls === null ? 'connect' : 'secureConnect', () => {
+      timer.cancel();
+      socket.off('close', failed);
+      recordOutcome(context, backend, OUTCOME.streamConnected);
+      socket.once('close', () => release(backend.runtime));
+      this.#done(upstream);
+    });
+  }
+
+  #onConnectFailed({ backend, spec }: Upstream, port: number): void {
+    // Any client can connect to a port of a range that the backend does not use at the moment. That must not eject the
+    // backend, or move the client's session to one where the port belongs to another client.
+    if (port === backend.port) {
+      // The repeated attempts of one stream must not eject the backend that it is waiting for.
+      const outcome = this.#reconnectUntilMs === null ? OUTCOME.streamConnectFailed : OUTCOME.unreachable;
+      if (!this.#hadNoSocket) recordOutcome(this.#accepted.context, backend, outcome);
+    } else if (spec.affinity !== null) return this.#done(null);
+    this.#retry();
+  }
+
+  #retry(): void {
+    if (this.#selector.retry('connect-failure')) this.attempt();
+    else this.#reconnectOrGiveUp();
+  }
+
+  #reconnectOrGiveUp(): void {
+    const { timers } = this.#accepted.context;
+    const { pool, tried } = this.#selector;
+    const reason = this.#hadNoSocket ? ERROR.noSocket.reason : undefined;
+    // No backend counts as tried if none was available, or if the pool allows no retries.
+    if (pool === null || tried.length === 0) return this.#done(null, reason);
+    const { reconnectMs, queueTimeoutMs } = pool.latest.spec.upstream;
+    this.#reconnectUntilMs ??= timers.nowMs + Math.min(reconnectMs, queueTimeoutMs);
+    const leftMs = this.#reconnectUntilMs - timers.nowMs;
+    if (leftMs <= 0) return this.#done(null, reason);
+    this.#pause = timers.after(Math.min(leftMs, RECONNECT_PAUSE_MS), () => {
+      this.#selector.startOver();
+      this.attempt();
+    });
+  }
+}
+
+const reserve = ({ runtime }: Backend, { spec }: Pool): boolean => runtime.tryBegin(spec.upstream);
+
+function release(runtime: BackendRuntime): void {
+  runtime.end();
+  backendQueues.get(runtime)?.serve();
+  runtime.waiting.queue?.serve();
+}
+
+/** Returns the PROXY header that precedes the client's data. */
+export function streamProxyHeader({ endpoints, tls }: Accepted, version: 'v1' | 'v2'): string {
+  const addresses = proxiedAddresses(endpoints);
+  if (tls === null || version === 'v1') return proxyHeader(version, addresses);
+  return proxyHeader(version, { ...addresses, extensions: withTlsExtensions(addresses.extensions, tls) });
+}
+
+function dial(accepted: Accepted, backend: Backend, port: number, spec: PoolSpec): Upstream {
+  const receiver: Receiver = {
+    received: (buffer, length) => upstream.receiver?.received(buffer, length),
+    spliceTarget: (length) => upstream.receiver?.spliceTarget?.(length) ?? null,
+    spliced: (length) => upstream.receiver?.spliced?.(length),
+  };
+  const { tls, proxyProtocol } = spec.upstream;
+  const lookup = spec.upstream.rotateAddresses
+    ? lookups.getOrInsertComputed(backend.runtime, rotatingLookup)
+    : undefined;
+  const address = { host: backend.host, port, lookup, access: accepted.context };
+  const secure = tls && {
+    credentials: credentialsOf(tls, accepted.context.table().certificates),
+    name: backendTlsName(backend.host, tls.serverName),
+    altNames: tls.subjectAltNames,
+    verify: tls.verify,
+    // Only the protocol that was agreed with the client is offered.
+    alpn: accepted.tls?.alpn ?? '',
+    preface: proxyProtocol === 'none' ? null : () => streamProxyHeader(accepted, proxyProtocol),
+  };
+  const socket = secure === null ? dialPlain(address, receiver) : dialTls(address, secure, receiver);
+  const upstream: Upstream = { backend, spec, socket, receiver: null };
+  return upstream;
+}
