@@ -166,7 +166,9 @@ function entrant(testbed: Testbed, tls: Certificate, name: string, slot: number)
     return { ...traefik(testbed, tls, installed(name)), title: `Traefik ${version(installed(name), 'version')}` };
   if (name === 'caddy')
     return { ...caddy(testbed, tls, installed(name)), title: `Caddy ${version(installed(name), 'version')}` };
-  return { ...flotilla(name, slot), title: name.replace('flotilla', 'Flotilla').replace(':', ', ') };
+  // A local path does not belong in the manual.
+  const label = values.write ? name.replace(/@.*/, '') : name;
+  return { ...flotilla(name, slot), title: label.replace('flotilla', 'Flotilla').replace(':', ', ') };
 }
 
 /** Lets a contestant run for the duration of `act`, and leaves it paused. */
