@@ -1,5 +1,6 @@
 /** Generates the configuration reference from the schema: one section per object, one table row per field. */
 import { ConfigSchema, FilterSchema, ID_PATTERN } from '@flotilla/shared/schema';
+import { EXAMPLES } from './examples.ts';
 import { anchor, code, escapeText, page, table } from './markdown.ts';
 
 /** The JSON Schema keywords that the reference shows. The `x-` keywords record feature levels. */
@@ -36,8 +37,8 @@ const RELEASE_BY_FEATURE_LEVEL: Readonly<Record<number, string>> = {
   8: '0.6.0',
 };
 
-const INTRODUCTION = `Every field of the cluster configuration. [Configuration](../configuration.md) explains how to change it and has
-complete examples.
+const INTRODUCTION = `Every field of the cluster configuration. [Configuration](../configuration.md) explains how to change it.
+The examples are excerpts: each heading shows where its object belongs. [Recipes](../recipes.md) has complete files.
 
 - Unknown fields are errors. A field whose default is \`null\` is not set by default, and accepts \`null\`.
 - A *name* has up to 63 characters (\`a\`–\`z\`, \`0\`–\`9\` and \`-\`) and does not start with \`-\`.
@@ -131,6 +132,12 @@ function description(name: string, schema: Schema): string {
     .join(' ');
 }
 
+function example(path: string): string {
+  const text = EXAMPLES.get(path);
+  if (text === undefined) throw new Error(`add an example of ${path} to test/reference/examples`);
+  return `\`\`\`yaml\n${text}\`\`\``;
+}
+
 /** Renders the section of an object, followed by the sections of the objects nested in it. */
 function sections(path: string, object: Schema, heading = headingOf(path)): string[] {
   const fields = Object.entries(object.properties ?? {}).map(([name, property]) => {
@@ -148,6 +155,7 @@ function sections(path: string, object: Schema, heading = headingOf(path)): stri
   ]);
   return [
     heading,
+    example(path),
     table(['field', 'type', 'default', 'range', 'description'], rows),
     ...fields.flatMap(({ nested }) => (nested === null ? [] : sections(nested.path, nested.schema))),
   ];
@@ -167,7 +175,7 @@ function filterSections(): string[] {
   });
   const conditions = filters[0]?.properties?.['when'] ?? {};
   return [
-    '## Filters\n\nThe `type` of a [filter](../filters.md) determines its other fields.',
+    '## Filters\n\nA [filter](../filters.md) belongs to a listener or a route. Its `type` determines its other fields.',
     ...own,
     ...sections('when', conditions, "## Conditions\n\nThe fields of a filter's `when`, and of each entry of `not`."),
   ];

@@ -100,3 +100,30 @@ test('finds a page with the search and opens it', async () => {
   await page.getByRole('heading', { level: 1, name: 'Sticky sessions' }).waitFor();
   expect(problems).toEqual([]);
 });
+
+/** What newcomers search for, and the page that each of them needs. */
+const SEARCHES = {
+  websocket: 'recipes/websocket',
+  'redirect www': 'recipes/https',
+  hsts: 'recipes/https',
+  'blue green': 'recipes/blue-green',
+  canary: 'recipes/canary',
+  'upload size': 'recipes/uploads',
+  ssl: 'recipes/https',
+};
+
+test('lists the right page among the first three hits of common searches', async () => {
+  const { page } = await openSite();
+  await page.getByRole('button', { name: 'Search' }).click();
+  const [input, hits] = [page.locator('#localsearch-input'), page.locator('a.result')];
+  for (const [query, expected] of Object.entries(SEARCHES)) {
+    await input.fill(query);
+    await hits.first().waitFor();
+    const links = await Promise.all((await hits.all()).slice(0, 3).map((hit) => hit.getAttribute('href')));
+    const pages = links.map((link) => link?.split('#')[0]);
+    expect.soft(pages, `"${query}" finds ${links.join(', ')}`).toContain(`${BASE}docs/${expected}.html`);
+    // The hits of this search must not count for the next one.
+    await input.clear();
+    await hits.first().waitFor({ state: 'detached' });
+  }
+});

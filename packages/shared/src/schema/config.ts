@@ -36,7 +36,7 @@ import { SteeringSchema } from './steering/steering.ts';
 export const KEPT_KEY = '(kept)';
 
 const certificateFields = {
-  name: id('The unique name of the certificate.'),
+  name: id('Listeners and pools refer to the certificate by this unique name.'),
   certPem: Type.String({
     maxLength: PEM_MAX_CHARS,
     description:
@@ -62,7 +62,7 @@ export const CertificateSchema = widened(
 
 export const SecretSchema = closed(
   {
-    name: id('The unique name of the secret.'),
+    name: id('Filters and health checks refer to the secret by this unique name.'),
     value: Type.String({
       minLength: 1,
       maxLength: STORED_SECRET_MAX_CHARS,
@@ -81,7 +81,10 @@ export const SettingsSchema = closed(
       }),
       true,
     ),
-    viaName: withDefault(token('The name that Flotilla uses in the Via header.'), 'flotilla'),
+    viaName: withDefault(
+      token('The name that Flotilla adds to the Via header, and by which it detects forwarding loops.'),
+      'flotilla',
+    ),
     drainPropagationMs: withDefault(
       Type.Integer({
         minimum: 0,

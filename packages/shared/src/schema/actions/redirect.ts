@@ -19,8 +19,21 @@ export const redirect = defineAction({
           ),
           host: orNull(text('The host to redirect to. If null, the host of the request is kept.')),
           path: orNull(text('Replaces the path and the query of the request. If null, both are kept.')),
-          status: withDefault(oneOf(STATUSES, 'The status code of the redirect.'), 308),
-          port: sparse(5, Type.Integer({ minimum: 1, maximum: 65_535, description: 'The port to redirect to.' })),
+          status: withDefault(
+            oneOf(
+              STATUSES,
+              '301 and 308 are permanent, so browsers cache them. With 307 and 308, clients keep the method and the body.',
+            ),
+            308,
+          ),
+          port: sparse(
+            5,
+            Type.Integer({
+              minimum: 1,
+              maximum: 65_535,
+              description: 'The port in the new URL. Set it if the target does not use 80 or 443.',
+            }),
+          ),
           location: sparse(
             5,
             text('The complete URL or path to redirect to, instead of the other fields. It can contain variables.'),

@@ -8,7 +8,7 @@ import { defineAction } from './define.ts';
 
 const RespondSchema = closed(
   {
-    status: withDefault(finalStatus('The status code.'), 200),
+    status: withDefault(finalStatus('The HTTP status that clients get, such as 410 for a page that is gone.'), 200),
     headers: withDefault(
       headerMap(
         HEADER_VALUE_MAX_CHARS,

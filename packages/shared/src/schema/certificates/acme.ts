@@ -15,7 +15,12 @@ export const AcmeSchema = closed(
       maxItems: ACME_DOMAINS_MAX_COUNT,
       description: 'The host names, wildcards such as `*.example.com`, or IP addresses of the certificate.',
     }),
-    email: orNull(Type.String({ maxLength: NAME_MAX_CHARS, description: 'The contact address of the account.' })),
+    email: orNull(
+      Type.String({
+        maxLength: NAME_MAX_CHARS,
+        description: 'The address to which the CA may send notices about the account.',
+      }),
+    ),
     directory: withDefault(
       Type.String({
         maxLength: 512,

@@ -16,8 +16,8 @@ const schema = filterSchema('client-certificate', 'Requires a TLS client certifi
   subjectRegex: orNull(text('Clients get 403 unless their subject, in the form of RFC 2253, matches this expression.')),
   errorUrl: orNull(text('Clients without a trusted certificate are redirected here. It can contain variables.')),
   verifyHeader: header('`SUCCESS` or `NONE`'),
-  subjectHeader: header('the subject'),
-  issuerHeader: header('the issuer'),
+  subjectHeader: header("the client's distinguished name"),
+  issuerHeader: header('the distinguished name of the issuing CA'),
   certificateHeader: header('the certificate, as percent-encoded PEM'),
 });
 

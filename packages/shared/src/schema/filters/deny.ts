@@ -8,7 +8,14 @@ import { defineFilter, filterSchema } from './define.ts';
 
 export const deny = defineFilter({
   schema: filterSchema('deny', 'Rejects the requests that meet the conditions in `when`, or all without it.', {
-    status: withDefault(Type.Integer({ minimum: 400, maximum: 599, description: 'The status code.' }), 403),
+    status: withDefault(
+      Type.Integer({
+        minimum: 400,
+        maximum: 599,
+        description: 'The HTTP status of the rejection. 404 hides that the path exists.',
+      }),
+      403,
+    ),
     headers: withDefault(
       headerMap(
         HEADER_VALUE_MAX_CHARS,

@@ -12,7 +12,10 @@ export const errorPage = defineFilter({
       Type.Boolean({ description: 'Also replaces the responses of backends, not only those that Flotilla generates.' }),
       false,
     ),
-    contentType: withDefault(text('The Content-Type of the page.'), 'text/html; charset=utf-8'),
+    contentType: withDefault(
+      text('The media type of `body`, such as `application/json` for an API.'),
+      'text/html; charset=utf-8',
+    ),
     body: responseBody('The page, which is sent as UTF-8.'),
   }),
   check({ statuses, statusClasses }, path, { errors }) {

@@ -21,7 +21,7 @@ const EDITS = {
   remove: withDefault(
     Type.Array(token('A header name.'), {
       maxItems: HEADER_EDITS_MAX_COUNT,
-      description: 'The names of headers to remove.',
+      description: 'Headers with these names are not passed on. Case is ignored.',
     }),
     [],
   ),

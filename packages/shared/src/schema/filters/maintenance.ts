@@ -13,7 +13,7 @@ export const maintenance = defineFilter({
       durationMs(0, 'The time in Retry-After, which is rounded up to seconds. 0 omits the header.'),
       300_000,
     ),
-    contentType: withDefault(text('The Content-Type of `body`.'), HTML),
+    contentType: withDefault(text('The media type of `body`, such as `application/json` for an API.'), HTML),
     body: orNull(responseBody('The page, which is sent as UTF-8. If null, a built-in page in English is sent.')),
   }),
   check({ contentType, body }, path, { errors }) {

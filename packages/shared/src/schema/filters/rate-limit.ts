@@ -16,7 +16,10 @@ export const rateLimit = defineFilter({
     'Limits the rate of requests for the whole cluster, and rejects the rest with 429.',
     {
       requests: count('The number of requests that all nodes together admit for one key in `perMs`.'),
-      perMs: withDefault(durationMs(100, 'The period of `requests`.'), 1_000),
+      perMs: withDefault(
+        durationMs(100, 'The time in which a key earns `requests`: `1m` makes it a limit per minute.'),
+        1_000,
+      ),
       burst: orNull(count('The number of requests that an idle key can save up. If null, it equals `requests`.')),
       key: withDefault(
         Type.String({

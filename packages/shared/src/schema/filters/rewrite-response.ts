@@ -17,36 +17,38 @@ const list = <T extends TSchema>(item: T, description: string) =>
 const rules = <P extends Record<string, TSchema>>(properties: P, description: string) =>
   list(closed(properties), `${description} The first rule that matches is used.`);
 
-const flag = (name: string) => withDefault(Type.Boolean({ description: `Adds the ${name} attribute.` }), false);
+const flag = (description: string) => withDefault(Type.Boolean({ description }), false);
 
 export const rewriteResponse = defineFilter({
   schema: filterSchema('rewrite-response', "Rewrites the redirects and cookies in a backend's responses.", {
     location: rules(
       {
         from: text('The beginning of a URL or path, or only a scheme such as `http://`. It can contain variables.'),
-        to: text('The replacement. It can contain variables.'),
+        to: text('What the client gets in place of `from`. It can contain variables.'),
       },
       'Rules for the URLs in Location, Content-Location and Refresh.',
     ),
     cookiePath: rules(
       {
         from: text('Matches this path and all paths below it. It can contain variables.'),
-        to: text('The replacement. It can contain variables.'),
+        to: text('What the client gets in place of `from`. It can contain variables.'),
       },
       'Rules for the Path attribute of cookies.',
     ),
     cookieDomain: rules(
       {
         from: text('Matches this domain, or every domain if it is `*`. Case and a leading dot are ignored.'),
-        to: orNull(text('The replacement. It can contain variables. If null, the attribute is removed.')),
+        to: orNull(
+          text('What the client gets in place of `from`. It can contain variables. If null, the attribute is removed.'),
+        ),
       },
       'Rules for the Domain attribute of cookies.',
     ),
     cookieFlags: rules(
       {
         names: list(text('The name of a cookie.'), 'Matches cookies with these names, or all if the list is empty.'),
-        secure: flag('Secure'),
-        httpOnly: flag('HttpOnly'),
+        secure: flag('Adds Secure, so browsers send the cookie only over HTTPS.'),
+        httpOnly: flag('Adds HttpOnly, so scripts cannot read the cookie.'),
         sameSite: orNull(oneOf(['lax', 'strict', 'none'], 'Sets the SameSite attribute. `none` also adds Secure.')),
       },
       'Rules that add attributes to cookies.',

@@ -68,7 +68,10 @@ export const ListenerTlsSchema = closed(
       ),
       'require',
     ),
-    minVersion: withDefault(oneOf(['1.2', '1.3'], 'The minimum TLS version that clients may use.'), '1.2'),
+    minVersion: withDefault(
+      oneOf(['1.2', '1.3'], 'The handshake fails for clients that support only older versions of TLS.'),
+      '1.2',
+    ),
     alpn: withDefault(
       Type.Array(oneOf(['h2', 'http/1.1']), {
         maxItems: 2,
@@ -90,7 +93,7 @@ export const ListenerTlsSchema = closed(
 
 export const ListenerSchema = closed(
   {
-    name: id('The unique name of the listener.'),
+    name: id('Identifies the listener in commands, metrics and logs. It must be unique.'),
     port: portNumber('The port to listen on. Each node adds its `portOffset`.'),
     lastPort: sparse(
       5,
@@ -177,7 +180,8 @@ export const ListenerSchema = closed(
       Type.Integer({
         minimum: 1,
         maximum: 1_000_000,
-        description: 'The maximum number of client connections per node.',
+        description:
+          'The maximum number of client connections per node. Further ones are reset, or wait for `timeouts.queueMs`.',
       }),
       DEFAULT_CONNECTIONS_COUNT,
     ),
@@ -224,7 +228,7 @@ export const ListenerSchema = closed(
       Type.Integer({
         minimum: 0,
         maximum: BODY_MAX_BYTES,
-        description: 'The maximum size of a request body. 0 means no limit.',
+        description: 'Requests with a larger body get 413. 0 means no limit.',
       }),
       0,
     ),
@@ -271,7 +275,7 @@ export const ListenerSchema = closed(
           ),
           udpIdleMs: withDefault(durationMs(10, 'The idle time after which a UDP session ends.'), 30_000),
         },
-        'The timeouts of the listener.',
+        'How long the listener waits for slow clients, slow responses and idle connections.',
       ),
       {},
     ),
@@ -290,7 +294,7 @@ export const ListenerSchema = closed(
             0,
           ),
         },
-        'Access log settings.',
+        'Logs a line for each request, or for a sample. It is off by default.',
       ),
       {},
     ),
@@ -302,7 +306,7 @@ export const ListenerSchema = closed(
             0,
           ),
         },
-        'W3C Trace Context settings.',
+        'Starts distributed traces by sending backends a W3C `traceparent` header.',
       ),
       {},
     ),
@@ -312,7 +316,7 @@ export const ListenerSchema = closed(
         RouteSchema,
         ROUTES_MAX_COUNT,
         LEVEL_4_MAX_COUNT.routes,
-        'The routes of the listener. The first matching route is used.',
+        'Decide where each request goes. The first matching route is used, so put specific ones first.',
       ),
       [],
     ),

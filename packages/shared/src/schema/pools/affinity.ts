@@ -62,7 +62,11 @@ export const AffinitySchema = closed(
       '',
     ),
     ttlMs: withDefault(
-      Type.Integer({ minimum: 1_000, maximum: PIN_TTL_MAX_MS, description: 'The lifetime of a session.' }),
+      Type.Integer({
+        minimum: 1_000,
+        maximum: PIN_TTL_MAX_MS,
+        description: 'How long an idle client keeps its backend, at most. Requests renew the session.',
+      }),
       3_600_000,
     ),
     strict: withDefault(

@@ -33,7 +33,7 @@ const state = oneOf(
 
 export const BackendSchema = closed(
   {
-    id: id('The ID of the backend, which must be unique within its pool.'),
+    id: id('Identifies the backend in commands, metrics and sticky sessions. It must be unique within its pool.'),
     address: Type.String({
       maxLength: 280,
       description:
@@ -89,7 +89,7 @@ export const HealthSchema = closed(
       }),
       '/ready',
     ),
-    method: withDefault(token('The method of HTTP health checks.'), 'GET'),
+    method: withDefault(token('The method of HTTP health checks. `HEAD` avoids transferring the body.'), 'GET'),
     host: orNull(
       text("The Host header of health checks. If null, the backend's address is used. For `smtp`, the name in EHLO."),
     ),
@@ -129,7 +129,10 @@ export const HealthSchema = closed(
         true,
       ),
     ),
-    timeoutMs: withDefault(durationMs(10, 'The timeout of a health check. It must not exceed `intervalMs`.'), 2_000),
+    timeoutMs: withDefault(
+      durationMs(10, 'A check that takes longer counts as failed. It must not exceed `intervalMs`.'),
+      2_000,
+    ),
     intervalMs: withDefault(durationMs(50, 'The time between health checks from each node.'), 5_000),
     unhealthyAfter: withDefault(
       Type.Integer({
@@ -156,12 +159,12 @@ export const HealthSchema = closed(
     ),
     ...HEALTH_CONTENT_FIELDS,
   },
-  'Active health checks of the backends.',
+  'How nodes probe the backends, to keep traffic from those that fail. By default, they request `/ready`.',
 );
 
 export const PoolSchema = closed(
   {
-    name: id('The unique name of the pool.'),
+    name: id('Routes, filters and commands refer to the pool by this unique name.'),
     algorithm: withDefault(
       oneOf(
         ['round-robin', 'least-connections', 'p2c', 'ewma', 'random', 'rendezvous', 'maglev'],
@@ -306,7 +309,10 @@ export const PoolSchema = closed(
     upstream: withDefault(UpstreamSchema, {}),
     discover: since(4, orNull(DiscoverSchema)),
     backends: withDefault(
-      Type.Array(BackendSchema, { maxItems: BACKENDS_MAX_COUNT, description: 'The statically configured backends.' }),
+      Type.Array(BackendSchema, {
+        maxItems: BACKENDS_MAX_COUNT,
+        description: 'The servers that share the traffic of the pool. `HOST:PORT` is enough for each.',
+      }),
       [],
     ),
   },

@@ -7,7 +7,12 @@ const ALT_NAMES_MAX_COUNT = 16;
 
 export const BackendTlsSchema = closed(
   {
-    verify: withDefault(Type.Boolean({ description: "If true, the backend's certificate is verified." }), true),
+    verify: withDefault(
+      Type.Boolean({
+        description: 'If false, any certificate is accepted, so another server could pose as the backend.',
+      }),
+      true,
+    ),
     ca: orNull(
       id('The name of the CA bundle that verifies backends. If null, the CAs of the system and of Node.js are used.'),
     ),
@@ -46,7 +51,10 @@ export const UpstreamSchema = closed(
       oneOf(['none', 'v1', 'v2'], 'The version of the PROXY protocol header to send to backends.'),
       'none',
     ),
-    connectTimeoutMs: withDefault(durationMs(10, 'The timeout for connecting to a backend.'), 2_000),
+    connectTimeoutMs: withDefault(
+      durationMs(10, 'An attempt to connect that takes longer fails, and can be retried as a `connect-failure`.'),
+      2_000,
+    ),
     responseTimeoutMs: withDefault(
       durationMs(
         0,
@@ -108,5 +116,5 @@ export const UpstreamSchema = closed(
       ),
     ),
   },
-  'Settings for connections to the backends.',
+  'The protocol, encryption, timeouts and limits of connections to the backends.',
 );

@@ -43,7 +43,7 @@ export const EXTENDED_CONDITIONS = {
     ),
   ),
   query: values('Matches requests that have all of these query parameters with these decoded values.'),
-  queryRegex: values('Matches query parameters by regular expressions.'),
+  queryRegex: values('Maps query parameters to regular expressions that their values must match.'),
   queryStringRegex: sparse(
     6,
     Type.Array(text('A regular expression.'), {
@@ -53,7 +53,7 @@ export const EXTENDED_CONDITIONS = {
     }),
   ),
   cookie: values('Matches requests that have all of these cookies with these values.'),
-  cookieRegex: values('Matches cookies by regular expressions.'),
+  cookieRegex: values('Maps cookie names to regular expressions that their values must match.'),
   clientIp: sparse(
     5,
     Type.Array(Type.String({ maxLength: 64 }), {
@@ -67,7 +67,7 @@ export const EXTENDED_CONDITIONS = {
 const POSITIVE_CONDITIONS = {
   host: sparse(5, text('Matches this host name, or all subdomains if written as `*.example.com`.')),
   pathPrefix: sparse(5, text('Matches this path and all paths below it.')),
-  path: sparse(5, text('Matches exactly this path.')),
+  path: sparse(5, text('Matches exactly this path, with any query.')),
   method: sparse(5, token('Matches this request method, such as GET.')),
   header: sparse(
     5,

@@ -45,7 +45,7 @@ const HeaderEditsSchema = {
   remove: withDefault(
     Type.Array(token('A header name.'), {
       maxItems: HEADER_EDITS_MAX_COUNT,
-      description: 'The names of headers to remove.',
+      description: 'Headers with these names are not passed on. Case is ignored.',
     }),
     [],
   ),
@@ -70,7 +70,7 @@ export const RouteSchema = closed(
             ),
           ),
           pathPrefix: orNull(text('Matches this path and all paths below it.')),
-          path: orNull(text('Matches exactly this path.')),
+          path: orNull(text('Matches exactly this path, with any query.')),
           method: orNull(token('Matches this request method, such as GET.')),
           header: withDefault(
             headerMap(
@@ -120,13 +120,19 @@ export const RouteSchema = closed(
       closed(
         {
           ...HeaderEditsSchema,
-          response: withDefault(closed(HeaderEditsSchema, 'Changes to the response headers.'), {}),
+          response: withDefault(
+            closed(HeaderEditsSchema, 'Sets or removes headers before the response goes to the client.'),
+            {},
+          ),
         },
         'Changes to the request headers and, under `response`, to the response headers.',
       ),
       {},
     ),
-    filters: sparse(5, filterList('Filters for the requests of this route.')),
+    filters: sparse(
+      5,
+      filterList('Steps such as authentication or compression. They run in order, after those of the listener.'),
+    ),
     timeouts: sparse(5, TimeoutsSchema),
     buffering: sparse(6, BufferingSchema),
     maxRequestBodyBytes: sparse(5, bodyBytes("Overrides the listener's limit for request bodies. 0 means no limit.")),

@@ -46,8 +46,11 @@ const routerAddress = Type.String({
 });
 
 const sessionFields = {
-  asn: asn('The AS number of the router.'),
-  port: withDefault(Type.Integer({ minimum: 1, maximum: 65_535, description: 'The TCP port of the router.' }), 179),
+  asn: asn('The autonomous system of the router. If it equals that of the node, the session is internal (iBGP).'),
+  port: withDefault(
+    Type.Integer({ minimum: 1, maximum: 65_535, description: 'The TCP port on which the router accepts sessions.' }),
+    179,
+  ),
   localAddress: orNull(
     Type.String({
       maxLength: 45,
@@ -98,10 +101,12 @@ export const BgpNeighborSchema = widened(
 
 const BgpNodeSchema = closed(
   {
-    name: id('The name of the node.'),
-    asn: orNull(asn('The AS number of this node.')),
-    med: orNull(uint32("The multi-exit discriminator of this node's routes.")),
-    localPreference: orNull(uint32("The local preference of this node's routes.")),
+    name: id('The ID of the cluster member to which these overrides apply.'),
+    asn: orNull(asn('Overrides `bgp.asn`, for networks with an autonomous system per rack or machine.')),
+    med: orNull(uint32('Overrides `bgp.med`. Routers prefer the nodes with the lowest value.')),
+    localPreference: orNull(
+      uint32('Overrides `bgp.localPreference`. Routers in the same AS prefer the nodes with the highest value.'),
+    ),
     prependCount: orNull(prependCount('How many extra times this node prepends its AS number to the AS path.')),
   },
   'Overrides for one node. Fields that are null use the cluster-wide value.',
@@ -109,7 +114,7 @@ const BgpNodeSchema = closed(
 
 export const BgpSchema = closed(
   {
-    asn: asn('The AS number of the nodes.'),
+    asn: asn('The autonomous system that routers expect the nodes in. 64512 to 65534 are for private use.'),
     neighbors: Type.Array(BgpNeighborSchema, {
       minItems: 1,
       maxItems: BGP_NEIGHBORS_MAX_COUNT,
@@ -121,7 +126,10 @@ export const BgpSchema = closed(
           maxLength: 32,
           description: 'A community such as 65010:100, or a large community such as 65010:1:100.',
         }),
-        { maxItems: BGP_COMMUNITIES_MAX_COUNT, description: 'The communities to attach to every route.' },
+        {
+          maxItems: BGP_COMMUNITIES_MAX_COUNT,
+          description: 'Tags on every route, such as `65010:100`, which the policies of routers can match.',
+        },
       ),
       [],
     ),
@@ -164,7 +172,10 @@ export const BgpSchema = closed(
     nodes: since(
       5,
       withDefault(
-        Type.Array(BgpNodeSchema, { maxItems: BGP_NODES_MAX_COUNT, description: 'Overrides for individual nodes.' }),
+        Type.Array(BgpNodeSchema, {
+          maxItems: BGP_NODES_MAX_COUNT,
+          description: 'Gives individual nodes their own AS number, or makes routers prefer some of them.',
+        }),
         [],
       ),
     ),

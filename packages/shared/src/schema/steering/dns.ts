@@ -26,7 +26,7 @@ const CaaSchema = closed(
     ),
     tag: oneOf(
       ['issue', 'issuewild', 'issuemail', 'issuevmc', 'iodef', 'contactemail', 'contactphone'],
-      'The CAA property.',
+      '`issue` permits a CA, `issuewild` does so for wildcards, and `iodef` names where CAs report violations.',
     ),
     value: Type.String({
       maxLength: CAA_VALUE_MAX_CHARS,
@@ -116,7 +116,7 @@ export const DnsRecordSchema = closed(
 
 export const DnsZoneSchema = closed(
   {
-    name: hostName('The name of the zone, such as lb.example.com.'),
+    name: hostName('The domain that you delegate to the nodes, such as lb.example.com.'),
     nameServers: withDefault(
       Type.Array(hostName('A host name.'), {
         maxItems: 16,
@@ -142,7 +142,10 @@ export const DnsZoneSchema = closed(
       10,
     ),
     records: withDefault(
-      Type.Array(DnsRecordSchema, { maxItems: DNS_RECORDS_MAX_COUNT, description: 'The records of the zone.' }),
+      Type.Array(DnsRecordSchema, {
+        maxItems: DNS_RECORDS_MAX_COUNT,
+        description: 'The names in the zone, and what each resolves to.',
+      }),
       [],
     ),
   },

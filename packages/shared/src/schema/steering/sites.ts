@@ -28,7 +28,7 @@ const port = (description: string) => Type.Integer({ minimum: 1, maximum: 65_535
 
 const SiteSchema = closed(
   {
-    name: id('The unique name of the site.'),
+    name: id('`steering.site`, targets and regions refer to the site by this unique name.'),
     addresses: ips(
       SITE_ADDRESSES_MAX_COUNT,
       'The public addresses that clients get. A site without addresses is an observer: it only answers queries and checks the others.',
@@ -43,8 +43,8 @@ const SiteSchema = closed(
 
 const RegionSchema = closed(
   {
-    name: id('The unique name of the region.'),
-    prefer: Type.Array(id('The name of a site.'), {
+    name: id('A label of your choice, such as `europe`. It must be unique.'),
+    prefer: Type.Array(id('One of the names in `steering.dns.sites.members`.'), {
       minItems: 1,
       maxItems: SITES_MAX_COUNT,
       description:
@@ -83,7 +83,11 @@ const RegionSchema = closed(
 
 export const SitesSchema = closed(
   {
-    members: Type.Array(SiteSchema, { minItems: 1, maxItems: SITES_MAX_COUNT, description: 'All sites.' }),
+    members: Type.Array(SiteSchema, {
+      minItems: 1,
+      maxItems: SITES_MAX_COUNT,
+      description: 'Every cluster that takes part, including this one.',
+    }),
     secret: id(
       'The name of the secret with which the sites authenticate each other. A site connects with its first line, and accepts every line.',
     ),
@@ -98,7 +102,10 @@ export const SitesSchema = closed(
       1_000,
     ),
     regions: withDefault(
-      Type.Array(RegionSchema, { maxItems: REGIONS_MAX_COUNT, description: 'The regions of clients.' }),
+      Type.Array(RegionSchema, {
+        maxItems: REGIONS_MAX_COUNT,
+        description: 'Groups clients by network or location, for records with the policy `nearest`.',
+      }),
       [],
     ),
   },
@@ -107,7 +114,7 @@ export const SitesSchema = closed(
 
 const SiteTargetSchema = closed(
   {
-    site: id('The name of a site.'),
+    site: id('One of the names in `steering.dns.sites.members`.'),
     weight: withDefault(
       Type.Integer({
         minimum: 1,

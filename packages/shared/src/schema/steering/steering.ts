@@ -49,7 +49,7 @@ const placementFields = {
 
 export const VirtualAddressSchema = closed(
   {
-    name: id('The unique name of the virtual address.'),
+    name: id('Listeners and DNS records refer to the address by this unique name.'),
     address: Type.String({
       maxLength: 49,
       description: 'The IPv4 or IPv6 address with the prefix length of its network, such as 192.0.2.10/24.',
@@ -69,7 +69,7 @@ export const VirtualAddressSchema = closed(
 
 const AddressRangeSchema = closed(
   {
-    name: id('The unique name of the range.'),
+    name: id('A Service can request an address from the range by this unique name.'),
     first: Type.String({
       maxLength: 49,
       description: 'The first IPv4 or IPv6 address, with the prefix length of its network, such as 192.0.2.100/24.',
@@ -99,7 +99,7 @@ export const SteeringSchema = closed(
     addresses: withDefault(
       Type.Array(VirtualAddressSchema, {
         maxItems: ADDRESSES_MAX_COUNT,
-        description: 'The virtual addresses that the nodes hold.',
+        description: 'Virtual IP addresses, which stay reachable when a node fails.',
       }),
       [],
     ),
