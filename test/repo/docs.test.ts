@@ -5,7 +5,21 @@ import { describe, expect, test } from 'vitest';
 import { anchor } from '../reference/markdown.ts';
 import { codeFiles, filesBelow, packages, read, report, root } from './workspace.ts';
 
-const CHANGELOG_HEADINGS = ['Added', 'Changed', 'Fixed', 'Security'];
+const CHANGELOG_HEADINGS = [
+  'Security',
+  'Upgrade steps',
+  'Proxy',
+  'Backends and sessions',
+  'Filters and limits',
+  'Certificates',
+  'Configuration, command line and API',
+  'Import',
+  'Kubernetes and Docker',
+  'Addresses, DNS and sites',
+  'Cluster',
+  'Monitoring',
+  'Installation and tools',
+];
 const ROOT_DOCUMENTS = ['README.md', 'ARCHITECTURE.md', 'CONTRIBUTING.md', 'SECURITY.md', 'STYLE.md', 'CHANGELOG.md'];
 
 const documents = (): string[] => [
@@ -118,13 +132,16 @@ describe('documents', () => {
     expect(report(problems, 'write VERSION (YYYY-MM-DD)')).toBe('');
   });
 
-  test('requires each release in the changelog to use Added, Changed, Fixed and Security in that order', () => {
+  test('requires each release in the changelog to list security, upgrade steps and then areas', () => {
     const releases = read('CHANGELOG.md').split(/^## /m).slice(1);
     expect(releases.length).toBeGreaterThan(0);
     for (const release of releases) {
       const headings = [...release.matchAll(/^### (.+)$/gm)].map((match) => match[1] ?? '');
       const [version] = release.split('\n');
       expect(headings.length > 0 || version?.endsWith('(not released)'), `${version} lists no changes`).toBe(true);
+      expect(release, `${version} has text before its first section`).toMatch(/^.+\n+(### |$)/);
+      const needsSteps = headings.length > 0 && release !== releases.at(-1);
+      expect(headings.includes('Upgrade steps'), `${version} needs upgrade steps`).toBe(needsSteps);
       expect(headings, version).toEqual(CHANGELOG_HEADINGS.filter((heading) => headings.includes(heading)));
     }
   });
