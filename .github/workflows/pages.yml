@@ -34,6 +34,8 @@ jobs:
   # Only this job has write access, and it runs no code of the repository or its dependencies.
   deploy:
     needs: build
+    # A deployment fails until Pages is enabled in the settings of the repository.
+    if: vars.PUBLISH_SITE == 'true'
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:

@@ -1,4 +1,4 @@
-# Builds the artifacts of a tag and attaches them to the run. A maintainer publishes them: see docs/releases.md.
+# Builds the artifacts of a tag, attaches them to the run, and publishes the image and the chart. See docs/releases.md.
 name: Release
 
 on:
@@ -28,3 +28,25 @@ jobs:
           name: flotilla-${{ github.ref_name }}
           path: release/
           if-no-files-found: error
+
+  # Only this job has write access, and it runs no code of the dependencies.
+  publish:
+    needs: artifacts
+    # This runner has skopeo and Helm.
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: read
+      packages: write
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v5
+        with:
+          name: flotilla-${{ github.ref_name }}
+          path: release/
+      - run: .ci/publish "ghcr.io/$GITHUB_REPOSITORY" release
+        env:
+          REGISTRY_USER: ${{ github.actor }}
+          REGISTRY_TOKEN: ${{ github.token }}

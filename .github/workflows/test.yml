@@ -32,8 +32,9 @@ jobs:
       - run: npm test
 
   all:
-    # .ci/run installs packages by their names in Debian 12. See docs/releases.md.
-    runs-on: ${{ vars.CI_RUNNER || 'ubuntu-24.04' }}
+    # .ci/run needs Debian 12, which no hosted runner has. See docs/releases.md.
+    if: vars.CI_RUNNER != ''
+    runs-on: ${{ vars.CI_RUNNER }}
     timeout-minutes: 360
     steps:
       - uses: actions/checkout@v5

@@ -1,6 +1,6 @@
 # See docs/kubernetes.md.
 
-# Required. Build it from the Dockerfile of the same version as this chart, and push it to your registry.
+# A chart from a registry names its image. Otherwise, build the Dockerfile of this version and push it to your registry.
 image: ''
 imagePullSecrets: []
 
