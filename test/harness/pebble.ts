@@ -24,6 +24,8 @@ export class Pebble {
   targets: readonly number[] = [];
   /** The address of the nodes that get DNS queries. */
   dnsHost = HOST;
+  /** The port of a DNS server that gets the queries instead of the nodes. */
+  dnsPort: number | null = null;
   directory = '';
   /** Verifies the server of the directory. */
   caPem = '';
@@ -33,8 +35,11 @@ export class Pebble {
   #held: { readonly prefix: string; readonly onHeld: () => void } | null = null;
   #turn = 0;
 
-  /** `eabKeys` has the HMAC keys of external accounts by key ID. */
-  async start(eabKeys: Readonly<Record<string, string>>): Promise<void> {
+  /** `eabKeys` has the HMAC keys of external accounts by key ID, and `settings` are environment variables. */
+  async start(
+    eabKeys: Readonly<Record<string, string>>,
+    settings: Readonly<Record<string, string>> = {},
+  ): Promise<void> {
     const [port = 0, management = 0, front = 0, httpPort = 0, tlsPort = 0, dnsPort = 0] = await freePorts(6);
     const authority = await TestAuthority.create();
     const { certPem: cert, keyPem: key } = await authority.issue('localhost');
@@ -56,7 +61,7 @@ export class Pebble {
       externalAccountMACKeys: eabKeys,
     };
     const args = ['-config', file('pebble.json', JSON.stringify({ pebble })), '-dnsserver', `${HOST}:${dnsPort}`];
-    const env = { ...process.env, PEBBLE_VA_NOSLEEP: '1', PEBBLE_AUTHZREUSE: '0' };
+    const env = { ...process.env, PEBBLE_VA_NOSLEEP: '1', PEBBLE_AUTHZREUSE: '0', ...settings };
     const child = spawn('pebble', args, { env, stdio: 'ignore' });
     this.#resources.defer(() => child.kill('SIGKILL'));
     await once(child, 'spawn');
@@ -120,7 +125,7 @@ export class Pebble {
         open.delete(upstream);
         upstream.close();
       });
-      upstream.send(query, this.#nextTarget() + 2, this.dnsHost);
+      upstream.send(query, this.dnsPort ?? this.#nextTarget() + 2, this.dnsHost);
     });
     server.bind(port, HOST);
     this.#resources.defer(() => {

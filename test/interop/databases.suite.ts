@@ -2,10 +2,9 @@
  * Runs PostgreSQL and Redis over TCP through a node and through HAProxy: bulk transfers in both directions, many
  * sessions, and aborted sessions.
  */
-import { execFileSync } from 'node:child_process';
-import { chmodSync, mkdirSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { freePorts, waitFor } from '@flotilla/shared/testing';
+import { freePorts } from '@flotilla/shared/testing';
+import { createPostgres, startPostgres } from './postgres.ts';
 import { ProxyPair, TCP_VARIANTS } from './proxy-pair.ts';
 import type { Variant } from './proxy-pair.ts';
 import { ExternalServer, has, postgresPrograms, run, Scratch } from './tools.ts';
@@ -20,33 +19,12 @@ const programs = postgresPrograms();
 
 describe.skipIf(programs === null || !has('psql') || !has('setpriv') || !has('haproxy'))('PostgreSQL', () => {
   const scratch = new Scratch();
-  const { directory } = scratch;
   let server: ExternalServer;
   let proxies: ProxyPair;
 
   beforeAll(async () => {
-    // PostgreSQL refuses to run as root.
-    const user = process.getuid?.() === 0 ? ['--reuid=postgres', '--regid=postgres', '--clear-groups'] : [];
-    chmodSync(directory, 0o777);
-    const data = `${directory}/data`;
-    mkdirSync(data);
-    if (user.length > 0) execFileSync('chown', ['postgres', data]);
-    const create = [...user, `${programs}/initdb`, '-A', 'trust', '-U', 'postgres', '-N', '-D', data];
-    execFileSync('setpriv', create, { cwd: directory, stdio: 'ignore' });
     const [port = 0] = await freePorts(1);
-    const settings = ['listen_addresses=127.0.0.1', `unix_socket_directories=${directory}`, 'fsync=off'];
-    const args = [
-      ...user,
-      `${programs}/postgres`,
-      '-D',
-      data,
-      '-p',
-      `${port}`,
-      ...settings.flatMap((setting) => ['-c', setting]),
-    ];
-    server = await ExternalServer.start('setpriv', args, [port]);
-    // The port is open earlier, while PostgreSQL still rejects sessions.
-    await waitFor('the start', () => server.output.includes('ready to accept connections'));
+    server = await startPostgres(createPostgres(scratch), port);
     proxies = await ProxyPair.start(scratch, { sql: { port, protocol: 'tcp' } });
   });
   afterAll(async () => {

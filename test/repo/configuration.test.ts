@@ -23,7 +23,9 @@ const PAGES = [
   'tcp',
   'filters',
   'secrets',
-  ...readdirSync(new URL('../../docs/filters', import.meta.url)).map((file) => `filters/${file.replace('.md', '')}`),
+  ...['filters', 'recipes'].flatMap((folder) =>
+    readdirSync(new URL(`../../docs/${folder}`, import.meta.url)).map((file) => `${folder}/${file.replace('.md', '')}`),
+  ),
 ].map((name) => `docs/${name}.md`);
 
 /** The manual abbreviates certificates like this. */
@@ -35,7 +37,10 @@ test.each(PAGES)('validates the configurations in %s without errors or warnings'
   const examples = [...read(page).matchAll(/^```yaml\n([\s\S]*?)^```$/gm)].map((match) => match[1] ?? '');
   expect(examples.length).toBeGreaterThan(0);
   for (const example of examples) {
-    const document = example.replaceAll(ABBREVIATED_PEM, JSON.stringify(CERTIFICATE_ONE.certPem));
+    const document = example
+      .replaceAll(/certFile: [\w./]+/g, `certPem: ${ABBREVIATED_PEM}`)
+      .replaceAll(/keyFile: [\w./]+/g, 'keyPem: (kept)')
+      .replaceAll(ABBREVIATED_PEM, JSON.stringify(CERTIFICATE_ONE.certPem));
     await expect(checkDocument(document), example).resolves.toMatchObject({ warnings: [] });
     expect(editorAccepts(parseYaml(document)), `${example}${JSON.stringify(editorAccepts.errors)}`).toBe(true);
   }

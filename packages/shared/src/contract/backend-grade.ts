@@ -94,8 +94,9 @@ export function reportedVerdict(verdict: RoutedVerdict): Verdict {
 /**
  * A demoted Redis master that restarts claims its previous role until Sentinel reconfigures it, and would lose the writes
  * that it accepts. Only the full `healthyAfter` protects against that, whether or not the restart was planned.
+ * The same holds for a PostgreSQL primary.
  */
 export function checksForMaster(health: Pick<HealthSpec, 'role' | 'steps'>): boolean {
   const expected = (health.steps ?? []).map(({ expect, expectRegex }) => expect ?? expectRegex ?? '');
-  return health.role === 'master' || expected.some((text) => text.includes('master'));
+  return health.role === 'master' || health.role === 'primary' || expected.some((text) => text.includes('master'));
 }

@@ -36,13 +36,17 @@ export const HEALTH_CONTENT_FIELDS = {
     5,
     text('The user name for `redis` (by default none), `postgresql` (`postgres`) and `mysql` (`flotilla`).'),
   ),
-  passwordSecret: sparse(5, id('For `redis`: the name of the secret that holds the password.')),
+  passwordSecret: sparse(
+    5,
+    id('For `redis`, and `postgresql` with `role`: the name of the secret that holds the password.'),
+  ),
   database: sparse(5, text('For `postgresql`: the database name. By default, it equals the user name.')),
   role: sparse(
     5,
     oneOf(
-      ['master', 'replica'],
-      'For `redis`: the required replication role. A replica must also be connected to its master.',
+      ['master', 'replica', 'primary', 'standby'],
+      'The required replication role. For `redis`: `master`, or a `replica` that is connected to it. For `postgresql`: `primary` or `standby`; the check must then be able to log in.',
+      { primary: 8, standby: 8 },
     ),
   ),
 };

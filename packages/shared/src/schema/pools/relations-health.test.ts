@@ -19,6 +19,8 @@ const step = (fields: object) => ({ protocol: 'tcp', steps: [fields] });
 it.each([
   [{ steps: [{ send: 'a' }] }, 'steps: needs protocol tcp, but it is http'],
   [{ protocol: 'mysql', role: 'master' }, 'role: needs protocol redis, but it is mysql'],
+  [{ protocol: 'redis', role: 'primary' }, 'role: needs protocol postgresql, but it is redis'],
+  [{ protocol: 'postgresql', role: 'master' }, 'set role to primary or standby'],
   [{ protocol: 'grpc', rejectBody: 'a' }, 'rejectBody: needs protocol http, but it is grpc'],
   [{ protocol: 'rediss', role: 'master' }, 'did you mean "redis"?'],
   [{ method: 'HEAD', expectBody: 'a' }, 'method: must not be HEAD'],
@@ -39,6 +41,14 @@ it('accepts the new health checks from feature level 5, and keeps their fields w
     expect(errorsOf(health, 5)).toEqual([]);
     expect(errorsOf(health, 4)).toHaveLength(1);
   }
+});
+
+it('accepts the roles of PostgreSQL from feature level 8, and keeps the messages of earlier levels', () => {
+  expect(errorsOf({ protocol: 'postgresql', role: 'primary' }, 8)).toEqual([]);
+  expect(errorsOf({ protocol: 'postgresql', role: 'primary' }, 7)).not.toEqual([]);
+  expect(errorsOf({ protocol: 'postgresql', role: 'master' }, 7)).toEqual([
+    'role: needs protocol redis, but it is postgresql',
+  ]);
 });
 
 it('lists the secret of a health check, and rejects an unknown one', () => {

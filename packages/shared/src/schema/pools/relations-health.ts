@@ -17,17 +17,32 @@ const PROTOCOLS: Readonly<Record<ContentField, readonly HealthConfig['protocol']
   database: ['postgresql'],
   role: ['redis'],
 };
+/** The PostgreSQL check logs in only to learn the role. */
+const WITH_POSTGRESQL_ROLE: typeof PROTOCOLS = {
+  ...PROTOCOLS,
+  role: ['postgresql'],
+  passwordSecret: ['redis', 'postgresql'],
+};
+const POSTGRESQL_ROLES_LEVEL = 8;
 const FIELDS = Object.keys(PROTOCOLS) as ContentField[];
 const ESCAPE = /\\(x[0-9A-Fa-f]{2}|[rnt\\])/g;
 const ESCAPED: Readonly<Record<string, string>> = { r: '\r', n: '\n', t: '\t', '\\': '\\' };
 
-export function checkHealthContent(health: HealthConfig, path: string, { errors, secrets }: RelationContext): void {
-  const { protocol, passwordSecret } = health;
+export function checkHealthContent(
+  health: HealthConfig,
+  path: string,
+  { errors, secrets, level }: RelationContext,
+): void {
+  const { protocol, passwordSecret, role } = health;
+  const hasRoles = level >= POSTGRESQL_ROLES_LEVEL;
+  const protocols = hasRoles && (role === 'primary' || role === 'standby') ? WITH_POSTGRESQL_ROLE : PROTOCOLS;
   // With `none`, the fields may stay, so that checks can be switched off temporarily.
   if (protocol !== 'none' && !errors.has(`${path}.protocol`)) {
     for (const field of FIELDS) {
-      if (health[field] === undefined || PROTOCOLS[field].includes(protocol)) continue;
-      errors.add(`${path}.${field}`, `needs protocol ${PROTOCOLS[field].join(' or ')}, but it is ${protocol}`);
+      if (health[field] === undefined || protocols[field].includes(protocol)) continue;
+      if (hasRoles && protocol === 'postgresql' && WITH_POSTGRESQL_ROLE[field].includes(protocol))
+        errors.add(`${path}.${field}`, 'with protocol postgresql, set role to primary or standby');
+      else errors.add(`${path}.${field}`, `needs protocol ${protocols[field].join(' or ')}, but it is ${protocol}`);
     }
   }
   if (health.method === 'HEAD' && examinesBody(health))

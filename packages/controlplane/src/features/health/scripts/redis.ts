@@ -37,7 +37,7 @@ function withoutPassword(reply: string, password: string): string {
   return password === '' ? safe : safe.replaceAll(password, '***');
 }
 
-function evaluateRole(info: string, wanted: 'master' | 'replica'): Outcome {
+function evaluateRole(info: string, wanted: string): Outcome {
   const field = (name: string): string | undefined => new RegExp(`^${name}:(.*)`, 'm').exec(info)?.[1];
   const reported = field('role') ?? '';
   const role = reported === 'slave' ? 'replica' : reported;
