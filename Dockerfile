@@ -40,6 +40,20 @@ RUN node scripts/build.mjs \
 FROM pnpm AS libraries
 RUN pnpm install --prod --frozen-lockfile --ignore-scripts --reporter=append-only --config.node-linker=hoisted
 
+# The service `demo` of docker-compose.yml. `npm start` and `./flotilla` work in it as they do in a clone. It runs as
+# root, so that readers can install the other programs that an example uses.
+FROM node:26-bookworm-slim AS demo
+RUN apt-get update && apt-get install -y --no-install-recommends curl nano openssl
+ENV NODE_COMPILE_CACHE=/var/cache/flotilla \
+    NPM_CONFIG_UPDATE_NOTIFIER=false \
+    LANG=C.UTF-8
+WORKDIR /demo
+COPY deploy/flotilla ./
+RUN chmod 755 flotilla && cp flotilla /usr/local/bin/ \
+ && echo '{ "type": "module", "scripts": { "start": "exec ./flotilla demo" } }' >package.json
+COPY --from=libraries /opt/flotilla/node_modules /opt/flotilla/node_modules
+COPY --from=build /opt/flotilla/dist /opt/flotilla
+
 FROM node:26-bookworm-slim
 # Without nft, open connections break when a virtual address moves.
 RUN apt-get update \

@@ -109,6 +109,14 @@ services:
     user: root
     working_dir: /
     volumes: ['${DOCKER_SOCKET:-/var/run/docker.sock}:/var/run/docker.sock']
+  # A shell for the examples of the manual: see "A fresh demo" in docs/demo.md. They replace the whole configuration and
+  # kill nodes, so they get a cluster of their own inside this container, outside the network of the one above.
+  demo:
+    build: { context: ., target: demo }
+    profiles: [demo]
+    command: [sleep, infinity]
+    init: true
+    network_mode: bridge
 
 volumes:
   n1:

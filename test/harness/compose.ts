@@ -34,7 +34,7 @@ export function composeCommand(): readonly string[] | null {
 }
 
 export interface ComposeService {
-  build?: string;
+  build?: string | object;
   image?: string;
   container_name?: string;
   healthcheck?: { readonly test?: readonly string[]; readonly interval?: string };

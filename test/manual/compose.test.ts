@@ -1,12 +1,14 @@
 /** Runs the pages for Compose as written, on a host that has only Docker, curl and the usual text tools. */
 import { execFileSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { expect, it, onTestFinished, type TestContext } from 'vitest';
 import { NodeLog, skipUnlessRuns } from '@flotilla/shared/testing';
 import { upgradeWithAndWithoutDeadNode } from '../containers/upgrade.ts';
 import { REPOSITORY } from '../harness/process.ts';
 import type { Step } from './page.ts';
-import { runCommand, runPage } from './run.ts';
+import { demoSteps, runCommand, runPage, startDemo } from './run.ts';
 import { Shell } from './shell.ts';
 
 /** Compose names the project after its directory, so the volumes of the developer's own cluster are not touched. */
@@ -17,11 +19,14 @@ const PROGRAMS = 'docker curl cat grep rm sed sort stat uniq';
 const PAGE_TIMEOUT_MS = 900_000;
 /** This warning is allowed at a first start, because other load on the test machine can cause it. */
 const BUSY_MACHINE = /the event loop stalled/;
+const TASK_PAGES = ['health-checks', 'load-balancing', 'sticky-sessions', 'configuration'];
+/** COMPOSE_PROJECT_NAME would make a page delete the volumes of the developer's own cluster. */
+const ENV = { ...process.env, COMPOSE_PROJECT_NAME: undefined, COMPOSE_FILE: undefined, FLOTILLA_TOKEN: undefined };
 
 /** Also removes the containers that a page has added to the project's network. */
 function removeProject(project: string): void {
   const script = `docker ps -aq --filter network=${project}_default | xargs -r docker rm --force
-    docker compose --project-name ${project} down --volumes --remove-orphans --timeout 1`;
+    docker compose --project-name ${project} --profile demo down --volumes --remove-orphans --timeout 1`;
   execFileSync('sh', ['-ec', script], { cwd: REPOSITORY, stdio: 'pipe' });
 }
 
@@ -29,9 +34,7 @@ function removeProject(project: string): void {
 async function shellInCopy(context: TestContext, project = PROJECT): Promise<Shell> {
   skipUnlessRuns(context, 'Docker with Compose v2', ['docker', 'compose', 'ls']);
   removeProject(project);
-  // COMPOSE_PROJECT_NAME would make the page delete the volumes of the developer's own cluster.
-  const env = { ...process.env, COMPOSE_PROJECT_NAME: undefined, COMPOSE_FILE: undefined, FLOTILLA_TOKEN: undefined };
-  const shell = new Shell({ cwd: tmpdir(), env });
+  const shell = new Shell({ cwd: tmpdir(), env: ENV });
   onTestFinished(async () => {
     await shell[Symbol.asyncDispose]();
     removeProject(project);
@@ -52,6 +55,28 @@ function expectNoWarning(log: string): void {
   const warnings = lines.filter((line) => /"level":"(warn|error|fatal)"|Warning:/.test(line));
   expect(warnings.filter((line) => !BUSY_MACHINE.test(line))).toEqual([]);
 }
+
+it('gets the results that the task pages show in the demo container', { timeout: PAGE_TIMEOUT_MS }, async (context) => {
+  const host = await shellInCopy(context);
+  const parentDirectory = host.directory;
+  const cwd = join(parentDirectory, DIRECTORY);
+  const services = { demo: { volumes: [`${parentDirectory}:${parentDirectory}`] } };
+  writeFileSync(join(cwd, 'docker-compose.override.yml'), JSON.stringify({ services }));
+  const [create, enter, remove] = demoSteps('With Docker Compose', 'compose').map(({ command }) => command);
+  const wrapper = enter!.replace(/ bash$/, '').split(' ');
+  for (const page of TASK_PAGES) {
+    // Even a build from the cache takes seconds.
+    await runCommand(host, page === TASK_PAGES[0] ? create! : create!.replace(' --build', ''));
+    try {
+      await using shell = new Shell({ cwd, env: ENV, wrapper, parentDirectory });
+      await startDemo(shell, 'npm start');
+      await runPage(shell, `docs/${page}.md`, { variant: 'npm' });
+      new NodeLog('demo').append(await runCommand(shell, 'cat .flotilla/n?.log'));
+    } finally {
+      await runCommand(host, remove!);
+    }
+  }
+});
 
 it('starts without a warning, and gets the results that the README, docs/deploy.md and docs/compose.md show', {
   timeout: PAGE_TIMEOUT_MS,

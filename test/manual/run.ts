@@ -36,14 +36,20 @@ export function runCommand(shell: Shell, command: string): Promise<string> {
 }
 
 /** Starts the demo, waits until all nodes are ready and all backends are up, and sets FLOTILLA_SERVER to it. */
-export async function startDemo(shell: Shell): Promise<void> {
+export async function startDemo(shell: Shell, start = './flotilla demo'): Promise<void> {
   const common = { line: 0, exitCode: 0, varying: [] };
-  await runStep(shell, { ...common, command: './flotilla demo', output: '… Dashboard: …', mode: 'terminal' }, 'setup');
+  await runStep(shell, { ...common, command: start, output: '… Dashboard: …', mode: 'terminal' }, 'setup');
   const command = `curl -fs 'http://127.0.0.1:740[1-3]/{ready,v1/health}' | grep -oE '"(ready":true|verdict":"up")' | wc -l`;
   await runStep(shell, { ...common, command, output: '12', mode: 'eventually' }, 'setup');
-  const page = readFileSync(resolve(REPOSITORY, 'docs/demo.md'), 'utf8');
-  const [, section = ''] = /^## A fresh demo$(.*?)^## /ms.exec(page) ?? [];
-  for (const step of stepsOf(section, 'npm')) await runStep(shell, step, 'docs/demo.md#a-fresh-demo');
+  for (const step of demoSteps('A fresh demo', 'npm')) await runStep(shell, step, 'docs/demo.md#a-fresh-demo');
+}
+
+/** Returns the steps of docs/demo.md between a heading and the next one. */
+export function demoSteps(heading: string, variant: Variant): Step[] {
+  const sections = readFileSync(resolve(REPOSITORY, 'docs/demo.md'), 'utf8').split(/^#+ /m);
+  const section = sections.find((text) => text.startsWith(`${heading}\n`));
+  if (section === undefined) throw new Error(`docs/demo.md has no heading "${heading}"`);
+  return stepsOf(section, variant);
 }
 
 async function runStep(shell: Shell, step: Step, location: string, waitMs = WAIT_MS): Promise<string> {

@@ -17,18 +17,21 @@ export interface ShellOptions {
   readonly env?: NodeJS.ProcessEnv;
   /** A command that starts bash, such as `unshare --net`. */
   readonly wrapper?: readonly string[];
+  /** Gets the files of commands and results. A shell in a container must see it under the same path. */
+  readonly parentDirectory?: string;
 }
 
 const readIfPresent = (file: string): string => (existsSync(file) ? readFileSync(file, 'utf8') : '');
 
 export class Shell {
   /** A temporary directory that lasts as long as the shell. */
-  readonly directory = mkdtempSync(join(tmpdir(), 'flotilla-manual-'));
+  readonly directory: string;
   readonly #process: ChildProcessWithoutNullStreams;
   readonly #exited: Promise<unknown>;
   #count = 0;
 
-  constructor({ cwd, env = process.env, wrapper = [] }: ShellOptions) {
+  constructor({ cwd, env = process.env, wrapper = [], parentDirectory = tmpdir() }: ShellOptions) {
+    this.directory = mkdtempSync(join(parentDirectory, 'flotilla-manual-'));
     const [program, ...args] = [...wrapper, 'bash', '-o', 'pipefail'];
     this.#process = spawn(program, args, { cwd, env, detached: true });
     this.#exited = once(this.#process, 'exit');

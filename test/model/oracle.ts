@@ -1,4 +1,4 @@
-/** What docs/health-checks.md promises, computed from the injected faults. */
+/** What docs/health-checks.md and the health feature's README promise, computed from the injected faults. */
 import { type Backend, type ModelNode, passes, POOL, type Server, type World } from './world.ts';
 
 type Decision = 'up' | 'down' | 'undecided';

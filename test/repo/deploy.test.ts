@@ -14,7 +14,7 @@ interface Service {
 }
 
 const compose = parse(read('docker-compose.yml'), { merge: true }) as { services: Record<string, Service> };
-const { chaos, ...started } = compose.services;
+const { chaos, demo, ...started } = compose.services;
 const nodes = ['n1', 'n2', 'n3'];
 const backends = ['b1', 'b2', 'b3'];
 
@@ -26,6 +26,11 @@ describe('docker-compose.yml', () => {
   test('mounts the Docker socket only in the chaos test, which `up` does not start', () => {
     expect(chaos?.profiles).toEqual(['chaos']);
     expect(JSON.stringify(started)).not.toContain('docker.sock');
+  });
+
+  test('starts the demo only on request, without ports or files of the host', () => {
+    expect(demo?.profiles).toEqual(['demo']);
+    expect([demo?.ports, demo?.volumes]).toEqual([undefined, undefined]);
   });
 
   test.each(nodes)('publishes the documented ports of %s on loopback only', (name) => {

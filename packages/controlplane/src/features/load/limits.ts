@@ -1,4 +1,4 @@
-/** The budgets and timeouts of load sharing. docs/load-balancing.md states the resulting cost. */
+/** The budgets and timeouts of load sharing. The README of this folder states the resulting cost. */
 
 /** The budgets of one node, summed over its peers. */
 export const MESSAGES_PER_MS = 0.2;
