@@ -22,7 +22,7 @@ export const redirect = defineAction({
           status: withDefault(
             oneOf(
               STATUSES,
-              '301 and 308 are permanent, so browsers cache them. With 307 and 308, clients keep the method and the body.',
+              '301 and 308 are permanent, so browsers cache them. 307 and 308 keep the method and the body.',
             ),
             308,
           ),
