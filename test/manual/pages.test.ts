@@ -1,8 +1,8 @@
 /** Runs the pages that need only a clone. The pages for Compose run in `compose.test.ts`. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
-import { afterAll, it, onTestFinished, type TestContext } from 'vitest';
+import { afterAll, beforeAll, it, onTestFinished, type TestContext } from 'vitest';
 import { NodeLog, skipUnlessRuns } from '@flotilla/shared/testing';
 import { REPOSITORY } from '../harness/process.ts';
 import { filesBelow, read } from '../repo/workspace.ts';
@@ -16,6 +16,22 @@ const NAMESPACES = ['unshare', '--net', '--pid', '--mount-proc', '--kill-child']
 /** Inside the overlay, the cache would be lost after each page, and compiling is most of the cost of a start. */
 const NODE_COMPILE_CACHE = mkdtempSync(join(tmpdir(), 'flotilla-compiled-'));
 afterAll(() => rmSync(NODE_COMPILE_CACHE, { recursive: true, force: true, maxRetries: 10 }));
+
+/**
+ * With autogroups (sched(7)), Linux gives each process of a demo as much CPU time as all other tests together, which
+ * would starve those. This niceness triples their share while the pages run.
+ */
+const OTHER_TESTS_NICENESS = -5;
+beforeAll(() => setGroupNiceness(OTHER_TESTS_NICENESS));
+afterAll(() => setGroupNiceness(0));
+
+function setGroupNiceness(niceness: number): void {
+  try {
+    writeFileSync('/proc/self/autogroup', String(niceness));
+  } catch {
+    // The kernel has no autogroups, or the user is not root and the pages are skipped.
+  }
+}
 
 /** An overlay keeps the files that a page writes out of the clone, and hides the data of the developer's own demo. */
 async function shellInClone(context: TestContext): Promise<Shell> {
