@@ -81,12 +81,13 @@ function documentWith(path: string): Fields {
   if (path === '') return exampleOf(path);
   const document = parseYaml(SURROUNDINGS) as Fields;
   const [first = '', ...rest] = (path === 'when' ? 'deny.when' : path).replaceAll('[]', '').split('.');
-  if (first in document) insert(document, [first, ...rest], exampleOf(path));
-  else {
-    insert(document, [...ROUTE, 'filters'], exampleOf(first));
-    insert(document, [...ROUTE, 'filters', ...rest], exampleOf(path));
-    expect(objectAt(document, [...ROUTE, 'filters'])).toMatchObject({ type: first });
+  if (first in document) {
+    insert(document, [first, ...rest], exampleOf(path));
+    return document;
   }
+  insert(document, [...ROUTE, 'filters'], exampleOf(first));
+  insert(document, [...ROUTE, 'filters', ...rest], exampleOf(path));
+  expect(objectAt(document, [...ROUTE, 'filters'])).toMatchObject({ type: first });
   return document;
 }
 

@@ -2,6 +2,7 @@
  * Runs the configurations and commands of docs/recipes on one node. It replaces only what belongs to the reader's
  * machines: ports, addresses, directories, the CA and the DNS provider.
  */
+// oxlint-disable vitest/no-standalone-expect -- the rule does not recognize methods as helpers of tests
 import { once } from 'node:events';
 import { chmodSync } from 'node:fs';
 import { type IncomingHttpHeaders, type IncomingMessage, request as httpRequest } from 'node:http';
