@@ -2,7 +2,7 @@
  * Finds the listener, hosts and pools that a client of a name reaches at an address. A client may use another host name
  * through a CNAME, or a forwarded port. The configuration shows neither, so the record's `pool` decides in case of doubt.
  */
-import { canonicalIp, commonPortCount, coversHost, type ListenerSpec } from '@flotilla/shared';
+import { canonicalIp, commonPortCount, coversHost, type ListenerSpec, routeSplit } from '@flotilla/shared';
 import type { RouteSpec } from '@flotilla/shared/schema';
 import type { SiteName } from './plan.ts';
 
@@ -23,8 +23,7 @@ export interface ClientPath {
 }
 
 const hostOf = ({ match }: RouteSpec): string => match.host ?? match.sni ?? '*';
-const sharesOf = ({ action }: RouteSpec) =>
-  action.type === 'pool' ? action.split.filter(({ weight }) => weight > 0) : [];
+const sharesOf = (route: RouteSpec) => routeSplit(route).filter(({ weight }) => weight > 0);
 const leadsTo = (route: RouteSpec, pool: string | null): boolean => sharesOf(route).some((item) => item.pool === pool);
 
 function isUnconditional({ match }: RouteSpec): boolean {

@@ -1,5 +1,5 @@
 /** Warns if the records of this site contradict its routes, or have addresses that no drain can withdraw. */
-import { canonicalIp, isIpv6 } from '@flotilla/shared';
+import { canonicalIp, isIpv6, routeSplit } from '@flotilla/shared';
 import { fixedSiteAddresses } from '../../node/public-addresses.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import type { ClientPaths } from './client-paths.ts';
@@ -24,9 +24,7 @@ export function poolWarnings({ names, site }: SitePlan, paths: ClientPaths): str
 /** A cluster without listeners only serves DNS, so it has no routes to contradict. */
 const isRouted = ({ listeners }: ClientPaths, pool: string): boolean =>
   listeners.length === 0 ||
-  listeners.some(({ routes }) =>
-    routes.some(({ action }) => action.type === 'pool' && action.split.some((share) => share.pool === pool)),
-  );
+  listeners.some(({ routes }) => routes.some((route) => routeSplit(route).some((share) => share.pool === pool)));
 
 export function addressWarnings(state: ReadonlyState): string[] {
   const rows = Array.from(state.members.entries(), ([, row]) => row);
