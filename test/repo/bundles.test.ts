@@ -67,7 +67,7 @@ test('runs an edit in each new process and thread, while running threads keep th
   const [first, second] = [launch('wait'), launch('wait')];
   await Promise.all([first, second].map(({ child }) => once(child.stdout!, 'data')));
   write(WORD, wordModule('two'));
-  // Tools such as rsync and tar give a new file an old time.
+  // An edit must be detected even if rsync or tar gives the file an old modification time.
   fs.utimesSync(join(clone, WORD), 1, 1);
   first.child.stdin?.end();
   expect((await first).stdout).toBe('waiting\none from bundles\ntwo from sources\n');

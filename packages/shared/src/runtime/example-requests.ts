@@ -18,7 +18,7 @@ export interface ExampleRequest {
 }
 
 const ANY_CLIENT = '203.0.113.1';
-/** The number of items of a list, such as `clientIp`, that are tried. */
+/** Example requests use at most this many values of a condition's list, such as `clientIp`. */
 const TRIED_MAX_COUNT = 4;
 const VALUE_KINDS = ['header', 'query', 'cookie'] as const;
 const regexes = new WeakMap<AnyConditions, Map<string, Regex | null>>();
@@ -57,7 +57,7 @@ function valuesOf(all: readonly AnyConditions[], kind: (typeof VALUE_KINDS)[numb
   return Object.fromEntries(entries.map(([name, value]) => [kind === 'header' ? name.toLowerCase() : name, value]));
 }
 
-/** Guesses a text that an expression matches, by taking first alternatives and leaving out optional parts. */
+/** Generates a candidate match for a regular expression: it uses first alternatives and omits optional parts. */
 function sampleOf(pattern: string): string {
   return pattern
     .replace(/\(\?[a-zA-Z]+\)/g, '')
