@@ -33,7 +33,7 @@ export async function waitFor<T>(
 
 /** Backs off over time, because on two cores frequent polling would starve the code under test. */
 function pauseMs(waitedMs: number): number {
-  return Math.min(Math.max(10, waitedMs / 20), 100);
+  return Math.min(Math.max(10, waitedMs / 10), 200);
 }
 
 function describe(value: unknown): string {
