@@ -83,16 +83,16 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           # The status of /ready is 503 until there is something to serve, which would block installations and upgrades.
+          # The image has no curl, and starting Node.js for each probe would take more CPU time than an idle node does.
           readinessProbe:
             exec:
               command:
-                - node
-                - -e
+                - bash
+                - -c
                 - >-
-                  const ip = process.env.MACHINE_IP;
-                  fetch(`http://${ip.includes(':') ? `[${ip}]` : ip}:{{ .Values.apiPort }}/ready`)
-                  .then((response) => response.json())
-                  .then(({ ready, operational }) => process.exit(ready || operational ? 0 : 1))
+                  exec 3<>"/dev/tcp/$MACHINE_IP/{{ .Values.apiPort }}" &&
+                  printf 'GET /ready HTTP/1.0\r\n\r\n' >&3 &&
+                  grep -Eq '"(ready|operational)": ?true' <&3
             periodSeconds: 3
             timeoutSeconds: 5
           terminationMessagePolicy: FallbackToLogsOnError
