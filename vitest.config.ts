@@ -12,10 +12,11 @@ import { Gate } from './test/runner/gate.ts';
 /** Most tests wait for sockets, disks and timers, so more files run at once than there are cores. */
 const WORKERS = Math.min(2 * availableParallelism(), 8);
 const CONTAINER_WORKERS = 3;
+/** A Kubernetes cluster mostly waits for its timers, and needs less than one core. */
+const POD_WORKERS = 2;
 
 /** Groups of tiers, in the order in which they run. The tiers of a group share their workers. */
-const [UNIT_GROUP, PROCESS_GROUP, EXCLUSIVE_GROUP, CONTAINER_GROUP, COMPOSE_GROUP, POD_GROUP] = [0, 1, 2, 3, 4, 5];
-const SITE_GROUP = 6;
+const [UNIT_GROUP, PROCESS_GROUP, EXCLUSIVE_GROUP, CONTAINER_GROUP, POD_GROUP, SITE_GROUP] = [0, 1, 2, 3, 4, 5];
 
 const UNIT_TIMEOUT_MS = 120_000;
 const PROCESS_TIMEOUT_MS = 300_000;
@@ -26,7 +27,6 @@ const INTEGRATION_BESIDE_SOURCES = 'packages/*/src/**/*.integration.test.ts';
 const UNIT_FOLDERS = 'test/{repo,runner,smoke}/**/*.test.ts';
 const EXCLUSIVE_FOLDER = 'test/exclusive/**/*.test.ts';
 const CONTAINER_FOLDERS = 'test/{containers,packaging}/**/*.test.ts';
-/** The manual runs alone, because its nodes and those of other tests would see each other's labelled containers. */
 const COMPOSE_MANUAL = 'test/manual/compose.test.ts';
 const SITE_FOLDER = 'test/site/**/*.test.ts';
 const POD_FOLDER = 'test/pods/**/*.test.ts';
@@ -103,11 +103,14 @@ export default defineConfig({
         }),
       ),
       project('exclusive', EXCLUSIVE_GROUP, { include: [EXCLUSIVE_FOLDER], maxWorkers: 1 }),
-      project('containers', CONTAINER_GROUP, { include: [CONTAINER_FOLDERS], maxWorkers: CONTAINER_WORKERS }),
-      project('containers-manual', COMPOSE_GROUP, { include: [COMPOSE_MANUAL] }),
+      project('containers', CONTAINER_GROUP, {
+        include: [CONTAINER_FOLDERS, COMPOSE_MANUAL],
+        maxWorkers: CONTAINER_WORKERS,
+      }),
       project('pods', POD_GROUP, {
         include: [POD_FOLDER],
-        maxWorkers: 1,
+        globalSetup: ['test/pods/harness/image-store.ts'],
+        maxWorkers: POD_WORKERS,
         testTimeout: POD_TIMEOUT_MS,
         hookTimeout: POD_TIMEOUT_MS,
       }),

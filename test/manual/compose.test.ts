@@ -5,6 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, type TestContext } from 'vitest';
 import { NodeLog, skipUnlessRuns } from '@flotilla/shared/testing';
+// It must not run beside these pages, because the nodes of each would see the labelled containers of the other.
+import '../containers/docker-provider.suite.ts';
 import { upgradeWithAndWithoutDeadNode } from '../containers/upgrade.ts';
 import { REPOSITORY } from '../harness/process.ts';
 import type { Step } from './page.ts';

@@ -5,13 +5,13 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmdirSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
+import { inject } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { REPOSITORY } from '../../harness/process.ts';
 import { Shell } from '../../manual/shell.ts';
-import { writeCredentials, writePauseImage, writeWorkerFiles } from './files.ts';
+import { writeCredentials, writeWorkerFiles } from './files.ts';
 import {
   ALL_WORKERS,
   API_URL,
@@ -22,10 +22,12 @@ import {
   type Worker,
   WORKERS,
 } from './layout.ts';
-import { execute, PATH, type RunOptions } from './programs.ts';
+import { execute, MACHINE_COMMAND, PATH, type RunOptions } from './programs.ts';
 
 /** The name of the machine with the switch, the control plane and the clients. */
 const CONTROL = 'control';
+/** On a worker's disk, containerd has a directory here for each container that runs. */
+const TASKS = 'lib/containerd/io.containerd.runtime.v2.task/k8s.io';
 const LOGS = join(process.env['FLOTILLA_TEST_RESULTS'] ?? join(REPOSITORY, '.test-results'), 'pods');
 
 /** Options of `waitFor` for conditions that run kubectl, which is too expensive to poll often. */
@@ -39,8 +41,6 @@ export interface ClusterOptions {
   readonly gatewayApi?: boolean;
   /** Adds a fourth worker, which is not among the default `machines` of the chart. */
   readonly spare?: boolean;
-  /** Images of Docker to import. The control plane starts while they are built. */
-  readonly images?: readonly (string | Promise<string>)[];
 }
 
 // oxlint-disable-next-line typescript/no-explicit-any -- tests read arbitrary fields of objects
@@ -135,7 +135,7 @@ export class PodCluster {
     await this.run(['ip', 'link', 'delete', machine]);
     await this.#kill(machine);
     // At its next start, the kubelet would wait 6 s for each cgroup that has lost its container.
-    removeEmptyCgroups();
+    this.#removeCgroups(machine);
   }
 
   /** Boots a worker with the disk that it had. */
@@ -171,24 +171,26 @@ export class PodCluster {
     const logs = join(LOGS, this.directory.slice(-6));
     for (const path of globSync(['*/*.log', '*/log/pods/*/*/*.log'], { cwd: this.directory }))
       cpSync(join(this.directory, path), join(logs, path));
-    removeEmptyCgroups();
-    await rm(this.directory, { recursive: true, force: true });
+    for (const { name } of this.#workers) this.#removeCgroups(name);
+    // The disks have tens of thousands of files, and Node.js would send each one through its thread pool.
+    await execute(['rm', '-rf', this.directory]);
   }
 
-  /** Unpacks the images once, and gives each worker hard links to the result. That saves two thirds of the work. */
-  async #installImages(): Promise<void> {
-    const archives = [await writePauseImage(this.directory)];
-    const images = await Promise.all((this.#options.images ?? []).map(async (image) => image));
-    if (images.length > 0) {
-      const archive = join(this.directory, 'images.tar');
-      await execute(['docker', 'save', '--output', archive, ...images]);
-      archives.push(archive);
+  /** Killed containers leave their cgroups behind. Other empty cgroups may belong to containers that are starting. */
+  #removeCgroups(machine: string): void {
+    const ids = globSync('*', { cwd: join(this.directory, machine, TASKS) });
+    for (const path of globSync('/sys/fs/cgroup/{,*/}k8s.io/*/')) {
+      try {
+        if (ids.includes(basename(path))) rmdirSync(path);
+      } catch {
+        // The kernel refuses to remove a cgroup that is in use.
+      }
     }
-    const { parent } = await this.#boot('images', ['images', ...archives], {});
-    parent.stdin.end('\n');
-    if ((await once(parent, 'exit'))[0] !== 0) throw new Error('containerd could not import the images');
-    await Promise.all(archives.map((archive) => rm(archive)));
-    const store = join(this.directory, 'images/lib');
+  }
+
+  /** Gives each worker hard links to the files of image-store.ts. */
+  async #installImages(): Promise<void> {
+    const store = inject('imageStore');
     for (const { name } of this.#workers) {
       const copy = join(this.directory, name, 'lib');
       mkdirSync(join(this.directory, name));
@@ -231,11 +233,10 @@ export class PodCluster {
   async #boot(name: string, args: readonly string[], variables: NodeJS.ProcessEnv): Promise<Machine> {
     const cwd = join(this.directory, name);
     mkdirSync(cwd, { recursive: true });
-    // The two signals end the machine even if the test's process is killed.
-    const unshare = '--pdeathsig KILL unshare --net --mount --uts --pid --fork --kill-child --mount-proc'.split(' ');
+    const [program = '', ...first] = MACHINE_COMMAND;
     // Less frequent garbage collection saves CPU time.
     const env = { ...this.#env, ...variables, API_URL, GOGC: '300' };
-    const parent = spawn('setpriv', [...unshare, join(import.meta.dirname, 'machine.sh'), ...args], { cwd, env });
+    const parent = spawn(program, [...first, ...args], { cwd, env });
     parent.stderr.pipe(process.stderr, { end: false });
     await Promise.race([once(parent.stdout, 'data'), once(parent, 'exit')]);
     if (parent.exitCode !== null) throw new Error(`the machine ${name} did not start`);
@@ -269,16 +270,5 @@ export class PodCluster {
 
   #ip(machine: string, commands: readonly string[]): Promise<string> {
     return this.runOn(machine, ['ip', '-batch', '-'], { input: `${commands.join('\n')}\n` });
-  }
-}
-
-/** Killed containers leave their cgroups behind. */
-function removeEmptyCgroups(): void {
-  for (const path of globSync('/sys/fs/cgroup/{,*/}k8s.io/*/')) {
-    try {
-      rmdirSync(path);
-    } catch {
-      // The kernel refuses to remove a cgroup that is in use.
-    }
   }
 }

@@ -10,6 +10,11 @@ const PROGRAMS = ['kubelet', 'kube-proxy', 'kubectl', 'helm', 'containerd', 'run
 
 export const CNI_DIRECTORY = '/usr/lib/cni';
 export const PATH = [KUBERNETES, process.env['PATH'], '/usr/sbin', '/sbin'].join(delimiter);
+/** Runs machine.sh in new namespaces. The two signals end the machine even if its parent is killed. */
+export const MACHINE_COMMAND = [
+  ...'setpriv --pdeathsig KILL unshare --net --mount --uts --pid --fork --kill-child --mount-proc'.split(' '),
+  join(import.meta.dirname, 'machine.sh'),
+];
 
 export interface RunOptions {
   /** The standard input. */

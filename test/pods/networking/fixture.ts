@@ -8,7 +8,6 @@ import { waitFor } from '@flotilla/shared/testing';
 import { deployApplication } from '../harness/application.ts';
 import { addressesIn, curl, installChart, readApi } from '../harness/chart.ts';
 import { type Json, PodCluster } from '../harness/cluster.ts';
-import { currentImage } from '../harness/images.ts';
 import { WORKERS } from '../harness/layout.ts';
 import { missingForPods } from '../harness/programs.ts';
 import { POD_HOSTNAME, SINGLE_PORTS, singlePodScript } from './single-pod.ts';
@@ -36,7 +35,7 @@ let running: PodCluster | undefined;
 let fixture: Promise<Fixture> | undefined;
 
 async function start(): Promise<Fixture> {
-  const options = { images: [currentImage()], dualStack: true, proxyMode: 'nftables', gatewayApi: true } as const;
+  const options = { dualStack: true, proxyMode: 'nftables', gatewayApi: true } as const;
   const cluster = (running = await PodCluster.start(options));
   const podAuthority = await TestAuthority.create('Pods');
   const script = singlePodScript(await podAuthority.issue(POD_HOSTNAME));
