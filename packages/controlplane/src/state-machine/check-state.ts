@@ -97,10 +97,11 @@ function checkDerived(state: State, violations: string[]): void {
     violations.push(`derived: ${serialize(state)}, rebuilt: ${serialize(rebuilt)}`);
 }
 
-/** Sums with a plain loop: this runs after every entry in tests, and a callback per slot takes milliseconds. */
+/** A Buffer skips the unused slots much faster than a loop, and tests run this after every entry. */
 function countOf(usedSlots: Uint8Array): number {
+  const bytes = Buffer.from(usedSlots.buffer, usedSlots.byteOffset, usedSlots.length);
   let count = 0;
-  for (let slot = 0; slot < usedSlots.length; slot++) count += usedSlots[slot] ?? 0;
+  for (let slot = bytes.indexOf(1); slot !== -1; slot = bytes.indexOf(1, slot + 1)) count++;
   return count;
 }
 
