@@ -5,11 +5,13 @@ import { Cluster, targetsOf } from '../harness/cluster.ts';
 import { flotillaProcess } from '../harness/process.ts';
 import { restartNode } from '../harness/rolling.ts';
 import { Traffic } from '../harness/traffic.ts';
+import { useBundles } from './bundles.ts';
 
 const BACKEND = '/v1/pools/api/backends/b1';
 
 let cluster: Cluster;
 let traffic: Traffic;
+beforeAll(useBundles);
 beforeAll(async () => {
   cluster = await Cluster.start();
   await cluster.waitAllListedReady();

@@ -2,13 +2,16 @@
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { ManagedNode } from '../harness/managed-cluster.ts';
 import { FlotillaProcess } from '../harness/process.ts';
+import { useBundles } from './bundles.ts';
 
 const FILES = ['key.txt', 'cluster-secret', 'ca.pem', 'ca-key.pem', 'tokens'];
 const ARCHIVES = ['key.txt.archive', 'cluster-secret.archive'];
+
+beforeAll(useBundles);
 
 async function createNode(id: string): Promise<ManagedNode> {
   const root = mkdtempSync(join(tmpdir(), 'flotilla-rotate-'));
