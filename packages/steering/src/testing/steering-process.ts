@@ -33,9 +33,11 @@ export class SteeringProcess {
   readonly child: ChildProcess;
   readonly received: FromSteering[] = [];
   /** By token: whether the address was still on the machine when its lease was given back. */
-  readonly released = new Map<number, { readonly mac: string; readonly wasPresent: boolean }>();
+  readonly released = new Map<number, { readonly mac: string; readonly wasPresent: boolean | null }>();
   view: SteeringView;
   isRenewing = true;
+  /** Without this, `wasPresent` is null, which saves a command for each release. */
+  checksReleases = true;
 
   /** Starts the agent. `prefix` is a wrapper command for it, such as `env PATH=`. */
   constructor(machine: TestMachine, { node = 'n1', prefix = [] as readonly string[] } = {}) {
@@ -45,7 +47,8 @@ export class SteeringProcess {
       this.received.push(message);
       if (message.type !== 'released' || this.released.has(message.token)) return;
       const ip = this.view.addresses.find(({ token }) => token === message.token)?.address.split('/')[0];
-      this.released.set(message.token, { mac: message.link, wasPresent: machine.sh('ip -o addr').includes(` ${ip}/`) });
+      const wasPresent = this.checksReleases ? machine.sh('ip -o addr').includes(` ${ip}/`) : null;
+      this.released.set(message.token, { mac: message.link, wasPresent });
     });
     const renewing = setInterval(() => (this.isRenewing ? this.renew(LEASE_MS) : undefined), RENEW_EVERY_MS);
     onTestFinished(async () => {

@@ -15,9 +15,10 @@ const CONFIGS = [
   region('africa', { countries: ['NA'] }),
 ];
 
+const hasWriter = hasGeoipWriter();
 let file = '';
 beforeEach((context) => {
-  context.skip(!hasGeoipWriter(), 'needs libmaxmind-db-writer-perl');
+  context.skip(!hasWriter, 'needs libmaxmind-db-writer-perl');
   const directory = mkdtempSync(join(tmpdir(), 'flotilla-geoip-'));
   file = join(directory, 'geo.mmdb');
   return () => rmSync(directory, { recursive: true });
