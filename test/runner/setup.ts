@@ -1,7 +1,8 @@
 /** Runs before each test file: seeds the property tests, and fails tests whose nodes logged an unexpected incident. */
+import { flushCompileCache } from 'node:module';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import fc from 'fast-check';
-import { afterAll, afterEach, type RunnerTask } from 'vitest';
+import { afterAll, afterEach, beforeAll, type RunnerTask } from 'vitest';
 import { forgetNodeLogs, type IncidentKind, takeIncidents, TEST_SEED } from '@flotilla/shared/testing';
 import { saveFailureLogs } from './failure-logs.ts';
 
@@ -13,6 +14,9 @@ fc.configureGlobal({ seed: TEST_SEED });
 
 /** The incidents that the last test expected. Its nodes may log more of them until the file's hooks stop the nodes. */
 let lastExpected: readonly IncidentKind[] = [];
+
+// In a fresh clone, each other process and thread would strip the types of the same modules until this worker exits.
+beforeAll(() => flushCompileCache());
 
 // Hooks run in reverse order, so these two follow the test file's own.
 afterEach(async ({ task }) => {

@@ -2,6 +2,7 @@
  * Entry point of a worker that runs proxy threads for tests, one after another. Adds fixed DNS entries and a way to
  * stall the event loop.
  */
+import { flushCompileCache } from 'node:module';
 import { parentPort } from 'node:worker_threads';
 import type { MessagePort } from 'node:worker_threads';
 import type { ProxyThreadData } from '@flotilla/shared';
@@ -55,4 +56,6 @@ function start({ data, supervisor, stalls, shed, names, isReused }: ThreadStart)
   if (isReused) parentPort?.once('message', start);
 }
 
+// An idle worker is killed with its process, and would never save the code that it has compiled.
+flushCompileCache();
 parentPort?.once('message', start);
