@@ -30,6 +30,11 @@ const CONTAINER_FOLDERS = 'test/{containers,packaging}/**/*.test.ts';
 const COMPOSE_MANUAL = 'test/manual/compose.test.ts';
 const SITE_FOLDER = 'test/site/**/*.test.ts';
 const POD_FOLDER = 'test/pods/**/*.test.ts';
+/** These files run each I/O implementation that they concern in their own tier, so `io` would only repeat them. */
+const WITH_OWN_IO = [
+  'packages/dataplane/src/listeners/tls/tls-{clients,sessions,termination}.test.ts',
+  'packages/dataplane/src/wire/{io-loop,native-faults,system-calls}.integration.test.ts',
+];
 
 const IS_RELEASE = process.env['FLOTILLA_TEST_RELEASE'] === '1';
 
@@ -99,6 +104,7 @@ export default defineConfig({
       ...['epoll', 'node'].map((io) =>
         project(`io-${io}`, PROCESS_GROUP, {
           include: ['packages/dataplane/src/**/*.test.ts'],
+          exclude: WITH_OWN_IO,
           env: { FLOTILLA_TEST_IO: io },
         }),
       ),

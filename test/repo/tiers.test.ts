@@ -4,7 +4,7 @@ import { matchesGlob } from 'node:path';
 import { expect, test } from 'vitest';
 import type { TestProjectInlineConfiguration } from 'vitest/config';
 import config from '../../vitest.config.ts';
-import { codeFiles, report } from './workspace.ts';
+import { codeFiles, read, report } from './workspace.ts';
 
 const projects = (config.test?.projects ?? []) as TestProjectInlineConfiguration[];
 const testFiles = codeFiles().filter((path) => /^(packages|test)\/.*\.test\.ts$/.test(path));
@@ -23,10 +23,16 @@ test('every test file belongs to exactly one tier, apart from its repetitions wi
   expect(report(violations, 'move the file to a folder that CONTRIBUTING.md lists')).toBe('');
 });
 
+/** True if all tests of a file are in blocks that choose their I/O implementations, including epoll. */
+function choosesEpoll(path: string): boolean {
+  const blocks = read(path).match(/^(?:describe|test|it|for).*/gm) ?? [];
+  return blocks.length > 0 && blocks.every((line) => /^describe(?:EachIo\(|Io\(.*(?:'epoll'|NATIVE_IO))/.test(line));
+}
+
 test('every test file of the data plane also runs with epoll', () => {
   const files = testFiles.filter((path) => path.startsWith('packages/dataplane/'));
   expect(files.length).toBeGreaterThan(100);
-  expect(files.filter((path) => !projectsOf(path).includes('io-epoll'))).toEqual([]);
+  expect(files.filter((path) => !projectsOf(path).includes('io-epoll') && !choosesEpoll(path))).toEqual([]);
 });
 
 test('.ci/run runs every tier', () => {

@@ -12,7 +12,6 @@ import type { ProxyIo } from '@flotilla/shared';
 import { expect, onTestFinished, test } from 'vitest';
 import { describeIo } from '../testing/each-io.ts';
 import { httpGet, startHttpBackend } from '../testing/http-backend.ts';
-import { TEST_IO } from '../testing/io.ts';
 import { backendSpec, listenerSpec, poolSpec, routeTo, routingSnapshot } from '../testing/snapshots.ts';
 
 const REQUESTS_COUNT = 200;
@@ -58,7 +57,7 @@ async function startTracedProxy(io: ProxyIo, backendPort: number) {
 }
 
 // The sockets of Node.js have no limit here, because its version decides which calls they make.
-describeIo([TEST_IO === 'node' ? 'epoll' : TEST_IO], (io) => {
+describeIo(['io_uring', 'epoll'], (io) => {
   test('forwards a request with a fixed number of system calls', async () => {
     const backend = await startHttpBackend('ok');
     onTestFinished(() => backend.close());
