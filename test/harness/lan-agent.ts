@@ -2,6 +2,7 @@
  * Runs inside a network namespace of a `Lan`. Sends API requests for the test and measures availability as a client.
  */
 import { Resolver } from 'node:dns/promises';
+import { flushCompileCache } from 'node:module';
 import { connect } from 'node:net';
 
 const QUERY_INTERVAL_MS = 5;
@@ -149,6 +150,8 @@ async function handle(request: AgentRequest): Promise<unknown> {
   }
 }
 
+// This process ends by a kill, so each start would otherwise have to strip the types again.
+flushCompileCache();
 process.on('disconnect', () => process.exit());
 process.on('message', (request: AgentRequest) => {
   void handle(request).then((value) => process.send?.({ id: request.id, value } satisfies AgentResponse));

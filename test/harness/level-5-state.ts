@@ -85,10 +85,9 @@ export class Level5State {
     const labels = { path: '/container', listener: 'shop', port: String(cluster.backends[0]?.port), health: 'none' };
     const NetworkSettings = { Networks: { front: { IPAddress: '127.0.0.1' } } };
     this.#engine.put(container(1, labels, { NetworkSettings }), 'start');
-    for (const node of cluster.nodes) {
+    for (const node of cluster.nodes)
       await waitFor('the certificate and the container', () => this.#expectProvided(node).then(() => true), POLL);
-      await this.expectServed(node);
-    }
+    await Promise.all(cluster.nodes.map((node) => this.expectServed(node)));
   }
 
   async expectServed(node: ClusterNode): Promise<void> {

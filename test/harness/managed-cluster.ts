@@ -7,9 +7,11 @@ import { sendRequest } from '@flotilla/shared/runtime';
 import { CERTIFICATE_ONE, freePorts, waitFor } from '@flotilla/shared/testing';
 import { TEST_SETTINGS } from './cluster.ts';
 import { flotilla, FlotillaProcess, REPOSITORY } from './process.ts';
-import { THIN_PAUSE_MS, Traffic } from './traffic.ts';
+import { SPARSE_PAUSE_MS, Traffic } from './traffic.ts';
 
 const SITE_PORT = 8443;
+/** Each poll costs a TLS handshake. */
+const POLL = { everyMs: 250 };
 
 export class ManagedNode {
   readonly id: string;
@@ -84,11 +86,15 @@ export class ManagedNode {
 
   async start(): Promise<void> {
     this.process.start();
-    await waitFor(`${this.id} to be operational`, async () => {
-      const { body, text } = await this.call('GET', '/ready');
-      if (!body.operational) throw new Error(text);
-      return true;
-    });
+    await waitFor(
+      `${this.id} to be operational`,
+      async () => {
+        const { body, text } = await this.call('GET', '/ready');
+        if (!body.operational) throw new Error(text);
+        return true;
+      },
+      POLL,
+    );
   }
 
   async joinThrough(member: ManagedNode): Promise<void> {
@@ -110,7 +116,7 @@ export class ManagedCluster {
     this.nodes = [node(1), node(2), node(3)];
     this.#backend = new BackendThread('b1', ports[0]!);
     const targets = this.nodes.map(({ id, sitePort }) => ({ id, host: '127.0.0.1', port: sitePort, isTls: true }));
-    this.traffic = new Traffic({ targets, pauseMs: THIN_PAUSE_MS });
+    this.traffic = new Traffic({ targets, pauseMs: SPARSE_PAUSE_MS });
   }
 
   /** `code` is the checkout that sets the nodes up and runs them. */
@@ -148,10 +154,14 @@ export class ManagedCluster {
   /** Waits until every node lists three ready voters. A node that cannot decrypt a key or secret is not ready. */
   async waitHealthy(): Promise<void> {
     for (const node of this.nodes)
-      await waitFor(`${node.id} to list three ready voters`, async () => {
-        const items: { voter: boolean; ready: boolean }[] = (await node.call('GET', '/v1/members')).body.items;
-        return items.length === 3 && items.every(({ voter, ready }) => voter && ready);
-      });
+      await waitFor(
+        `${node.id} to list three ready voters`,
+        async () => {
+          const items: { voter: boolean; ready: boolean }[] = (await node.call('GET', '/v1/members')).body.items;
+          return items.length === 3 && items.every(({ voter, ready }) => voter && ready);
+        },
+        POLL,
+      );
   }
 
   async kill(node: ManagedNode): Promise<void> {

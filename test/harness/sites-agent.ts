@@ -2,11 +2,13 @@
 import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
 import { createServer, get, type Server } from 'node:http';
+import { flushCompileCache } from 'node:module';
 import { text } from 'node:stream/consumers';
 
 const REQUEST_TIMEOUT_MS = 10_000;
 const QUERY_TIMEOUT_MS = 2_000;
 const QUERY_TRIES_COUNT = 3;
+const QUERY_BATCH_COUNT = 6;
 
 export interface SiteTraffic {
   /** The number of responses, by the host name of the request and then by the site of the backend. */
@@ -63,11 +65,19 @@ const tasks = {
     backends.delete(port);
   },
 
-  /** Sends `count` queries, and returns all addresses in the answers and the error codes of the failed queries. */
-  async resolve(server: string, name: string, count: number): Promise<string[]> {
+  /**
+   * Returns the addresses in the answers to `count` queries, and the error codes of those that failed. Stops early once
+   * it has seen all `possible` addresses or an error.
+   */
+  async resolve(server: string, name: string, count: number, possible: readonly string[]): Promise<string[]> {
     const resolver = resolverOf(server);
     const query = () => resolver.resolve4(name).catch(({ code }: NodeJS.ErrnoException) => [String(code)]);
-    return [...new Set((await Promise.all(Array.from({ length: count }, query))).flat())];
+    const [seen, all] = [new Set<string>(), new Set(possible)];
+    for (let left = count; left > 0 && seen.size < all.size && seen.isSubsetOf(all); left -= QUERY_BATCH_COUNT) {
+      const answers = await Promise.all(Array.from({ length: Math.min(left, QUERY_BATCH_COUNT) }, query));
+      for (const address of answers.flat()) seen.add(address);
+    }
+    return [...seen];
   },
 
   startTraffic(resolver: string, names: readonly string[], intervalMs: number): void {
@@ -105,6 +115,8 @@ const tasks = {
 
 export type SiteTasks = typeof tasks;
 
+// This process ends by a kill, so each start would otherwise have to strip the types again.
+flushCompileCache();
 process.on('disconnect', () => process.exit());
 process.on('message', ({ id, task, args }: { id: number; task: keyof SiteTasks; args: unknown[] }) => {
   const result: unknown = Reflect.apply(tasks[task], undefined, args);

@@ -29,7 +29,7 @@ export const HEALTHY: Answers = { www: 'fra nyc sgp', db: 'nyc', app: 'sgp' };
 
 const RESOLVER = '127.0.0.1';
 const BACKENDS = [0, 1];
-const TRAFFIC_INTERVAL_MS = 50;
+const TRAFFIC_INTERVAL_MS = 100;
 /** An answer for a weighted name has only some of the sites. So many answers practically never miss one. */
 const WEIGHTED_QUERIES_COUNT = 48;
 
@@ -71,6 +71,8 @@ export class Sites {
   readonly #backends = new SitesAgent(this.lan.machine('backends'));
   readonly #nodes = new Map(NODES.map((name) => [name, this.#createNode(name)]));
   readonly #options: SitesOptions;
+  /** The machines whose network `powerOn` has to repair. */
+  readonly #blocked = new Set<string>();
   #restoresCount = 0;
 
   constructor(options: SitesOptions) {
@@ -163,6 +165,7 @@ export class Sites {
 
   /** Makes a machine drop the incoming packets that match an nftables expression, or none if it is null. */
   block(machine: string, match: string | null): void {
+    if (match !== null) this.#blocked.add(machine);
     const rule = match === null ? '' : `iifname "eth0" ${match} drop;`;
     const table = `table inet block { chain input { type filter hook input priority 0; ${rule} }; }`;
     const script = `table inet block\ndelete table inet block\n${table}\n`;
@@ -183,15 +186,18 @@ export class Sites {
   }
 
   powerOn(node: string): void {
-    this.block(node, null);
-    run('ip', ['-n', this.lan.machine(node).namespace, 'route', 'flush', 'type', 'blackhole']);
+    if (this.#blocked.delete(node)) {
+      this.block(node, null);
+      run('ip', ['-n', this.lan.machine(node).namespace, 'route', 'flush', 'type', 'blackhole']);
+    }
     if (!this.node(node).isRunning) this.node(node).start();
   }
 
   /** Queries the DNS server of a node, and returns the addresses of a name, or error codes. */
   resolve(node: string, name: Name): Promise<string[]> {
     const count = name === 'www' ? WEIGHTED_QUERIES_COUNT : 1;
-    return this.#client.run('resolve', this.address(node), `${name}.${ZONE}`, count);
+    const possible = NODES.map((each) => this.address(each));
+    return this.#client.run('resolve', this.address(node), `${name}.${ZONE}`, count, possible);
   }
 
   async answer(node: string, name: Name): Promise<string> {

@@ -118,6 +118,8 @@ export class SteeredCluster {
 
   async ready(): Promise<void> {
     const isReady = async (name: string) => (await this.client.call('GET', this.api(name, '/ready'))).status === 200;
+    // Usually only one node is starting, and the others need not be polled meanwhile.
+    for (const name of NAMES) await waitFor(`${name} to be ready`, () => isReady(name), WAIT);
     const all = async () => (await Promise.all(NAMES.map(isReady))).every(Boolean);
     await waitFor('all nodes to be ready', all, WAIT);
   }

@@ -32,7 +32,8 @@ interface LogSize {
  * has live backends.
  */
 export function storedDocument(backends: readonly BackendThread[], deadPort: number): object {
-  const health = TEST_HEALTH;
+  // No backend fails after the start, so frequent checks would only cost CPU time.
+  const health = { ...TEST_HEALTH, intervalMs: 2_000, timeoutMs: 1_500 };
   const dead = { id: 'x1', address: `127.0.0.1:${deadPort}` };
   const edits = {
     set: { 'x-edge': 'flotilla' },

@@ -8,6 +8,7 @@ import { Agent, request as requestHttp } from 'node:http';
 import type { IncomingMessage } from 'node:http';
 import { Agent as SecureAgent, request as requestHttps } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { createSecureContext } from 'node:tls';
 import { IS_RELEASE_RUN } from '@flotilla/shared/testing';
 import { SeededRandom } from './random.ts';
 
@@ -16,6 +17,10 @@ const BODY_MAX_BYTES = 65_536;
 const PAUSE_MS = IS_RELEASE_RUN ? 25 : 60;
 /** A longer pause for tests that send traffic for a long time. The default rate takes a third of a core. */
 export const THIN_PAUSE_MS = IS_RELEASE_RUN ? PAUSE_MS : 200;
+/** For scenarios that mostly wait for nodes to restart. The workers take turns, so a node gets five requests a second. */
+export const SPARSE_PAUSE_MS = IS_RELEASE_RUN ? PAUSE_MS : 800;
+/** Each connection would otherwise create its own context. */
+const TLS_OPTIONS = { rejectUnauthorized: false, secureContext: createSecureContext() };
 const REQUEST_TIMEOUT_MS = 10_000;
 const ERRORS_MAX_COUNT = 20;
 
@@ -141,6 +146,9 @@ export class Traffic {
   async #work(target: TrafficTarget, method: 'GET' | 'POST', keepAlive: boolean): Promise<void> {
     const AgentClass = target.isTls === true ? SecureAgent : Agent;
     const agent = keepAlive ? new AgentClass({ keepAlive: true, maxSockets: 1 }) : undefined;
+    const { pauseMs = PAUSE_MS } = this.#options;
+    // The first pause differs by kind, which spreads the requests over time.
+    let nextPauseMs = pauseMs * ((keepAlive ? 0.25 : 0.5) + (method === 'GET' ? 0 : 0.5));
     while (this.#running) {
       // Keep sending while the node is down, so that a starting node gets requests as soon as it listens.
       const isInService = performance.now() < (this.#withdrawnAtMs.get(target.id) ?? Infinity);
@@ -150,7 +158,8 @@ export class Traffic {
         await request;
         this.#pending.delete(request);
       }
-      await sleep(this.#options.pauseMs ?? PAUSE_MS);
+      await sleep(nextPauseMs);
+      nextPauseMs = pauseMs;
     }
     agent?.destroy();
   }
@@ -219,7 +228,7 @@ function send(
     // Half of the bodies use Content-Length, and half use chunked encoding.
     const isChunked = body !== null && body.length % 2 === 0;
     const outgoing = (target.isTls === true ? requestHttps : requestHttp)({
-      rejectUnauthorized: false,
+      ...TLS_OPTIONS,
       host: target.host,
       port: target.port,
       method,

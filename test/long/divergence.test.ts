@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { expectIncidents, waitFor } from '@flotilla/shared/testing';
 import { Cluster, type ClusterNode, targetsOf } from '../harness/cluster.ts';
-import { THIN_PAUSE_MS, Traffic } from '../harness/traffic.ts';
+import { SPARSE_PAUSE_MS, Traffic } from '../harness/traffic.ts';
 import { SCENARIO_TIMEOUT_MS } from '../harness/scenario-timeout.ts';
 
 /** Sized for a busy machine. Healing normally takes a few seconds. */
@@ -89,7 +89,7 @@ async function fenceAndHealFollower(): Promise<void> {
   const [diverged] = (await cluster.followers()) as [ClusterNode];
   const oldIncarnation = await incarnationOf(diverged);
   const others = cluster.nodes.filter((node) => node !== diverged);
-  const traffic = new Traffic({ targets: targetsOf(others), pauseMs: THIN_PAUSE_MS }).start();
+  const traffic = new Traffic({ targets: targetsOf(others), pauseMs: SPARSE_PAUSE_MS }).start();
   const startedMs = performance.now();
   await corruptAndWait(diverged);
   const read = await diverged.call('GET', '/v1/pools/api/backends/b1?consistency=local');

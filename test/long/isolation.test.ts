@@ -14,7 +14,7 @@ import { SessionClients } from '../harness/sessions.ts';
 const FAULT_DURATION_MS = Number(process.env.FLOTILLA_PAUSE_SECONDS ?? rounds(4, 20)) * 1_000;
 /** How often each session sends a request during a fault. Three rounds take it to every node. */
 const ROUNDS_PER_FAULT = rounds(4, 50);
-const SESSIONS = 200;
+const SESSIONS = rounds(60, 200);
 const HEADER = 'x-user';
 const HOUR_S = 3_600;
 const SLOW_SYNC_MS = 1_500;

@@ -11,7 +11,7 @@ import { apiOf } from '../harness/api.ts';
 import { Cluster, type ClusterNode, targetsOf, TEST_SETTINGS } from '../harness/cluster.ts';
 import { flotilla, FlotillaProcess } from '../harness/process.ts';
 import { balance, PROPAGATION_MS } from '../harness/rolling.ts';
-import { THIN_PAUSE_MS, Traffic } from '../harness/traffic.ts';
+import { SPARSE_PAUSE_MS, Traffic } from '../harness/traffic.ts';
 import { SCENARIO_TIMEOUT_MS } from '../harness/scenario-timeout.ts';
 
 const STEP_TIMEOUT_MS = 60_000;
@@ -33,7 +33,7 @@ const stop = new AbortController();
 beforeAll(async () => {
   cluster = await Cluster.start({ backends: 2 });
   served = [...cluster.nodes];
-  traffic = new Traffic({ targets: targetsOf(served), pauseMs: THIN_PAUSE_MS }).start();
+  traffic = new Traffic({ targets: targetsOf(served), pauseMs: SPARSE_PAUSE_MS }).start();
   balancer = balance(served, traffic, stop.signal);
 });
 afterAll(async () => {

@@ -69,8 +69,8 @@ describe.skipIf(!canMakeNetworks() || !has('dig') || !has('unbound'))('three sit
   /** Starts traffic once Unbound has forgotten the answers from before the last change. */
   async function startCleanTraffic(expected: Answers): Promise<void> {
     await sites.startTraffic();
-    // 40 requests take two seconds, which is long enough for the answers cached by Unbound and the client to expire.
-    await sites.waitForTraffic({ db: expected.db, app: expected.app }, 40);
+    // 20 requests take two seconds, which is long enough for the answers cached by Unbound and the client to expire.
+    await sites.waitForTraffic({ db: expected.db, app: expected.app }, 20);
     await sites.startTraffic();
   }
 
@@ -149,7 +149,7 @@ describe.skipIf(!canMakeNetworks() || !has('dig') || !has('unbound'))('three sit
       for (const node of NODES_OF[a]) await waitFor('a relayed report', () => isRelayed(node, b), SITES_WAIT);
       for (const node of NODES_OF[b]) await waitFor('a relayed report', () => isRelayed(node, a), SITES_WAIT);
       // These requests take longer than the checks of the addresses need to expire too.
-      await sites.waitForTraffic({ db: HEALTHY.db }, 50);
+      await sites.waitForTraffic({ db: HEALTHY.db }, 25);
     });
     expect(seen).toEqual([HEALTHY]);
     await expectNoFailedRequest();
@@ -199,7 +199,7 @@ describe.skipIf(!canMakeNetworks() || !has('dig') || !has('unbound'))('three sit
       if (!command.includes('sites drain nyc')) return;
       await sites.stopBackends('nyc');
       for (const node of NODES) expect(await sites.answers(node)).toEqual(WITHOUT.nyc);
-      await sites.waitForTraffic(WITHOUT.nyc, 20);
+      await sites.waitForTraffic(WITHOUT.nyc, 10);
       await refuseLastSite();
       await sites.startBackends('nyc');
       isEvacuated = true;
@@ -230,7 +230,7 @@ describe.skipIf(!canMakeNetworks() || !has('dig') || !has('unbound'))('three sit
     expect(await sites.flotilla('fra1', 'drain', 'fra3', '--wait')).toMatchObject({ code: 0 });
     for (const node of NODES) expect(await sites.resolve(node, 'www')).not.toContain(sites.address('fra3'));
     sites.unplug('fra3');
-    await sites.waitForTraffic(ONLY_FRA, 40);
+    await sites.waitForTraffic(ONLY_FRA, 20);
     await expectNoFailedRequest();
   });
 

@@ -221,7 +221,12 @@ describe.skipIf(!isPossible).each(CASES)('an upgrade from %s with %s', (version,
     const seen = cluster.node('n1').output.length;
     await afterStep();
     // A downgrade, which must read the log and the snapshot that the new version wrote.
-    await waitFor('a new snapshot', () => cluster.node('n1').output.includes('snapshot saved', seen), WAIT);
+    const hasSnapshot = async (): Promise<boolean> => {
+      // This write changes nothing, but fills the log faster than the renewals do.
+      await call('n1', 'PATCH', '/v1/pools/db/backends/b1?wait=commit', { weight: 10 });
+      return cluster.node('n1').output.includes('snapshot saved', seen);
+    };
+    await waitFor('a new snapshot', hasSnapshot, { ...WAIT, everyMs: 20 });
     await restart('n1', link);
     await afterStep();
     // An old leader among new nodes.

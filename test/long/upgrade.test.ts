@@ -21,12 +21,13 @@ import { balance, PROPAGATION_MS, stopDrained, returnToService } from '../harnes
 import type { SessionClients } from '../harness/sessions.ts';
 import { readStoredState, populateState, storedDocument } from '../harness/stored-state.ts';
 import type { StoredState } from '../harness/stored-state.ts';
-import { THIN_PAUSE_MS, Traffic } from '../harness/traffic.ts';
+import { SPARSE_PAUSE_MS, Traffic } from '../harness/traffic.ts';
 import { Writer } from '../harness/writer.ts';
 
 const TIMEOUT_MS = 300_000;
 /** The history and the audit log keep 1,000 rows. At this rate, rows of the release remain until the test times out. */
-const WRITER_PAUSE_MS = 400;
+const WRITER_PAUSE_MS = rounds(1_000, 400);
+const SNAPSHOT_EVERY_COUNT = rounds(100, 300);
 const CURRENT_VERSION = withoutCommit(VERSION);
 
 const CASES = [
@@ -38,9 +39,9 @@ const CASES = [
     level: 3,
   },
   { version: '0.2.0', log: { writesCount: 500, ballastBytes: 0 }, chartsError: null, level: 4 },
-  { version: '0.3.0', log: { writesCount: 300, ballastBytes: 0 }, chartsError: null, level: 5 },
-  { version: '0.4.0', log: { writesCount: 300, ballastBytes: 0 }, chartsError: null, level: 6 },
-  { version: '0.5.0', log: { writesCount: 300, ballastBytes: 0 }, chartsError: null, level: 7 },
+  { version: '0.3.0', log: { writesCount: SNAPSHOT_EVERY_COUNT, ballastBytes: 0 }, chartsError: null, level: 5 },
+  { version: '0.4.0', log: { writesCount: SNAPSHOT_EVERY_COUNT, ballastBytes: 0 }, chartsError: null, level: 6 },
+  { version: '0.5.0', log: { writesCount: SNAPSHOT_EVERY_COUNT, ballastBytes: 0 }, chartsError: null, level: 7 },
 ] as const;
 
 describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit))).each(CASES)(
@@ -66,6 +67,7 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
       cluster = await Cluster.prepare({
         document: (backends) => storedDocument(backends, deadPort),
         settings: { ...level5?.settings },
+        env: { FLOTILLA_SNAPSHOT_EVERY: String(SNAPSHOT_EVERY_COUNT) },
         envOf: (id, directory) =>
           level6?.envOf(id, directory) ?? { FLOTILLA_KEY: Buffer.alloc(32, 7).toString('base64') },
       });
@@ -103,14 +105,11 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
         ];
         const stop = new AbortController();
         const targets = (from.level >= 5 ? secureTargetsOf : targetsOf)(cluster.nodes);
-        const traffic = new Traffic({ targets, pauseMs: THIN_PAUSE_MS });
+        const traffic = new Traffic({ targets, pauseMs: SPARSE_PAUSE_MS });
         const expectServed = async (round: number): Promise<void> => {
           await users.round(round);
-          for (const node of cluster.nodes) {
-            await level5?.expectServed(node);
-            await level6?.expectServed(node);
-            await level7?.expectServed(node);
-          }
+          for (const level of [level5, level6, level7])
+            if (level !== undefined) await Promise.all(cluster.nodes.map((node) => level.expectServed(node)));
         };
         traffic.withdraw(n3.id);
         traffic.start();
@@ -127,7 +126,7 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
         await waitFor('n3 to follow', async () => (await n3.call('GET', '/v1/config')).status === 200, {
           timeoutMs: TIMEOUT_MS,
         });
-        for (const { call } of cluster.nodes) await expectStored(call, stored);
+        await Promise.all(cluster.nodes.map(({ call }) => expectStored(call, stored)));
         await returnToService(cluster, n3, traffic);
         // A node that does not respond within a second or two is reported with another error.
         const chartErrors = async (): Promise<unknown[]> =>
@@ -161,7 +160,7 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
         const io = async ({ call }: ClusterNode) => (await call('GET', '/v1/status')).body.proxyThreads[0].io;
         expect(await io(n1)).toBe(from.level >= 5 ? await io(n2) : 'node');
         const raised = `feature level ${CURRENT_FEATURE_LEVEL}`;
-        await waitFor(raised, async () => (await summaries(n1)).includes(raised));
+        await waitFor(raised, async () => (await summaries(n1)).includes(raised), { everyMs: 400 });
         await expectAgreement(cluster, [n1]);
         await expectServed(3);
 
@@ -172,12 +171,14 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
         expect([users.violations, users.failedCount]).toEqual([[], 0]);
         expect(acknowledged.length).toBeGreaterThan(0);
         expect([...possible]).toContain((await n1.call('GET', '/v1/pools/api/backends/b1')).body.weight);
-        for (const { call } of cluster.nodes) await expectStored(call, { ...stored, drains: [] });
+        await Promise.all(cluster.nodes.map(({ call }) => expectStored(call, { ...stored, drains: [] })));
         for (const { id, call } of cluster.nodes)
           expect((await call('GET', '/metrics')).body, id).toContain('flotilla_members_fenced 0\n');
         await level7?.expectVersionAccepted(n1);
         await level6?.expectFinishable(cluster);
         await level5?.expectPluginClosed(n3);
+        // The other test needs only the backup.
+        await Promise.all(cluster.nodes.map(({ process }) => process.end('SIGKILL')));
       },
       TIMEOUT_MS,
     );
@@ -268,7 +269,7 @@ async function sameDigests({ nodes }: Cluster): Promise<void> {
     if (different !== undefined) throw new FatalError(`digests differ at index ${different}`);
     return common.some((index) => index > since);
   };
-  await waitFor('digests of one index', haveCommonIndex, { everyMs: WRITER_PAUSE_MS });
+  await waitFor('digests of one index', haveCommonIndex, { everyMs: 400 });
 }
 
 interface Digest {

@@ -23,14 +23,16 @@ export class Clients {
   readonly #errors: string[] = [];
   readonly #exchanges = new Map<Connection, Promise<unknown>>();
   readonly #workers: Promise<void>[];
+  readonly #pauseMs: number;
   #isRunning = true;
 
-  constructor(targets: readonly TrafficTarget[]) {
-    this.#traffic = new Traffic({ targets, pauseMs: THIN_PAUSE_MS, omitsIdempotencyKey: true }).start();
+  constructor(targets: readonly TrafficTarget[], pauseMs = THIN_PAUSE_MS) {
+    this.#pauseMs = pauseMs;
+    this.#traffic = new Traffic({ targets, pauseMs, omitsIdempotencyKey: true }).start();
     this.#sessions = new Sessions({
       targets,
       count: SESSIONS_COUNT,
-      pauseMs: THIN_PAUSE_MS,
+      pauseMs,
       isDown: (id) => this.#down.has(id),
       downCount: (id) => this.#downCounts.get(id) ?? 0,
       isBackendDown: (id) => this.leaving.has(id),
@@ -84,7 +86,7 @@ export class Clients {
     while (this.#isRunning) {
       if (this.#down.has(id)) {
         connection[Symbol.dispose]();
-        await sleep(THIN_PAUSE_MS);
+        await sleep(this.#pauseMs);
         continue;
       }
       const downCount = this.#downCounts.get(id);
@@ -96,7 +98,7 @@ export class Clients {
       const exchange = connection.exchange().then(() => (this.#okCounts[kind] += 1), onError);
       this.#exchanges.set(connection, exchange);
       await exchange;
-      await sleep(THIN_PAUSE_MS);
+      await sleep(this.#pauseMs);
     }
   }
 }

@@ -49,11 +49,12 @@ export function site(pools: Readonly<Record<string, readonly Application[]>>, ro
 export async function runTask(
   cluster: Cluster,
   steps: (task: Task, b1: Application, b2: Application) => Promise<void>,
+  pauseMs?: number,
 ): Promise<void> {
   await using resources = new AsyncDisposableStack();
   const shop = [await startApplication(resources, 'b1'), await startApplication(resources, 'b2')] as const;
   await reset(cluster, shop);
-  const task = new Task(cluster, resources);
+  const task = new Task(cluster, resources, pauseMs);
   try {
     await task.clients.waitForTraffic();
     await steps(task, ...shop);
@@ -70,10 +71,10 @@ export class Task {
   readonly #cluster: Cluster;
   readonly #resources: AsyncDisposableStack;
 
-  constructor(cluster: Cluster, resources: AsyncDisposableStack) {
+  constructor(cluster: Cluster, resources: AsyncDisposableStack, pauseMs?: number) {
     this.#cluster = cluster;
     this.#resources = resources;
-    this.clients = new Clients(targetsOf(cluster.nodes));
+    this.clients = new Clients(targetsOf(cluster.nodes), pauseMs);
   }
 
   /** Starts another instance, which the cluster does not know yet. */

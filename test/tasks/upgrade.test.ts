@@ -7,6 +7,7 @@ import { EtcdCluster } from '@flotilla/store/testing';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
 import { flotilla, REPOSITORY } from '../harness/process.ts';
 import { CURRENT_FEATURE_LEVEL, hasRelease, releasedCode, RELEASES } from '../harness/released-code.ts';
+import { SPARSE_PAUSE_MS } from '../harness/traffic.ts';
 import { runTask, site, type Task, TASK_CLUSTER } from './task.ts';
 
 const PREVIOUS = '0.5.0';
@@ -15,12 +16,14 @@ const SNAPSHOT_EVERY_COUNT = 100;
 const POLL = { timeoutMs: 60_000, everyMs: 250 };
 const HELD = `the upgrade is held at feature level ${CURRENT_FEATURE_LEVEL - 1}, so nodes can return to ${PREVIOUS}`;
 
+const runUpgrade: typeof runTask = (cluster, steps) => runTask(cluster, steps, SPARSE_PAUSE_MS);
+
 describe.skipIf(!hasRelease(RELEASES[PREVIOUS].commit))('a held upgrade', { timeout: TIMEOUT_MS }, () => {
   it('goes back node by node after writes and snapshots, and is finished at the second attempt', async () => {
     const previous = await releasedCode(RELEASES[PREVIOUS].commit);
     await using cluster = await prepare(previous, {});
     const n1 = cluster.node('n1');
-    await runTask(cluster, async (task, b1, b2) => {
+    await runUpgrade(cluster, async (task, b1, b2) => {
       expect(await refusal(n1, 'upgrade', 'hold', '0.6.0')).toContain(`n1 runs ${PREVIOUS}`);
       await task.cli('upgrade', 'hold', PREVIOUS);
       await task.cli('upgrade', 'hold', PREVIOUS);
@@ -63,7 +66,7 @@ describe.skipIf(!hasRelease(RELEASES[PREVIOUS].commit))('a held upgrade', { time
     await etcd.start();
     const store = `etcd://${etcd.members.map(({ port }) => `127.0.0.1:${port}`).join(',')}/upgrade`;
     await using cluster = await prepare(previous, { FLOTILLA_STORE: store }, 2);
-    await runTask(cluster, async (task) => {
+    await runUpgrade(cluster, async (task) => {
       await task.replaceProcess(cluster.node('n2'), REPOSITORY);
       await task.cli('upgrade', 'hold', PREVIOUS);
       await task.replaceProcess(cluster.node('n1'), REPOSITORY);
@@ -80,7 +83,7 @@ describe.skipIf(!hasRelease(RELEASES[PREVIOUS].commit))('a held upgrade', { time
     const previous = await releasedCode(RELEASES[PREVIOUS].commit);
     await using cluster = await prepare(previous, { FLOTILLA_HOLD_UPGRADE: PREVIOUS });
     const [n1, n2, n3] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
-    await runTask(cluster, async (task, b1, b2) => {
+    await runUpgrade(cluster, async (task, b1, b2) => {
       await task.killNode(n3);
       // Each restart interrupts the quorum, which the traffic of the remaining node must survive.
       for (const node of [n1, n2]) await task.replaceProcess(node, REPOSITORY);

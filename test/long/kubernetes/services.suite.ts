@@ -270,7 +270,7 @@ describe('Services', () => {
     );
     const { revision } = await (await cluster.leader()).status();
 
-    const traffic = new Traffic({ targets: targetsAt(address), pauseMs: 20 }).start();
+    const traffic = new Traffic({ targets: targetsAt(address) }).start();
     cleanup.defer(async () => void (await traffic.stop()));
     const fresh: PodServer[] = [];
     for (let from = 0; from < ROLLING_PODS_COUNT; from += SURGE_COUNT) {
