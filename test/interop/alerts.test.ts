@@ -64,7 +64,9 @@ describe.skipIf(!has('promtool'))('the alert rules', () => {
     '%s fires when it should, and only then',
     async (name, rule) => {
       const tests = (CASES[name] ?? []).map((testCase) => promtoolTest(rule, testCase));
-      const document = { rule_files: [FILE], evaluation_interval: `${EVERY_SECONDS}s`, tests };
+      // promtool evaluates every rule of a file at every step, and no rule depends on another.
+      const file = scratch.file('rule.yaml', stringify({ groups: [{ name, rules: [rule] }] }));
+      const document = { rule_files: [file], evaluation_interval: `${EVERY_SECONDS}s`, tests };
       const { code, stdout, stderr } = await run('promtool', [
         'test',
         'rules',

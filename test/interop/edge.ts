@@ -28,9 +28,9 @@ let shared: Cluster | undefined;
  * Makes {@link Edge.start} reconfigure one node for the whole test file, because starting a node and loading the test
  * helpers costs more than most suites do. Only one edge at a time can use the node.
  */
-export function shareNode(): void {
+export function shareNode(env: Readonly<Record<string, string>> = {}): void {
   beforeAll(async () => {
-    shared = await Cluster.prepare({ ...NODE_OPTIONS, document: EMPTY_DOCUMENT });
+    shared = await Cluster.prepare({ ...NODE_OPTIONS, document: EMPTY_DOCUMENT, env });
     const node = shared.node('n1');
     node.process.start();
     await waitFor('the node to start', async () => (await node.call('GET', '/ready')).body.operational);

@@ -11,6 +11,8 @@ import { run, Scratch } from './tools.ts';
 const FILE = join(REPOSITORY, 'examples/production/alerts.yaml');
 const RULES = readFileSync(FILE, 'utf8');
 const MINUTES_COUNT = 62;
+/** All minutes are alike, so three evaluations suffice. Rates exist from the second, and their rules wait up to 30 min. */
+const INTERVAL = `${MINUTES_COUNT / 2}m`;
 const POLL = { timeout: 60_000, interval: 500 };
 /** The labels that name the subject of an alert. */
 const SUBJECTS = ['instance', 'listener', 'route', 'pool', 'backend', 'name', 'site', 'cause'];
@@ -66,7 +68,7 @@ async function evaluate(before: Samples, after: Samples): Promise<string[]> {
   const query = { expr: 'ALERTS{alertstate="firing"}', eval_time: `${MINUTES_COUNT}m`, exp_samples: [] };
   const tests = [{ interval: '1m', input_series: input, promql_expr_test: [query] }];
   const scratch = new Scratch();
-  const file = scratch.file('test.json', JSON.stringify({ rule_files: [FILE], evaluation_interval: '2m', tests }));
+  const file = scratch.file('test.json', JSON.stringify({ rule_files: [FILE], evaluation_interval: INTERVAL, tests }));
   const { code, stdout, stderr } = await run('promtool', ['test', 'rules', file]).finally(() => scratch.remove());
   const alerts = Array.from((stdout + stderr).matchAll(/alertname="Flotilla(\w+)"([^}]*)/g), ([, name, labels]) =>
     [name, ...SUBJECTS.flatMap((label) => new RegExp(` ${label}="([^"]*)"`).exec(labels!)?.[1] ?? [])].join(' '),

@@ -15,6 +15,7 @@ import { FaultCluster } from '../harness/fault-cluster.ts';
 import { canMakeNetworks, run } from '../harness/lan.ts';
 import { LoopbackSites } from '../harness/loopback-sites.ts';
 import { SteeredCluster } from '../harness/steered-cluster.ts';
+import { outputOf } from './applications/programs.ts';
 import { ALERT_NAMES, expectFiring, type Targets } from './firing-alerts.ts';
 import { has } from './tools.ts';
 
@@ -56,8 +57,9 @@ const configure = (node: ClusterNode, document: object, query = '') =>
   change(node, 'PUT', `/v1/config?wait=applied&force=true${query}`, document);
 
 async function send({ webPort }: ClusterNode, counts: Readonly<Record<string, number>>): Promise<void> {
-  for (const [path, count] of Object.entries(counts))
-    for (let sent = 0; sent < count; sent++) await (await fetch(`http://127.0.0.1:${webPort}/${path}`)).arrayBuffer();
+  // curl repeats a request for each fragment, at a fraction of the cost of fetch.
+  const urls = Object.entries(counts).map(([path, count]) => `http://127.0.0.1:${webPort}/${path}#[1-${count}]`);
+  await outputOf('curl', ['-sS', '--fail-early', '--noproxy', '*', ...urls]);
 }
 
 async function listen(options: ListenOptions): Promise<Server> {
@@ -79,7 +81,7 @@ it('produces an outage for every alert rule', () => {
   expect(ALERT_NAMES.filter((name) => !new RegExp(`['\`]${name}\\b`).test(source))).toEqual([]);
 });
 
-describe.skipIf(!has('promtool') || !canMakeNetworks())('the example alerts', () => {
+describe.skipIf(!has('promtool') || !has('curl') || !canMakeNetworks())('the example alerts', () => {
   it('fire for failing traffic, but not for crawlers, idle pools and maintenance', async () => {
     await using faulty = await start(1);
     const { cluster } = faulty;

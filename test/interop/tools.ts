@@ -74,7 +74,11 @@ export async function run(
 
 /** A temporary directory for one test file. */
 export class Scratch {
-  readonly directory = mkdtempSync(join(tmpdir(), 'flotilla-interop-'));
+  readonly directory: string;
+
+  constructor(parent = tmpdir()) {
+    this.directory = mkdtempSync(join(parent, 'flotilla-interop-'));
+  }
 
   file(name: string, content: string): string {
     const path = join(this.directory, name);

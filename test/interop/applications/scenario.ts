@@ -5,7 +5,7 @@
 import { connect } from 'node:http2';
 import type { ListenOptions } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { expect } from 'vitest';
+import { afterAll, beforeAll, expect } from 'vitest';
 import { TestAuthority } from '@flotilla/dataplane/testing';
 import { waitFor } from '@flotilla/shared/testing';
 import { Cluster, type ClusterNode, WEB_PORT } from '../../harness/cluster.ts';
@@ -37,6 +37,24 @@ export interface Application {
 }
 
 let stepsCount = 0;
+let scenariosCount = 0;
+let shared: Cluster | undefined;
+
+function startCluster(settings: Application['nodeSettings'] = {}): Promise<Cluster> {
+  const listeners = [{ name: 'web', port: WEB_PORT, protocol: 'http', routes: [{ respond: { status: 200 } }] }];
+  return Cluster.start({ nodes: 2, backends: 0, settings, document: { listeners } });
+}
+
+/** Makes the scenarios of a test file use the same two nodes in turn, except those with `nodeSettings`. */
+export function shareCluster(): void {
+  beforeAll(async () => {
+    shared = await startCluster();
+  });
+  afterAll(async () => {
+    await shared?.[Symbol.asyncDispose]();
+    shared = undefined;
+  });
+}
 
 /** Returns the lines of a metric whose value is not zero. */
 async function series(node: ClusterNode, name: string): Promise<string[]> {
@@ -102,8 +120,11 @@ export async function runScenario(application: Application): Promise<void> {
       certificates: [{ name: 'site', ...(await authority.issue('localhost')) }],
     };
   };
-  const settings = application.nodeSettings ?? {};
-  await using cluster = await Cluster.start({ nodes: 2, backends: 0, settings, document: await documentWith('blue') });
+  const { nodeSettings } = application;
+  await using own = shared === undefined || nodeSettings !== undefined ? await startCluster(nodeSettings) : undefined;
+  const cluster = own ?? shared!;
+  // The requests of an earlier scenario must not count as evidence.
+  const [blue, green] = [`blue-${++scenariosCount}`, `green-${scenariosCount}`];
   const [first, second] = [cluster.node('n1'), cluster.node('n2')];
   const configure = async (document: object): Promise<void> => {
     const { revision } = await put(second, '/v1/config', document);
@@ -113,6 +134,9 @@ export async function runScenario(application: Application): Promise<void> {
   const drainPath = `/v1/members/${first.id}/drain`;
   const waitForPhase = (phase: string): Promise<boolean> =>
     waitFor(`the phase ${phase}`, async () => (await first.call('GET', drainPath)).body.phase === phase);
+  await configure(await documentWith(blue));
+  await waitFor('the end of an earlier drain', async () => (await second.call('DELETE', drainPath)).status === 200);
+  for (const node of cluster.nodes) await node.waitReady();
   using front = new Front();
   front.nodePort = first.webPort;
   await front.listen(application.front);
@@ -129,9 +153,9 @@ export async function runScenario(application: Application): Promise<void> {
     await session.close();
   };
   const replacePoolAndCertificate = async (): Promise<void> => {
-    await waitForRequests(first, 'blue');
-    await configure(await documentWith('green'));
-    await waitForRequests(first, 'green');
+    await waitForRequests(first, blue);
+    await configure(await documentWith(green));
+    await waitForRequests(first, green);
   };
   const drain = async (): Promise<void> => {
     front.nodePort = second.webPort;
@@ -140,7 +164,7 @@ export async function runScenario(application: Application): Promise<void> {
     await waitFor('the current step to end', () => stepsCount > current);
     await put(second, `${drainPath}?force=true`, { propagationMs: 0, deadlineMs: NEVER_MS });
     await waitForPhase('draining');
-    await waitForRequests(second, 'green');
+    await waitForRequests(second, green);
     await waitFor('the drain to wait for the streams', async () => {
       const { phase, connections } = (await first.call('GET', drainPath)).body;
       return phase === 'draining' && connections >= application.connectionsCount;
@@ -154,7 +178,7 @@ export async function runScenario(application: Application): Promise<void> {
 
   await inOneSession(replacePoolAndCertificate, drain);
   await waitForPhase('drained');
-  await configure(await documentWith('green', CONNECTION_AGE_MS));
+  await configure(await documentWith(green, CONNECTION_AGE_MS));
   await inOneSession(exceedAgeLimit);
 
   // Some clients hide failures by retrying. Other errors are normal, because an exiting client abandons its connections.

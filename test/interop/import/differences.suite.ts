@@ -65,7 +65,7 @@ describe.skipIf(!has('haproxy') || !has('nginx'))('the differences in the import
   });
   beforeAll(async () => {
     await once(backend.listen(0, '127.0.0.1'), 'listening');
-    proxies = await SideBySide.start({ usesDirectory: true });
+    proxies = await SideBySide.start();
     for (const name of ['a.LOG', 'closed.html']) proxies.scratch.file(name, name);
   });
   afterAll(async () => {

@@ -47,7 +47,7 @@ describe('generated configurations', () => {
   let listenerPorts: number[];
   let serverPorts: number[];
   beforeAll(async () => {
-    proxies = await SideBySide.start({ usesDirectory: true });
+    proxies = await SideBySide.start();
     for (const name of FILES) {
       mkdirSync(dirname(join(proxies.scratch.directory, 'www', name)), { recursive: true });
       proxies.scratch.file(join('www', name), name);

@@ -36,7 +36,7 @@ for (const [program, extension] of [
   describe.skipIf(!has(program))(`imported ${program} configurations`, () => {
     let proxies: SideBySide;
     beforeAll(async () => {
-      proxies = await SideBySide.start({ usesDirectory: program === 'nginx' });
+      proxies = await SideBySide.start();
     });
     afterAll(() => proxies?.close());
 
@@ -53,7 +53,7 @@ for (const [program, extension] of [
 describe.skipIf(!has('nginx'))('imported nginx index files', () => {
   let proxies: SideBySide;
   beforeAll(async () => {
-    proxies = await SideBySide.start({ usesDirectory: true });
+    proxies = await SideBySide.start();
   });
   afterAll(() => proxies?.close());
 

@@ -6,10 +6,11 @@
  */
 import { chmodSync, cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { afterAll } from 'vitest';
 import { importFiles } from '@flotilla/importer';
 import { CERTIFICATE_ONE, freePorts, TEST_SEED } from '@flotilla/shared/testing';
 import { SeededRandom } from '../../harness/random.ts';
-import { Edge } from '../edge.ts';
+import { Edge, shareNode } from '../edge.ts';
 import { ExternalServer, Scratch } from '../tools.ts';
 import { type Observation, observeAll, startEcho } from './observe.ts';
 import { generateProbes, type Probe } from './requests.ts';
@@ -30,6 +31,15 @@ export interface Comparison {
   readonly reached: ReadonlySet<string>;
 }
 
+let parent: Scratch;
+
+/** Starts the node for all comparisons of a test file. It may use the files and sockets in their directories. */
+export function shareNodeWithFiles(): void {
+  parent = new Scratch();
+  afterAll(() => parent.remove());
+  shareNode({ FLOTILLA_FILE_ROOTS: parent.directory, FLOTILLA_SOCKET_DIRS: parent.directory });
+}
+
 export class SideBySide {
   readonly scratch: Scratch;
   readonly #ports = new Map<string, number>();
@@ -41,17 +51,15 @@ export class SideBySide {
     this.#edge = edge;
   }
 
-  /** With `usesDirectory`, Flotilla may serve the files in `DIR`, and `DIR/app.sock` is a backend. */
-  static async start({ usesDirectory = false } = {}): Promise<SideBySide> {
-    const scratch = new Scratch();
-    const env = { FLOTILLA_FILE_ROOTS: scratch.directory, FLOTILLA_SOCKET_DIRS: scratch.directory };
+  /** Flotilla may serve the files in `DIR`, and `DIR/app.sock` is a backend. */
+  static async start(): Promise<SideBySide> {
+    const scratch = new Scratch(parent.directory);
     const options = { listeners: { web: { protocol: 'http' } }, pools: { none: { ports: [] } } };
-    const self = new SideBySide(await Edge.start({ ...options, ...(usesDirectory && { env }) }), scratch);
-    if (usesDirectory)
-      self.#closers.push((await startEcho('socket', false, join(scratch.directory, 'app.sock'))).close);
+    const self = new SideBySide(await Edge.start(options), scratch);
+    self.#closers.push((await startEcho('socket', false, join(scratch.directory, 'app.sock'))).close);
     cpSync(CASES, self.scratch.directory, { recursive: true });
     // If nginx starts as root, its workers run as another user.
-    chmodSync(self.scratch.directory, 0o755);
+    for (const { directory } of [parent, scratch]) chmodSync(directory, 0o755);
     self.scratch.file('site.pem', `${CERTIFICATE_ONE.certPem}\n${CERTIFICATE_ONE.keyPem}`);
     for (const [at, port] of (await freePorts(LISTENER_PORTS.length)).entries())
       self.#ports.set(LISTENER_PORTS[at]!, port);
