@@ -2,16 +2,18 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
-import { afterAll, beforeAll, it, onTestFinished, type TestContext } from 'vitest';
+import { afterAll, beforeAll, describe, it, onTestFailed, onTestFinished, type TestContext } from 'vitest';
 import { NodeLog, skipUnlessRuns } from '@flotilla/shared/testing';
 import { REPOSITORY } from '../harness/process.ts';
 import { filesBelow, read } from '../repo/workspace.ts';
 import { setupOf } from './page.ts';
-import { runCommand, runPage, startDemo } from './run.ts';
+import { runCommand, runPage, selectDemo, startDemo } from './run.ts';
+import { canShareDemo, SharedDemo } from './shared-demo.ts';
 import { Shell } from './shell.ts';
 
-/** Each page has the ports to itself, and no process outlives its shell. */
-const NAMESPACES = ['unshare', '--net', '--pid', '--mount-proc', '--kill-child'] as const;
+const OWN_NETWORK = ['unshare', '--net'] as const;
+/** No process outlives its shell. */
+const OWN_PROCESSES = ['unshare', '--pid', '--mount-proc', '--kill-child'] as const;
 
 /** Inside the overlay, the cache would be lost after each page, and compiling is most of the cost of a start. */
 const NODE_COMPILE_CACHE = mkdtempSync(join(tmpdir(), 'flotilla-compiled-'));
@@ -33,12 +35,15 @@ function setGroupNiceness(niceness: number): void {
   }
 }
 
-/** An overlay keeps the files that a page writes out of the clone, and hides the data of the developer's own demo. */
-async function shellInClone(context: TestContext): Promise<Shell> {
-  skipUnlessRuns(context, 'root, namespaces and curl', [...NAMESPACES, 'curl', '--version']);
+function openShell(context: TestContext, network: readonly string[] = OWN_NETWORK): Shell {
+  skipUnlessRuns(context, 'root, namespaces and curl', [...OWN_NETWORK, ...OWN_PROCESSES, 'curl', '--version']);
   const PATH = [dirname(process.execPath), process.env['PATH']].join(delimiter);
-  const shell = new Shell({ cwd: REPOSITORY, wrapper: NAMESPACES, env: { ...process.env, PATH, NODE_COMPILE_CACHE } });
-  onTestFinished(() => shell[Symbol.asyncDispose]());
+  const env = { ...process.env, PATH, NODE_COMPILE_CACHE };
+  return new Shell({ cwd: REPOSITORY, wrapper: [...network, ...OWN_PROCESSES], env });
+}
+
+/** An overlay keeps the files that a page writes out of the clone, and hides the data of the developer's own demo. */
+async function enterClone(shell: Shell): Promise<void> {
   const layers = `${shell.directory}/layers`;
   await runCommand(
     shell,
@@ -46,7 +51,19 @@ async function shellInClone(context: TestContext): Promise<Shell> {
     mount -t overlay -o "lowerdir=$PWD,upperdir=${layers}/upper,workdir=${layers}/work" clone "$PWD" &&
     cd "$PWD" && rm -rf .flotilla`,
   );
+}
+
+async function shellForPage(context: TestContext, network?: readonly string[]): Promise<Shell> {
+  const shell = openShell(context, network);
+  onTestFinished(() => shell[Symbol.asyncDispose]());
+  await enterClone(shell);
   return shell;
+}
+
+async function checkNodeLogs(shell: Shell): Promise<void> {
+  new NodeLog('demo').append(
+    await runCommand(shell, `find '${REPOSITORY}' -maxdepth 2 -path '*/.flotilla/n?.log' -exec cat {} +`),
+  );
 }
 
 /**
@@ -56,14 +73,39 @@ async function shellInClone(context: TestContext): Promise<Shell> {
 const OTHER_CLUSTER = 'export FLOTILLA_SERVER=127.0.0.1:7399';
 
 const PAGES = filesBelow('docs').filter((path) => path.endsWith('.md') && setupOf(read(path)) !== null);
+const SHARING_PAGES = PAGES.filter((page) => setupOf(read(page)) === 'demo' && canShareDemo(read(page)));
+const OTHER_PAGES = ['README.md', ...PAGES].filter((page) => !SHARING_PAGES.includes(page));
 
-it.for(['README.md', ...PAGES])('gets the results that %s shows from its commands', async (page, context) => {
-  const shell = await shellInClone(context);
+describe('on a demo that is reset', () => {
+  let demo: SharedDemo | undefined;
+  const stopDemo = async (): Promise<void> => {
+    const stopped = demo?.shell[Symbol.asyncDispose]();
+    demo = undefined;
+    await stopped;
+  };
+  afterAll(stopDemo);
+
+  it.for(SHARING_PAGES)('gets the results that %s shows from its commands', async (page, context) => {
+    onTestFailed(stopDemo);
+    if (demo === undefined) {
+      demo = new SharedDemo(openShell(context));
+      await enterClone(demo.shell);
+    }
+    await demo.makeFresh();
+    // The page shares only the network with the demo, so its files, variables and processes end with it.
+    const shell = await shellForPage(context, ['nsenter', '--net', `--target=${demo.shell.pid}`]);
+    await runCommand(shell, `mkdir .flotilla && ${OTHER_CLUSTER}`);
+    await selectDemo(shell);
+    await runPage(shell, page, { variant: 'npm' });
+    await checkNodeLogs(demo.shell);
+  });
+});
+
+it.for(OTHER_PAGES)('gets the results that %s shows from its commands', async (page, context) => {
+  const shell = await shellForPage(context);
   const needsDemo = setupOf(read(page)) === 'demo';
   if (needsDemo || /^\$ .*npm start$/m.test(read(page))) await runCommand(shell, OTHER_CLUSTER);
   if (needsDemo) await startDemo(shell);
   await runPage(shell, page, { variant: 'npm' });
-  new NodeLog('demo').append(
-    await runCommand(shell, `find '${REPOSITORY}' -maxdepth 2 -path '*/.flotilla/n?.log' -exec cat {} +`),
-  );
+  await checkNodeLogs(shell);
 });

@@ -11,7 +11,10 @@ import type { Result, Shell } from './shell.ts';
 const COMMAND_TIMEOUT_MS = 600_000;
 const WAIT_MS = 90_000;
 const POLL_MS = 20;
+/** The pause before a command is repeated. It is longer for the CLI, which would otherwise keep half a core busy. */
 const REPEAT_MS = 500;
+const REPEAT_CLI_MS = 2_000;
+const OWN_STEP = { line: 0, exitCode: 0, varying: [] };
 
 export interface RunOptions {
   readonly variant: Variant;
@@ -32,15 +35,29 @@ export async function runPage(shell: Shell, page: string, options: RunOptions): 
 
 /** Runs a command that is not on a page, and returns its output. It must succeed. */
 export function runCommand(shell: Shell, command: string): Promise<string> {
-  return runStep(shell, { line: 0, command, output: null, exitCode: 0, mode: 'once', varying: [] }, 'test');
+  return runStep(shell, { ...OWN_STEP, command, output: null, mode: 'once' }, 'test');
 }
 
-/** Starts the demo, waits until all nodes are ready and all backends are up, and sets FLOTILLA_SERVER to it. */
+/** Repeats a command that is not on a page until it succeeds, with this output if one is given. */
+export function repeatCommand(shell: Shell, command: string, output: string | null = null): Promise<string> {
+  return runStep(shell, { ...OWN_STEP, command, output, mode: 'eventually' }, 'test');
+}
+
+/** Starts the demo, waits for it, and selects it. */
 export async function startDemo(shell: Shell, start = './flotilla demo'): Promise<void> {
-  const common = { line: 0, exitCode: 0, varying: [] };
-  await runStep(shell, { ...common, command: start, output: '… Dashboard: …', mode: 'terminal' }, 'setup');
+  await runStep(shell, { ...OWN_STEP, command: start, output: '… Dashboard: …', mode: 'terminal' }, 'setup');
+  await waitForDemo(shell);
+  await selectDemo(shell);
+}
+
+/** Waits until all nodes are ready and all backends are up. */
+export async function waitForDemo(shell: Shell): Promise<void> {
   const command = `curl -fs 'http://127.0.0.1:740[1-3]/{ready,v1/health}' | grep -oE '"(ready":true|verdict":"up")' | wc -l`;
-  await runStep(shell, { ...common, command, output: '12', mode: 'eventually' }, 'setup');
+  await repeatCommand(shell, command, '12');
+}
+
+/** Sets FLOTILLA_SERVER as the manual tells its reader to. */
+export async function selectDemo(shell: Shell): Promise<void> {
   for (const step of demoSteps('A fresh demo', 'npm')) await runStep(shell, step, 'docs/demo.md#a-fresh-demo');
 }
 
@@ -65,7 +82,7 @@ async function runStep(shell: Shell, step: Step, location: string, waitMs = WAIT
     if (performance.now() > deadlineMs || (finished !== undefined && step.mode !== 'eventually'))
       throw new Error(describeFailure(step, finished ?? result, location));
     if (result.exitCode === null) continue;
-    await sleep(REPEAT_MS);
+    await sleep(step.command.includes('./flotilla ') ? REPEAT_CLI_MS : REPEAT_MS);
     read = shell.start(step.command, isInBackground);
   }
 }

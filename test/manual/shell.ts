@@ -37,6 +37,11 @@ export class Shell {
     this.#exited = once(this.#process, 'exit');
   }
 
+  /** The process ID of the wrapper, if there is one. */
+  get pid(): number {
+    return this.#process.pid!;
+  }
+
   /** Starts a command, and returns a function that reads its current result. */
   start(command: string, isInBackground: boolean): () => Result {
     const file = join(this.directory, `command-${++this.#count}`);
@@ -51,7 +56,7 @@ export class Shell {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    if (this.#process.exitCode === null) process.kill(-this.#process.pid!, 'SIGKILL');
+    if (this.#process.exitCode === null) process.kill(-this.pid, 'SIGKILL');
     await this.#exited;
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 10 });
   }

@@ -4,6 +4,7 @@
  */
 import type { ChildProcess } from 'node:child_process';
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
+import { get } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { EXIT } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
@@ -54,6 +55,7 @@ export class Demo {
     while (this.#stopping === null) {
       await Promise.all(
         this.#parts.map(async (part) => {
+          if (!down.has(part.id) && this.#ownPids(part).length > 0) return;
           const ready = await isReady(part);
           if (this.#stopping !== null || ready !== down.has(part.id)) return;
           if (ready) {
@@ -134,9 +136,13 @@ export class Demo {
     this.#signal(this.#parts, 'SIGKILL');
   }
 
-  #pids(part: DemoPart): number[] {
+  #ownPids(part: DemoPart): number[] {
     const child = this.#children.get(part.id);
-    const own = child?.pid !== undefined && child.exitCode === null && child.signalCode === null ? [child.pid] : [];
+    return child?.pid !== undefined && child.exitCode === null && child.signalCode === null ? [child.pid] : [];
+  }
+
+  #pids(part: DemoPart): number[] {
+    const own = this.#ownPids(part);
     const found = runningPid(part);
     return found === null || own.includes(found) ? own : [...own, found];
   }
@@ -157,13 +163,14 @@ function failedStart(part: DemoPart, child: ChildProcess): CliError {
   );
 }
 
-async function isReady(part: DemoPart): Promise<boolean> {
-  try {
-    const response = await fetch(part.readyUrl, { signal: AbortSignal.timeout(1_000) });
-    await response.arrayBuffer();
-    // A backend counts as running even after POST /fail.
-    return part.kind === 'backend' || response.status === 200;
-  } catch {
-    return false;
-  }
+/** Avoids `fetch`, which needs more CPU time while the nodes are starting. */
+function isReady(part: DemoPart): Promise<boolean> {
+  return new Promise((resolve) => {
+    const request = get(part.readyUrl, { agent: false, signal: AbortSignal.timeout(1_000) }, (response) => {
+      // A backend counts as running even after POST /fail.
+      resolve(part.kind === 'backend' || response.statusCode === 200);
+      response.resume();
+    });
+    request.on('error', () => resolve(false));
+  });
 }

@@ -1,0 +1,42 @@
+/** One demo for all pages that only change its configuration and backends, because a reset is cheaper than a start. */
+import { stepsOf } from './page.ts';
+import { repeatCommand, runCommand, startDemo, waitForDemo } from './run.ts';
+import type { Shell } from './shell.ts';
+
+/** Matches commands that use what a reset does not restore: the nodes' processes and files, the members, and the past. */
+const BEYOND_RESET = /\.flotilla\/(n\d|cluster)|flotilla (node|voters|audit|history|failures)\b|--guard\b/;
+const CONFIG_URL = 'http://127.0.0.1:7401/v1/config';
+
+export const canShareDemo = (markdown: string): boolean =>
+  !stepsOf(markdown, 'npm').some(({ command }) => BEYOND_RESET.test(command));
+
+export class SharedDemo {
+  readonly shell: Shell;
+  #freshConfig: string | undefined;
+
+  constructor(shell: Shell) {
+    this.shell = shell;
+  }
+
+  /** Starts the demo, or resets it and checks that its configuration, readiness and verdicts are as after the start. */
+  async makeFresh(): Promise<void> {
+    const readConfig = `curl -fsS ${CONFIG_URL}`;
+    if (this.#freshConfig === undefined) {
+      await startDemo(this.shell);
+      this.#freshConfig = await repeatCommand(this.shell, readConfig);
+      return;
+    }
+    await runCommand(this.shell, `curl -fsS -X POST 'http://127.0.0.1:910[1-3]/recover'`);
+    // Connections, verdicts, metrics and the state of filters end with their listener or pool.
+    await this.#configure('{}');
+    await repeatCommand(this.shell, `curl -s -w '\\n' 'http://127.0.0.1:740[1-3]/ready' | grep -c 'no listeners'`, '3');
+    await this.#configure(this.#freshConfig);
+    await waitForDemo(this.shell);
+    await repeatCommand(this.shell, readConfig, this.#freshConfig);
+  }
+
+  async #configure(json: string): Promise<void> {
+    const put = `curl -sS --fail-with-body -X PUT -H 'Content-Type: application/json'`;
+    await repeatCommand(this.shell, `${put} '${CONFIG_URL}?force=true&wait=applied' -d '${json}'`);
+  }
+}
