@@ -1,7 +1,6 @@
 /** Runs the pages that need only a clone. The pages for Compose run in `compose.test.ts`. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { delimiter, dirname, join } from 'node:path';
+import { writeFileSync } from 'node:fs';
+import { delimiter, dirname } from 'node:path';
 import { afterAll, beforeAll, describe, it, onTestFailed, onTestFinished, type TestContext } from 'vitest';
 import { NodeLog, skipUnlessRuns } from '@flotilla/shared/testing';
 import { REPOSITORY } from '../harness/process.ts';
@@ -14,10 +13,6 @@ import { Shell } from './shell.ts';
 const OWN_NETWORK = ['unshare', '--net'] as const;
 /** No process outlives its shell. */
 const OWN_PROCESSES = ['unshare', '--pid', '--mount-proc', '--kill-child'] as const;
-
-/** Inside the overlay, the cache would be lost after each page, and compiling is most of the cost of a start. */
-const NODE_COMPILE_CACHE = mkdtempSync(join(tmpdir(), 'flotilla-compiled-'));
-afterAll(() => rmSync(NODE_COMPILE_CACHE, { recursive: true, force: true, maxRetries: 10 }));
 
 /**
  * With autogroups (sched(7)), Linux gives each process of a demo as much CPU time as all other tests together, which
@@ -38,16 +33,20 @@ function setGroupNiceness(niceness: number): void {
 function openShell(context: TestContext, network: readonly string[] = OWN_NETWORK): Shell {
   skipUnlessRuns(context, 'root, namespaces and curl', [...OWN_NETWORK, ...OWN_PROCESSES, 'curl', '--version']);
   const PATH = [dirname(process.execPath), process.env['PATH']].join(delimiter);
-  const env = { ...process.env, PATH, NODE_COMPILE_CACHE };
-  return new Shell({ cwd: REPOSITORY, wrapper: [...network, ...OWN_PROCESSES], env });
+  return new Shell({ cwd: REPOSITORY, wrapper: [...network, ...OWN_PROCESSES], env: { ...process.env, PATH } });
 }
 
-/** An overlay keeps the files that a page writes out of the clone, and hides the data of the developer's own demo. */
+/**
+ * An overlay keeps the files that a page writes out of the clone, and hides the data of the developer's own demo. The
+ * compile cache bypasses it, so that its entries outlast the page.
+ */
 async function enterClone(shell: Shell): Promise<void> {
   const layers = `${shell.directory}/layers`;
   await runCommand(
     shell,
     `ip link set lo up && mkdir ${layers} && mount -t tmpfs layers ${layers} && mkdir ${layers}/{upper,work} &&
+    export NODE_COMPILE_CACHE=${layers}/cache && mkdir -p .tools/compile-cache $NODE_COMPILE_CACHE &&
+    mount --bind .tools/compile-cache $NODE_COMPILE_CACHE &&
     mount -t overlay -o "lowerdir=$PWD,upperdir=${layers}/upper,workdir=${layers}/work" clone "$PWD" &&
     cd "$PWD" && rm -rf .flotilla`,
   );
