@@ -135,8 +135,11 @@ export async function runScenario(application: Application): Promise<void> {
   const waitForPhase = (phase: string): Promise<boolean> =>
     waitFor(`the phase ${phase}`, async () => (await first.call('GET', drainPath)).body.phase === phase);
   await configure(await documentWith(blue));
-  await waitFor('the end of an earlier drain', async () => (await second.call('DELETE', drainPath)).status === 200);
-  for (const node of cluster.nodes) await node.waitReady();
+  await waitFor('the end of an earlier drain', async () => {
+    await second.call('DELETE', drainPath);
+    return (await first.call('GET', '/ready')).body.ready;
+  });
+  await second.waitReady();
   using front = new Front();
   front.nodePort = first.webPort;
   await front.listen(application.front);
