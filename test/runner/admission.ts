@@ -8,10 +8,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 const SAMPLE_EVERY_MS = 50;
 /**
- * Each additional worker samples this much longer, so that it sees the load of a file that another has just started.
+ * Each additional worker samples `stepMs` longer, so that it sees the load of a file that another has just started. A
+ * scenario runs whole clusters for minutes, so a short pause of the other files must not admit it.
  */
-const WINDOW_STEP_MS = 700;
-const RUNNABLE_MAX_PER_CORE = 2;
+const SCENARIO = { stepMs: 4_000, runnableMaxPerCore: 1.25 };
+const PACKAGE_TEST = { stepMs: 150, runnableMaxPerCore: 2 };
 /** Limits the wait, because other programs may keep the machine busy indefinitely. */
 const WAIT_MAX_MS = 900_000;
 
@@ -21,16 +22,17 @@ function runnableCount(): number {
 }
 
 /** Waits until the CPUs have spare capacity. `worker` counts from 1, and workers up to the core count never wait. */
-export async function waitForSpareCpu(worker: number): Promise<void> {
+export async function waitForSpareCpu(worker: number, path: string): Promise<void> {
+  const { stepMs, runnableMaxPerCore } = /\/packages\/[^/]+\/src\//.test(path) ? PACKAGE_TEST : SCENARIO;
   const cores = availableParallelism();
   if (process.platform !== 'linux' || worker <= cores) return;
-  const windowCount = ((worker - cores) * WINDOW_STEP_MS) / SAMPLE_EVERY_MS;
+  const windowCount = ((worker - cores) * stepMs) / SAMPLE_EVERY_MS;
   const samples: number[] = [];
   const deadlineMs = performance.now() + WAIT_MAX_MS;
   while (performance.now() < deadlineMs) {
     if (samples.push(runnableCount()) > windowCount) samples.shift();
     const mean = samples.reduce((sum, sample) => sum + sample, 0) / windowCount;
-    if (samples.length === windowCount && mean <= RUNNABLE_MAX_PER_CORE * cores) return;
+    if (samples.length === windowCount && mean <= runnableMaxPerCore * cores) return;
     await sleep(SAMPLE_EVERY_MS);
   }
 }

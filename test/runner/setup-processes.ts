@@ -1,6 +1,6 @@
 /** Runs before each test file that starts processes. */
 import { readFileSync } from 'node:fs';
-import { afterAll } from 'vitest';
+import { afterAll, expect } from 'vitest';
 import { waitForSpareCpu } from './admission.ts';
 
 // The next file runs in the same process, and must not share the machine with what a failed test has left behind.
@@ -8,7 +8,7 @@ afterAll(() => {
   for (const pid of childProcesses()) process.kill(pid, 'SIGKILL');
 });
 
-await waitForSpareCpu(Number(process.env['VITEST_POOL_ID']));
+await waitForSpareCpu(Number(process.env['VITEST_POOL_ID']), expect.getState().testPath ?? '');
 
 function childProcesses(): number[] {
   try {
