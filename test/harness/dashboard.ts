@@ -1,6 +1,7 @@
 /** A cluster and a browser for one test file, a new tab for each test, and the checks that every page must pass. */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { AxeResults } from 'axe-core';
 import type { Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished } from 'vitest';
@@ -8,6 +9,8 @@ import { waitFor } from '@flotilla/shared/testing';
 import { type ApiCall, apiOf } from './api.ts';
 import { hasBrowser, type OpenBrowser, openBrowser } from './browser.ts';
 import { Cluster, type ClusterNode, type ClusterOptions } from './cluster.ts';
+
+const REQUEST_PAUSE_MS = 500;
 
 export type Role = 'viewer' | 'operator' | 'admin';
 
@@ -64,7 +67,7 @@ export class Dashboard {
     const { page } = this;
     if (this.#hasTokens) await page.evaluate(`sessionStorage.setItem('flotilla-token', '${tokenOf(role)}')`);
     // Changing only the hash would not load the document again.
-    await page.goto('about:blank');
+    if (new URL(page.url()).pathname === '/') await page.goto('about:blank');
     await page.goto(`http://${this.node.api}/#/${path}`);
     await page.locator('main h1').waitFor();
     return page;
@@ -87,6 +90,22 @@ export class Dashboard {
       const { items } = (await this.call('GET', '/v1/health')).body as { items: { verdict: string }[] };
       return items.length > 0 && items.every(({ verdict }) => verdict === 'up' || verdict === 'down');
     });
+  }
+
+  /** Repeats a request until `stop` is called or the test ends, because the pages show only the last seconds of traffic. */
+  keepRequesting(path: string, method = 'GET'): { stop(): Promise<void> } {
+    const call = apiOf(`http://127.0.0.1:${this.node.webPort}`);
+    const stopping = new AbortController();
+    const repeat = async (): Promise<void> => {
+      while (!stopping.signal.aborted) await Promise.allSettled([call(method, path), sleep(REQUEST_PAUSE_MS)]);
+    };
+    const repeating = repeat();
+    const stop = (): Promise<void> => {
+      stopping.abort();
+      return repeating;
+    };
+    onTestFinished(stop);
+    return { stop };
   }
 
   /** Clicks a button of the open dialog. */

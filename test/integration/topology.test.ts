@@ -129,7 +129,9 @@ describe('current traffic', () => {
   /** Sums the requests and queues of all nodes under the keys of the topology. */
   async function queueRequests(): Promise<void> {
     const held: ServerResponse[] = [];
-    const { port } = await startApp((_, response) => void held.push(response));
+    const { port } = await startApp(
+      ({ url }, response) => void (url === '/app' ? held.push(response) : response.end()),
+    );
     const added = await n1.call('PUT', '/v1/pools/api/backends/b1?wait=all', {
       body: { address: `127.0.0.1:${port}` },
     });
@@ -160,7 +162,8 @@ describe('current traffic', () => {
     await Promise.all(waiting);
     const isTimed = { p50Ms: expect.any(Number), p99Ms: expect.any(Number) };
     const summary = async () => {
-      await send(n2.webPort, '/broken');
+      // The figures cover only the last seconds.
+      for (const path of ['/broken', '/app?at-once']) await send(n2.webPort, path);
       const { routes, ...rest } = await traffic();
       return { ...rest, routes: Object.fromEntries(routes.map((route) => [route.route, route])) };
     };

@@ -114,7 +114,7 @@ it.runIf(hasBrowser)('is operated with the keyboard alone, as one tab stop', asy
 it.runIf(hasBrowser)(
   'shows traffic, errors and owners, and keeps the selection and the layout in updates',
   async () => {
-    const { node, cluster } = dashboard;
+    const { cluster } = dashboard;
     const page = await dashboard.open('map');
     await route(LONG_HOST).click();
     // The link to a route with special characters survives a reload.
@@ -124,9 +124,8 @@ it.runIf(hasBrowser)(
     expect(await box('pool:spare').innerText()).toContain('no route');
     const geometry = () => page.locator('.map-box').evaluateAll((all) => all.map((item) => item.getAttribute('style')));
     const before = await geometry();
-    for (const path of ['/broken', '/api'])
-      await fetch(`http://127.0.0.1:${node.webPort}${path}`).then((response) => response.text());
-    await fetch(`http://127.0.0.1:${node.webPort}/status`, { method: 'POST' }).then((response) => response.text());
+    for (const path of ['/broken', '/api']) dashboard.keepRequesting(path);
+    dashboard.keepRequesting('/status', 'POST');
     await route('/broken').filter({ hasText: '100 %' }).waitFor();
     const stopped = page.locator('.map-filters', { hasText: 'stopped' });
     await stopped.filter({ hasText: /status.*100 % stopped/ }).waitFor();

@@ -77,7 +77,7 @@ const stored = async (pool: string, id: string) =>
 const pin = (users: readonly string[]) =>
   pinSessions({ webPort: dashboard.node.webPort, call: dashboard.call }, HEADER, users);
 
-async function send(path: string, signal: AbortSignal | null = null): Promise<void> {
+async function send(path: string, signal: AbortSignal): Promise<void> {
   await (await fetch(`http://127.0.0.1:${dashboard.node.webPort}${path}`, { signal })).arrayBuffer();
 }
 
@@ -102,17 +102,15 @@ describe.runIf(hasBrowser)('tables', () => {
   beforeAll(() => dashboard.waitForVerdicts());
 
   it('finds the slowest backend, the failing route and the queue by sorting', async () => {
-    const traffic = () => Promise.all(['/', '/', '/', '/slow', '/broken'].map((path) => send(path)));
-    const waitForFirst = (table: string, text: string, meanwhile?: () => Promise<unknown>) =>
-      waitFor(`${text} to be first`, async () => {
-        await meanwhile?.();
-        return (await rows(table).first().textContent())?.includes(text);
-      });
-    await traffic();
+    const waitForFirst = (table: string, text: string) =>
+      waitFor(`${text} to be first`, async () => (await rows(table).first().textContent())?.includes(text));
+    for (const path of ['/', '/broken']) dashboard.keepRequesting(path);
+    const slowRequests = dashboard.keepRequesting('/slow');
     const page = await dashboard.open('backends');
     await waitForFirst('backends', 'down');
     await sortBy('backends', 'p50');
-    await waitForFirst('backends', 's1', traffic);
+    await waitForFirst('backends', 's1');
+    await slowRequests.stop();
     expect((await keys('backends')).at(-1), 'a backend without responses').toContain(LONG_NAME);
     await expectNoSidewaysScrolling();
     await dashboard.expectAccessible();
