@@ -1,4 +1,6 @@
 /** A minimal API client for one node. It does not retry or fail over, and does not throw on error statuses. */
+import { type IncomingMessage, request } from 'node:http';
+import { gunzipSync } from 'node:zlib';
 
 export interface TestResponse {
   readonly status: number;
@@ -21,25 +23,49 @@ export type ApiCall = (method: string, path: string, options?: ApiRequestOptions
 /** Creates a client for `http://host:port`. A call rejects only if no response arrives. */
 export function apiOf(base: string, defaults: Readonly<Record<string, string>> = {}): ApiCall {
   return async (method, path, options = {}) => {
-    const response = await fetch(`${base}${path}`, {
-      method,
-      // Disable keep-alive: a pooled connection to a killed node would fail the first call after its restart.
-      headers: {
-        connection: 'close',
-        ...(options.body === undefined ? {} : { 'content-type': 'application/json' }),
-        ...defaults,
-        ...options.headers,
-      },
-      body: options.body === undefined ? null : JSON.stringify(options.body),
-      signal: AbortSignal.timeout(options.timeoutMs ?? (path === '/openapi.json' ? OPENAPI_TIMEOUT_MS : 10_000)),
+    const { response, bytes } = await exchange(method, new URL(`${base}${path}`), {
+      ...options,
+      headers: { ...defaults, ...options.headers },
+    }).catch((cause: unknown) => {
+      throw new Error(`no response to ${method} ${base}${path}: ${String(cause)}`, { cause });
     });
-    const text = await response.text();
+    const headers = new Headers(
+      Object.entries(response.headersDistinct).flatMap(([name, values = []]) =>
+        values.map((value): [string, string] => [name, value]),
+      ),
+    );
+    const text = (headers.get('content-encoding') === 'gzip' ? gunzipSync(bytes) : bytes).toString();
     let body: unknown = text;
     try {
       body = JSON.parse(text);
     } catch {
       // Some responses, such as /metrics and the dashboard, are not JSON.
     }
-    return { status: response.status, body, headers: response.headers };
+    return { status: response.statusCode!, body, headers };
   };
+}
+
+/** Tests poll a lot, and `fetch` takes twice the CPU time. */
+function exchange(
+  method: string,
+  url: URL,
+  options: ApiRequestOptions,
+): Promise<{ response: IncomingMessage; bytes: Buffer }> {
+  const { timeoutMs = url.pathname === '/openapi.json' ? OPENAPI_TIMEOUT_MS : 10_000 } = options;
+  const body = options.body === undefined ? undefined : Buffer.from(JSON.stringify(options.body));
+  const headers = {
+    ...(body && { 'content-type': 'application/json', 'content-length': body.length }),
+    ...options.headers,
+  };
+  return new Promise((resolve, reject) => {
+    // Disable keep-alive: a pooled connection to a killed node would fail the first call after its restart.
+    const outgoing = request(url, { method, headers, agent: false }, (response) => {
+      const chunks: Buffer[] = [];
+      response.on('data', (chunk: Buffer) => chunks.push(chunk)).on('error', reject);
+      response.on('end', () => resolve({ response, bytes: Buffer.concat(chunks) }));
+    });
+    const timer = setTimeout(() => outgoing.destroy(new Error(`timeout after ${timeoutMs} ms`)), timeoutMs);
+    outgoing.on('error', reject).on('close', () => clearTimeout(timer));
+    outgoing.end(body);
+  });
 }

@@ -14,6 +14,13 @@ const BROWSERS = [
 ];
 const FLAGS =
   '--no-sandbox --disable-gpu --disable-quic --no-first-run --disable-background-networking --disable-component-update --disable-sync';
+/** Tabs share a renderer, and with it the compiled scripts. Pages are too short-lived to repay optimizing compilers. */
+const CPU_FLAGS = [
+  '--process-per-site',
+  '--renderer-process-limit=1',
+  '--disable-site-isolation-trials',
+  '--js-flags=--max-optimized-bytecode-size=0 --no-maglev --single-threaded-gc',
+];
 /** The time limit of each action on a page. Some wait for an election or a traffic sample. */
 const ACTION_TIMEOUT_MS = Number(process.env['FLOTILLA_TEST_ACTION_MS'] ?? 60_000);
 const browser = BROWSERS.find((path) => existsSync(path));
@@ -37,7 +44,7 @@ export interface OpenBrowser {
 export async function openBrowser(): Promise<OpenBrowser> {
   if (browser === undefined) throw new Error('no Chromium or Chrome is installed');
   const profile = mkdtempSync(join(tmpdir(), 'flotilla-browser-'));
-  const options = { executablePath: browser, args: FLAGS.split(' '), ignoreHTTPSErrors: true };
+  const options = { executablePath: browser, args: [...FLAGS.split(' '), ...CPU_FLAGS], ignoreHTTPSErrors: true };
   const context = await chromium.launchPersistentContext(profile, options);
   context.setDefaultTimeout(ACTION_TIMEOUT_MS);
   return {

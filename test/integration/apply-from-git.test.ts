@@ -156,7 +156,7 @@ it.each(['standard input', 'shallow clones'])(
       git('clone', '--depth', '1', `file://${directory}`, clone);
       const args = kind === 'standard input' ? ['--commit', head, '-'] : [join(clone, 'cluster.yaml')];
       const env = { FLOTILLA_SERVER: cluster.node('n1').api };
-      return (await flotilla(['apply', '--yes', ...args], { input: text(), env })).code;
+      return (await flotilla(['apply', '--yes', ...args], args.includes('-') ? { input: text(), env } : { env })).code;
     };
     for (const weight of [1, 2, 1, 100]) {
       commitField('b1', 'weight', weight);

@@ -9,6 +9,8 @@ const pool = fc.constantFrom('api', 'web', 'none');
 const backend = fc.constantFrom('b1', 'b2', 'b3', 'b4', '10-0-0-1-80', '10-0-0-2-80');
 const name = fc.constantFrom('api', 'web', 'site', 'other');
 const maybe = <T>(value: fc.Arbitrary<T>) => fc.option(value, { nil: undefined });
+/** Any code point but a surrogate. The equivalent `unit: 'binary'` builds a map of all of them, which takes seconds. */
+const character = fc.nat(0x10_f7ff).map((code) => String.fromCodePoint(code < 0xd800 ? code : code + 0x800));
 const conditional = { ifMatch: maybe(fc.nat(20)), key: maybe(fc.constantFrom('k1', 'k2')) };
 
 const DISCOVER = { name: 'pods.test', port: 80 };
@@ -129,7 +131,7 @@ const arbitraries: readonly fc.Arbitrary<object>[] = [
         backend,
         ok: fc.boolean(),
         latencyMs: fc.float({ min: 0, max: 100, noNaN: true }),
-        detail: fc.string({ unit: 'binary', maxLength: 4 }),
+        detail: fc.string({ unit: character, maxLength: 4 }),
         atMs: fc.nat(),
       }),
       { maxLength: 6 },
