@@ -11,7 +11,10 @@ import { run, Scratch } from './tools.ts';
 const FILE = join(REPOSITORY, 'examples/production/alerts.yaml');
 const RULES = readFileSync(FILE, 'utf8');
 const MINUTES_COUNT = 62;
-/** All minutes are alike, so three evaluations suffice. Rates exist from the second, and their rules wait up to 30 min. */
+/**
+ * All minutes are alike, so three evaluations suffice. The first has no rates yet, so the interval must cover the
+ * longest `for` of a rule with a rate, which is 30 minutes.
+ */
 const INTERVAL = `${MINUTES_COUNT / 2}m`;
 const POLL = { timeout: 60_000, interval: 500 };
 /** The labels that name the subject of an alert. */

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, type TestContext } from 'vitest';
 import { NodeLog, skipUnlessRuns } from '@flotilla/shared/testing';
-// It must not run beside these pages, because the nodes of each would see the labelled containers of the other.
+// As a separate file, this suite would run beside these pages, and their nodes would see each other's containers.
 import '../containers/docker-provider.suite.ts';
 import { upgradeWithAndWithoutDeadNode } from '../containers/upgrade.ts';
 import { REPOSITORY } from '../harness/process.ts';
