@@ -1,5 +1,7 @@
 /** Tests which pods a node probes, and how the results of the nodes place addresses. */
-import { expect, it } from 'vitest';
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
+import { expect, it, onTestFinished } from 'vitest';
 import { MACHINE_TAG, machineTag } from '../../provider.ts';
 import { TestLog } from '../../state-machine/testing/log.ts';
 import { steeredAddresses } from './agent-view.ts';
@@ -50,35 +52,78 @@ it('gives the address to a node without pods when the better one leaves', () => 
   expect(steeringStatus(log.state).addresses[1]?.holders).toEqual(['n2']);
 });
 
-function clusterWithPod(address: string): TestLog {
+/** Puts each pod on its own machine. */
+function clusterWithPods(...addresses: string[]): TestLog {
   const log = cluster('single');
-  const tags = { [MACHINE_TAG]: machineTag('worker', '127.0.0.2:9') };
+  const value = addresses.map((address, at) => {
+    const tags = { [MACHINE_TAG]: machineTag(`worker-${at}`, `127.0.0.${at + 2}:9`) };
+    return { address, state: 'ready', tags } as const;
+  });
   const put = [
     { ...COMMON, kind: 'pool', value: { health: { protocol: 'none' } } },
-    { ...COMMON, kind: 'endpoints', value: [{ address, state: 'ready', tags }] },
+    { ...COMMON, kind: 'endpoints', value },
   ] as const;
   log.run({ type: 'provider.update', provider: 'kubernetes', put, remove: [] });
   return log;
 }
 
-it.for([
-  ['a pod that refuses', '127.1.0.1:1', ['unreached', undefined, undefined, undefined, 'reached']],
-  ["a pod in the host's network", '127.0.0.2:1', [undefined, undefined, undefined, undefined, undefined]],
-] as const)('reports the result before each round for %s', async ([, address, expected]) => {
-  const log = clusterWithPod(address);
-  const network = new PodNetwork();
-  for (const [at, reach] of expected.entries()) {
-    const round = network.check(log.state, at * 1_000);
-    expect(network.reach).toBe(reach);
+async function startPod(): Promise<{ address: string; connectionsCount: number }> {
+  const server = createServer().listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  const pod = { address: `127.0.0.1:${(server.address() as AddressInfo).port}`, connectionsCount: 0 };
+  server.on('connection', (socket) => {
+    pod.connectionsCount++;
+    socket.on('error', () => undefined).resume();
+  });
+  return pod;
+}
+
+/** Returns what the node reports during each of five rounds. */
+async function reports({ state }: TestLog, network = new PodNetwork(), startMs = 0) {
+  const results: (PodReach | undefined)[] = [];
+  for (let at = 0; at < 5; at++) {
+    const round = network.check(state, startMs + at * 1_000);
+    results.push(network.reach);
     await round;
   }
+  return results;
+}
+
+const PASSING = ['unreached', undefined, undefined, undefined, 'reached'];
+const REFUSING = '127.1.0.1:1';
+
+it('passes if a pod accepts a connection', async () => {
+  expect(await reports(clusterWithPods((await startPod()).address))).toEqual(PASSING);
+});
+
+it("reports nothing for a pod in the host's network", async () => {
+  expect(new Set(await reports(clusterWithPods('127.0.0.2:1')))).toEqual(new Set([undefined]));
+});
+
+it('waits up to a minute for a machine that only refuses, and connects to the other only once', async () => {
+  const pod = await startPod();
+  const [log, network] = [clusterWithPods(pod.address, REFUSING), new PodNetwork()];
+  expect(new Set(await reports(log, network))).toEqual(new Set(['unreached']));
+  expect(await reports(log, network, 60_000)).toEqual(PASSING);
+  expect(pod.connectionsCount).toBe(1);
+});
+
+it('does not wait for a UDP pod to accept a connection', async () => {
+  const log = clusterWithPods(REFUSING);
+  const put = [
+    { ...COMMON, kind: 'listener', value: { protocol: 'udp', port: 53, addresses: ['web'] } },
+    { ...COMMON, kind: 'route', value: { listener: 'web', order: '', route: { pool: 'web' } } },
+  ] as const;
+  log.run({ type: 'provider.update', provider: 'kubernetes', put, remove: [] });
+  expect(await reports(log)).toEqual(PASSING);
 });
 
 it('does not report a failure when a deployment replaces the only pod', async () => {
   const network = new PodNetwork();
-  await network.check(clusterWithPod('127.1.0.1:1').state, 0);
+  await network.check(clusterWithPods((await startPod()).address).state, 0);
   await network.check(cluster('single').state, 1_000);
-  const round = network.check(clusterWithPod('127.1.0.2:1').state, 2_000);
+  const round = network.check(clusterWithPods(REFUSING).state, 2_000);
   expect(network.reach).toBeUndefined();
   await round;
 });

@@ -3,7 +3,7 @@
  * the network plug-in has restored the routes to them. `state/pod-reachability.ts` compares the results of the nodes.
  */
 import { networkInterfaces } from 'node:os';
-import { parseAddress } from '@flotilla/shared/schema';
+import { kernelPool, parseAddress } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { probeConnection } from '../health/index.ts';
 import { machineAddress, machineOf } from '../health/state/index.ts';
@@ -19,6 +19,8 @@ const SAMPLE_COUNT = 8;
 const CERTAIN_ROUNDS_COUNT = 4;
 /** The pod's kernel refuses connections to the discard port, so the application sees nothing. */
 const CLOSED_PORT = 9;
+/** Limits the wait for proof, because the fault may lie with a pod that is ready but accepts no connections. */
+const PROOF_MAX_MS = 60_000;
 
 interface Pod {
   readonly key: string;
@@ -26,6 +28,7 @@ interface Pod {
   readonly port: number;
   readonly machine: string;
   readonly isLocal: boolean;
+  readonly pool: string;
 }
 
 export class PodNetwork {
@@ -36,6 +39,9 @@ export class PodNetwork {
   /** True if pods respond only on their own ports, as under a NetworkPolicy. */
   #isFiltered = false;
   #hasPassed = false;
+  /** The machines on which a pod has accepted a connection. */
+  readonly #proven = new Set<string>();
+  #proofEndsMs: number | undefined;
   #isRunning = false;
   #dueMs = 0;
 
@@ -50,8 +56,9 @@ export class PodNetwork {
     if (this.#isRunning || nowMs < this.#dueMs) return;
     this.#dueMs = nowMs + INTERVAL_MS;
     this.#isRunning = true;
+    this.#proofEndsMs ??= nowMs + PROOF_MAX_MS;
     try {
-      const passed = await this.#round(state);
+      const passed = await this.#round(state, !this.#hasPassed && nowMs < this.#proofEndsMs);
       this.#hasPassed ||= passed === true;
       if (passed === undefined) this.#streak = 0;
       else this.#streak = passed ? Math.max(this.#streak, 0) + 1 : Math.min(this.#streak, 0) - 1;
@@ -60,29 +67,49 @@ export class PodNetwork {
     }
   }
 
-  async #round(state: ReadonlyState): Promise<boolean | undefined> {
+  async #round(state: ReadonlyState, needsProof: boolean): Promise<boolean | undefined> {
     const last = this.#responder;
-    if (last?.isLocal === false && state.backends.has(last.key) && (await knock(last.host)) === 'response') return true;
+    if (last?.isLocal === false && state.backends.has(last.key) && isResponse(await knock(last.host))) return true;
     const pods = samplePods(state);
     if (pods.length === 0) return undefined;
     // A node that has just started must prove that it reaches the pods. It need not do so again for new pods.
     if (!this.#hasPassed) this.#streak = -CERTAIN_ROUNDS_COUNT;
+    if (needsProof && !(await this.#prove(state, pods))) return false;
     const results = await Promise.all(pods.map(({ host }) => knock(host)));
-    this.#responder = pods[results.indexOf('response')];
+    this.#responder = pods[results.findIndex(isResponse)];
     if (this.#responder !== undefined || results.every((result) => result === 'no-route')) {
       this.#isFiltered = false;
       return this.#responder !== undefined;
     }
     // A success is not repeated, because some servers block a client that keeps connecting without a login.
-    this.#isFiltered ||= (await Promise.all(pods.map(({ host, port }) => knock(host, port)))).includes('response');
+    this.#isFiltered ||= (await Promise.all(pods.map(({ host, port }) => knock(host, port)))).some(isResponse);
     return this.#isFiltered;
+  }
+
+  /** After a reboot, routes return one by one, and until then the default gateway may refuse in the place of a pod. */
+  async #prove(state: ReadonlyState, pods: readonly Pod[]): Promise<boolean> {
+    const udpPools = new Set(
+      [...state.listeners.entries()].map(([, listener]) => (listener.protocol === 'udp' ? kernelPool(listener) : null)),
+    );
+    const open = pods.filter(({ pool, machine }) => !udpPools.has(pool) && !this.#proven.has(machine));
+    await Promise.all(
+      open.map(async ({ host, port, machine }) => {
+        if ((await knock(host, port)) === 'accepted') this.#proven.add(machine);
+      }),
+    );
+    return open.every(({ machine }) => this.#proven.has(machine));
   }
 }
 
-function knock(host: string, port = CLOSED_PORT): Promise<'response' | 'no-route' | 'failure'> {
+type ProbeResult = 'accepted' | 'refused' | 'no-route' | 'failure';
+
+const isResponse = (result: ProbeResult): boolean => result === 'accepted' || result === 'refused';
+
+function knock(host: string, port = CLOSED_PORT): Promise<ProbeResult> {
   return new Promise((resolve) =>
     probeConnection({ host, port, timeoutMs: TIMEOUT_MS }, ({ ok }, code) => {
-      if (ok || code === 'ECONNREFUSED' || code === 'ECONNRESET') resolve('response');
+      if (ok) resolve('accepted');
+      else if (code === 'ECONNREFUSED' || code === 'ECONNRESET') resolve('refused');
       else resolve(code === 'ENETUNREACH' ? 'no-route' : 'failure');
     }),
   );
@@ -93,7 +120,7 @@ function samplePods(state: ReadonlyState): Pod[] {
   const pods: Pod[] = [];
   const hosts = new Map<string, string | undefined>();
   let ownIps: ReadonlySet<string | undefined> | undefined;
-  for (const [key, { config }] of state.backends.entries()) {
+  for (const [key, { config, pool }] of state.backends.entries()) {
     const machine = machineOf(state, key);
     if (machine === undefined || config.state !== 'enabled' || state.machines.get(machine)?.verdict === 'down')
       continue;
@@ -102,7 +129,7 @@ function samplePods(state: ReadonlyState): Pod[] {
     // Node ports and pods in the host's network respond without the pod network.
     if (address === null || address.host === machineHost) continue;
     ownIps ??= localIps();
-    pods.push({ key, ...address, machine, isLocal: ownIps.has(machineHost) });
+    pods.push({ key, pool, ...address, machine, isLocal: ownIps.has(machineHost) });
   }
   const remote = pods.filter(({ isLocal }) => !isLocal);
   const groups = [...Map.groupBy(remote.length > 0 ? remote : pods, ({ machine }) => machine).values()];
