@@ -2,6 +2,7 @@
 import { CERTIFICATE_ONE } from '@flotilla/shared/testing';
 import { expect, test } from 'vitest';
 import { DesiredState } from './desired-state.ts';
+import type { EndpointSlice } from './services/types.ts';
 import { gatewayApi } from './testing/gateway.ts';
 import { ingressManifest } from './testing/ingress.ts';
 import { type Manifest, objectsOf } from './testing/objects.ts';
@@ -72,4 +73,48 @@ test.each<[Kind, string, Manifest[]]>([
   expect(lead(manifests, kind).names).toEqual(lead(manifests).names);
   expect(lead(manifests).next(kind)).toMatchObject({ names: null, error: expect.stringContaining('may not list') });
   expect(lead(without(kind, manifests), kind).next(kind)).toMatchObject({ names: expect.any(Array), error: null });
+});
+
+test.each([
+  ['the second port', 9_090, ['10.1.0.2:9090']],
+  ['a node port', 30_080, ['10.0.0.1:30080']],
+  ['a port that no pod has any more', 7_070, []],
+])('updates the endpoints of an inherited pool for %s while it waits', (_title, port, addresses) => {
+  const spec = {
+    ports: [
+      { name: 'web', port: 80, nodePort: 30_080 },
+      { name: 'admin', port: 81 },
+    ],
+  };
+  const slice = {
+    kind: 'EndpointSlice',
+    metadata,
+    addressType: 'IPv4',
+    ports: [
+      { name: 'web', port: 8_080 },
+      { name: 'admin', port: 9_090 },
+    ],
+    endpoints: [{ addresses: ['10.1.0.2'] }],
+  } as const;
+  const stored = objectsOf([
+    ...without('ListenerSettings', INGRESS),
+    { kind: 'Service', metadata, spec },
+    {
+      kind: 'Node',
+      metadata: { name: 'worker' },
+      status: { addresses: [{ type: 'InternalIP', address: '10.0.0.1' }] },
+    },
+    slice,
+  ]);
+  const objects = { ...stored, slicesOf: () => stored.list<EndpointSlice>('EndpointSlice'), isDenied: () => true };
+  const state = new DesiredState(TRANSLATORS, objects, {
+    controllerName,
+    isDefault: false,
+    targets: 'pods',
+    inherited: new Set(lead(INGRESS).names),
+    inheritedPools: [{ name: 'pool', namespace: 'infra', service: 'a', ports: new Set([port]) }],
+  });
+  const resources = [{ kind: 'endpoints', name: 'pool', value: addresses.map((address) => ({ address })) }];
+  expect(state.translate()).toMatchObject({ type: 'changed', resources, removed: [] });
+  expect(state.isOutdatedBy({ type: 'slice', service: 'infra/a' })).toBe(true);
 });

@@ -23,7 +23,7 @@ interface Route extends KubernetesObject {
 
 export class KindNeeded extends Error {
   constructor(kind: Kind) {
-    super(`${deniedMessage(COLLECTIONS[kind].plural)} They are in use, so no changes are applied until then.`);
+    super(`${deniedMessage(COLLECTIONS[kind].plural)} They are in use, so only endpoints are updated until then.`);
   }
 }
 

@@ -5,6 +5,7 @@ import { errorText } from '@flotilla/shared';
 import { type Change, keyOf } from './cache.ts';
 import { KindNeeded, requireOwnKinds } from './denied-kinds.ts';
 import { canStoreOwners, type HostOwners, hostResources } from './host-owners.ts';
+import { inheritedEndpoints } from './inherited-pools.ts';
 import { LastValid } from './last-valid.ts';
 import { withStatusOwners } from './legacy-owners.ts';
 import type { IndexedObjects } from './services/endpoints.ts';
@@ -48,7 +49,7 @@ export class DesiredState {
     return this.#errors.values().next().value ?? null;
   }
 
-  /** Translates all objects. Returns null if nothing has changed, or if the first result would be incomplete. */
+  /** Translates all objects. Returns null if nothing has changed. While the first result is incomplete, only endpoints change. */
   translate(): Update | null {
     this.#errors.clear();
     if (this.#sent === null) this.#owners = withStatusOwners(this.#owners, this.#objects, this.#options.controllerName);
@@ -65,7 +66,10 @@ export class DesiredState {
     for (const resource of [...translations.flatMap(({ resources }) => resources), ...this.#endpoints(sources)])
       next.getOrInsert(idOf(resource), resource);
     const sent = this.#sent;
-    if (sent === null && this.#errors.size > 0) return null;
+    if (this.#isWaiting) {
+      const resources = this.#attempt('endpoints', () => inheritedEndpoints(this.#objects, options)) ?? [];
+      return resources.length === 0 ? null : { type: 'changed', resources, removed: [] };
+    }
     this.#sent = next;
     this.#owners = translations.flatMap(({ owners = [] }) => owners);
     if (canStoreOwners(this.#options.membership))
@@ -78,9 +82,11 @@ export class DesiredState {
     return resources.length + removed.length === 0 ? null : { type: 'changed', resources, removed };
   }
 
-  /** Whether a change of an EndpointSlice or a Node affects more than endpoints. */
+  /** Whether a change of an EndpointSlice or a Node requires a translation. */
   isOutdatedBy(change: Change): boolean {
-    return this.#translations.values().some((translation) => translation.isOutdatedBy?.(change) === true);
+    return (
+      this.#isWaiting || this.#translations.values().some((translation) => translation.isOutdatedBy?.(change) === true)
+    );
   }
 
   /** Recomputes only the endpoints of the Services with these keys, or those of all Services. */
@@ -104,6 +110,10 @@ export class DesiredState {
       this.#errors.has(name) ? [] : (this.#attempt(name, () => translation.updates(outcome, now)) ?? []),
     );
     return [...updates, ...this.#lastValid.updates];
+  }
+
+  get #isWaiting(): boolean {
+    return this.#sent === null && this.#errors.size > 0;
   }
 
   #serviceOf({ namespace, service }: EndpointSource): object | undefined {

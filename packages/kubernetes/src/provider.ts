@@ -5,6 +5,7 @@ import { Worker } from 'node:worker_threads';
 import type { Outcome, Provider, ReadonlyState, Update } from '@flotilla/controlplane/provider';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { Applied, Report } from './controller.ts';
+import { inheritedPoolsOf } from './inherited-pools.ts';
 import { type Membership, membershipOf } from './membership.ts';
 import { submittedOwners } from './legacy-owners.ts';
 import type { KubernetesSettings } from './settings.ts';
@@ -41,10 +42,20 @@ export class KubernetesProvider implements Provider {
       for (const { name, ip } of allocated) allocatedIps.set(name, ip);
     const { listeners, pools } = this.#state();
     const inherited = new Set([...listeners.entries(), ...pools.entries()].map(([name]) => name));
+    const inheritedPools = inheritedPoolsOf(this.#state());
     let membership = this.#membership();
     const worker = new Worker(THREAD, {
       name: 'kubernetes',
-      workerData: { ...this.#settings, owners, inherited, plainPools, poolsBeforeAltNames, allocatedIps, membership },
+      workerData: {
+        ...this.#settings,
+        owners,
+        inherited,
+        inheritedPools,
+        plainPools,
+        poolsBeforeAltNames,
+        allocatedIps,
+        membership,
+      },
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB },
     });
     // An error while the thread is being terminated must not crash the control thread.

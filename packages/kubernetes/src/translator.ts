@@ -82,6 +82,15 @@ export interface Translation {
   updates(outcome: Outcome, now: string): readonly ObjectUpdate[];
 }
 
+/** A pool that an earlier leader filled from a Service. */
+export interface InheritedPool {
+  readonly name: string;
+  readonly namespace: string;
+  readonly service: string;
+  /** The port numbers of its endpoints. */
+  readonly ports: ReadonlySet<number>;
+}
+
 export interface TranslatorOptions {
   /** The `loadBalancerClass` of Services, and the controller name of GatewayClasses and IngressClasses. */
   readonly controllerName: string;
@@ -97,6 +106,7 @@ export interface TranslatorOptions {
   readonly plainPools?: ReadonlySet<string>;
   /** The names of the listeners and pools that the leader took over. Only its first translation gets them. */
   readonly inherited?: ReadonlySet<string> | undefined;
+  readonly inheritedPools?: readonly InheritedPool[];
   /** The pools that were in use with TLS while the cluster did not support `subjectAltNames` yet. */
   readonly poolsBeforeAltNames?: ReadonlySet<string>;
   /** The allocated IP addresses, by resource name. The status of a Service can lag behind its allocation. */

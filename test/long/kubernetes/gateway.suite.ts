@@ -288,8 +288,11 @@ describe.skipIf(!hasGatewayApi)('Gateway API', () => {
       JSON.stringify((await node.call('GET', '/v1/status')).body.warnings).includes('may not list routefilters'),
     );
     await waitForResult(ip, '/before', pod.ip, targets);
+    await using successor = await PodServer.start('10.244.30.77');
+    await server.apply(...service('gw-edited', successor.ip));
+    await waitForResult(ip, '/before', successor.ip, targets);
     await permitSecond();
-    await waitForResult(ip, '/after', pod.ip, targets);
+    await waitForResult(ip, '/after', successor.ip, targets);
   });
 
   it('keeps WebSockets open while routes and listeners change', async () => {

@@ -11,7 +11,7 @@ export type Update<R = Resource> =
       /** Identifies the source of a provider that runs on each node, since several nodes may read the same one. */
       readonly origin?: string;
     }
-  /** Changes since the previous update. It may follow only a complete one. */
+  /** Changes since the previous update. Before a complete one, they can only add or replace resources. */
   | { readonly type: 'changed'; readonly resources: readonly R[]; readonly removed: readonly ResourceKey[] }
   /** Why the source is unreachable or stale, or null once it has recovered. Until then, nothing is removed. */
   | { readonly type: 'error'; readonly message: string | null };
