@@ -3,7 +3,7 @@
  * the network plug-in has restored the routes to them. `state/pod-reachability.ts` compares the results of the nodes.
  */
 import { networkInterfaces } from 'node:os';
-import { kernelPool, parseAddress } from '@flotilla/shared/schema';
+import { parseAddress } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { probeConnection } from '../health/index.ts';
 import { machineAddress, machineOf } from '../health/state/index.ts';
@@ -88,9 +88,9 @@ export class PodNetwork {
 
   /** After a reboot, routes return one by one, and until then the default gateway may refuse in the place of a pod. */
   async #prove(state: ReadonlyState, pods: readonly Pod[]): Promise<boolean> {
-    const udpPools = new Set(
-      [...state.listeners.entries()].map(([, listener]) => (listener.protocol === 'udp' ? kernelPool(listener) : null)),
-    );
+    const udpPools = new Set<string | null>();
+    for (const [, { listener, route }] of state.providedRoutes.entries())
+      if (state.listeners.get(listener)?.protocol === 'udp') udpPools.add(route.pool);
     const open = pods.filter(({ pool, machine }) => !udpPools.has(pool) && !this.#proven.has(machine));
     await Promise.all(
       open.map(async ({ host, port, machine }) => {
