@@ -16,7 +16,8 @@ const CONTAINER_WORKERS = 3;
 const POD_WORKERS = 2;
 
 /** Groups of tiers, in the order in which they run. The tiers of a group share their workers. */
-const [UNIT_GROUP, PROCESS_GROUP, EXCLUSIVE_GROUP, CONTAINER_GROUP, POD_GROUP, SITE_GROUP] = [0, 1, 2, 3, 4, 5];
+const [UNIT_GROUP, PROCESS_GROUP, EXCLUSIVE_GROUP, CONTAINER_GROUP, FIRST_START_GROUP, POD_GROUP] = [0, 1, 2, 3, 4, 5];
+const SITE_GROUP = 6;
 
 const UNIT_TIMEOUT_MS = 120_000;
 const PROCESS_TIMEOUT_MS = 300_000;
@@ -28,6 +29,7 @@ const UNIT_FOLDERS = 'test/{repo,runner,smoke}/**/*.test.ts';
 const EXCLUSIVE_FOLDER = 'test/exclusive/**/*.test.ts';
 const CONTAINER_FOLDERS = 'test/{containers,packaging}/**/*.test.ts';
 const COMPOSE_MANUAL = 'test/manual/compose.test.ts';
+const FIRST_START = 'test/containers/first-start.test.ts';
 const SITE_FOLDER = 'test/site/**/*.test.ts';
 const POD_FOLDER = 'test/pods/**/*.test.ts';
 /** These files run each I/O implementation that they concern in their own tier, so `io` would only repeat them. */
@@ -111,8 +113,10 @@ export default defineConfig({
       project('exclusive', EXCLUSIVE_GROUP, { include: [EXCLUSIVE_FOLDER], maxWorkers: 1 }),
       project('containers', CONTAINER_GROUP, {
         include: [CONTAINER_FOLDERS, COMPOSE_MANUAL],
+        exclude: [FIRST_START],
         maxWorkers: CONTAINER_WORKERS,
       }),
+      project('containers-alone', FIRST_START_GROUP, { include: [FIRST_START] }),
       project('pods', POD_GROUP, {
         include: [POD_FOLDER],
         globalSetup: ['test/pods/harness/image-store.ts'],

@@ -39,7 +39,7 @@ const STEPS = [
   { name: 'integration', group: 'processes', optIn: true, startsNodes: true },
   { name: 'io', group: 'processes', optIn: true, projects: 'io-*' },
   { name: 'exclusive', optIn: true, startsNodes: true },
-  { name: 'containers', optIn: true, needsNetwork: true },
+  { name: 'containers', optIn: true, needsNetwork: true, projects: 'containers*' },
   { name: 'pods', optIn: true, needsNetwork: true },
   { name: 'soak', optIn: true, command: ['test/chaos/soak.ts'] },
   { name: 'mutations', optIn: true, command: ['packages/simulator/src/mutations/main.ts'] },
