@@ -109,7 +109,7 @@ it('waits up to a minute for a machine that only refuses, and connects to the ot
   expect(pod.connectionsCount).toBe(1);
 });
 
-it('does not wait for a UDP pod to accept a connection', async () => {
+it('does not wait for a UDP pod, but for a TCP pod on the same machine', async () => {
   const log = clusterWithPods(REFUSING);
   const put = [
     { ...COMMON, kind: 'listener', value: { protocol: 'udp', port: 53, addresses: ['web'] } },
@@ -117,6 +117,14 @@ it('does not wait for a UDP pod to accept a connection', async () => {
   ] as const;
   log.run({ type: 'provider.update', provider: 'kubernetes', put, remove: [] });
   expect(await reports(log)).toEqual(PASSING);
+
+  const tags = { [MACHINE_TAG]: machineTag('worker-0', '127.0.0.2:9') };
+  const tcp = [
+    { ...COMMON, name: 'tcp', kind: 'pool', value: { health: { protocol: 'none' } } },
+    { ...COMMON, name: 'tcp', kind: 'endpoints', value: [{ address: REFUSING, state: 'ready', tags }] },
+  ] as const;
+  log.run({ type: 'provider.update', provider: 'kubernetes', put: tcp, remove: [] });
+  expect(new Set(await reports(log))).toEqual(new Set(['unreached']));
 });
 
 it('does not report a failure when a deployment replaces the only pod', async () => {

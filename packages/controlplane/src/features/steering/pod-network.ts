@@ -28,7 +28,6 @@ interface Pod {
   readonly port: number;
   readonly machine: string;
   readonly isLocal: boolean;
-  readonly pool: string;
 }
 
 export class PodNetwork {
@@ -74,7 +73,7 @@ export class PodNetwork {
     if (pods.length === 0) return undefined;
     // A node that has just started must prove that it reaches the pods. It need not do so again for new pods.
     if (!this.#hasPassed) this.#streak = -CERTAIN_ROUNDS_COUNT;
-    if (needsProof && !(await this.#prove(state, pods))) return false;
+    if (needsProof && !(await this.#prove(state))) return false;
     const results = await Promise.all(pods.map(({ host }) => knock(host)));
     this.#responder = pods[results.findIndex(isResponse)];
     if (this.#responder !== undefined || results.every((result) => result === 'no-route')) {
@@ -87,11 +86,11 @@ export class PodNetwork {
   }
 
   /** After a reboot, routes return one by one, and until then the default gateway may refuse in the place of a pod. */
-  async #prove(state: ReadonlyState, pods: readonly Pod[]): Promise<boolean> {
+  async #prove(state: ReadonlyState): Promise<boolean> {
     const udpPools = new Set<string | null>();
     for (const [, { listener, route }] of state.providedRoutes.entries())
       if (state.listeners.get(listener)?.protocol === 'udp') udpPools.add(route.pool);
-    const open = pods.filter(({ pool, machine }) => !udpPools.has(pool) && !this.#proven.has(machine));
+    const open = samplePods(state, udpPools).filter(({ machine }) => !this.#proven.has(machine));
     await Promise.all(
       open.map(async ({ host, port, machine }) => {
         if ((await knock(host, port)) === 'accepted') this.#proven.add(machine);
@@ -116,11 +115,12 @@ function knock(host: string, port = CLOSED_PORT): Promise<ProbeResult> {
 }
 
 /** Draws one pod each from several machines. Local pods need no routes, so they count only if there are no others. */
-function samplePods(state: ReadonlyState): Pod[] {
+function samplePods(state: ReadonlyState, skippedPools?: ReadonlySet<string | null>): Pod[] {
   const pods: Pod[] = [];
   const hosts = new Map<string, string | undefined>();
   let ownIps: ReadonlySet<string | undefined> | undefined;
   for (const [key, { config, pool }] of state.backends.entries()) {
+    if (skippedPools?.has(pool)) continue;
     const machine = machineOf(state, key);
     if (machine === undefined || config.state !== 'enabled' || state.machines.get(machine)?.verdict === 'down')
       continue;
@@ -129,7 +129,7 @@ function samplePods(state: ReadonlyState): Pod[] {
     // Node ports and pods in the host's network respond without the pod network.
     if (address === null || address.host === machineHost) continue;
     ownIps ??= localIps();
-    pods.push({ key, pool, ...address, machine, isLocal: ownIps.has(machineHost) });
+    pods.push({ key, ...address, machine, isLocal: ownIps.has(machineHost) });
   }
   const remote = pods.filter(({ isLocal }) => !isLocal);
   const groups = [...Map.groupBy(remote.length > 0 ? remote : pods, ({ machine }) => machine).values()];
