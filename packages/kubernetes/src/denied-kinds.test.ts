@@ -1,4 +1,5 @@
 /** Tests that a missing permission ends no traffic, under the same leader or a new one. */
+import { resourceName } from '@flotilla/controlplane/provider';
 import { CERTIFICATE_ONE } from '@flotilla/shared/testing';
 import { expect, test } from 'vitest';
 import { DesiredState } from './desired-state.ts';
@@ -75,11 +76,15 @@ test.each<[Kind, string, Manifest[]]>([
   expect(lead(without(kind, manifests), kind).next(kind)).toMatchObject({ names: expect.any(Array), error: null });
 });
 
+const ADMIN_POOL = resourceName('infra', 'a', 81, 'TCP', 'variant');
+
 test.each([
-  ['the second port', 9_090, ['10.1.0.2:9090']],
-  ['a node port', 30_080, ['10.0.0.1:30080']],
-  ['a port that no pod has any more', 7_070, []],
-])('updates the endpoints of an inherited pool for %s while it waits', (_title, port, addresses) => {
+  ['a port whose number another port has now', ADMIN_POOL, [8_080], ['10.1.0.2:9090']],
+  ['a port that had no pods', ADMIN_POOL, [], ['10.1.0.2:9090']],
+  ['the second port', 'pool', [9_090], ['10.1.0.2:9090']],
+  ['a node port', 'pool', [30_080], ['10.0.0.1:30080']],
+  ['a port that no pod has any more', 'pool', [7_070], []],
+])('updates the endpoints of an inherited pool for %s while it waits', (title, name, ports, addresses) => {
   const spec = {
     ports: [
       { name: 'web', port: 80, nodePort: 30_080 },
@@ -110,11 +115,11 @@ test.each([
   const state = new DesiredState(TRANSLATORS, objects, {
     controllerName,
     isDefault: false,
-    targets: 'pods',
+    targets: title === 'a node port' ? 'node-ports' : 'pods',
     inherited: new Set(lead(INGRESS).names),
-    inheritedPools: [{ name: 'pool', namespace: 'infra', service: 'a', ports: new Set([port]) }],
+    inheritedPools: [{ name, namespace: 'infra', service: 'a', ports: new Set<number>(ports) }],
   });
-  const resources = [{ kind: 'endpoints', name: 'pool', value: addresses.map((address) => ({ address })) }];
+  const resources = [{ kind: 'endpoints', name, value: addresses.map((address) => ({ address })) }];
   expect(state.translate()).toMatchObject({ type: 'changed', resources, removed: [] });
   expect(state.isOutdatedBy({ type: 'slice', service: 'infra/a' })).toBe(true);
 });

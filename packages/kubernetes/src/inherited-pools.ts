@@ -1,8 +1,9 @@
 /**
  * Keeps the endpoints of existing pools current while a new leader cannot translate, so that deployments cause no outage.
- * A pool's name does not reveal its port, so the pool follows those endpoints of its Service that have its port numbers.
+ * A pool follows the port in its name. If a long name has lost that part, the port numbers of its endpoints decide.
  */
-import type { Endpoint, ReadonlyState, Resource } from '@flotilla/controlplane/provider';
+import { type Endpoint, type ReadonlyState, type Resource, resourceName } from '@flotilla/controlplane/provider';
+import { targetsOf } from './services/backend.ts';
 import { endpointsOf, type IndexedObjects } from './services/endpoints.ts';
 import type { Service } from './services/types.ts';
 import type { InheritedPool, TranslatorOptions } from './translator.ts';
@@ -21,12 +22,17 @@ export function inheritedPoolsOf({ submissions }: ReadonlyState): InheritedPool[
 
 export function inheritedEndpoints(objects: IndexedObjects, options: TranslatorOptions): Resource[] {
   return (options.inheritedPools ?? []).flatMap(({ name, namespace, service, ports }): Resource | [] => {
-    const spec = objects.get<Service>('Service', namespace, service)?.spec;
-    if (spec?.type === 'ExternalName') return [];
-    const candidates = (spec?.ports ?? []).map(({ name: portName = '', nodePort = 0 }) => {
-      const targets = ports.has(nodePort) ? 'node-ports' : 'pods';
+    const found = objects.get<Service>('Service', namespace, service);
+    if (found?.spec?.type === 'ExternalName') return [];
+    const targets = found !== undefined && targetsOf(found, options) === 'node-ports' ? 'node-ports' : 'pods';
+    const all = found?.spec?.ports ?? [];
+    // The hash at the end of the name also covers a variant, which is unknown here.
+    const named = all.filter(({ port, protocol = 'TCP' }) =>
+      name.startsWith(resourceName(namespace, service, port, protocol).replace(/[^-]+$/, '')),
+    );
+    const candidates = (named.length > 0 ? named : all).map(({ name: portName = '' }) => {
       const endpoints = endpointsOf({ pool: name, namespace, service, portName, targets }, objects, options);
-      return endpoints.filter((endpoint) => ports.has(portOf(endpoint)));
+      return named.length === 1 ? endpoints : endpoints.filter((endpoint) => ports.has(portOf(endpoint)));
     });
     const value = candidates.find(({ length }) => length > 0) ?? [];
     return { kind: 'endpoints', name, object: `Service ${namespace}/${service}`, value };
