@@ -55,7 +55,8 @@ x-backend: &backend
   stop_grace_period: 5s
   healthcheck:
     <<: *healthcheck
-    test: [CMD, node, /opt/flotilla/deploy/healthcheck.mjs, 'http://127.0.0.1:9100/ready']
+    # Starting Node.js for each check would take more CPU time than the backend does.
+    test: [CMD, bash, -c, 'exec 3<>/dev/tcp/127.0.0.1/9100 && printf "GET /ready HTTP/1.0\r\n\r\n" >&3 && grep -q "^HTTP/1.1 200" <&3']
 
 services:
   n1:

@@ -23,7 +23,7 @@ request(url, { rejectUnauthorized: false }, ({ statusCode = 0 }) => {
 
 /** Returns the base URL of the node's API, from its settings file, environment and flags. */
 async function ownApi() {
-  // Imported lazily, because sample backends are checked by URL and need no settings.
+  // Imported lazily, because a check by URL needs no settings.
   const { formatHostPort } = await import('../packages/shared/src/net/host-port.ts');
   const { isWildcard } = await import('../packages/shared/src/net/bind-address.ts');
   const { parseEndpoint } = await import('../packages/node/src/settings/addresses.ts');
