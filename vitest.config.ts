@@ -38,6 +38,9 @@ const WITH_OWN_IO = [
   'packages/dataplane/src/wire/{io-loop,native-faults,system-calls}.integration.test.ts',
 ];
 
+/** Tests of the data plane allocate many Buffers, and V8 would collect a worker's whole heap after every few of them. */
+const FEWER_COLLECTIONS = ['--initial-old-space-size=768', '--external-memory-accounted-in-global-limit'];
+
 const IS_RELEASE = process.env['FLOTILLA_TEST_RELEASE'] === '1';
 
 normalizeEnvironment();
@@ -90,6 +93,7 @@ export default defineConfig({
       project('unit', UNIT_GROUP, {
         include: ['packages/*/src/**/*.test.ts', UNIT_FOLDERS],
         exclude: [INTEGRATION_BESIDE_SOURCES],
+        execArgv: FEWER_COLLECTIONS,
       }),
       project('integration', PROCESS_GROUP, {
         include: [INTEGRATION_BESIDE_SOURCES, 'test/*/**/*.test.ts'],
@@ -107,6 +111,7 @@ export default defineConfig({
         project(`io-${io}`, PROCESS_GROUP, {
           include: ['packages/dataplane/src/**/*.test.ts'],
           exclude: WITH_OWN_IO,
+          execArgv: FEWER_COLLECTIONS,
           env: { FLOTILLA_TEST_IO: io },
         }),
       ),
@@ -119,7 +124,7 @@ export default defineConfig({
       project('containers-alone', FIRST_START_GROUP, { include: [FIRST_START] }),
       project('pods', POD_GROUP, {
         include: [POD_FOLDER],
-        globalSetup: ['test/pods/harness/image-store.ts'],
+        globalSetup: ['test/pods/harness/image-store.ts', 'test/pods/harness/cpu-weight.ts'],
         maxWorkers: POD_WORKERS,
         testTimeout: POD_TIMEOUT_MS,
         hookTimeout: POD_TIMEOUT_MS,

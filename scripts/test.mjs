@@ -131,7 +131,8 @@ function execute([program, ...args], moreEnvironment = {}) {
 }
 
 async function runCommand({ command, optIn }) {
-  const error = await execute([...(optIn ? loopbackOnly() : []), nodeBinary, ...command]);
+  // The type checker and the linter are Go programs that keep most of what they allocate.
+  const error = await execute([...(optIn ? loopbackOnly() : []), nodeBinary, ...command], { GOGC: '400' });
   return error === null ? { passed: 1, failures: [] } : { passed: 0, failures: [error] };
 }
 

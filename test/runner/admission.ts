@@ -11,7 +11,7 @@ const SAMPLE_EVERY_MS = 50;
  * Each additional worker samples `stepMs` longer, so that it sees the load of a file that another has just started. A
  * scenario runs whole clusters for minutes, so a short pause of the other files must not admit it.
  */
-const SCENARIO = { stepMs: 4_000, runnableMaxPerCore: 1.25 };
+const SCENARIO = { stepMs: 3_000, runnableMaxPerCore: 1.4 };
 const PACKAGE_TEST = { stepMs: 150, runnableMaxPerCore: 2 };
 /** Limits the wait, because other programs may keep the machine busy indefinitely. */
 const WAIT_MAX_MS = 900_000;
