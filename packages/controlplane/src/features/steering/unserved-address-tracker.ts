@@ -5,7 +5,7 @@
 import type { SteeredAddress, SteeringReport } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { ReadonlyState } from '../../state-machine/index.ts';
-import { allocatedIp } from '../configuration/state/index.ts';
+import { activeSteering, allocatedIp } from '../configuration/state/index.ts';
 import { reportUnserved, type Unserved, unservedAddresses, withoutUnserved } from './unserved-addresses.ts';
 
 const RECHECK_MS = 1_000;
@@ -24,18 +24,22 @@ export class UnservedAddresses {
   #reasons: Unserved = new Map();
   /** When to log each address whose reason has not been logged yet. */
   readonly #dueMs = new Map<string, number>();
+  #checkedNames: ReadonlySet<string> = new Set();
   #revision = -1;
   #index = -1;
   #checkedMs = 0;
 
   update(state: ReadonlyState, node: Node, nowMs = performance.now()): void {
     // Throttled, because this runs on every state change. Between revisions, only providers and discovered backends can
-    // change the result. A new address should be held as soon as it has its listeners.
+    // change the result. A new address should be held as soon as it has its listeners, and no sooner.
     const { index, revision, logTimeMs } = state.meta;
     const mayBeServed = this.#dueMs.size > 0 && index !== this.#index;
-    if (mayBeServed || revision !== this.#revision || logTimeMs - this.#checkedMs >= RECHECK_MS) {
+    const { addresses } = activeSteering(state);
+    const hasNew = addresses.some(({ name }) => !this.#checkedNames.has(name));
+    if (hasNew || mayBeServed || revision !== this.#revision || logTimeMs - this.#checkedMs >= RECHECK_MS) {
       this.#revision = revision;
       this.#index = index;
+      this.#checkedNames = new Set(addresses.map(({ name }) => name));
       this.#checkedMs = logTimeMs;
       const reasons = unservedAddresses(state, node.listen.bindAddress);
       for (const [name, reason] of reasons)
