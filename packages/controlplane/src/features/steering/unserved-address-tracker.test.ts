@@ -27,3 +27,24 @@ it('logs an allocated address only if it stays without listeners, and only once'
   for (const nowMs of [60_000, 120_000]) tracker.update(log.state, node, nowMs);
   expect(warnings).toEqual([expect.stringContaining('address never is not held')]);
 });
+
+it('checks a newly allocated address at once, so that it is not held before it has a listener', () => {
+  const log = new TestLog();
+  log.join('n1');
+  const addressRanges = [{ name: 'lan', first: '10.0.0.100/32', last: '10.0.0.102' }];
+  const listeners = [{ name: 'own', port: 80, protocol: 'http', routes: [{ pool: 'own' }] }];
+  const pools = [{ name: 'own' }];
+  expect(
+    log.run({ type: 'config.replace', document: { listeners, pools, steering: { addressRanges } } }),
+  ).toMatchObject({ ok: true });
+  const tracker = new UnservedAddresses();
+  const node = { listen: { bindAddress: '127.0.0.1' }, log: { warn: () => undefined } };
+  tracker.update(log.state, node);
+
+  const put = [
+    { kind: 'address', name: 'web', object: 'Gateway', fingerprint: 'a', value: { family: 'ipv4' } },
+  ] as const;
+  log.run({ type: 'provider.update', provider: 'kubernetes', put, remove: [] });
+  tracker.update(log.state, node);
+  expect(tracker.amend({ addresses: [], faults: [] }).faults).toEqual([expect.stringContaining('web is not held')]);
+});
