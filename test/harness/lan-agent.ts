@@ -150,7 +150,7 @@ async function handle(request: AgentRequest): Promise<unknown> {
   }
 }
 
-// This process ends by a kill, so each start would otherwise have to strip the types again.
+// Node.js saves its compile cache at exit, but tests kill this process, so it is saved now.
 flushCompileCache();
 process.on('disconnect', () => process.exit());
 process.on('message', (request: AgentRequest) => {

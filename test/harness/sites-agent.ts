@@ -115,7 +115,7 @@ const tasks = {
 
 export type SiteTasks = typeof tasks;
 
-// This process ends by a kill, so each start would otherwise have to strip the types again.
+// Node.js saves its compile cache at exit, but tests kill this process, so it is saved now.
 flushCompileCache();
 process.on('disconnect', () => process.exit());
 process.on('message', ({ id, task, args }: { id: number; task: keyof SiteTasks; args: unknown[] }) => {

@@ -17,7 +17,7 @@ const BODY_MAX_BYTES = 65_536;
 const PAUSE_MS = IS_RELEASE_RUN ? 25 : 60;
 /** A longer pause for tests that send traffic for a long time. The default rate takes a third of a core. */
 export const THIN_PAUSE_MS = IS_RELEASE_RUN ? PAUSE_MS : 200;
-/** For scenarios that mostly wait for nodes to restart. The workers take turns, so a node gets five requests a second. */
+/** For scenarios that mostly wait for nodes to restart. Four clients send a node five requests a second in total. */
 export const SPARSE_PAUSE_MS = IS_RELEASE_RUN ? PAUSE_MS : 800;
 /** Each connection would otherwise create its own context. */
 const TLS_OPTIONS = { rejectUnauthorized: false, secureContext: createSecureContext() };

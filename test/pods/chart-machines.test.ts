@@ -57,7 +57,7 @@ it('adds, removes and replaces running and dead machines without a failed reques
     await expect(upgradeChart(cluster, unknown)).rejects.toThrow('there is no Node typo');
     expect(await changeMachines(cluster, [1, 2, 3, 4])).toEqual([4]);
     await expectNoFailure(traffic, 'addition of a machine');
-    // The pod with the highest number goes, so its machine gets the pod of the removed one.
+    // The StatefulSet deletes its last pod, and the pod of the removed machine takes that place.
     expect(await changeMachines(cluster, [kept, victim, 4])).toEqual([4]);
     await expectNoFailure(traffic, 'removal of a machine');
   }
