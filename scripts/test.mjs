@@ -7,6 +7,7 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { cpus } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
@@ -14,7 +15,7 @@ import { bootstrapOrExit, nodeBinary, root, tools } from './bootstrap.mjs';
 
 const STEP_LIMIT_MS = 70 * 60_000;
 const RELEASE_STEP_LIMIT_MS = 180 * 60_000;
-const SLOWEST_FILES_COUNT = 10;
+const EXPENSIVE_FILES_COUNT = 10;
 const EXIT_USAGE = 64;
 const EXIT_INTERRUPTED = 130;
 
@@ -98,6 +99,11 @@ const environment = {
 };
 
 const secondsSince = (startMs) => `${((Date.now() - startMs) / 1000).toFixed(1)} s`;
+
+/** Returns the busy time of the whole machine, because containers and pods are not children of the tests. */
+function machineCpuSeconds() {
+  return cpus().reduce((sum, { times }) => sum + times.user + times.nice + times.sys + times.irq, 0) / 1000;
+}
 
 /**
  * Runs a command in its own process group, so that its children are killed with it. Returns an error message, or null.
@@ -195,27 +201,33 @@ async function runRounds(tiers) {
 }
 
 async function runTimed(name, run) {
-  const startMs = Date.now();
+  const [startMs, cpuSecondsAtStart] = [Date.now(), machineCpuSeconds()];
   console.log(`\n── ${name} ${'─'.repeat(Math.max(2, 60 - name.length))}`);
-  const result = { name, skips: [], files: [], ...(await run()), time: secondsSince(startMs) };
+  const report = await run();
+  const cpuTime = `${(machineCpuSeconds() - cpuSecondsAtStart).toFixed(0)} s CPU`;
+  const result = { name, skips: [], files: [], ...report, time: secondsSince(startMs), cpuTime };
   console.log(`── ${name}: ${result.failures.length === 0 ? 'ok' : 'FAILED'} (${result.time})`);
   return result;
 }
 
+/** Lists the files that took the longest and those that took the most CPU time. */
+function printExpensiveFiles(files) {
+  const top = (key) => files.toSorted((a, b) => b[key] - a[key]).slice(0, EXPENSIVE_FILES_COUNT);
+  console.log(`\nmost expensive files (all are in ${resultsDirectory}):\n    elapsed        CPU`);
+  const column = (seconds) => `${seconds.toFixed(1).padStart(9)} s`;
+  for (const { path, tier, seconds, cpuSeconds } of new Set([...top('cpuSeconds'), ...top('seconds')]))
+    console.log(`${column(seconds)}${column(cpuSeconds)}  ${path} (${tier})`);
+}
+
 function printSummary(results, startMs) {
-  const files = results.flatMap((result) => result.files).sort((a, b) => b.seconds - a.seconds);
-  if (files.length > 1) {
-    console.log(`\nslowest files (all are in ${resultsDirectory}):`);
-    for (const { path, seconds } of files.slice(0, SLOWEST_FILES_COUNT))
-      console.log(`${seconds.toFixed(1).padStart(9)} s  ${path}`);
-  }
+  const files = results.flatMap((result) => result.files);
+  if (files.length > 1) printExpensiveFiles(files);
   console.log('');
   const total = { passed: 0, failed: 0, skipped: 0 };
-  for (const { name, time, passed, failures, skips } of results) {
+  for (const { name, time, cpuTime, passed, failures, skips } of results) {
     const counts = `${passed} passed, ${failures.length} failed, ${skips.length} skipped`;
-    console.log(
-      `${(failures.length === 0 ? 'ok' : 'FAILED').padEnd(7)}${name.padEnd(22)}${time.padStart(9)}  ${counts}`,
-    );
+    const verdict = failures.length === 0 ? 'ok' : 'FAILED';
+    console.log(`${verdict.padEnd(7)}${name.padEnd(22)}${time.padStart(9)} ${cpuTime.padStart(11)}  ${counts}`);
     for (const failure of failures) console.log(`         ${failure}`);
     for (const reason of new Set(skips))
       console.log(`         ${skips.filter((each) => each === reason).length} skipped: ${reason}`);

@@ -17,7 +17,14 @@ export interface Report {
   readonly skips: readonly string[];
   /** One line for each failed test, failed hook, unhandled error and violated rule. */
   readonly failures: readonly string[];
-  readonly files: readonly { readonly path: string; readonly seconds: number }[];
+  readonly files: readonly FileCost[];
+}
+
+interface FileCost {
+  readonly path: string;
+  readonly tier: string;
+  readonly seconds: number;
+  readonly cpuSeconds: number;
 }
 
 const nameOf = ({ module, fullName }: TestCase | TestSuite): string => `${module.relativeModuleId} > ${fullName}`;
@@ -77,7 +84,7 @@ export class Gate implements Reporter {
       passed: tests.filter((test) => test.result().state === 'passed').length,
       skips: skipped.map(skipReasonOf),
       failures: [...modules.flatMap(failuresOf), ...unhandled, ...violations],
-      files: modules.map((module) => ({ path: module.relativeModuleId, seconds: secondsOf(module) })),
+      files: modules.map(costOf),
     };
     if (report.failures.length > 0) process.exitCode = 1;
     const file = process.env['FLOTILLA_TEST_REPORT'];
@@ -105,8 +112,14 @@ function forbiddenSkips(skipped: readonly TestCase[]): string[] {
     .map((test) => `${nameOf(test)}: skipped in a strict run: ${skipReasonOf(test)}`);
 }
 
-function secondsOf(module: TestModule): number {
+function costOf(module: TestModule): FileCost {
   // Exclude the setup files, which may wait for spare CPU.
   const { collectDuration, duration } = module.diagnostic();
-  return Math.round((collectDuration + duration) / 100) / 10;
+  const rounded = (seconds: number): number => Math.round(seconds * 100) / 100;
+  return {
+    path: module.relativeModuleId,
+    tier: module.project.name,
+    seconds: rounded((collectDuration + duration) / 1000),
+    cpuSeconds: rounded(module.meta().cpuSeconds ?? 0),
+  };
 }

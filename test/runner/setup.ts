@@ -4,6 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import fc from 'fast-check';
 import { afterAll, afterEach, beforeAll, type RunnerTask } from 'vitest';
 import { forgetNodeLogs, type IncidentKind, takeIncidents, TEST_SEED } from '@flotilla/shared/testing';
+import { workerCpuSeconds } from './cpu-time.ts';
 import { saveFailureLogs } from './failure-logs.ts';
 
 const LINE_MAX_CHARS = 2_000;
@@ -14,6 +15,13 @@ fc.configureGlobal({ seed: TEST_SEED });
 
 /** The incidents that the last test expected. Its nodes may log more of them until the file's hooks stop the nodes. */
 let lastExpected: readonly IncidentKind[] = [];
+
+// This hook is registered first, so it runs after all others have stopped their processes.
+const cpuSecondsAtStart = workerCpuSeconds();
+// oxlint-disable-next-line no-empty-pattern -- vitest requires destructuring here
+afterAll(({}, file) => {
+  file.meta.cpuSeconds = workerCpuSeconds() - cpuSecondsAtStart;
+});
 
 // In a fresh clone, each other process and thread would strip the types of the same modules until this worker exits.
 beforeAll(() => flushCompileCache());
