@@ -1,4 +1,5 @@
 /** Generates the configuration reference from the schema: one section per object, one table row per field. */
+import { FEATURE_LEVELS } from '@flotilla/shared';
 import { ConfigSchema, FilterSchema, ID_PATTERN } from '@flotilla/shared/schema';
 import { EXAMPLES } from './examples.ts';
 import { anchor, code, escapeText, page, table } from './markdown.ts';
@@ -29,14 +30,6 @@ interface Schema {
   readonly 'x-before'?: { readonly level: number; readonly schema: Schema };
 }
 
-const RELEASE_BY_FEATURE_LEVEL: Readonly<Record<number, string>> = {
-  4: '0.2.0',
-  5: '0.3.0',
-  6: '0.4.0',
-  7: '0.5.0',
-  8: '0.6.0',
-};
-
 const INTRODUCTION = `Every field of the cluster configuration. [Configuration](../configuration.md) explains how to change it.
 The examples are excerpts: each heading shows where its object belongs. [Recipes](../recipes.md) has complete files.
 
@@ -48,8 +41,8 @@ The examples are excerpts: each heading shows where its object belongs. [Recipes
 - Rules that involve several fields are not listed here. \`./flotilla validate\` checks them.`;
 
 function release(level: number): string {
-  const version = RELEASE_BY_FEATURE_LEVEL[level];
-  if (version === undefined) throw new Error(`add feature level ${level} to RELEASE_BY_FEATURE_LEVEL`);
+  const version = FEATURE_LEVELS.find((row) => row.level === level)?.version;
+  if (version === undefined) throw new Error(`a schema names feature level ${level}, which FEATURE_LEVELS lacks`);
   return version;
 }
 

@@ -24,7 +24,7 @@ test('gives no workspace package or chart a version of its own', () => {
 test('finds no copy of the version in scripts, deployment files or string literals', () => {
   const files = ['.ci', '.github', 'deploy', 'examples', 'scripts'].flatMap(filesBelow);
   // This table gives each version its feature level, which stays true after the next release.
-  const sources = sourceFiles().filter((path) => path !== 'packages/shared/src/upgrade-hold.ts');
+  const sources = sourceFiles().filter((path) => path !== 'packages/shared/src/feature-levels.ts');
   const problems = [
     ...[...files, 'Dockerfile', 'docker-compose.yml', 'flotilla'].filter((path) => COPY.test(read(path))),
     ...sources.filter((path) => !isTest(path) && read(path).includes(`'${VERSION}'`)),

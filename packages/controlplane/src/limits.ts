@@ -149,8 +149,7 @@ export const PIN_RETRY_MS = 100;
 export const PIN_LAG_MAX_MS = 500;
 /** Number of pin table segments that one request clears concurrently. */
 export const SESSION_CLEARS_CONCURRENT = 16;
-/** The highest feature level that this version supports. Lower levels are released and frozen: see docs/versions.md. */
-export const FEATURE_LEVEL = 8;
+export { FEATURE_LEVEL } from '@flotilla/shared';
 /**
  * How long a change that needs the next feature level waits for the leader to raise it, if all members support that
  * level.

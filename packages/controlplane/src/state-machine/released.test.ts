@@ -6,16 +6,12 @@
  * level is raised, the first run records the previous level in a new file, which must be committed.
  */
 import { existsSync, readFileSync } from 'node:fs';
+import { RELEASED_LEVELS } from '@flotilla/shared';
 import { ConfigSchema, schemaAt } from '@flotilla/shared/schema';
 import type { TSchema } from 'typebox';
 import { expect, it } from 'vitest';
-import { FEATURE_LEVEL } from '../limits.ts';
 import type { CommandType } from '../state/commands.ts';
 import { COMMAND_SCHEMAS, commandLevel } from './registry.ts';
-
-/** The feature level of the first release (commit 43d2a31). */
-const FIRST_RELEASED = 3;
-const RELEASED = Array.from({ length: FEATURE_LEVEL - FIRST_RELEASED }, (_, at) => FIRST_RELEASED + at);
 
 interface SchemaNode {
   readonly properties?: Readonly<Record<string, SchemaNode>>;
@@ -32,7 +28,7 @@ function* linesOf(path: string, { properties, items, anyOf, ...own }: SchemaNode
   for (const child of anyOf ?? []) yield* linesOf(`${path}?`, child);
 }
 
-it.each(RELEASED)('keeps the schemas of released level %i unchanged', async (level) => {
+it.each(RELEASED_LEVELS)('keeps the schemas of released level $level unchanged', async ({ level }) => {
   const file = new URL(`../../testdata/level-${level}.txt`, import.meta.url);
   const recorded = existsSync(file) ? readFileSync(file, 'utf8') : '';
   // The order in which features register their commands has no effect, so the commands are compared in the recorded

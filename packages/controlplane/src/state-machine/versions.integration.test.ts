@@ -4,9 +4,9 @@
  */
 import fc from 'fast-check';
 import type { Entry } from '@flotilla/raft';
+import { FEATURE_LEVEL, RELEASED_LEVELS } from '@flotilla/shared';
 import { rounds } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
-import { FEATURE_LEVEL } from '../limits.ts';
 import * as present from '../state.ts';
 import { step, SETUP_COMMANDS } from './testing/arbitrary.ts';
 import { commandsAt } from './testing/from-schemas.ts';
@@ -14,14 +14,7 @@ import { TEST_PINS_MAX_COUNT, type TestCommand } from './testing/log.ts';
 import { NEXT_VERSION, withLater } from './testing/next-version.ts';
 import { hasCommit, type Version, Versions } from '../testing/versions.ts';
 
-const RELEASES = [
-  { commit: '43d2a31', level: 3 },
-  { commit: '8a9da4d', level: 4 },
-  { commit: 'b985312', level: 5 },
-  { commit: '66862c3', level: 6 },
-  { commit: '075c7f3', level: 7 },
-];
-const HAS_HISTORY = RELEASES.every(({ commit }) => hasCommit(commit));
+const HAS_HISTORY = RELEASED_LEVELS.every(({ commit }) => hasCommit(commit));
 const STEPS_MAX_COUNT = 60;
 
 const versions = new Versions();
@@ -30,7 +23,7 @@ let next: Version;
 
 beforeAll(async () => {
   if (!HAS_HISTORY) return;
-  for (const { commit, level } of RELEASES) released.push({ level, version: await versions.released(commit) });
+  for (const { commit, level } of RELEASED_LEVELS) released.push({ level, version: await versions.released(commit) });
   next = await versions.edited('next', NEXT_VERSION);
 });
 beforeEach((context) => context.skip(!HAS_HISTORY, 'needs git and the history of the repository'));
@@ -70,7 +63,7 @@ function play(level: number, together: readonly Version[], writer: Version, list
   return { machines, accepted };
 }
 
-const LEVELS = [...RELEASES.map(({ level }) => level), FEATURE_LEVEL];
+const LEVELS = [...RELEASED_LEVELS.map(({ level }) => level), FEATURE_LEVEL];
 
 it.each(LEVELS)('all versions that support level %i compute the same digests and results', (level) => {
   const together = [...released.filter((item) => item.level >= level).map(({ version }) => version), present, next];
@@ -85,7 +78,7 @@ it.each(LEVELS)('all versions that support level %i compute the same digests and
   expect(accepted).toBeGreaterThan(200);
 });
 
-it.each(RELEASES.filter(({ level }) => level >= 5))(
+it.each(RELEASED_LEVELS.filter(({ level }) => level >= 5))(
   'accepts, stores and rejects every field and command of level $level exactly as the released versions do',
   ({ level }) => {
     const together = [present, ...released.filter((item) => item.level >= level).map(({ version }) => version)];

@@ -1,6 +1,6 @@
 /** `flotilla upgrade`: holds the feature level so that nodes can return to the previous version, and ends that hold. */
 import { Argument, Command } from 'commander';
-import { type ApiResponse, EXIT, HOLDABLE_VERSIONS, upgradeHoldLease } from '@flotilla/shared';
+import { type ApiResponse, EXIT, HOLDABLE_VERSIONS, RELEASED_LEVELS, upgradeHoldLease } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
 import { type ApiClient, ApiError } from '../../client/index.ts';
 import { apiCommand, apiContext, confirmOnTerminal } from '../../command-base/index.ts';
@@ -13,6 +13,7 @@ type Upgrade = ApiResponse<'GET /v1/upgrade'>;
 
 /** A node waits up to 10 s for the other members. */
 const CALL = { repeatAfterMs: 20_000, skipsNotFound: true };
+const HOLD_EXAMPLE = `upgrade hold ${RELEASED_LEVELS.at(-1)?.version}`;
 
 export function registerUpgrade(program: Command): void {
   const hold = apiCommand('hold', 'Keep the feature level, so that nodes can return to a version')
@@ -23,7 +24,7 @@ export function registerUpgrade(program: Command): void {
       const text = `held at feature level ${upgrade.featureLevel}: nodes can return to ${version} until you run ${FLOTILLA} upgrade finish`;
       show(format === 'table' ? text : renderRecord(format, upgrade, []));
     })
-    .addHelpText('after', examples('upgrade hold 0.5.0'));
+    .addHelpText('after', examples(HOLD_EXAMPLE));
   const finish = apiCommand('finish', 'End the hold and enable the new features; this cannot be undone')
     .option('-y, --yes', 'do not ask for confirmation')
     .action(async (options: { yes?: boolean }, command: Command) => {
@@ -41,7 +42,7 @@ export function registerUpgrade(program: Command): void {
       .description('Hold an upgrade so that it can be undone, or finish it')
       .addCommand(hold)
       .addCommand(finish)
-      .addHelpText('after', examples('upgrade hold 0.5.0', 'upgrade finish')),
+      .addHelpText('after', examples(HOLD_EXAMPLE, 'upgrade finish')),
   );
 }
 

@@ -23,7 +23,7 @@ function insert(schema, next, name, property) {
 `;
 
 export const NEXT_VERSION: readonly Edit[] = [
-  { file: 'controlplane/src/limits.ts', from: `FEATURE_LEVEL = ${FEATURE_LEVEL};`, to: `FEATURE_LEVEL = ${NEXT};` },
+  { file: 'shared/src/feature-levels.ts', from: 'FEATURE_LEVEL: number = ', to: 'FEATURE_LEVEL: number = 1 + ' },
   {
     file: 'shared/src/schema/pools/pool.ts',
     more: grown(
