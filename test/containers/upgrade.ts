@@ -6,7 +6,7 @@ import { expect } from 'vitest';
 import { runCommand } from '../manual/run.ts';
 import type { Shell } from '../manual/shell.ts';
 
-const PAUSE_MS = 200;
+const PAUSE_MS = 60;
 const REQUEST_TIMEOUT_MS = 20_000;
 const SERVICES = ['n1', 'n2', 'n3', 'b1', 'b2', 'b3'];
 

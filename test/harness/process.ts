@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { type CommandResult, runInThread } from '@flotilla/cli/testing';
 import { IS_RELEASE_RUN, NodeLog, waitFor } from '@flotilla/shared/testing';
 import { waitUntilStopped } from './stopped.ts';
+import { noteTransition } from './transitions.ts';
 
 export const REPOSITORY = fileURLToPath(new URL('../../', import.meta.url));
 /** The launchers of earlier releases pass these flags, which a node now sets itself. */
@@ -83,8 +84,10 @@ export class FlotillaProcess {
       stdio: ['pipe', 'pipe', 'pipe'],
       env: { ...process.env, ...launcherEnv(this.code), ...this.#env, ...env },
     });
-    this.#log.follow(child.stdout);
-    this.#log.follow(child.stderr);
+    for (const output of [child.stdout, child.stderr]) {
+      this.#log.follow(output);
+      output.on('data', noteTransition);
+    }
     child.once('exit', (_code, signal) => {
       if (CRASH_SIGNALS.has(signal)) this.#log.append(`process crashed with ${signal}\n`);
     });
@@ -95,6 +98,7 @@ export class FlotillaProcess {
   }
 
   signal(signal: NodeJS.Signals): void {
+    noteTransition();
     const child = this.#child;
     if (child?.kill(signal) === true && signal === 'SIGSTOP') waitUntilStopped(child.pid!);
   }
@@ -150,7 +154,11 @@ export async function flotillaProcess(args: readonly string[], options: CommandO
   child.stdin.end(options.input ?? '');
   const collect = async (stream: NodeJS.ReadableStream): Promise<string> => {
     let text = '';
-    for await (const chunk of stream as AsyncIterable<Buffer>) text += chunk.toString('utf8');
+    for await (const chunk of stream as AsyncIterable<Buffer>) {
+      // Commands such as `deploy` print each step that they take.
+      noteTransition();
+      text += chunk.toString('utf8');
+    }
     return text;
   };
   const ended = new Promise<number | null>((resolve) => child.once('close', (code) => resolve(code)));

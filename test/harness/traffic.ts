@@ -2,6 +2,9 @@
  * Generates HTTP traffic and verifies every response, on keep-alive and new connections, with and without bodies. A
  * failed request counts against the product unless its node was down at the time. By default, every POST carries
  * an Idempotency-Key, because otherwise a proxy must not retry it when the backend dies.
+ *
+ * Dense traffic takes a third of a core, so a test may thin it out. That applies only while the nodes are calm: around
+ * each start, stop and handover, every node gets each kind of request often enough to reveal an outage of 100 ms.
  */
 import { createHash, randomBytes, randomUUID } from 'node:crypto';
 import { Agent, request as requestHttp } from 'node:http';
@@ -11,14 +14,15 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { createSecureContext } from 'node:tls';
 import { IS_RELEASE_RUN } from '@flotilla/shared/testing';
 import { SeededRandom } from './random.ts';
+import { isInTransition, noteTransition } from './transitions.ts';
 
 const BODY_MAX_BYTES = 65_536;
-/** The pause between two requests of a worker. Each node has four workers. */
-const PAUSE_MS = IS_RELEASE_RUN ? 25 : 60;
-/** A longer pause for tests that send traffic for a long time. The default rate takes a third of a core. */
-export const THIN_PAUSE_MS = IS_RELEASE_RUN ? PAUSE_MS : 200;
-/** For scenarios that mostly wait for nodes to restart. Four clients send a node five requests a second in total. */
-export const SPARSE_PAUSE_MS = IS_RELEASE_RUN ? PAUSE_MS : 800;
+/** The pause between two requests of a worker in dense traffic. Each node has four workers. */
+const DENSE_PAUSE_MS = IS_RELEASE_RUN ? 25 : 60;
+/** A longer pause for tests that send traffic for a long time. */
+export const THIN_PAUSE_MS = IS_RELEASE_RUN ? DENSE_PAUSE_MS : 200;
+/** For scenarios that mostly wait. Four clients send a calm node five requests a second in total. */
+export const SPARSE_PAUSE_MS = IS_RELEASE_RUN ? DENSE_PAUSE_MS : 800;
 /** Each connection would otherwise create its own context. */
 const TLS_OPTIONS = { rejectUnauthorized: false, secureContext: createSecureContext() };
 const REQUEST_TIMEOUT_MS = 10_000;
@@ -58,6 +62,7 @@ export interface TrafficOptions {
   readonly targets: readonly TrafficTarget[];
   /** Workers per target for each combination of GET or POST and keep-alive or new connections. */
   readonly workersPerKind?: number;
+  /** The pause between two requests of a worker while the nodes are calm. */
   readonly pauseMs?: number;
   /** Sends POST requests as a browser does, so that no retry can hide a failure. */
   readonly omitsIdempotencyKey?: boolean;
@@ -97,12 +102,14 @@ export class Traffic {
 
   /** Call this just before killing a node. Requests to it that fail from then on are excused. */
   markDown(id: string): void {
+    noteTransition();
     this.#down.add(id);
     this.#downCount.set(id, (this.#downCount.get(id) ?? 0) + 1);
   }
 
   /** Call this when the node is ready again. Requests to it must succeed from then on. */
   markUp(id: string): void {
+    noteTransition();
     this.#down.delete(id);
   }
 
@@ -110,11 +117,13 @@ export class Traffic {
    * Stops sending new requests to a node, as an upstream load balancer would. Requests in flight must still succeed.
    */
   withdraw(id: string): void {
+    if (this.#isInService(id)) noteTransition();
     this.#withdrawnAtMs.set(id, 0);
   }
 
   /** Resumes sending requests to a withdrawn node, until `performance.now()` reaches `untilMs`. */
   restore(id: string, untilMs = Infinity): void {
+    if (!this.#isInService(id)) noteTransition();
     this.#withdrawnAtMs.set(id, untilMs);
   }
 
@@ -146,22 +155,30 @@ export class Traffic {
   async #work(target: TrafficTarget, method: 'GET' | 'POST', keepAlive: boolean): Promise<void> {
     const AgentClass = target.isTls === true ? SecureAgent : Agent;
     const agent = keepAlive ? new AgentClass({ keepAlive: true, maxSockets: 1 }) : undefined;
-    const { pauseMs = PAUSE_MS } = this.#options;
-    // The first pause differs by kind, which spreads the requests over time.
-    let nextPauseMs = pauseMs * ((keepAlive ? 0.25 : 0.5) + (method === 'GET' ? 0 : 0.5));
+    const { pauseMs = DENSE_PAUSE_MS } = this.#options;
+    const stepMs = Math.min(pauseMs, DENSE_PAUSE_MS);
+    // The first pauses differ by kind, which spreads the requests over time.
+    let phase = (keepAlive ? 0.25 : 0.5) + (method === 'GET' ? 0 : 0.5);
+    let dueAtMs = 0;
     while (this.#running) {
+      const isDue = isInTransition() || performance.now() >= dueAtMs;
       // Keep sending while the node is down, so that a starting node gets requests as soon as it listens.
-      const isInService = performance.now() < (this.#withdrawnAtMs.get(target.id) ?? Infinity);
-      if (isInService) {
+      if (isDue && this.#isInService(target.id)) {
         const request = this.#sendOne(target, method, agent);
         if (!this.#down.has(target.id)) this.#pending.add(request);
         await request;
         this.#pending.delete(request);
+        // Half a step keeps a timer that fires slightly early from adding a whole step to the pause.
+        dueAtMs = performance.now() + phase * (pauseMs - stepMs / 2);
       }
-      await sleep(nextPauseMs);
-      nextPauseMs = pauseMs;
+      await sleep(phase * stepMs);
+      phase = 1;
     }
     agent?.destroy();
+  }
+
+  #isInService(id: string): boolean {
+    return performance.now() < (this.#withdrawnAtMs.get(id) ?? Infinity);
   }
 
   async #sendOne(target: TrafficTarget, method: 'GET' | 'POST', agent: Agent | undefined): Promise<void> {

@@ -10,7 +10,7 @@ import type { TrafficReport, TrafficTargets } from './traffic.ts';
 
 const TIMEOUT_MS = 20_000;
 const CLIENTS = [
-  { method: 'GET', keepAlive: false, pauseMs: 250 },
+  { method: 'GET', keepAlive: false, pauseMs: 80 },
   { method: 'POST', keepAlive: false, pauseMs: 250 },
   { method: 'POST', keepAlive: true, pauseMs: 50 },
   // This connection is idle at most moments at which a node stops.

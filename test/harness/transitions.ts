@@ -1,0 +1,17 @@
+/**
+ * Tracks whether the nodes of a test are changing their state, which is when they are most likely to lose a request.
+ * A calm node logs nothing, so any output counts: a start, a stop, an election, or the move of an address.
+ */
+
+/** Longer than the time from the start of a drain in a test to the closing of its connections. */
+const TRANSITION_MS = 3_000;
+
+let endsAtMs = 0;
+
+export function noteTransition(): void {
+  endsAtMs = performance.now() + TRANSITION_MS;
+}
+
+export function isInTransition(): boolean {
+  return performance.now() < endsAtMs;
+}
