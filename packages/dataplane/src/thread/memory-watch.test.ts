@@ -59,6 +59,25 @@ test('takes no step if something other than traffic fills the memory', () => {
   expect(watching(2)(0)).toEqual(['none', 0, false]);
 });
 
+test.each([
+  { threadsCount: 1, availableMib: 400, budgetMib: 100 },
+  { threadsCount: 4, availableMib: 400, budgetMib: 25 },
+  { threadsCount: 1, availableMib: 80, budgetMib: 40 },
+  { threadsCount: 4, availableMib: 80, budgetMib: 10 },
+])(
+  'gives each of $threadsCount threads a budget of $budgetMib MiB if $availableMib of 500 MiB are available',
+  ({ threadsCount, availableMib, budgetMib }) => {
+    const reading = { limitBytes: 500 * MIB, availableBytes: availableMib * MIB, socketBytes: 0 };
+    const memory = { connections: new SharedArrayBuffer(4 * threadsCount), inFlight: new SharedArrayBuffer(4) };
+    const watch = new MemoryWatch(memory, 0, { read: () => reading });
+    onTestFinished(() => {
+      reading.availableBytes = reading.limitBytes;
+      watch.check(performance.now() + 2_000);
+    });
+    expect(watch.budget.maxBytes / MIB).toBeCloseTo(budgetMib);
+  },
+);
+
 test('evicts the fullest connections of a client that holds too much before it refuses other clients', () => {
   const evicted: string[] = [];
   const connections = (client: string, sizesMib: number[]): BlockedConnection[] =>
