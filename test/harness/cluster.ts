@@ -11,6 +11,7 @@ import { FatalError, freePorts, waitFor } from '@flotilla/shared/testing';
 import { apiOf } from './api.ts';
 import type { ApiCall } from './api.ts';
 import { FlotillaProcess } from './process.ts';
+import { endOperations } from './reset.ts';
 
 /** The configured port of listener `web`. Each node adds its own port offset. */
 export const WEB_PORT = 8080;
@@ -40,6 +41,11 @@ export interface ClusterOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** Additional environment variables for one node. `directory` is the cluster's temporary directory. */
   readonly envOf?: (id: string, directory: string) => Readonly<Record<string, string>>;
+}
+
+export interface ResetOptions extends Pick<ClusterOptions, 'document' | 'pool'> {
+  /** Set this if the configuration has backends that will not be up. */
+  readonly hasFailingBackends?: boolean;
 }
 
 export interface NodeStatus {
@@ -108,8 +114,15 @@ export class Cluster {
   readonly directory: string;
   readonly nodes: readonly ClusterNode[];
   readonly backends: readonly BackendThread[];
+  readonly #options: ClusterOptions;
 
-  private constructor(directory: string, nodes: readonly ClusterNode[], backends: readonly BackendThread[]) {
+  private constructor(
+    options: ClusterOptions,
+    directory: string,
+    nodes: readonly ClusterNode[],
+    backends: readonly BackendThread[],
+  ) {
+    this.#options = options;
     this.directory = directory;
     this.nodes = nodes;
     this.backends = backends;
@@ -124,9 +137,7 @@ export class Cluster {
     const backendPorts = await freePorts(options.backends ?? 3);
     const backends = backendPorts.map((port, index) => new BackendThread(`b${index + 1}`, port));
     const initialConfig = join(directory, 'cluster.yaml');
-    const { document } = options;
-    const whole = typeof document === 'function' ? document(backends) : document;
-    writeFileSync(initialConfig, stringify(whole ?? initialDocument(backends, options.pool ?? {})));
+    writeFileSync(initialConfig, stringify(documentOf(options, backends)));
     const peers = ids.map((id, index) => `${id}=127.0.0.1:${portOf(index, 1)}`).join(',');
     const nodes = ids.map((id, index) => {
       const settingsFile = join(directory, `${id}.yaml`);
@@ -147,7 +158,7 @@ export class Cluster {
       const env = { ...TEST_SETTINGS, ...options.env, ...options.envOf?.(id, directory) };
       return new ClusterNode(id, { api: portOf(index, 0), web: portOf(index, 2) }, settingsFile, env);
     });
-    return new Cluster(directory, nodes, backends);
+    return new Cluster(options, directory, nodes, backends);
   }
 
   /** Starts a cluster and waits until all nodes are ready. */
@@ -162,6 +173,48 @@ export class Cluster {
       await cluster[Symbol.asyncDispose]();
       throw new Error(`the cluster did not start: ${(error as Error).message}`, { cause: error });
     }
+  }
+
+  /**
+   * Brings the cluster back to its initial state, with the initial configuration or another one, and starts whatever is
+   * not running. The history, the audit trail, the output of the nodes and the leader stay. Throws if a test has
+   * changed the members.
+   */
+  async reset(options: ResetOptions = {}): Promise<void> {
+    try {
+      for (const backend of this.backends)
+        await (backend.isRunning ? apiOf(`http://127.0.0.1:${backend.port}`)('POST', '/recover') : backend.start());
+      for (const { process } of this.nodes) {
+        if (process.isRunning) process.signal('SIGCONT');
+        else process.start();
+      }
+      await this.leader();
+      await endOperations(this);
+      // Connections, pins, verdicts, metrics and the state of filters end with their listener or pool.
+      await this.request('PUT', '/v1/config?wait=all', {});
+      const source = options.document === undefined && options.pool === undefined ? this.#options : options;
+      await this.request('PUT', '/v1/config?wait=all', documentOf(source, this.backends));
+      if (options.hasFailingBackends !== true) await this.waitAllBackendsUp('all');
+      for (const node of this.nodes) await node.waitReady();
+      await this.waitAllListedReady();
+    } catch (error) {
+      throw new Error(`the cluster could not be reset: ${(error as Error).message}`, { cause: error });
+    }
+  }
+
+  /**
+   * Sends a request to a running node and returns the body of the response. Repeats it after 503 or 504, as a client of
+   * the API must during an election. Throws on any other status but 200 and those that are `tolerated`.
+   */
+  async request(method: string, path: string, body?: object, tolerated: readonly number[] = []) {
+    const headers = { 'idempotency-key': crypto.randomUUID() };
+    const attempt = async () => {
+      const response = await this.nodes.find(({ isRunning }) => isRunning)!.call(method, path, { body, headers });
+      if (response.status === 200 || tolerated.includes(response.status)) return response;
+      const message = `${method} ${path}: ${response.status} ${JSON.stringify(response.body)}`;
+      throw [503, 504].includes(response.status) ? new Error(message) : new FatalError(message);
+    };
+    return (await waitFor(`${method} ${path}`, attempt, { timeoutMs: AGREEMENT_WITHIN_MS })).body;
   }
 
   /** Adds a node that will join through `member`, without starting it. `settings` override the defaults. */
@@ -235,18 +288,19 @@ export class Cluster {
   }
 
   /**
-   * Waits until every node sees all sample backends as up. A node is ready once each backend has any verdict, and the
+   * Waits until every node sees the sample backends, or all, as up. A node is ready once each backend has any verdict, and the
    * first result counts at once, so one slow first check on a busy machine leaves a ready cluster responding with 503.
    */
-  async waitAllBackendsUp(): Promise<void> {
+  async waitAllBackendsUp(scope: 'samples' | 'all' = 'samples'): Promise<void> {
+    const counts = (backend: string) => scope === 'all' || this.backends.some(({ id }) => id === backend);
     for (const node of this.nodes) {
       await waitFor(`${node.id} to see every backend as up`, async () => {
         const { items } = (await node.call('GET', '/v1/health?consistency=local')).body as {
           items: { readonly backend: string; readonly verdict: string }[];
         };
-        return this.backends.every(({ id }) =>
-          items.some(({ backend, verdict }) => backend === id && verdict === 'up'),
-        );
+        const others = items.filter(({ backend, verdict }) => counts(backend) && verdict !== 'up');
+        if (others.length > 0) throw new Error(JSON.stringify(others));
+        return true;
       });
     }
   }
@@ -276,7 +330,8 @@ export class Cluster {
   }
 }
 
-function initialDocument(backends: readonly BackendThread[], pool: Readonly<Record<string, unknown>>): object {
+function documentOf({ document, pool }: ResetOptions, backends: readonly BackendThread[]): object {
+  if (document !== undefined) return typeof document === 'function' ? document(backends) : document;
   return {
     listeners: [{ name: 'web', port: WEB_PORT, protocol: 'http', routes: [{ match: {}, pool: 'api' }] }],
     pools: [

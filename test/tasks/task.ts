@@ -53,7 +53,7 @@ export async function runTask(
 ): Promise<void> {
   await using resources = new AsyncDisposableStack();
   const shop = [await startApplication(resources, 'b1'), await startApplication(resources, 'b2')] as const;
-  await reset(cluster, shop);
+  await cluster.reset({ document: site({ shop }) });
   const task = new Task(cluster, resources, pauseMs);
   try {
     await task.clients.waitForTraffic();
@@ -95,7 +95,7 @@ export class Task {
   /** Sends a request that must succeed, and returns the body of the response. */
   async api(method: string, path: string, body?: object) {
     this.#note(`${method} ${path} ${JSON.stringify(body ?? {})}`);
-    return call(this.#cluster, method, path, body);
+    return this.#cluster.request(method, path, body);
   }
 
   apply(document: object): Promise<string> {
@@ -199,38 +199,4 @@ async function startApplication(resources: AsyncDisposableStack, id: string, boo
   const application = resources.adopt(new Application(id, port), (each) => each.kill());
   await application.start(bootMs);
   return application;
-}
-
-/** Removes what an earlier task has left, even a failed one, and waits until the new backends are healthy. */
-async function reset(cluster: Cluster, shop: readonly Application[]): Promise<void> {
-  for (const { process } of cluster.nodes) if (!process.isRunning) process.start();
-  await Promise.all(cluster.nodes.map((node) => node.waitReady()));
-  await cluster.waitAllListedReady();
-  for (const document of [WITHOUT_POOLS, site({ shop })]) await call(cluster, 'PUT', '/v1/config?wait=all', document);
-  for (const node of cluster.nodes) {
-    await waitFor(
-      `${node.id} to see the backends as up`,
-      async () => {
-        const items: { verdict: string }[] = (await node.call('GET', '/v1/health?consistency=local')).body.items;
-        return items.filter(({ verdict }) => verdict === 'up').length === shop.length;
-      },
-      POLL,
-    );
-  }
-}
-
-/** Repeats the request after 503 or 504, as a client of the API must during an election. */
-async function call(cluster: Cluster, method: string, path: string, body?: object) {
-  const headers = { 'idempotency-key': crypto.randomUUID() };
-  const response = await waitFor(
-    `${method} ${path}`,
-    async () => {
-      const attempt = await cluster.nodes.find(({ isRunning }) => isRunning)!.call(method, path, { body, headers });
-      if ([503, 504].includes(attempt.status)) throw new Error(JSON.stringify(attempt.body));
-      return attempt;
-    },
-    POLL,
-  );
-  expect(response.status, JSON.stringify(response.body)).toBe(200);
-  return response.body;
 }
