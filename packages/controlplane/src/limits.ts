@@ -1,4 +1,5 @@
 /** All limits and timeouts of the control thread. Each name includes its unit. */
+export { FEATURE_LEVEL } from '@flotilla/shared';
 
 /** After this timeout, a proposal or linearizable read fails or is reported as having an unknown outcome. */
 export const PROPOSAL_TIMEOUT_MS = 4_000;
@@ -13,8 +14,6 @@ export const WAIT_MAX_MS = 60_000;
 export const WAIT_DEFAULT_MS = 10_000;
 /** How long a node may take to confirm the state of a backend. A hung node delays a change by this much until it counts as dead. */
 export const CONFIRM_TIMEOUT_MS = 2_000;
-/** From this feature level on, nodes confirm log indexes, report their use of a backend, and check one that returns. */
-export const BACKEND_USAGE_LEVEL = 8;
 /** Delay before retrying a failed request that checks whether a peer serves a revision. */
 export const SERVED_RETRY_MS = 50;
 /** The timeout of that request exceeds the time that the peer may wait by this margin. */
@@ -149,7 +148,6 @@ export const PIN_RETRY_MS = 100;
 export const PIN_LAG_MAX_MS = 500;
 /** Number of pin table segments that one request clears concurrently. */
 export const SESSION_CLEARS_CONCURRENT = 16;
-export { FEATURE_LEVEL } from '@flotilla/shared';
 /**
  * How long a change that needs the next feature level waits for the leader to raise it, if all members support that
  * level.

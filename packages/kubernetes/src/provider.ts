@@ -3,6 +3,7 @@ import { on } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import type { Outcome, Provider, ReadonlyState, Update } from '@flotilla/controlplane/provider';
+import { LEVEL_OF } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { Applied, Report } from './controller.ts';
 import { inheritedPoolsOf } from './inherited-pools.ts';
@@ -34,7 +35,7 @@ export class KubernetesProvider implements Provider {
     const plainPools = new Set<string>();
     for (const [name, { upstream }] of this.#state().pools.entries()) if (upstream.tls === null) plainPools.add(name);
     const poolsBeforeAltNames = new Set<string>();
-    if (this.#membership().level < 7)
+    if (this.#membership().level < LEVEL_OF.backendAltNames)
       for (const [name, { upstream }] of this.#state().pools.entries())
         if (upstream.tls !== null) poolsBeforeAltNames.add(name);
     const allocatedIps = new Map<string, string>();

@@ -1,22 +1,216 @@
-/** The feature levels, and the release that each belongs to. See docs/versions.md. */
+/**
+ * The feature levels: the release that each belongs to, what it introduced, and the code that remains only for its sake.
+ * docs/versions.md explains how to add to this table.
+ */
 
-export interface LevelRow {
+interface LevelRow {
   readonly level: number;
   /** The first version that supports the level. */
   readonly version: string;
   /** The commit of that release, which freezes the level. Only the last row has none. */
   readonly commit: string | null;
+  /** The behavior that starts at this level, by its name in `LEVEL_OF`. Fields and commands declare their own level. */
+  readonly features: Readonly<Record<string, string>>;
+  /** Files below `packages` that exist only for programs or data of this level and lower ones. */
+  readonly shims: readonly string[];
+  /** Files that have a part with that purpose, which no use of `LEVEL_OF` reveals. */
+  readonly fallbacks: readonly string[];
 }
 
 export const FEATURE_LEVELS = [
-  { level: 3, version: '0.1.0', commit: '43d2a31cdb72cc55f149d9c9b573f464fb11c7df' },
-  { level: 4, version: '0.2.0', commit: '8a9da4d1972665abec2c5216ca3dd752839985d6' },
-  { level: 5, version: '0.3.0', commit: 'b98531208875fbdeb99691a69679055fbf9327a1' },
-  { level: 6, version: '0.4.0', commit: '66862c30fce5d9e4610916ec821f10b30dc3fca1' },
-  { level: 7, version: '0.5.0', commit: '075c7f3255ca94f5d23617ad6dba2cb8a8aa12ce' },
-  { level: 8, version: '0.6.0', commit: '643e50cf7d1daa0a009c386afb5dac656bd6dd51' },
-  { level: 9, version: '0.7.0', commit: null },
+  {
+    level: 3,
+    version: '0.1.0',
+    commit: '43d2a31cdb72cc55f149d9c9b573f464fb11c7df',
+    features: {},
+    shims: [],
+    fallbacks: [
+      'cli/src/commands/inspect/cluster.ts',
+      'cli/src/commands/inspect/explain.ts',
+      'cli/src/commands/inspect/watch.ts',
+      'cli/src/commands/operations/operate.ts',
+      'cli/src/document/revision-line.ts',
+      'cli/src/expose/document.ts',
+      'cli/src/output/pools-down.ts',
+      'controlplane/src/features/configuration/resource-routes.ts',
+      'controlplane/src/rpc/delegated-call.ts',
+      'node/src/threads/control-thread-data.ts',
+    ],
+  },
+  {
+    level: 4,
+    version: '0.2.0',
+    commit: '8a9da4d1972665abec2c5216ca3dd752839985d6',
+    features: {
+      packedLog: 'Commands and snapshots use MessagePack.',
+      ifAbsent: '`resource.put` supports `ifAbsent`.',
+      rollbackKeep: '`config.rollback` supports `keep`.',
+      callKeys: 'Members announce the key that authenticates their calls to other nodes.',
+      healing: 'A fenced replica can replace itself.',
+    },
+    shims: [],
+    fallbacks: [
+      'cli/src/client/may-stop.ts',
+      'cli/src/commands/inspect/explain.ts',
+      'cli/src/commands/inspect/steering.ts',
+      'cli/src/commands/operations/rolling-restart.ts',
+      'cli/src/doctor/cluster.ts',
+      'controlplane/src/features/configuration/state/reads.ts',
+      'controlplane/src/features/discovery/dns-store.ts',
+      'controlplane/src/features/locks/state/lease-voters.ts',
+      'shared/src/schema/limits.ts',
+      'steering/src/addresses/address-layer.ts',
+      'steering/src/system/rtnetlink.ts',
+      'store/src/log/ownership.ts',
+    ],
+  },
+  {
+    level: 5,
+    version: '0.3.0',
+    commit: 'b98531208875fbdeb99691a69679055fbf9327a1',
+    features: {
+      acme: 'A certificate can have `acme` instead of `certPem`.',
+      filters: 'Routes have filters.',
+      listenerAddresses: 'Listeners have `addresses`, and error messages suggest them.',
+      tcpTermination: 'A `tcp` listener can terminate TLS.',
+      largeConfigurations: 'A configuration can have more routes, pools, certificates and values.',
+      partialDocuments: 'A document can give its unchanged items by name.',
+      isolatedValidation: 'A changed item is validated alone, which can word errors differently.',
+      itemPlans: 'The change of one item is planned without the rest of the document.',
+      lostPools: 'The pools that a node cannot reach count against it.',
+      networkFacts: 'The reports of steering agents have `unreachable` and `drained`.',
+      ownLeaseTokens: 'Address leases that one entry grants have different tokens.',
+      busyAnnouncements: 'A node announces to its Raft peers that it may be unresponsive.',
+      externalLogDrain: 'A drain needs no majority of the nodes if the log is in a database.',
+    },
+    shims: [],
+    fallbacks: [
+      'cli/src/helm/machines.ts',
+      'cli/src/helm/rollout.ts',
+      'controlplane/src/features/logins/index.ts',
+      'dataplane/src/filters/oidc/cookies.ts',
+    ],
+  },
+  {
+    level: 6,
+    version: '0.4.0',
+    commit: '66862c30fce5d9e4610916ec821f10b30dc3fca1',
+    features: {
+      guards: 'A change can be guarded.',
+      unixSockets: 'A backend can be a Unix socket.',
+      acmeDetails: 'Failures and renewal windows are stored with their optional fields.',
+      newestAddressMoves: 'Rebalancing moves the address with the newest lease.',
+    },
+    shims: ['controlplane/src/features/guards/state/undo-level-6.ts'],
+    fallbacks: [
+      'cli/src/helm/machines.ts',
+      'controlplane/src/features/guards/state/series.ts',
+      'controlplane/src/features/membership/member-expiry.ts',
+      'controlplane/src/secrets/session-names.ts',
+      'dashboard/src/web/shell/guard-banner.tsx',
+      'dataplane/src/request/file-access.ts',
+      'kubernetes/src/gateway/references.ts',
+      'shared/src/contract/health-overlay.ts',
+      'shared/src/contract/kernel.ts',
+      'steering/src/kernel/flow-table.ts',
+    ],
+  },
+  {
+    level: 7,
+    version: '0.5.0',
+    commit: '075c7f3255ca94f5d23617ad6dba2cb8a8aa12ce',
+    features: {
+      upgradeHolds: 'An upgrade can be held at this level.',
+      voters: 'Members announce their zones, and only some members of a large cluster vote.',
+      moreMembers: 'A cluster can have more than 64 members.',
+      reliableRejections: 'A peer rejects a node as a non-member only if it really is none.',
+      routeResources: 'A route is a resource, and only the changed routes of a listener are validated.',
+      ifVersion: 'Writes of resources support `ifVersion`.',
+      commitRecords: 'The cluster records the Git commit that was applied last.',
+      hashByItem: 'Long lists are hashed by item.',
+      defaultGuards: 'A guard records that it comes from the default in the settings.',
+      guardEdits: 'Guards record the edits that their undo reverts.',
+      guardDoubt: 'Verdicts have a `doubt`, and all nodes count the errors of the new pool of a shift.',
+      widerGuardScope: "A route that overtakes another counts as moved, and a host's final dot is ignored.",
+      strictObservations: "Results of other checks, late results and witnesses' votes are discarded.",
+      observerSets: 'In a large cluster, only some members check each backend.',
+      verdictsOnFullDisk: 'A leader accepts observations even if its disk is nearly full.',
+      pinMerging: 'A learned or moved pin can win over an earlier one.',
+      acmeDiscard: 'Expired certificates and the keys of failed attempts are discarded instead of reused.',
+      providerListings: 'The report of a provider has a `listing`.',
+      reviewAfterRaise: 'Rejected resources of providers are reviewed when the level rises.',
+      refusalRows: 'A provided route that waits for room refuses its requests.',
+      backendAltNames: 'A pool can name the alternative names that the certificates of its backends need.',
+      addressForwarding: 'An address request can have `forwarding`.',
+      nameServerLimit: 'A zone lists a limited number of nodes as its name servers.',
+      sparseRenewals: 'Many holders of addresses renew their leases in the log less often.',
+      minimumLeaseTtl: 'A renewal in the log can extend a short lease with `minTtlMs`.',
+      standbyAmongVoters: 'The standby of an address is preferably a voter of its lease.',
+    },
+    shims: [
+      'controlplane/src/features/permits/older-loans.ts',
+      'controlplane/src/features/quotas/fixed-claims.ts',
+      'kubernetes/src/legacy-owners.ts',
+    ],
+    fallbacks: [
+      'cli/src/client/may-stop.ts',
+      'cli/src/commands/inspect/watch.ts',
+      'cli/src/commands/operations/backend-state.ts',
+      'cli/src/commands/operations/upgrade.ts',
+      'cli/src/document/concurrent-changes.ts',
+      'cli/src/document/file-base.ts',
+      'controlplane/src/features/backend-usage/cluster-usage.ts',
+      'controlplane/src/features/quotas/hub/messages.ts',
+      'controlplane/src/features/quotas/messages.ts',
+      'controlplane/src/features/traffic/current-routes.ts',
+      'controlplane/src/rpc/peers.ts',
+      'kubernetes/src/ingress/ingress-class.ts',
+      'node/src/settings/types.ts',
+    ],
+  },
+  {
+    level: 8,
+    version: '0.6.0',
+    commit: '643e50cf7d1daa0a009c386afb5dac656bd6dd51',
+    features: {
+      storedInputs: 'The cluster stores the input of `apply`.',
+      routePlacement: 'A new route goes ahead of any route that would hide it, not where provided routes go.',
+      lastingAudit: 'Changes of weights do not displace the rest of the audit trail.',
+      pastEvidence: 'Guards record which pools were failing open, and the failures of a stopped shift.',
+      backendAdmission: 'The health of a new or returning backend starts afresh.',
+      backendUsage: 'Nodes confirm log indexes, report their use of a backend, and check one that returns.',
+      postgresqlRoles: 'A health check can require a replication role of PostgreSQL.',
+      peerLinks: 'Nodes keep links for frequent small messages.',
+      permits: 'Cluster-wide connection limits use permits.',
+      limitTakeover: 'A member can lose its share of the cluster-wide limits.',
+      sharedLoad: 'Balancing counts the open requests of all nodes, unless a pool opts out.',
+      podReachability: 'The reports of steering agents have `pods`.',
+      hostOwners: 'The owners of host names are resources of their own.',
+      cookieScopes: 'Pools can share sessions through the `scopes` of their cookies.',
+      sharedZoneWarnings: 'Warnings consider that names in a shared zone are validated with dns-01.',
+    },
+    shims: [],
+    fallbacks: [],
+  },
+  {
+    level: 9,
+    version: '0.7.0',
+    commit: null,
+    features: {},
+    shims: [],
+    fallbacks: [],
+  },
 ] as const satisfies readonly LevelRow[];
+
+type FeatureOf<Row> = Row extends LevelRow ? keyof Row['features'] : never;
+
+/** The level that introduced each feature, as in `clusterLevel(state) >= LEVEL_OF.guards`. */
+export const LEVEL_OF = Object.fromEntries(
+  FEATURE_LEVELS.flatMap(({ level, features }) => Object.keys(features).map((name): [string, number] => [name, level])),
+) as Readonly<Record<FeatureOf<(typeof FEATURE_LEVELS)[number]>, number>>;
+
+/** The highest level that the first release supports. */
+export const FIRST_RELEASE_LEVEL: number = FEATURE_LEVELS[0].level;
 
 /** The highest feature level that this version supports. */
 export const FEATURE_LEVEL: number = Math.max(...FEATURE_LEVELS.map(({ level }) => level));

@@ -1,9 +1,9 @@
 /** What the nodes and the CLI must agree on to hold an upgrade. Later versions read these leases, so the names are fixed. */
-import { FEATURE_LEVELS } from './feature-levels.ts';
+import { FEATURE_LEVELS, LEVEL_OF } from './feature-levels.ts';
 
 /** The versions to which a held upgrade can return, with their feature levels. */
 export const HOLDABLE_VERSIONS: ReadonlyMap<string, number> = new Map(
-  FEATURE_LEVELS.filter(({ level }) => level >= 7).map(({ version, level }) => [version, level]),
+  FEATURE_LEVELS.filter(({ level }) => level >= LEVEL_OF.upgradeHolds).map(({ version, level }) => [version, level]),
 );
 
 /** The lease that requests a hold at a feature level. Its TTL is the longest that version 0.5.0 grants. */

@@ -4,7 +4,7 @@
  */
 import { setImmediate as immediate } from 'node:timers/promises';
 import type { ConfState, RaftStatus, ReplicatedLog } from '@flotilla/raft';
-import { FlotillaError } from '@flotilla/shared';
+import { FlotillaError, LEVEL_OF } from '@flotilla/shared';
 import { configItemsCount } from '../features/configuration/state/index.ts';
 import {
   BUSY_AFTER_APPLY_MS,
@@ -29,8 +29,6 @@ import {
 } from '../state-machine/index.ts';
 import { incarnationOf } from '../state/members.ts';
 import { refuseUnadmitted } from './admitted.ts';
-
-const BUSY_LEVEL = 5;
 
 export type Consistency = 'linearizable' | 'local';
 
@@ -81,7 +79,7 @@ export class ClusterHost {
 
   /** Keeps work that blocks this thread from causing an election. Returns the function to call after it. */
   announceBusy(): () => void {
-    const work = { end: clusterLevel(this.state) >= BUSY_LEVEL ? this.raft.announceBusy() : null };
+    const work = { end: clusterLevel(this.state) >= LEVEL_OF.busyAnnouncements ? this.raft.announceBusy() : null };
     if (this.#longWork.add(work).size === 1) this.onWorkload('blocking');
     return () => {
       work.end?.();

@@ -1,9 +1,9 @@
 /** Checks whether a revision is being served and whether ports are free, on this node or on all live nodes. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isWildcard, type PortError, type ServedResponse } from '@flotilla/shared';
+import { isWildcard, LEVEL_OF, type PortError, type ServedResponse } from '@flotilla/shared';
 import { canBindTransparently } from '@flotilla/shared/runtime';
 import type { ServingStatus, Wait } from '../api/context.ts';
-import { BACKEND_USAGE_LEVEL, CONFIRM_TIMEOUT_MS } from '../limits.ts';
+import { CONFIRM_TIMEOUT_MS } from '../limits.ts';
 import type { Caller } from '../rpc/delegated-call.ts';
 import type { PeerClient, NodePortError } from '../rpc/peer-client.ts';
 import { checkPorts, type PortQuery } from '../rpc/port-check.ts';
@@ -53,7 +53,7 @@ export class Serving implements ServingStatus {
       if (id === nodeId) return this.#reaches(index, timeoutMs);
       const row = state.members.get(id);
       if (row?.alive !== true) return false;
-      const position = `revision=${revision}${supportedLevel(row) >= BACKEND_USAGE_LEVEL ? `&index=${index}` : ''}`;
+      const position = `revision=${revision}${supportedLevel(row) >= LEVEL_OF.backendUsage ? `&index=${index}` : ''}`;
       const path = `/v1/served?${position}&timeoutMs=${timeoutMs}`;
       const response = await peerClient
         .call(id, { method: 'GET', path, caller, timeoutMs, keepAlive: true })

@@ -3,8 +3,8 @@ import { existsSync, mkdtempSync, readdirSync, rmSync, statSync, truncateSync } 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Entry, LevelStorage } from '@flotilla/raft';
+import { LEVEL_OF } from '@flotilla/shared';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { PACKED_LEVEL } from '../state/feature-level.ts';
 import { sampleDocument, TestLog } from '../state-machine/testing/log.ts';
 import { writeStore } from './recover.ts';
 import { readStoredLog } from './stored-log.ts';
@@ -75,8 +75,8 @@ it('lists JSON, MessagePack and unreadable entries, and filters them by range', 
 });
 
 it.each([
-  [PACKED_LEVEL - 1, 1],
-  [PACKED_LEVEL, 3],
+  [LEVEL_OF.packedLog - 1, 1],
+  [LEVEL_OF.packedLog, 3],
 ])('describes a snapshot written at level %i in format %i', async (level, format) => {
   const log = new TestLog(level);
   log.run({ type: 'config.replace', document: sampleDocument(5) });

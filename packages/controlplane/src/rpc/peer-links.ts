@@ -7,7 +7,7 @@ import { connect, isIP, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
-import { type HostPort, parseHostPort } from '@flotilla/shared';
+import { type HostPort, LEVEL_OF, parseHostPort } from '@flotilla/shared';
 import { alignedInterval, type Logger, nodeHttp, peerTlsOptions, reportBug } from '@flotilla/shared/runtime';
 import { supportedLevel } from '../state/held-version.ts';
 import type { MemberRow } from '../state/members.ts';
@@ -15,7 +15,6 @@ import { CALL_FIELD, type NodeIdentity } from './node-identity.ts';
 import type { NodeTls } from './node-tls.ts';
 import { PeerLink } from './peer-link.ts';
 
-const LINK_LEVEL = 8;
 const PROTOCOL = 'flotilla-link';
 const UPGRADED = `HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${PROTOCOL}\r\n\r\n`;
 const REFUSED = 'HTTP/1.1 403 Forbidden\r\nconnection: close\r\ncontent-length: 0\r\n\r\n';
@@ -134,7 +133,7 @@ export class PeerLinks {
     const { id, path } = peer;
     const { member, identity, log } = this.#options;
     const row = member(id);
-    const address = row !== undefined && supportedLevel(row) >= LINK_LEVEL ? parseHostPort(row.api) : null;
+    const address = row !== undefined && supportedLevel(row) >= LEVEL_OF.peerLinks ? parseHostPort(row.api) : null;
     const signature = address && identity.sign(id, { method: 'GET', path }, { role: 'operator', actor: 'link' });
     if (address === null || signature === null) return this.#dialLater(peer);
     const socket = this.#connect(id, address).on('error', () => socket.destroy());

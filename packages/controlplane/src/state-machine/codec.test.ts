@@ -1,20 +1,20 @@
 /** Tests the JSON and MessagePack command encodings and their dependence on the feature level. */
+import { LEVEL_OF } from '@flotilla/shared';
 import { pack } from '@flotilla/shared/packed';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decodeCommand, encodeCommand } from './codec.ts';
 import type { Command } from '../state/commands.ts';
-import { PACKED_LEVEL } from '../state/feature-level.ts';
 import { step } from './testing/arbitrary.ts';
 import { sampleDocument, TestLog } from './testing/log.ts';
 
-const OLD = PACKED_LEVEL - 1;
+const OLD = LEVEL_OF.packedLog - 1;
 const REPLACE: Command = { v: 1, type: 'config.replace', document: sampleDocument(3), author: 'admin' };
 
 describe('command encoding', () => {
   it('encodes commands as JSON below the MessagePack feature level and as MessagePack from that level on', () => {
     expect(encodeCommand(REPLACE, OLD)[0]).toBe('{'.charCodeAt(0));
-    const packed = encodeCommand(REPLACE, PACKED_LEVEL);
+    const packed = encodeCommand(REPLACE, LEVEL_OF.packedLog);
     expect(packed[0]).toBe(0x84);
     expect(packed.length).toBeLessThan(encodeCommand(REPLACE, OLD).length);
   });
@@ -23,7 +23,9 @@ describe('command encoding', () => {
     fc.assert(
       fc.property(step, ({ command }) => {
         const whole = { v: 1, ...command } as Command;
-        expect(decodeCommand(encodeCommand(whole, PACKED_LEVEL))).toEqual(decodeCommand(encodeCommand(whole, OLD)));
+        expect(decodeCommand(encodeCommand(whole, LEVEL_OF.packedLog))).toEqual(
+          decodeCommand(encodeCommand(whole, OLD)),
+        );
       }),
       { numRuns: 2_000 },
     );
@@ -32,14 +34,14 @@ describe('command encoding', () => {
   it('falls back to JSON for strings that MessagePack would alter', () => {
     for (const odd of ['\ud800', `\uFEFF${'a'.repeat(99)}`]) {
       const command: Command = { v: 1, type: 'member.status', id: 'n1', ready: false, reasons: [odd] };
-      const bytes = encodeCommand(command, PACKED_LEVEL);
+      const bytes = encodeCommand(command, LEVEL_OF.packedLog);
       expect(bytes[0]).toBe('{'.charCodeAt(0));
       expect(decodeCommand(bytes)).toEqual({ ok: true, command });
     }
   });
 
   it('rejects malformed MessagePack commands with a reason', () => {
-    const packed = encodeCommand(REPLACE, PACKED_LEVEL);
+    const packed = encodeCommand(REPLACE, LEVEL_OF.packedLog);
     const message = (bytes: Uint8Array): string => {
       const decoded = decodeCommand(bytes);
       return decoded.ok ? 'taken' : decoded.message;
@@ -66,7 +68,7 @@ it('rejects a MessagePack command below its feature level with the same error as
   const log = new TestLog(OLD);
   log.join('n1');
   const digest = log.machine.digest();
-  const result = log.append(encodeCommand({ v: 1, type: 'member.remove', id: 'n1' }, PACKED_LEVEL));
+  const result = log.append(encodeCommand({ v: 1, type: 'member.remove', id: 'n1' }, LEVEL_OF.packedLog));
   expect(result).toMatchObject({ ok: false, code: 'BAD_REQUEST', message: 'the command is not JSON text' });
   expect(log.state.members.size).toBe(1);
   expect(log.machine.digest()).not.toBe(digest);

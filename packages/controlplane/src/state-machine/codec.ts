@@ -6,11 +6,10 @@
  * therefore hold both. Values that MessagePack cannot represent exactly always use JSON. A command can also have its own
  * binary format.
  */
-import type { ErrorDetail } from '@flotilla/shared';
+import { type ErrorDetail, LEVEL_OF } from '@flotilla/shared';
 import { isPacked, pack, unpack } from '@flotilla/shared/packed';
 import { checkShape, ErrorCollector, NEWEST_LEVEL, schemaAt } from '@flotilla/shared/schema';
 import type { Command, CommandType } from '../state/commands.ts';
-import { PACKED_LEVEL } from '../state/feature-level.ts';
 import { COMMAND_DEPTH_MAX_COUNT } from '../state/limits.ts';
 import { COMMAND_SCHEMAS, COMMANDS, isKnownAt } from './registry.ts';
 
@@ -26,7 +25,7 @@ export type Decoded =
 export function encodeCommand(command: Command, level = 0): Uint8Array {
   const binary = COMMANDS[command.type]?.binary;
   if (binary !== undefined) return binary.encode(command);
-  if (level < PACKED_LEVEL) return Buffer.from(JSON.stringify(command));
+  if (level < LEVEL_OF.packedLog) return Buffer.from(JSON.stringify(command));
   return pack(command) ?? Buffer.from(JSON.stringify(command));
 }
 
@@ -40,7 +39,7 @@ export function decodeCommand(bytes: Uint8Array, level = NEWEST_LEVEL): Decoded 
     const command = binary.decode(bytes);
     return typeof command === 'string' ? refused(command) : { ok: true, command };
   }
-  if (level >= PACKED_LEVEL && isPacked(bytes)) {
+  if (level >= LEVEL_OF.packedLog && isPacked(bytes)) {
     for (const decode of SHORTCUTS) {
       const command = decode(bytes);
       if (command !== null) return { ok: true, command };

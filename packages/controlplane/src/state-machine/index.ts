@@ -2,15 +2,7 @@
 export { backendDelta, compileRouting } from './routing.ts';
 export { FEATURE_LEVEL } from '../limits.ts';
 export type * from '../state/commands.ts';
-export {
-  CALL_KEY_LEVEL,
-  clusterLevel,
-  EXTERNAL_LOG_DRAIN_LEVEL,
-  IF_ABSENT_LEVEL,
-  KEEP_LEVEL,
-  raisableLevel,
-  RELEASED_LEVEL,
-} from '../state/feature-level.ts';
+export { clusterLevel, raisableLevel } from '../state/feature-level.ts';
 export { callHooks } from '../state/feature.ts';
 export * from '../state/limits.ts';
 export type * from '../state/members.ts';

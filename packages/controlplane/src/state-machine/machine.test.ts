@@ -1,15 +1,15 @@
 /** Tests snapshot capture and restore, and that entries are applied strictly in order. */
 import { RaftNode } from '@flotilla/raft';
 import { MemoryDisk, MemoryNetwork, MemoryStorage, MemoryTransport } from '@flotilla/raft/testing';
+import { LEVEL_OF } from '@flotilla/shared';
 import { rounds, waitFor } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
 import { ClusterStateMachine } from './machine.ts';
-import { PACKED_LEVEL } from '../state/feature-level.ts';
 import { sampleDocument, TestLog } from './testing/log.ts';
 
 const CONF = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
-function populatedLog(level = PACKED_LEVEL): TestLog {
+function populatedLog(level = LEVEL_OF.packedLog): TestLog {
   const log = new TestLog(level);
   log.run({ type: 'config.replace', document: sampleDocument(200, { backends: undefined }), author: 'zoë 🚢 \ud800' });
   const document = sampleDocument(200);
@@ -35,7 +35,7 @@ function meta(log: TestLog, sizeBytes: number) {
 }
 
 /** The last feature level with text snapshots, and the first with MessagePack snapshots. */
-const LEVELS = [PACKED_LEVEL - 1, PACKED_LEVEL];
+const LEVELS = [LEVEL_OF.packedLog - 1, LEVEL_OF.packedLog];
 
 describe('snapshots', () => {
   it.each(LEVELS)('estimates the snapshot size and restores from chunks of any size at level %i', async (level) => {
@@ -43,10 +43,10 @@ describe('snapshots', () => {
     const { sizeBytes, digest, chunks } = log.machine.capture();
     const bytes = Buffer.concat(await collect(chunks));
     // The size of a text snapshot is exact, even with non-ASCII content.
-    expect(bytes.length / sizeBytes).toBeGreaterThan(level === PACKED_LEVEL ? 0.6 : 1 - 1e-9);
+    expect(bytes.length / sizeBytes).toBeGreaterThan(level === LEVEL_OF.packedLog ? 0.6 : 1 - 1e-9);
     expect(bytes.length).toBeLessThanOrEqual(sizeBytes);
     expect(JSON.parse(bytes.toString('utf8', 0, bytes.indexOf('\n')))).toMatchObject({
-      format: level === PACKED_LEVEL ? 3 : 1,
+      format: level === LEVEL_OF.packedLog ? 3 : 1,
     });
     for (const size of [7, 1_000, 1_000_000]) {
       const copy = new ClusterStateMachine();
@@ -89,11 +89,11 @@ describe('snapshots', () => {
   });
 
   it('restores the same state from text and MessagePack snapshots', async () => {
-    const log = populatedLog(PACKED_LEVEL - 1);
+    const log = populatedLog(LEVEL_OF.packedLog - 1);
     const [old, raised] = [new ClusterStateMachine(), new ClusterStateMachine()];
     await old.restore(meta(log, 0), log.machine.capture().chunks);
-    for (const id of ['n1', 'n2', 'n3']) log.announce(id, PACKED_LEVEL);
-    log.run({ type: 'features.raise', level: PACKED_LEVEL });
+    for (const id of ['n1', 'n2', 'n3']) log.announce(id, LEVEL_OF.packedLog);
+    log.run({ type: 'features.raise', level: LEVEL_OF.packedLog });
     await raised.restore(meta(log, 0), log.machine.capture().chunks);
     old.apply(log.entries.slice(-4));
     expect([old.digest(), raised.digest()]).toEqual([log.machine.digest(), log.machine.digest()]);

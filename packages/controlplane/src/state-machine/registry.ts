@@ -1,9 +1,10 @@
 /** Combines the core and the features into one set of tables and commands. */
+import { FIRST_RELEASE_LEVEL } from '@flotilla/shared';
 import type { TSchema } from 'typebox';
 import { STATE_FEATURES } from '../features/state.ts';
 import type { Command, CommandType } from '../state/commands.ts';
 import { emptyDerived } from '../state/derived.ts';
-import { FIRST_LEVEL, RELEASED_LEVEL } from '../state/feature-level.ts';
+import { FIRST_LEVEL } from '../state/feature-level.ts';
 import { callHooks, type CommandDefinition } from '../state/feature.ts';
 import { PinStore } from '../state/pin-store.ts';
 import type { Secrecy } from '../state/secrecy.ts';
@@ -106,5 +107,5 @@ export function commandLevel(type: CommandType): number {
 
 /** Whether a version that supports at most `level` knows the command. If not, newer versions must reject it with the same error. */
 export function isKnownAt(level: number, type: CommandType): boolean {
-  return commandLevel(type) <= Math.max(level, RELEASED_LEVEL);
+  return commandLevel(type) <= Math.max(level, FIRST_RELEASE_LEVEL);
 }

@@ -7,8 +7,8 @@
  * Capturing only copies references to the immutable rows, which are serialized later in slices. This module is
  * synchronous. `machine.ts` yields to the event loop between slices.
  */
-import { PIN_RECORD_BYTES } from '@flotilla/shared';
-import { clusterLevel, PACKED_LEVEL } from '../state/feature-level.ts';
+import { LEVEL_OF, PIN_RECORD_BYTES } from '@flotilla/shared';
+import { clusterLevel } from '../state/feature-level.ts';
 import { SNAPSHOT_CHUNK_BYTES, SNAPSHOT_ROW_MAX_BYTES } from '../state/limits.ts';
 import type { Meta, State, TableName } from '../state/state.ts';
 import { type CapturedRows, rowText } from '../state/table.ts';
@@ -44,7 +44,7 @@ export function captureState(state: State): Captured {
   const tables = TABLE_NAMES.filter((name) => state[name].size > 0).map((name) => [name, state[name].size] as const);
   const pins = state.pins.capture();
   const head = { digest, meta: { ...state.meta }, tables };
-  const isPacked = clusterLevel(state) >= PACKED_LEVEL;
+  const isPacked = clusterLevel(state) >= LEVEL_OF.packedLog;
   const format = isPacked ? FORMAT_PACKED : pins.count === 0 ? FORMAT : FORMAT_WITH_PINS;
   const header: SnapshotHeader = { format, ...head, ...(pins.count === 0 ? {} : { pins: pins.count }) };
   const headerBytes = new TextEncoder().encode(`${JSON.stringify(header)}\n`);

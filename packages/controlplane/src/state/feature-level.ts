@@ -4,6 +4,7 @@
  * entry raises the cluster to that level. This happens once all members have announced support. The level is never
  * lowered, and nodes below it cannot join. Compare LogCabin's state machine versions and etcd's cluster version.
  */
+import { LEVEL_OF } from '@flotilla/shared';
 import type { FeaturesRaise } from './commands.ts';
 import { type Context, ok, refuse } from './context.ts';
 import { callHooks } from './feature.ts';
@@ -14,35 +15,7 @@ import type { ReadonlyState, State } from './state.ts';
 /** The level of a new cluster. Every version supports it. */
 export const FIRST_LEVEL = 1;
 const ROW = 'cluster';
-/** From this level on, commands and snapshots use MessagePack. */
-export const PACKED_LEVEL = 4;
-
-/** From this level on, `resource.put` supports `ifAbsent`. */
-export const IF_ABSENT_LEVEL = 4;
-
-/** From this level on, `config.rollback` supports `keep`. */
-export const KEEP_LEVEL = 4;
-
-/** From this level on, members announce the key that authenticates their calls to other nodes. */
-export const CALL_KEY_LEVEL = 4;
-
-/** From this level on, a fenced replica can replace itself. */
-export const HEALING_LEVEL = 4;
-
-/** From this level on, members announce their zones, and only some members of a large cluster vote. */
-export const VOTERS_LEVEL = 7;
 const VOTERS_DEFAULT_COUNT = 5;
-
-/** From this level on, a drain needs no majority of the nodes if the log is in a database. */
-export const EXTERNAL_LOG_DRAIN_LEVEL = 5;
-
-/** From this level on, a member can lose its share of the cluster-wide limits. */
-export const TAKEOVER_LEVEL = 8;
-
-const LASTING_AUDIT_LEVEL = 8;
-
-/** The highest level that the first release supports. */
-export const RELEASED_LEVEL = 3;
 
 type LevelState = Pick<ReadonlyState, 'features' | 'members'>;
 
@@ -80,13 +53,14 @@ export function applyRaise(context: Context, { level }: FeaturesRaise): CommandR
   }
   // A new cluster goes from the first level directly to that of its version.
   const isUpgradeTo = (target: number) => previous > FIRST_LEVEL && previous < target && level >= target;
-  const allVote = state.features.get(ROW)?.allVote ?? (isUpgradeTo(VOTERS_LEVEL) && rows.length > VOTERS_DEFAULT_COUNT);
-  const strictLimits = state.features.get(ROW)?.strictLimits ?? isUpgradeTo(TAKEOVER_LEVEL);
+  const allVote =
+    state.features.get(ROW)?.allVote ?? (isUpgradeTo(LEVEL_OF.voters) && rows.length > VOTERS_DEFAULT_COUNT);
+  const strictLimits = state.features.get(ROW)?.strictLimits ?? isUpgradeTo(LEVEL_OF.limitTakeover);
   const inherited = { ...(allVote ? { allVote } : {}), ...(strictLimits ? { strictLimits } : {}) };
   state.features.set(ROW, { level, index: context.index, ...inherited });
   callHooks(state, 'onLevelRaised', context, previous);
   recordAudit(context, 'cluster', `feature level ${level}`);
-  if (level >= LASTING_AUDIT_LEVEL) startLastingAudit(state);
+  if (level >= LEVEL_OF.lastingAudit) startLastingAudit(state);
   return ok(context, true);
 }
 

@@ -8,7 +8,8 @@
  * | dead or cut off from the leader    | yes         | no       |
  * | any other                          | yes         | yes      |
  */
-import { clusterLevel, takesOverByDefault, TAKEOVER_LEVEL } from './feature-level.ts';
+import { LEVEL_OF } from '@flotilla/shared';
+import { clusterLevel, takesOverByDefault } from './feature-level.ts';
 import { isStalled, STOPPING_REASON, WITNESS_REASON } from './members.ts';
 import type { ReadonlyState } from './state.ts';
 
@@ -35,6 +36,7 @@ export function limitHolders(state: ReadonlyState, replicaNames: readonly string
   const ids = new Set([...replicaNames, ...state.members.keys()]);
   const members = [...ids].filter((id) => !hasReason(id, WITNESS_REASON)).sort();
   // Older versions reserve a share for every member, and all nodes must divide the limits alike.
-  const holders = clusterLevel(state) >= TAKEOVER_LEVEL && members.some(holds) ? members.filter(holds) : members;
+  const holders =
+    clusterLevel(state) >= LEVEL_OF.limitTakeover && members.some(holds) ? members.filter(holds) : members;
   return { members, holders, lost: holders.filter(isDead) };
 }

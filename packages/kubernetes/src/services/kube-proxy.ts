@@ -3,7 +3,7 @@
  * port filter of the address, and which Flotilla nodes may hold it.
  */
 import type { AddressRequest } from '@flotilla/controlplane/provider';
-import { canonicalIp, isCidr } from '@flotilla/shared';
+import { canonicalIp, isCidr, LEVEL_OF } from '@flotilla/shared';
 import type { Membership } from '../membership.ts';
 import type { Objects, TranslatorOptions } from '../translator.ts';
 import { targetsOf } from './backend.ts';
@@ -12,8 +12,6 @@ import { conditionOf } from './endpoints.ts';
 import { type Address, type Addressing, labelOf, portOwner } from './sharing.ts';
 import type { EndpointSlice, Node, Service, ServicePort, SliceEndpoint, Warning } from './types.ts';
 
-/** From this feature level on, an address request can have `forwarding`. */
-const FORWARDING_LEVEL = 7;
 const SERVICE_LABEL = 'kubernetes.io/service-name';
 const NODE_ID_MAX_CHARS = 63;
 /** Each change of a listed pod is replicated, and reloads the rules of all nodes. */
@@ -158,8 +156,8 @@ function machinesOf(members: Membership['nodes'], nodes: readonly Node[]): Map<s
 
 /** Returns why a Service must be proxied although it asks for kube-proxy. */
 function obstacleOf(service: Service, addresses: readonly Address[], options: TranslatorOptions): string | undefined {
-  if ((options.membership?.level ?? 0) < FORWARDING_LEVEL)
-    return `the targets kube-proxy need feature level ${FORWARDING_LEVEL}. It switches when all Flotilla nodes are upgraded`;
+  if ((options.membership?.level ?? 0) < LEVEL_OF.addressForwarding)
+    return `the targets kube-proxy need feature level ${LEVEL_OF.addressForwarding}. It switches when all Flotilla nodes are upgraded`;
   // Pods that trust a PROXY header would accept one that the client wrote.
   if (proxyProtocolOf(service) !== 'none') return 'kube-proxy cannot send the PROXY protocol. Remove that annotation';
   for (const { port, protocol = 'TCP' } of service.spec?.ports ?? []) {

@@ -3,12 +3,12 @@
  * of annotations, and an edit replaces the pool.
  */
 import type { ResourceValues } from '@flotilla/controlplane/provider';
+import { LEVEL_OF } from '@flotilla/shared';
 import type { Objects, TranslatorOptions } from '../translator.ts';
 import { type PoolRequest, servicePool } from './backend.ts';
 
 type Pool = ResourceValues['pool'];
 
-const SCOPES_LEVEL = 8;
 /** The limit of `affinity.scopes`. A pool that does not fit still accepts its own cookies. */
 const SCOPES_MAX_COUNT = 16;
 
@@ -19,7 +19,7 @@ export function withSessionScopes(
   settings: Pool,
 ): Pool {
   const { level = 0, cookiePools } = options.membership ?? {};
-  if (settings.affinity?.type !== 'cookie' || level < SCOPES_LEVEL) return settings;
+  if (settings.affinity?.type !== 'cookie' || level < LEVEL_OF.cookieScopes) return settings;
   const shared = servicePool(objects, options, { ...request, variant: 'sessions' });
   if (!shared.ok) return settings;
   const scopes = [shared.pool.name, ...(cookiePools?.get(shared.pool.object) ?? [])].slice(0, SCOPES_MAX_COUNT);

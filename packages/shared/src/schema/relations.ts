@@ -4,6 +4,7 @@
  * It takes a normalized document, reports each error with its path, and warns about valid settings that are probably
  * mistakes. The messages are stored in the replicated state and must not change.
  */
+import { LEVEL_OF } from '../feature-levels.ts';
 import { LIST_NAMES } from './kinds.ts';
 import type { ErrorCollector } from './language/check.ts';
 import type { CertificateConfig, Config } from './config.ts';
@@ -85,7 +86,7 @@ function checkTotals(config: Config, { errors, level }: RelationContext): void {
     errors.add('pools', `have ${backends} backends together; at most ${BACKENDS_MAX_COUNT}`);
   }
   const routes = config.listeners.reduce((sum, listener) => sum + listener.routes.length, 0);
-  const routesMax = level >= 5 ? ROUTES_TOTAL_MAX_COUNT : LEVEL_4_MAX_COUNT.routesTotal;
+  const routesMax = level >= LEVEL_OF.largeConfigurations ? ROUTES_TOTAL_MAX_COUNT : LEVEL_4_MAX_COUNT.routesTotal;
   if (routes > routesMax) errors.add('listeners', `have ${routes} routes together; at most ${routesMax}`);
   // The schema limits these lists too, but it does not see them when one item is added.
   for (const [list, max] of [
@@ -94,7 +95,8 @@ function checkTotals(config: Config, { errors, level }: RelationContext): void {
     ['secrets', SECRETS_MAX_COUNT],
   ] as const) {
     const { length } = config[list];
-    if (level >= 5 && length > max) errors.add(list, `must have at most ${max} items, has ${length}`);
+    if (level >= LEVEL_OF.largeConfigurations && length > max)
+      errors.add(list, `must have at most ${max} items, has ${length}`);
   }
 }
 
@@ -109,7 +111,7 @@ function unique(items: readonly { readonly name: string }[], path: string, error
 
 /** Checks only for PEM headers. Parsing needs a crypto library and is left to `checkCertificates`. */
 function checkPem(certificate: CertificateConfig, path: string, context: RelationContext): void {
-  if (certificate.certPem === '' && context.level >= 5) {
+  if (certificate.certPem === '' && context.level >= LEVEL_OF.acme) {
     context.errors.add(`${path}.certPem`, 'is required, unless acme is set');
   } else if (!/-----BEGIN (X509 |TRUSTED )?CERTIFICATE-----/.test(certificate.certPem)) {
     context.errors.add(`${path}.certPem`, 'must be PEM text with "-----BEGIN CERTIFICATE-----"');

@@ -4,6 +4,7 @@
  * The functions are pure and never throw. Schema errors and cross-field errors are reported together whenever possible.
  */
 import type { TSchema } from 'typebox';
+import { LEVEL_OF } from '../feature-levels.ts';
 import type { ErrorDetail } from '../errors.ts';
 import { checkShape, ErrorCollector, fieldPath } from './language/check.ts';
 import {
@@ -68,7 +69,12 @@ function withoutValue({ path, message }: ErrorDetail): ErrorDetail {
 /** Validates against the schema of `level`, then fills in the defaults of later properties. */
 function shapeAt(level: number, schema: TSchema, value: unknown, errors: ErrorCollector): unknown {
   const levelSchema = schemaAt(schema, level);
-  const shaped = checkShape(levelSchema, value, errors, level >= 5 ? VALUES_MAX_COUNT : LEVEL_4_MAX_COUNT.values);
+  const shaped = checkShape(
+    levelSchema,
+    value,
+    errors,
+    level >= LEVEL_OF.largeConfigurations ? VALUES_MAX_COUNT : LEVEL_4_MAX_COUNT.values,
+  );
   return levelSchema === schema ? shaped : complete<TSchema>(schema, shaped);
 }
 

@@ -1,6 +1,6 @@
 /** The leader's ACME task. It finds the certificates that need work, and runs a few jobs at once. */
 import { RaftError } from '@flotilla/raft';
-import { errorText, FlotillaError } from '@flotilla/shared';
+import { errorText, FlotillaError, LEVEL_OF } from '@flotilla/shared';
 import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { AcmeConfig } from '@flotilla/shared/schema';
 import { clusterLevel, type ReadonlyState, TEXT_MAX_CHARS } from '../../state-machine/index.ts';
@@ -13,7 +13,7 @@ import { ACCOUNT_CHANGE_MAX_MS, JOBS_MAX_COUNT, PAUSE_MS } from './limits.ts';
 import { OrderAttempt } from './order.ts';
 import { fetchSchedule } from './renewal.ts';
 import { isObsolete } from './state/entries.ts';
-import { accountId, DETAILS_LEVEL, serverOf, settingsOf } from './state/reads.ts';
+import { accountId, serverOf, settingsOf } from './state/reads.ts';
 import type { AcmeCertificateRow, IssuedCertificate } from './state/tables.ts';
 
 export interface IssuerOptions extends JobServices {
@@ -155,7 +155,8 @@ export class Issuer {
     this.#checkRetries.set(issued, isRetry ? retries + 1 : 0);
     if (explanationUrl && explanationUrl !== row.explanationUrl)
       this.#options.log.info({ certificate: row.names[0], explanationUrl }, 'the CA explains its renewal window');
-    const details = explanationUrl !== undefined && clusterLevel(job.state()) >= DETAILS_LEVEL && { explanationUrl };
+    const hasDetails = explanationUrl !== undefined && clusterLevel(job.state()) >= LEVEL_OF.acmeDetails;
+    const details = hasDetails && { explanationUrl };
     await job.propose({ type: 'acme.schedule', id: job.id, issuedIndex: issued.index, ...schedule, ...details });
   }
 
@@ -179,7 +180,8 @@ export class Issuer {
         error instanceof AcmeError ? error.facts : { isTemporary: isLocal, retryAfterMs: 0, pauseMs: 0 };
       log.warn({ certificate, reason: fault }, 'cannot obtain a certificate');
       const row = state().acmeCertificates.get(id);
-      const hasDetails = error instanceof AcmeError && row !== undefined && clusterLevel(state()) >= DETAILS_LEVEL;
+      const hasDetails =
+        error instanceof AcmeError && row !== undefined && clusterLevel(state()) >= LEVEL_OF.acmeDetails;
       const details = hasDetails && { advice: adviceFor(error), delayMs: delayAfter(error, row, job.nowMs()) };
       const failure = { fault, keepsOrder: isTemporary, retryAfterMs, pauseMs, ...details };
       await propose({ type: 'acme.failed', id, attempt, ...failure });

@@ -5,11 +5,12 @@ import {
   type BackendUsage,
   errorText,
   exclusionReason,
+  LEVEL_OF,
   type MemberStatus,
   type NodeUsage,
 } from '@flotilla/shared';
 import { kernelPool } from '@flotilla/shared/schema';
-import { BACKEND_USAGE_LEVEL, CONFIRM_TIMEOUT_MS, SERVED_SLACK_MS } from '../../limits.ts';
+import { CONFIRM_TIMEOUT_MS, SERVED_SLACK_MS } from '../../limits.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import type { Caller } from '../../rpc/delegated-call.ts';
 import { backendKey, clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
@@ -40,7 +41,7 @@ export async function clusterUsage(node: NodeServices, ref: BackendRef, caller: 
     const timeoutMs = CONFIRM_TIMEOUT_MS + SERVED_SLACK_MS;
     const get: Get = (path) => api.callMember(id, { method: 'GET', path, caller, timeoutMs, keepAlive: true });
     try {
-      if (supportedLevel(release) < BACKEND_USAGE_LEVEL) return await olderNodeUsage(id, get, ref, revision);
+      if (supportedLevel(release) < LEVEL_OF.backendUsage) return await olderNodeUsage(id, get, ref, revision);
       return (await get(`/v1/pools/${ref.pool}/backends/${ref.name}/usage/own?index=${index}`)) as NodeUsage;
     } catch (error) {
       return unseen(id, 'pending', errorText(error));
@@ -69,7 +70,7 @@ export async function clusterUsage(node: NodeServices, ref: BackendRef, caller: 
     used: isEnabled && obstacles.length === 0,
     waitsFor: obstacles.join('; '),
     sticky: pool.affinity !== null,
-    checkedOnReturn: pool.health.protocol !== 'none' && clusterLevel(state) >= BACKEND_USAGE_LEVEL,
+    checkedOnReturn: pool.health.protocol !== 'none' && clusterLevel(state) >= LEVEL_OF.backendUsage,
     othersInService: counts.length === 0 ? 0 : Math.min(...counts),
     nodes,
   };

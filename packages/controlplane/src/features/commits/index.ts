@@ -3,12 +3,12 @@
  * but a pipeline discards its checkout, so the next commit would mistake the previous one for the change of another user.
  * @dependsOn configuration
  */
-import type { AppliedCommit } from '@flotilla/shared';
+import { type AppliedCommit, LEVEL_OF } from '@flotilla/shared';
 import { fresh, NoQuery, ReadQuery } from '../../api/exchange.ts';
 import { addRoute } from '../../api/route.ts';
 import type { Feature } from '../../node/feature.ts';
 import { needLevel } from '../configuration/index.ts';
-import { APPLIED_KEY, AppliedCommitInput, COMMITS_LEVEL } from './state/index.ts';
+import { APPLIED_KEY, AppliedCommitInput } from './state/index.ts';
 
 const tags = ['configuration'];
 
@@ -37,7 +37,7 @@ export const commits: Feature = ({ api }) => ({
       },
       async (request) => {
         const commit = request.body as AppliedCommit;
-        await needLevel(api.host(), COMMITS_LEVEL, 'records of commits');
+        await needLevel(api.host(), LEVEL_OF.commitRecords, 'records of commits');
         await api.host().propose({ type: 'commit.record', commit });
         return { commit };
       },

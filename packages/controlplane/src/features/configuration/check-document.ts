@@ -5,6 +5,7 @@
 import {
   type CertificateConfig,
   type ErrorDetail,
+  FIRST_RELEASE_LEVEL,
   FlotillaError,
   rewordMessage,
   type SecretConfig,
@@ -15,7 +16,6 @@ import { parseYaml } from '@flotilla/shared/yaml';
 import { ALL_KEPT, canonicalConfig, KEPT_PLACEHOLDER } from './canonical.ts';
 import { isSealed } from '../../secrets/keyring.ts';
 import { secretSizeError } from '../../secrets/seal-draft.ts';
-import { RELEASED_LEVEL } from '../../state-machine/index.ts';
 import { findContentErrors } from './content-checks.ts';
 import { documentRouteWarnings } from './route-warnings.ts';
 
@@ -114,7 +114,7 @@ function skippedSecretCheck({ name, value }: SecretConfig, at: number): ErrorDet
  * defaults has every newer field.
  */
 function newerFields(document: unknown): ErrorDetail[] {
-  const before = validateConfig(document, ALL_KEPT, RELEASED_LEVEL);
+  const before = validateConfig(document, ALL_KEPT, FIRST_RELEASE_LEVEL);
   const [first, ...others] = before.ok ? [] : before.errors;
   if (first === undefined) return [];
   const fields = others.length === 0 ? 'this field' : 'this and other new fields';

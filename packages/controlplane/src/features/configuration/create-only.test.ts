@@ -2,6 +2,7 @@
  * Tests `If-None-Match: *`: one of several concurrent creators succeeds and nothing is replaced, including at the
  * feature level of the first release.
  */
+import { FIRST_RELEASE_LEVEL } from '@flotilla/shared';
 import { afterEach, expect, it } from 'vitest';
 import { FEATURE_LEVEL } from '../../limits.ts';
 import { type TestResponse, TestCluster, type TestNode } from '../../testing/index.ts';
@@ -9,7 +10,6 @@ import { type TestResponse, TestCluster, type TestNode } from '../../testing/ind
 const DOCUMENT = {
   pools: [{ name: 'api', health: { protocol: 'none' }, backends: [{ id: 'b1', address: '10.0.0.1:80' }] }],
 };
-const FIRST_RELEASE_LEVEL = 3;
 const CREATORS_COUNT = 12;
 const ABSENT = { 'if-none-match': '*' };
 

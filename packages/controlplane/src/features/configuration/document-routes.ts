@@ -1,5 +1,5 @@
 /** Routes for the whole configuration: get, replace, schema, history and rollback. */
-import { FlotillaError, type RevisionSummary } from '@flotilla/shared';
+import { FlotillaError, LEVEL_OF, type RevisionSummary } from '@flotilla/shared';
 import { closed, compact, ConfigSchema, DOCUMENT_MAX_BYTES, oneOf, schemaAt } from '@flotilla/shared/schema';
 import { editorSchema, omitDefaults } from '@flotilla/shared/yaml';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
@@ -11,7 +11,7 @@ import { etag } from '../../api/revision.ts';
 import { addRoute } from '../../api/route.ts';
 import { toYaml } from '../../api/yaml.ts';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
-import { clusterLevel, type HistoryRow, KEEP_LEVEL } from '../../state-machine/index.ts';
+import { clusterLevel, type HistoryRow } from '../../state-machine/index.ts';
 import { canonicalConfig } from './canonical.ts';
 import { withGuardParameters } from './guard-query.ts';
 import { inputRoutes, storedInput } from './input-routes.ts';
@@ -19,7 +19,7 @@ import { intentOf, intentSince } from './intent.ts';
 import { packInput } from './packed-input.ts';
 import type { ConfigRollback, Kept } from './state/commands.ts';
 import { readConfigAt } from './state/history.ts';
-import { InputFileSchema, INPUTS_LEVEL } from './state/inputs.ts';
+import { InputFileSchema } from './state/inputs.ts';
 import { keepCurrent } from './state/keep-current.ts';
 import { diffOfRevision } from './state/preview.ts';
 import { readConfig, readHistory, redactConfig } from './state/reads.ts';
@@ -121,7 +121,7 @@ export function configRoutes(app: FastifyInstance, context: ConfigContext): void
       bodyLimit: 2 * DOCUMENT_MAX_BYTES,
     },
     async (request, reply) => {
-      await needLevel(context.host(), INPUTS_LEVEL, 'stored inputs');
+      await needLevel(context.host(), LEVEL_OF.storedInputs, 'stored inputs');
       return replace(context, request, reply, request.body as Replacement);
     },
   );
@@ -160,7 +160,7 @@ type RollbackRequest = Pick<ConfigRollback, 'revision' | 'keep'>;
  * history records a replacement.
  */
 function rollbackDraft({ state }: ClusterHost, command: RollbackRequest & { readonly type: 'config.rollback' }): Draft {
-  if (command.keep === undefined || clusterLevel(state) >= KEEP_LEVEL) return command;
+  if (command.keep === undefined || clusterLevel(state) >= LEVEL_OF.rollbackKeep) return command;
   const document = readRollback(state, command);
   if (document === undefined) return { type: command.type, revision: command.revision };
   return { type: 'config.replace', document: compact(ConfigSchema, document) };

@@ -1,8 +1,9 @@
 /** Tests `?ifVersion=`, the condition on a single resource. */
+import { LEVEL_OF } from '@flotilla/shared';
 import { CERTIFICATE_ONE, CERTIFICATE_TWO } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { TestCluster, TestLog, type TestNode, type TestResponse, testToken } from '../../testing/index.ts';
-import { IF_VERSION_LEVEL, resourceVersion } from './state/resource-version.ts';
+import { resourceVersion } from './state/resource-version.ts';
 
 const HEADER = 'x-flotilla-resource-version';
 const BACKEND = { address: '127.0.0.1:9' };
@@ -83,7 +84,7 @@ it('rejects a malformed version, and still checks If-Match', async () => {
 
 it('refuses the condition while a member is outdated, and hides the version of a secret from viewers', async () => {
   const tokens = (['viewer', 'admin'] as const).map((role) => testToken(role, `token-of-the-${role}`));
-  const old = new TestCluster({ seedConfig, tokens, featureLevel: IF_VERSION_LEVEL - 1 });
+  const old = new TestCluster({ seedConfig, tokens, featureLevel: LEVEL_OF.ifVersion - 1 });
   onTestFinished(() => old.close());
   const [node] = (await old.start(1)) as [TestNode];
   await node.whenReady();

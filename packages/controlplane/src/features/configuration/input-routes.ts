@@ -1,5 +1,5 @@
 /** Routes that read the files which `apply` has submitted. */
-import { FlotillaError } from '@flotilla/shared';
+import { FlotillaError, LEVEL_OF } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
@@ -8,7 +8,6 @@ import { fresh, ReadQuery } from '../../api/exchange.ts';
 import { addRoute } from '../../api/route.ts';
 import { clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import { unpackInput } from './packed-input.ts';
-import { INPUTS_LEVEL } from './state/inputs.ts';
 import type { Input } from './state/tables.ts';
 
 const InputsQuery = closed({
@@ -35,7 +34,7 @@ export function inputRoutes(app: FastifyInstance, context: ApiContext): void {
       const { id: wanted } = request.query as { id?: number };
       const rows = [...state.inputs.entries()].reverse();
       return {
-        isSupported: clusterLevel(state) >= INPUTS_LEVEL,
+        isSupported: clusterLevel(state) >= LEVEL_OF.storedInputs,
         inputs: rows.map(([, { id, file, result, isEqual, isUndone }]) => ({ id, file, result, isEqual, isUndone })),
         ...(wanted !== undefined && { config: unpackInput(storedInput(state, wanted)) }),
       };

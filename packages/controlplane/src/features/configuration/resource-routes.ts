@@ -2,7 +2,7 @@
  * GET, PUT, PATCH and DELETE routes for individual listeners, routes, pools, backends, certificates and secrets. All
  * kinds share the same handlers, and the state machine validates the resources.
  */
-import { type ApiResponse, FlotillaError, KIND_OF, LIST_NAMES } from '@flotilla/shared';
+import { type ApiResponse, FlotillaError, KIND_OF, LEVEL_OF, LIST_NAMES } from '@flotilla/shared';
 import {
   BackendPatchSchema,
   BackendSchema,
@@ -31,7 +31,7 @@ import {
 import { etag } from '../../api/revision.ts';
 import { addRoute } from '../../api/route.ts';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
-import { clusterLevel, IF_ABSENT_LEVEL, type ReadonlyState } from '../../state-machine/index.ts';
+import { clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import { confirmState } from './backend-state.ts';
 import { canonicalResource } from './canonical.ts';
 import { type GuardParameters, hasGuardParameters, withGuardParameters } from './guard-query.ts';
@@ -40,8 +40,8 @@ import type { ResourceRef } from './state/commands.ts';
 import { backendIds } from './state/found-backends.ts';
 import { KINDS } from './state/kinds.ts';
 import { readBackend, servedNames } from './state/reads.ts';
-import { IF_VERSION_LEVEL, nameOf, resourceVersion, VERSION_PATTERN } from './state/resource-version.ts';
-import { ambiguousKey, ROUTE_KEY_MAX_CHARS, ROUTE_LEVEL, routesWithKey } from './state/route-keys.ts';
+import { nameOf, resourceVersion, VERSION_PATTERN } from './state/resource-version.ts';
+import { ambiguousKey, ROUTE_KEY_MAX_CHARS, routesWithKey } from './state/route-keys.ts';
 import { type ConfigContext, needLevel, submit, type WriteResult } from './submit.ts';
 
 type ResourcePath =
@@ -277,7 +277,9 @@ function change(
   if (version !== undefined)
     return submitVersioned(context, { request, reply }, { ...full, ifVersion: version } as Draft);
   if (route.kind === 'route')
-    return needLevel(host, ROUTE_LEVEL, 'writes of single routes').then(() => submit(context, request, reply, full));
+    return needLevel(host, LEVEL_OF.routeResources, 'writes of single routes').then(() =>
+      submit(context, request, reply, full),
+    );
   // Fast path: the command for weight and state has no content to check.
   if (full.type === 'backend.set' && (request.query as WriteParameters).dryRun !== true)
     return commit(context, request, reply, full);
@@ -292,7 +294,7 @@ async function submitVersioned(
   const host = context.host();
   // A dry run uses the state of this node, which may be behind the node that reported the version.
   if ((request.query as WriteParameters).dryRun === true) await host.read('linearizable');
-  await needLevel(host, IF_VERSION_LEVEL, 'writes with ifVersion');
+  await needLevel(host, LEVEL_OF.ifVersion, 'writes with ifVersion');
   return submit(context, request, reply, draft);
 }
 
@@ -302,7 +304,7 @@ async function submitVersioned(
  * revision must not change.
  */
 function ifAbsent(host: ClusterHost, ref: ResourceRef, exists: () => boolean): object {
-  if (clusterLevel(host.state) >= IF_ABSENT_LEVEL) return { ifAbsent: true };
+  if (clusterLevel(host.state) >= LEVEL_OF.ifAbsent) return { ifAbsent: true };
   if (exists()) throw new FlotillaError('ALREADY_EXISTS', `${nameOf(ref)} already exists`);
   return { ifMatch: host.revision };
 }

@@ -2,7 +2,7 @@
  * Commits or previews a change that arrives through the API. Besides admission, it checks what depends on the members:
  * their names, plug-ins and ports. These can change afterwards, so `force` overrides them.
  */
-import { type DryRunResponse, type ErrorDetail, FlotillaError, type WriteResponse } from '@flotilla/shared';
+import { type DryRunResponse, type ErrorDetail, FlotillaError, LEVEL_OF, type WriteResponse } from '@flotilla/shared';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { ApiContext } from '../../api/context.ts';
 import { commit, refuseTakenPorts, takenPorts, type WriteParameters } from '../../api/exchange.ts';
@@ -14,15 +14,12 @@ import { clusterLevel } from '../../state-machine/index.ts';
 import { heldHint } from '../../state/held-version.ts';
 import { admit, preview } from './admission.ts';
 import { checkBgpNodes } from './bgp-checks.ts';
-import { GUARD_LEVEL, guardOf, type GuardParameters } from './guard-query.ts';
+import { guardOf, type GuardParameters } from './guard-query.ts';
 import { commitInSteps } from './large-document.ts';
 import { writtenMistakes } from './planned-mistakes.ts';
 import { checkSingleRoute, watchRoutes } from './route-warnings.ts';
 import type { ConfigCommand } from './state/plan-result.ts';
 import { findUnsupportedFields } from './state/unsupported-fields.ts';
-
-/** The feature level that supports partial documents, in which unchanged items are given by name. */
-const PARTIAL_LEVEL = 5;
 
 export interface ConfigContext extends ApiContext {
   /** Checks a change before it is proposed or previewed. Throws to reject it, or returns warnings. */
@@ -68,7 +65,7 @@ export async function submit(
   checkBgpNodes(host, draft, force);
   await context.checkChange(request, draft);
   await refuseTakenPorts(context, request, draft);
-  const isPartial = isLarge && plan !== null && clusterLevel(host.state) >= PARTIAL_LEVEL;
+  const isPartial = isLarge && plan !== null && clusterLevel(host.state) >= LEVEL_OF.partialDocuments;
   const last = isPartial && draft.type === 'config.replace' ? await commitInSteps(host, draft, plan) : draft;
   const ofRoute = checkSingleRoute(host.state, draft, force);
   const ofListeners = watchRoutes(() => host.state, draft);
@@ -78,7 +75,7 @@ export async function submit(
 }
 
 /** Throws unless all members support guards. */
-export const needGuardLevel = (host: ClusterHost): Promise<void> => needLevel(host, GUARD_LEVEL, 'guards');
+export const needGuardLevel = (host: ClusterHost): Promise<void> => needLevel(host, LEVEL_OF.guards, 'guards');
 
 /** Throws unless all members support the level. `features` names what needs it, in the plural. */
 export async function needLevel(host: ClusterHost, level: number, features: string): Promise<void> {

@@ -5,6 +5,7 @@
  */
 import { EventEmitter } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
+import { LEVEL_OF } from '@flotilla/shared';
 import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import { nameOf } from '../../host/cluster-host.ts';
 import { OVERLAY_REST_MAX_MS, OVERLAY_REST_RATIO } from '../../limits.ts';
@@ -225,5 +226,6 @@ function canCommitVerdicts({ host, peers, work }: Member): boolean {
   const { role, leader } = host.status();
   if (role === 'leader' || leader === null) return true;
   const id = nameOf(leader);
-  return !(peers.latest(id)?.diskFull === true && (host.state.members.get(id)?.featureLevel ?? 0) < 7);
+  const level = host.state.members.get(id)?.featureLevel ?? 0;
+  return peers.latest(id)?.diskFull !== true || level >= LEVEL_OF.verdictsOnFullDisk;
 }

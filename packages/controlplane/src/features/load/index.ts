@@ -1,5 +1,5 @@
 /** Lets the algorithms that balance by load count the open requests of all nodes. Nothing of it is in the log. */
-import { parseHostPort } from '@flotilla/shared';
+import { LEVEL_OF, parseHostPort } from '@flotilla/shared';
 import { sample } from '../../metrics/exposition.ts';
 import type { Feature } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
@@ -7,9 +7,6 @@ import { clusterLevel } from '../../state/feature-level.ts';
 import { limitHolders } from '../../state/limit-holders.ts';
 import { sharedKeys } from './backend-keys.ts';
 import { LoadSharing } from './sharing.ts';
-
-/** Below this level, a pool could not opt out. */
-const LOAD_LEVEL = 8;
 
 export const load: Feature = (node) => {
   if (node.settings.witness === true) return {};
@@ -19,7 +16,7 @@ export const load: Feature = (node) => {
   let isClosed = false;
 
   function reconcile({ host: { state } }: Member): void {
-    const isWanted = !isClosed && pools.size > 0 && clusterLevel(state) >= LOAD_LEVEL;
+    const isWanted = !isClosed && pools.size > 0 && clusterLevel(state) >= LEVEL_OF.sharedLoad;
     const members = isWanted ? limitHolders(state).members : [];
     if (members.length < 2) {
       sharing?.close();

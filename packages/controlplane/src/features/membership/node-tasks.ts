@@ -1,12 +1,12 @@
 /** The tasks by which each member keeps its own row in the member table up to date. */
+import { LEVEL_OF } from '@flotilla/shared';
 import { logFailure } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { REASONS_MAX_COUNT } from '../../limits.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
 import { announcedAddresses } from '../../node/public-addresses.ts';
-import { CALL_KEY_LEVEL, clusterLevel, type MemberRow } from '../../state-machine/index.ts';
-import { VOTERS_LEVEL } from '../../state/feature-level.ts';
+import { clusterLevel, type MemberRow } from '../../state-machine/index.ts';
 import { STALLED_REASON } from '../../state/members.ts';
 import type { ReadyView } from '../../views/readiness.ts';
 import { announcedRelease } from '../upgrades/index.ts';
@@ -18,11 +18,11 @@ export async function announceMember({ settings, identity }: NodeServices, membe
   const { host } = member;
   const { raftAddress: raft, api } = member.options;
   const facts = { raft, api, ...announcedRelease(host.state, settings) };
-  const hasCallKeys = clusterLevel(host.state) >= CALL_KEY_LEVEL;
+  const hasCallKeys = clusterLevel(host.state) >= LEVEL_OF.callKeys;
   const newerFields = hasCallKeys
     ? { callKey: identity.publicKey, publicAddresses: announcedAddresses(settings, host.state) }
     : {};
-  const zone = settings.zone && clusterLevel(host.state) >= VOTERS_LEVEL ? { zone: settings.zone } : {};
+  const zone = settings.zone && clusterLevel(host.state) >= LEVEL_OF.voters ? { zone: settings.zone } : {};
   const wanted = { id: host.nodeId, replica: host.raft.replica, ...facts, ...newerFields, ...zone };
   const row = host.state.members.get(host.nodeId);
   if (row !== undefined && sameFacts(row, wanted)) return;

@@ -7,7 +7,7 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { PeerContact } from '@flotilla/raft';
-import { DATA_FILES, errorText, type HostPort } from '@flotilla/shared';
+import { DATA_FILES, errorText, type HostPort, LEVEL_OF } from '@flotilla/shared';
 import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
 import { type ClusterHost, nameOf, replicasOf } from '../../host/cluster-host.ts';
 import { REMOVAL_QUERIED_COUNT, SEARCH_EVERY_MS } from '../../limits.ts';
@@ -147,7 +147,7 @@ export class Removal {
     const rejections = contacts().flatMap(({ replica, faults }) =>
       faults.filter(({ why }) => why === 'NOT_MEMBER').map(({ place }) => ({ id: nameOf(replica), place })),
     );
-    if (rejections.length === 0 || clusterLevel(host.state) >= 7) return rejections;
+    if (rejections.length === 0 || clusterLevel(host.state) >= LEVEL_OF.reliableRejections) return rejections;
     // An earlier poll may describe the peer before its restart.
     const views = new Map(await peers.pollAll());
     const { commit } = host.status();

@@ -1,5 +1,5 @@
 /** API routes for listing, adding, removing and draining members, and for transferring leadership. */
-import { FlotillaError, parseHostPort } from '@flotilla/shared';
+import { FlotillaError, LEVEL_OF, parseHostPort } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
@@ -20,7 +20,7 @@ import {
 import { addRoute } from '../../api/route.ts';
 import { DRAIN_PROPAGATION_MAX_MS } from '../../limits.ts';
 import type { JoinRequest } from '../../rpc/node-call.ts';
-import { clusterLevel, DRAIN_MAX_MS, EXTERNAL_LOG_DRAIN_LEVEL } from '../../state-machine/index.ts';
+import { clusterLevel, DRAIN_MAX_MS } from '../../state-machine/index.ts';
 import { drainView } from '../../views/status.ts';
 import { drainVoters } from './liveness-probe.ts';
 import type { MemberChanges } from './member-changes.ts';
@@ -162,7 +162,7 @@ function drainRoutes(app: FastifyInstance, context: MembershipContext): void {
         if (!state.members.has(id)) throw new FlotillaError('NOT_FOUND', `${id} is not a member`);
         return { revision, changed: false, created: false, replayed: false, index: state.meta.index };
       }
-      const externalLog = host.status().store !== undefined && clusterLevel(host.state) >= EXTERNAL_LOG_DRAIN_LEVEL;
+      const externalLog = host.status().store !== undefined && clusterLevel(host.state) >= LEVEL_OF.externalLogDrain;
       return commit(context, request, reply, {
         type: 'drain.set',
         id,

@@ -2,7 +2,7 @@
  * Makes each cluster-wide connection limit act like one queue. Nothing of it is in the log.
  * @dependsOn quotas
  */
-import { BACKEND_SLOTS_MAX, type Quotas, type RemovedNames, type RoutingSnapshot } from '@flotilla/shared';
+import { BACKEND_SLOTS_MAX, LEVEL_OF, type Quotas, type RemovedNames, type RoutingSnapshot } from '@flotilla/shared';
 import { nameOf } from '../../host/cluster-host.ts';
 import type { Feature, NodeServices } from '../../node/feature.ts';
 import type { MemberHooks } from '../../node/member-hooks.ts';
@@ -13,7 +13,6 @@ import { Driver } from './driver.ts';
 import { FALLBACK_MS, type Membership } from './protocol.ts';
 import { type LimitedPool, upgradeWarnings } from './upgrade-warnings.ts';
 
-const PERMITS_LEVEL = 8;
 /** The longest time for which a starting node is unready because it has no permits yet. */
 const START_WAIT_MS = 2 * FALLBACK_MS;
 
@@ -117,7 +116,7 @@ class PermitService {
     const users = members.filter((id) => {
       const row = host.state.members.get(id);
       if (row === undefined || id === host.nodeId) return true;
-      return supportedLevel(row) >= PERMITS_LEVEL && (row.alive || holders.includes(id));
+      return supportedLevel(row) >= LEVEL_OF.permits && (row.alive || holders.includes(id));
     });
     const configured = JSON.stringify([members, holders, users]);
     if (configured === this.#configured) return;

@@ -4,7 +4,7 @@
  *
  * Plug-ins that are already configured are not checked, so that one incomplete node does not block unrelated changes.
  */
-import { type ApiResponse, type ErrorDetail, errorText, FlotillaError } from '@flotilla/shared';
+import { type ApiResponse, type ErrorDetail, errorText, FlotillaError, LEVEL_OF } from '@flotilla/shared';
 import { ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
 import { listPlugins, missingPluginText } from '@flotilla/shared/runtime';
 import type { FastifyRequest } from 'fastify';
@@ -14,9 +14,6 @@ import type { Draft } from '../../host/cluster-host.ts';
 import type { ControlSettings } from '../../ports.ts';
 import { clusterLevel } from '../../state-machine/index.ts';
 import { addedPlugins } from './references.ts';
-
-/** Below this feature level, validation rejects all filters with a better message. */
-const FILTERS_LEVEL = 5;
 
 type Inventory = ApiResponse<'GET /v1/plugins'>;
 
@@ -41,7 +38,8 @@ export async function checkPlugins(
 ): Promise<ErrorDetail[]> {
   const { state } = context.host();
   const added = [...addedPlugins(state, draft)].slice(0, ERRORS_MAX_COUNT);
-  if (added.length === 0 || clusterLevel(state) < FILTERS_LEVEL) return [];
+  // Below that level, validation rejects all filters with a better message.
+  if (added.length === 0 || clusterLevel(state) < LEVEL_OF.filters) return [];
   const forEach = (message: (name: string) => string | null): ErrorDetail[] =>
     added.flatMap(([name, path]) => {
       const text = message(name);

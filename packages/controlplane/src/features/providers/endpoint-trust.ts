@@ -4,13 +4,14 @@
  * confirmed them in the current term, because those on disk may predate a reboot.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { LEVEL_OF } from '@flotilla/shared';
 import type { Member } from '../../node/member.ts';
 import { backendKey, clusterLevel } from '../../state-machine/index.ts';
 import { discoveredId } from '../configuration/state/index.ts';
 import { CONFIRMATION_WAIT_MS, FIRST_LISTING_WAIT_MS } from './limits.ts';
 import { endpointClaims, endpointsOf, hasOrigin, isCurrent, nodeReports } from './node-reports.ts';
 import type { Update } from './provider.ts';
-import { LISTING_LEVEL, type ReportRow, sourceKey } from './state/reports.ts';
+import { type ReportRow, sourceKey } from './state/reports.ts';
 import type { Claim } from './state/tables.ts';
 
 interface OwnListing {
@@ -141,7 +142,7 @@ export class EndpointTrust {
     if (reports.length === 0) return new Set();
     const { term, quorum } = host.status();
     for (const report of tasks.caughtUp ? reports : [])
-      if (clusterLevel(host.state) < LISTING_LEVEL || report.listing?.term === term)
+      if (clusterLevel(host.state) < LEVEL_OF.providerListings || report.listing?.term === term)
         this.#confirmed.add(sourceKey(report));
     const isReplaced = (report: ReportRow): boolean => {
       const own = this.#listings.get(report.provider);

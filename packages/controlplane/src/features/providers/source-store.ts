@@ -1,5 +1,6 @@
 /** Stores the resources and the condition of one provider, or of one node's instance of it. */
 import { isDeepStrictEqual } from 'node:util';
+import { LEVEL_OF } from '@flotilla/shared';
 import { markAdmitted } from '../../host/admitted.ts';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { Sealing } from '../../secrets/seal-draft.ts';
@@ -10,7 +11,7 @@ import type { Batch, Handover, ResourceStore } from './resource-store.ts';
 import type { Source, Submission } from './state/commands.ts';
 import { readListenerFailures } from './state/listener-failures.ts';
 import { isSameSource, readRejections, readSubmissions, resourceKey } from './state/reads.ts';
-import { LISTING_LEVEL, type Report, sourceKey } from './state/reports.ts';
+import { type Report, sourceKey } from './state/reports.ts';
 import { addressRank } from './state/requested-addresses.ts';
 import type { Resource, ResourceKey } from './state/resources.ts';
 import type { Claim } from './state/tables.ts';
@@ -79,7 +80,7 @@ export class SourceStore implements ResourceStore<Resource> {
   async confirm(origin: string): Promise<void> {
     const { state } = this.#host;
     const row = state.providerReports.get(sourceKey(this.#source));
-    if (row?.node === undefined || clusterLevel(state) < LISTING_LEVEL) return;
+    if (row?.node === undefined || clusterLevel(state) < LEVEL_OF.providerListings) return;
     const { condition, error, problems } = row;
     await this.report({ condition, error, problems, listing: { origin, term: this.#host.status().term } });
   }

@@ -2,14 +2,14 @@
  * Shares cluster-wide rate limits between the nodes. Nothing of it is in the log.
  * @dependsOn membership, topology
  */
-import { allocateQuotas, FlotillaError, isQuotaMemory, openQuotas, type Quotas } from '@flotilla/shared';
+import { allocateQuotas, FlotillaError, isQuotaMemory, LEVEL_OF, openQuotas, type Quotas } from '@flotilla/shared';
 import type { FastifyInstance } from 'fastify';
 import { nameOf, replicasOf } from '../../host/cluster-host.ts';
 import { type Family, sample } from '../../metrics/exposition.ts';
 import type { Feature, NodeServices } from '../../node/feature.ts';
 import type { MemberHooks } from '../../node/member-hooks.ts';
 import type { Member } from '../../node/member.ts';
-import { clusterLevel, TAKEOVER_LEVEL } from '../../state/feature-level.ts';
+import { clusterLevel } from '../../state/feature-level.ts';
 import { isFullMesh } from '../../state/full-mesh.ts';
 import { limitHolders } from '../../state/limit-holders.ts';
 import { ConfiguredLimits } from './configured-limits.ts';
@@ -144,7 +144,7 @@ class QuotaService {
     // This is kept current even without limits, because the proxy threads may get a new limit first.
     this.#quotas.shares.setMembers(ids.length, ids.indexOf(nodeId), nowMs());
     // Older versions expect reports even if there are only connection limits.
-    const needsReports = clusterLevel(state) < TAKEOVER_LEVEL ? !this.#limits.isEmpty : this.#limits.hasRates;
+    const needsReports = clusterLevel(state) < LEVEL_OF.limitTakeover ? !this.#limits.isEmpty : this.#limits.hasRates;
     this.#isAlone = !needsReports || ids.length === 1;
     if (this.#isAlone) {
       this.#quotas.shares.setVacantCount(ids.filter((id) => id !== nodeId && !holders.includes(id)).length);

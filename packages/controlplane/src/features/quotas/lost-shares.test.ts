@@ -1,7 +1,7 @@
 /** Tests which members hold a share of the limits, how the operator chooses the rule, and the warning about lost shares. */
+import { LEVEL_OF } from '@flotilla/shared';
 import { expect, it } from 'vitest';
 import { sampleDocument, TestLog } from '../../state-machine/testing/log.ts';
-import { TAKEOVER_LEVEL } from '../../state/feature-level.ts';
 import { limitHolders } from '../../state/limit-holders.ts';
 import { STALLED_REASON, STOPPING_REASON, WITNESS_REASON } from '../../state/members.ts';
 import { lostShareWarnings } from './lost-shares.ts';
@@ -35,10 +35,10 @@ it.each([true, false])('gives each kind of member its share with limitTakeover: 
 
 it.each(['new', 'upgraded'])('changes the rule of a cluster that is %s only by choice or rollback', (kind) => {
   const isNew = kind === 'new';
-  const log = new TestLog(isNew ? TAKEOVER_LEVEL : TAKEOVER_LEVEL - 1);
+  const log = new TestLog(isNew ? LEVEL_OF.limitTakeover : LEVEL_OF.limitTakeover - 1);
   log.join(...IDS);
-  for (const id of IDS) log.announce(id, TAKEOVER_LEVEL);
-  log.run({ type: 'features.raise', level: TAKEOVER_LEVEL });
+  for (const id of IDS) log.announce(id, LEVEL_OF.limitTakeover);
+  log.run({ type: 'features.raise', level: LEVEL_OF.limitTakeover });
   kill(log, 'n3');
   const takesOver = () => !limitHolders(log.state).holders.includes('n3');
   apply(log, {});
@@ -54,7 +54,7 @@ it.each(['new', 'upgraded'])('changes the rule of a cluster that is %s only by c
 });
 
 it('reserves all shares during an upgrade, and says to finish it', () => {
-  const log = new TestLog(TAKEOVER_LEVEL - 1);
+  const log = new TestLog(LEVEL_OF.limitTakeover - 1);
   log.join(...IDS);
   log.run({ type: 'member.status', id: 'n3', ready: false, reasons: [STOPPING_REASON] });
   kill(log, 'n3');

@@ -1,7 +1,8 @@
 /** Keeps the shares of rate limits and connection limits from being lost in a shutdown, and reports those that are lost. */
+import { LEVEL_OF } from '@flotilla/shared';
 import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
-import { clusterLevel, TAKEOVER_LEVEL } from '../../state/feature-level.ts';
+import { clusterLevel } from '../../state/feature-level.ts';
 import { limitHolders } from '../../state/limit-holders.ts';
 import { STOPPING_REASON } from '../../state/members.ts';
 import type { ReadonlyState } from '../../state/state.ts';
@@ -11,7 +12,7 @@ const HANDOVER_TIMEOUT_MS = 500;
 
 /** Records that this node no longer serves, which its peers could otherwise not tell from a network failure. */
 export async function handOverShare(host: ClusterHost, log: Logger): Promise<void> {
-  if (!host.status().quorum || clusterLevel(host.state) < TAKEOVER_LEVEL) return;
+  if (!host.status().quorum || clusterLevel(host.state) < LEVEL_OF.limitTakeover) return;
   const status = { id: host.nodeId, ready: false, reasons: [STOPPING_REASON] };
   await host
     .proposeOwn({ type: 'member.status', ...status }, HANDOVER_TIMEOUT_MS)
@@ -22,7 +23,7 @@ export function lostShareWarnings(state: ReadonlyState): string[] {
   const { holders, lost } = limitHolders(state);
   if (lost.length === 0) return [];
   const percent = Math.round((100 * lost.length) / holders.length);
-  const remedy = clusterLevel(state) < TAKEOVER_LEVEL ? 'finish the upgrade, and then set' : 'set';
+  const remedy = clusterLevel(state) < LEVEL_OF.limitTakeover ? 'finish the upgrade, and then set' : 'set';
   return [
     `${percent} % of each cluster-wide limit is reserved for nodes that are down (${lost.join(', ')}). To let the others use it, ${remedy} settings.limitTakeover to true`,
   ];

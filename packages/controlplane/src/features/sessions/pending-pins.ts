@@ -9,6 +9,7 @@
 import {
   backendOf,
   hashWords,
+  LEVEL_OF,
   newPinKey,
   PIN_MERGE_FLAGS,
   PIN_NEEDED,
@@ -20,14 +21,14 @@ import { FULL_MESH_MAX_COUNT, isFullMesh } from '../../state/full-mesh.ts';
 import { clusterLevel, PIN_PARTITIONS_COUNT, type ReadonlyState } from '../../state-machine/index.ts';
 import { PinStore } from '../../state/pin-store.ts';
 import { PinBroker } from './pin-broker.ts';
-import { isSweepPaused, MERGE_GRACE_MS, MERGE_LEVEL, pinAffinity, pinSeconds } from './state/pinning.ts';
+import { isSweepPaused, MERGE_GRACE_MS, pinAffinity, pinSeconds } from './state/pinning.ts';
 
 /** The interval at which the owner must call `round`. */
 export const PENDING_ROUND_MS = 250;
 const PENDING_MAX_COUNT = 262_144;
 /** A pass over the whole table takes four rounds. */
 const ROUND_PARTITIONS_COUNT = PIN_PARTITIONS_COUNT / 4;
-/** Below `MERGE_LEVEL` the first committed pin wins, so a guess waits this long for the pin that another node learned. */
+/** Without `pinMerging` the first committed pin wins, so a guess waits this long for another node's learned pin. */
 const GUESS_PASSES = 4;
 const SLOT = PIN_PROPOSAL_WORDS - 1;
 
@@ -127,7 +128,7 @@ export class PendingPins {
       return false;
     }
     const isGuess = affinity.type === 'cookie-learn' && replaces === 0 && state.pins.get(key)?.backend !== backend;
-    const waits = isGuess && clusterLevel(state) < MERGE_LEVEL;
+    const waits = isGuess && clusterLevel(state) < LEVEL_OF.pinMerging;
     const passes = waits ? GUESS_PASSES : Number(hasQuorum);
     if (before === null) this.#table.makeRoom(key);
     const isStored = this.#table.set(key, { backend, expiresS, revision: replaces | passes });
@@ -149,7 +150,7 @@ export class PendingPins {
 
   async #commit(items: Int32Array): Promise<void> {
     const { state, propose, onSkipped } = this.#options;
-    const hasFlags = clusterLevel(state()) >= MERGE_LEVEL;
+    const hasFlags = clusterLevel(state()) >= LEVEL_OF.pinMerging;
     await propose(
       hasFlags ? items : items.map((word, at) => (at % PIN_PROPOSAL_WORDS === SLOT ? backendOf(word) : word)),
     );

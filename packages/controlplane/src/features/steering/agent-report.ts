@@ -2,13 +2,10 @@
  * Converts the status of the steering agent into the node's report to the cluster: the addresses that it can hold, its
  * errors and its BGP sessions.
  */
-import type { SteeringReport } from '@flotilla/shared';
+import { LEVEL_OF, type SteeringReport } from '@flotilla/shared';
 import { STEERING_REASONS_MAX } from '../../limits.ts';
 import { TEXT_MAX_CHARS } from '../../state-machine/index.ts';
 import type { SteeringAgentRow } from './state/tables.ts';
-
-/** From this feature level on, reports have `unreachable` and `drained`. */
-const NETWORK_FACTS_LEVEL = 5;
 
 type AgentFacts = Omit<SteeringAgentRow, 'session' | 'sinceMs'>;
 
@@ -23,7 +20,7 @@ export function agentFacts(
   const addressErrors = addresses.flatMap(({ name, fault }) => (fault === '' ? [] : [`${name}: ${fault}`]));
   const cannotHoldAny = isLeaving || faults.some((fault) => fault.startsWith('cannot'));
   const foreign = addresses.flatMap((address) => (address.foreign ? [address.name] : []));
-  const isKnown = level >= NETWORK_FACTS_LEVEL;
+  const isKnown = level >= LEVEL_OF.networkFacts;
   const unreachable = addresses.flatMap((address) => (isKnown && address.isUnreachable === true ? [address.name] : []));
   const drained = addresses.flatMap((address) => (isKnown && address.isDrained === true ? [address.name] : []));
   // Omit the intermediate session states, which would fill the log with connection attempts while a router is down.

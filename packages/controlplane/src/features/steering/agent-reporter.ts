@@ -1,12 +1,11 @@
 /** Keeps this node's row in the `steerers` table up to date: which virtual addresses its steering agent can hold. */
-import { type SteeringReport } from '@flotilla/shared';
+import { LEVEL_OF, type SteeringReport } from '@flotilla/shared';
 import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { STEERING_SETTLED_MS } from '../../limits.ts';
 import { clusterLevel } from '../../state-machine/index.ts';
 import { activeSteering } from '../configuration/state/index.ts';
 import { agentFacts, unknownFacts } from './agent-report.ts';
-import { POD_REACH_LEVEL } from './state/pod-reachability.ts';
 import type { PodReach, SteeringAgentRow } from './state/tables.ts';
 
 /** A test instance with a port offset must not take the addresses of the real node: clients would find no listener on them. */
@@ -64,7 +63,7 @@ export class AgentReporter {
     }
     const reasons = hasPortOffset && activeSteering(host.state).addresses.length > 0 ? [PORT_OFFSET_REASON] : [];
     const level = clusterLevel(host.state);
-    const pods = level >= POD_REACH_LEVEL ? this.#options.pods() : undefined;
+    const pods = level >= LEVEL_OF.podReachability ? this.#options.pods() : undefined;
     return { session, sinceMs: 0, ...agentFacts(status, isLeaving(), reasons, level), ...(pods && { pods }) };
   }
 }

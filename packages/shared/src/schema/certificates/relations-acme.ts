@@ -1,4 +1,5 @@
 /** Validates the `acme` settings of a certificate, and warns if the configuration cannot answer its challenges. */
+import { LEVEL_OF } from '../../feature-levels.ts';
 import type { ErrorDetail } from '../../errors.ts';
 import { acmeChallengeFor, type AcmeChallengeType, type AcmeConfig, acmeDomains } from './acme.ts';
 import { canonicalIp, isHostName } from '../../net/index.ts';
@@ -19,8 +20,6 @@ const OBSTACLES: Readonly<Record<AcmeChallengeType, string>> = {
 const LETS_ENCRYPT = /^https:\/\/[^/]+\.letsencrypt\.org[:/]/i;
 /** The limit of Let's Encrypt for the profiles `shortlived` and `tlsserver`. */
 const PROFILE_DOMAINS_MAX_COUNT = 25;
-/** From this level on, the warnings consider that names in a shared zone are validated with dns-01. */
-const SHARED_ZONE_LEVEL = 8;
 
 export function checkAcme({ certPem, keyPem, acme }: CertificateConfig, path: string, context: RelationContext): void {
   const { errors, secrets } = context;
@@ -84,7 +83,7 @@ export function acmeWarnings(
   answerable: ReturnType<typeof answerableChallenges>,
   { dns, level }: { readonly dns: { readonly zones: readonly Zone[] } | null; readonly level: number },
 ): ErrorDetail[] {
-  const zones = level >= SHARED_ZONE_LEVEL ? (dns?.zones ?? []) : [];
+  const zones = level >= LEVEL_OF.sharedZoneWarnings ? (dns?.zones ?? []) : [];
   const zoneNames = new Set(zones.map(({ name }) => absolute(name)));
   const isLetsEncrypt = LETS_ENCRYPT.test(acme.directory);
   const messages = new Set(isLetsEncrypt ? profileWarnings(acme) : []);

@@ -1,4 +1,5 @@
 /** Checks that each combination of transport, port and address leads to at most one listener. */
+import { LEVEL_OF } from '../../feature-levels.ts';
 import { isUnicast, type PortRange, portsIn } from '../../net/index.ts';
 import type { Config } from '../config.ts';
 import { LISTENER_ADDRESSES_TOTAL_MAX_COUNT } from '../limits.ts';
@@ -25,7 +26,7 @@ export function checkListenerPorts(config: Config, context: RelationContext): vo
 /** Allows one listener without addresses per port. TCP and UDP ports are separate. */
 function checkPorts({ listeners }: Config, ranges: readonly PortRange[], { errors, level }: RelationContext): void {
   // Messages are part of the replicated state, so those of released levels must not change.
-  const hint = level >= 5 ? '; to share it, give one of them addresses' : '';
+  const hint = level >= LEVEL_OF.listenerAddresses ? '; to share it, give one of them addresses' : '';
   const seen = new Map<string, number>();
   for (const [at, { port, protocol, addresses }] of listeners.entries()) {
     if (addresses.length > 0 || errors.has(`listeners[${at}].addresses`)) continue;

@@ -1,4 +1,5 @@
 /** Validates the fields of one listener against its protocol. */
+import { LEVEL_OF } from '../../feature-levels.ts';
 import { checkCorsPosition } from '../filters/cors-position.ts';
 import { checkIdentityHeaders } from '../filters/identity-warnings.ts';
 import { checkForwardingHeaders } from './forwarding-warnings.ts';
@@ -37,7 +38,7 @@ export function checkListener(listener: ListenerConfig, path: string, context: R
 }
 
 function terminatesStreams({ protocol, tls }: ListenerConfig, { level }: RelationContext): boolean {
-  return protocol === 'tcp' && tls !== null && level >= 5;
+  return protocol === 'tcp' && tls !== null && level >= LEVEL_OF.tcpTermination;
 }
 
 function checkTls(listener: ListenerConfig, path: string, context: RelationContext): void {

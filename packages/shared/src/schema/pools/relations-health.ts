@@ -1,4 +1,5 @@
 /** Validates the fields of `health.ts`, decodes their escape sequences, and finds the secrets that a pool uses. */
+import { LEVEL_OF } from '../../feature-levels.ts';
 import type { ErrorCollector } from '../language/check.ts';
 import type { HealthConfig } from './pool.ts';
 import type { HEALTH_CONTENT_FIELDS, HealthStep } from './health.ts';
@@ -23,7 +24,6 @@ const WITH_POSTGRESQL_ROLE: typeof PROTOCOLS = {
   role: ['postgresql'],
   passwordSecret: ['redis', 'postgresql'],
 };
-const POSTGRESQL_ROLES_LEVEL = 8;
 const FIELDS = Object.keys(PROTOCOLS) as ContentField[];
 const ESCAPE = /\\(x[0-9A-Fa-f]{2}|[rnt\\])/g;
 const ESCAPED: Readonly<Record<string, string>> = { r: '\r', n: '\n', t: '\t', '\\': '\\' };
@@ -34,7 +34,7 @@ export function checkHealthContent(
   { errors, secrets, level }: RelationContext,
 ): void {
   const { protocol, passwordSecret, role } = health;
-  const hasRoles = level >= POSTGRESQL_ROLES_LEVEL;
+  const hasRoles = level >= LEVEL_OF.postgresqlRoles;
   const protocols = hasRoles && (role === 'primary' || role === 'standby') ? WITH_POSTGRESQL_ROLE : PROTOCOLS;
   // With `none`, the fields may stay, so that checks can be switched off temporarily.
   if (protocol !== 'none' && !errors.has(`${path}.protocol`)) {

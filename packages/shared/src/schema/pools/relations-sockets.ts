@@ -1,12 +1,11 @@
 /** Rejects Unix sockets in pools that are used in a way that needs an IP address or a port. */
+import { LEVEL_OF } from '../../feature-levels.ts';
 import { isSocketAddress } from '../../net/index.ts';
 import type { Config } from '../config.ts';
 import type { RelationContext } from '../language/relation-context.ts';
 
-export const SOCKETS_LEVEL = 6;
-
 export function checkSocketUses(config: Config, { errors, level }: RelationContext): void {
-  if (level < SOCKETS_LEVEL) return;
+  if (level < LEVEL_OF.unixSockets) return;
   let obstacles: ReadonlyMap<string | null, string> | undefined;
   for (const [at, { name, health, backends }] of config.pools.entries()) {
     for (const [index, { address }] of backends.entries()) {

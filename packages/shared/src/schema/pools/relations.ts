@@ -1,11 +1,11 @@
 /** Cross-field validation of a pool: backends, affinity, health checks and upstream settings. */
+import { LEVEL_OF } from '../../feature-levels.ts';
 import { isSocketAddress, parseAddress, socketAddressError } from '../../net/index.ts';
 import { type ErrorCollector, fieldPath } from '../language/check.ts';
 import { checkDiscover } from './discover.ts';
 import type { BackendConfig, PoolConfig } from './pool.ts';
 import { checkCertificateName, type RelationContext } from '../language/relation-context.ts';
 import { checkHealthContent } from './relations-health.ts';
-import { SOCKETS_LEVEL } from './relations-sockets.ts';
 
 const FIELD_NAME = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;
 
@@ -29,9 +29,9 @@ export function checkPool(pool: PoolConfig, path: string, context: RelationConte
 
 /** Checks the rules that concern a single backend. */
 export function checkBackend(backend: BackendConfig, path: string, errors: ErrorCollector, level: number): void {
-  const socketError = level >= SOCKETS_LEVEL ? socketAddressError(backend.address) : null;
+  const socketError = level >= LEVEL_OF.unixSockets ? socketAddressError(backend.address) : null;
   if (socketError !== null) errors.add(fieldPath(path, 'address'), socketError);
-  else if (level >= SOCKETS_LEVEL && isSocketAddress(backend.address)) {
+  else if (level >= LEVEL_OF.unixSockets && isSocketAddress(backend.address)) {
     if (backend.healthPort !== undefined)
       errors.add(fieldPath(path, 'healthPort'), 'must not be set for a Unix socket, which has no ports');
   } else if (parseAddress(backend.address) === null) {

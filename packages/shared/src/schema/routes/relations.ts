@@ -1,4 +1,5 @@
 /** Validates the routes of a listener: their actions, and the conditions that each protocol supports. */
+import { LEVEL_OF } from '../../feature-levels.ts';
 import { parseTemplate } from '../../http/index.ts';
 import { ACTION_DEFINITIONS, actionsOf, actionTemplates } from '../actions/index.ts';
 import { EXTENDED_CONDITIONS } from './conditions.ts';
@@ -136,7 +137,8 @@ function checkStreamRoute(
   if (Object.keys(match.header).length > 0) {
     errors.add(`${path}.match.header`, `is for http and https; this listener is ${protocol}`);
   }
-  const hasServerName = protocol === 'tls' || (protocol === 'tcp' && tls !== null && context.level >= 5);
+  const hasServerName =
+    protocol === 'tls' || (protocol === 'tcp' && tls !== null && context.level >= LEVEL_OF.tcpTermination);
   if (match.sni !== null && !hasServerName) {
     errors.add(`${path}.match.sni`, `is for tls listeners only; this one is ${protocol}`);
   } else if (match.sni !== null && !isHostPattern(match.sni)) {

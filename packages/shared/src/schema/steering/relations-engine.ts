@@ -1,4 +1,5 @@
 /** Validates listeners for the kernel engine, which cannot change the payload and needs backends with IP addresses. */
+import { LEVEL_OF } from '../../feature-levels.ts';
 import { type HostPort, isIpv4, isIpv6, parseAddress } from '../../net/index.ts';
 import type { Config } from '../config.ts';
 import type { ListenerConfig, StoredListener } from '../listeners/listener.ts';
@@ -117,7 +118,7 @@ function checkEngine(config: Config, { listener, path }: Located, context: Relat
   if (!isUnknown && engine === 'kernel') checkOnlyVirtual(config, { listener, path }, context);
   const noAddress = isUnknown ? null : addressObstacle(config, listener);
   // Released levels reject `tls` in another rule, and their list of errors must not change.
-  const served = context.level >= 5 ? listener : { ...listener, tls: null };
+  const served = context.level >= LEVEL_OF.tcpTermination ? listener : { ...listener, tls: null };
   const obstacle = kernelObstacle(served, pools[at]) ?? noAddress;
   if (obstacle !== null) {
     if (engine === 'kernel') errors.add(`${path}.engine`, `the kernel cannot serve this listener: ${obstacle}`);
@@ -193,7 +194,7 @@ function checkGateway(config: Config, { listener, path }: Located, { errors, lev
     return;
   }
   const count = [false, true].reduce((sum, isV6) => sum + kernelAddresses(config, listener, isV6).length, 0);
-  const hint = level >= 5 && count > 1 ? ": choose one in the listener's addresses" : '';
+  const hint = level >= LEVEL_OF.listenerAddresses && count > 1 ? ": choose one in the listener's addresses" : '';
   if (count !== 1)
     errors.add(
       `${path}.gateway`,

@@ -1,5 +1,5 @@
 /** Connects the entries of the configuration with the certificates that ACME obtains for them. */
-import type { StoredCertificate } from '@flotilla/shared';
+import { LEVEL_OF, type StoredCertificate } from '@flotilla/shared';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import { recordAudit } from '../../../state/journal.ts';
@@ -11,8 +11,6 @@ import type { AcmeCertificateRow } from './tables.ts';
 
 /** The period over which Let's Encrypt counts duplicate certificates. */
 const UNUSED_KEPT_MS = 7 * 86_400_000;
-/** From this level on, expired certificates and the keys of failed attempts are discarded instead of reused. */
-const DISCARD_LEVEL = 7;
 
 const NEW_ROW: AcmeCertificateRow = {
   names: [],
@@ -53,7 +51,9 @@ export function beforeCertificateChanges(context: Context, name: string, next: S
 
 /** Log time can lag behind the wall clock after the whole cluster was stopped, so this may miss a recent expiry. */
 function isExpiredAndUnused({ state, timeMs }: Context, { names, issued }: AcmeCertificateRow): boolean {
-  return clusterLevel(state) >= DISCARD_LEVEL && names.length === 0 && issued !== null && issued.notAfterMs < timeMs;
+  return (
+    clusterLevel(state) >= LEVEL_OF.acmeDiscard && names.length === 0 && issued !== null && issued.notAfterMs < timeMs
+  );
 }
 
 function release({ state, timeMs, changes }: Context, id: string, name: string): void {
@@ -90,7 +90,7 @@ export function applyRenew(context: Context, { name }: AcmeRenew): CommandResult
   acmeCertificates.set(id, { ...row, isRequested: true, nextAttemptMs });
   // The reason for the request may be a stolen disk, which also holds the key of a failed attempt.
   const order = acmeOrders.get(id);
-  if (clusterLevel(context.state) >= DISCARD_LEVEL && order?.attempt === 0 && order.keyPem !== '') {
+  if (clusterLevel(context.state) >= LEVEL_OF.acmeDiscard && order?.attempt === 0 && order.keyPem !== '') {
     acmeOrders.delete(id);
     context.changes.routingPart = true;
   }

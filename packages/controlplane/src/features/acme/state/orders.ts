@@ -1,10 +1,11 @@
 /** Applies the steps of an ACME order. The backoff is enforced here, so that it holds for every leader. */
+import { LEVEL_OF } from '@flotilla/shared';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import { recordAudit } from '../../../state/journal.ts';
 import type { CommandResult } from '../../../state/result.ts';
 import type { AcmeBegin, AcmeFailed, AcmeIssued, AcmeSchedule, AcmeStep } from './commands.ts';
-import { accountId, blockedUntil, DETAILS_LEVEL, settingsOf } from './reads.ts';
+import { accountId, blockedUntil, settingsOf } from './reads.ts';
 import type { AcmeCertificateRow, AcmeOrderRow } from './tables.ts';
 
 const BACKOFF_FIRST_MS = 5_000;
@@ -90,7 +91,7 @@ export const applyFailed = duringAttempt<AcmeFailed>(({ state, changes, timeMs }
   if (keepsOrder && order.url !== '') state.acmeOrders.set(id, { ...order, attempt: 0 });
   else state.acmeOrders.delete(id);
   if (order.challenges.length > 0) changes.routingPart = true;
-  const details = clusterLevel(state) >= DETAILS_LEVEL && { advice, blockedAccount: order.account };
+  const details = clusterLevel(state) >= LEVEL_OF.acmeDetails && { advice, blockedAccount: order.account };
   const failed = { ...row, fault, blockedUntilMs: timeMs + retryAfterMs, ...details };
   const backoffEndMs = timeMs + Math.max(delayMs, backoffMs(row, row.attempts));
   const nextAttemptMs = Math.max(blockedUntil(failed, settingsOf(state, row)), backoffEndMs);

@@ -8,9 +8,6 @@ import type { AcmeCertificateRow } from './tables.ts';
 /** The encryption of ACME keys is bound to this name, which no certificate of the configuration can have. */
 export const ACME_KEY_OWNER = 'acme/key';
 
-/** From this level on, failures and renewal windows are stored with their optional fields. */
-export const DETAILS_LEVEL = 6;
-
 /** Entries that would get the same certificate share one. */
 export function certificateId(acme: AcmeConfig): string {
   return `${acme.directory} ${acme.profile ?? ''} ${acmeDomains(acme).sort().join(',')}`;

@@ -1,5 +1,5 @@
 /** Stores the Git commit that was applied last. A cluster has one configuration, so there is one row. */
-import type { AppliedCommit } from '@flotilla/shared';
+import { type AppliedCommit, LEVEL_OF } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import Type from 'typebox';
 import { commandSchema, countField } from '../../../state/command-schema.ts';
@@ -8,7 +8,6 @@ import { ok } from '../../../state/context.ts';
 import type { StateFeature } from '../../../state/feature.ts';
 import { Table } from '../../../state/table.ts';
 
-export const COMMITS_LEVEL = 7;
 export const APPLIED_KEY = 'applied';
 const PATH_MAX_LENGTH = 4_096;
 
@@ -45,7 +44,7 @@ export const commitsState: StateFeature<RecordCommit, CommitsTables> = {
   secrecy: { commits: 'public' },
   commands: {
     'commit.record': {
-      level: COMMITS_LEVEL,
+      level: LEVEL_OF.commitRecords,
       schema: commandSchema({ commit: AppliedCommitInput }),
       apply(context, { commit }) {
         context.state.commits.set(APPLIED_KEY, commit);

@@ -1,8 +1,8 @@
 /** Tests that the shortcut for changed weights agrees with the general decoder, which older nodes use for them. */
+import { LEVEL_OF } from '@flotilla/shared';
 import { pack, unpack } from '@flotilla/shared/packed';
 import { expect, test } from 'vitest';
 import { decodeCommand } from '../../../state-machine/codec.ts';
-import { PACKED_LEVEL } from '../../../state/feature-level.ts';
 import { decodeWeightChange } from './backend-set-decoder.ts';
 
 const USUAL = { v: 1, type: 'backend.set', pool: 'api', id: 'b1', weight: 1_000, author: 'admin', source: '::1' };
@@ -14,7 +14,7 @@ function expectAgreement(bytes: Uint8Array): void {
   if (command === null) return;
   const unpacked = unpack(bytes, 1);
   const json = Buffer.from(JSON.stringify(unpacked.ok ? unpacked.value : null));
-  for (const level of [PACKED_LEVEL, undefined])
+  for (const level of [LEVEL_OF.packedLog, undefined])
     expect(JSON.stringify({ ok: true, command })).toBe(JSON.stringify(decodeCommand(json, level)));
 }
 

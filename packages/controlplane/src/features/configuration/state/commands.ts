@@ -55,7 +55,7 @@ export type Kept = 'certificates' | 'states';
 export interface ConfigRollback extends Envelope, Guardable {
   readonly type: 'config.rollback';
   readonly revision: number;
-  /** Requires feature level `KEEP_LEVEL`. */
+  /** Requires feature level `LEVEL_OF.rollbackKeep`. */
   readonly keep?: readonly Kept[];
 }
 
@@ -63,7 +63,7 @@ export interface ResourcePut extends Envelope, Guardable, Versioned, ResourceRef
   readonly type: 'resource.put';
   /** The complete resource. Its name may be omitted, and must otherwise equal `name`. */
   readonly value: unknown;
-  /** Fails with ALREADY_EXISTS if the resource exists. Requires feature level `IF_ABSENT_LEVEL`. */
+  /** Fails with ALREADY_EXISTS if the resource exists. Requires feature level `LEVEL_OF.ifAbsent`. */
   readonly ifAbsent?: boolean;
 }
 

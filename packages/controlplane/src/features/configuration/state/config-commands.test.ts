@@ -1,6 +1,7 @@
 /** Tests the configuration commands, their errors, the history and rollback. */
+import { FIRST_RELEASE_LEVEL, LEVEL_OF } from '@flotilla/shared';
 import { describe, expect, it } from 'vitest';
-import { clusterLevel, encodeCommand, KEEP_LEVEL, RELEASED_LEVEL } from '../../../state-machine/index.ts';
+import { clusterLevel, encodeCommand } from '../../../state-machine/index.ts';
 import { ClusterStateMachine } from '../../../state-machine/machine.ts';
 import { sampleDocument, TestLog } from '../../../state-machine/testing/log.ts';
 import { readConfigAt } from './history.ts';
@@ -257,7 +258,7 @@ describe('rollback with keep', () => {
    */
   function scenario(level: number): TestLog {
     const log = new TestLog();
-    if (level >= KEEP_LEVEL) log.join('n1');
+    if (level >= LEVEL_OF.rollbackKeep) log.join('n1');
     log.run({ type: 'config.replace', document: { ...sampleDocument(3), certificates: [certificate('old')] } });
     log.run({ type: 'backend.set', pool: 'api', id: 'b1', state: 'draining' });
     log.run({ type: 'backend.set', pool: 'api', id: 'b2', weight: 7 });
@@ -284,7 +285,7 @@ describe('rollback with keep', () => {
       [[enabled, 'enabled 7', drained], 'renewed'],
     ],
   ] as const)('rolls back everything except the values selected by keep=%j', (keep, expected) => {
-    const log = scenario(KEEP_LEVEL);
+    const log = scenario(LEVEL_OF.rollbackKeep);
     const command = {
       type: 'config.rollback',
       revision: targetRevision(log),
@@ -295,7 +296,7 @@ describe('rollback with keep', () => {
   });
 
   it('rejects keep below its feature level, while config.replace achieves the same result', () => {
-    const log = scenario(RELEASED_LEVEL);
+    const log = scenario(FIRST_RELEASE_LEVEL);
     const command = {
       type: 'config.rollback',
       revision: targetRevision(log),

@@ -1,5 +1,5 @@
 /** Registers the configuration's tables and commands with the replicated state machine. */
-import { KIND_OF, LIST_NAMES } from '@flotilla/shared';
+import { KIND_OF, LEVEL_OF, LIST_NAMES } from '@flotilla/shared';
 import {
   ConfigSchema,
   GuardSchema,
@@ -12,7 +12,6 @@ import {
 } from '@flotilla/shared/schema';
 import Type from 'typebox';
 import { commandSchema, countField } from '../../../state/command-schema.ts';
-import { IF_ABSENT_LEVEL, KEEP_LEVEL } from '../../../state/feature-level.ts';
 import type { StateFeature } from '../../../state/feature.ts';
 import { REDACTED, unredacted } from '../../../state/secrecy.ts';
 import { Table } from '../../../state/table.ts';
@@ -21,9 +20,9 @@ import { decodeWeightChange } from './backend-set-decoder.ts';
 import { applyClusterInit } from './cluster-init.ts';
 import type { ConfigurationFeatureCommand } from './commands.ts';
 import { applyConfigCommand } from './config-commands.ts';
-import { INPUTS_LEVEL, InputSchema } from './inputs.ts';
-import { IF_VERSION_LEVEL, VERSION_PATTERN } from './resource-version.ts';
-import { ROUTE_KEY_MAX_CHARS, ROUTE_LEVEL } from './route-keys.ts';
+import { InputSchema } from './inputs.ts';
+import { VERSION_PATTERN } from './resource-version.ts';
+import { ROUTE_KEY_MAX_CHARS } from './route-keys.ts';
 import { CONFIGURATION_SECRECY, redactDocument } from './secrecy.ts';
 import type { ConfigurationTables } from './tables.ts';
 
@@ -86,17 +85,17 @@ function laterKinds(): Record<string, number> | undefined {
 }
 
 const ifMatch = Type.Optional(countField);
-const ifVersion = since(IF_VERSION_LEVEL, Type.Optional(Type.String({ pattern: VERSION_PATTERN })));
+const ifVersion = since(LEVEL_OF.ifVersion, Type.Optional(Type.String({ pattern: VERSION_PATTERN })));
 const guard = since(6, Type.Optional(GuardSchema));
 const routeKey = Type.String({ maxLength: ROUTE_KEY_MAX_CHARS });
 const resource = {
   kind: oneOf([...LIST_NAMES.map((list) => KIND_OF[list]), 'backend', 'settings', 'route'], undefined, {
     ...laterKinds(),
-    route: ROUTE_LEVEL,
+    route: LEVEL_OF.routeResources,
   }),
-  name: widened(ROUTE_LEVEL, routeKey, Type.String({ maxLength: 63 })),
-  listener: since(ROUTE_LEVEL, Type.Optional(Type.String({ maxLength: 63 }))),
-  before: since(ROUTE_LEVEL, Type.Optional(routeKey)),
+  name: widened(LEVEL_OF.routeResources, routeKey, Type.String({ maxLength: 63 })),
+  listener: since(LEVEL_OF.routeResources, Type.Optional(Type.String({ maxLength: 63 }))),
+  before: since(LEVEL_OF.routeResources, Type.Optional(routeKey)),
   pool: Type.Optional(Type.String({ maxLength: 63 })),
   ifMatch,
   ifVersion,
@@ -127,7 +126,7 @@ export const configurationState: StateFeature<ConfigurationFeatureCommand, Confi
         ifMatch,
         guard,
         isPartial: since(5, Type.Optional(Type.Boolean())),
-        input: since(INPUTS_LEVEL, Type.Optional(InputSchema)),
+        input: since(LEVEL_OF.storedInputs, Type.Optional(InputSchema)),
       }),
       apply: applyConfigCommand,
       redact: ({ input: _input, ...command }) => ({ ...command, document: redactDocument(command.document) }),
@@ -137,7 +136,10 @@ export const configurationState: StateFeature<ConfigurationFeatureCommand, Confi
         revision: countField,
         ifMatch,
         guard,
-        keep: since(KEEP_LEVEL, Type.Optional(Type.Array(oneOf(['certificates', 'states']), { maxItems: 2 }))),
+        keep: since(
+          LEVEL_OF.rollbackKeep,
+          Type.Optional(Type.Array(oneOf(['certificates', 'states']), { maxItems: 2 })),
+        ),
       }),
       apply: applyConfigCommand,
       redact: unredacted,
@@ -146,7 +148,7 @@ export const configurationState: StateFeature<ConfigurationFeatureCommand, Confi
       schema: commandSchema({
         ...resource,
         value: anything,
-        ifAbsent: since(IF_ABSENT_LEVEL, Type.Optional(Type.Boolean())),
+        ifAbsent: since(LEVEL_OF.ifAbsent, Type.Optional(Type.Boolean())),
       }),
       apply: applyConfigCommand,
       redact: (command) => (command.kind === 'secret' ? { ...command, value: REDACTED } : command),

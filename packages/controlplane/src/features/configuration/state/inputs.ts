@@ -10,7 +10,6 @@ import type { Context } from '../../../state/context.ts';
 import type { State } from '../../../state/state.ts';
 import type { Input } from './tables.ts';
 
-export const INPUTS_LEVEL = 8;
 const INPUTS_MAX_COUNT = 64;
 const INPUTS_MAX_BYTES = 16_777_216;
 

@@ -8,6 +8,7 @@ import {
   type ErrorDetail,
   type FilterConfig,
   isSocketAddress,
+  LEVEL_OF,
   type ListenerConfig,
   type ListName,
   type PoolConfig,
@@ -34,8 +35,6 @@ import { KINDS } from './kinds.ts';
 import { readItem, readList, steeringOf, steeringPart } from './reads.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 
-/** Below this feature level the whole document is validated, because older versions may word errors differently. */
-const ISOLATED_VALIDATION_LEVEL = 5;
 export const EMPTY_DOCUMENT = (validateConfig({}) as Extract<ValidatedConfig, { ok: true }>).config;
 
 /** Builds a small document that has the item at position 0, or returns null if the whole document is needed. */
@@ -46,7 +45,7 @@ export function validateInIsolation(
   state: ReadonlyState,
   { list, item, level }: { readonly list: ListName; readonly item: object; readonly level: number },
 ): { readonly errors: readonly ErrorDetail[]; readonly warnings: readonly ErrorDetail[] } | null {
-  if (level < ISOLATED_VALIDATION_LEVEL) return null;
+  if (level < LEVEL_OF.isolatedValidation) return null;
   if (list === 'listeners') {
     const listener = item as ListenerConfig;
     const warnings = listenerWarnings(state, { name: listener.name, listener, level });
@@ -84,7 +83,7 @@ function referencedCertificates(state: ReadonlyState, names: readonly (string | 
 
 /** True if nothing refers to the item; false if something does, or if that is not checked here. */
 export function isUnused(state: ReadonlyState, list: ListName, name: string, level: number): boolean {
-  if (level < ISOLATED_VALIDATION_LEVEL) return false;
+  if (level < LEVEL_OF.isolatedValidation) return false;
   if (list === 'listeners') return listenerWarnings(state, { name, listener: null, level }) !== null;
   const listeners = Array.from(state.listeners.entries(), ([, row]) => row);
   if (list === 'secrets') {

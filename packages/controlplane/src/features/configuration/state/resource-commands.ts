@@ -8,6 +8,7 @@ import {
   effectivePosition,
   type ErrorDetail,
   isSocketAddress,
+  LEVEL_OF,
   type ListedKind,
   listOf,
   type StoredListener,
@@ -41,8 +42,6 @@ import { backendConfigRow, settingsRow } from './stored.ts';
 import { planSummary } from './summary.ts';
 
 const ID = new RegExp(ID_PATTERN, 'u');
-/** From this level on, a new route goes ahead of any route that would hide it. Below it, it goes where provided routes go. */
-const PLACEMENT_LEVEL = 8;
 
 export function planResource(state: ReadonlyState, command: ResourceCommand, level: number): Planned {
   const { kind, name } = command;
@@ -118,7 +117,7 @@ function planNamed(
       detail.path.startsWith(prefix) ? { ...detail, path: detail.path.slice(prefix.length) } : detail,
     );
   if (!related.ok) return invalid(target, local(related.errors));
-  const plan = level >= 5 ? planItem(state, list, { name, item }) : planDocument(state, next);
+  const plan = level >= LEVEL_OF.itemPlans ? planItem(state, list, { name, item }) : planDocument(state, next);
   const warnings = local(related.warnings.filter((detail) => detail.path.startsWith(prefix)));
   return { ok: true, plan, target, summary: planSummary(state, plan), warnings, created };
 }
@@ -154,7 +153,7 @@ function planRoute(state: ReadonlyState, command: ResourceCommand, level: number
   const validated = given.ok && keyOfRoute(given.value) !== name ? shaped('name') : given;
   if (!validated.ok) return invalid(target, validated.errors);
   if (keyOfRoute(validated.value) !== name) return invalid(target, [renamed('name', name)]);
-  const isPlaced = present === undefined && before === undefined && level >= PLACEMENT_LEVEL;
+  const isPlaced = present === undefined && before === undefined && level >= LEVEL_OF.routePlacement;
   const chosen = isPlaced ? effectivePosition(others, validated.value) : position;
   const at = before === undefined ? chosen : others.findIndex((route) => keyOfRoute(route) === before);
   if (at === -1) return refused('NOT_FOUND', `listener ${listener} has no other route ${before}`);

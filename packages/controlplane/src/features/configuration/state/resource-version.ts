@@ -10,7 +10,6 @@ import type { BackendSet, ResourceRef } from './commands.ts';
 import type { Planned, ResourceCommand } from './plan-result.ts';
 import { routesWithKey } from './route-keys.ts';
 
-export const IF_VERSION_LEVEL = 7;
 export const VERSION_PATTERN = '^[0-9a-f]{16}$';
 
 /** Returns undefined if the resource does not exist. The log has these values, so another hash needs a feature level. */

@@ -3,8 +3,6 @@ import type { ReadonlyState } from '../../../state/state.ts';
 import type { ResourceRef } from './commands.ts';
 import type { StoredRoute } from './tables.ts';
 
-/** From this level on, a route is a resource, and only the changed routes of a listener are validated. */
-export const ROUTE_LEVEL = 7;
 export const ROUTE_KEY_MAX_CHARS = 255;
 
 export const keyOfRoute = (route: StoredRoute): string | null => route.name ?? route.match.host ?? route.match.sni;

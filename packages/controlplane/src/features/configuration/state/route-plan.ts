@@ -2,21 +2,21 @@
  * Plans changes to some routes of a listener without validating the others. Those keep their object identity, which
  * spares the digest and the publisher from reading them. A null result means that the whole listener must be validated.
  */
-import { isObject, isSame, type Splice, spliceBetween, spliced, type StoredListener } from '@flotilla/shared';
+import { isObject, isSame, LEVEL_OF, type Splice, spliceBetween, spliced, type StoredListener } from '@flotilla/shared';
 import { complete, ListenerSchema, ROUTES_MAX_COUNT, ROUTES_TOTAL_MAX_COUNT } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { emptyPlan } from './config-plan.ts';
 import { validateInIsolation } from './item-relations.ts';
 import { KINDS, rowsOf } from './kinds.ts';
 import type { PlannedOk } from './plan-result.ts';
-import { ROUTE_LEVEL } from './route-keys.ts';
 import { planSummary } from './summary.ts';
 import type { StoredRoute } from './tables.ts';
 
 /** Plans to replace a listener with the unvalidated `value`, if that differs only in its routes. */
 export function planChangedRoutes(state: ReadonlyState, name: string, value: unknown, level: number): PlannedOk | null {
   const row = rowsOf(state, 'listeners').get(name);
-  if (level < ROUTE_LEVEL || row === undefined || !isObject(value) || !Array.isArray(value['routes'])) return null;
+  if (level < LEVEL_OF.routeResources || row === undefined || !isObject(value) || !Array.isArray(value['routes']))
+    return null;
   const rowWith = (routes: readonly unknown[]): StoredListener | undefined => {
     const validated = KINDS.listeners.validate({ ...value, routes }, level, state);
     return validated.ok ? KINDS.listeners.row(validated.value) : undefined;

@@ -2,6 +2,7 @@
  * Starts and ends guards. A guard is `watching`, then `unconfirmed` if it needs a confirmation, and then has its final
  * status. The events are in `decisions.ts` (verdict, confirm, abort, expire) and `overlaps.ts` (later changes).
  */
+import { LEVEL_OF } from '@flotilla/shared';
 import type { GuardSettings } from '@flotilla/shared/schema';
 import type { Context } from '../../../state/context.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
@@ -10,12 +11,7 @@ import type { UndoRow } from '../../../state/rows.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
 import { byCodeUnit } from '../../../state/table.ts';
 import { type PlannedOk, undoOf } from '../../configuration/state/index.ts';
-import {
-  GUARDS_ACTIVE_MAX_BYTES,
-  GUARDS_ACTIVE_MAX_COUNT,
-  GUARDS_ENDED_MAX_COUNT,
-  PAST_EVIDENCE_LEVEL,
-} from './limits.ts';
+import { GUARDS_ACTIVE_MAX_BYTES, GUARDS_ACTIVE_MAX_COUNT, GUARDS_ENDED_MAX_COUNT } from './limits.ts';
 import { addressesWithoutHolder, poolsFailingOpen, poolsNotUp } from './availability.ts';
 import type { GuardRow, PublicRows, ShiftRow } from './tables.ts';
 import { tracksEdits } from './owned-edits.ts';
@@ -46,7 +42,7 @@ export function startGuard(
   if (watchMs === undefined && confirmWithinMs === undefined) return null;
   const { settings: newSettings, steering, ...lists } = plan;
   const poolsDown = poolsNotUp(state).sort(byCodeUnit);
-  const failingOpen = clusterLevel(state) >= PAST_EVIDENCE_LEVEL ? poolsFailingOpen(state, poolsDown) : [];
+  const failingOpen = clusterLevel(state) >= LEVEL_OF.pastEvidence ? poolsFailingOpen(state, poolsDown) : [];
   guardedChanges.set(String(index), {
     before: publicRows(undoOf(state, plan)),
     after: publicRows({ ...lists, ...(newSettings && { settings: newSettings }), ...(steering && { steering }) }),

@@ -11,8 +11,6 @@ export const SHIFT_STEPS_MAX_COUNT = 20;
 export const BASELINE_MAX_COUNT = 2_000;
 /** A stopped shift keeps the counts of this many failing series. */
 export const FAILURES_MAX_COUNT = 50;
-/** From this feature level on, guards record which pools were failing open, and the failures of a stopped shift. */
-export const PAST_EVIDENCE_LEVEL = 8;
 
 /** While a guard is watching, nodes collect their counts and the leader fetches them this often. */
 export const POLL_MS = 200;

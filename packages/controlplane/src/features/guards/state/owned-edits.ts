@@ -1,5 +1,5 @@
 /** Reads the edits that a guard owns: those of its change, except where an accepted change has written since. */
-import type { Config } from '@flotilla/shared';
+import { type Config, LEVEL_OF } from '@flotilla/shared';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { readDocument, readHistory } from '../../configuration/state/index.ts';
@@ -8,7 +8,7 @@ import { KEPT_PATHS_MAX_COUNT } from './limits.ts';
 import type { ChangeRow } from './tables.ts';
 
 /** Below feature level 7, the state machine must decide exactly as 0.4.0 does, which knows no edits. */
-export const tracksEdits = (state: ReadonlyState): boolean => clusterLevel(state) >= 7;
+export const tracksEdits = (state: ReadonlyState): boolean => clusterLevel(state) >= LEVEL_OF.guardEdits;
 
 export const documentWith = (state: ReadonlyState, ...overlays: Parameters<typeof readDocument>[1]): Config =>
   readDocument(state, overlays, clusterLevel(state));

@@ -1,5 +1,5 @@
 /** Determines which routes, listeners and pools a change affects. */
-import { commonPortCount, isSame, routeId, spliceBetween, type StoredListener } from '@flotilla/shared';
+import { commonPortCount, isSame, LEVEL_OF, routeId, spliceBetween, type StoredListener } from '@flotilla/shared';
 import { namesUsedBy, type RouteConfig, routeSpec, secretsOfPool, transportOf } from '@flotilla/shared/schema';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
@@ -49,8 +49,6 @@ type Filters = StoredListener['filters'];
 
 /** Statuses with which a route says that it has nothing for a request. */
 const NOT_FOUND_STATUSES: readonly (number | undefined)[] = [404, 421];
-/** From this level on, a route that overtakes another is moved even in the same position, and a host's final dot is ignored. */
-const WIDER_SCOPE_LEVEL = 7;
 
 export function scopeOf(state: ReadonlyState, change: RowChange, poolsDown: ReadonlySet<string> = new Set()): Scope {
   const scope: Scope = {
@@ -209,14 +207,14 @@ function movedRoutes(
   let highest = 0;
   for (const [at, id] of [...after.keys()].filter((each) => before.has(each)).entries()) {
     highest = Math.max(highest, positions.get(id) ?? 0);
-    if (order[at] !== id || (level >= WIDER_SCOPE_LEVEL && highest > at)) moved.add(id);
+    if (order[at] !== id || (level >= LEVEL_OF.widerGuardScope && highest > at)) moved.add(id);
   }
   return moved;
 }
 
 /** Returns a function that lists the routes that may match the same requests as a given one, judging by their hosts. */
 function overlapsIn(routes: ReadonlyMap<string, Route>, level: number): (route: Route) => string[] {
-  const keyOf = level >= WIDER_SCOPE_LEVEL ? hostOf : writtenHostOf;
+  const keyOf = level >= LEVEL_OF.widerGuardScope ? hostOf : writtenHostOf;
   const byHost = Map.groupBy(routes, ([, route]) => keyOf(route));
   const idsOf = (host: string): string[] => (byHost.get(host) ?? []).map(([id]) => id);
   return (route) => (keyOf(route) === '*' ? [...routes.keys()] : [...idsOf(keyOf(route)), ...idsOf('*')]);

@@ -1,5 +1,5 @@
 /** Watches one change, or one step of a shift: collects its traffic and judges it. Pure: reports and time are parameters. */
-import { type HarmKind, STALLED_AFTER_MS } from '@flotilla/shared';
+import { type HarmKind, LEVEL_OF, STALLED_AFTER_MS } from '@flotilla/shared';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { readHistory } from '../../configuration/state/index.ts';
@@ -8,7 +8,6 @@ import {
   EMPTY_POOL_GRACE_MS,
   EVIDENCE_MAX_COUNT,
   FAILURES_MAX_COUNT,
-  PAST_EVIDENCE_LEVEL,
   PORT_GRACE_MS,
 } from './limits.ts';
 import { addressesWithoutHolder, poolCondition } from './availability.ts';
@@ -36,8 +35,6 @@ import type { Baseline, ChangeRow, GuardRow } from './tables.ts';
 const BINS_MAX_COUNT = 256;
 const BINS_PER_AGE_COUNT = 32;
 const EVIDENCE_MAX_CHARS = 500;
-/** From this level on, verdicts have a `doubt`, and all nodes count the errors of the new pool of a shift. */
-const DOUBT_LEVEL = 7;
 
 interface Series {
   readonly key: string;
@@ -88,7 +85,7 @@ export class Watch {
     this.#share = (row.shift?.percent ?? 100) / 100;
     this.scope = scopeOf(state, this.#change, new Set(this.#change.poolsDown));
     this.#countListeners = listenerCounter(this.scope);
-    this.#isByPool = this.#share < 1 && clusterLevel(state) >= DOUBT_LEVEL;
+    this.#isByPool = this.#share < 1 && clusterLevel(state) >= LEVEL_OF.guardDoubt;
     this.#coverage = new Coverage(this.scope, row);
   }
 
@@ -187,7 +184,7 @@ export class Watch {
     if (isUnsettled && overdueMs < rule.RISE_MS) return null;
     const found = this.#finalVerdict(state, judged, silent, nowMs);
     const mayBeResumed = this.row.shift !== null && found.result === 'inconclusive';
-    return mayBeResumed && clusterLevel(state) >= PAST_EVIDENCE_LEVEL
+    return mayBeResumed && clusterLevel(state) >= LEVEL_OF.pastEvidence
       ? { ...found, failures: failuresOf(suspects) }
       : found;
   }
@@ -210,7 +207,9 @@ export class Watch {
       ...shown,
       `${more}in total, ${total.errors} of ${total.requests} requests failed`,
     ]);
-    return clusterLevel(state) < DOUBT_LEVEL ? found : { ...found, doubt: failing.length > 0 ? 'failing' : 'unseen' };
+    return clusterLevel(state) < LEVEL_OF.guardDoubt
+      ? found
+      : { ...found, doubt: failing.length > 0 ? 'failing' : 'unseen' };
   }
 
   /** Describes what fails, although it is no reason for an undo. */

@@ -3,7 +3,7 @@
  * returns from a drain or maintenance. Its server has probably been restarted, so earlier results prove nothing in
  * either direction. Until its next check, the backend gets new work only if no other can take it.
  */
-import { checksForMaster, gradeBackend, isSocketAddress } from '@flotilla/shared';
+import { checksForMaster, gradeBackend, isSocketAddress, LEVEL_OF } from '@flotilla/shared';
 import type { Context } from '../../../state/context.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { PoolRow } from '../../../state/rows.ts';
@@ -15,7 +15,6 @@ import type { VerdictRow } from './tables.ts';
 import { reviewBackend } from './verdict-review.ts';
 import { UNKNOWN_VERDICT } from './verdict-rule.ts';
 
-const ADMISSION_LEVEL = 8;
 const NO_PENALTIES = { flapCount: 0, holdUntilMs: 0, ejectionCount: 0, ejectedUntilMs: 0 };
 
 export function admitBackend(context: Context, key: string, change: BackendChange): void {
@@ -23,7 +22,7 @@ export function admitBackend(context: Context, key: string, change: BackendChang
   const { before, after, hasMoved, isPoolNew } = change;
   const row = state.verdicts.get(key);
   const pool = poolOf(state, key);
-  const isSupported = clusterLevel(state) >= ADMISSION_LEVEL;
+  const isSupported = clusterLevel(state) >= LEVEL_OF.backendAdmission;
   const isChecked = pool !== undefined && pool.health.protocol !== 'none';
   const hadSessions = before && row && gradeBackend({ ...before, verdict: routedVerdict(row) }).keepsSessions;
   const joining = hadSessions === true ? 'resuming' : 'starting';

@@ -1,14 +1,11 @@
 /** Identifies what a health check examines, so that results of one check never count for another. */
-import { hash32 } from '@flotilla/shared';
+import { hash32, LEVEL_OF } from '@flotilla/shared';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { PoolRow } from '../../../state/rows.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 
-/** From this feature level on, the state machine discards results of other checks, late results and witnesses' votes. */
-export const STRICT_OBSERVATIONS_LEVEL = 7;
-
 export const hasStrictObservations = (state: ReadonlyState): boolean =>
-  clusterLevel(state) >= STRICT_OBSERVATIONS_LEVEL;
+  clusterLevel(state) >= LEVEL_OF.strictObservations;
 
 /** Leaves out timing and thresholds. Certificates and secrets appear only by name, so a renewal changes nothing. */
 export function checkText({ health, upstream }: PoolRow): string {

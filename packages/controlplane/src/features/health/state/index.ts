@@ -1,4 +1,5 @@
 /** Registers the tables and commands of health checking with the replicated state machine. */
+import { LEVEL_OF } from '@flotilla/shared';
 import { closed, id, since } from '@flotilla/shared/schema';
 import Type from 'typebox';
 import { commandSchema, countField, nodeIdField, textField } from '../../../state/command-schema.ts';
@@ -6,11 +7,9 @@ import type { StateFeature } from '../../../state/feature.ts';
 import { OBSERVATIONS_MAX_COUNT } from '../../../state/limits.ts';
 import { Table } from '../../../state/table.ts';
 import { admitBackend } from './admission.ts';
-import { STRICT_OBSERVATIONS_LEVEL } from './checks.ts';
 import type { HealthFeatureCommand } from './commands.ts';
 import { applyObserveMachines } from './machines.ts';
 import { applyObserve, applyOutlier, forgetBackend, forgetPreviousCheck } from './observations.ts';
-import { OBSERVER_SETS_LEVEL } from './observer-sets.ts';
 import type { HealthTables } from './tables.ts';
 import { reviewHealth } from './tick.ts';
 import { reviewBackend } from './verdict-review.ts';
@@ -40,9 +39,9 @@ export const healthState: StateFeature<HealthFeatureCommand, HealthTables> = {
       schema: commandSchema({
         node: nodeIdField,
         incarnation: textField,
-        proposedMs: since(STRICT_OBSERVATIONS_LEVEL, Type.Optional(countField)),
+        proposedMs: since(LEVEL_OF.strictObservations, Type.Optional(countField)),
         reach: since(
-          OBSERVER_SETS_LEVEL,
+          LEVEL_OF.observerSets,
           Type.Optional(closed({ isSuspect: Type.Boolean(), lostPoolCount: countField })),
         ),
         observations: Type.Array(
@@ -53,7 +52,7 @@ export const healthState: StateFeature<HealthFeatureCommand, HealthTables> = {
             latencyMs: Type.Number({ minimum: 0, maximum: 1e9 }),
             detail: textField,
             atMs: countField,
-            check: since(STRICT_OBSERVATIONS_LEVEL, Type.Optional(countField)),
+            check: since(LEVEL_OF.strictObservations, Type.Optional(countField)),
           }),
           { maxItems: OBSERVATIONS_MAX_COUNT },
         ),

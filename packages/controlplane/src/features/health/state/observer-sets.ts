@@ -5,13 +5,12 @@
  * therefore changes one observer of its own shards only, and the ranking does not grow with the number of backends.
  * The choice decides which observations are stored, so changing it needs a feature level.
  */
-import { combine32, hash32, isSocketAddress } from '@flotilla/shared';
+import { combine32, hash32, isSocketAddress, LEVEL_OF } from '@flotilla/shared';
 import type { Context } from '../../../state/context.ts';
 import type { ObserverSets } from '../../../state/derived.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 
-export const OBSERVER_SETS_LEVEL = 7;
 export const OBSERVERS_MAX_COUNT = 5;
 /** Less than a majority, so that the network of one zone cannot decide a verdict. */
 const PER_ZONE_COUNT = 2;
@@ -26,7 +25,7 @@ interface Candidate {
 }
 
 function isLarge(state: ReadonlyState): boolean {
-  return state.members.size > OBSERVERS_MAX_COUNT && clusterLevel(state) >= OBSERVER_SETS_LEVEL;
+  return state.members.size > OBSERVERS_MAX_COUNT && clusterLevel(state) >= LEVEL_OF.observerSets;
 }
 
 /** The factor for the interval and timeout of observer heartbeats. Dead nodes are detected by the leader instead. */

@@ -3,16 +3,15 @@
  * sending requests that fail. It is narrower than isolation (voting.ts), which needs most backends of all pools and takes a node out
  * of service; this only decides which node should hold virtual addresses.
  */
+import { LEVEL_OF } from '@flotilla/shared';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import { ISOLATION_DELAY_MAX_MS, ISOLATION_DELAY_MIN_MS, ISOLATION_SLACK_MS } from '../../../state/limits.ts';
 import type { PoolRow } from '../../../state/rows.ts';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
 import { backendIds } from '../../configuration/state/index.ts';
 
-const LOST_POOLS_LEVEL = 5;
-
 export function lostPoolCount(state: ReadonlyState, node: string): number {
-  if (clusterLevel(state) < LOST_POOLS_LEVEL) return 0;
+  if (clusterLevel(state) < LEVEL_OF.lostPools) return 0;
   const reported = state.observers.get(node)?.reach?.lostPoolCount;
   return reported ?? (state.derived.observerSets === null ? observedLossCount(state, node) : 0);
 }

@@ -3,8 +3,9 @@
  * in the leader's memory, so a new leader observes the members for itself before it moves a vote.
  */
 import type { RaftStatus } from '@flotilla/raft';
+import { LEVEL_OF } from '@flotilla/shared';
 import { LIVENESS_TIMEOUT_MS, PROMOTION_IDLE_MAX_MS, PROMOTION_LAG_MAX } from '../../../limits.ts';
-import { clusterLevel, defaultVoterCount, VOTERS_LEVEL } from '../../../state/feature-level.ts';
+import { clusterLevel, defaultVoterCount } from '../../../state/feature-level.ts';
 import { FULL_MESH_MAX_COUNT } from '../../../state/full-mesh.ts';
 import { WITNESS_REASON } from '../../../state/members.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
@@ -14,7 +15,7 @@ import { planVoters, type VoterChange, type VoterFacts } from './voter-plan.ts';
 
 /** Returns Infinity if every member should vote. */
 export function wantedVoterCount(state: ReadonlyState): number {
-  if (clusterLevel(state) < VOTERS_LEVEL) return Infinity;
+  if (clusterLevel(state) < LEVEL_OF.voters) return Infinity;
   return readSettings(state).voters ?? defaultVoterCount(state);
 }
 

@@ -3,8 +3,9 @@
  * canceled, because the replica's routing and responses cannot be trusted. Its Raft log is still correct, so it keeps
  * voting until it is replaced: automatically (healing.ts), or by an operator if its disk may be faulty.
  */
+import { LEVEL_OF } from '@flotilla/shared';
 import { type Context, ok, refuse } from '../../../state/context.ts';
-import { clusterLevel, HEALING_LEVEL } from '../../../state/feature-level.ts';
+import { clusterLevel } from '../../../state/feature-level.ts';
 import { recordAudit } from '../../../state/journal.ts';
 import { DRAIN_DEADLINE_DEFAULT_MS } from '../../../state/limits.ts';
 import type { DrainRow, FenceRow } from '../../../state/members.ts';
@@ -48,7 +49,7 @@ export function applyFence(context: Context, command: MemberFence): CommandResul
 
 /** Records in the fence that an operator has also drained the node. `reason` is undefined if there is no such drain. */
 export function withOperatorDrain(state: ReadonlyState, fence: FenceRow, reason: string | undefined): FenceRow {
-  const isKept = reason !== undefined && clusterLevel(state) >= HEALING_LEVEL;
+  const isKept = reason !== undefined && clusterLevel(state) >= LEVEL_OF.healing;
   return isKept ? { ...fence, drainedFor: reason } : fence;
 }
 

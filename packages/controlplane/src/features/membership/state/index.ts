@@ -1,8 +1,8 @@
 /** Registers the commands of cluster membership with the replicated state machine. */
+import { LEVEL_OF } from '@flotilla/shared';
 import { closed, oneOf, since, widened } from '@flotilla/shared/schema';
 import Type from 'typebox';
 import { commandSchema, countField, nodeIdField, textField } from '../../../state/command-schema.ts';
-import { CALL_KEY_LEVEL, EXTERNAL_LOG_DRAIN_LEVEL, HEALING_LEVEL, VOTERS_LEVEL } from '../../../state/feature-level.ts';
 import type { StateFeature } from '../../../state/feature.ts';
 import {
   DRAIN_MAX_MS,
@@ -47,12 +47,12 @@ export const membershipState: StateFeature<MembershipFeatureCommand, object> = {
         api: textField,
         version: textField,
         featureLevel: countField,
-        callKey: since(CALL_KEY_LEVEL, Type.Optional(textField)),
+        callKey: since(LEVEL_OF.callKeys, Type.Optional(textField)),
         publicAddresses: since(
-          CALL_KEY_LEVEL,
+          LEVEL_OF.callKeys,
           Type.Optional(Type.Array(textField, { maxItems: PUBLIC_ADDRESSES_MAX_COUNT })),
         ),
-        zone: since(VOTERS_LEVEL, Type.Optional(textField)),
+        zone: since(LEVEL_OF.voters, Type.Optional(textField)),
       }),
       apply: applyAnnounce,
     },
@@ -93,7 +93,7 @@ export const membershipState: StateFeature<MembershipFeatureCommand, object> = {
       apply: applyFence,
     },
     'fence.inspect': {
-      level: HEALING_LEVEL,
+      level: LEVEL_OF.healing,
       schema: commandSchema({
         id: nodeIdField,
         replica: textField,
@@ -109,12 +109,12 @@ export const membershipState: StateFeature<MembershipFeatureCommand, object> = {
       apply: applyInspect,
     },
     'fence.explain': {
-      level: HEALING_LEVEL,
+      level: LEVEL_OF.healing,
       schema: commandSchema({ id: nodeIdField, replica: textField, differs: textField }),
       apply: applyExplain,
     },
     'fence.heal': {
-      level: HEALING_LEVEL,
+      level: LEVEL_OF.healing,
       schema: commandSchema({ id: nodeIdField, replica: textField, successor: textField }),
       apply: applyHeal,
     },
@@ -125,8 +125,8 @@ export const membershipState: StateFeature<MembershipFeatureCommand, object> = {
         propagationMs: Type.Optional(Type.Integer({ minimum: 0, maximum: DRAIN_MAX_MS })),
         reason: Type.Optional(textField),
         force: Type.Optional(Type.Boolean()),
-        externalLog: since(EXTERNAL_LOG_DRAIN_LEVEL, Type.Optional(Type.Boolean())),
-        voters: since(VOTERS_LEVEL, Type.Optional(Type.Array(nodeIdField, { maxItems: MEMBERS_MAX_COUNT }))),
+        externalLog: since(LEVEL_OF.externalLogDrain, Type.Optional(Type.Boolean())),
+        voters: since(LEVEL_OF.voters, Type.Optional(Type.Array(nodeIdField, { maxItems: MEMBERS_MAX_COUNT }))),
       }),
       apply: applyDrainSet,
       asRequested: ({ voters: _voters, ...request }) => request,

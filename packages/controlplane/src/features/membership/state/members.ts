@@ -1,6 +1,7 @@
 /** Applies the member commands: announcements, readiness, liveness, removal and drains. */
+import { LEVEL_OF } from '@flotilla/shared';
 import { type Context, ok, refuse } from '../../../state/context.ts';
-import { clusterLevel, HEALING_LEVEL } from '../../../state/feature-level.ts';
+import { clusterLevel } from '../../../state/feature-level.ts';
 import { callHooks } from '../../../state/feature.ts';
 import { recordAudit } from '../../../state/journal.ts';
 import { DRAIN_DEADLINE_DEFAULT_MS, MEMBERS_MAX_COUNT, RELEASED_MEMBERS_MAX_COUNT } from '../../../state/limits.ts';
@@ -86,7 +87,7 @@ export function announceRejection(
   if (featureLevel < level) {
     return `${id} speaks feature level ${featureLevel}, the cluster ${level}: install the version that its other members run`;
   }
-  const maxCount = level >= 7 ? MEMBERS_MAX_COUNT : RELEASED_MEMBERS_MAX_COUNT;
+  const maxCount = level >= LEVEL_OF.moreMembers ? MEMBERS_MAX_COUNT : RELEASED_MEMBERS_MAX_COUNT;
   if (!state.members.has(id) && state.members.size >= maxCount)
     return `there are ${maxCount} members, which is the most`;
   return null;
@@ -256,7 +257,7 @@ export function applyDrainCancel(context: Context, command: DrainCancel): Comman
   const row = state.drains.get(command.id);
   if (row === undefined) return refuse(context, 'NOT_FOUND', `${command.id} is not being drained`);
   if (row.fence !== undefined) {
-    const heals = clusterLevel(state) >= HEALING_LEVEL && healingObstacle(state, command.id) === null;
+    const heals = clusterLevel(state) >= LEVEL_OF.healing && healingObstacle(state, command.id) === null;
     const progress = heals ? { step: 'it is drained until then', obstacle: '' } : undefined;
     return refuse(context, 'CONFLICT', fenceText(row.fence, progress));
   }

@@ -1,5 +1,5 @@
 /** Turns the endpoints that all sources report for a pool into its backends. */
-import { type BackendConfig, isObject, isSocketAddress, type StoredBackend } from '@flotilla/shared';
+import { type BackendConfig, isObject, isSocketAddress, LEVEL_OF, type StoredBackend } from '@flotilla/shared';
 import { BACKENDS_MAX_COUNT, validateBackend } from '@flotilla/shared/schema';
 import type { Context } from '../../../state/context.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
@@ -76,7 +76,7 @@ function toBackend(endpoint: unknown, level: number): Attempt<BackendConfig> {
   const state = STATES.get(endpoint['state']);
   if (state === undefined) return { reason: 'state: must be ready or terminating' };
   // Below level 6, validation rejects sockets with a stored message that must not change.
-  if (level >= 6 && typeof address === 'string' && isSocketAddress(address))
+  if (level >= LEVEL_OF.unixSockets && typeof address === 'string' && isSocketAddress(address))
     return { reason: 'address: must not be a Unix socket' };
   const id = typeof address === 'string' ? (discoveredId(address) ?? `host-${hashHex(address)}`) : 'invalid';
   const validated = validateBackend({ ...endpoint, id, state }, level);

@@ -1,4 +1,5 @@
 /** Stores the condition of each provider, so that every node can show it. Providers report only when it changes. */
+import { LEVEL_OF } from '@flotilla/shared';
 import { closed, id, oneOf, since } from '@flotilla/shared/schema';
 import Type from 'typebox';
 import { commandSchema, countField, nodeIdField, textField } from '../../../state/command-schema.ts';
@@ -11,7 +12,6 @@ import { Table } from '../../../state/table.ts';
 import type { Source } from './commands.ts';
 
 export const PROBLEMS_MAX_COUNT = 100;
-export const LISTING_LEVEL = 7;
 const CONDITIONS = ['running', 'failing', 'disabled'] as const;
 
 /** An object that yields no resource, such as a container with an invalid label. */
@@ -114,7 +114,7 @@ export const providerReportsState: StateFeature<ProviderReport | ProviderForget,
         condition: oneOf(CONDITIONS),
         error: textField,
         problems: Type.Array(closed({ object: textField, reason: textField }), { maxItems: PROBLEMS_MAX_COUNT }),
-        listing: since(LISTING_LEVEL, Type.Optional(closed({ origin: textField, term: countField }))),
+        listing: since(LEVEL_OF.providerListings, Type.Optional(closed({ origin: textField, term: countField }))),
       }),
       apply: applyReport,
     },

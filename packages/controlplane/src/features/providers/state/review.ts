@@ -2,6 +2,7 @@
  * Decides which submitted resources are in use. A resource is validated when it changes, and again when something that
  * it needs has changed, so the work of a command does not depend on the number of other resources.
  */
+import { LEVEL_OF } from '@flotilla/shared';
 import type { Context } from '../../../state/context.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { State } from '../../../state/state.ts';
@@ -86,7 +87,7 @@ export class ReviewQueue {
 /** A resource may have been rejected only for a field of the new level, and its provider will not submit it again. */
 export function reviewRejected(context: Context): void {
   // Older versions apply the entries of lower levels without this review.
-  if (clusterLevel(context.state) < 7) return;
+  if (clusterLevel(context.state) < LEVEL_OF.reviewAfterRaise) return;
   const queue = new ReviewQueue(context);
   for (const key of context.state.rejections.keys()) queue.add(key);
   queue.run();

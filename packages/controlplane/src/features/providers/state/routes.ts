@@ -2,7 +2,7 @@
  * Validates provided routes. A rejected route is replaced by one that refuses the same requests, because they would
  * otherwise reach a later route, which may lack its access restrictions.
  */
-import { type Config, isObject, type ListenerConfig } from '@flotilla/shared';
+import { type Config, isObject, LEVEL_OF, type ListenerConfig } from '@flotilla/shared';
 import {
   checkShape,
   closed,
@@ -73,7 +73,7 @@ function selectRoute(state: ReadonlyState, claims: readonly Claim[], needs: stri
 /** Refusals may exceed the limit of routes. The limit of submissions bounds their number. */
 function waitForRoom(state: ReadonlyState, claims: readonly Claim[], needs: string[]): Decision {
   needs.push(roomFor('route'));
-  const row = clusterLevel(state) >= 7 ? refusal(state, claims, needs) : undefined;
+  const row = clusterLevel(state) >= LEVEL_OF.refusalRows ? refusal(state, claims, needs) : undefined;
   const reason = `the cluster already has ${ROUTES_TOTAL_MAX_COUNT} provided routes; remove some`;
   return { after: row && { ...row, isOverLimit: true }, reasons: claims.map(() => reason) };
 }

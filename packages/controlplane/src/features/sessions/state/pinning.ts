@@ -5,13 +5,14 @@
  * the pool is not strict. Pins expire in log time. Readers ignore an expired pin immediately, and a later tick removes
  * it when it sweeps the pin's partition, so that no tick has to scan the whole table.
  *
- * From `MERGE_LEVEL` on, a learned pin wins over an earlier one, as does a moved pin unless the cluster knows better.
+ * With `pinMerging`, a learned pin wins over an earlier one, as does a moved pin unless the cluster knows better.
  * Sweeping pauses after an outage, and a full table makes room for the smaller pools.
  */
 import {
   encodeDisplayKey,
   gradeBackend,
   hashWords,
+  LEVEL_OF,
   newPinKey,
   PIN_MERGE_FLAGS,
   PIN_MOVED,
@@ -32,7 +33,6 @@ import { backendFacts } from '../../health/state/index.ts';
 import type { PinsClear, PinsDelete, PinsPut } from './commands.ts';
 import { PIN_WORDS } from './pin-codec.ts';
 
-export const MERGE_LEVEL = 7;
 /** How long nodes have after an outage to extend the pins of the sessions that they served during it. */
 export const MERGE_GRACE_MS = 15_000;
 const SECOND_MS = 1_000;
@@ -47,7 +47,7 @@ export function pinSeconds(timeMs: number): number {
 }
 
 export function applyPinsPut(context: Context, { items }: PinsPut): CommandResult {
-  const isMerging = clusterLevel(context.state) >= MERGE_LEVEL;
+  const isMerging = clusterLevel(context.state) >= LEVEL_OF.pinMerging;
   let changed = false;
   let isNew = false;
   for (let at = 0; at < items.length; at += PIN_WORDS) {
@@ -93,9 +93,9 @@ function recordCookiePool({ cookiePools }: State, name: string, index: number): 
   if (cookiePools.size > POOLS_MAX_COUNT) cookiePools.deleteOldest();
 }
 
-/** Records the pools that may have learned cookies below `MERGE_LEVEL`, while the bounded history still shows them. */
+/** Records the pools that may have learned cookies before `pinMerging`, while the bounded history still shows them. */
 export function recordEarlierCookiePools({ state, index }: Context, previousLevel: number): void {
-  if (previousLevel >= MERGE_LEVEL || clusterLevel(state) < MERGE_LEVEL) return;
+  if (previousLevel >= LEVEL_OF.pinMerging || clusterLevel(state) < LEVEL_OF.pinMerging) return;
   const names = new Set<string>();
   for (const [name, row] of state.pools.entries()) if (row.affinity?.type === 'cookie-learn') names.add(name);
   for (const [, { undo }] of state.history.entries())
@@ -157,7 +157,7 @@ export function sweepPins({ state, timeMs }: Context, isAfterGap: boolean): void
   }
   const nowS = pinSeconds(timeMs);
   const swept = state.pinSweeps.get(SWEPT)?.count ?? 0;
-  if (isAfterGap && clusterLevel(state) >= MERGE_LEVEL)
+  if (isAfterGap && clusterLevel(state) >= LEVEL_OF.pinMerging)
     state.pinSweeps.set(SWEPT, { count: swept, pausedUntilMs: timeMs + MERGE_GRACE_MS });
   if (isSweepPaused(state)) return;
   const next = swept + PIN_SWEEP_PARTITIONS_COUNT;

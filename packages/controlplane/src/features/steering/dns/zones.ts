@@ -1,5 +1,13 @@
 /** Builds the zones that the DNS server serves. `name-status.ts` describes them for the API. */
-import type { DnsEndpoint, DnsName, DnsRecordConfig, DnsView, DnsZone, DnsZoneConfig } from '@flotilla/shared';
+import {
+  type DnsEndpoint,
+  type DnsName,
+  type DnsRecordConfig,
+  type DnsView,
+  type DnsZone,
+  type DnsZoneConfig,
+  LEVEL_OF,
+} from '@flotilla/shared';
 import {
   absolute,
   enclosingZone,
@@ -59,7 +67,8 @@ function zoneView(zone: DnsZoneConfig, context: Context): DnsZone {
   for (const { id, hosts } of nameServers.length === 0 ? defaultNameServers(zone, context.state) : []) {
     const server = `${id}.${NAME_SERVERS_LABEL}.${name}`;
     if (server.length > NAME_MAX_CHARS) continue;
-    if (nameServers.length < NODE_NAME_SERVERS_MAX_COUNT || clusterLevel(context.state) < 7) nameServers.push(server);
+    if (nameServers.length < NODE_NAME_SERVERS_MAX_COUNT || clusterLevel(context.state) < LEVEL_OF.nameServerLimit)
+      nameServers.push(server);
     if (!isOwn(server)) continue;
     const set = `${isSharedZone(zone) ? 'server' : 'node'} ${id}`;
     context.sets[set] = [endpoint({ id, hosts })];

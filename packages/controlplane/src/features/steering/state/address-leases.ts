@@ -1,5 +1,5 @@
 /** Grants the leases of virtual addresses, and applies the reports of the steering agents. */
-import type { BgpSession } from '@flotilla/shared';
+import { type BgpSession, LEVEL_OF } from '@flotilla/shared';
 import { LEASE_DEFAULT_MS } from '@flotilla/shared/schema';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
@@ -80,7 +80,7 @@ const TOKEN_ROW = 'address-token';
  */
 function nextToken({ state, index }: Context): number {
   const own = tokenAt(state, index);
-  if (clusterLevel(state) < 5) return own;
+  if (clusterLevel(state) < LEVEL_OF.ownLeaseTokens) return own;
   let token = Math.max(own, (state.serials.get(TOKEN_ROW)?.value ?? 0) + 1);
   for (const [, lease] of state.leases.entries()) token = Math.max(token, lease.token + 1);
   if (token > own) state.serials.set(TOKEN_ROW, { value: token });

@@ -3,7 +3,7 @@
  * without communicating. Addresses go to their preferred nodes; those without a preference are spread evenly and move
  * as little as possible.
  */
-import type { VirtualAddress } from '@flotilla/shared';
+import { LEVEL_OF, type VirtualAddress } from '@flotilla/shared';
 import { canonicalIp } from '@flotilla/shared/schema';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import { LEASES_MAX_COUNT, STEER_BACK_MS } from '../../../state/limits.ts';
@@ -95,7 +95,7 @@ export function earlyTakeoverNode(state: ReadonlyState, { name, address, prefer 
   const others = candidates(state).filter(({ id }) => id !== holder);
   const capable = limitToPodNetwork(state, others).flatMap(({ id, can }) => (can.has(name) ? [id] : []));
   const voters = capable.filter((id) => keepAlive?.voters.includes(state.members.get(id)?.replica ?? '') === true);
-  const best = voters.length > 0 && clusterLevel(state) >= 7 ? voters : capable;
+  const best = voters.length > 0 && clusterLevel(state) >= LEVEL_OF.standbyAmongVoters ? voters : capable;
   return prefer.find((id) => best.includes(id)) ?? best[0] ?? null;
 }
 
@@ -226,7 +226,10 @@ function spread(
   // Moving the address with the newest lease disturbs the fewest clients. It is usually one that was just added.
   const grantedMsOf = ({ address }: VirtualAddress): number =>
     state.leases.get(addressLease(address))?.grantedMs ?? Number.MAX_SAFE_INTEGER;
-  const ordered = clusterLevel(state) >= 6 ? addresses.toSorted((a, b) => grantedMsOf(b) - grantedMsOf(a)) : addresses;
+  const ordered =
+    clusterLevel(state) >= LEVEL_OF.newestAddressMoves
+      ? addresses.toSorted((a, b) => grantedMsOf(b) - grantedMsOf(a))
+      : addresses;
   const movable = ordered.flatMap((vip) => {
     const holder = holderOf(state, vip);
     const capable = nodes.filter((node) => node.can.has(vip.name) && isSettled(node, holder));

@@ -1,4 +1,5 @@
 /** What steering adds to the replicated state machine. */
+import { LEVEL_OF } from '@flotilla/shared';
 import { ADDRESSES_MAX_COUNT, BGP_NEIGHBORS_MAX_COUNT, closed, id, oneOf, since } from '@flotilla/shared/schema';
 import Type from 'typebox';
 import { commandSchema, countField, nodeIdField, textField } from '../../../state/command-schema.ts';
@@ -9,7 +10,6 @@ import { applyAgentLeave, applyAgentReport, reviewAddresses } from './address-le
 import { heldAddresses } from './address-plan.ts';
 import type { SteeringFeatureCommand } from './commands.ts';
 import { updateSerial } from './dns.ts';
-import { POD_REACH_LEVEL } from './pod-reachability.ts';
 import type { SteeringTables } from './tables.ts';
 
 export { addressLease, singleAddresses } from './address-plan.ts';
@@ -32,7 +32,7 @@ export const steeringState: StateFeature<SteeringFeatureCommand, SteeringTables>
         foreign: Type.Optional(Type.Array(id('Address.'), { maxItems: ADDRESSES_MAX_COUNT })),
         unreachable: since(5, Type.Optional(Type.Array(id('Address.'), { maxItems: ADDRESSES_MAX_COUNT }))),
         drained: since(5, Type.Optional(Type.Array(id('Address.'), { maxItems: ADDRESSES_MAX_COUNT }))),
-        pods: since(POD_REACH_LEVEL, Type.Optional(oneOf(['reached', 'unreached'], 'Whether pods respond.'))),
+        pods: since(LEVEL_OF.podReachability, Type.Optional(oneOf(['reached', 'unreached'], 'Whether pods respond.'))),
         bgp: Type.Optional(
           Type.Array(
             closed({

@@ -2,9 +2,6 @@
 import type { ReadonlyState } from '../../../state/state.ts';
 import { allocatedIp } from '../../configuration/state/index.ts';
 
-/** From this feature level on, the reports of nodes have `pods`. */
-export const POD_REACH_LEVEL = 8;
-
 interface Node {
   readonly id: string;
   /** Names of the addresses that it can hold. */

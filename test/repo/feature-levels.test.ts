@@ -1,0 +1,83 @@
+/** The table in `feature-levels.ts` is the only place that knows the feature levels and the code that serves old ones. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { FEATURE_LEVELS, LEVEL_OF, RELEASED_LEVELS } from '@flotilla/shared';
+import { expect, test } from 'vitest';
+import { VERSION } from '../../scripts/versions.ts';
+import { isTest, read, report, root, sourceFiles, withoutComments } from './workspace.ts';
+
+const TABLE = 'packages/shared/src/feature-levels.ts';
+/** Level 1 is that of a new cluster, and no feature depends on it. */
+const NUMBER = String.raw`(?:[2-9]|[1-9]\d)\b`;
+const LEVEL = String.raw`\b(?:level|(?:feature|cluster|supported|command|own|previous)Level)\b`;
+const COMPARED = String.raw`\s*(?:[<>]=?|[!=]==)\s*`;
+const LEVEL_NUMBER = new RegExp(
+  [
+    String.raw`\bconst (?:\w+_)?LEVEL(?:: number)? = ${NUMBER}`,
+    String.raw`${LEVEL}(?:\((?:[^()]|\([^()]*\))*\))?(?: \?\? \d+\))?${COMPARED}${NUMBER}`,
+    String.raw`\b${NUMBER}${COMPARED}[\w.?]*${LEVEL}`,
+  ].join('|'),
+  'g',
+);
+/** These files name a release in a comment, but would have the same code without that release. */
+const ONLY_MENTIONS = [
+  'packages/controlplane/src/state/held-version.ts',
+  'packages/raft/src/core/messages.ts',
+  'packages/raft/src/driver/raft-node.ts',
+  'packages/store/src/log/heartbeats.ts',
+  'packages/store/src/log/records.ts',
+];
+
+const sources = sourceFiles()
+  .filter((path) => path !== TABLE && !isTest(path) && !path.includes('/testing/'))
+  .map((path) => ({ path, text: read(path), code: withoutComments(read(path)) }));
+const listed = FEATURE_LEVELS.flatMap(({ shims, fallbacks }) => [...shims, ...fallbacks]).map(
+  (path) => `packages/${path}`,
+);
+
+test('lists consecutive levels, of which only the last is not released and belongs to the current version', () => {
+  const levels = FEATURE_LEVELS.map(({ level }) => level);
+  expect(levels).toEqual(levels.map((_, at) => FEATURE_LEVELS[0].level + at));
+  expect(RELEASED_LEVELS).toEqual(FEATURE_LEVELS.slice(0, -1));
+  for (const { commit } of RELEASED_LEVELS) expect(commit).toMatch(/^[0-9a-f]{40}$/);
+  // A patch release has the level of the release that it repairs.
+  expect(FEATURE_LEVELS.at(-1)?.version, 'package.json').toBe(`${VERSION.split('.', 2).join('.')}.0`);
+});
+
+test('finds the version of every level in the changelog and in the table of docs/upgrades.md', () => {
+  const dated = read('CHANGELOG.md').match(/(?<=^## )\S+(?= \(\d)/gm);
+  expect(dated).toEqual(expect.arrayContaining(RELEASED_LEVELS.map(({ version }) => version)));
+  const lines = read('docs/upgrades.md').split('\n');
+  expect(lines).toContain(`| oldest member | ${FEATURE_LEVELS.map(({ version }) => version).join(' | ')} |`);
+  expect(lines).toContain(`| feature level | ${FEATURE_LEVELS.map(({ level }) => level).join(' | ')} |`);
+});
+
+test('gives each feature one level, and finds code that depends on it', () => {
+  const names = FEATURE_LEVELS.flatMap(({ features }) => Object.keys(features));
+  expect(names).toEqual(Object.keys(LEVEL_OF));
+  const used = new Set(sources.flatMap(({ code }) => code.match(/(?<=\bLEVEL_OF\.)\w+/g) ?? []));
+  const problems = names.filter((name) => !used.has(name));
+  expect(report(problems, `remove the feature from ${TABLE}`)).toBe('');
+});
+
+test('finds no constant for a feature level and no comparison with its number outside the table', () => {
+  const problems = sources.flatMap(({ path, code }) =>
+    (code.match(LEVEL_NUMBER) ?? []).map((hit) => `${path}: ${hit}`),
+  );
+  expect(report(problems, `name the feature in ${TABLE}, and use LEVEL_OF.NAME`)).toBe('');
+});
+
+test('finds every file that the table lists as compatibility code', () => {
+  const problems = [...listed, ...ONLY_MENTIONS].filter((path) => !existsSync(join(root, path)));
+  expect(report(problems, `correct the path in ${TABLE} or in this test`)).toBe('');
+});
+
+test('requires the table to list each file whose comments name a release, unless the file uses LEVEL_OF', () => {
+  const versions = RELEASED_LEVELS.map(({ version }) => version.replaceAll('.', '\\.')).join('|');
+  const mention = new RegExp(String.raw`^\s*(?://|/?\*).*(?<![\d.])(?:${versions})(?!\.?\d)`, 'm');
+  const problems = sources
+    .filter(({ text, code }) => mention.test(text) && !code.includes('LEVEL_OF.'))
+    .map(({ path }) => path)
+    .filter((path) => !listed.includes(path) && !ONLY_MENTIONS.includes(path));
+  expect(report(problems, `add it to the shims or fallbacks of the last level that needs it, in ${TABLE}`)).toBe('');
+});
