@@ -22,6 +22,7 @@ const LEVEL_NUMBER = new RegExp(
 /** These files name a release in a comment, but would have the same code without that release. */
 const ONLY_MENTIONS = [
   'packages/controlplane/src/state/held-version.ts',
+  'packages/node/src/version.ts',
   'packages/raft/src/core/messages.ts',
   'packages/raft/src/driver/raft-node.ts',
   'packages/store/src/log/heartbeats.ts',
