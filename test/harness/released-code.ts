@@ -7,6 +7,7 @@ import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } f
 import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { FEATURE_LEVEL, RELEASED_LEVELS } from '@flotilla/shared';
 import { REPOSITORY } from './process.ts';
 
 const run = promisify(execFile);
@@ -24,17 +25,17 @@ const PARTS = [
 ];
 const INSTALL = ['install', '--prod', '--frozen-lockfile', '--prefer-offline', '--filter', '@flotilla/cli...'];
 
-/** Every later version must stay compatible with the stored data and public interfaces of these releases. */
-export const RELEASES = {
-  '0.1.0': { commit: '43d2a31cdb72cc55f149d9c9b573f464fb11c7df' },
-  '0.2.0': { commit: '8a9da4d1972665abec2c5216ca3dd752839985d6' },
-  '0.3.0': { commit: 'b98531208875fbdeb99691a69679055fbf9327a1' },
-  '0.4.0': { commit: '66862c30fce5d9e4610916ec821f10b30dc3fca1' },
-  '0.5.0': { commit: '075c7f3255ca94f5d23617ad6dba2cb8a8aa12ce' },
-} as const;
+export type Release = (typeof RELEASED_LEVELS)[number];
+
+/** For tests of one specific release. The test runner installs every release that a test names as an index of this. */
+export const RELEASES = Object.fromEntries(RELEASED_LEVELS.map((release) => [release.version, release])) as Readonly<
+  Record<Release['version'], Release>
+>;
+
+export const PREVIOUS_RELEASE = RELEASED_LEVELS.at(-1) as Release;
 
 /** The feature level that a cluster reaches when all its nodes are upgraded. */
-export const CURRENT_FEATURE_LEVEL = 8;
+export const CURRENT_FEATURE_LEVEL = FEATURE_LEVEL;
 
 /** Returns whether the git history contains the commit. If not, logs what is skipped and how to fetch it. */
 export function hasRelease(commit: string): boolean {

@@ -1,6 +1,6 @@
 /**
- * Upgrades a cluster from the real code of 0.2.0 and later while it holds a virtual address, serves DNS, forwards
- * connections in the kernel and holds a lock, with the built-in log and with the log in etcd.
+ * Upgrades a cluster from the real code of the chosen releases while it holds a virtual address, serves DNS,
+ * forwards connections in the kernel and holds a lock, with the built-in log and with the log in etcd.
  */
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
@@ -8,10 +8,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { CERTIFICATE_ONE, IS_RELEASE_RUN, waitFor } from '@flotilla/shared/testing';
-import { canMakeNetworks, holdStreams, SLOW_POLL, SPARSE_TRAFFIC_MS, streamAgent } from '../harness/lan.ts';
+import { CERTIFICATE_ONE, IS_RELEASE_RUN, rounds, waitFor } from '@flotilla/shared/testing';
+import { CHOSEN_RELEASES } from '../harness/chosen-releases.ts';
+import { canMakeNetworks, holdStreams, SLOW_POLL, streamAgent } from '../harness/lan.ts';
 import { flotilla, FlotillaProcess, REPOSITORY } from '../harness/process.ts';
-import { hasRelease, CURRENT_FEATURE_LEVEL, releasedCode, RELEASES } from '../harness/released-code.ts';
+import { SeededRandom } from '../harness/random.ts';
+import { hasRelease, CURRENT_FEATURE_LEVEL, PREVIOUS_RELEASE, releasedCode } from '../harness/released-code.ts';
 import { SteeredCluster } from '../harness/steered-cluster.ts';
 import { has } from '../interop/tools.ts';
 import { expectUnbroken } from './expect-unbroken.ts';
@@ -22,6 +24,8 @@ const BACKENDS = ['b1', 'b2'];
 const NODES = ['n1', 'n2', 'n3'];
 const ZONE = 'lb.example.com';
 const STREAMS_COUNT = 20;
+/** The scenario consists of restarts and handovers, so its traffic is dense throughout. */
+const TRAFFIC_EVERY_MS = rounds(10, 5);
 const LOOKUP_EVERY_MS = 500;
 const LOOKUP_TRIES_COUNT = 3;
 const WAIT = { ...SLOW_POLL, timeoutMs: 90_000 };
@@ -63,26 +67,27 @@ const LISTENERS = [
   { name: 'db', port: KERNEL_PORT, protocol: 'tcp', engine: 'kernel', routes: [{ pool: 'db' }] },
 ];
 
-const VERSIONS = ['0.2.0', '0.3.0', '0.4.0', '0.5.0'] as const;
+/** Steering and external stores exist from the first of these feature levels, and sites from the second. */
+const [STEERING_LEVEL, SITES_LEVEL] = [4, 7];
 const LOGS = ['the built-in log', 'etcd'];
-/** The other versions already cover etcd, so only the release run spends the time on 0.4.0 with etcd. */
-const CASES = VERSIONS.flatMap((version) => LOGS.map((log) => [version, log] as const)).filter(
-  ([version, log]) => IS_RELEASE_RUN || version !== '0.4.0' || log !== 'etcd',
-);
+const RELEASES = CHOSEN_RELEASES.filter(({ level }) => level >= STEERING_LEVEL);
+const CASES = RELEASES.flatMap((release) => {
+  const logs = release === PREVIOUS_RELEASE || IS_RELEASE_RUN ? LOGS : [new SeededRandom().pick(LOGS)];
+  return logs.map((log) => [release.version, log, release] as const);
+});
 
-const isPossible =
-  canMakeNetworks() && has('etcd') && VERSIONS.every((version) => hasRelease(RELEASES[version].commit));
+const isPossible = canMakeNetworks() && has('etcd') && RELEASES.every(({ commit }) => hasRelease(commit));
 
-describe.skipIf(!isPossible).each(CASES)('an upgrade from %s with %s', (version, log) => {
+describe.skipIf(!isPossible).each(CASES)('an upgrade from %s with %s', (_version, log, from) => {
   const scratch = mkdtempSync(join(tmpdir(), 'flotilla-upgrade-'));
   /** n1 runs from this symbolic link, which is switched for its restart in place. */
   const link = join(scratch, 'flotilla');
-  const hasSites = VERSIONS.indexOf(version) >= VERSIONS.indexOf('0.5.0');
+  const hasSites = from.level >= SITES_LEVEL;
   let released: string;
   let cluster: SteeredCluster;
 
   beforeAll(async () => {
-    released = await releasedCode(RELEASES[version].commit);
+    released = await releasedCode(from.commit);
     const settings = () => ({
       FLOTILLA_SNAPSHOT_EVERY: '50',
       FLOTILLA_KEY: Buffer.alloc(32, 7).toString('base64'),
@@ -202,7 +207,7 @@ describe.skipIf(!isPossible).each(CASES)('an upgrade from %s with %s', (version,
     const stop = new AbortController();
     onTestFinished(() => stop.abort());
     const lookups = lookUpRepeatedly(stop.signal);
-    await cluster.client.startTraffic(`http://${ADDRESS}/`, SPARSE_TRAFFIC_MS);
+    await cluster.client.startTraffic(`http://${ADDRESS}/`, TRAFFIC_EVERY_MS);
     const before = await storedState('n1');
 
     const expectStored = async (): Promise<void> => {
