@@ -169,7 +169,9 @@ it('reports only the typo of an initial configuration that also has recent field
   const cluster = new TestCluster({ ...SETTINGS, seedConfig: { settings: { guard: { watchMs: 60_000 } }, pols: [] } });
   onTestFinished(() => cluster.close());
   const [node] = (await cluster.start(1)) as [TestNode];
-  const line = await waitFor('a result', () => node.logLines.find((text) => text.includes('initial configuration')));
+  const line = await waitFor('a result', () =>
+    node.logLines.find((text) => text.includes('initial configuration is invalid')),
+  );
   expect(line).toContain('pols');
   expect(line).not.toContain('feature level');
 });
