@@ -5,9 +5,11 @@
 import { randomInt } from 'node:crypto';
 import { availableParallelism } from 'node:os';
 import { defineConfig, type Plugin, type TestProjectInlineConfiguration } from 'vitest/config';
+import { tooExpensiveForQuickRun } from './test/runner/costs.ts';
 import { normalizeEnvironment } from './test/runner/environment.ts';
 import { FileOrder } from './test/runner/file-order.ts';
 import { Gate } from './test/runner/gate.ts';
+import { REPEATED_IO, repeatedFiles, repeatedIoOf } from './test/runner/io-repetitions.ts';
 
 /** Most tests wait for sockets, disks and timers, so more files run at once than there are cores. */
 const WORKERS = Math.min(2 * availableParallelism(), 8);
@@ -27,21 +29,18 @@ const RELEASE_TIMEOUT_MS = 1_800_000;
 const INTEGRATION_BESIDE_SOURCES = 'packages/*/src/**/*.integration.test.ts';
 const UNIT_FOLDERS = 'test/{repo,runner,smoke}/**/*.test.ts';
 const EXCLUSIVE_FOLDER = 'test/exclusive/**/*.test.ts';
-const CONTAINER_FOLDERS = 'test/{containers,packaging}/**/*.test.ts';
+const CONTAINER_FOLDER = 'test/containers/**/*.test.ts';
+const PACKAGING_FOLDER = 'test/packaging/**/*.test.ts';
 const COMPOSE_MANUAL = 'test/manual/compose.test.ts';
 const FIRST_START = 'test/containers/first-start.test.ts';
 const SITE_FOLDER = 'test/site/**/*.test.ts';
 const POD_FOLDER = 'test/pods/**/*.test.ts';
-/** These files run each I/O implementation that they concern in their own tier, so `io` would only repeat them. */
-const WITH_OWN_IO = [
-  'packages/dataplane/src/listeners/tls/tls-{clients,sessions,termination}.test.ts',
-  'packages/dataplane/src/wire/{io-loop,native-faults,system-calls}.integration.test.ts',
-];
 
 /** Tests of the data plane allocate many Buffers, and V8 would collect a worker's whole heap after every few of them. */
 const FEWER_COLLECTIONS = ['--initial-old-space-size=768', '--external-memory-accounted-in-global-limit'];
 
 const IS_RELEASE = process.env['FLOTILLA_TEST_RELEASE'] === '1';
+const IS_QUICK = process.env['FLOTILLA_TEST_QUICK'] === '1';
 
 normalizeEnvironment();
 
@@ -92,7 +91,7 @@ export default defineConfig({
     projects: [
       project('unit', UNIT_GROUP, {
         include: ['packages/*/src/**/*.test.ts', UNIT_FOLDERS],
-        exclude: [INTEGRATION_BESIDE_SOURCES],
+        exclude: [INTEGRATION_BESIDE_SOURCES, ...(IS_QUICK ? tooExpensiveForQuickRun() : [])],
         execArgv: FEWER_COLLECTIONS,
       }),
       project('integration', PROCESS_GROUP, {
@@ -100,27 +99,28 @@ export default defineConfig({
         exclude: [
           UNIT_FOLDERS,
           EXCLUSIVE_FOLDER,
-          CONTAINER_FOLDERS,
+          CONTAINER_FOLDER,
+          PACKAGING_FOLDER,
           COMPOSE_MANUAL,
           POD_FOLDER,
           SITE_FOLDER,
           '**/node_modules/**',
         ],
       }),
-      ...['epoll', 'node'].map((io) =>
+      ...REPEATED_IO.map((io) =>
         project(`io-${io}`, PROCESS_GROUP, {
-          include: ['packages/dataplane/src/**/*.test.ts'],
-          exclude: WITH_OWN_IO,
+          include: repeatedFiles().filter((path) => IS_RELEASE || repeatedIoOf(path, seed) === io),
           execArgv: FEWER_COLLECTIONS,
           env: { FLOTILLA_TEST_IO: io },
         }),
       ),
       project('exclusive', EXCLUSIVE_GROUP, { include: [EXCLUSIVE_FOLDER], maxWorkers: 1 }),
       project('containers', CONTAINER_GROUP, {
-        include: [CONTAINER_FOLDERS, COMPOSE_MANUAL],
+        include: [CONTAINER_FOLDER, COMPOSE_MANUAL],
         exclude: [FIRST_START],
         maxWorkers: CONTAINER_WORKERS,
       }),
+      project('packaging', CONTAINER_GROUP, { include: [PACKAGING_FOLDER], maxWorkers: CONTAINER_WORKERS }),
       project('containers-alone', FIRST_START_GROUP, { include: [FIRST_START] }),
       project('pods', POD_GROUP, {
         include: [POD_FOLDER],

@@ -7,15 +7,14 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
-import { cpus } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { bootstrapOrExit, nodeBinary, root, tools } from './bootstrap.mjs';
+import { measureCost, printCosts } from './test-costs.mjs';
 
 const STEP_LIMIT_MS = 70 * 60_000;
 const RELEASE_STEP_LIMIT_MS = 180 * 60_000;
-const EXPENSIVE_FILES_COUNT = 10;
 const EXIT_USAGE = 64;
 const EXIT_INTERRUPTED = 130;
 
@@ -23,7 +22,7 @@ const bin = (name) => join(root, 'node_modules', name);
 
 /**
  * The steps, in execution order. A step without a command is a tier of vitest.config.ts. Steps of one group run at
- * once: most static checks use only one core, and tiers share their workers.
+ * once: most static checks use only one core, and tiers share their workers. `quick` is the cheap part of `unit`.
  */
 const STEPS = [
   { name: 'typecheck', group: 'static', command: [bin('typescript/bin/tsc'), '-p', '.'] },
@@ -35,12 +34,14 @@ const STEPS = [
   { name: 'lint', group: 'static', command: [bin('oxlint/bin/oxlint'), '--type-aware', '--deny-warnings'] },
   { name: 'format', group: 'static', command: [bin('@biomejs/biome/bin/biome'), 'format'] },
   { name: 'knip', group: 'static', command: [bin('knip/bin/knip.js'), '--treat-config-hints-as-errors'] },
-  { name: 'unit' },
+  { name: 'quick', projects: 'unit', environment: { FLOTILLA_TEST_QUICK: '1' } },
+  { name: 'unit', optIn: true },
   { name: 'site', optIn: true },
   { name: 'integration', group: 'processes', optIn: true, startsNodes: true },
   { name: 'io', group: 'processes', optIn: true, projects: 'io-*' },
   { name: 'exclusive', optIn: true, startsNodes: true },
-  { name: 'containers', optIn: true, needsNetwork: true, projects: 'containers*' },
+  { name: 'containers', group: 'docker', optIn: true, needsNetwork: true, projects: 'containers*' },
+  { name: 'packaging', group: 'docker', optIn: true, needsNetwork: true },
   { name: 'pods', optIn: true, needsNetwork: true },
   { name: 'soak', optIn: true, command: ['test/chaos/soak.ts'] },
   { name: 'mutations', optIn: true, command: ['packages/simulator/src/mutations/main.ts'] },
@@ -71,7 +72,8 @@ function stepsNamed(list) {
 }
 
 function chooseSteps({ only, skip, release }) {
-  const wanted = only === undefined ? STEPS.filter(({ optIn }) => release || !optIn) : stepsNamed(only);
+  const usual = STEPS.filter(({ name, optIn }) => (release ? name !== 'quick' : !optIn));
+  const wanted = only === undefined ? usual : stepsNamed(only);
   const unwanted = skip === undefined ? [] : stepsNamed(skip);
   const steps = STEPS.filter((step) => wanted.includes(step) && !unwanted.includes(step));
   return steps.length > 0 ? steps : usage('no step is left to run');
@@ -99,11 +101,6 @@ const environment = {
 };
 
 const secondsSince = (startMs) => `${((Date.now() - startMs) / 1000).toFixed(1)} s`;
-
-/** Returns the busy time of the whole machine, because containers and pods are not children of the tests. */
-function machineCpuSeconds() {
-  return cpus().reduce((sum, { times }) => sum + times.user + times.nice + times.sys + times.irq, 0) / 1000;
-}
 
 /**
  * Runs a command in its own process group, so that its children are killed with it. Returns an error message, or null.
@@ -172,7 +169,7 @@ async function runTiers(name, tiers, moreEnvironment) {
   const prefix = tiers.some(({ needsNetwork }) => needsNetwork) ? [] : loopbackOnly();
   const selection = tiers.map((tier) => `--project=${tier.projects ?? tier.name}`);
   const command = [...prefix, nodeBinary, bin('vitest/vitest.mjs'), 'run', ...selection, ...vitestArguments];
-  const error = await execute(command, { ...moreEnvironment, FLOTILLA_TEST_REPORT: file });
+  const error = await execute(command, { ...tiers[0].environment, ...moreEnvironment, FLOTILLA_TEST_REPORT: file });
   let report;
   try {
     report = JSON.parse(readFileSync(file, 'utf8'));
@@ -201,33 +198,25 @@ async function runRounds(tiers) {
 }
 
 async function runTimed(name, run) {
-  const [startMs, cpuSecondsAtStart] = [Date.now(), machineCpuSeconds()];
+  const startMs = Date.now();
   console.log(`\n── ${name} ${'─'.repeat(Math.max(2, 60 - name.length))}`);
-  const report = await run();
-  const cpuTime = `${(machineCpuSeconds() - cpuSecondsAtStart).toFixed(0)} s CPU`;
-  const result = { name, skips: [], files: [], ...report, time: secondsSince(startMs), cpuTime };
+  const result = { name, skips: [], files: [], ...(await run()), time: secondsSince(startMs) };
   console.log(`── ${name}: ${result.failures.length === 0 ? 'ok' : 'FAILED'} (${result.time})`);
   return result;
 }
 
-/** Lists the files that took the longest and those that took the most CPU time. */
-function printExpensiveFiles(files) {
-  const top = (key) => files.toSorted((a, b) => b[key] - a[key]).slice(0, EXPENSIVE_FILES_COUNT);
-  console.log(`\nmost expensive files (all are in ${resultsDirectory}):\n    elapsed        CPU`);
-  const column = (seconds) => `${seconds.toFixed(1).padStart(9)} s`;
-  for (const { path, tier, seconds, cpuSeconds } of new Set([...top('cpuSeconds'), ...top('seconds')]))
-    console.log(`${column(seconds)}${column(cpuSeconds)}  ${path} (${tier})`);
-}
-
-function printSummary(results, startMs) {
-  const files = results.flatMap((result) => result.files);
-  if (files.length > 1) printExpensiveFiles(files);
+function printSummary(results, groupCosts, startMs) {
+  printCosts(
+    groupCosts,
+    results.flatMap((result) => result.files),
+    resultsDirectory,
+  );
   console.log('');
   const total = { passed: 0, failed: 0, skipped: 0 };
-  for (const { name, time, cpuTime, passed, failures, skips } of results) {
+  for (const { name, time, passed, failures, skips } of results) {
     const counts = `${passed} passed, ${failures.length} failed, ${skips.length} skipped`;
     const verdict = failures.length === 0 ? 'ok' : 'FAILED';
-    console.log(`${verdict.padEnd(7)}${name.padEnd(22)}${time.padStart(9)} ${cpuTime.padStart(11)}  ${counts}`);
+    console.log(`${verdict.padEnd(7)}${name.padEnd(22)}${time.padStart(9)}  ${counts}`);
     for (const failure of failures) console.log(`         ${failure}`);
     for (const reason of new Set(skips))
       console.log(`         ${skips.filter((each) => each === reason).length} skipped: ${reason}`);
@@ -242,11 +231,13 @@ function printSummary(results, startMs) {
 const startMs = Date.now();
 await bootstrapOrExit();
 const groupOf = (step) => step.group ?? step.name;
-const results = [];
+const [results, groupCosts] = [[], []];
 for (const groupName of new Set(steps.map(groupOf))) {
   const group = steps.filter((step) => groupOf(step) === groupName);
+  const costSoFar = measureCost();
   if (group[0].command === undefined) results.push(...(await runRounds(group)));
   else results.push(...(await Promise.all(group.map((step) => runTimed(step.name, () => runCommand(step))))));
+  groupCosts.push({ name: group.map(({ name }) => name).join(','), ...costSoFar() });
 }
-printSummary(results, startMs);
+printSummary(results, groupCosts, startMs);
 process.exitCode = results.some(({ failures }) => failures.length > 0) ? 1 : 0;

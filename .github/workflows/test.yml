@@ -53,6 +53,6 @@ jobs:
       # sudo replaces PATH, which has Node.js and micromamba.
       - if: github.event_name == 'push' || github.event_name == 'pull_request'
         timeout-minutes: 90
-        run: sudo env "PATH=$PATH" .ci/run
+        run: sudo env "PATH=$PATH" .ci/run --all
       - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
         run: sudo env "PATH=$PATH" .ci/run --release

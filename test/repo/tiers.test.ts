@@ -3,9 +3,13 @@ import { readFileSync } from 'node:fs';
 import { matchesGlob } from 'node:path';
 import { expect, test } from 'vitest';
 import type { TestProjectInlineConfiguration } from 'vitest/config';
-import config from '../../vitest.config.ts';
+import { tooExpensiveForQuickRun } from '../runner/costs.ts';
+import { REPEATED_IO, repeatedIoOf } from '../runner/io-repetitions.ts';
 import { codeFiles, read, report } from './workspace.ts';
 
+// A quick run leaves files out on purpose. The tiers themselves must not.
+delete process.env['FLOTILLA_TEST_QUICK'];
+const { default: config } = await import('../../vitest.config.ts');
 const projects = (config.test?.projects ?? []) as TestProjectInlineConfiguration[];
 const testFiles = codeFiles().filter((path) => /^(packages|test)\/.*\.test\.ts$/.test(path));
 
@@ -29,16 +33,27 @@ function choosesEpoll(path: string): boolean {
   return blocks.length > 0 && blocks.every((line) => /^describe(?:EachIo\(|Io\(.*(?:'epoll'|NATIVE_IO))/.test(line));
 }
 
-test('every test file of the data plane also runs with epoll', () => {
+test('every test file of the data plane is repeated with another I/O implementation', () => {
   const files = testFiles.filter((path) => path.startsWith('packages/dataplane/'));
+  const isRepeated = (path: string): boolean => projectsOf(path).some((name) => name.startsWith('io-'));
   expect(files.length).toBeGreaterThan(100);
-  expect(files.filter((path) => !projectsOf(path).includes('io-epoll') && !choosesEpoll(path))).toEqual([]);
+  expect(files.filter((path) => !isRepeated(path) && !choosesEpoll(path))).toEqual([]);
 });
 
-test('.ci/run runs every tier', () => {
+test('the seed decides with which I/O implementation a file is repeated', () => {
+  const chosen = Array.from({ length: 20 }, (_, seed) => repeatedIoOf('a.test.ts', String(seed)));
+  expect(new Set(chosen)).toEqual(new Set(REPEATED_IO));
+});
+
+test('`npm test` keeps the real cluster, however expensive it is', () => {
+  expect(tooExpensiveForQuickRun()).toContain('test/smoke/rotate.test.ts');
+  expect(tooExpensiveForQuickRun()).not.toContain('test/smoke/cluster.test.ts');
+});
+
+test('`.ci/run --all` runs every tier', () => {
   const script = readFileSync(new URL('../../.ci/run', import.meta.url), 'utf8');
-  // The unit tier is what `npm test` runs without options.
-  const run = ['unit', ...(/^steps=(\S+)$/m.exec(script)?.[1]?.split(',') ?? [])];
+  const lists = script.matchAll(/^(?:more_)?steps=(\S+)$|--only static,(\S+)$/gm);
+  const run = [...lists].flatMap((match) => (match[1] ?? match[2] ?? '').split(','));
   const tiers = new Set(testFiles.flatMap(projectsOf).map((name) => name.replace(/-.*/, '')));
   expect(run.toSorted()).toEqual([...tiers].toSorted());
 });

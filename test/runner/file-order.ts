@@ -1,22 +1,31 @@
 /**
  * Starts the slow test files first, so that a run does not end with one worker busy and the others idle. vitest would
- * learn the order from an earlier run, but a fresh clone has none, so the folder stands in for the duration.
+ * learn the order from an earlier run, but a fresh clone has none.
  */
 import { hash } from 'node:crypto';
 import { relative } from 'node:path';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { readCosts } from './costs.ts';
 
-const SLOWEST_FIRST = [/^test\/(long|manual|packaging|smoke|tasks)\//, /^test\//, /\.integration\.test\.ts$/, /./];
+/** A new scenario has no recorded cost yet, and probably takes this long. */
+const SCENARIO_SECONDS = 30;
 
 export class FileOrder extends BaseSequencer {
-  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+  override sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const { root, sequence } = this.ctx.config;
-    const pathOf = ({ moduleId }: TestSpecification): string => relative(root, moduleId);
-    const rankOf = (file: TestSpecification): number => SLOWEST_FIRST.findIndex((folder) => folder.test(pathOf(file)));
-    const lotOf = (file: TestSpecification): string => hash('sha256', `${sequence.seed} ${pathOf(file)}`);
-    const ordered = sequence.shuffle
-      ? files.toSorted((a, b) => lotOf(a).localeCompare(lotOf(b)))
-      : await super.sort(files);
-    return ordered.toSorted((a, b) => rankOf(a) - rankOf(b));
+    const costs = readCosts();
+    const described = files.map((file) => {
+      const path = relative(root, file.moduleId);
+      const seconds = costs.get(path)?.seconds ?? (path.startsWith('test/') ? SCENARIO_SECONDS : 0);
+      return { file, path, seconds, lot: hash('sha256', `${sequence.seed} ${path}`) };
+    });
+    // A shuffled run keeps only the order of magnitude, so that the files of a worker follow each other differently.
+    const magnitudeOf = (seconds: number): number => Math.floor(Math.log10(seconds + 1));
+    described.sort((a, b) =>
+      sequence.shuffle
+        ? magnitudeOf(b.seconds) - magnitudeOf(a.seconds) || a.lot.localeCompare(b.lot)
+        : b.seconds - a.seconds || a.path.localeCompare(b.path),
+    );
+    return Promise.resolve(described.map(({ file }) => file));
   }
 }

@@ -1,6 +1,16 @@
 /** Runs the real test runner and configuration on test files with planted faults. Each fault must fail the run. */
 import { execFile } from 'node:child_process';
-import { cpSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  cpSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -10,12 +20,14 @@ const EXIT_USAGE = 64;
 const COPIED = ['package.json', 'vitest.config.ts', 'scripts', 'test/runner'];
 const LINKED = ['node_modules', '.tools', 'test/node_modules'];
 const IMPORTS = `
+import { execFileSync } from 'node:child_process';
 import { appendFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { expectIncidents, FatalError, NodeLog, waitFor } from '@flotilla/shared/testing';
 `;
 const logs = (message: string): string => `new NodeLog('n1').append('{"level":"error","msg":"${message}"}\\n');`;
+const BURN_CPU = 'while (process.cpuUsage().user < 5e5);';
 const PROPERTY = `it('property', () => fc.assert(fc.property(fc.noBias(fc.noShrink(fc.integer())), () => false)));`;
 
 /** Maps each file name to its code and the failure that the summary must list. */
@@ -72,6 +84,9 @@ beforeAll(() => {
     'rejection',
     `it('a', async () => { void Promise.reject(new Error('late')); await new Promise((r) => setTimeout(r)); });`,
   );
+  plant('costly-listed', `it('a', () => { throw new Error('ran'); });`);
+  plant('costly-child', `it('a', () => void execFileSync(process.execPath, ['-e', '${BURN_CPU}']));`);
+  appendFileSync(join(clone, 'test/runner/costs.tsv'), 'test/smoke/costly-listed.test.ts\t9\t9\n');
   plant('killed', `it('a', () => {}); it('b', () => { process.kill(process.pid, 'SIGKILL'); });`);
 });
 afterAll(() => rmSync(clone, { recursive: true, force: true }));
@@ -121,6 +136,13 @@ it('passes with a skipped test on a hosted runner, gives the reason, and ends wi
   const { code, lines } = await runUnit(['green'], { CI: 'true' });
   expect(lines).toContain('         1 skipped: needs a program');
   expect([code, lines.at(-1)]).toEqual([0, '1 passed, 0 failed, 1 skipped']);
+});
+
+it('leaves expensive files out of a quick run, and reports the CPU time of the others with their children', async () => {
+  const { code, lines } = await run(['--only', 'quick', '--', 'costly', 'green']);
+  const cost = /([\d.]+) s {2}test\/smoke\/costly-child/.exec(lines.join('\n'));
+  expect([code, lines.at(-1)]).toEqual([0, '2 passed, 0 failed, 1 skipped']);
+  expect(Number(cost?.[1])).toBeGreaterThanOrEqual(0.5);
 });
 
 it.each([
