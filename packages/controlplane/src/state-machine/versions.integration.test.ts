@@ -29,6 +29,13 @@ beforeAll(async () => {
 beforeEach((context) => context.skip(!HAS_HISTORY, 'needs git and the history of the repository'));
 afterAll(() => versions.close());
 
+/**
+ * Returns the release that froze a level, if any. The releases after it were compared with that one in their time, so
+ * leaving them out keeps the cost of a level from growing with each release.
+ */
+const releaseOf = (level: number): Version[] =>
+  released.filter((item) => item.level === level).map(({ version }) => version);
+
 /** Caps the feature level in a command, so that the cluster never exceeds `level`. */
 function upTo(level: number, command: TestCommand): TestCommand {
   if (command.type === 'features.raise') return { ...command, level: Math.min(command.level, level) };
@@ -65,8 +72,8 @@ function play(level: number, together: readonly Version[], writer: Version, list
 
 const LEVELS = [...RELEASED_LEVELS.map(({ level }) => level), FEATURE_LEVEL];
 
-it.each(LEVELS)('all versions that support level %i compute the same digests and results', (level) => {
-  const together = [...released.filter((item) => item.level >= level).map(({ version }) => version), present, next];
+it.each(LEVELS)('computes the same digests and results at level %i as its release and the next version', (level) => {
+  const together = [...releaseOf(level), present, next];
   let accepted = 0;
   fc.assert(
     fc.property(steps, (list) => {
@@ -79,9 +86,9 @@ it.each(LEVELS)('all versions that support level %i compute the same digests and
 });
 
 it.each(RELEASED_LEVELS.filter(({ level }) => level >= 5))(
-  'accepts, stores and rejects every field and command of level $level exactly as the released versions do',
+  'accepts, stores and rejects every field and command of level $level exactly as its release does',
   ({ level }) => {
-    const together = [present, ...released.filter((item) => item.level >= level).map(({ version }) => version)];
+    const together = [present, ...releaseOf(level)];
     const commands = fc.array(commandsAt(level), { maxLength: STEPS_MAX_COUNT, size: 'max' });
     let accepted = 0;
     fc.assert(
@@ -94,8 +101,8 @@ it.each(RELEASED_LEVELS.filter(({ level }) => level >= 5))(
   },
 );
 
-it.each([3, 4])('rejects ACME and join tokens at level %i exactly as the released versions do', (level) => {
-  const together = [present, ...released.filter((item) => item.level >= level).map(({ version }) => version)];
+it.each([3, 4])('rejects ACME and join tokens at level %i exactly as its release does', (level) => {
+  const together = [present, ...releaseOf(level)];
   const acme = { domains: ['shop.test'], directory: 'https://ca.test/directory' };
   const values = [{ acme }, { certPem: '', acme }, { certPem: '' }, {}];
   const commands: TestCommand[] = [
