@@ -9,13 +9,10 @@
  */
 import { fork, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { availableParallelism, tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { availableParallelism } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { waitFor } from '@flotilla/shared/testing';
-import { MachineFaults } from '../test/harness/machine-faults.ts';
 import { ADDRESS, NAMES, type Side, startSide, steeringOf } from './harness/failover-sides.ts';
 
 const SITES_COUNT = 5_000;
@@ -30,36 +27,37 @@ const { values } = parseArgs({
   },
 });
 
-async function disturb({ cluster }: Side, disks: MachineFaults): Promise<void> {
+async function disturb({ cluster }: Side): Promise<void> {
   for (let round = 0; cluster !== null; round++) {
     const startMs = performance.now();
     const names = Array.from({ length: SITES_COUNT }, (_, at) => `s${round}-${at}`);
     const routes = names.map((name) => ({ match: { host: `${name}.test` }, pool: name }));
-    // The response can take longer than the client waits, so the result is read instead.
-    await cluster.client.call('PUT', cluster.api('n1', '/v1/config'), {
+    const body = {
       steering: steeringOf(!values.default),
       listeners: [{ name: 'web', port: 80, protocol: 'http', routes: [...routes, { redirect: { path: '/there' } }] }],
       pools: names.map((name) => ({ name, backends: [] })),
-    });
-    const isApplied = async () =>
-      (await cluster.client.call('GET', cluster.api('n1', `/v1/pools/${names[0]}`))).status === 200;
+    };
+    // The response can take longer than the client waits, so the result is read instead.
+    await cluster
+      .node('n1')
+      .call('PUT', '/v1/config', { body })
+      .catch(() => null);
+    const isApplied = async () => (await cluster.node('n1').call('GET', `/v1/pools/${names[0]}`)).status === 200;
     const outcome = await waitFor('the sites', isApplied, { everyMs: 1_000, timeoutMs: 90_000 }).then(
       () => 'applied',
       () => 'did not apply',
     );
     console.log(`flotilla    ${outcome} ${SITES_COUNT} sites in ${Math.round(performance.now() - startMs)} ms`);
     await sleep(5_000);
-    for (const name of NAMES) disks.slowDisk(name, 10_000);
+    for (const name of NAMES) cluster.faults.slowDisk(name, 10_000);
     await sleep(2_000);
-    for (const name of NAMES) disks.slowDisk(name, 0);
+    for (const name of NAMES) cluster.faults.slowDisk(name, 0);
     await sleep(Math.max(15_000, startMs + 60_000 - performance.now()));
   }
 }
 
 async function measure(kind: string): Promise<void> {
-  const directory = mkdtempSync(join(tmpdir(), 'flotilla-stalls-'));
-  const disks = new MachineFaults(directory);
-  const side = await startSide(kind, !values.default, (name) => disks.slowDiskEnvOf(name));
+  const side = await startSide(kind, !values.default, { faults: 'slow-disks' });
   try {
     side.lan.loseFrames(1);
     // The client must not wait for a CPU, or its own stalls would count as gaps.
@@ -68,7 +66,7 @@ async function measure(kind: string): Promise<void> {
     await once(process, 'message');
     const eventsBefore = side.watch.events.length;
     const gapsMs: number[] = [];
-    void disturb(side, disks);
+    void disturb(side);
     for (const endMs = performance.now() + Number(values.minutes) * 60_000; performance.now() < endMs; ) {
       await side.client.startTraffic(`http://${ADDRESS}/`, 10);
       await sleep(WINDOW_MS);
@@ -83,10 +81,9 @@ async function measure(kind: string): Promise<void> {
     for (const event of events) console.log(`${kind.padEnd(11)} ${event}`);
     // The cluster's own events show why an address has moved.
     if (added > 0 && side.cluster !== null)
-      console.log(JSON.stringify((await side.client.call('GET', side.cluster.api('n1', '/v1/events'))).body));
+      console.log(JSON.stringify((await side.cluster.node('n1').call('GET', '/v1/events')).body));
   } finally {
-    side.remove();
-    rmSync(directory, { recursive: true, force: true });
+    await side.remove();
   }
 }
 

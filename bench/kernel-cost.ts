@@ -13,9 +13,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { Cluster } from '../test/harness/cluster.ts';
 import { type Machine, run } from '../test/harness/lan.ts';
 import { flotilla } from '../test/harness/process.ts';
-import { SteeredCluster } from '../test/harness/steered-cluster.ts';
 import { median } from './harness/testbed.ts';
 
 const VIRTUAL = '10.77.0.100';
@@ -34,8 +34,8 @@ const { values } = parseArgs({
 const SECONDS = Number(values.seconds);
 
 const folder = mkdtempSync(join(tmpdir(), 'flotilla-kernel-'));
-// Run only the first node, because the others would only add noise.
-const cluster = new SteeredCluster([VIRTUAL], () => ({ FLOTILLA_PEERS: '' }), ['b1']);
+// Further nodes would only add noise.
+const cluster = await Cluster.prepare({ network: 'lan', nodes: 1, addresses: [VIRTUAL], machines: ['b1'] });
 const machine = (name: string): Machine => cluster.lan.machine(name);
 const ORIGIN = machine('b1').address;
 
@@ -59,26 +59,24 @@ async function startOrigin(): Promise<void> {
 
 async function startNode(): Promise<void> {
   const engines = ['kernel', 'proxy'] as const;
-  cluster.node('n1').start();
-  await cluster.node('n1').waitForOutput('node started', START_MAX_MS);
-  await cluster.configure(
-    { addresses: [{ name: 'web', address: `${VIRTUAL}/24` }], leaseMs: LEASE_MS },
-    {
-      listeners: engines.map((name) => ({
-        name,
-        engine: name,
-        port: PORTS[name],
-        protocol: 'tcp',
-        routes: [{ pool: name }],
-      })),
-      pools: engines.map((name) => ({
-        name,
-        health: { protocol: 'none' },
-        backends: [{ id: 'b1', address: `${ORIGIN}:${PORTS[name]}` }],
-      })),
-    },
-  );
-  await cluster.holder(VIRTUAL);
+  cluster.node('n1').process.start();
+  await cluster.node('n1').process.waitForOutput('node started', START_MAX_MS);
+  await cluster.configure({
+    steering: { addresses: [{ name: 'web', address: `${VIRTUAL}/24` }], leaseMs: LEASE_MS },
+    listeners: engines.map((name) => ({
+      name,
+      engine: name,
+      port: PORTS[name],
+      protocol: 'tcp',
+      routes: [{ pool: name }],
+    })),
+    pools: engines.map((name) => ({
+      name,
+      health: { protocol: 'none' },
+      backends: [{ id: 'b1', address: `${ORIGIN}:${PORTS[name]}` }],
+    })),
+  });
+  await cluster.watch.holder(VIRTUAL);
 }
 
 /** Returns the total non-idle CPU time of the host, in microseconds. */
@@ -177,7 +175,7 @@ try {
   await startNode();
   await compare();
 } finally {
-  cluster.remove();
+  await cluster[Symbol.asyncDispose]();
   rmSync(folder, { recursive: true, force: true });
 }
 process.exit();

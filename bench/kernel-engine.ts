@@ -8,9 +8,9 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { Cluster } from '../test/harness/cluster.ts';
 import { holdStreams, type Machine, streamAgent } from '../test/harness/lan.ts';
 import { flotilla } from '../test/harness/process.ts';
-import { SteeredCluster } from '../test/harness/steered-cluster.ts';
 import type { StreamKind, StreamReport } from '../test/harness/stream-agent.ts';
 
 const VIRTUAL = '10.77.0.100';
@@ -22,7 +22,7 @@ const WEIGHTS = [20, 300, 100, 50];
 const BEGUN_COUNT = 20;
 
 const { values } = parseArgs({ options: { minutes: { type: 'string', default: '10' } } });
-const cluster = new SteeredCluster([VIRTUAL], () => ({}), BACKENDS);
+const cluster = await Cluster.prepare({ network: 'lan', addresses: [VIRTUAL], machines: BACKENDS });
 const machine = (name: string): Machine => cluster.lan.machine(name);
 
 async function prepare(): Promise<void> {
@@ -34,28 +34,26 @@ async function prepare(): Promise<void> {
   }
   const backends = BACKENDS.map((id) => ({ id, address: `${machine(id).address}:${STREAM_PORT}` }));
   const listener = { port: STREAM_PORT, engine: 'kernel', routes: [{ pool: 'streams' }] };
-  await cluster.start(
-    { addresses: [{ name: 'web', address: `${VIRTUAL}/24`, prefer: ['n1'] }] },
-    {
-      listeners: ['tcp', 'udp'].map((protocol) => ({ ...listener, name: protocol, protocol })),
-      pools: [{ name: 'streams', health: { protocol: 'tcp' }, backends }],
-    },
-  );
+  await cluster.start({
+    steering: { addresses: [{ name: 'web', address: `${VIRTUAL}/24`, prefer: ['n1'] }] },
+    listeners: ['tcp', 'udp'].map((protocol) => ({ ...listener, name: protocol, protocol })),
+    pools: [{ name: 'streams', health: { protocol: 'tcp' }, backends }],
+  });
 }
 
 /** The faults are injected in turn, each on the node that currently holds the address. */
 const FAULTS: readonly ((holder: string) => Promise<string>)[] = [
   async (holder) => {
-    await cluster.node(holder).end('SIGKILL');
-    cluster.node(holder).start();
+    await cluster.node(holder).process.end('SIGKILL');
+    cluster.node(holder).process.start();
     return 'killed';
   },
   async (holder) => {
-    const others = [...cluster.nodes.keys()].filter((name) => name !== holder);
-    const drain = cluster.api(others[0] ?? '', `/v1/members/${holder}/drain`);
-    await cluster.client.call('PUT', drain);
+    const other = cluster.node(holder === 'n1' ? 'n2' : 'n1');
+    const drain = `/v1/members/${holder}/drain`;
+    await other.call('PUT', drain);
     await sleep(FAULT_EVERY_MS / 2);
-    await cluster.client.call('DELETE', drain);
+    await other.call('DELETE', drain);
     return 'drained';
   },
   async (holder) => {
@@ -65,17 +63,17 @@ const FAULTS: readonly ((holder: string) => Promise<string>)[] = [
     return 'cut off';
   },
   async (holder) => {
-    await cluster.node(holder).end();
-    cluster.node(holder).start();
+    await cluster.node(holder).process.end();
+    cluster.node(holder).process.start();
     return 'restarted';
   },
 ];
 
 /** Opens connections while a weight changes, without waiting for the nodes to load the change. */
 async function beginDuringChange(at: number, holder: string): Promise<() => Promise<StreamReport>> {
-  const url = cluster.api(holder, `/v1/pools/streams/backends/${BACKENDS[at % BACKENDS.length]}`);
+  const path = `/v1/pools/streams/backends/${BACKENDS[at % BACKENDS.length]}`;
   const begun = holdStreams(machine('client'), { host: VIRTUAL, port: STREAM_PORT, count: BEGUN_COUNT });
-  const { status } = await cluster.client.call('PATCH', url, { weight: WEIGHTS[at % WEIGHTS.length] });
+  const { status } = await cluster.node(holder).call('PATCH', path, { body: { weight: WEIGHTS[at % WEIGHTS.length] } });
   if (status !== 200) throw new Error(`the weight change returned ${status}`);
   return begun;
 }
@@ -96,7 +94,7 @@ async function faults(): Promise<void> {
   const endMs = performance.now() + Number(values.minutes) * 60_000;
   for (let at = 0; performance.now() < endMs; at++) {
     const startMs = performance.now();
-    const holder = await cluster.holder(VIRTUAL);
+    const holder = await cluster.watch.holder(VIRTUAL);
     held.push({ kind: 'echo, begun during a change', end: await beginDuringChange(at, holder) });
     const what = (await FAULTS[at % FAULTS.length]?.(holder)) ?? '';
     console.log(`${at + 1}: ${what}`);
@@ -120,6 +118,6 @@ try {
   await prepare();
   await faults();
 } finally {
-  cluster.remove();
+  await cluster[Symbol.asyncDispose]();
 }
 process.exit();

@@ -18,10 +18,10 @@ const POLL_MS = 20;
 const VICTIM = 'nyc1';
 const OTHERS = NODES.filter((node) => node !== VICTIM);
 
-const sites = new Sites({ intervalMs: INTERVAL_MS, failbackMs: 0 });
+const sites = await Sites.prepare({ intervalMs: INTERVAL_MS, failbackMs: 0 });
 const FAILURES: Record<string, () => unknown> = {
   'power off': () => sites.powerOff(VICTIM),
-  'kill -9': () => sites.node(VICTIM).end('SIGKILL'),
+  'kill -9': () => sites.node(VICTIM).process.end('SIGKILL'),
   SIGSTOP: () => sites.lan.signalAll(VICTIM, 'SIGSTOP'),
 };
 
@@ -47,5 +47,5 @@ try {
     console.log(`${title}: median ${median(timesMs).toFixed(0)} ms, maximum ${Math.max(...timesMs).toFixed(0)} ms`);
   }
 } finally {
-  sites.remove();
+  await sites[Symbol.asyncDispose]();
 }

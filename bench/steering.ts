@@ -105,7 +105,7 @@ for (const kind of values.only.split(',')) {
     }
   } finally {
     arp.end();
-    side.remove();
+    await side.remove();
   }
 }
 process.exit();

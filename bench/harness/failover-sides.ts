@@ -1,14 +1,13 @@
 /** Three machines with one virtual address, run by Flotilla or by keepalived and HAProxy, behind one interface. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { waitFor } from '@flotilla/shared/testing';
-import { AddressWatch, Agent, Lan } from '../../test/harness/lan.ts';
-import { SteeredCluster } from '../../test/harness/steered-cluster.ts';
+import { ClusterLan } from '../../test/harness/cluster-lan.ts';
+import { Cluster, type ClusterOptions, steered } from '../../test/harness/cluster.ts';
+import type { AddressWatch, Agent, Lan } from '../../test/harness/lan.ts';
 import { KeepalivedNode } from './keepalived.ts';
 
 export const ADDRESS = '10.77.0.100';
 export const NAMES = ['n1', 'n2', 'n3'];
-
-type Settings = (name: string) => Readonly<Record<string, string>>;
 
 export const steeringOf = (isTuned: boolean) => ({
   addresses: [{ name: 'web', address: `${ADDRESS}/24` }],
@@ -16,8 +15,8 @@ export const steeringOf = (isTuned: boolean) => ({
 });
 
 /** Tuned means `leaseMs: 250` for Flotilla, and VRRP 3 with `advert_int 0.1` for keepalived. */
-export function startSide(kind: string, isTuned: boolean, settings: Settings = () => ({})): Promise<Side> {
-  return kind === 'flotilla' ? flotillaSide(isTuned, settings) : keepalivedSide(isTuned);
+export function startSide(kind: string, isTuned: boolean, options: ClusterOptions = {}): Promise<Side> {
+  return kind === 'flotilla' ? flotillaSide(isTuned, options) : keepalivedSide(isTuned);
 }
 
 export interface Side {
@@ -30,15 +29,14 @@ export interface Side {
   drain(name: string, isDrained: boolean): Promise<void>;
   settled(): Promise<void>;
   /** Null for keepalived. */
-  readonly cluster: SteeredCluster | null;
-  remove(): void;
+  readonly cluster: Cluster | null;
+  remove(): Promise<void> | void;
 }
 
 async function keepalivedSide(isTuned: boolean): Promise<Side> {
-  const lan = new Lan([...NAMES, 'client']);
+  const lan = new ClusterLan(NAMES, [], [ADDRESS]);
+  const { client, watch } = lan;
   const machines = NAMES.map((name) => lan.machine(name));
-  const watch = new AddressWatch(machines, [ADDRESS]);
-  const client = new Agent(lan.machine('client'));
   const nodes = new Map(
     machines.map((machine, at) => [machine.name, new KeepalivedNode(machine, ADDRESS, 100 - at, isTuned)]),
   );
@@ -64,17 +62,15 @@ async function keepalivedSide(isTuned: boolean): Promise<Side> {
     },
     remove() {
       for (const node of nodes.values()) node.remove();
-      watch.end();
-      client.end();
-      lan.remove();
+      lan[Symbol.dispose]();
     },
   };
   return side;
 }
 
-async function flotillaSide(isTuned: boolean, settings: Settings): Promise<Side> {
-  const cluster = new SteeredCluster([ADDRESS], settings);
-  await cluster.start(steeringOf(isTuned));
+async function flotillaSide(isTuned: boolean, options: ClusterOptions): Promise<Side> {
+  const cluster = await Cluster.prepare({ network: 'lan', addresses: [ADDRESS], ...options });
+  await cluster.start(steered(steeringOf(isTuned)));
   const { lan, client, watch } = cluster;
   return {
     lan,
@@ -82,16 +78,13 @@ async function flotillaSide(isTuned: boolean, settings: Settings): Promise<Side>
     watch,
     cluster,
     settled: () => cluster.settled(),
-    signal: (name, signal) => cluster.node(name).signal(signal),
-    start: (name) => cluster.node(name).start(),
+    signal: (name, signal) => cluster.node(name).process.signal(signal),
+    start: (name) => cluster.node(name).process.start(),
     async drain(name, isDrained) {
-      const { status } = await client.call(
-        isDrained ? 'PUT' : 'DELETE',
-        cluster.api(name, `/v1/members/${name}/drain`),
-      );
+      const { status } = await cluster.node(name).call(isDrained ? 'PUT' : 'DELETE', `/v1/members/${name}/drain`);
       if (status !== 200) throw new Error(`the drain of ${name} got ${status}`);
     },
-    remove: () => cluster.remove(),
+    remove: () => cluster[Symbol.asyncDispose](),
   };
 }
 

@@ -7,8 +7,7 @@ import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { waitFor } from '@flotilla/shared/testing';
 import type { TestResponse } from '../harness/api.ts';
-import type { ClusterNode } from '../harness/cluster.ts';
-import type { FaultCluster } from '../harness/fault-cluster.ts';
+import type { Cluster, ClusterNode } from '../harness/cluster.ts';
 import type { SeededRandom } from '../harness/random.ts';
 import type { FaultOn } from './schedule.ts';
 
@@ -18,7 +17,7 @@ const ALL_VOTE_MAX_COUNT = 5;
 const SUSPECTED_MS = 2_500;
 
 export interface FaultContext {
-  readonly faulty: FaultCluster;
+  readonly cluster: Cluster;
   readonly random: SeededRandom;
   /** Called before the node's process ends. `onUp` is called when the node is ready again. */
   readonly onDown: (id: string) => void;
@@ -32,7 +31,7 @@ export interface FaultContext {
 export type Fault = FaultOn<FaultContext, ClusterNode>;
 
 const others = (context: FaultContext, node: ClusterNode): string[] =>
-  context.faulty.cluster.nodes.filter((other) => other !== node).map(({ id }) => id);
+  context.cluster.nodes.filter((other) => other !== node).map(({ id }) => id);
 
 async function restart({ onUp }: FaultContext, node: ClusterNode): Promise<void> {
   node.process.start();
@@ -54,7 +53,7 @@ const stop: Fault['begin'] = async (context, node) => {
 };
 
 const killOthers: Fault['begin'] = async (context, node) => {
-  const rest = context.faulty.cluster.nodes.filter((other) => other !== node);
+  const rest = context.cluster.nodes.filter((other) => other !== node);
   for (const other of rest) context.onDown(other.id);
   await Promise.all(rest.map((other) => other.process.end('SIGKILL')));
   return async () => {
@@ -64,7 +63,7 @@ const killOthers: Fault['begin'] = async (context, node) => {
 
 /** Simulates a power outage. The nodes restart independently, in any order. */
 const killAll: Fault['begin'] = async (context) => {
-  const { nodes } = context.faulty.cluster;
+  const { nodes } = context.cluster;
   for (const { id } of nodes) context.onDown(id);
   await Promise.all(nodes.map((node) => node.process.end('SIGKILL')));
   return async () => {
@@ -78,21 +77,21 @@ const pause: Fault['begin'] = (_context, node) => {
 };
 
 const isolate: Fault['begin'] = (context, node) => {
-  const { network } = context.faulty;
+  const { relays } = context.cluster;
   const rest = others(context, node);
-  network.partition([node.id], rest);
-  return Promise.resolve(() => network.partition([node.id], rest, { kind: 'pass' }));
+  relays.partition([node.id], rest);
+  return Promise.resolve(() => relays.partition([node.id], rest, { kind: 'pass' }));
 };
 
 /** Blocks the node's outgoing (`mute`) or incoming (`deaf`) bytes, regardless of which side opened the connection. */
 export const oneWay =
   (direction: 'mute' | 'deaf'): Fault['begin'] =>
   (context, node) => {
-    const { network } = context.faulty;
+    const { relays } = context.cluster;
     const setAll = (kind: 'hold' | 'pass'): void => {
       for (const other of others(context, node)) {
-        if (direction === 'mute') network.set(node.id, other, { kind });
-        else network.set(other, node.id, { kind });
+        if (direction === 'mute') relays.set(node.id, other, { kind });
+        else relays.set(other, node.id, { kind });
       }
     };
     setAll('hold');
@@ -100,22 +99,22 @@ export const oneWay =
   };
 
 const slowLinks: Fault['begin'] = (context, node) => {
-  const { network } = context.faulty;
+  const { relays } = context.cluster;
   const rest = others(context, node);
-  network.partition([node.id], rest, { kind: 'delay', delayMs: context.random.integer(20, 150) });
-  return Promise.resolve(() => network.partition([node.id], rest, { kind: 'pass' }));
+  relays.partition([node.id], rest, { kind: 'delay', delayMs: context.random.integer(20, 150) });
+  return Promise.resolve(() => relays.partition([node.id], rest, { kind: 'pass' }));
 };
 
 const breakLinks: Fault['begin'] = async (context, node) => {
   for (let round = 0; round < 10; round += 1) {
-    for (const other of others(context, node)) context.faulty.network.reset(node.id, other);
+    for (const other of others(context, node)) context.cluster.relays.reset(node.id, other);
     await sleep(context.random.integer(20, 200));
   }
   return () => undefined;
 };
 
 const transfer: Fault['begin'] = async (context, node) => {
-  const listed = context.faulty.cluster.nodes.length > ALL_VOTE_MAX_COUNT ? await members(context) : null;
+  const listed = context.cluster.nodes.length > ALL_VOTE_MAX_COUNT ? await members(context) : null;
   const canLead = (other: string): boolean => listed?.some(({ id, voter }) => id === other && voter) ?? true;
   const to = context.random.pick(others(context, node).filter(canLead));
   // The transfer may be rejected, because in combined runs the target can be down.
@@ -129,11 +128,11 @@ interface Member {
 }
 
 /** Returns the member list from the first node that can serve a consistent read. */
-export async function members({ faulty }: FaultContext): Promise<readonly Member[]> {
+export async function members({ cluster }: FaultContext): Promise<readonly Member[]> {
   return waitFor(
     'the list of members',
     async () => {
-      const running = faulty.cluster.nodes.filter(({ process }) => process.isRunning);
+      const running = cluster.nodes.filter(({ process }) => process.isRunning);
       // At most two nodes have a fault at a time, and each request makes a node poll all of its peers.
       const responses = running.slice(0, 3).map((node) => node.call('GET', '/v1/members', { timeoutMs: 3_000 }));
       const { body } = await Promise.any(responses.map(async (response) => requireOk(await response)));
@@ -152,10 +151,10 @@ function requireOk(reply: TestResponse): TestResponse {
  * Removes the node from the cluster. Returns false if the removal is rejected, as it should be if it would cost the
  * quorum. A request with an unknown outcome may still take effect later, so it is retried until it succeeds.
  */
-function removeMember({ faulty }: FaultContext, node: ClusterNode): Promise<boolean> {
+function removeMember({ cluster }: FaultContext, node: ClusterNode): Promise<boolean> {
   let wasRequested = false;
   const tryRemove = async (): Promise<{ readonly removed: boolean } | null> => {
-    const other = faulty.cluster.nodes.find((candidate) => candidate !== node && candidate.process.isRunning);
+    const other = cluster.nodes.find((candidate) => candidate !== node && candidate.process.isRunning);
     const reply = await other?.call('DELETE', `/v1/members/${node.id}`).catch(() => null);
     if (reply?.status === 409 && !wasRequested) return { removed: false };
     wasRequested = true;
@@ -167,7 +166,7 @@ function removeMember({ faulty }: FaultContext, node: ClusterNode): Promise<bool
 
 /** Removes the node, wipes its Raft data, and lets it rejoin as a new replica. */
 const replace: Fault['begin'] = async (context, node) => {
-  const { faulty, onDown } = context;
+  const { cluster, onDown } = context;
   // The node counts as down from here on, because a removed member rejects requests.
   onDown(node.id);
   if (!(await removeMember(context, node))) {
@@ -175,43 +174,43 @@ const replace: Fault['begin'] = async (context, node) => {
     return () => undefined;
   }
   await node.process.end('SIGKILL');
-  rmSync(`${faulty.dataOf(node)}/raft`, { recursive: true, force: true });
-  faulty.joinThrough(node, context.random.pick(faulty.cluster.nodes.filter((candidate) => candidate !== node)));
+  rmSync(`${node.dataDir}/raft`, { recursive: true, force: true });
+  await node.joinThrough(context.random.pick(cluster.nodes.filter((candidate) => candidate !== node)));
   return async () => {
     await restart(context, node);
-    const needsVote = faulty.cluster.nodes.length <= ALL_VOTE_MAX_COUNT;
+    const needsVote = cluster.nodes.length <= ALL_VOTE_MAX_COUNT;
     const isBack = async (): Promise<boolean> =>
       (await members(context)).some(({ id, voter }) => id === node.id && (voter || !needsVote));
     await waitFor(`${node.id} to be a full member again`, isBack, { timeoutMs: RECOVERY_MS, everyMs: 100 });
   };
 };
 
-const stepClock: Fault['begin'] = ({ faulty, random }, node) => {
+const stepClock: Fault['begin'] = ({ cluster, random }, node) => {
   const hours = random.pick([-26, -1, 1, 26]);
-  faulty.machine.stepClock(node.id, hours * 3_600);
-  return Promise.resolve(() => faulty.machine.stepClock(node.id, 0));
+  cluster.faults.stepClock(node.id, hours * 3_600);
+  return Promise.resolve(() => cluster.faults.stepClock(node.id, 0));
 };
 
-const slowDisk: Fault['begin'] = ({ faulty, random }, node) => {
-  faulty.machine.slowDisk(node.id, random.pick([30, 150, 1_500]));
-  return Promise.resolve(() => faulty.machine.slowDisk(node.id, 0));
+const slowDisk: Fault['begin'] = ({ cluster, random }, node) => {
+  cluster.faults.slowDisk(node.id, random.pick([30, 150, 1_500]));
+  return Promise.resolve(() => cluster.faults.slowDisk(node.id, 0));
 };
 
-const fillDisk: Fault['begin'] = async ({ faulty }, node) => {
-  await faulty.machine.fillDisk(faulty.dataOf(node));
-  return () => faulty.machine.freeDisk(faulty.dataOf(node));
+const fillDisk: Fault['begin'] = async ({ cluster }, node) => {
+  await cluster.faults.fillDisk(node.dataDir);
+  return () => cluster.faults.freeDisk(node.dataDir);
 };
 
 /** Makes fdatasync fail. The node must exit, because a disk that has failed a sync cannot be trusted. */
 const failDisk: Fault['begin'] = async (context, node) => {
   context.onDown(node.id);
-  context.faulty.machine.failDisk(node.id, node.process.pid, 'posix/io/sync/fdatasync', ERRNO_EIO);
+  context.cluster.faults.failDisk(node.id, node.process.pid, 'posix/io/sync/fdatasync', ERRNO_EIO);
   await node.process.waitForEnd();
   return () => restart(context, node);
 };
 
 const killBackend: Fault['begin'] = async (context) => {
-  const { backends } = context.faulty.cluster;
+  const { backends } = context.cluster;
   const backend = context.random.pick(backends.filter(({ isRunning }) => isRunning));
   await context.killBackend(backend.id, () => backend.kill());
   return async () => {
@@ -222,7 +221,7 @@ const killBackend: Fault['begin'] = async (context) => {
 
 /** Waits until every node uses a recovered backend again, and notifies the workload. */
 export async function waitForBackend(context: FaultContext, id: string): Promise<void> {
-  const { nodes } = context.faulty.cluster;
+  const { nodes } = context.cluster;
   const isUp = async (node: ClusterNode): Promise<boolean> => {
     const { body } = await node.call('GET', '/v1/health?consistency=local', { timeoutMs: 3_000 });
     const items = body.items as { readonly backend: string; readonly verdict: string }[];
@@ -235,10 +234,10 @@ export async function waitForBackend(context: FaultContext, id: string): Promise
   context.onBackendUp(id);
 }
 
-const hasClocks = ({ faulty }: FaultContext): boolean => faulty.machine.hasClocks;
-export const hasSlowDisks = ({ faulty }: FaultContext): boolean => faulty.machine.hasSlowDisks;
-const hasFailingDisks = ({ faulty }: FaultContext): boolean => faulty.machine.hasFailingDisks;
-const hasSmallDisks = ({ faulty }: FaultContext): boolean => faulty.machine.hasSmallDisks;
+const hasClocks = ({ cluster }: FaultContext): boolean => cluster.faults.hasClocks;
+export const hasSlowDisks = ({ cluster }: FaultContext): boolean => cluster.faults.hasSlowDisks;
+const hasFailingDisks = ({ cluster }: FaultContext): boolean => cluster.faults.hasFailingDisks;
+const hasSmallDisks = ({ cluster }: FaultContext): boolean => cluster.faults.hasSmallDisks;
 
 const SHORT: readonly [number, number] = [1_000, 3_000];
 

@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { waitFor } from '@flotilla/shared/testing';
-import type { FaultCluster } from '../harness/fault-cluster.ts';
+import type { Cluster } from '../harness/cluster.ts';
 import { Writer } from '../harness/writer.ts';
 import type { WriterReport } from '../harness/writer.ts';
 import { HISTORY_LIMIT, WriteAudit, type WriteCounts } from './write-audit.ts';
@@ -16,16 +16,16 @@ const READ_PAUSE_MS = 2_000;
 const READ_TIMEOUT_MS = 6_000;
 
 export class Ledger {
-  readonly #faulty: FaultCluster;
+  readonly #cluster: Cluster;
   readonly #writers: readonly { readonly backend: string; readonly writer: Writer }[];
   readonly #audit = new WriteAudit();
   readonly #wrongWeights: string[] = [];
   #reads = 0;
   #running = true;
 
-  constructor(faulty: FaultCluster) {
-    const { nodes, backends } = faulty.cluster;
-    this.#faulty = faulty;
+  constructor(cluster: Cluster) {
+    const { nodes, backends } = cluster;
+    this.#cluster = cluster;
     const targets = nodes.map((node) => ({
       call: node.call,
       get isRunning() {
@@ -73,7 +73,7 @@ export class Ledger {
     await settled();
     await this.check();
     for (const [at, { backend }] of this.#writers.entries()) {
-      for (const node of this.#faulty.cluster.nodes) {
+      for (const node of this.#cluster.nodes) {
         const { body } = await node.call('GET', `/v1/pools/api/backends/${backend}?consistency=local`);
         if (reports[at]?.possible.has(body.weight as number) === true) continue;
         this.#wrongWeights.push(`${node.id}: weight of ${backend} is ${body.weight}`);
@@ -90,7 +90,7 @@ export class Ledger {
   async #tryCheck(): Promise<boolean> {
     // A write that is acknowledged during the read need not be in its result.
     const before = this.#writers.map(({ backend, writer }) => ({ backend, writes: [...writer.acknowledged] }));
-    const { nodes } = this.#faulty.cluster;
+    const { nodes } = this.#cluster;
     this.#reads += 1;
     const node = nodes[this.#reads % nodes.length]!;
     const path = `/v1/config/history?limit=${HISTORY_LIMIT}`;

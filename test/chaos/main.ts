@@ -61,7 +61,7 @@ async function runSingleFaults(workload: Workload, rows: Map<string, Row>, until
     for (const fault of faults) {
       if (round > 0 && performance.now() >= untilMs) return;
       const before = await workload.totals();
-      const node = await pickTarget(workload.context.faulty.cluster.nodes, workload.context.random, fault);
+      const node = await pickTarget(workload.context.cluster.nodes, workload.context.random, fault);
       await injectFault(workload.context, fault, node);
       await workload.waitForRecovery();
       const totals = difference(await workload.totals(), before);
@@ -79,7 +79,7 @@ async function runCombinedFaults(workload: Workload, rows: Map<string, Row>, unt
     const counts = await runCombined(workload.context, {
       isDone: () => performance.now() >= sliceMs,
       atOnce: AT_ONCE,
-      nodes: workload.context.faulty.cluster.nodes,
+      nodes: workload.context.cluster.nodes,
       faults: FAULTS,
       log,
     });
@@ -97,7 +97,7 @@ async function run(): Promise<boolean> {
   const workload = await Workload.open(seed, nodes);
   const rows = new Map<string, Row>();
   try {
-    for (const line of workload.context.faulty.machine.missing) log(`skipped: ${line}`);
+    for (const line of workload.context.cluster.faults.missing) log(`skipped: ${line}`);
     const before = await workload.totals();
     await runSingleFaults(workload, rows, startedMs + totalMs * SINGLE_RATIO);
     await runCombinedFaults(workload, rows, Math.max(startedMs + totalMs, performance.now() + COMBINED_MIN_MS));

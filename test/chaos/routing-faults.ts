@@ -24,14 +24,14 @@ export interface RoutingContext extends FaultContext {
 
 type RoutingFault = FaultOn<RoutingContext, ClusterNode>;
 
-export const hangDisk: Fault['begin'] = ({ faulty }, { id }) => {
-  faulty.machine.hangDisk(id, true);
-  return Promise.resolve(() => faulty.machine.hangDisk(id, false));
+export const hangDisk: Fault['begin'] = ({ cluster }, { id }) => {
+  cluster.faults.hangDisk(id, true);
+  return Promise.resolve(() => cluster.faults.hangDisk(id, false));
 };
 
-const hangAllDisks: Fault['begin'] = ({ faulty }) => {
+const hangAllDisks: Fault['begin'] = ({ cluster }) => {
   const setAll = (hangs: boolean): void => {
-    for (const { id } of faulty.cluster.nodes) faulty.machine.hangDisk(id, hangs);
+    for (const { id } of cluster.nodes) cluster.faults.hangDisk(id, hangs);
   };
   setAll(true);
   return Promise.resolve(() => setAll(false));
@@ -53,7 +53,7 @@ export async function checkRouting(
   faults: readonly [Injection, ...Injection[]],
 ): Promise<() => Promise<void>> {
   const target = faults[0].node;
-  const { nodes, backends } = context.faulty.cluster;
+  const { nodes, backends } = context.cluster;
   // The writers keep changing the weights. Only a session is certain to reach a backend that a node considers up.
   const session = await sessionRequest(targetsOf([target])[0]!, '');
   const backend = backends.find(({ id }) => id === session.backend)!;

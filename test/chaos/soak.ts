@@ -13,8 +13,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { waitFor } from '@flotilla/shared/testing';
 import { parse } from 'yaml';
-import type { ClusterNode } from '../harness/cluster.ts';
-import { FaultCluster } from '../harness/fault-cluster.ts';
+import { Cluster, type ClusterNode } from '../harness/cluster.ts';
 
 const { values } = parseArgs({ options: { minutes: { type: 'string', default: '10' } } });
 const untilMs = performance.now() + Number(values.minutes) * 60_000;
@@ -67,7 +66,7 @@ interface Stressor {
   readonly run: (leader: ClusterNode, round: number) => Promise<string>;
 }
 
-const stressorsOf = (faulty: FaultCluster): readonly Stressor[] => [
+const stressorsOf = (cluster: Cluster): readonly Stressor[] => [
   { name: 'saturated proxy threads alone', run: async () => sleep(QUIET_MS, '') },
   {
     name: 'a configuration of 10 MB',
@@ -79,11 +78,11 @@ const stressorsOf = (faulty: FaultCluster): readonly Stressor[] => [
   {
     name: 'a wiped node catches up',
     run: async (leader) => {
-      const node = faulty.cluster.nodes.find((other) => other !== leader)!;
+      const node = cluster.nodes.find((other) => other !== leader)!;
       await node.process.end('SIGKILL');
       const removed = await leader.call('DELETE', `/v1/members/${node.id}`);
-      rmSync(`${faulty.dataOf(node)}/raft`, { recursive: true, force: true });
-      faulty.joinThrough(node, leader);
+      rmSync(`${node.dataDir}/raft`, { recursive: true, force: true });
+      await node.joinThrough(leader);
       node.process.start();
       await node.waitReady(WIPED_WITHIN_MS);
       return removed.status === 200 ? '' : `removal: status ${removed.status}`;
@@ -129,20 +128,21 @@ interface Row {
 }
 
 async function run(): Promise<boolean> {
-  const faulty = await FaultCluster.start({ bypassesRelays: true });
-  const load = saturate(faulty.cluster.nodes);
+  // Relays would run in this thread, which the load keeps busy.
+  const cluster = await Cluster.start({ faults: 'all' });
+  const load = saturate(cluster.nodes);
   const rows = new Map<string, Row>();
   const startedMs = performance.now();
   try {
     for (let round = 0; performance.now() < untilMs || round === 0; round += 1) {
-      for (const stressor of stressorsOf(faulty)) {
-        const leader = await faulty.cluster.leader();
+      for (const stressor of stressorsOf(cluster)) {
+        const leader = await cluster.leader();
         const before = await termOf(leader);
         const loggedChars = leader.process.output.length;
         const note = await stressor.run(leader, round);
         // If the load triggers an election, it does so within one or two election timeouts.
         await sleep(QUIET_MS);
-        const after = await faulty.cluster.leader();
+        const after = await cluster.leader();
         const terms = (await termOf(after)) - before;
         if (terms > 0) console.log(leader.process.output.slice(loggedChars));
         const row = rows.get(stressor.name) ?? { times: 0, kept: 0, terms: 0, note: '' };
@@ -158,7 +158,7 @@ async function run(): Promise<boolean> {
     }
   } finally {
     load.stop();
-    await faulty[Symbol.asyncDispose]();
+    await cluster[Symbol.asyncDispose]();
   }
   const perSecond = load.count() / ((performance.now() - startedMs) / 1_000);
   console.log(`\n${perSecond.toFixed(0)} requests/s through the proxies throughout the run\n`);

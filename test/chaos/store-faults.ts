@@ -1,7 +1,6 @@
 /** Faults of the external store that holds the log, and of the links between it and the nodes. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { EtcdCluster } from '@flotilla/store/testing';
-import type { StoreLinks } from '../harness/store-links.ts';
+import type { Cluster } from '../harness/cluster.ts';
 import { type Fault, FAULTS } from './faults.ts';
 
 /**
@@ -20,7 +19,8 @@ const NODE_FAULTS = [
   'disk full',
 ];
 
-export function storeFaults(etcd: EtcdCluster, links: StoreLinks): Fault[] {
+export function storeFaults(cluster: Cluster): Fault[] {
+  const { servers: etcd, links } = cluster.etcd;
   const rule = (kind: 'hold' | 'refuse', direction: 'both' | 'to' | 'from' = 'both'): Fault['begin'] => {
     return (_context, node) => {
       links.set(node.id, { kind }, direction);

@@ -50,7 +50,7 @@ async function beginAtFirstChange(
     return String(voters) === String(before) ? null : voters;
   };
   const voters = await waitFor('a change of the voters', changed, WAIT);
-  const nodes = context.faulty.cluster.nodes.filter(({ id, isRunning }) => isRunning && voters.includes(id));
+  const nodes = context.cluster.nodes.filter(({ id, isRunning }) => isRunning && voters.includes(id));
   return fault.begin(context, await pickTarget(nodes, context.random, fault));
 }
 
@@ -83,7 +83,7 @@ const duringReplacement = (fault: Fault): Fault => ({
     await waitForVoters(context, 5);
     const before = await votersOf(context);
     const dead = context.random.pick(before.filter((id) => id !== leader.id));
-    const revive = await named('follower killed').begin(context, context.faulty.cluster.node(dead));
+    const revive = await named('follower killed').begin(context, context.cluster.node(dead));
     const undo = await beginAtFirstChange(context, fault, before);
     return async () => {
       await undo();

@@ -3,8 +3,7 @@
  * digests, and totals the results. A row of the report is the difference between two such totals.
  */
 import { waitFor } from '@flotilla/shared/testing';
-import { targetsOf } from '../harness/cluster.ts';
-import { FaultCluster } from '../harness/fault-cluster.ts';
+import { Cluster, targetsOf, WITH_FAULTS } from '../harness/cluster.ts';
 import { SeededRandom } from '../harness/random.ts';
 import { Traffic } from '../harness/traffic.ts';
 import { Ledger } from './ledger.ts';
@@ -44,16 +43,16 @@ export const MUST_BE_ZERO = [
 
 export class Workload {
   readonly context: RoutingContext;
-  readonly #faulty: FaultCluster;
+  readonly #cluster: Cluster;
   readonly #traffic: Traffic;
   readonly #sessions: Sessions;
   readonly #ledger: Ledger;
   readonly #monitor: ClusterMonitor;
   readonly #misrouted: string[] = [];
 
-  private constructor(faulty: FaultCluster, seed: number) {
-    this.#faulty = faulty;
-    const { nodes } = faulty.cluster;
+  private constructor(cluster: Cluster, seed: number) {
+    this.#cluster = cluster;
+    const { nodes } = cluster;
     const targets = targetsOf(nodes);
     const down = new Set<string>();
     const downCounts = new Map<string, number>();
@@ -69,10 +68,10 @@ export class Workload {
       isBackendDown: (id) => backendsDown.has(id),
       killCount: () => kills,
     }).start();
-    this.#ledger = new Ledger(faulty).start();
+    this.#ledger = new Ledger(cluster).start();
     this.#monitor = new ClusterMonitor(nodes).start();
     this.context = {
-      faulty,
+      cluster,
       random: new SeededRandom(seed),
       onDown: (id) => {
         down.add(id);
@@ -100,12 +99,12 @@ export class Workload {
     // enough never to apply.
     const retry = { attempts: 2, on: ['connect-failure', 'reset', 502, 503], budgetRatio: 1, budgetMinCount: 1_000 };
     const affinity = { type: 'cookie', name: 'FLOTILLA', ttlMs: 3_600_000, strict: false };
-    return new Workload(await FaultCluster.start({ nodes, pool: { retry, affinity } }), seed);
+    return new Workload(await Cluster.start({ ...WITH_FAULTS, nodes, pool: { retry, affinity } }), seed);
   }
 
   /** Waits until every node is ready and all nodes report the same leader. */
   async waitForRecovery(): Promise<void> {
-    const { nodes } = this.#faulty.cluster;
+    const { nodes } = this.#cluster;
     await Promise.all(nodes.map((node) => node.waitReady(RECOVERED_WITHIN_MS)));
     const agreeOnLeader = async (): Promise<boolean> => {
       const statuses = await Promise.all(nodes.map((node) => node.status()));
@@ -133,10 +132,10 @@ export class Workload {
 
   /** Stops the workload, checks every node once more, and returns the totals and the error messages. */
   async close(): Promise<{ readonly totals: Totals; readonly errors: readonly string[] }> {
-    this.#faulty.heal();
+    this.#cluster.heal();
     await this.#ledger.stop(async () => {
       await this.waitForRecovery();
-      await this.#faulty.cluster.converge(RECOVERED_WITHIN_MS);
+      await this.#cluster.converge(RECOVERED_WITHIN_MS);
     });
     await this.#sessions.stop();
     const { errors } = await this.#traffic.stop();
@@ -156,13 +155,13 @@ export class Workload {
 
   /** The recent output of all nodes, for diagnosing a failure. */
   get outputs(): string {
-    const parts = this.#faulty.cluster.nodes.map((node) => `--- ${node.id}\n${node.process.output}`);
+    const parts = this.#cluster.nodes.map((node) => `--- ${node.id}\n${node.process.output}`);
     return parts.join('\n');
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     // After an error, the clients are still running. They would outlive the test and call ports that others reuse.
     const clients = [this.#ledger.halt(), this.#sessions.stop(), this.#traffic.stop(), this.#monitor.stop()];
-    await Promise.all([...clients, this.#faulty[Symbol.asyncDispose]()]);
+    await Promise.all([...clients, this.#cluster[Symbol.asyncDispose]()]);
   }
 }

@@ -19,11 +19,7 @@ it('fails no request and loses no write with faults during changes of voters, a 
   await using workload = await Workload.open(SEED, 9);
   const { context } = workload;
   for (const name of NAMES) {
-    await injectFault(
-      context,
-      VOTER_FAULTS.find((fault) => fault.name === name)!,
-      await context.faulty.cluster.leader(),
-    );
+    await injectFault(context, VOTER_FAULTS.find((fault) => fault.name === name)!, await context.cluster.leader());
     await workload.totals();
   }
 
@@ -31,7 +27,7 @@ it('fails no request and loses no write with faults during changes of voters, a 
   expect(hasSlowDisks(context), 'hung disks need a C compiler').toBe(true);
   // The two faults overlap to save time. Only one of them hits a voter, so that the quorum remains.
   const voters = new Set((await members(context)).filter(({ voter }) => voter).map(({ id }) => id));
-  const followers = await context.faulty.cluster.followers();
+  const followers = await context.cluster.followers();
   const undo = await checkRouting(context, [
     { node: followers.find(({ id }) => voters.has(id))!, inject: hangDisk, isReady: false },
     { node: followers.find(({ id }) => !voters.has(id))!, inject: oneWay('deaf') },

@@ -5,39 +5,36 @@
 import { once } from 'node:events';
 import { waitFor } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
+import { Cluster } from '../harness/cluster.ts';
 import { canMakeNetworks, holdStreams, monitor, run, streamAgent } from '../harness/lan.ts';
 import { flotilla } from '../harness/process.ts';
-import { SteeredCluster } from '../harness/steered-cluster.ts';
 
 const ADDRESS = '10.77.0.100';
 const PORT = 5432;
 
 it.skipIf(!canMakeNetworks())('diverts a client to another node before the address moves', async () => {
-  const cluster = new SteeredCluster([ADDRESS], () => ({}), ['b1']);
-  onTestFinished(() => cluster.remove());
+  await using cluster = await Cluster.prepare({ network: 'lan', addresses: [ADDRESS], machines: ['b1'] });
   const [client, backend] = [cluster.lan.machine('client'), cluster.lan.machine('b1')];
   expect(await flotilla(['backend-setup', '--apply', ADDRESS], { within: backend.within })).toMatchObject({ code: 0 });
   await once(streamAgent(backend, ['serve', String(PORT), ADDRESS]), 'message');
-  await cluster.start(
-    { leaseMs: 2_000, addresses: [{ name: 'db', address: `${ADDRESS}/24` }] },
-    {
-      listeners: [{ name: 'db', port: PORT, protocol: 'tcp', engine: 'kernel', routes: [{ pool: 'db' }] }],
-      pools: [
-        { name: 'db', health: { protocol: 'tcp' }, backends: [{ id: 'b1', address: `${backend.address}:${PORT}` }] },
-      ],
-    },
-  );
+  await cluster.start({
+    steering: { leaseMs: 2_000, addresses: [{ name: 'db', address: `${ADDRESS}/24` }] },
+    listeners: [{ name: 'db', port: PORT, protocol: 'tcp', engine: 'kernel', routes: [{ pool: 'db' }] }],
+    pools: [
+      { name: 'db', health: { protocol: 'tcp' }, backends: [{ id: 'b1', address: `${backend.address}:${PORT}` }] },
+    ],
+  });
   const neighborEvents: string[] = [];
   const neighbors = monitor(client, 'neigh', (line) => neighborEvents.push(line));
   onTestFinished(() => void neighbors.kill());
   const end = await holdStreams(client, { host: ADDRESS, port: PORT, count: 4 });
-  const holder = await cluster.holder(ADDRESS);
+  const holder = await cluster.watch.holder(ADDRESS);
   const [program, ...args] = [...client.within, 'ip', 'neighbor', 'show', ADDRESS];
   const before = /lladdr \S+/.exec(run(program, args))?.[0] ?? '';
   const [neighborsSeen, addressesSeen] = [neighborEvents.length, cluster.watch.events.length];
 
   cluster.lan.plug(holder, false);
-  cluster.node(holder).signal('SIGKILL');
+  cluster.node(holder).process.signal('SIGKILL');
   const diverted = await waitFor('the client to send to another node', () =>
     neighborEvents
       .slice(neighborsSeen)

@@ -3,8 +3,9 @@
  * restart of a killed node, and an address configured in both Pacemaker and Flotilla.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { Cluster } from '../harness/cluster.ts';
 import { canMakeNetworks } from '../harness/lan.ts';
-import { PacemakerCluster } from '../harness/pacemaker-cluster.ts';
+import { Pacemaker } from '../harness/pacemaker.ts';
 import { has } from '../interop/tools.ts';
 
 const WEB = '10.77.0.100';
@@ -28,30 +29,35 @@ const isPossible = canMakeNetworks() && PROGRAMS.every((program) => has(program)
 if (!isPossible) console.log('skipping the Pacemaker cluster tests: they require root, nftables and Pacemaker');
 
 describe.skipIf(!isPossible)('nodes managed by Pacemaker', () => {
-  let cluster: PacemakerCluster;
+  let cluster: Cluster;
+  let pacemaker: Pacemaker;
   beforeAll(async () => {
-    cluster = new PacemakerCluster([WEB, BOTH]);
-    await cluster.start(CONFIGURATION);
-    await Promise.all(['n1', 'n2', 'n3'].map((name) => cluster.runDocumented(name, 'install ')));
-    await cluster.runDocumented('n1', 'pcs property');
-    await cluster.allReady();
-    await cluster.heldBy('n2', WEB);
+    cluster = await Cluster.prepare({ network: 'lan', addresses: [WEB, BOTH] });
+    pacemaker = new Pacemaker(cluster);
+    await pacemaker.start(CONFIGURATION);
+    await Promise.all(['n1', 'n2', 'n3'].map((name) => pacemaker.runDocumented(name, 'install ')));
+    await pacemaker.runDocumented('n1', 'pcs property');
+    await pacemaker.allReady();
+    await pacemaker.heldBy('n2', WEB);
   });
-  afterEach(() => cluster.collectLogs());
-  afterAll(() => cluster?.remove());
+  afterEach(() => pacemaker.collectLogs());
+  afterAll(async () => {
+    await pacemaker?.collectLogs();
+    await cluster?.[Symbol.asyncDispose]();
+  });
 
   async function standByWithoutFailedRequests(): Promise<void> {
     const drain = '/v1/members/n2/drain';
-    const pid = await cluster.pid('n2');
+    const pid = await pacemaker.pid('n2');
     await cluster.client.startTraffic(`http://${WEB}/`);
-    await cluster.on('n1', 'pcs node standby n2');
-    await cluster.until('the address to leave n2', () => !cluster.watch.holders(WEB).includes('n2'));
-    expect(await cluster.pid('n2')).toBe(pid);
-    await cluster.until('the node to end', async () => (await cluster.pid('n2')) === '');
-    expect(await cluster.get(drain)).toMatch(/"phase":"drained".*"reason":"stopped by Pacemaker"/);
-    await cluster.on('n1', 'pcs node unstandby n2');
-    await cluster.heldBy('n2', WEB);
-    expect(await cluster.get(drain)).toBe('');
+    await pacemaker.on('n1', 'pcs node standby n2');
+    await pacemaker.until('the address to leave n2', () => !cluster.watch.holders(WEB).includes('n2'));
+    expect(await pacemaker.pid('n2')).toBe(pid);
+    await pacemaker.until('the node to end', async () => (await pacemaker.pid('n2')) === '');
+    expect(await pacemaker.get(drain)).toMatch(/"phase":"drained".*"reason":"stopped by Pacemaker"/);
+    await pacemaker.on('n1', 'pcs node unstandby n2');
+    await pacemaker.heldBy('n2', WEB);
+    expect(await pacemaker.get(drain)).toBe('');
     const { answered, failed, failures } = await cluster.client.stopTraffic();
     expect(failed, [...cluster.watch.events, ...failures].join('\n')).toEqual({});
     expect(answered).toBeGreaterThan(0);
@@ -59,25 +65,25 @@ describe.skipIf(!isPossible)('nodes managed by Pacemaker', () => {
   }
 
   async function restartKilledNode(): Promise<void> {
-    const pid = await cluster.pid('n2');
-    await cluster.on('n2', `kill -9 ${pid}`);
-    await cluster.until('another process', async () => !['', pid].includes(await cluster.pid('n2')));
-    await cluster.allReady();
-    await cluster.heldBy('n2', WEB);
+    const pid = await pacemaker.pid('n2');
+    await pacemaker.on('n2', `kill -9 ${pid}`);
+    await pacemaker.until('another process', async () => !['', pid].includes(await pacemaker.pid('n2')));
+    await pacemaker.allReady();
+    await pacemaker.heldBy('n2', WEB);
   }
 
   /** Flotilla takes the address back when the Pacemaker resource is deleted. */
   async function yieldAddressToPacemaker(): Promise<void> {
-    await cluster.heldBy('n3', BOTH);
-    await cluster.runDocumented('n1', 'pcs resource create web-ip');
-    await cluster.on('n1', 'pcs constraint location web-ip prefers n1');
+    await pacemaker.heldBy('n3', BOTH);
+    await pacemaker.runDocumented('n1', 'pcs resource create web-ip');
+    await pacemaker.on('n1', 'pcs constraint location web-ip prefers n1');
     const reason = 'another program has it on the machine of n1';
-    await cluster.until('Flotilla to report the conflict', async () =>
-      (await cluster.get('/v1/steering')).includes(reason),
+    await pacemaker.until('Flotilla to report the conflict', async () =>
+      (await pacemaker.get('/v1/steering')).includes(reason),
     );
-    await cluster.heldBy('n1', BOTH);
-    await cluster.on('n1', 'pcs resource delete web-ip');
-    await cluster.heldBy('n3', BOTH);
+    await pacemaker.heldBy('n1', BOTH);
+    await pacemaker.on('n1', 'pcs resource delete web-ip');
+    await pacemaker.heldBy('n3', BOTH);
   }
 
   it('puts a node into standby and back, restarts it after a kill, and yields an address to Pacemaker', async () => {

@@ -2,35 +2,29 @@
 import { waitFor } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { ArpWatch } from '../harness/arp-watch.ts';
+import { Cluster } from '../harness/cluster.ts';
 import { canMakeNetworks, run, SLOW_POLL } from '../harness/lan.ts';
-import { flotilla } from '../harness/process.ts';
-import { SteeredCluster } from '../harness/steered-cluster.ts';
 
 const ADDRESS = '10.77.0.100';
 
 it.skipIf(!canMakeNetworks())(
   'replaces a paused or dead leader while its address is still on its interface',
   async () => {
-    const cluster = new SteeredCluster([ADDRESS]);
+    await using cluster = await Cluster.prepare({ network: 'lan', addresses: [ADDRESS] });
     const arp = new ArpWatch(cluster.lan.machine('client'), ADDRESS);
-    onTestFinished(() => {
-      arp.end();
-      cluster.remove();
-    });
+    onTestFinished(() => arp.end());
     const steering = { leaseMs: 250, addresses: [{ name: 'web', address: `${ADDRESS}/24` }] };
     const listeners = [{ name: 'web', port: 80, protocol: 'http', routes: [{ respond: { status: 200 } }] }];
-    await cluster.start(steering, { listeners });
+    await cluster.start({ steering, listeners });
     const unsafe = { steering: { ...steering, takeWithoutQuorum: true } };
-    const refusal = await cluster.client.call('PUT', cluster.api('n1', '/v1/config'), unsafe);
+    const refusal = await cluster.node('n1').call('PUT', '/v1/config', { body: unsafe });
     expect(JSON.stringify(refusal.body)).toContain('must be at least 1500 with takeWithoutQuorum');
-    const doctor = await flotilla(['doctor', '--server', cluster.servers], {
-      within: cluster.lan.machine('client').within,
-    });
+    const doctor = await cluster.run('doctor');
     expect(doctor.stdout).toMatch(/the longest stall of the last day took \d+ ms/);
 
     for (const signal of ['SIGSTOP', 'SIGKILL'] as const) {
       await cluster.settled();
-      const holder = await cluster.holder(ADDRESS);
+      const holder = await cluster.watch.holder(ADDRESS);
       await cluster.makeLeader(holder);
       const { namespace } = cluster.lan.machine(holder);
       const guarded = [

@@ -1,5 +1,5 @@
 /**
- * Matching configurations of the nodes, FRR and BIRD for `AnycastCluster`. Each node has its own AS, and a session with
+ * Matching configurations of the nodes, FRR and BIRD for the router of `ecmp.ts`. Each node has its own AS, and a session with
  * TCP MD5 and BFD: n1 over IPv4, n2 over IPv6, n3 over an unnumbered link. The hold time is so long that only BFD can
  * end a session in a test.
  */

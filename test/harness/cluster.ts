@@ -1,173 +1,60 @@
 /**
- * Runs a test cluster on this machine: real node processes and sample backends, with temporary data directories and
- * free ports.
+ * Runs a test cluster of real node processes on this machine, with temporary data directories and sample backends.
+ * `ClusterOptions` choose its network, its faults, how its nodes are set up, and where its log is.
  */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { stringify } from 'yaml';
-import { BackendThread } from '@flotilla/cli/testing';
-import { FatalError, freePorts, waitFor } from '@flotilla/shared/testing';
+import { existsSync } from 'node:fs';
+import type { BackendThread, CommandResult } from '@flotilla/cli/testing';
+import { FatalError, waitFor } from '@flotilla/shared/testing';
 import { apiOf } from './api.ts';
-import type { ApiCall } from './api.ts';
-import { FlotillaProcess } from './process.ts';
-import { endOperations } from './reset.ts';
+import { type Layout, layOut, layOutAnother } from './cluster-layout.ts';
+import { type ClusterNode, READY_WITHIN_MS } from './cluster-node.ts';
+import { type ClusterOptions, documentOf, REDIRECTING, type ResetOptions } from './cluster-options.ts';
+import { SLOW_POLL } from './lan.ts';
+import { flotilla } from './process.ts';
 
-/** The configured port of listener `web`. Each node adds its own port offset. */
-export const WEB_PORT = 8080;
-const READY_WITHIN_MS = 75_000;
+export type { ClusterNode, NodeStatus } from './cluster-node.ts';
+export type { ClusterOptions, ResetOptions } from './cluster-options.ts';
+export { REDIRECTING, steered, TEST_HEALTH, TEST_SETTINGS, WEB_PORT, WITH_FAULTS } from './cluster-options.ts';
+
 const AGREEMENT_WITHIN_MS = 60_000;
-/**
- * Frequent snapshots make a restarting node load a snapshot and a log tail, as in a long-running cluster. Version 0.2.0
- * starts faster without its warm-up. These are environment variables because released versions ignore unknown ones.
- */
-export const TEST_SETTINGS = { FLOTILLA_SNAPSHOT_EVERY: '300', FLOTILLA_WARM_UP_MS: '0' } as const;
-
-/**
- * Detects a dead backend in two seconds. With a lower threshold, a stall on a busy machine would mark backends down.
- */
-export const TEST_HEALTH = { path: '/ready', intervalMs: 500, timeoutMs: 500, unhealthyAfter: 4, healthyAfter: 2 };
-
-export interface ClusterOptions {
-  readonly nodes?: number;
-  readonly backends?: number;
-  readonly proxyThreads?: number;
-  /** Merged into pool `api`. */
-  readonly pool?: Readonly<Record<string, unknown>>;
-  /** The initial configuration. Replaces the default of listener `web` and pool `api`. */
-  readonly document?: object | ((backends: readonly BackendThread[]) => object);
-  /** Additional settings for every node. */
-  readonly settings?: Readonly<Record<string, unknown>>;
-  readonly env?: Readonly<Record<string, string>>;
-  /** Additional environment variables for one node. `directory` is the cluster's temporary directory. */
-  readonly envOf?: (id: string, directory: string) => Readonly<Record<string, string>>;
-}
-
-export interface ResetOptions extends Pick<ClusterOptions, 'document' | 'pool'> {
-  /** Set this if the configuration has backends that will not be up. */
-  readonly hasFailingBackends?: boolean;
-}
-
-export interface NodeStatus {
-  readonly node: {
-    readonly id: string;
-    readonly incarnation: string;
-    readonly version: string;
-    readonly startedAt: string;
-  };
-  readonly role: string;
-  readonly leader: { readonly id: string; readonly api: string } | null;
-  readonly quorum: boolean;
-  readonly appliedIndex: number;
-  readonly revision: number;
-  readonly digest: string;
-  readonly staleMs: number;
-}
-
-export class ClusterNode {
-  readonly id: string;
-  readonly api: string;
-  readonly webPort: number;
-  readonly settingsFile: string;
-  readonly process: FlotillaProcess;
-  readonly call: ApiCall;
-
-  constructor(
-    id: string,
-    ports: { api: number; web: number },
-    settingsFile: string,
-    env: Readonly<Record<string, string>>,
-  ) {
-    this.id = id;
-    this.api = `127.0.0.1:${ports.api}`;
-    this.webPort = ports.web;
-    this.settingsFile = settingsFile;
-    this.process = new FlotillaProcess(['node', '--config', settingsFile, '--stop-on-stdin-close'], env, id);
-    this.call = apiOf(`http://${this.api}`);
-  }
-
-  get isRunning(): boolean {
-    return this.process.isRunning;
-  }
-
-  async isReady(): Promise<boolean> {
-    return (await this.call('GET', '/ready', { timeoutMs: 2_000 })).status === 200;
-  }
-
-  waitReady(timeoutMs = READY_WITHIN_MS): Promise<boolean> {
-    return waitFor(`${this.id} to be ready`, () => this.isReady(), { timeoutMs });
-  }
-
-  /** Returns the node's local status. Throws while the node is still loading its state. */
-  async status(timeoutMs = 2_000): Promise<NodeStatus> {
-    const { status, body } = await this.call('GET', '/v1/status', { timeoutMs });
-    if (status !== 200) throw new Error(`${this.id} has no status: ${JSON.stringify(body)}`);
-    return body as NodeStatus;
-  }
-}
+const POLL = { ...SLOW_POLL, timeoutMs: READY_WITHIN_MS };
+/** The leases of virtual addresses and of a held upgrade belong to the nodes. */
+const NODE_LEASE = /^address\/|^upgrade-/;
 
 /** Returns the `web` listener addresses of the nodes, for use with `Traffic`. */
 export const targetsOf = (nodes: readonly ClusterNode[]): { id: string; host: string; port: number }[] =>
-  nodes.map(({ id, webPort }) => ({ id, host: '127.0.0.1', port: webPort }));
+  nodes.map(({ id, host, webPort }) => ({ id, host, port: webPort }));
 
 export class Cluster {
   readonly directory: string;
   readonly nodes: readonly ClusterNode[];
   readonly backends: readonly BackendThread[];
   readonly #options: ClusterOptions;
+  readonly #layout: Layout;
+  readonly #resources: AsyncDisposableStack;
 
-  private constructor(
-    options: ClusterOptions,
-    directory: string,
-    nodes: readonly ClusterNode[],
-    backends: readonly BackendThread[],
-  ) {
-    this.#options = options;
-    this.directory = directory;
-    this.nodes = nodes;
-    this.backends = backends;
+  private constructor(options: ClusterOptions, layout: Layout, resources: AsyncDisposableStack) {
+    this.directory = layout.directory;
+    this.nodes = layout.nodes;
+    this.backends = layout.backends;
+    this.#options = layout.lan ? { document: { listeners: [REDIRECTING] }, ...options } : options;
+    this.#layout = layout;
+    this.#resources = resources;
+    resources.defer(() => this.#killAll());
   }
 
-  /** Writes the settings and configuration files without starting any process. */
+  /** Creates the network, the database and the files, but starts no node and no backend. */
   static async prepare(options: ClusterOptions = {}): Promise<Cluster> {
-    const directory = mkdtempSync(join(tmpdir(), 'flotilla-cluster-'));
-    const ids = Array.from({ length: options.nodes ?? 3 }, (_, index) => `n${index + 1}`);
-    const ports = await freePorts(ids.length * 3);
-    const portOf = (index: number, which: number): number => ports[index * 3 + which]!;
-    const backendPorts = await freePorts(options.backends ?? 3);
-    const backends = backendPorts.map((port, index) => new BackendThread(`b${index + 1}`, port));
-    const initialConfig = join(directory, 'cluster.yaml');
-    writeFileSync(initialConfig, stringify(documentOf(options, backends)));
-    const peers = ids.map((id, index) => `${id}=127.0.0.1:${portOf(index, 1)}`).join(',');
-    const nodes = ids.map((id, index) => {
-      const settingsFile = join(directory, `${id}.yaml`);
-      const settings = {
-        nodeId: id,
-        clusterName: 'test',
-        dataDir: join(directory, id),
-        apiListen: `127.0.0.1:${portOf(index, 0)}`,
-        raftListen: `127.0.0.1:${portOf(index, 1)}`,
-        peers,
-        bindAddress: '127.0.0.1',
-        portOffset: portOf(index, 2) - WEB_PORT,
-        proxyThreads: options.proxyThreads ?? 1,
-        initialConfig,
-        ...options.settings,
-      };
-      writeFileSync(settingsFile, stringify(settings));
-      const env = { ...TEST_SETTINGS, ...options.env, ...options.envOf?.(id, directory) };
-      return new ClusterNode(id, { api: portOf(index, 0), web: portOf(index, 2) }, settingsFile, env);
-    });
-    return new Cluster(options, directory, nodes, backends);
+    await using resources = new AsyncDisposableStack();
+    const layout = await layOut(options, resources);
+    return new Cluster(options, layout, resources.move());
   }
 
-  /** Starts a cluster and waits until all nodes are ready. */
+  /** Prepares and starts a cluster. */
   static async start(options: ClusterOptions = {}): Promise<Cluster> {
     const cluster = await Cluster.prepare(options);
     try {
-      await Promise.all(cluster.backends.map((backend) => backend.start()));
-      for (const node of cluster.nodes) node.process.start();
-      await Promise.all(cluster.nodes.map((node) => node.waitReady()));
+      await cluster.start();
       return cluster;
     } catch (error) {
       await cluster[Symbol.asyncDispose]();
@@ -175,31 +62,127 @@ export class Cluster {
     }
   }
 
+  get ids(): string[] {
+    return this.nodes.map(({ id }) => id);
+  }
+
+  /** The value for `--server`. */
+  get servers(): string {
+    return this.nodes.map(({ api }) => api).join();
+  }
+
+  get lan() {
+    return required(this.#layout.lan, "network: 'lan'");
+  }
+
+  get client() {
+    return this.lan.client;
+  }
+
+  get watch() {
+    return this.lan.watch;
+  }
+
+  get relays() {
+    return required(this.#layout.relays, "network: 'relays'");
+  }
+
+  get faults() {
+    return required(this.#layout.faults, 'faults');
+  }
+
+  get etcd() {
+    return required(this.#layout.store?.etcd, "store: 'etcd' on loopback");
+  }
+
+  /** Starts the backends and nodes, and waits until the cluster has settled. `document` replaces that of the options. */
+  async start(document?: object): Promise<void> {
+    await this.launch();
+    if (document !== undefined || !this.#layout.hasInitialConfig)
+      await this.configure(document ?? documentOf(this.#options, this.backends));
+    await this.settled();
+  }
+
+  /** Starts or resumes all backends and nodes, without waiting until the nodes are ready. */
+  async launch(): Promise<void> {
+    await Promise.all(this.backends.filter(({ isRunning }) => !isRunning).map((backend) => backend.start()));
+    const [first, ...others] = this.nodes;
+    if (this.#options.setup === 'init' && first !== undefined && !existsSync(first.settingsFile)) {
+      await first.must('init', ...first.setupOptions);
+      await first.start();
+      await Promise.all(others.map((node) => node.joinThrough(first).then(() => node.start())));
+    }
+    for (const { process } of this.nodes) {
+      if (process.isRunning) process.signal('SIGCONT');
+      else process.start();
+    }
+  }
+
+  /** Replaces the configuration. Repeats that until it is accepted, which may take until all nodes have joined. */
+  async configure(document: object): Promise<void> {
+    await this.#running().callUntilOk('PUT', '/v1/config', document);
+  }
+
+  /** Ends partitions and delays, plugs all machines in, and repairs clocks and slow or full disks. */
+  heal(): void {
+    const { lan, relays, store, faults } = this.#layout;
+    lan?.heal();
+    relays?.heal();
+    store?.etcd?.links.heal();
+    for (const { id, dataDir } of this.nodes) faults?.heal(id, dataDir);
+  }
+
   /**
-   * Brings the cluster back to its initial state, with the initial configuration or another one, and starts whatever is
-   * not running. The history, the audit trail, the output of the nodes and the leader stay. Throws if a test has
+   * Heals all faults, starts whatever is not running, and ends all drains, guards and locks. Throws if a test has
    * changed the members.
+   */
+  async recover(): Promise<void> {
+    this.heal();
+    await this.launch();
+    for (const { port } of this.backends) await apiOf(`http://127.0.0.1:${port}`)('POST', '/recover');
+    await this.leader();
+    const list = async (path: string) => (await this.request('GET', path, undefined, [404])).items ?? [];
+    const members = await waitFor('the initial members', async () => {
+      const items: { id: string; drain: unknown }[] = await list('/v1/members');
+      const ids = items.map(({ id }) => id).toSorted();
+      if (String(ids) !== String(this.ids.toSorted())) throw new Error(`the members are ${ids.join()}`);
+      return items;
+    });
+    for (const { id, drain } of members) if (drain !== null) await this.request('DELETE', `/v1/members/${id}/drain`);
+    // Earlier releases have no guards, and a guard can end by itself meanwhile.
+    for (const { revision, endedAt } of await list('/v1/guards'))
+      if (endedAt === null) await this.request('POST', `/v1/guards/${revision}/abort`, undefined, [409]);
+    for (const { name, token } of await list('/v1/leases'))
+      if (!NODE_LEASE.test(name)) await this.request('DELETE', `/v1/leases/${name}?token=${token}`);
+  }
+
+  /**
+   * Recovers the cluster and brings it back to its initial state, with the initial configuration or another one. The
+   * history, the audit trail, the output of the nodes and the leader stay.
    */
   async reset(options: ResetOptions = {}): Promise<void> {
     try {
-      for (const backend of this.backends)
-        await (backend.isRunning ? apiOf(`http://127.0.0.1:${backend.port}`)('POST', '/recover') : backend.start());
-      for (const { process } of this.nodes) {
-        if (process.isRunning) process.signal('SIGCONT');
-        else process.start();
-      }
-      await this.leader();
-      await endOperations(this);
+      await this.recover();
       // Connections, pins, verdicts, metrics and the state of filters end with their listener or pool.
       await this.request('PUT', '/v1/config?wait=all', {});
       const source = options.document === undefined && options.pool === undefined ? this.#options : options;
       await this.request('PUT', '/v1/config?wait=all', documentOf(source, this.backends));
       if (options.hasFailingBackends !== true) await this.waitAllBackendsUp('all');
-      for (const node of this.nodes) await node.waitReady();
+      await this.settled();
       await this.waitAllListedReady();
     } catch (error) {
       throw new Error(`the cluster could not be reset: ${(error as Error).message}`, { cause: error });
     }
+  }
+
+  /** Runs a command as a client. Like a user's, its list of servers includes dead nodes. */
+  run(...args: string[]): Promise<CommandResult> {
+    const { lan } = this.#layout;
+    if (this.#options.setup === 'init') return this.#running().run(...args);
+    return flotilla(args, {
+      env: { FLOTILLA_SERVER: this.servers },
+      ...(lan && { within: lan.machine('client').within }),
+    });
   }
 
   /**
@@ -209,7 +192,7 @@ export class Cluster {
   async request(method: string, path: string, body?: object, tolerated: readonly number[] = []) {
     const headers = { 'idempotency-key': crypto.randomUUID() };
     const attempt = async () => {
-      const response = await this.nodes.find(({ isRunning }) => isRunning)!.call(method, path, { body, headers });
+      const response = await this.#running().call(method, path, { body, headers });
       if (response.status === 200 || tolerated.includes(response.status)) return response;
       const message = `${method} ${path}: ${response.status} ${JSON.stringify(response.body)}`;
       throw [503, 504].includes(response.status) ? new Error(message) : new FatalError(message);
@@ -217,29 +200,14 @@ export class Cluster {
     return (await waitFor(`${method} ${path}`, attempt, { timeoutMs: AGREEMENT_WITHIN_MS })).body;
   }
 
-  /** Adds a node that will join through `member`, without starting it. `settings` override the defaults. */
+  /** Adds a node on loopback that will join through `member`, without starting it. `settings` override the defaults. */
   async addJoining(
     id: string,
     member: ClusterNode,
     settings: Readonly<Record<string, unknown>> = {},
   ): Promise<ClusterNode> {
-    const [api = 0, raft = 0, web = 0] = await freePorts(3);
-    const settingsFile = join(this.directory, `${id}-${api}.yaml`);
-    const nodeSettings = {
-      nodeId: id,
-      clusterName: 'test',
-      dataDir: join(this.directory, `${id}-${api}`),
-      apiListen: `127.0.0.1:${api}`,
-      raftListen: `127.0.0.1:${raft}`,
-      join: member.api,
-      bindAddress: '127.0.0.1',
-      portOffset: web - WEB_PORT,
-      proxyThreads: 1,
-      ...settings,
-    };
-    writeFileSync(settingsFile, stringify(nodeSettings));
-    const node = new ClusterNode(id, { api, web }, settingsFile, TEST_SETTINGS);
-    (this.nodes as ClusterNode[]).push(node);
+    const node = await layOutAnother(id, this.directory, { join: member.api, ...settings });
+    this.#layout.nodes.push(node);
     return node;
   }
 
@@ -269,6 +237,36 @@ export class Cluster {
   async followers(): Promise<ClusterNode[]> {
     const leader = await this.leader();
     return this.nodes.filter((node) => node !== leader);
+  }
+
+  async makeLeader(id: string): Promise<void> {
+    const node = this.node(id);
+    const isLeader = async (): Promise<boolean> => {
+      if ((await node.status()).role === 'leader') return true;
+      await node.call('POST', '/v1/leader/transfer', { body: { to: id } });
+      return false;
+    };
+    await waitFor(`${id} to be the leader`, isLeader, POLL);
+  }
+
+  /** Waits until all nodes are ready at the same time. */
+  async waitReady(): Promise<void> {
+    // Usually only one node is starting, and the others need not be polled meanwhile.
+    for (const node of this.nodes) await node.waitReady();
+    const areReady = async () => (await Promise.all(this.nodes.map((node) => node.isReady()))).every(Boolean);
+    await waitFor('all nodes to be ready', areReady, POLL);
+  }
+
+  /** Waits until all nodes are ready and can hold addresses, and each watched address is where it will stay. */
+  async settled(): Promise<void> {
+    await this.waitReady();
+    const watch = this.#layout.lan?.watch;
+    if (watch === undefined || watch.addresses.length === 0) return;
+    const isSettled = async (): Promise<boolean> => {
+      const { body } = await this.#running().call('GET', '/v1/steering');
+      return body.nodes.length === this.nodes.length && watch.agreesWith(body.addresses);
+    };
+    await waitFor('the addresses to settle', isSettled, POLL);
   }
 
   /**
@@ -322,25 +320,26 @@ export class Cluster {
     );
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    const running = this.nodes.filter((node) => node.isRunning);
-    await Promise.all(running.map((node) => node.process.end('SIGKILL')));
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#resources.disposeAsync();
+  }
+
+  #running(): ClusterNode {
+    const node = this.nodes.find(({ isRunning }) => isRunning);
+    if (node === undefined) throw new Error('no node is running');
+    return node;
+  }
+
+  async #killAll(): Promise<void> {
+    const running = this.nodes.filter(({ isRunning }) => isRunning);
+    // A paused child process of a node would keep its output open.
+    for (const { id } of running) this.#layout.lan?.powerOff(id);
+    await Promise.all(running.map(({ process }) => process.end('SIGKILL')));
     await Promise.all(this.backends.map((backend) => backend.kill()));
-    rmSync(this.directory, { recursive: true, force: true });
   }
 }
 
-function documentOf({ document, pool }: ResetOptions, backends: readonly BackendThread[]): object {
-  if (document !== undefined) return typeof document === 'function' ? document(backends) : document;
-  return {
-    listeners: [{ name: 'web', port: WEB_PORT, protocol: 'http', routes: [{ match: {}, pool: 'api' }] }],
-    pools: [
-      {
-        name: 'api',
-        health: TEST_HEALTH,
-        ...pool,
-        backends: backends.map(({ id, port }) => ({ id, address: `127.0.0.1:${port}`, weight: 100 })),
-      },
-    ],
-  };
+function required<T>(part: T | undefined, option: string): T {
+  if (part === undefined) throw new Error(`this needs a cluster with the option ${option}`);
+  return part;
 }

@@ -4,13 +4,14 @@
 import { Resolver } from 'node:dns/promises';
 import { flushCompileCache } from 'node:module';
 import { connect } from 'node:net';
+import { apiOf, type ApiRequestOptions } from './api.ts';
 
 const QUERY_INTERVAL_MS = 5;
 const TIMEOUT_MS = 5_000;
 const FAILURES_MAX_COUNT = 10;
 
 export type AgentTask =
-  | { readonly type: 'call'; readonly method: string; readonly url: string; readonly body: unknown }
+  | { readonly type: 'call'; readonly method: string; readonly url: string; readonly options: ApiRequestOptions }
   | { readonly type: 'start'; readonly url: string; readonly intervalMs: number }
   | { readonly type: 'stop' }
   | { readonly type: 'resolve'; readonly server: string; readonly name: string }
@@ -22,6 +23,14 @@ export type AgentRequest = AgentTask & { readonly id: number };
 export interface AgentResponse {
   readonly id: number;
   readonly value: unknown;
+}
+
+/** Without a response, the status is 0 and the text is the reason. */
+export interface CallResult {
+  readonly status: number;
+  readonly body: unknown;
+  readonly text: string;
+  readonly headers: [string, string][];
 }
 
 export interface TrafficReport {
@@ -139,15 +148,10 @@ async function handle(request: AgentRequest): Promise<unknown> {
     return null;
   }
   if (request.type === 'stop-queries') return stopQueries?.();
-  const { method, url, body } = request;
-  const sent = body === null ? {} : { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } };
-  try {
-    const response = await fetch(url, { method, signal: AbortSignal.timeout(TIMEOUT_MS), ...sent });
-    const text = await response.text();
-    return { status: response.status, body: text.startsWith('{') ? (JSON.parse(text) as unknown) : text };
-  } catch (error) {
-    return { status: 0, body: String(error) };
-  }
+  return apiOf('')(request.method, request.url, request.options).then(
+    (response): CallResult => ({ ...response, headers: [...response.headers] }),
+    (error: Error): CallResult => ({ status: 0, body: error.message, text: error.message, headers: [] }),
+  );
 }
 
 // Node.js saves its compile cache at exit, but tests kill this process, so it is saved now.

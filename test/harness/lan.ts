@@ -7,13 +7,16 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { rounds } from '@flotilla/shared/testing';
-import type { AgentResponse, AgentTask, QueryReport, TrafficReport } from './lan-agent.ts';
+import { rounds, waitFor } from '@flotilla/shared/testing';
+import type { ApiCall, ApiRequestOptions } from './api.ts';
+import type { AgentResponse, AgentTask, CallResult, QueryReport, TrafficReport } from './lan-agent.ts';
 import type { StreamReport, Streams } from './stream-agent.ts';
 import { SwitchWatch } from './switch-watch.ts';
 
 const AGENT = fileURLToPath(new URL('lan-agent.ts', import.meta.url));
 const STREAM_AGENT = fileURLToPath(new URL('stream-agent.ts', import.meta.url));
+const CALL_TIMEOUT_MS = 5_000;
+const HOLDER_WITHIN_MS = 90_000;
 
 /** A connection every 5 ms takes a quarter of a core, so tests that send for a long time do that only in a release run. */
 export const SPARSE_TRAFFIC_MS = rounds(40, 5);
@@ -99,6 +102,11 @@ export class Lan {
     return found;
   }
 
+  /** Runs shell commands on a machine and returns their output. Throws if one of them fails. */
+  shell(name: string, script: string, input = ''): string {
+    return run('ip', ['netns', 'exec', this.machine(name).namespace, 'sh', '-ec', script], input);
+  }
+
   /** Plugs in or unplugs the machine's network cable. */
   plug(name: string, isConnected: boolean): void {
     run('ip', ['-n', this.#bridge, 'link', 'set', `to-${name}`, isConnected ? 'up' : 'down']);
@@ -119,6 +127,15 @@ export class Lan {
     if (rules.length > 0)
       table.push('table bridge cut {', ' chain f {', '  type filter hook forward priority 0;', ...rules, ' }', '}');
     run('ip', ['netns', 'exec', this.#bridge, 'nft', '-f', '-'], `${table.join('\n')}\n`);
+  }
+
+  /** Ends all partitions, plugs all machines in and resumes their processes. */
+  heal(): void {
+    this.partition([]);
+    for (const { name } of this.machines) {
+      this.plug(name, true);
+      this.signalAll(name, 'SIGCONT');
+    }
   }
 
   /** Makes the switch drop this share of all frames. */
@@ -198,12 +215,12 @@ export class AddressWatch {
   readonly #holders = new Map<string, Set<string>>();
   readonly #overlaps: Overlap[] = [];
   readonly #since = new Map<string, { readonly machines: string[]; readonly atMs: number }>();
+  readonly addresses: readonly string[];
   readonly events: string[] = [];
 
   constructor(machines: readonly Machine[], addresses: readonly string[]) {
-    this.#monitors = machines.map((machine) =>
-      monitor(machine, 'address', (line) => this.#read(machine.name, line, addresses)),
-    );
+    this.addresses = addresses;
+    this.#monitors = machines.map((machine) => monitor(machine, 'address', (line) => this.#read(machine.name, line)));
   }
 
   /** Includes overlaps that have not ended. */
@@ -220,14 +237,29 @@ export class AddressWatch {
     return [...(this.#holders.get(address) ?? [])];
   }
 
+  /** Waits until a machine has the address, and returns its name. */
+  holder(address: string): Promise<string> {
+    return waitFor(`a holder of ${address}`, () => this.holders(address)[0], { timeoutMs: HOLDER_WITHIN_MS });
+  }
+
+  /** Whether each watched address in the cluster's status is only on its holder, and is not about to move. */
+  agreesWith(status: readonly { address: string; holders: readonly string[]; movingTo: unknown }[]): boolean {
+    return status.every(({ address, holders, movingTo }) => {
+      const [ip = ''] = address.split('/');
+      const [on, ...more] = this.holders(ip);
+      const isHeld = movingTo === null && on !== undefined && on === holders[0] && more.length === 0;
+      return isHeld || !this.addresses.includes(ip);
+    });
+  }
+
   end(): void {
     for (const child of this.#monitors) child.kill();
   }
 
-  #read(machine: string, line: string, addresses: readonly string[]): void {
+  #read(machine: string, line: string): void {
     const match = /^\[([^\]]+)\]\s*(Deleted )?.* inet6? ([0-9a-f.:]+)\//.exec(line);
     const address = match?.[3] ?? '';
-    if (match === null || !addresses.includes(address)) return;
+    if (match === null || !this.addresses.includes(address)) return;
     const atMs = Date.parse(`${match[1] ?? ''}Z`);
     const on = this.#holders.get(address) ?? new Set<string>();
     this.#holders.set(address, on);
@@ -286,8 +318,17 @@ export class Agent {
   }
 
   /** Sends an HTTP request from the machine. Returns status 0 if there is no response. */
-  call(method: string, url: string, body?: unknown): Promise<{ readonly status: number; readonly body: unknown }> {
-    return this.#send({ type: 'call', method, url, body: body ?? null }) as Promise<{ status: number; body: unknown }>;
+  call(method: string, url: string, options: ApiRequestOptions = { timeoutMs: CALL_TIMEOUT_MS }): Promise<CallResult> {
+    return this.#send({ type: 'call', method, url, options }) as Promise<CallResult>;
+  }
+
+  /** Creates a client for an API that the machine can reach. A call rejects only if no response arrives. */
+  apiOf(base: string): ApiCall {
+    return async (method, path, options = {}) => {
+      const result = await this.call(method, base + path, options);
+      if (result.status === 0) throw new Error(result.text);
+      return { ...result, headers: new Headers(result.headers) };
+    };
   }
 
   /** Sends a request on a new connection every `intervalMs` until `stopTraffic` is called. */

@@ -6,7 +6,7 @@ import { Cluster, type ClusterNode, TEST_HEALTH } from './cluster.ts';
 const ADDRESSES = { fra: '127.0.1.1', nyc: '127.0.2.1', ams: '127.0.3.1' } as const;
 export type SiteName = keyof typeof ADDRESSES;
 
-export class LoopbackSites {
+export class LoopbackSites extends AsyncDisposableStack {
   readonly #clusters = new Map<SiteName, Cluster>();
 
   /**
@@ -24,7 +24,7 @@ export class LoopbackSites {
           settings: { bindAddress, portOffset: 0 },
           document: ([backend]) => documentOf(site, backend!.port, ports),
         });
-        sites.#clusters.set(site as SiteName, cluster);
+        sites.#clusters.set(site as SiteName, sites.use(cluster));
       }
       for (const site of sites.#clusters.keys())
         await waitFor(`${site} to see fra take its names`, async () => {
@@ -45,10 +45,6 @@ export class LoopbackSites {
 
   node(site: SiteName): ClusterNode {
     return this.cluster(site).node('n1');
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([...this.#clusters.values()].map((cluster) => cluster[Symbol.asyncDispose]()));
   }
 }
 

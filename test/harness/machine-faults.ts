@@ -173,6 +173,13 @@ export class MachineFaults {
     rmSync(join(dataDirectory, 'filler'), { force: true });
   }
 
+  /** Removes a node's clock offset, disk delay and disk filler. */
+  heal(id: string, dataDirectory: string): void {
+    this.stepClock(id, 0);
+    this.slowDisk(id, 0);
+    this.freeDisk(dataDirectory);
+  }
+
   /** Unmounts the small disks. Call this after the nodes have exited. */
   close(): void {
     for (const mount of this.#mounts) spawnSync('umount', ['-l', mount]);

@@ -3,14 +3,14 @@
  * client resolves the names through Unbound, which finds the sites by a delegation in the parent zone.
  */
 import { type ChildProcess, fork, spawn } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { SitesStatus } from '@flotilla/shared/api';
 import { waitFor } from '@flotilla/shared/testing';
-import { Agent, Lan, type Machine, run } from './lan.ts';
-import { flotillaProcess, FlotillaProcess } from './process.ts';
+import { ClusterLan } from './cluster-lan.ts';
+import { Cluster, type ClusterNode } from './cluster.ts';
+import type { Machine } from './lan.ts';
 import type { SiteTasks } from './sites-agent.ts';
 
 const AGENT = fileURLToPath(new URL('sites-agent.ts', import.meta.url));
@@ -64,70 +64,57 @@ class SitesAgent {
 }
 
 export class Sites {
-  readonly lan = new Lan([...NODES, 'client', 'backends']);
-  readonly #directory = mkdtempSync(join(tmpdir(), 'flotilla-sites-'));
-  readonly #api = new Agent(this.lan.machine('client'));
+  readonly #resources = new AsyncDisposableStack();
+  readonly lan = this.#resources.use(new ClusterLan(NODES, ['backends']));
   readonly #client = new SitesAgent(this.lan.machine('client'));
   readonly #backends = new SitesAgent(this.lan.machine('backends'));
-  readonly #nodes = new Map(NODES.map((name) => [name, this.#createNode(name)]));
+  readonly #clusters = new Map<Site, Cluster>();
   readonly #options: SitesOptions;
-  /** The machines whose network `powerOn` has to repair. */
+  /** The machines whose network needs a repair. */
   readonly #blocked = new Set<string>();
   #restoresCount = 0;
 
-  constructor(options: SitesOptions) {
+  private constructor(options: SitesOptions) {
     this.#options = options;
-    this.#startUnbound();
+  }
+
+  /** `restore` starts the sites. */
+  static async prepare(options: SitesOptions): Promise<Sites> {
+    const sites = new Sites(options);
+    for (const site of SITES) {
+      const settings = { bindAddress: '0.0.0.0' };
+      const cluster = await Cluster.prepare({ network: sites.lan, ids: NODES_OF[site], settings });
+      sites.#clusters.set(site, sites.#resources.use(cluster));
+    }
+    sites.#startUnbound(sites.#clusters.get('fra')!.directory);
+    return sites;
   }
 
   address(machine: string): string {
     return this.lan.machine(machine).address;
   }
 
-  node(name: string): FlotillaProcess {
-    return this.#nodes.get(name)!;
+  node(name: string): ClusterNode {
+    return this.#clusters.get(siteOf(name))!.node(name);
   }
 
-  call(node: string, method: string, path: string, body?: unknown) {
-    return this.#api.call(method, `http://${this.address(node)}:7400${path}`, body);
-  }
-
-  /** Repeats a request until it succeeds, and returns the body of the response. */
-  async callUntilOk(node: string, method: string, path: string, body?: unknown): Promise<unknown> {
-    const attempt = async () => {
-      const response = await this.call(node, method, path, body);
-      if (response.status !== 200) throw new Error(JSON.stringify(response));
-      return response;
-    };
-    return (await waitFor(`${method} ${path} on ${node}`, attempt, SITES_WAIT)).body;
-  }
-
-  async status(node: string): Promise<SitesStatus> {
-    return (await this.callUntilOk(node, 'GET', '/v1/sites')) as SitesStatus;
-  }
-
-  /** Runs a command on the client's machine, against one node. */
-  flotilla(node: string, ...args: readonly string[]) {
-    const env = { FLOTILLA_SERVER: `${this.address(node)}:7400` };
-    return flotillaProcess(args, { env, within: this.lan.machine('client').within });
+  status(node: string): Promise<SitesStatus> {
+    return this.node(node).callUntilOk('GET', '/v1/sites');
   }
 
   /** Starts whatever is not running, repairs the network, and waits until all nodes give the `HEALTHY` answers. */
   async restore(): Promise<void> {
     this.#restoresCount++;
     await this.stopTraffic();
-    this.cut([]);
     for (const site of SITES) await this.startBackends(site);
-    for (const name of NODES) this.powerOn(name);
+    for (const name of this.#blocked) this.#plug(name);
+    const clusters = [...this.#clusters.values()];
+    await Promise.all(clusters.map((cluster) => cluster.recover()));
     await this.configure();
-    for (const name of NODES_OF.fra) {
-      const undrain = () => this.call('fra1', 'DELETE', `/v1/members/${name}/drain`);
-      await waitFor(`${name} to have no drain`, async () => (await undrain()).status === 404, SITES_WAIT);
-    }
-    for (const name of NODES) await this.callUntilOk(name, 'GET', '/ready');
+    for (const cluster of clusters) await cluster.waitReady();
     const isCalm = async (node: string): Promise<boolean> => {
       const { sites, names } = await this.status(node);
-      for (const { name, drain } of sites) if (drain) await this.call(node, 'DELETE', `/v1/sites/${name}/drain`);
+      for (const { name, drain } of sites) if (drain) await this.node(node).call('DELETE', `/v1/sites/${name}/drain`);
       const isWhole = names
         .flatMap(({ targets }) => targets)
         .every(
@@ -144,8 +131,7 @@ export class Sites {
 
   /** Applies the configuration to one site after the other. It has the name `ledger` only if given its delay. */
   async configure(ledgerFailbackMs?: number): Promise<void> {
-    for (const site of SITES)
-      await this.callUntilOk(NODES_OF[site][0], 'PUT', '/v1/config', this.#document(site, ledgerFailbackMs));
+    for (const [site, cluster] of this.#clusters) await cluster.configure(this.#document(site, ledgerFailbackMs));
   }
 
   async startBackends(site: Site): Promise<void> {
@@ -168,29 +154,25 @@ export class Sites {
     if (match !== null) this.#blocked.add(machine);
     const rule = match === null ? '' : `iifname "eth0" ${match} drop;`;
     const table = `table inet block { chain input { type filter hook input priority 0; ${rule} }; }`;
-    const script = `table inet block\ndelete table inet block\n${table}\n`;
-    run('ip', ['netns', 'exec', this.lan.machine(machine).namespace, 'nft', '-f', '-'], script);
+    this.lan.shell(machine, 'nft -f -', `table inet block\ndelete table inet block\n${table}\n`);
   }
 
   /** Drops all packets from and to a node until `powerOn`. To its peers it is dead, but it needs no restart. */
   unplug(node: string): void {
     this.block(node, '');
-    run('ip', ['-n', this.lan.machine(node).namespace, 'route', 'add', 'blackhole', '10.77.0.0/25']);
+    this.lan.shell(node, 'ip route add blackhole 10.77.0.0/25');
   }
 
   /** Kills a node, without closing or refusing any connection of its peers. */
   async powerOff(node: string): Promise<void> {
     this.unplug(node);
     this.lan.powerOff(node);
-    await this.node(node).waitForEnd();
+    await this.node(node).process.waitForEnd();
   }
 
   powerOn(node: string): void {
-    if (this.#blocked.delete(node)) {
-      this.block(node, null);
-      run('ip', ['-n', this.lan.machine(node).namespace, 'route', 'flush', 'type', 'blackhole']);
-    }
-    if (!this.node(node).isRunning) this.node(node).start();
+    if (this.#blocked.has(node)) this.#plug(node);
+    if (!this.node(node).isRunning) this.node(node).process.start();
   }
 
   /** Queries the DNS server of a node, and returns the addresses of a name, or error codes. */
@@ -254,30 +236,14 @@ export class Sites {
     return this.#client.run('stopTraffic');
   }
 
-  remove(): void {
-    try {
-      this.lan.remove();
-    } finally {
-      rmSync(this.#directory, { recursive: true, force: true, maxRetries: 5 });
-    }
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#resources.disposeAsync();
   }
 
-  #createNode(name: string): FlotillaProcess {
-    const { address, within } = this.lan.machine(name);
-    const node = new FlotillaProcess(['node', '--stop-on-stdin-close'], {
-      FLOTILLA_NODE_ID: name,
-      FLOTILLA_DATA_DIR: join(this.#directory, name),
-      FLOTILLA_PEERS: NODES_OF[siteOf(name)].map((peer) => `${peer}=${this.address(peer)}:7500`).join(),
-      FLOTILLA_API_LISTEN: `${address}:7400`,
-      FLOTILLA_RAFT_LISTEN: `${address}:7500`,
-      FLOTILLA_CLUSTER_SECRET: `a secret of the nodes in ${siteOf(name)} alone`,
-      FLOTILLA_INSECURE: '1',
-      FLOTILLA_PROXY_THREADS: '1',
-      FLOTILLA_WARM_UP_MS: '0',
-      FLOTILLA_BIND_ADDRESS: '0.0.0.0',
-    });
-    node.within = within;
-    return node;
+  #plug(machine: string): void {
+    this.#blocked.delete(machine);
+    this.block(machine, null);
+    this.lan.shell(machine, 'ip route flush type blackhole');
   }
 
   #document(site: Site, ledgerFailbackMs?: number): object {
@@ -315,8 +281,8 @@ export class Sites {
   }
 
   /** Unbound holds the parent zone itself, and follows its delegation like that of any other server. */
-  #startUnbound(): void {
-    const [zoneFile, configFile] = [join(this.#directory, 'parent.zone'), join(this.#directory, 'unbound.conf')];
+  #startUnbound(directory: string): void {
+    const [zoneFile, configFile] = [join(directory, 'parent.zone'), join(directory, 'unbound.conf')];
     const delegation = SITES.flatMap((site) => [
       `${ZONE}. 3600 NS ${site}.ns.${ZONE}.`,
       ...NODES_OF[site].map((node) => `${site}.ns.${ZONE}. 3600 A ${this.address(node)}`),

@@ -1,8 +1,7 @@
 /** Tests a fleet of real processes whose nodes are cut off, expire, leave on SIGTERM, return and restart in batches. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
-import { type ClusterNode, targetsOf } from '../harness/cluster.ts';
-import { FaultCluster } from '../harness/fault-cluster.ts';
+import { Cluster, type ClusterNode, targetsOf, WITH_FAULTS } from '../harness/cluster.ts';
 import { flotilla } from '../harness/process.ts';
 import { balance, PROPAGATION_MS } from '../harness/rolling.ts';
 import { THIN_PAUSE_MS, Traffic } from '../harness/traffic.ts';
@@ -11,7 +10,7 @@ const TIMEOUT_MS = 180_000;
 const REMOVED = 'removed from the cluster';
 const idsOf = (nodes: readonly { id: string }[]): string[] => nodes.map(({ id }) => id).sort();
 
-let fleet: FaultCluster;
+let cluster: Cluster;
 let nodes: readonly ClusterNode[];
 
 /** Waits until exactly these nodes are ready members, and returns them by role. */
@@ -21,7 +20,7 @@ function settled(expected: readonly ClusterNode[]) {
     const items = body.items as { id: string; voter: boolean; alive: boolean; ready: boolean }[];
     expect(idsOf(items)).toEqual(idsOf(expected));
     expect(items.filter(({ alive, ready }) => !alive || !ready)).toEqual([]);
-    const voters = items.filter(({ voter }) => voter).map(({ id }) => fleet.cluster.node(id));
+    const voters = items.filter(({ voter }) => voter).map(({ id }) => cluster.node(id));
     expect(voters).toHaveLength(Math.min(3, expected.length));
     return { voters, others: expected.filter((node) => !voters.includes(node)) };
   };
@@ -29,15 +28,20 @@ function settled(expected: readonly ClusterNode[]) {
 }
 
 beforeAll(async () => {
-  fleet = await FaultCluster.start({ nodes: 5, backends: 1, settings: { forgetAfterMs: 500, leaveOnTerminate: true } });
-  nodes = fleet.cluster.nodes;
+  cluster = await Cluster.start({
+    ...WITH_FAULTS,
+    nodes: 5,
+    backends: 1,
+    settings: { forgetAfterMs: 500, leaveOnTerminate: true },
+  });
+  nodes = cluster.nodes;
   await waitFor('the settings to be accepted', async () => {
     const { body } = await nodes[0]!.call('GET', '/v1/config');
     body.settings = { ...body.settings, voters: 3, drainPropagationMs: PROPAGATION_MS };
     return (await nodes[0]!.call('PUT', '/v1/config', { body })).status === 200;
   });
 }, TIMEOUT_MS);
-afterAll(() => fleet[Symbol.asyncDispose]());
+afterAll(() => cluster[Symbol.asyncDispose]());
 
 it('restarts non-voters together, even if they expire meanwhile', { timeout: TIMEOUT_MS }, async () => {
   const { voters, others } = await settled(nodes);
@@ -54,10 +58,10 @@ it('readmits a node that expired in a partition, but not one that was banned', {
   const [returning, banned] = others as [ClusterNode, ClusterNode];
   const traffic = new Traffic({ targets: targetsOf([returning]), pauseMs: THIN_PAUSE_MS });
   traffic.start();
-  fleet.network.partition(idsOf(voters), idsOf(others));
+  cluster.relays.partition(idsOf(voters), idsOf(others));
   await settled(voters);
   expect((await voters[0]!.call('DELETE', `/v1/members/${banned.id}`)).status).toBe(200);
-  fleet.network.heal();
+  cluster.relays.heal();
   await banned.process.waitForOutput(REMOVED);
   await banned.process.end('SIGKILL');
   nodes = [returning, ...voters];

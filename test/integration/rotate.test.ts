@@ -4,15 +4,15 @@ import { chmodSync, chownSync, readdirSync, readFileSync, statSync } from 'node:
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
-import { Cluster } from '../harness/cluster.ts';
-import { ManagedCluster, type ManagedNode } from '../harness/managed-cluster.ts';
+import { Cluster, type ClusterNode } from '../harness/cluster.ts';
 import { flotilla } from '../harness/process.ts';
 import { SCENARIO_TIMEOUT_MS } from '../harness/scenario-timeout.ts';
+import { SECURE_CLUSTER, SecureSite } from '../harness/secure-site.ts';
 
 const scenario = { timeout: SCENARIO_TIMEOUT_MS };
 const NOBODY = 65_534;
 
-const restartFindings = async (node: ManagedNode): Promise<string> =>
+const restartFindings = async (node: ClusterNode): Promise<string> =>
   (await node.call('GET', '/v1/restart-check')).text;
 
 function contentOf(directory: string): string {
@@ -21,8 +21,8 @@ function contentOf(directory: string): string {
 }
 
 /** A key that only one node has must encrypt nothing, and a key that leaves the file must keep decrypting. */
-async function editKeyOnOneNode(cluster: ManagedCluster): Promise<void> {
-  const [first, second] = cluster.nodes;
+async function editKeyOnOneNode(site: SecureSite): Promise<void> {
+  const [first, second] = site.nodes;
   const [file, original] = [first.file('key.txt'), first.read('key.txt')];
   chownSync(file, NOBODY, NOBODY);
   chmodSync(file, 0o640);
@@ -31,8 +31,8 @@ async function editKeyOnOneNode(cluster: ManagedCluster): Promise<void> {
   expect(await restartFindings(second)).toContain('key.txt differs from what it has loaded');
   first.write('key.txt', first.read('key.txt').replace(original, ''));
   expect((await second.run('certs', 'reseal')).stderr).toContain('do not have the same newest encryption key');
-  await cluster.write('PUT', '/v1/secrets/new?wait=all', { value: 'text' });
-  await cluster.waitHealthy();
+  await site.write('PUT', '/v1/secrets/new?wait=all', { value: 'text' });
+  await site.waitHealthy();
   const doctor = await second.run('doctor');
   expect([doctor.code, doctor.stdout]).toEqual([1, expect.stringMatching(/failure +restart +n1: could not decrypt/)]);
   first.write('key.txt', original);
@@ -40,7 +40,7 @@ async function editKeyOnOneNode(cluster: ManagedCluster): Promise<void> {
   expect((await first.run('certs', 'init', '--force', '--dir', first.directory)).stderr).toContain('rotate ca');
 }
 
-async function failReloads({ nodes: [first, second] }: ManagedCluster): Promise<void> {
+async function failReloads({ nodes: [first, second] }: SecureSite): Promise<void> {
   const isShown = async (): Promise<boolean> =>
     (await first.call('GET', '/v1/status')).text.includes('n2 could not reload');
   for (const [name, finding] of [
@@ -59,7 +59,7 @@ async function failReloads({ nodes: [first, second] }: ManagedCluster): Promise<
   }
 }
 
-async function breakSettings({ nodes: [first, second] }: ManagedCluster): Promise<void> {
+async function breakSettings({ nodes: [first, second] }: SecureSite): Promise<void> {
   const settings = second.read('flotilla.yaml');
   const takenPort = /^apiListen: .*$/m.exec(first.read('flotilla.yaml'))![0];
   for (const [name, content, finding] of [
@@ -74,8 +74,8 @@ async function breakSettings({ nodes: [first, second] }: ManagedCluster): Promis
 }
 
 /** The machine is lost in the middle of a rotation, when it already has the next credentials. */
-async function replaceAllAfterTheft(cluster: ManagedCluster): Promise<void> {
-  const [first, second, stolen] = cluster.nodes;
+async function replaceAllAfterTheft(site: SecureSite): Promise<void> {
+  const [first, second, stolen] = site.nodes;
   const old = { token: first.token, key: first.read('key.txt') };
   const { secret } = (await first.call('POST', '/v1/join-tokens', { body: { ttlMs: 3_600_000 } })).body;
   const [, prepared] = /new admin token: (\w+)/.exec(await first.must('rotate', 'all', '--prepare'))!;
@@ -84,13 +84,13 @@ async function replaceAllAfterTheft(cluster: ManagedCluster): Promise<void> {
   const [, fingerprint] = (await first.call('GET', '/v1/credentials')).body.loaded.key.accepted;
   expect((await first.call('POST', `/v1/rotation/transfers?fingerprint=${fingerprint}&publicKey=00`)).status).toBe(403);
 
-  await cluster.kill(stolen);
-  await cluster.write('PUT', '/v1/secrets/new', { value: 'after the theft' });
+  await site.kill(stolen);
+  await site.write('PUT', '/v1/secrets/new', { value: 'after the theft' });
   const waiting = await first.run('rotate', 'all', '--timeout', '0s', '--retry-for', '0s');
   expect([waiting.code, waiting.stderr]).toEqual([69, expect.stringContaining('flotilla members remove n3')]);
   await first.must('members', 'remove', 'n3', '--yes');
   stolen.process.start();
-  const env = { FLOTILLA_SERVER: second.api, FLOTILLA_TOKEN: stolen.token, FLOTILLA_CA: stolen.file('ca.pem') };
+  const env = { FLOTILLA_SERVER: second.url, FLOTILLA_TOKEN: stolen.token, FLOTILLA_CA: stolen.file('ca.pem') };
   const remote = await flotilla(['rotate', 'all'], { env });
   expect([remote.code, remote.stdout], remote.stderr).toEqual([
     0,
@@ -102,7 +102,7 @@ async function replaceAllAfterTheft(cluster: ManagedCluster): Promise<void> {
   const exposed = [
     contentOf(stolen.directory),
     contentOf(first.file('data')),
-    ...cluster.nodes.map(({ process }) => process.output),
+    ...site.nodes.map(({ process }) => process.output),
   ].join();
   for (const text of [
     first.read('key.txt'),
@@ -126,12 +126,13 @@ it(
   scenario,
   async ({ skip }) => {
     skip(process.getuid?.() !== 0, 'needs root, to give a file to another user');
-    await using cluster = await ManagedCluster.start();
-    await editKeyOnOneNode(cluster);
-    await failReloads(cluster);
-    await breakSettings(cluster);
-    await replaceAllAfterTheft(cluster);
-    const report = await cluster.traffic.stop();
+    await using cluster = await Cluster.start(SECURE_CLUSTER);
+    await using site = await SecureSite.visit(cluster);
+    await editKeyOnOneNode(site);
+    await failReloads(site);
+    await breakSettings(site);
+    await replaceAllAfterTheft(site);
+    const report = await site.traffic.stop();
     expect(report, report.errors.join('\n')).toMatchObject({ failed: 0, wrong: 0 });
     expect(report.ok).toBeGreaterThan(0);
   },

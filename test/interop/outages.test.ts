@@ -10,11 +10,9 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { TestAuthority } from '@flotilla/dataplane/testing';
 import { expectIncidents, freePorts, NameServer, waitFor } from '@flotilla/shared/testing';
-import { type Cluster, type ClusterNode, WEB_PORT } from '../harness/cluster.ts';
-import { FaultCluster } from '../harness/fault-cluster.ts';
+import { Cluster, type ClusterNode, WEB_PORT, WITH_FAULTS } from '../harness/cluster.ts';
 import { canMakeNetworks, run } from '../harness/lan.ts';
 import { LoopbackSites } from '../harness/loopback-sites.ts';
-import { SteeredCluster } from '../harness/steered-cluster.ts';
 import { outputOf } from './applications/programs.ts';
 import { ALERT_NAMES, expectFiring, type Targets } from './firing-alerts.ts';
 import { has } from './tools.ts';
@@ -69,11 +67,17 @@ async function listen(options: ListenOptions): Promise<Server> {
   return server;
 }
 
-async function start(nodes: number): Promise<FaultCluster> {
+async function start(nodes: number): Promise<Cluster> {
   const envOf = (_id: string, directory: string) => ({ FLOTILLA_DEBUG: 'diverge', FLOTILLA_SOCKET_DIRS: directory });
-  const faulty = await FaultCluster.start({ nodes, backends: 1, document: { listeners: [web(OK)] }, envOf });
-  for (const node of faulty.cluster.nodes) resizeDisk(faulty.dataOf(node), '2g');
-  return faulty;
+  const cluster = await Cluster.start({
+    ...WITH_FAULTS,
+    nodes,
+    backends: 1,
+    document: { listeners: [web(OK)] },
+    envOf,
+  });
+  for (const node of cluster.nodes) resizeDisk(node.dataDir, '2g');
+  return cluster;
 }
 
 it('produces an outage for every alert rule', () => {
@@ -83,8 +87,7 @@ it('produces an outage for every alert rule', () => {
 
 describe.skipIf(!has('promtool') || !has('curl') || !canMakeNetworks())('the example alerts', () => {
   it('fire for failing traffic, but not for crawlers, idle pools and maintenance', async () => {
-    await using faulty = await start(1);
-    const { cluster } = faulty;
+    await using cluster = await start(1);
     const [node, targets, live] = [cluster.node('n1'), targetsOf(cluster), cluster.backends[0]!.port];
     const [closed = 0, idle = 0] = await freePorts(2);
     const api = pool('api', CHECKED, at(live), at(closed, { state: 'maintenance' }));
@@ -144,8 +147,7 @@ describe.skipIf(!has('promtool') || !has('curl') || !canMakeNetworks())('the exa
   });
 
   it('fire for guards, certificates, discovery, DNS, the disk and reloads only if these fail', async () => {
-    await using faulty = await start(1);
-    const { cluster } = faulty;
+    await using cluster = await start(1);
     const [node, targets] = [cluster.node('n1'), targetsOf(cluster)];
     const [closed = 0, dnsPort = 0] = await freePorts(2);
     const pools = ['a', 'b'].map((name) => pool(name, UNCHECKED, at(cluster.backends[0]!.port)));
@@ -199,7 +201,7 @@ describe.skipIf(!has('promtool') || !has('curl') || !canMakeNetworks())('the exa
     const settings = readFileSync(node.settingsFile, 'utf8');
     writeFileSync(node.settingsFile, `${settings}apiTokensFile: ${join(cluster.directory, 'missing')}\n`);
     node.process.signal('SIGHUP');
-    resizeDisk(faulty.dataOf(node), '900m');
+    resizeDisk(node.dataDir, '900m');
     await expectFiring(targets, [
       'CertificateEnds old',
       'CertificateIncomplete bare',
@@ -215,7 +217,7 @@ describe.skipIf(!has('promtool') || !has('curl') || !canMakeNetworks())('the exa
     occupant.close();
     writeFileSync(node.settingsFile, settings);
     node.process.signal('SIGHUP');
-    resizeDisk(faulty.dataOf(node), '2g');
+    resizeDisk(node.dataDir, '2g');
     await configure(node, healthy);
     await expectFiring(targets, []);
 
@@ -226,11 +228,10 @@ describe.skipIf(!has('promtool') || !has('curl') || !canMakeNetworks())('the exa
 
   it('fire for a hung disk and for a bug in a leader task', async () => {
     expectIncidents('crash');
-    await using faulty = await start(1);
-    const { cluster, machine } = faulty;
+    await using cluster = await start(1);
     const [node, targets] = [cluster.node('n1'), targetsOf(cluster)];
-    machine.hangDisk('n1', true);
-    await expectFiring(targets, ['DiskStalled n1']).finally(() => machine.hangDisk('n1', false));
+    cluster.faults.hangDisk('n1', true);
+    await expectFiring(targets, ['DiskStalled n1']).finally(() => cluster.faults.hangDisk('n1', false));
 
     const preload = join(cluster.directory, 'bug.cjs');
     writeFileSync(preload, LEADER_TASK_BUG);
@@ -246,8 +247,7 @@ describe.skipIf(!has('promtool') || !has('curl') || !canMakeNetworks())('the exa
 
   it('fire for uneven load and failing nodes, but not for a witness, a drain or little traffic', async () => {
     expectIncidents('divergence', 'quarantine');
-    await using faulty = await start(3);
-    const { cluster, network } = faulty;
+    await using cluster = await start(3);
     const [n1, n2, n3] = [cluster.node('n1'), cluster.node('n2'), cluster.node('n3')];
     const targets = targetsOf(cluster);
     const load =
@@ -279,11 +279,11 @@ describe.skipIf(!has('promtool') || !has('curl') || !canMakeNetworks())('the exa
 
     const backend = cluster.backends[0]!;
     await configure(n3, serving(at(backend.port)));
-    network.partition(['n3'], ['n1', 'n2']);
+    cluster.relays.partition(['n3'], ['n1', 'n2']);
     await expectFiring(targets, ['NodeBehind n3']);
     await backend.kill();
     await expectFiring(targets, ['NodeBehind n3', 'PoolDown app', 'BackendDown app b1']);
-    network.heal();
+    cluster.relays.heal();
 
     await n3.process.end('SIGKILL');
     n3.process.start({ FLOTILLA_WITNESS: '1' });
@@ -305,16 +305,11 @@ describe.skipIf(!has('promtool') || !has('curl') || !canMakeNetworks())('the exa
 
   it('fire for an address without a holder and a dead router, but not for the load of a single address', async () => {
     const address = '10.77.0.100';
-    const cluster = new SteeredCluster([address]);
-    onTestFinished(() => cluster.remove());
-    const names = [...cluster.nodes.keys()];
-    const targets: Targets = names.map((name) => [
-      name,
-      () => cluster.client.call('GET', cluster.api(name, '/metrics')),
-    ]);
+    await using cluster = await Cluster.prepare({ network: 'lan', addresses: [address] });
+    const targets = targetsOf(cluster);
     const addresses = [{ name: 'web', address: `${address}/24` }];
     const listeners = [{ ...web(OK), addresses: ['web'] }];
-    await cluster.start({ addresses }, { listeners });
+    await cluster.start({ steering: { addresses }, listeners });
     await expectFiring(targets, [], async () => {
       for (let sent = 0; sent < BUSY_COUNT; sent++)
         expect((await cluster.client.call('GET', `http://${address}:${WEB_PORT}/`)).status).toBe(200);
@@ -322,18 +317,18 @@ describe.skipIf(!has('promtool') || !has('curl') || !canMakeNetworks())('the exa
 
     const neighbors = [{ address: cluster.lan.machine('client').address, asn: 65_000 }];
     const bgp = { asn: 65_001, neighbors, announce: ['web'] };
-    await cluster.configure(
-      { addresses: [...addresses, { name: 'unserved', address: '10.77.0.101/24' }] },
-      { listeners },
-    );
+    await cluster.configure({
+      steering: { addresses: [...addresses, { name: 'unserved', address: '10.77.0.101/24' }] },
+      listeners,
+    });
     await expectFiring(targets, ['AddressWithoutHolder unserved']);
-    await cluster.configure({ addresses, bgp }, { listeners });
+    await cluster.configure({ steering: { addresses, bgp }, listeners });
     await expectFiring(
       targets,
-      names.map((name) => `BgpDown ${name}`),
+      cluster.ids.map((name) => `BgpDown ${name}`),
     );
     // The cluster only moves an address for another program.
-    await cluster.configure({ addresses }, { listeners: [] });
+    await cluster.configure({ steering: { addresses }, listeners: [] });
     await expectFiring(targets, []);
   });
 

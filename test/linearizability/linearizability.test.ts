@@ -6,24 +6,24 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { rounds } from '@flotilla/shared/testing';
 import { FAULTS } from '../chaos/faults.ts';
 import { runCombined } from '../chaos/schedule.ts';
-import { FaultCluster } from '../harness/fault-cluster.ts';
+import { Cluster, WITH_FAULTS } from '../harness/cluster.ts';
 import { SeededRandom } from '../harness/random.ts';
 import { OPERATIONS_MIN, Scenario } from './scenario.ts';
 
 const FAULTS_COUNT = rounds(8, 60);
 
-let faulty: FaultCluster;
+let cluster: Cluster;
 beforeAll(async () => {
-  faulty = await FaultCluster.start();
+  cluster = await Cluster.start(WITH_FAULTS);
 });
-afterAll(() => faulty?.[Symbol.asyncDispose]());
+afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 it('keeps a cluster of processes linearizable under combined faults', async () => {
-  const { nodes } = faulty.cluster;
+  const { nodes } = cluster;
   const scenario = await Scenario.start(nodes);
   const counts = await runCombined(
     {
-      faulty,
+      cluster,
       random: new SeededRandom(),
       onDown: () => undefined,
       onUp: () => undefined,
@@ -37,12 +37,12 @@ it('keeps a cluster of processes linearizable under combined faults', async () =
       faults: FAULTS.filter(({ name }) => name !== 'backend killed'),
     },
   );
-  faulty.heal();
-  await faulty.cluster.leader();
-  const end = await scenario.end(counts, faulty.machine.missing);
+  cluster.heal();
+  await cluster.leader();
+  const end = await scenario.end(counts, cluster.faults.missing);
   expect(end.errors).toEqual([]);
   expect(end.verdict, `see the timeline in ${end.timeline}`).toBe('linearizable');
   expect(end.operations).toBeGreaterThan(OPERATIONS_MIN);
   expect(end.injected).toBeGreaterThanOrEqual(FAULTS_COUNT);
-  await faulty.cluster.converge(30_000);
+  await cluster.converge(30_000);
 });

@@ -2,15 +2,28 @@
  * Tests anycast addresses behind real ECMP routers: FRR and BIRD as BGP neighbors of the nodes, and BIRD as a sidecar
  * that announces the addresses instead of Flotilla.
  */
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { BgpNeighborStatus } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
-import { AnycastCluster, NODES } from '../harness/anycast-cluster.ts';
 import { BIRD_FABRIC, FABRIC_PASSWORD, fabricBgp, FRR_FABRIC } from '../harness/bgp-fabric.ts';
-import { canMakeNetworks, run, SLOW_POLL, SPARSE_TRAFFIC_MS } from '../harness/lan.ts';
+import { Cluster, REDIRECTING } from '../harness/cluster.ts';
+import { addUnnumberedLink, BEHIND_ROUTER, setUpRouter } from '../harness/ecmp.ts';
+import {
+  canMakeNetworks,
+  holdStreams,
+  type Machine,
+  run,
+  SLOW_POLL,
+  SPARSE_TRAFFIC_MS,
+  streamAgent,
+} from '../harness/lan.ts';
 import { flotilla } from '../harness/process.ts';
 import { BirdRouter, FrrRouter, hasRouters } from '../harness/routers.ts';
 
+const NODES = ['n1', 'n2', 'n3'];
 const V4 = '10.99.0.1';
 const V6 = 'fd99::1';
 const HOPS_V4 = ['10.77.0.1', '10.77.0.2', '10.77.0.3'];
@@ -21,6 +34,11 @@ const GRACEFUL_MS = 3_500;
 /** Longer than any timeout in these tests, so only a closed session can explain a withdrawal. */
 const LONG_HOLD_MS = 90_000;
 
+const ECHO = { name: 'echo', port: 81, protocol: 'tcp', routes: [{ pool: 'echo' }] };
+const SERVICE = {
+  listeners: [REDIRECTING, ECHO],
+  pools: [{ name: 'echo', health: { protocol: 'tcp' }, backends: [{ id: 'b1', address: '10.77.0.4:9000' }] }],
+};
 const addresses = [
   { name: 'web', address: `${V4}/32`, mode: 'anycast' },
   { name: 'web-v6', address: `${V6}/128`, mode: 'anycast' },
@@ -75,40 +93,34 @@ const isPossible = canMakeNetworks() && hasRouters();
 if (!isPossible) console.log('skipping the anycast tests: they require root, FRR and BIRD');
 
 describe.skipIf(!isPossible)('anycast addresses', () => {
-  let cluster: AnycastCluster;
+  let cluster: Cluster;
+  let routerMachine: Machine;
   let router: FrrRouter | BirdRouter;
   beforeAll(async () => {
-    cluster = new AnycastCluster();
-    await cluster.start({ addresses });
+    cluster = await Cluster.prepare({ ...BEHIND_ROUTER, settings: { bindAddress: '0.0.0.0' } });
+    routerMachine = setUpRouter(cluster.lan);
+    await once(streamAgent(routerMachine, ['serve', '9000']), 'message');
+    await cluster.start({ ...SERVICE, steering: { addresses } });
   });
   // A drain is refused until the replicated state lists the other nodes as ready.
-  beforeEach(async () => {
-    for (const name of NODES) {
-      await waitFor(
-        `${name} to list every node as ready`,
-        async () => {
-          const { body } = await cluster.call(name, 'GET', '/v1/members');
-          return (body as { items: { alive: boolean; ready: boolean }[] }).items.every(
-            ({ alive, ready }) => alive && ready,
-          );
-        },
-        WAIT,
-      );
-    }
-  });
+  beforeEach(() => cluster.waitAllListedReady());
   afterAll(async () => {
     await router?.remove();
-    cluster?.remove();
+    await cluster?.[Symbol.asyncDispose]();
   });
+
+  const configure = (steering: object) => cluster.configure({ ...SERVICE, steering });
+  const hasAddress = (name: string, ip: string) => cluster.lan.shell(name, 'ip -o addr show lo').includes(` ${ip}/`);
+  const openStreams = () => holdStreams(cluster.lan.machine('client'), { host: V4, port: ECHO.port, count: STREAMS });
 
   /** Ends all BGP sessions, replaces the router, and then applies the steering settings. */
   async function useRouter(next: FrrRouter | BirdRouter, steering: object): Promise<void> {
     await router?.remove();
     router = next;
-    await cluster.configure({ addresses });
+    await configure({ addresses });
     router.start();
     await waitFor('the router', () => router.isListening(), WAIT);
-    await cluster.configure(steering);
+    await configure(steering);
   }
 
   function waitForHops(ip: string, wanted: readonly string[]): Promise<boolean> {
@@ -121,7 +133,7 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
   }
 
   async function withClients(action: () => Promise<void>): Promise<void> {
-    const endStreams = await cluster.holdStreams(V4, STREAMS);
+    const endStreams = await openStreams();
     await cluster.client.startTraffic(`http://${V4}/`, SPARSE_TRAFFIC_MS);
     await action();
     const { answered, failed } = await cluster.client.stopTraffic();
@@ -131,14 +143,14 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
   }
 
   async function setDrained(name: string, isDrained: boolean): Promise<void> {
-    const { status, body } = await cluster.call('n2', isDrained ? 'PUT' : 'DELETE', `/v1/members/${name}/drain`);
+    const { status, body } = await cluster.node('n2').call(isDrained ? 'PUT' : 'DELETE', `/v1/members/${name}/drain`);
     expect(status, JSON.stringify(body)).toBe(200);
   }
 
   /** Waits until every node has an established session and announces both addresses. */
   async function waitForSessions(): Promise<void> {
     const isUp = async (name: string): Promise<boolean> => {
-      const { body } = await cluster.call(name, 'GET', '/v1/steering');
+      const { body } = await cluster.node(name).call('GET', '/v1/steering');
       const [session] = (body as { sessions: { state: string; announced: string[] }[] }).sessions;
       return session?.state === 'established' && session.announced.join() === `${V4},${V6}`;
     };
@@ -146,7 +158,7 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
   }
 
   describe('with FRR', () => {
-    beforeAll(() => useRouter(new FrrRouter(cluster.router, FRR_CONFIG), { addresses, bgp }));
+    beforeAll(() => useRouter(new FrrRouter(routerMachine, FRR_CONFIG), { addresses, bgp }));
     beforeEach(async () => {
       await waitForSessions();
       await waitForAllHops();
@@ -154,7 +166,7 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
 
     it('announces anycast addresses from every node and reports the BGP sessions', async () => {
       await waitForHops(V6, HOPS_V6);
-      const { body } = await cluster.call('n1', 'GET', '/metrics');
+      const { body } = await cluster.node('n1').call('GET', '/metrics');
       expect(body).toContain('flotilla_bgp_session_up{neighbor="10.77.0.4"} 1');
       const { within } = cluster.lan.machine('n1');
       const steeringOutput = async () =>
@@ -170,7 +182,7 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
       withClients(async () => {
         await setDrained('n1', true);
         await waitForHops(V4, HOPS_V4.slice(1));
-        const isOff = (): boolean => !cluster.hasAddress('n1', V4);
+        const isOff = (): boolean => !hasAddress('n1', V4);
         await waitFor('the address to be removed', isOff, WAIT);
         await setDrained('n1', false);
         await waitForAllHops();
@@ -178,65 +190,66 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
 
     /** Returns the number of echo connections on a node. */
     async function streamsOn(name: string): Promise<number> {
-      const { body } = await cluster.call(name, 'GET', '/metrics');
+      const { body } = await cluster.node(name).call('GET', '/metrics');
       return Number(/^flotilla_connections\{listener="echo"\} (\d+)/m.exec(String(body))?.[1] ?? 0);
     }
 
     it("breaks only the stopping node's own connections and fails no request", async () => {
       // Longer than any other wait during shutdown.
-      await cluster.configure({ addresses, bgp: { ...bgp, gracefulShutdownMs: GRACEFUL_MS } });
+      await configure({ addresses, bgp: { ...bgp, gracefulShutdownMs: GRACEFUL_MS } });
       // A linearizable read returns only after n2 has applied the change.
-      expect((await cluster.call('n2', 'GET', '/v1/config')).body).toMatchObject({
+      expect((await cluster.node('n2').call('GET', '/v1/config')).body).toMatchObject({
         steering: { bgp: { gracefulShutdownMs: GRACEFUL_MS } },
       });
-      const endStreams = await cluster.holdStreams(V4, STREAMS);
+      const endStreams = await openStreams();
       const ownStreams = await streamsOn('n2');
       await cluster.client.startTraffic(`http://${V4}/`, SPARSE_TRAFFIC_MS);
       const startMs = performance.now();
-      const ended = cluster.node('n2').end();
-      await waitFor('the address to be removed', () => !cluster.hasAddress('n2', V4), WAIT);
+      const ended = cluster.node('n2').process.end();
+      await waitFor('the address to be removed', () => !hasAddress('n2', V4), WAIT);
       expect(performance.now() - startMs, 'the node waits for gracefulShutdownMs').toBeGreaterThan(GRACEFUL_MS);
       await ended;
-      await cluster.configure({ addresses, bgp });
+      await configure({ addresses, bgp });
       await waitForHops(V4, ['10.77.0.1', '10.77.0.3']);
       expect((await cluster.client.stopTraffic()).failed).toEqual({});
       const { opened, broken } = await endStreams();
       expect([opened, Object.values(broken).reduce((sum, count) => sum + count, 0)]).toEqual([STREAMS, ownStreams]);
-      cluster.node('n2').start();
-      await cluster.ready();
+      cluster.node('n2').process.start();
+      await cluster.waitReady();
       await waitForAllHops();
     });
 
     it('withdraws the routes of a killed node without waiting for the hold time', async () => {
       async function killAndRestart(): Promise<void> {
-        const ended = cluster.node('n3').end('SIGKILL');
+        const ended = cluster.node('n3').process.end('SIGKILL');
         await waitForHops(V4, HOPS_V4.slice(0, 2));
         await ended;
-        cluster.node('n3').start();
-        await cluster.ready();
+        cluster.node('n3').process.start();
+        await cluster.waitReady();
         await waitForAllHops();
       }
       // A session keeps the hold time with which it was opened, so the second kill hits one with the long hold time.
-      await cluster.configure({ addresses, bgp: { ...bgp, holdMs: LONG_HOLD_MS } });
+      await configure({ addresses, bgp: { ...bgp, holdMs: LONG_HOLD_MS } });
       await killAndRestart();
-      await cluster.configure({ addresses, bgp });
+      await configure({ addresses, bgp });
       await killAndRestart();
       expect(router.hops(V4)).toEqual(HOPS_V4);
     });
 
     it('withdraws the routes of a paused node', async () => {
-      cluster.node('n1').signal('SIGSTOP');
+      cluster.node('n1').process.signal('SIGSTOP');
       await waitForHops(V4, HOPS_V4.slice(1));
-      cluster.node('n1').signal('SIGCONT');
+      cluster.node('n1').process.signal('SIGCONT');
       await waitForAllHops();
     });
 
     it('reports lost BGP sessions and announces again when the router returns', async () => {
-      const events = async () => ((await cluster.call('n1', 'GET', '/v1/events')).body as { items: object[] }).items;
+      const events = async () =>
+        ((await cluster.node('n1').call('GET', '/v1/events')).body as { items: object[] }).items;
       const earlier = new Set((await events()).map((event) => JSON.stringify(event)));
       await router.end();
       const isReported = async (): Promise<boolean> => {
-        const { body } = await cluster.call('n1', 'GET', '/v1/steering');
+        const { body } = await cluster.node('n1').call('GET', '/v1/steering');
         const { nodes } = body as { nodes: { bgp: { established: boolean; reason: string }[] }[] };
         const down = nodes.flatMap(({ bgp }) => bgp.filter(({ established, reason }) => !established && reason !== ''));
         return down.length === NODES.length;
@@ -256,7 +269,7 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
 
   it('announces to BIRD with a separate session for IPv6', async () => {
     const neighbors = [...bgp.neighbors, { address: 'fd77::4', asn: 65_000 }];
-    await useRouter(new BirdRouter(cluster.router, BIRD_CONFIG), { addresses, bgp: { ...bgp, neighbors } });
+    await useRouter(new BirdRouter(routerMachine, BIRD_CONFIG), { addresses, bgp: { ...bgp, neighbors } });
     await waitForAllHops();
     await waitForHops(V6, HOPS_V6);
     await withClients(async () => {
@@ -269,7 +282,7 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
   });
 
   it('works without BGP settings if a sidecar daemon announces the loopback addresses', async () => {
-    await useRouter(new FrrRouter(cluster.router, FRR_CONFIG), { addresses });
+    await useRouter(new FrrRouter(routerMachine, FRR_CONFIG), { addresses });
     const daemons = NODES.map((name, index) => new BirdRouter(cluster.lan.machine(name), sidecarConfig(index)));
     for (const daemon of daemons) daemon.start();
     await waitForAllHops();
@@ -287,12 +300,14 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
     const SINGLE = '10.77.0.100';
     let fabric: ReturnType<typeof fabricBgp>;
     beforeAll(() => {
-      cluster.addUnnumberedLink('n3');
-      fabric = fabricBgp(cluster.writePassword(FABRIC_PASSWORD));
+      addUnnumberedLink(cluster.lan, 'n3');
+      const passwordFile = join(cluster.directory, 'bgp-password');
+      writeFileSync(passwordFile, `${FABRIC_PASSWORD}\n`);
+      fabric = fabricBgp(passwordFile);
     });
 
     async function sessionOf(name: string): Promise<BgpNeighborStatus | undefined> {
-      const { body } = await cluster.call(name, 'GET', '/v1/steering');
+      const { body } = await cluster.node(name).call('GET', '/v1/steering');
       return (body as { sessions: BgpNeighborStatus[] }).sessions[0];
     }
 
@@ -310,7 +325,7 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
       await waitFor('the prepended path and the MED', hasAttributes, WAIT);
 
       // The BGP session of n3 uses its own link, so cutting it does not affect n3's cluster membership.
-      const firewall = (command: string) => run('ip', ['netns', 'exec', cluster.router.namespace, 'nft', command]);
+      const firewall = (command: string) => run('ip', ['netns', 'exec', routerMachine.namespace, 'nft', command]);
       firewall('table inet cut { chain input { type filter hook input priority 0; iifname "link0" drop; }; }');
       await waitForHops(V4, FABRIC_V4.slice(0, 2));
       const hasNoticed = async () => (await sessionOf('n3'))?.state !== 'established';
@@ -319,38 +334,38 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
     }
 
     async function announceChangedNextHop(): Promise<void> {
-      cluster.ip('n1', 'addr add fd77::11/64 dev eth0 nodad');
-      cluster.ip('n1', 'addr del fd77::1/64 dev eth0');
+      cluster.lan.shell('n1', 'ip addr add fd77::11/64 dev eth0 nodad');
+      cluster.lan.shell('n1', 'ip addr del fd77::1/64 dev eth0');
       await waitFor('the new next hop', () => router.hops(V6).includes('fd77::11'), WAIT);
-      cluster.ip('n1', 'addr add fd77::1/64 dev eth0 nodad');
-      cluster.ip('n1', 'addr del fd77::11/64 dev eth0');
+      cluster.lan.shell('n1', 'ip addr add fd77::1/64 dev eth0 nodad');
+      cluster.lan.shell('n1', 'ip addr del fd77::11/64 dev eth0');
       await waitFor('the previous next hop', () => router.hops(V6).includes('fd77::1'), WAIT);
     }
 
     async function moveSingleHolderAddressToNodeWithSession(): Promise<void> {
       const all = [...addresses, { name: 'db', address: `${SINGLE}/24`, prefer: ['n2', 'n1'] }];
-      await cluster.configure({ addresses: all, bgp: { ...fabric, announce: ['db'] } });
+      await configure({ addresses: all, bgp: { ...fabric, announce: ['db'] } });
       await waitForHops(SINGLE, ['10.77.0.2']);
       const neighbors = fabric.neighbors.slice(0, 1);
-      await cluster.configure({ addresses: all, bgp: { ...fabric, neighbors, announce: ['db'] } });
+      await configure({ addresses: all, bgp: { ...fabric, neighbors, announce: ['db'] } });
       await waitForHops(SINGLE, ['10.77.0.1']);
     }
 
     async function refuseToDrainLastAnnouncerUnlessForced(): Promise<void> {
       const isRefused = async (): Promise<boolean> => {
-        const { status, body } = await cluster.call('n2', 'PUT', '/v1/members/n1/drain');
+        const { status, body } = await cluster.node('n2').call('PUT', '/v1/members/n1/drain');
         // On a starved machine, n1 can lose its routes briefly, and the drain is then accepted.
         if (status === 200) await setDrained('n1', false);
         return /no other node can announce 10\.99\.0\.1 \(web\).*10\.77\.0\.100 \(db\)/.test(JSON.stringify(body));
       };
       await waitFor('the refusal', isRefused, WAIT);
-      expect((await cluster.call('n2', 'PUT', '/v1/members/n1/drain?force=true')).status).toBe(200);
+      expect((await cluster.node('n2').call('PUT', '/v1/members/n1/drain?force=true')).status).toBe(200);
       await setDrained('n1', false);
     }
 
     it('peers with FRR and BIRD, and follows changes of links, next hops and neighbors', async () => {
-      await peerAndCutLink(new FrrRouter(cluster.router, FRR_FABRIC), `show ip bgp ${V4}/32`);
-      await peerAndCutLink(new BirdRouter(cluster.router, BIRD_FABRIC), `show route ${V4}/32 all`);
+      await peerAndCutLink(new FrrRouter(routerMachine, FRR_FABRIC), `show ip bgp ${V4}/32`);
+      await peerAndCutLink(new BirdRouter(routerMachine, BIRD_FABRIC), `show route ${V4}/32 all`);
       await announceChangedNextHop();
       await moveSingleHolderAddressToNodeWithSession();
       await refuseToDrainLastAnnouncerUnlessForced();

@@ -4,8 +4,8 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
+import { Cluster, steered } from '../harness/cluster.ts';
 import { canMakeNetworks, SLOW_POLL } from '../harness/lan.ts';
-import { SteeredCluster } from '../harness/steered-cluster.ts';
 import { has, run } from '../interop/tools.ts';
 
 const VIRTUAL = '10.77.0.100';
@@ -18,10 +18,10 @@ interface NodeSteering {
 }
 
 describe.skipIf(!canMakeNetworks() || !has('dig') || !has('setpriv'))('DNS on port 53', () => {
-  let cluster: SteeredCluster;
+  let cluster: Cluster;
   beforeAll(async () => {
-    cluster = new SteeredCluster([VIRTUAL]);
-    const unprivileged = cluster.node('n3');
+    cluster = await Cluster.prepare({ network: 'lan', addresses: [VIRTUAL] });
+    const unprivileged = cluster.node('n3').process;
     unprivileged.within = [...unprivileged.within, 'setpriv', '--bounding-set', '-net_bind_service'];
     // Let n3 bind the listener's port 80 without the capability, but not port 53.
     await within('n3', ['sysctl', '-w', 'net.ipv4.ip_unprivileged_port_start=60']);
@@ -33,9 +33,9 @@ describe.skipIf(!canMakeNetworks() || !has('dig') || !has('setpriv'))('DNS on po
       addresses: [{ name: 'web', address: `${VIRTUAL}/24` }],
       dns: { zones: [{ name: ZONE, records }] },
     };
-    await cluster.start(steering);
+    await cluster.start(steered(steering));
   });
-  afterAll(() => cluster?.remove());
+  afterAll(() => cluster?.[Symbol.asyncDispose]());
 
   async function within(machine: string, command: readonly string[]): Promise<string> {
     const [program = '', ...args] = cluster.lan.machine(machine).within;
@@ -57,23 +57,21 @@ describe.skipIf(!canMakeNetworks() || !has('dig') || !has('setpriv'))('DNS on po
     await waitFor('an answer from a node', async () => (await query('10.77.0.1', 'www')).length === 3, SLOW_POLL);
     await waitForVirtual('10.77.0.1');
     // Drain n3 so that it cannot hold the virtual address, because it cannot serve DNS.
-    await cluster.client.call('PUT', cluster.api('n1', '/v1/members/n3/drain?force=true'), { propagationMs: 0 });
+    await cluster.node('n1').call('PUT', '/v1/members/n3/drain?force=true', { body: { propagationMs: 0 } });
     await waitFor('an answer from the address', async () => (await query(VIRTUAL, 'www')).length === 2, SLOW_POLL);
-    const holder = await cluster.holder(VIRTUAL);
-    await cluster.node(holder).end('SIGKILL');
+    const holder = await cluster.watch.holder(VIRTUAL);
+    await cluster.node(holder).process.end('SIGKILL');
     await waitForVirtual(VIRTUAL);
-    cluster.node(holder).start();
+    cluster.node(holder).process.start();
   }
 
   async function refuseNoQueryDuringDrain(): Promise<void> {
-    const isReady = async (name: string) =>
-      (await cluster.client.call('GET', cluster.api(name, '/ready'))).status === 200;
-    for (const name of ['n1', 'n2']) await waitFor(`${name} to be ready`, () => isReady(name), SLOW_POLL);
-    const holder = await cluster.holder(VIRTUAL);
+    for (const id of ['n1', 'n2']) await cluster.node(id).waitReady();
+    const holder = await cluster.watch.holder(VIRTUAL);
     await waitForVirtual(VIRTUAL);
     await cluster.client.startQueries(VIRTUAL, `vip.${ZONE}`);
-    const drain = cluster.api(holder, `/v1/members/${holder}/drain`);
-    expect((await cluster.client.call('PUT', `${drain}?force=true`, { propagationMs: 0 })).status).toBe(200);
+    const drain = `/v1/members/${holder}/drain?force=true`;
+    expect((await cluster.node(holder).call('PUT', drain, { body: { propagationMs: 0 } })).status).toBe(200);
     await waitFor('another holder', () => cluster.watch.holders(VIRTUAL).some((name) => name !== holder));
     await waitForVirtual(VIRTUAL);
     const { answered, refused } = await cluster.client.stopQueries();
@@ -82,10 +80,7 @@ describe.skipIf(!canMakeNetworks() || !has('dig') || !has('setpriv'))('DNS on po
   }
 
   async function reportMissingCapability(): Promise<void> {
-    const { nodes } = await waitFor('a response from n1', async () => {
-      const { status, body } = await cluster.client.call('GET', cluster.api('n1', '/v1/steering'));
-      return status === 200 ? (body as { nodes: readonly NodeSteering[] }) : null;
-    });
+    const nodes: readonly NodeSteering[] = (await cluster.node('n1').callUntilOk('GET', '/v1/steering')).nodes;
     const unprivileged = nodes.find(({ id }) => id === 'n3');
     const reason = 'DNS: cannot listen on port 53 of 10.77.0.3: the capability CAP_NET_BIND_SERVICE is missing';
     expect(unprivileged?.reasons).toContain(reason);

@@ -1,13 +1,9 @@
 /** A node whose disk hangs gives its traffic to working nodes, and keeps it if there are none. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import type { BackendUsage, DrainStatus, MemberStatus, ReadyResponse } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { Cluster } from '../harness/cluster.ts';
 import { canMakeNetworks, SLOW_POLL } from '../harness/lan.ts';
-import { MachineFaults } from '../harness/machine-faults.ts';
-import { SteeredCluster } from '../harness/steered-cluster.ts';
 import { has } from '../interop/tools.ts';
 
 const WEB = '10.77.0.100';
@@ -21,44 +17,32 @@ const POOL = { name: 'app', health: { protocol: 'tcp' }, backends: [{ id: 'b1', 
 const isPossible = canMakeNetworks() && has('cc') && has('etcd');
 if (!isPossible) console.log('skipping the hung disk tests: they require root, nftables, cc and etcd');
 
-describe.skipIf(!isPossible).each(['Raft', 'etcd'])('hung disks with the log in %s', (log) => {
-  let cluster: SteeredCluster;
-  let directory: string;
-  let disks: MachineFaults;
+describe.skipIf(!isPossible).each(['raft', 'etcd'] as const)('hung disks with the log in %s', (log) => {
+  let cluster: Cluster;
   beforeAll(async () => {
-    directory = mkdtempSync(join(tmpdir(), 'flotilla-machines-'));
-    disks = new MachineFaults(directory);
-    const store = log === 'etcd' ? { FLOTILLA_STORE: 'etcd://10.77.0.5' } : {};
-    cluster = new SteeredCluster([WEB], (name) => ({ ...disks.slowDiskEnvOf(name), ...store }), ['store']);
-    if (log === 'etcd') cluster.startEtcd('store');
-    await cluster.start(
-      { addresses: [{ name: 'web', address: `${WEB}/24` }] },
-      { listeners: [LISTENER], pools: [POOL] },
-    );
+    cluster = await Cluster.prepare({ network: 'lan', addresses: [WEB], faults: 'slow-disks', store: log });
+    await cluster.start({
+      steering: { addresses: [{ name: 'web', address: `${WEB}/24` }] },
+      listeners: [LISTENER],
+      pools: [POOL],
+    });
   });
   afterEach(recover);
-  afterAll(() => {
-    cluster?.remove();
-    rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
-  });
+  afterAll(() => cluster?.[Symbol.asyncDispose]());
 
   const call = (name: string, method: string, path: string, body?: object) =>
-    cluster.client.call(method, cluster.api(name, path), body);
+    cluster.node(name).call(method, path, { body });
   const until = (what: string, test: () => boolean | Promise<boolean>) => waitFor(what, test, SLOW_POLL);
   const readiness = async (name: string) => (await call(name, 'GET', '/ready')).body as ReadyResponse;
   const members = async (name: string) => (await succeed<{ items: MemberStatus[] }>(name, 'GET', '/v1/members')).items;
 
   /** Repeats a request that coincides with an election. */
-  function succeed<T>(...request: Parameters<typeof call>): Promise<T> {
-    const attempt = async () => {
-      const { status, body } = await call(...request);
-      return status >= 200 && status < 300 ? { body: body as T } : null;
-    };
-    return waitFor(request[2], attempt, SLOW_POLL).then(({ body }) => body);
+  function succeed<T>(name: string, method: string, path: string, body?: object): Promise<T> {
+    return cluster.node(name).callUntilOk(method, path, body);
   }
 
   async function recover(): Promise<void> {
-    for (const name of NAMES) disks.hangDisk(name, false);
+    for (const name of NAMES) cluster.faults.hangDisk(name, false);
     for (const name of NAMES) await until(`${name} to work`, async () => !(await readiness(name)).stale);
     await until('all members', async () => (await members('n1')).every(({ alive, ready }) => alive && ready));
     await cluster.settled();
@@ -67,11 +51,11 @@ describe.skipIf(!isPossible).each(['Raft', 'etcd'])('hung disks with the log in 
 
   /** Hangs the disk of the holder, and waits until the cluster has replaced that node. */
   async function stallHolder(role: 'leader' | 'follower'): Promise<{ hung: string; other: string }> {
-    const hung = await cluster.holder(WEB);
+    const hung = await cluster.watch.holder(WEB);
     const other = NAMES.find((name) => name !== hung)!;
     await cluster.makeLeader(role === 'leader' ? hung : other);
     const startedMs = performance.now();
-    disks.hangDisk(hung, true);
+    cluster.faults.hangDisk(hung, true);
     await waitFor('another holder', () => cluster.watch.holders(WEB).some((name) => name !== hung));
     console.log(`${log}, ${role}: moved after ${Math.round(performance.now() - startedMs)} ms`);
     await until('the member to be listed as stalled', async () =>
@@ -97,7 +81,7 @@ describe.skipIf(!isPossible).each(['Raft', 'etcd'])('hung disks with the log in 
   });
 
   it('keeps the address and all nodes in service while no node can apply changes', async () => {
-    const holder = await cluster.holder(WEB);
+    const holder = await cluster.watch.holder(WEB);
     const leader = NAMES.find((name) => name !== holder)!;
     await cluster.makeLeader(leader);
     // A new lease has no keep-alives until its holder has committed their terms.
@@ -105,12 +89,15 @@ describe.skipIf(!isPossible).each(['Raft', 'etcd'])('hung disks with the log in 
     await until('several renewals', async () => (await readiness(holder)).appliedIndex > appliedIndex + RENEWALS_COUNT);
     const eventsCount = cluster.watch.events.length;
     // With Raft, the leader first keeps its disk and its heartbeats, but can commit nothing.
-    for (const hung of log === 'Raft' ? [NAMES.filter((name) => name !== leader), NAMES] : [NAMES]) {
-      for (const name of hung) disks.hangDisk(name, true);
+    for (const hung of log === 'raft' ? [NAMES.filter((name) => name !== leader), NAMES] : [NAMES]) {
+      for (const name of hung) cluster.faults.hangDisk(name, true);
       await until('the holder to notice', async () => (await readiness(holder)).stalled === true);
       for (const name of NAMES) await until(`${name} to be stale`, async () => (await readiness(name)).stale);
       // This write cannot finish. Its timeout gives the nodes the time to make a wrong decision.
-      await call(leader, 'PATCH', BACKEND, { weight: 5 });
+      await cluster
+        .node(leader)
+        .call('PATCH', BACKEND, { body: { weight: 5 }, timeoutMs: 5_000 })
+        .catch(() => null);
       for (const name of NAMES) expect(await readiness(name)).toMatchObject({ ready: true, stale: true });
     }
     await recover();
@@ -120,16 +107,16 @@ describe.skipIf(!isPossible).each(['Raft', 'etcd'])('hung disks with the log in 
   it('does not count a stalled follower for the quorum, and treats it as dead once it stops', async () => {
     const { hung, other } = await stallHolder('follower');
     // With a database, the nodes need no quorum among themselves.
-    const refusal = log === 'Raft' ? await call(other, 'PUT', `/v1/members/${other}/drain`, {}) : null;
-    expect(refusal?.status).toBe(log === 'Raft' ? 409 : undefined);
+    const refusal = log === 'raft' ? await call(other, 'PUT', `/v1/members/${other}/drain`, {}) : null;
+    expect(refusal?.status).toBe(log === 'raft' ? 409 : undefined);
     // A second signal skips the time limits of a shutdown.
-    if (log === 'etcd') cluster.node(hung).signal('SIGINT');
-    expect(await cluster.node(hung).end('SIGTERM')).toEqual({ code: 0, signal: null });
+    if (log === 'etcd') cluster.node(hung).process.signal('SIGINT');
+    expect(await cluster.node(hung).process.end('SIGTERM')).toEqual({ code: 0, signal: null });
     await until('the reason to be cleared', async () =>
       (await members(other)).some(({ id, reasons }) => id === hung && !/disk/.test(String(reasons))),
     );
-    disks.hangDisk(hung, false);
-    cluster.node(hung).start();
-    await cluster.ready();
+    cluster.faults.hangDisk(hung, false);
+    cluster.node(hung).process.start();
+    await cluster.waitReady();
   });
 });

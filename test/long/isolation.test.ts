@@ -6,36 +6,37 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { rounds, waitFor } from '@flotilla/shared/testing';
-import { targetsOf } from '../harness/cluster.ts';
-import type { ClusterNode } from '../harness/cluster.ts';
-import { FaultCluster } from '../harness/fault-cluster.ts';
+import { Cluster, type ClusterNode, targetsOf, WITH_FAULTS } from '../harness/cluster.ts';
+import { SeededRandom } from '../harness/random.ts';
 import { SessionClients } from '../harness/sessions.ts';
 
 const FAULT_DURATION_MS = Number(process.env.FLOTILLA_PAUSE_SECONDS ?? rounds(4, 20)) * 1_000;
 /** How often each session sends a request during a fault. Three rounds take it to every node. */
 const ROUNDS_PER_FAULT = rounds(4, 50);
-const SESSIONS = rounds(60, 200);
+const SESSIONS = 200;
 const HEADER = 'x-user';
 const HOUR_S = 3_600;
 const SLOW_SYNC_MS = 1_500;
 const RECOVERY_TIMEOUT_MS = 60_000;
 
-let faulty: FaultCluster;
+const random = new SeededRandom();
+let cluster: Cluster;
 let clients: SessionClients;
 let round = 0;
 let weight = 100;
 
 beforeAll(async () => {
-  faulty = await FaultCluster.start({
+  cluster = await Cluster.start({
+    ...WITH_FAULTS,
     pool: {
       affinity: { type: 'header', name: HEADER, ttlMs: HOUR_S * 1_000 },
       // Generous, so that a busy machine does not make backends look unhealthy.
       health: { intervalMs: 1_000, timeoutMs: 1_000, unhealthyAfter: 3 },
     },
   });
-  for (const line of faulty.machine.missing) console.log(`cannot inject ${line}`);
-  await faulty.cluster.waitAllBackendsUp();
-  const { nodes } = faulty.cluster;
+  for (const line of cluster.faults.missing) console.log(`cannot inject ${line}`);
+  await cluster.waitAllBackendsUp();
+  const { nodes } = cluster;
   clients = new SessionClients({ count: SESSIONS, header: HEADER, targets: targetsOf(nodes) });
   const arePinned = async (): Promise<boolean> => {
     await clients.round((round += 1));
@@ -45,7 +46,7 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   clients?.close();
-  await faulty?.[Symbol.asyncDispose]();
+  await cluster?.[Symbol.asyncDispose]();
 });
 
 interface Pin {
@@ -94,9 +95,9 @@ interface Fault {
 }
 
 const cutOff = (from: 'itself' | 'others', kind: 'hold' | 'pass') => (node: ClusterNode) => {
-  for (const { id } of faulty.cluster.nodes.filter((other) => other !== node)) {
-    if (from === 'itself') faulty.network.set(node.id, id, { kind });
-    else faulty.network.set(id, node.id, { kind });
+  for (const { id } of cluster.nodes.filter((other) => other !== node)) {
+    if (from === 'itself') cluster.relays.set(node.id, id, { kind });
+    else cluster.relays.set(id, node.id, { kind });
   }
 };
 const pause = {
@@ -108,13 +109,13 @@ const blockOutbound = { begin: cutOff('itself', 'hold'), undo: cutOff('itself', 
 const blockInbound = { begin: cutOff('others', 'hold'), undo: cutOff('others', 'pass') };
 const clocks = (hours: number) => ({
   needs: 'hasClocks' as const,
-  begin: (node: ClusterNode) => faulty.machine.stepClock(node.id, hours * HOUR_S),
-  undo: (node: ClusterNode) => faulty.machine.stepClock(node.id, 0),
+  begin: (node: ClusterNode) => cluster.faults.stepClock(node.id, hours * HOUR_S),
+  undo: (node: ClusterNode) => cluster.faults.stepClock(node.id, 0),
 });
 const slowDisk = {
   needs: 'hasSlowDisks' as const,
-  begin: (node: ClusterNode) => faulty.machine.slowDisk(node.id, SLOW_SYNC_MS),
-  undo: (node: ClusterNode) => faulty.machine.slowDisk(node.id, 0),
+  begin: (node: ClusterNode) => cluster.faults.slowDisk(node.id, SLOW_SYNC_MS),
+  undo: (node: ClusterNode) => cluster.faults.slowDisk(node.id, 0),
 };
 
 const FAULTS: readonly Fault[] = [
@@ -134,11 +135,10 @@ it.for(FAULTS)(
   'keeps verdicts, sessions and pins unchanged when $name',
   { timeout: FAULT_DURATION_MS + 4 * RECOVERY_TIMEOUT_MS },
   async ({ on, begin, undo, isUnresponsive = false, needs }, { skip }) => {
-    skip(needs !== undefined && !faulty.machine[needs], `cannot inject ${faulty.machine.missing.join('; ')}`);
-    const { cluster } = faulty;
+    skip(needs !== undefined && !cluster.faults[needs], `cannot inject ${cluster.faults.missing.join('; ')}`);
     const { nodes } = cluster;
     const leader = await cluster.leader();
-    const node = on === 'leader' ? leader : (await cluster.followers())[0]!;
+    const node = on === 'leader' ? leader : random.pick(await cluster.followers());
     const verdicts = await verdictsOf(leader);
     const pins = await pinsOf(leader);
     begin(node);

@@ -6,9 +6,9 @@ import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { expectIncidents, takeIncidents, waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { Cluster } from '../harness/cluster.ts';
 import { canMakeNetworks, holdStreams, type Machine, run, SLOW_POLL, streamAgent } from '../harness/lan.ts';
 import { flotilla } from '../harness/process.ts';
-import { SteeredCluster } from '../harness/steered-cluster.ts';
 import type { StreamReport } from '../harness/stream-agent.ts';
 import { expectUnbroken } from './expect-unbroken.ts';
 import { SCENARIO_TIMEOUT_MS } from '../harness/scenario-timeout.ts';
@@ -45,11 +45,16 @@ const isPossible = canMakeNetworks();
 if (!isPossible) console.log('skipping the kernel engine tests: they require root and nftables');
 
 describe.skipIf(!isPossible)('connections through the kernel engine', () => {
-  let cluster: SteeredCluster;
+  let cluster: Cluster;
   const servers = new Map<string, ChildProcess>();
 
   beforeAll(async () => {
-    cluster = new SteeredCluster([V4, V6], () => ({ FLOTILLA_DEBUG: 'diverge' }), BACKENDS);
+    cluster = await Cluster.prepare({
+      network: 'lan',
+      addresses: [V4, V6],
+      machines: BACKENDS,
+      env: { FLOTILLA_DEBUG: 'diverge' },
+    });
     for (const name of BACKENDS) {
       const { within } = cluster.lan.machine(name);
       const { code, stderr } = await flotilla(['backend-setup', '--apply', V4, V6], { within });
@@ -65,7 +70,8 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
       ];
     });
     const health = { protocol: 'tcp', intervalMs: 500, timeoutMs: 500 };
-    await cluster.start(steering, {
+    await cluster.start({
+      steering,
       listeners: ['tcp', 'udp'].map((protocol) => ({
         name: protocol,
         port: PORT,
@@ -76,7 +82,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
       pools: [{ name: 'db', health, backends: addresses }],
     });
   });
-  afterAll(() => cluster?.remove());
+  afterAll(() => cluster?.[Symbol.asyncDispose]());
 
   async function serve(name: string): Promise<void> {
     const server = streamAgent(cluster.lan.machine(name), ['serve', String(PORT), V4, V6]);
@@ -115,9 +121,9 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
       const [first, all] = on(client, 'nft', 'list', 'table', 'ip', 'sent').matchAll(/packets (\d+) bytes (\d+)/g);
       return [Number(first?.[1]), Number(all?.[2])];
     };
-    const holder = await cluster.holder(V4);
+    const holder = await cluster.watch.holder(V4);
     const counted = async (): Promise<readonly number[]> => {
-      const { body } = await cluster.client.call('GET', cluster.api(holder, '/metrics'));
+      const { body } = await cluster.node(holder).call('GET', '/metrics');
       return ['connections', 'bytes'].map((kind) => {
         const values = String(body).matchAll(
           new RegExp(`^flotilla_kernel_${kind}_total{listener="tcp",.*} (.+)$`, 'gm'),
@@ -130,7 +136,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     const isSame = async (): Promise<boolean> => (await counted()).join() === sent().join();
     await waitFor('everything to be counted', isSame, { everyMs: 500 });
     const isCharted = async (): Promise<boolean> => {
-      const { body } = await cluster.client.call('GET', cluster.api(holder, '/v1/series/ranking?pool=db'));
+      const { body } = await cluster.node(holder).call('GET', '/v1/series/ranking?pool=db');
       const { items } = body as { readonly items: readonly (readonly [string, number])[] };
       return items.reduce((sum, [, traffic]) => sum + traffic, 0) >= STREAMS;
     };
@@ -140,10 +146,10 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
   async function surviveKilledNode(): Promise<void> {
     const end = await open();
     for (const address of [V4, V6]) {
-      const holder = await cluster.holder(address);
-      await cluster.node(holder).end('SIGKILL');
+      const holder = await cluster.watch.holder(address);
+      await cluster.node(holder).process.end('SIGKILL');
       await waitForMove(holder);
-      cluster.node(holder).start();
+      cluster.node(holder).process.start();
       await cluster.settled();
     }
     const report = await end();
@@ -153,7 +159,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
 
   async function surviveStoppedNode(): Promise<void> {
     const end = await open();
-    const node = cluster.node(await cluster.holder(V4));
+    const node = cluster.node(await cluster.watch.holder(V4)).process;
     await node.end();
     node.start();
     await cluster.settled();
@@ -162,30 +168,27 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
 
   async function survivePowerLoss(): Promise<void> {
     const end = await open();
-    const holder = await cluster.holder(V4);
+    const holder = await cluster.watch.holder(V4);
     cluster.lan.plug(holder, false);
-    cluster.node(holder).signal('SIGKILL');
+    cluster.node(holder).process.signal('SIGKILL');
     await waitForMove(holder);
     const report = await end();
     console.log(`without power: longest gap ${report.longestGapMs} ms`);
     cluster.lan.plug(holder, true);
-    await cluster.node(holder).waitForEnd();
-    cluster.node(holder).start();
+    await cluster.node(holder).process.waitForEnd();
+    cluster.node(holder).process.start();
     await cluster.settled();
     expectUnbroken(report, opened);
   }
 
   /** Sets the state of a machine's IPv4 and IPv6 backends. */
   async function change(name: string, state: 'enabled' | 'draining' | 'maintenance', via = 'n1'): Promise<void> {
-    for (const id of [name, `${name}-v6`]) {
-      const url = cluster.api(via, `/v1/pools/db/backends/${id}`);
-      const isDone = async () => (await cluster.client.call('PATCH', url, { state })).status === 200;
-      await waitFor(`${id} to be ${state}`, isDone, WAIT);
-    }
+    for (const id of [name, `${name}-v6`])
+      await cluster.node(via).callUntilOk('PATCH', `/v1/pools/db/backends/${id}`, { state });
   }
 
   async function serveHolderThroughItsProxy(): Promise<void> {
-    const own = cluster.lan.machine(await cluster.holder(V4));
+    const own = cluster.lan.machine(await cluster.watch.holder(V4));
     const end = await holdStreams(own, { host: V4, port: PORT, count: 1 });
     expectUnbroken(await end(), 1);
   }
@@ -211,18 +214,17 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
    * this.
    */
   async function moveAllTo(successor: string, holder: string): Promise<() => Promise<void>> {
-    const other = [...cluster.nodes.keys()].find((name) => name !== successor && name !== holder) ?? '';
-    const drain = cluster.api(successor, `/v1/members/${other}/drain`);
-    const isDrained = async () => (await cluster.client.call('PUT', drain, { propagationMs: 0 })).status === 200;
-    await waitFor(`${other} to drain`, isDrained);
+    const other = cluster.ids.find((name) => name !== successor && name !== holder) ?? '';
+    const drain = `/v1/members/${other}/drain`;
+    await cluster.node(successor).callUntilOk('PUT', drain, { propagationMs: 0 });
     const holders = (): string[] => [V4, V6].flatMap((address) => cluster.watch.holders(address));
     await waitFor(`the addresses to leave ${other}`, () => !holders().includes(other));
-    await cluster.node(holder).end('SIGKILL');
+    await cluster.node(holder).process.end('SIGKILL');
     await waitForMove(holder);
     expect(holders()).toEqual([successor, successor]);
     return async () => {
-      await waitFor('the drain to end', async () => (await cluster.client.call('DELETE', drain)).status < 300);
-      cluster.node(holder).start();
+      await cluster.node(successor).callUntilOk('DELETE', drain);
+      cluster.node(holder).process.start();
       await cluster.settled();
     };
   }
@@ -232,11 +234,11 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     const ends = [await open()];
     await change('b1', 'draining');
     ends.push(await open());
-    const holder = await cluster.holder(V4);
-    const next = [...cluster.nodes.keys()].find((name) => name !== holder) ?? '';
-    await cluster.node(next).end();
-    cluster.node(next).start();
-    await cluster.ready();
+    const holder = await cluster.watch.holder(V4);
+    const next = cluster.ids.find((name) => name !== holder) ?? '';
+    await cluster.node(next).process.end();
+    cluster.node(next).process.start();
+    await cluster.waitReady();
     const undo = await moveAllTo(next, holder);
     await change('b1', 'enabled', next);
     ends.push(await open());
@@ -247,8 +249,8 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
 
   /** A node receives the flows that it missed while a backend was drained and enabled again. */
   async function syncFlowsAfterPartition(): Promise<void> {
-    const holder = await cluster.holder(V4);
-    const [absent = '', other = ''] = [...cluster.nodes.keys()].filter((name) => name !== holder);
+    const holder = await cluster.watch.holder(V4);
+    const [absent = '', other = ''] = cluster.ids.filter((name) => name !== holder);
     const list = (name: string, kind: string): string => on(cluster.lan.machine(name), 'nft', `list ${kind}`);
     /** Returns the client ports of the open connections in a node's flow table. */
     const flowPorts = (name: string): string[] =>
@@ -259,8 +261,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
       [absent, holder],
       [absent, other],
     ]);
-    const status = async () => (await cluster.client.call('GET', cluster.api(absent, '/v1/status'))).body;
-    await waitFor('the node to lose the quorum', async () => !((await status()) as { quorum: boolean }).quorum, WAIT);
+    await waitFor('the node to lose the quorum', async () => !(await cluster.node(absent).status()).quorum, WAIT);
     await change('b1', 'draining', holder);
     await waitFor('slots to be marked as moved', () => list(holder, 'ruleset').includes(' : 0x0001'), WAIT);
     const end = await holdStreams(cluster.lan.machine('client'), { host: V4, port: PORT, count: 2 * STREAMS });
@@ -269,7 +270,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     const isSynced = (): boolean => new Set(flowPorts(holder)).isSubsetOf(new Set(flowPorts(absent)));
     expect(flowPorts(holder)).not.toEqual([]);
     await waitFor('the node to catch up', isSynced, { timeoutMs: 15_000, everyMs: 300 });
-    await cluster.ready();
+    await cluster.waitReady();
     const undo = await moveAllTo(absent, holder);
     const report = await end();
     await undo();
@@ -299,7 +300,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
 
   /** Returns how many of a machine's IPv4 and IPv6 backends are down. */
   async function downCount(name: string): Promise<number> {
-    const { body } = await cluster.client.call('GET', cluster.api('n1', '/v1/health'));
+    const { body } = await cluster.node('n1').call('GET', '/v1/health');
     const { items } = body as { readonly items: readonly { backend: string; verdict: string }[] };
     return items.filter(({ backend, verdict }) => backend.startsWith(name) && verdict === 'down').length;
   }
@@ -328,11 +329,11 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     expect(takeIncidents().logged, 'incidents before the corruption').toEqual([]);
     expectIncidents('divergence', 'quarantine');
     const end = await open();
-    const holder = await cluster.holder(V4);
+    const holder = await cluster.watch.holder(V4);
     const machine = cluster.lan.machine(holder);
     const hasRules = (): boolean => on(machine, 'nft', 'list', 'tables').includes('_kernel');
     expect(hasRules()).toBe(true);
-    cluster.node(holder).signal('SIGUSR2');
+    cluster.node(holder).process.signal('SIGUSR2');
     await waitFor('the rules to be removed', () => !hasRules(), WAIT);
     for (const address of [V4, V6]) expect(on(machine, 'ip', 'address')).not.toContain(` ${address}/`);
     expectUnbroken(await end(), opened);

@@ -8,8 +8,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { Cluster } from '../harness/cluster.ts';
 import { canMakeNetworks, holdStreams, run, SLOW_POLL, streamAgent } from '../harness/lan.ts';
-import { SteeredCluster } from '../harness/steered-cluster.ts';
 import { expectUnbroken } from './expect-unbroken.ts';
 
 /** The virtual address of the listener that has no gateway. */
@@ -32,33 +32,26 @@ describe.skipIf(!isPossible)('the kernel engine without direct server return', (
   ];
   const BACKEND_PORT = 9000;
   const hostOf = (address: string): string => address.split('/')[0] ?? '';
-  let cluster: SteeredCluster;
+  let cluster: Cluster;
 
   beforeAll(async () => {
-    cluster = new SteeredCluster(
-      [DIRECT, ...FAMILIES.flatMap(({ outer, inner }) => [hostOf(outer), hostOf(inner)])],
-      () => ({}),
-      BACKENDS,
-    );
-    const on = (name: string, command: string): string => {
-      const [program, ...args] = [...cluster.lan.machine(name).within, 'sh', '-ec', command];
-      return run(program, args);
-    };
+    const addresses = [DIRECT, ...FAMILIES.flatMap(({ outer, inner }) => [hostOf(outer), hostOf(inner)])];
+    cluster = await Cluster.prepare({ network: 'lan', addresses, machines: BACKENDS });
     const numberOf = (name: string): string => cluster.lan.machine(name).address.split('.')[3] ?? '';
-    for (const name of ['client', ...cluster.nodes.keys()]) {
+    for (const name of ['client', ...cluster.ids]) {
       const last = numberOf(name);
-      on(name, `ip addr add 10.78.0.${last}/24 dev eth0; ip addr add fd78::${last}/64 dev eth0 nodad`);
+      cluster.lan.shell(name, `ip addr add 10.78.0.${last}/24 dev eth0; ip addr add fd78::${last}/64 dev eth0 nodad`);
     }
-    for (const name of cluster.nodes.keys())
-      on(
+    for (const name of cluster.ids)
+      cluster.lan.shell(
         name,
         'sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1 net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.eth0.send_redirects=0',
       );
     for (const name of BACKENDS) {
       // Both networks share one link, so the nodes send ICMPv6 redirects. Linux cannot disable sending them, so ignore
       // them here.
-      on(name, 'sysctl -qw net.ipv6.conf.eth0.accept_redirects=0');
-      on(
+      cluster.lan.shell(name, 'sysctl -qw net.ipv6.conf.eth0.accept_redirects=0');
+      cluster.lan.shell(
         name,
         FAMILIES.map(({ outer, inner }) => `ip route add ${outer.replace('100', '0')} via ${hostOf(inner)}`).join(';'),
       );
@@ -68,28 +61,26 @@ describe.skipIf(!isPossible)('the kernel engine without direct server return', (
       { id, address: `${cluster.lan.machine(id).address}:${BACKEND_PORT}` },
       { id: `${id}-v6`, address: `[fd77::${numberOf(id)}]:${BACKEND_PORT}` },
     ]);
-    await cluster.start(
-      {
+    await cluster.start({
+      steering: {
         leaseMs: 2_000,
         addresses: FAMILIES.flatMap(({ name, outer, inner }) => [
           { name, address: outer },
           { name: `${name}-inner`, address: inner },
         ]),
       },
-      {
-        listeners: FAMILIES.map(({ name, port }) => ({
-          name,
-          port,
-          protocol: 'tcp',
-          engine: 'kernel',
-          gateway: `${name}-inner`,
-          routes: [{ pool: 'db' }],
-        })),
-        pools: [{ name: 'db', health: { protocol: 'tcp' }, backends }],
-      },
-    );
+      listeners: FAMILIES.map(({ name, port }) => ({
+        name,
+        port,
+        protocol: 'tcp',
+        engine: 'kernel',
+        gateway: `${name}-inner`,
+        routes: [{ pool: 'db' }],
+      })),
+      pools: [{ name: 'db', health: { protocol: 'tcp' }, backends }],
+    });
   });
-  afterAll(() => cluster?.remove());
+  afterAll(() => cluster?.[Symbol.asyncDispose]());
 
   /** Connections stay open when the holder of the service address or of the gateway address is killed. */
   async function killHolders(): Promise<void> {
@@ -98,11 +89,11 @@ describe.skipIf(!isPossible)('the kernel engine without direct server return', (
       FAMILIES.map(({ outer, port }) => holdStreams(client, { host: hostOf(outer), port, count: STREAMS })),
     );
     for (const address of ['10.78.0.100', 'fd77::101']) {
-      const holder = await cluster.holder(address);
-      await cluster.node(holder).end('SIGKILL');
+      const holder = await cluster.watch.holder(address);
+      await cluster.node(holder).process.end('SIGKILL');
       const isElsewhere = (): boolean => cluster.watch.holders(address).some((name) => name !== holder);
       await waitFor(`${address} on another node`, isElsewhere);
-      cluster.node(holder).start();
+      cluster.node(holder).process.start();
       await cluster.settled();
     }
     for (const end of ends) {
@@ -117,7 +108,7 @@ describe.skipIf(!isPossible)('the kernel engine without direct server return', (
     const tools = mkdtempSync(join(tmpdir(), 'flotilla-tools-'));
     onTestFinished(() => rmSync(tools, { recursive: true, force: true }));
     for (const tool of ['ip', 'sh']) symlinkSync(run('which', [tool]).trim(), join(tools, tool));
-    const node = cluster.node('n3');
+    const node = cluster.node('n3').process;
     await node.end('SIGKILL');
     const { namespace } = cluster.lan.machine('n3');
     // Without nft, the next process could not remove rules that this one leaves behind.
@@ -126,19 +117,17 @@ describe.skipIf(!isPossible)('the kernel engine without direct server return', (
     await waitFor('the rules of n3 to be removed', () => !hasRules(), SLOW_POLL);
     const backends = [{ id: 'b1', address: `${cluster.lan.machine('b1').address}:${BACKEND_PORT}` }];
     const configure = (engine: string): Promise<void> =>
-      cluster.configure(
-        { addresses: [{ name: 'direct', address: `${DIRECT}/24`, prefer: ['n3'] }] },
-        {
-          listeners: [{ name: 'db', port: BACKEND_PORT, protocol: 'tcp', engine, routes: [{ pool: 'db' }] }],
-          pools: [{ name: 'db', health: { protocol: 'tcp' }, backends }],
-        },
-      );
+      cluster.configure({
+        steering: { addresses: [{ name: 'direct', address: `${DIRECT}/24`, prefer: ['n3'] }] },
+        listeners: [{ name: 'db', port: BACKEND_PORT, protocol: 'tcp', engine, routes: [{ pool: 'db' }] }],
+        pools: [{ name: 'db', health: { protocol: 'tcp' }, backends }],
+      });
     await configure('kernel');
     node.within = [...node.within, 'env', `PATH=${tools}`];
     node.start();
     const missing = 'the program nft is missing (package nftables)';
     const reasons = async (): Promise<string | undefined> => {
-      const { body } = await cluster.client.call('GET', cluster.api('n3', '/ready'));
+      const { body } = await cluster.node('n3').call('GET', '/ready');
       return (body as { reasons?: string[] }).reasons?.join();
     };
     await waitFor('the reason', async () => (await reasons()) === `listener db: ${missing}`, SLOW_POLL);

@@ -12,11 +12,11 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { parseYaml } from '@flotilla/shared/yaml';
+import { Cluster } from '../harness/cluster.ts';
 import { KubernetesServer, renderChart } from '../harness/kubernetes-server.ts';
 import { canMakeNetworks, run, SLOW_POLL } from '../harness/lan.ts';
 import { listenOn } from '../harness/lan-listener.ts';
 import { REPOSITORY } from '../harness/process.ts';
-import { SteeredCluster } from '../harness/steered-cluster.ts';
 import { SCENARIO_TIMEOUT_MS } from '../harness/scenario-timeout.ts';
 
 const API = '10.77.0.100';
@@ -48,7 +48,7 @@ describe.skipIf(!isPossible)('Kubernetes behind a virtual address', () => {
   // The range includes the configured address, which must be skipped.
   const steering = { ...recipe.steering, addressRanges: [{ name: 'lan', first: `${API}/24`, last: BLOG }] };
   let server: KubernetesServer;
-  let cluster: SteeredCluster;
+  let cluster: Cluster;
 
   beforeAll(async () => {
     server = resources.use(await KubernetesServer.start());
@@ -56,13 +56,14 @@ describe.skipIf(!isPossible)('Kubernetes behind a virtual address', () => {
     await server.apply(...(await renderChart()).filter(({ kind }) => !kind.endsWith('Class')));
     const { status } = await server.request('POST', '/api/v1/namespaces/default/serviceaccounts/flotilla/token', {});
     const kubeconfig = server.kubeconfig('flotilla', status.token, `https://${API}:6443`);
-    const settings = { FLOTILLA_KUBECONFIG: kubeconfig, FLOTILLA_KUBERNETES_DEFAULT: '1' };
-    cluster = new SteeredCluster([API, SHOP, BLOG], () => settings, ['cp1', 'cp2']);
-    resources.defer(() => cluster.remove());
+    const settings = { kubeconfig, kubernetesDefault: true };
+    cluster = resources.use(
+      await Cluster.prepare({ network: 'lan', addresses: [API, SHOP, BLOG], machines: ['cp1', 'cp2'], settings }),
+    );
     const addresses = [{ type: 'InternalIP', address: cluster.lan.machine('cp2').address }];
     await server.request('POST', '/api/v1/nodes', { metadata: { name: 'cp2' }, status: { addresses } });
     runOn('cp2', `ip address add ${POD}/32 dev lo`);
-    for (const name of cluster.nodes.keys()) podRoute(name, 'add');
+    for (const name of cluster.ids) podRoute(name, 'add');
     const pod = createServer((_, response) => response.end('pod'));
     const listener = await listenOn(cluster.lan.machine('cp2'), POD_PORT);
     listener.on('connection', (socket) => pod.emit('connection', socket));
@@ -104,7 +105,7 @@ describe.skipIf(!isPossible)('Kubernetes behind a virtual address', () => {
 
   async function waitForVerdicts(expected: string): Promise<void> {
     const verdicts = async (): Promise<string> => {
-      const { body } = await cluster.client.call('GET', cluster.api('n1', '/v1/health'));
+      const { body } = await cluster.node('n1').call('GET', '/v1/health');
       return (body as { items: { verdict: string }[] }).items.map(({ verdict }) => verdict).join(' ');
     };
     await expect.poll(verdicts, { interval: WAIT.everyMs, timeout: WAIT.timeoutMs }).toBe(expected);
@@ -135,10 +136,10 @@ describe.skipIf(!isPossible)('Kubernetes behind a virtual address', () => {
 
   /** The address is held before any API server responds, and then leads only to those that are ready. */
   async function balanceApiServers(): Promise<void> {
-    for (const node of cluster.nodes.values()) node.start();
-    await cluster.configure(steering, { ...recipe, steering });
+    await cluster.launch();
+    await cluster.configure({ ...recipe, steering });
     await waitForVerdicts('down down down');
-    await cluster.holder(API);
+    await cluster.watch.holder(API);
 
     const stopFirst = await serveApi('cp1');
     await waitForVerdicts('up down down');
@@ -147,7 +148,7 @@ describe.skipIf(!isPossible)('Kubernetes behind a virtual address', () => {
     const [pool] = recipe.pools;
     const health = { ...pool.health, tlsOptions: { ca: 'kubernetes', serverName: 'kubernetes' } };
     const certificates = [{ name: 'kubernetes', certPem: readFileSync(server.caFile, 'utf8') }];
-    await cluster.configure(steering, { ...recipe, steering, certificates, pools: [{ ...pool, health }] });
+    await cluster.configure({ ...recipe, steering, certificates, pools: [{ ...pool, health }] });
     await serveApi('cp2');
     stopFirst();
     await waitForVerdicts('down up down');
@@ -159,23 +160,23 @@ describe.skipIf(!isPossible)('Kubernetes behind a virtual address', () => {
     expect(await createService('shop')).toBe(SHOP);
     await expectServed(SHOP);
     const own = createServer((_, response) => response.end('machine'));
-    const listener = await listenOn(cluster.lan.machine(await cluster.holder(SHOP)), KUBELET_PORT);
+    const listener = await listenOn(cluster.lan.machine(await cluster.watch.holder(SHOP)), KUBELET_PORT);
     listener.on('connection', (socket) => own.emit('connection', socket));
     const undeclared = await cluster.client.call('GET', `http://${SHOP}:${KUBELET_PORT}/`);
     listener.close();
     expect(undeclared.status, 'other ports of the machine are closed').toBe(0);
-    const { body: status } = await cluster.client.call('GET', cluster.api('n1', '/v1/steering'));
+    const { body: status } = await cluster.node('n1').call('GET', '/v1/steering');
     expect(status).toMatchObject({
       addresses: [{ address: `${API}/24` }, { address: `${SHOP}/24` }],
       ranges: [{ free: 1 }],
     });
-    const { body: document } = await cluster.client.call('GET', cluster.api('n1', '/v1/config'));
+    const { body: document } = await cluster.node('n1').call('GET', '/v1/config');
     expect(JSON.stringify(document)).not.toContain(SHOP);
   }
 
   async function waitForNodesWithoutPods(...expected: string[]): Promise<void> {
     const ids = async (): Promise<string[]> => {
-      const { body } = await cluster.client.call('GET', cluster.api('n1', '/v1/steering'));
+      const { body } = await cluster.node('n1').call('GET', '/v1/steering');
       const { nodes = [] } = (body ?? {}) as { nodes?: { id: string; reasons: string[] }[] };
       return nodes.filter(({ reasons }) => reasons.join().includes('reaches no pods')).map(({ id }) => id);
     };
@@ -188,7 +189,7 @@ describe.skipIf(!isPossible)('Kubernetes behind a virtual address', () => {
       'cp2',
       `nft table ip pods { chain deny { type filter hook input priority 0 ; ip daddr ${POD} tcp dport 9 drop ; } ; }`,
     );
-    const holder = await cluster.holder(SHOP);
+    const holder = await cluster.watch.holder(SHOP);
     podRoute(holder, 'delete');
     await waitForNodesWithoutPods(holder);
     await waitFor('another holder', () => cluster.watch.holders(SHOP).some((other) => other !== holder), WAIT);
@@ -201,14 +202,14 @@ describe.skipIf(!isPossible)('Kubernetes behind a virtual address', () => {
   async function killHolders(): Promise<void> {
     for (const ip of [SHOP, API]) {
       await cluster.settled();
-      const holder = await cluster.holder(ip);
+      const holder = await cluster.watch.holder(ip);
       cluster.lan.powerOff(holder);
       await waitFor('another holder', () => cluster.watch.holders(ip).some((other) => other !== holder), WAIT);
       await expectServed(SHOP);
       if (ip !== SHOP) continue;
       // After a reboot, the node runs before the network plug-in.
       podRoute(holder, 'delete');
-      cluster.node(holder).start();
+      cluster.node(holder).process.start();
       await waitForNodesWithoutPods(holder);
       expect(cluster.watch.holders(SHOP)).not.toContain(holder);
       podRoute(holder, 'add');

@@ -26,11 +26,11 @@ const nodesOutside = (site: Site): string[] => NODES.filter((node) => !node.star
 
 describe.skipIf(!canMakeNetworks() || !has('dig') || !has('unbound'))('three sites', () => {
   let sites: Sites;
-  beforeAll(() => {
-    sites = new Sites({ intervalMs: INTERVAL_MS, failbackMs: SHORT_FAILBACK_MS });
+  beforeAll(async () => {
+    sites = await Sites.prepare({ intervalMs: INTERVAL_MS, failbackMs: SHORT_FAILBACK_MS });
   });
   beforeEach(() => sites.restore());
-  afterAll(() => sites?.remove());
+  afterAll(() => sites?.[Symbol.asyncDispose]());
 
   async function dig(server: string, ...args: readonly string[]): Promise<string[]> {
     const [program = '', ...prefix] = sites.lan.machine('client').within;
@@ -174,7 +174,9 @@ describe.skipIf(!canMakeNetworks() || !has('dig') || !has('unbound'))('three sit
     await sites.waitForAnswers(NODES_OF.fra, { www: 'fra', app: 'fra' });
     for (const node of NODES_OF.fra) expect(await sites.answer(node, 'db')).not.toBe('fra');
     for (const dead of ['nyc', 'sgp'])
-      expect(await sites.call('fra1', 'PUT', `/v1/sites/${dead}/drain`, {})).toMatchObject({ status: 200 });
+      expect(await sites.node('fra1').call('PUT', `/v1/sites/${dead}/drain`, { body: {} })).toMatchObject({
+        status: 200,
+      });
     await sites.waitForAnswers(NODES_OF.fra, ONLY_FRA);
     await sites.startTraffic();
     await sites.waitForTraffic(ONLY_FRA);
@@ -214,20 +216,20 @@ describe.skipIf(!canMakeNetworks() || !has('dig') || !has('unbound'))('three sit
   });
 
   async function refuseLastSite(): Promise<void> {
-    await sites.callUntilOk('fra2', 'PUT', '/v1/sites/sgp/drain', {});
-    const { code, stderr } = await sites.flotilla('nyc1', 'sites', 'drain', 'fra');
+    await sites.node('fra2').callUntilOk('PUT', '/v1/sites/sgp/drain', {});
+    const { code, stderr } = await sites.node('nyc1').run('sites', 'drain', 'fra');
     expect(code).not.toBe(0);
     expect(stderr).toContain('fra is the last site');
     await sites.waitForAnswers(NODES, ONLY_FRA);
-    await sites.callUntilOk('nyc1', 'DELETE', '/v1/sites/sgp/drain');
+    await sites.node('nyc1').callUntilOk('DELETE', '/v1/sites/sgp/drain');
   }
 
   it('drains and unplugs one node of a site without a failed request', async () => {
     // All names then resolve to the nodes of fra, so that the drained node has traffic to lose.
-    for (const site of ['nyc', 'sgp']) await sites.callUntilOk('fra1', 'PUT', `/v1/sites/${site}/drain`, {});
+    for (const site of ['nyc', 'sgp']) await sites.node('fra1').callUntilOk('PUT', `/v1/sites/${site}/drain`, {});
     await sites.waitForAnswers(NODES, ONLY_FRA);
     await startCleanTraffic(ONLY_FRA);
-    expect(await sites.flotilla('fra1', 'drain', 'fra3', '--wait')).toMatchObject({ code: 0 });
+    expect(await sites.node('fra1').run('drain', 'fra3', '--wait')).toMatchObject({ code: 0 });
     for (const node of NODES) expect(await sites.resolve(node, 'www')).not.toContain(sites.address('fra3'));
     sites.unplug('fra3');
     await sites.waitForTraffic(ONLY_FRA, 20);
@@ -238,7 +240,7 @@ describe.skipIf(!canMakeNetworks() || !has('dig') || !has('unbound'))('three sit
     for (const node of ['fra2', 'fra3']) sites.unplug(node);
     const running = ['fra1', 'nyc1', 'sgp1'];
     const hasNoLeader = async () =>
-      ((await sites.call('fra1', 'GET', '/v1/status')).body as { leader?: unknown }).leader === null;
+      ((await sites.node('fra1').call('GET', '/v1/status')).body as { leader?: unknown }).leader === null;
     await waitFor('fra1 to have no leader', hasNoLeader, SITES_WAIT);
     await sites.stopBackends('nyc');
     await sites.waitForAnswers(running, WITHOUT.nyc);
@@ -246,7 +248,7 @@ describe.skipIf(!canMakeNetworks() || !has('dig') || !has('unbound'))('three sit
       const isAlone = async () => (await sites.resolve(node, 'db')).join() === sites.address('fra1');
       await waitFor(`${node} to leave out the dead nodes`, isAlone, SITES_WAIT);
     }
-    await sites.callUntilOk('nyc1', 'PUT', '/v1/sites/sgp/drain', {});
+    await sites.node('nyc1').callUntilOk('PUT', '/v1/sites/sgp/drain', {});
     await sites.waitForAnswers(running, ONLY_FRA);
     await sites.startBackends('nyc');
     await sites.stopBackends('fra');
@@ -255,14 +257,14 @@ describe.skipIf(!canMakeNetworks() || !has('dig') || !has('unbound'))('three sit
 
   it('tells a restarted site about a drain and a failback delay that began while it was down', async () => {
     await sites.configure(ENDLESS_FAILBACK_MS);
-    await sites.node('sgp1').end('SIGKILL');
+    await sites.node('sgp1').process.end('SIGKILL');
     const running = nodesOutside('sgp');
     await sites.waitForAnswers(running, WITHOUT.sgp);
     await sites.stopBackends('nyc');
     await sites.waitForAnswers(running, { www: 'fra', ledger: 'fra' });
     await sites.startBackends('nyc');
     await sites.waitForAnswers(running, WITHOUT.sgp);
-    await sites.callUntilOk('nyc1', 'PUT', '/v1/sites/sgp/drain', { reason: 'repair' });
+    await sites.node('nyc1').callUntilOk('PUT', '/v1/sites/sgp/drain', { reason: 'repair' });
 
     sites.powerOn('sgp1');
     await sites.waitForAnswers(NODES, WITHOUT.sgp);

@@ -4,10 +4,10 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
-import { canMakeNetworks, run, SLOW_POLL } from '../harness/lan.ts';
+import { Cluster } from '../harness/cluster.ts';
+import { canMakeNetworks, SLOW_POLL } from '../harness/lan.ts';
 import type { PortAgent } from '../harness/port-agent.ts';
 import { SCENARIO_TIMEOUT_MS } from '../harness/scenario-timeout.ts';
-import { SteeredCluster } from '../harness/steered-cluster.ts';
 
 const AGENT = fileURLToPath(new URL('../harness/port-agent.ts', import.meta.url));
 const [V4, V6, ANYCAST] = ['10.77.0.100', 'fd77::100', '10.99.0.1'];
@@ -52,11 +52,9 @@ const isPossible = canMakeNetworks();
 if (!isPossible) console.log('skipping the tests of ports on virtual addresses: they require root and nftables');
 
 describe.skipIf(!isPossible)('a listener on the port of a server of the machine', () => {
-  let cluster: SteeredCluster;
+  let cluster: Cluster;
   let on: Record<'n1' | 'n2' | 'n3' | 'client' | 'pod', Call>;
   const namespace = (name: string): string => cluster.lan.machine(name).namespace;
-  const shell = (name: string, script: string, input = ''): string =>
-    run('ip', ['netns', 'exec', namespace(name), 'sh', '-ec', script], input);
 
   function startAgent(name: string): Call {
     const child = fork(AGENT, [], { execPath: 'ip', execArgv: ['netns', 'exec', namespace(name), process.execPath] });
@@ -68,15 +66,15 @@ describe.skipIf(!isPossible)('a listener on the port of a server of the machine'
 
   /** Moves the machine `pod` behind a bridge on n1 that passes its packets through the firewall, as in Kubernetes. */
   function attachPod(): void {
-    shell('pod', 'ip addr flush dev eth0; ip link set eth0 down');
-    shell(
+    cluster.lan.shell('pod', 'ip addr flush dev eth0; ip link set eth0 down');
+    cluster.lan.shell(
       'n1',
       `sysctl -qew net.bridge.bridge-nf-call-iptables=1 net.bridge.bridge-nf-call-ip6tables=1
       ip link add cni0 up type bridge forward_delay 0
       ip link add to-pod up master cni0 type veth peer name eth1 netns ${namespace('pod')}
       ip addr add 10.78.0.1/24 dev cni0; ip addr add fd78::1/64 dev cni0 nodad`,
     );
-    shell(
+    cluster.lan.shell(
       'pod',
       `ip link set eth1 up; ip addr add 10.78.0.2/24 dev eth1; ip addr add fd78::2/64 dev eth1 nodad
       ip route add default via 10.78.0.1; ip route add default via fd78::1`,
@@ -84,24 +82,24 @@ describe.skipIf(!isPossible)('a listener on the port of a server of the machine'
   }
 
   beforeAll(async () => {
-    const settings = (name: string) => ({ FLOTILLA_PROXY_IO: IO[name] ?? '', FLOTILLA_PROXY_THREADS: '2' });
-    cluster = new SteeredCluster([V4, V6], settings, ['pod']);
+    const envOf = (id: string) => ({ FLOTILLA_PROXY_IO: IO[id] ?? '' });
+    cluster = await Cluster.prepare({ network: 'lan', addresses: [V4, V6], machines: ['pod'], proxyThreads: 2, envOf });
     attachPod();
     const [n1, n2, n3] = [startAgent('n1'), startAgent('n2'), startAgent('n3')];
     on = { n1, n2, n3, client: startAgent('client'), pod: startAgent('pod') };
-    for (const name of cluster.nodes.keys()) shell(name, 'nft -f -', FIREWALL);
-    shell('client', `ip route add ${ANYCAST} via 10.77.0.1`);
+    for (const name of cluster.ids) cluster.lan.shell(name, 'nft -f -', FIREWALL);
+    cluster.lan.shell('client', `ip route add ${ANYCAST} via 10.77.0.1`);
     await Promise.all([on.client('serve', 'service', 3_000), on.n1('serve', 'machine', PORT)]);
-    for (const node of cluster.nodes.values()) node.start();
-    await cluster.configure(steering('n1'), SERVICE);
-    await cluster.ready();
+    await cluster.launch();
+    await cluster.configure({ ...SERVICE, steering: steering('n1') });
+    await cluster.waitReady();
     await waitFor(
       'n1 to hold the addresses',
       () => [V4, V6].every((ip) => cluster.watch.holders(ip)[0] === 'n1'),
       WAIT,
     );
   });
-  afterAll(() => cluster?.remove());
+  afterAll(() => cluster?.[Symbol.asyncDispose]());
 
   /** The distinct replies over TCP and UDP. Several clients reach both proxy threads. */
   async function replies(from: Call, hosts: readonly string[]): Promise<string> {
@@ -123,9 +121,9 @@ describe.skipIf(!isPossible)('a listener on the port of a server of the machine'
     await serviceReplies();
     for (const from of [on.n1, on.pod]) expect(await replies(from, [V4, V6, ANYCAST])).toBe('service');
     expect(await replies(on.client, ['10.77.0.1', 'fd77::1'])).toBe('machine');
-    shell('n1', 'sysctl -qw net.ipv4.tcp_syncookies=2');
+    cluster.lan.shell('n1', 'sysctl -qw net.ipv4.tcp_syncookies=2');
     for (const from of [on.client, on.n1, on.pod]) expect(await replies(from, [V4, V6])).toBe('service');
-    shell('n1', 'sysctl -qw net.ipv4.tcp_syncookies=1');
+    cluster.lan.shell('n1', 'sysctl -qw net.ipv4.tcp_syncookies=1');
   }
 
   async function survivesRestartAndReload(): Promise<void> {
@@ -133,7 +131,7 @@ describe.skipIf(!isPossible)('a listener on the port of a server of the machine'
     await on.n1('stop');
     expect(await on.client('tcp', '10.77.0.1', PORT)).toBe('ECONNREFUSED');
     expect(await on.n1('serve', 'machine', PORT)).toBe('listening');
-    shell('n1', 'nft -f -', FIREWALL);
+    cluster.lan.shell('n1', 'nft -f -', FIREWALL);
     expect(await on.client('askKept')).toBe('service');
     await serviceReplies();
   }
@@ -141,11 +139,11 @@ describe.skipIf(!isPossible)('a listener on the port of a server of the machine'
   /** The server of the next holder starts after its node. */
   async function moveTo(name: 'n2' | 'n3'): Promise<void> {
     expect(await on[name]('serve', 'machine', PORT)).toBe('listening');
-    await cluster.configure(steering(name), SERVICE);
-    const mac = shell(name, 'cat /sys/class/net/eth0/address').trim();
-    const isMoved = () => [V4, V6].every((ip) => shell('client', `ip neighbor show ${ip}`).includes(mac));
+    await cluster.configure({ ...SERVICE, steering: steering(name) });
+    const mac = cluster.lan.shell(name, 'cat /sys/class/net/eth0/address').trim();
+    const isMoved = () => [V4, V6].every((ip) => cluster.lan.shell('client', `ip neighbor show ${ip}`).includes(mac));
     await waitFor(`the client to send to ${name}`, isMoved, WAIT);
-    shell('client', `ip route replace ${ANYCAST} via ${cluster.lan.machine(name).address}`);
+    cluster.lan.shell('client', `ip route replace ${ANYCAST} via ${cluster.lan.machine(name).address}`);
     expect([await on.client('askKept'), await replies(on.client, [V4, V6, ANYCAST])]).toEqual(['service', 'service']);
     await on.client('closeKept');
     for (const host of [V4, V6, ANYCAST]) await on.client('tcp', host, PORT, true);
@@ -156,14 +154,14 @@ describe.skipIf(!isPossible)('a listener on the port of a server of the machine'
     let hasEnded = false;
     const ended = cluster
       .node('n3')
-      .end()
+      .process.end()
       .finally(() => (hasEnded = true));
     const seen = new Set<string>();
     // oxlint-disable-next-line no-unmodified-loop-condition -- set when the node has ended
     while (!hasEnded) seen.add(await on.client('tcp', V4, PORT));
     await ended;
     expect([...seen]).toEqual(['service']);
-    expect(shell('n3', 'nft list tables')).not.toContain('_ports');
+    expect(cluster.lan.shell('n3', 'nft list tables')).not.toContain('_ports');
   }
 
   it('serves its addresses through restarts of the server, firewall reloads and moves', {

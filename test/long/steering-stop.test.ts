@@ -4,9 +4,9 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
+import { Cluster } from '../harness/cluster.ts';
 import { canMakeNetworks, SLOW_POLL } from '../harness/lan.ts';
 import { SCENARIO_TIMEOUT_MS } from '../harness/scenario-timeout.ts';
-import { SteeredCluster } from '../harness/steered-cluster.ts';
 
 const AGENT = fileURLToPath(new URL('../harness/open-requests-agent.ts', import.meta.url));
 const [V4, V6, ANYCAST] = ['10.77.0.100', 'fd77::100', '10.99.0.1'];
@@ -27,22 +27,22 @@ const isPossible = canMakeNetworks();
 if (!isPossible) console.log('skipping the tests of stopping holders: they require root and nftables');
 
 describe.skipIf(!isPossible)('a stopping holder of virtual addresses', () => {
-  let cluster: SteeredCluster;
+  let cluster: Cluster;
   const on = (name: string): string[] => ['netns', 'exec', cluster.lan.machine(name).namespace];
   const shell = async (name: string, script: string): Promise<string> =>
     (await promisify(execFile)('ip', [...on(name), 'sh', '-c', script])).stdout;
   const get = (url: string): Promise<string> => shell('client', `curl -gsS -m 60 --noproxy '*' '${url}'`);
 
   beforeAll(async () => {
-    cluster = new SteeredCluster([V4, V6], () => ({ FLOTILLA_DRAIN_MS: '3000000' }));
+    cluster = await Cluster.prepare({ network: 'lan', addresses: [V4, V6], settings: { drainMs: 3_000_000 } });
     // With these buffers, the end of a paused download waits in the kernel of the node.
     await shell('client', 'sysctl net.ipv4.tcp_rmem="4096 65536 65536"');
     await shell('n1', 'sysctl net.ipv4.tcp_wmem="4096 2097152 2097152"');
     spawn('ip', [...on('client'), process.execPath, AGENT], { stdio: 'inherit' });
     await waitFor('the backend', () => get('http://127.0.0.1:3000/'), WAIT);
-    await cluster.start(steering(['n1', 'n2']), SERVICE);
+    await cluster.start({ ...SERVICE, steering: steering(['n1', 'n2']) });
   });
-  afterAll(() => cluster?.remove());
+  afterAll(() => cluster?.[Symbol.asyncDispose]());
 
   async function requests(step: 'begin' | 'begin-posts' | 'finish', hosts = SINGLE_HOSTS): Promise<void> {
     const results = await Promise.all(hosts.map((host) => get(`http://127.0.0.1:3000/${step}?http://${host}`)));
@@ -61,7 +61,7 @@ describe.skipIf(!isPossible)('a stopping holder of virtual addresses', () => {
   async function restartInPlaceAndReturn(): Promise<void> {
     await servedBy('n1');
     await requests('begin');
-    await cluster.client.call('POST', cluster.api('n1', '/v1/members/n1/restart?force=true'));
+    await cluster.node('n1').call('POST', '/v1/members/n1/restart?force=true');
     await listenerClosed('n1');
     await servedBy('n2');
     await requests('finish');
@@ -74,7 +74,7 @@ describe.skipIf(!isPossible)('a stopping holder of virtual addresses', () => {
   async function moveTwice(): Promise<void> {
     await requests('begin-posts');
     for (const name of ['n2', 'n3']) {
-      await cluster.configure(steering([name]), SERVICE);
+      await cluster.configure({ ...SERVICE, steering: steering([name]) });
       await servedBy(name);
       const hasClients = async () => (await shell('n1', 'ss -Htn state established sport = 80')) !== '';
       await waitFor('the clients to leave n1', async () => !(await hasClients()), WAIT);
@@ -86,19 +86,17 @@ describe.skipIf(!isPossible)('a stopping holder of virtual addresses', () => {
   async function stopWhileAnotherMoveIsDue(): Promise<void> {
     const anycast = { name: 'any', address: `${ANYCAST}/32`, mode: 'anycast' };
     const hosts = [...SINGLE_HOSTS, ANYCAST];
-    await cluster.configure(steering(['n1', 'n2'], anycast), SERVICE);
-    for (const name of cluster.nodes.keys())
+    await cluster.configure({ ...SERVICE, steering: steering(['n1', 'n2'], anycast) });
+    for (const name of cluster.ids)
       await waitFor('the anycast address', async () => (await shell(name, 'ip addr')).includes(ANYCAST), WAIT);
     await shell('client', `ip route add ${ANYCAST} via 10.77.0.1`);
     await servedBy('n1', hosts);
     await requests('begin', hosts);
     await shell('client', `ip route replace ${ANYCAST} via 10.77.0.2`);
-    const ended = cluster.node('n1').end();
+    const ended = cluster.node('n1').process.end();
     await listenerClosed('n1');
     await servedBy('n2');
-    const body = { ...SERVICE, steering: steering(['n3'], anycast) };
-    const put = async () => (await cluster.client.call('PUT', cluster.api('n2', '/v1/config'), body)).status === 200;
-    await waitFor('the new preference', put, WAIT);
+    await cluster.node('n2').callUntilOk('PUT', '/v1/config', { ...SERVICE, steering: steering(['n3'], anycast) });
     await requests('finish', hosts);
     expect(await ended).toEqual({ code: 0, signal: null });
     await servedBy('n3');

@@ -2,15 +2,13 @@
  * Tests virtual address failover in network namespaces. Whatever happens to the holder, clients must soon reach another
  * node, and no address may ever be on two interfaces.
  */
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { rounds, waitFor } from '@flotilla/shared/testing';
-import { canMakeNetworks, run, SLOW_POLL, SPARSE_TRAFFIC_MS } from '../harness/lan.ts';
+import { Cluster, steered } from '../harness/cluster.ts';
+import { canMakeNetworks, SLOW_POLL, SPARSE_TRAFFIC_MS } from '../harness/lan.ts';
 import { MACHINE_EVENTS } from '../harness/machine-events.ts';
-import { MachineFaults } from '../harness/machine-faults.ts';
-import { SteeredCluster } from '../harness/steered-cluster.ts';
 import { SeededRandom } from '../harness/random.ts';
 import { SCENARIO_TIMEOUT_MS } from '../harness/scenario-timeout.ts';
 import { has } from '../interop/tools.ts';
@@ -37,25 +35,15 @@ const isPossible = canMakeNetworks() && has('cc');
 if (!isPossible) console.log('skipping the virtual address tests: they require root, nftables and cc');
 
 describe.skipIf(!isPossible)('virtual addresses', () => {
-  let cluster: SteeredCluster;
-  let directory: string;
-  let disks: MachineFaults;
+  let cluster: Cluster;
   beforeAll(async () => {
-    directory = mkdtempSync(join(tmpdir(), 'flotilla-machines-'));
-    disks = new MachineFaults(directory);
-    const FLOTILLA_ADDRESS_HOOK = `echo $FLOTILLA_NODE_ID $FLOTILLA_EVENT $FLOTILLA_FENCING_TOKEN >> ${directory}/$FLOTILLA_ADDRESS_NAME`;
-    cluster = new SteeredCluster([WEB, MAIL], (name) => ({ ...disks.slowDiskEnvOf(name), FLOTILLA_ADDRESS_HOOK }));
-    await cluster.start({
-      addresses: BOTH,
+    const envOf = (_id: string, directory: string) => ({
+      FLOTILLA_ADDRESS_HOOK: `echo $FLOTILLA_NODE_ID $FLOTILLA_EVENT $FLOTILLA_FENCING_TOKEN >> ${directory}/$FLOTILLA_ADDRESS_NAME`,
     });
+    cluster = await Cluster.prepare({ network: 'lan', addresses: [WEB, MAIL], faults: 'slow-disks', envOf });
+    await cluster.start(steered({ addresses: BOTH }));
   });
-  afterAll(() => {
-    cluster?.remove();
-    rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
-  });
-
-  const shell = (name: string, script: string): string =>
-    run('ip', ['netns', 'exec', cluster.lan.machine(name).namespace, 'sh', '-c', script]);
+  afterAll(() => cluster?.[Symbol.asyncDispose]());
 
   async function waitForMove(from: string, address = WEB): Promise<string> {
     const elsewhere = () => cluster.watch.holders(address).find((name) => name !== from) ?? null;
@@ -64,7 +52,7 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
 
   /** With the default lease, a saturated machine can renew too late, and the address moves for that reason. */
   async function useLongLease(): Promise<void> {
-    await cluster.configure({ addresses: BOTH, leaseMs: LONG_LEASE_MS });
+    await cluster.configure(steered({ addresses: BOTH, leaseMs: LONG_LEASE_MS }));
     await waitFor('the long lease', async () => (await leases()).every(({ ttlMs }) => ttlMs === LONG_LEASE_MS));
     await cluster.settled();
   }
@@ -73,29 +61,31 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     const areApart = () => new Set([WEB, MAIL].flatMap((address) => cluster.watch.holders(address))).size === 2;
     await waitFor('the addresses on two nodes', areApart);
     await cluster.settled();
-    const { body } = await cluster.client.call('GET', cluster.api('n2', '/v1/steering'));
+    const { body } = await cluster.node('n2').call('GET', '/v1/steering');
     expect(body).toMatchObject({
       addresses: [
-        { name: 'web', holders: [await cluster.holder(WEB)], reason: 'distributed evenly' },
+        { name: 'web', holders: [await cluster.watch.holder(WEB)], reason: 'distributed evenly' },
         { name: 'mail' },
       ],
       nodes: [{ reasons: [] }, { reasons: [] }, { reasons: [] }],
     });
     // examples/production/alerts.yaml and grafana.json depend on this metric.
-    const held = { [await cluster.holder(WEB)]: 1 };
+    const held = { [await cluster.watch.holder(WEB)]: 1 };
     for (const name of ['n1', 'n2', 'n3']) {
-      const { body: metrics } = await cluster.client.call('GET', cluster.api(name, '/metrics'));
+      const { body: metrics } = await cluster.node(name).call('GET', '/metrics');
       expect(metrics).toContain(`flotilla_steering_address_held{name="web",address="${WEB}/24"} ${held[name] ?? 0}\n`);
     }
-    const explained = await cluster.client.call('GET', cluster.api('n3', '/v1/explain?listener=web&path=/'));
-    expect(explained.body).toMatchObject({ reachedBy: [{ name: 'web', holders: [await cluster.holder(WEB)] }, {}] });
+    const explained = await cluster.node('n3').call('GET', '/v1/explain?listener=web&path=/');
+    expect(explained.body).toMatchObject({
+      reachedBy: [{ name: 'web', holders: [await cluster.watch.holder(WEB)] }, {}],
+    });
   }
 
   async function stopHolderWithoutFailedConnections(address: string): Promise<void> {
     await useLongLease();
-    const holder = await cluster.holder(address);
+    const holder = await cluster.watch.holder(address);
     await cluster.client.startTraffic(`http://${address.includes(':') ? `[${address}]` : address}/`);
-    const node = cluster.node(holder);
+    const node = cluster.node(holder).process;
     await node.end();
     await waitForMove(holder, address);
     const { answered, failed, failures } = await cluster.client.stopTraffic();
@@ -106,17 +96,17 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
   }
 
   async function runHookWithIncreasingToken(): Promise<void> {
-    const file = join(directory, 'web');
+    const file = join(cluster.directory, 'web');
     const tokensOf = (name: string, event: string): number[] =>
       Array.from(
         (existsSync(file) ? readFileSync(file, 'utf8') : '').matchAll(new RegExp(`^${name} ${event} (\\d+)`, 'gm')),
         ([, token]) => Number(token),
       );
-    const from = await cluster.holder(WEB);
+    const from = await cluster.watch.holder(WEB);
     const to = from === 'n1' ? 'n2' : 'n1';
     const token = (await leases()).find(({ name }) => name === `address/${WEB}`)?.token ?? NaN;
     const lostCount = tokensOf(from, 'lost').length;
-    await cluster.configure({ addresses: [{ ...BOTH[0], prefer: [to] }], leaseMs: LONG_LEASE_MS });
+    await cluster.configure(steered({ addresses: [{ ...BOTH[0], prefer: [to] }], leaseMs: LONG_LEASE_MS }));
     await waitFor(
       'both hooks',
       () => tokensOf(from, 'lost').length > lostCount && tokensOf(to, 'gained').some((other) => other > token),
@@ -127,81 +117,77 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
   /** The address moves before its lease has expired. */
   async function killHolder(): Promise<void> {
     await useLongLease();
-    const holder = await cluster.holder(WEB);
-    const node = cluster.node(holder);
+    const holder = await cluster.watch.holder(WEB);
+    const node = cluster.node(holder).process;
     const [before] = (await leases()).filter(({ name }) => name === `address/${WEB}`);
     await node.end('SIGKILL');
     await waitForMove(holder);
     const [after] = (await leases()).filter(({ name }) => name === `address/${WEB}`);
     expect(after?.since).toBeLessThan((before?.renewed ?? 0) + LONG_LEASE_MS);
     node.start();
-    await cluster.configure({ addresses: BOTH });
+    await cluster.configure(steered({ addresses: BOTH }));
     await cluster.settled();
   }
 
   /** The address is removed from the paused node before another node takes it. */
   async function pauseHolder(): Promise<void> {
-    const holder = await cluster.holder(WEB);
-    cluster.node(holder).signal('SIGSTOP');
+    const holder = await cluster.watch.holder(WEB);
+    cluster.node(holder).process.signal('SIGSTOP');
     await waitForMove(holder);
-    cluster.node(holder).signal('SIGCONT');
+    cluster.node(holder).process.signal('SIGCONT');
     await cluster.settled();
     expect(cluster.watch.overlaps).toEqual([]);
   }
 
   /** The address returns to the machine without a gap in traffic. */
   async function rebootHolder(): Promise<void> {
-    const holder = await cluster.holder(WEB);
-    const others = [...cluster.nodes.keys()].filter((name) => name !== holder);
-    const drain = cluster.api(others[0] ?? '', `/v1/members/${holder}/drain`);
+    const holder = await cluster.watch.holder(WEB);
+    const other = cluster.nodes.find(({ id }) => id !== holder)!;
+    const drain = `/v1/members/${holder}/drain`;
     // With a long lease, granting the address to the node's previous process would cause an obvious gap.
     const addresses = [{ name: 'web', address: `${WEB}/24`, prefer: [holder] }];
-    await cluster.configure({ addresses, leaseMs: LONG_LEASE_MS });
+    await cluster.configure(steered({ addresses, leaseMs: LONG_LEASE_MS }));
     await cluster.settled();
     await cluster.client.startTraffic(`http://${WEB}/`, SPARSE_TRAFFIC_MS);
-    await cluster.client.call('PUT', drain, { propagationMs: 0 });
-    const phase = async () => (await cluster.client.call('GET', drain)).body as { readonly phase: string };
+    await other.call('PUT', drain, { body: { propagationMs: 0 } });
+    const phase = async () => (await other.call('GET', drain)).body as { readonly phase: string };
     await waitFor('the drain', async () => (await phase()).phase === 'drained', SLOW_POLL);
     cluster.lan.powerOff(holder);
-    await cluster.node(holder).waitForEnd();
-    cluster.node(holder).start();
-    await waitFor(
-      'its API',
-      async () => (await cluster.client.call('GET', cluster.api(holder, '/live'))).status === 200,
-      SLOW_POLL,
-    );
-    await cluster.client.call('DELETE', drain);
+    await cluster.node(holder).process.waitForEnd();
+    cluster.node(holder).process.start();
+    await waitFor('its API', async () => (await cluster.node(holder).call('GET', '/live')).status === 200, SLOW_POLL);
+    await other.call('DELETE', drain);
     await waitFor('the address', () => cluster.watch.holders(WEB)[0] === holder, { timeoutMs: LONG_LEASE_MS * 3 });
     const { failed, failures, longestGapMs } = await cluster.client.stopTraffic();
     expect(failed, [...cluster.watch.events, ...failures].join('\n')).toEqual({});
     expect(longestGapMs).toBeLessThan(LONG_LEASE_MS / 2);
-    await cluster.configure({ addresses: BOTH });
+    await cluster.configure(steered({ addresses: BOTH }));
     await cluster.settled();
   }
 
   async function startBeforeMachineHasItsAddress(): Promise<void> {
-    await cluster.node('n3').end('SIGKILL');
-    const addresses = shell('n3', 'ip -4 -o addr show dev eth0');
+    await cluster.node('n3').process.end('SIGKILL');
+    const addresses = cluster.lan.shell('n3', 'ip -4 -o addr show dev eth0');
     expect(addresses).toContain('10.77.0.3/24');
-    shell('n3', 'ip addr flush dev eth0 scope global');
-    cluster.node('n3').start();
-    await cluster.node('n3').waitForOutput('waiting for this machine to get the address in apiListen');
+    cluster.lan.shell('n3', 'ip addr flush dev eth0 scope global');
+    cluster.node('n3').process.start();
+    await cluster.node('n3').process.waitForOutput('waiting for this machine to get the address in apiListen');
     cluster.lan.assignAddresses('n3', 'valid_lft 3600 preferred_lft 3600');
     await cluster.settled();
   }
 
   /** No address may be on two interfaces under random node and machine faults. */
   async function injectRandomFaults(): Promise<void> {
-    const names = [...cluster.nodes.keys()];
+    const names = cluster.ids;
     const kill = async (name: string, random: SeededRandom): Promise<void> => {
-      await cluster.node(name).end('SIGKILL');
-      cluster.node(name).start();
+      await cluster.node(name).process.end('SIGKILL');
+      cluster.node(name).process.start();
       await pause(random.integer(0, 5_000));
     };
     const freeze = async (name: string, random: SeededRandom): Promise<void> => {
-      cluster.node(name).signal('SIGSTOP');
+      cluster.node(name).process.signal('SIGSTOP');
       await pause(random.integer(0, 2_500));
-      cluster.node(name).signal('SIGCONT');
+      cluster.node(name).process.signal('SIGCONT');
     };
     const cutOff = async (name: string, random: SeededRandom): Promise<void> => {
       cluster.lan.partition(names.filter((other) => other !== name).map((other) => [name, other]));
@@ -214,9 +200,9 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
       cluster.lan.plug(name, true);
     };
     const stallDisks = async (_: string, random: SeededRandom): Promise<void> => {
-      for (const name of names) disks.slowDisk(name, 3_000);
+      for (const name of names) cluster.faults.slowDisk(name, 3_000);
       await pause(random.integer(0, 3_000));
-      for (const name of names) disks.slowDisk(name, 0);
+      for (const name of names) cluster.faults.slowDisk(name, 0);
     };
     const machineEvents = Object.values(MACHINE_EVENTS).map(
       (event) => async (name: string, random: SeededRandom) => event(cluster.lan, name, random),
@@ -226,7 +212,7 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
         const name = random.pick(names);
         // Every second fault hits the holder, and the first one kills it, so that addresses move whatever the seed is.
         const fault = count === 0 && faults.includes(kill) ? kill : random.pick(faults);
-        await fault(count % 2 === 0 ? await cluster.holder(WEB) : name, random);
+        await fault(count % 2 === 0 ? await cluster.watch.holder(WEB) : name, random);
         await pause(random.integer(0, 2_000));
       }
     };
@@ -241,11 +227,13 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     await cluster.settled();
     for (const url of [`http://${WEB}/`, `http://[${MAIL}]/`]) {
       const isServed = () =>
-        shell('client', `curl -gsm 2 --noproxy '*' -o /dev/null -w '%{http_code}' '${url}' || true`).startsWith('3');
+        cluster.lan
+          .shell('client', `curl -gsm 2 --noproxy '*' -o /dev/null -w '%{http_code}' '${url}' || true`)
+          .startsWith('3');
       await waitFor(`a response from ${url}`, isServed, SLOW_POLL);
     }
     for (const name of names) {
-      const own = shell(name, 'ip route get 10.77.0.4; ip route get fd77::4').match(/src \S+/g);
+      const own = cluster.lan.shell(name, 'ip route get 10.77.0.4; ip route get fd77::4').match(/src \S+/g);
       expect(own, `the own addresses and routes of ${name}`).toEqual([
         `src 10.77.0.${name[1]}`,
         `src fd77::${name[1]}`,
@@ -256,14 +244,7 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
   }
 
   async function leases(): Promise<Lease[]> {
-    const fetchLeases = async () => {
-      for (const name of cluster.nodes.keys()) {
-        const { status, body } = await cluster.client.call('GET', cluster.api(name, '/v1/leases'));
-        if (status === 200) return (body as { items: Lease[] }).items;
-      }
-      return null;
-    };
-    return waitFor('the leases', fetchLeases);
+    return (await cluster.request('GET', '/v1/leases')).items;
   }
 
   it('moves addresses away from stopped, killed and paused nodes, and never has one on two interfaces', {

@@ -10,11 +10,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { CERTIFICATE_ONE, IS_RELEASE_RUN, rounds, waitFor } from '@flotilla/shared/testing';
 import { CHOSEN_RELEASES } from '../harness/chosen-releases.ts';
+import { Cluster } from '../harness/cluster.ts';
 import { canMakeNetworks, holdStreams, SLOW_POLL, streamAgent } from '../harness/lan.ts';
 import { flotilla, FlotillaProcess, REPOSITORY } from '../harness/process.ts';
 import { SeededRandom } from '../harness/random.ts';
 import { hasRelease, CURRENT_FEATURE_LEVEL, PREVIOUS_RELEASE, releasedCode } from '../harness/released-code.ts';
-import { SteeredCluster } from '../harness/steered-cluster.ts';
 import { has } from '../interop/tools.ts';
 import { expectUnbroken } from './expect-unbroken.ts';
 
@@ -84,17 +84,18 @@ describe.skipIf(!isPossible).each(CASES)('an upgrade from %s with %s', (_version
   const link = join(scratch, 'flotilla');
   const hasSites = from.level >= SITES_LEVEL;
   let released: string;
-  let cluster: SteeredCluster;
+  let cluster: Cluster;
 
   beforeAll(async () => {
     released = await releasedCode(from.commit);
-    const settings = () => ({
-      FLOTILLA_SNAPSHOT_EVERY: '50',
-      FLOTILLA_KEY: Buffer.alloc(32, 7).toString('base64'),
-      ...(log === 'etcd' ? { FLOTILLA_STORE: 'etcd://10.77.0.5' } : {}),
+    cluster = await Cluster.prepare({
+      network: 'lan',
+      addresses: [ADDRESS],
+      machines: ['store', ...BACKENDS],
+      store: log === 'etcd' ? 'etcd' : 'raft',
+      code: released,
+      env: { FLOTILLA_SNAPSHOT_EVERY: '50', FLOTILLA_KEY: Buffer.alloc(32, 7).toString('base64') },
     });
-    cluster = new SteeredCluster([ADDRESS], settings, ['store', ...BACKENDS]);
-    if (log === 'etcd') cluster.startEtcd('store');
     const machines = BACKENDS.map((name) => cluster.lan.machine(name));
     for (const machine of machines) {
       const { code, stderr } = await flotilla(['backend-setup', '--apply', ADDRESS], { within: machine.within });
@@ -102,9 +103,10 @@ describe.skipIf(!isPossible).each(CASES)('an upgrade from %s with %s', (_version
       await once(streamAgent(machine, ['serve', String(KERNEL_PORT)]), 'message');
     }
     symlinkSync(released, link);
-    for (const [name, node] of cluster.nodes) node.code = name === 'n1' ? link : released;
+    cluster.node('n1').process.code = link;
     const backends = machines.map(({ name, address }) => ({ id: name, address: `${address}:${KERNEL_PORT}` }));
-    await cluster.start(hasSites ? SITE_STEERING : STEERING, {
+    await cluster.start({
+      steering: hasSites ? SITE_STEERING : STEERING,
       listeners: LISTENERS,
       pools: [{ name: 'db', health: { protocol: 'tcp' }, backends }],
       certificates: [{ name: 'site', ...CERTIFICATE_ONE }],
@@ -115,39 +117,29 @@ describe.skipIf(!isPossible).each(CASES)('an upgrade from %s with %s', (_version
     await waitFor('the drain of a site', () => call('n1', 'PUT', '/v1/sites/there/drain', { reason: 'moving' }), WAIT);
     await waitFor('the name', async () => (await cluster.client.resolve(ADDRESS, `www.${ZONE}`)) === ADDRESS, WAIT);
   });
-  afterAll(() => {
-    cluster?.remove();
+  afterAll(async () => {
+    await cluster?.[Symbol.asyncDispose]();
     rmSync(scratch, { recursive: true, force: true });
   });
 
-  // oxlint-disable-next-line typescript/no-explicit-any -- responses of two versions, checked by what is read from them
-  async function call(name: string, method: string, path: string, body?: unknown): Promise<any> {
-    const response = await cluster.client.call(method, cluster.api(name, path), body);
+  async function call(name: string, method: string, path: string, body?: unknown) {
+    const response = await cluster.node(name).call(method, path, { body });
     if (response.status !== 200) throw new Error(`${method} ${path} on ${name}: ${JSON.stringify(response)}`);
     return response.body;
   }
 
   async function settled(): Promise<void> {
-    await cluster.ready();
+    await cluster.waitReady();
     await waitFor('the address on n1', () => cluster.watch.holders(ADDRESS).join() === 'n1', WAIT);
     await cluster.settled();
   }
 
   async function restart(name: string, code: string): Promise<void> {
-    const node = cluster.node(name);
+    const node = cluster.node(name).process;
     expect(await node.end('SIGTERM')).toEqual({ code: 0, signal: null });
     node.code = code;
     node.start();
     await settled();
-  }
-
-  async function lead(name: string): Promise<void> {
-    const isLeader = async (): Promise<boolean> => {
-      if ((await call(name, 'GET', '/v1/status')).role === 'leader') return true;
-      await call(name, 'POST', '/v1/leader/transfer', { to: name });
-      return false;
-    };
-    await waitFor(`${name} to lead`, isLeader, WAIT);
   }
 
   /** A command under the lock `job` on the client's machine. It writes its fencing token to a file. */
@@ -222,27 +214,27 @@ describe.skipIf(!isPossible).each(CASES)('an upgrade from %s with %s', (_version
 
     // A new leader among old nodes.
     await restart('n1', REPOSITORY);
-    await lead('n1');
-    const seen = cluster.node('n1').output.length;
+    await cluster.makeLeader('n1');
+    const seen = cluster.node('n1').process.output.length;
     await afterStep();
     // A downgrade, which must read the log and the snapshot that the new version wrote.
     const hasSnapshot = async (): Promise<boolean> => {
       // This write changes nothing, but fills the log faster than the renewals do.
       await call('n1', 'PATCH', '/v1/pools/db/backends/b1?wait=commit', { weight: 10 });
-      return cluster.node('n1').output.includes('snapshot saved', seen);
+      return cluster.node('n1').process.output.includes('snapshot saved', seen);
     };
     await waitFor('a new snapshot', hasSnapshot, { ...WAIT, everyMs: 20 });
     await restart('n1', link);
     await afterStep();
     // An old leader among new nodes.
     for (const name of ['n2', 'n3']) await restart(name, REPOSITORY);
-    await lead('n1');
+    await cluster.makeLeader('n1');
     await afterStep();
     // The last node restarts in place, as docs/operations.md describes.
     rmSync(link);
     symlinkSync(REPOSITORY, link);
-    const command = ['rolling-restart', '--nodes', 'n1', '--propagation', '0', '--server', cluster.servers];
-    const { code, stdout, stderr } = await flotilla(command, { within: client.within });
+    const command = ['rolling-restart', '--nodes', 'n1', '--propagation', '0'];
+    const { code, stdout, stderr } = await cluster.run(...command);
     expect(code, stdout + stderr).toBe(0);
     await settled();
     const isRaised = async () =>

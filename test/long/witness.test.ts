@@ -4,8 +4,8 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
+import { Cluster, steered } from '../harness/cluster.ts';
 import { canMakeNetworks } from '../harness/lan.ts';
-import { SteeredCluster } from '../harness/steered-cluster.ts';
 
 const WEB = '10.77.0.100';
 const BALANCERS = ['n1', 'n2'];
@@ -14,45 +14,46 @@ const isPossible = canMakeNetworks();
 if (!isPossible) console.log('skipping the witness tests: they require root and nftables');
 
 describe.skipIf(!isPossible)('two balancers and a witness', () => {
-  let cluster: SteeredCluster;
+  let cluster: Cluster;
   beforeAll(async () => {
-    cluster = new SteeredCluster([WEB], (name) => (name === 'n3' ? { FLOTILLA_WITNESS: '1' } : {}));
-    for (const node of cluster.nodes.values()) node.start();
-    await cluster.configure({ addresses: [{ name: 'web', address: `${WEB}/24` }], takeWithoutQuorum: true });
-    await cluster.holder(WEB);
+    const envOf = (id: string) => (id === 'n3' ? { FLOTILLA_WITNESS: '1' } : {});
+    cluster = await Cluster.prepare({ network: 'lan', addresses: [WEB], envOf });
+    await cluster.launch();
+    await cluster.configure(steered({ addresses: [{ name: 'web', address: `${WEB}/24` }], takeWithoutQuorum: true }));
+    await cluster.watch.holder(WEB);
   });
-  afterAll(() => cluster?.remove());
+  afterAll(() => cluster?.[Symbol.asyncDispose]());
 
   async function expectWitnessNotReadyAndWithoutAddress(): Promise<void> {
     const isKnown = async () => {
-      const { body } = await cluster.client.call('GET', cluster.api('n1', '/v1/members'));
+      const { body } = await cluster.node('n1').call('GET', '/v1/members');
       const { items } = body as { items: { id: string; witness: boolean; ready: boolean }[] };
       return items.every(({ id, witness, ready }) => witness === (id === 'n3') && ready === (id !== 'n3'));
     };
     await waitFor('the member list to show the witness', isKnown);
-    expect((await cluster.client.call('GET', cluster.api('n3', '/ready'))).status).toBe(503);
-    const metrics = async (name: string) => (await cluster.client.call('GET', cluster.api(name, '/metrics'))).body;
+    expect((await cluster.node('n3').call('GET', '/ready')).status).toBe(503);
+    const metrics = async (name: string) => (await cluster.node(name).call('GET', '/metrics')).body;
     expect(await metrics('n1')).toMatch(/^flotilla_node_ready 1$/m);
     expect(await metrics('n3')).not.toMatch(/^flotilla_node_ready /m);
     expect(cluster.watch.holders(WEB)).not.toContain('n3');
   }
 
   async function failOverWithAndWithoutQuorum(): Promise<void> {
-    const first = await cluster.holder(WEB);
+    const first = await cluster.watch.holder(WEB);
     const second = BALANCERS.find((name) => name !== first) ?? '';
     const isOnSecond = () => cluster.watch.holders(WEB).join() === second;
-    await cluster.node(first).end('SIGKILL');
+    await cluster.node(first).process.end('SIGKILL');
     await waitFor(`${WEB} on ${second}`, isOnSecond);
-    await cluster.node('n3').end('SIGKILL');
+    await cluster.node('n3').process.end('SIGKILL');
     // A holder would keep the address. After a restart, the node has to check that no other machine has it.
-    await cluster.node(second).end('SIGKILL');
+    await cluster.node(second).process.end('SIGKILL');
     await waitFor('the address to be removed', () => cluster.watch.holders(WEB).length === 0);
-    cluster.node(second).start();
+    cluster.node(second).process.start();
     await waitFor(`${WEB} on ${second}`, isOnSecond);
-    cluster.node(first).start();
-    cluster.node('n3').start();
+    cluster.node(first).process.start();
+    cluster.node('n3').process.start();
     await waitFor('a lease again', async () => {
-      const { status, body } = await cluster.client.call('GET', cluster.api(second, '/v1/steering'));
+      const { status, body } = await cluster.node(second).call('GET', '/v1/steering');
       return status === 200 && (body as { addresses: { holders: string[] }[] }).addresses[0]?.holders.length === 1;
     });
     expect(cluster.watch.overlaps, cluster.watch.events.join('\n')).toEqual([]);

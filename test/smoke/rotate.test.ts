@@ -1,10 +1,8 @@
 /** Takes nodes from `init` and `join` through the phases of `rotate`, and checks each user of their credentials. */
-import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { readdirSync, statSync } from 'node:fs';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
-import { freePorts, waitFor } from '@flotilla/shared/testing';
-import { ManagedNode } from '../harness/managed-cluster.ts';
+import { waitFor } from '@flotilla/shared/testing';
+import { Cluster, type ClusterNode } from '../harness/cluster.ts';
 import { FlotillaProcess } from '../harness/process.ts';
 import { useBundles } from './bundles.ts';
 
@@ -13,17 +11,13 @@ const ARCHIVES = ['key.txt.archive', 'cluster-secret.archive'];
 
 beforeAll(useBundles);
 
-async function createNode(id: string): Promise<ManagedNode> {
-  const root = mkdtempSync(join(tmpdir(), 'flotilla-rotate-'));
-  const node = new ManagedNode(id, join(root, id), await freePorts(3));
-  onTestFinished(async () => {
-    await node.process.end('SIGKILL');
-    rmSync(root, { recursive: true, force: true });
-  });
-  return node;
+async function prepareNodes(): Promise<[ClusterNode, ClusterNode]> {
+  const cluster = await Cluster.prepare({ setup: 'init', nodes: 2, backends: 0 });
+  onTestFinished(() => cluster[Symbol.asyncDispose]());
+  return [cluster.node('n1'), cluster.node('n2')];
 }
 
-function begin(node: ManagedNode, ...args: string[]): FlotillaProcess {
+function begin(node: ClusterNode, ...args: string[]): FlotillaProcess {
   const command = new FlotillaProcess(args, { FLOTILLA_DIR: node.directory }, args[0]!);
   onTestFinished(async () => void (await command.end()));
   command.start();
@@ -31,7 +25,7 @@ function begin(node: ManagedNode, ...args: string[]): FlotillaProcess {
 }
 
 it('revokes the unused join token of init, and guides the edits of a token file that the command itself uses', async () => {
-  const [node, other] = [await createNode('n1'), await createNode('n2')];
+  const [node, other] = await prepareNodes();
   const [, address, token] = /join (\S+) --token (\S+)/.exec(await node.must('init', ...node.setupOptions))!;
   await node.start();
   const rotate = () => node.run('rotate', 'token', '--external');
@@ -47,12 +41,13 @@ it('revokes the unused join token of init, and guides the edits of a token file 
 });
 
 it('rotates everything across a kill, while commands keep running, and gives the archives to a later node', async () => {
-  const [first, second] = [await createNode('n1'), await createNode('n2')];
+  const [first, second] = await prepareNodes();
   await first.must('init', ...first.setupOptions);
   await first.start();
   const original = { key: first.read('key.txt'), secret: first.read('cluster-secret').trim() };
   await first.must('rotate', 'all', '--yes');
   await second.joinThrough(first);
+  await second.start();
   for (const name of ARCHIVES) expect(statSync(second.file(name)).mode).toBe(0o100600);
   await waitFor('two voters', async () => (await first.call('GET', '/v1/members')).body.items[1].voter);
 

@@ -12,7 +12,6 @@ import { expect } from 'vitest';
 import { stringify } from 'yaml';
 import { FatalError, freePorts, waitFor } from '@flotilla/shared/testing';
 import { type Cluster, type ClusterNode, type ClusterOptions, targetsOf, WEB_PORT } from '../harness/cluster.ts';
-import { flotilla } from '../harness/process.ts';
 import { Application } from './application.ts';
 import { Clients } from './clients.ts';
 import { Http2Connection } from './connections.ts';
@@ -82,11 +81,10 @@ export class Task {
     return startApplication(this.#resources, id, bootMs);
   }
 
-  /** Runs a command that must succeed, and returns its output. Like a user's, its list of servers includes dead nodes. */
+  /** Runs a command that must succeed, and returns its output. */
   async cli(...args: string[]): Promise<string> {
     this.#note(`flotilla ${args.join(' ')}`);
-    const env = { FLOTILLA_SERVER: this.#cluster.nodes.map(({ api }) => api).join(',') };
-    const { code, stdout, stderr } = await flotilla(args, { env });
+    const { code, stdout, stderr } = await this.#cluster.run(...args);
     this.#note(stdout + stderr);
     expect(code, this.log.join('\n')).toBe(0);
     return stdout;

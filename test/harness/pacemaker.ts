@@ -1,42 +1,37 @@
-/**
- * Three network namespaces in which Corosync and Pacemaker run the nodes as docs/pacemaker.md describes, plus a client.
- */
+/** Lets Corosync and Pacemaker run the nodes on the machines of a cluster, as docs/pacemaker.md describes. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { chmodSync, closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { chmodSync, closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { NodeLog, waitFor } from '@flotilla/shared/testing';
 import { stringify } from 'yaml';
 import { run as runTool } from '../interop/tools.ts';
-import { AddressWatch, Agent, Lan } from './lan.ts';
+import type { Cluster } from './cluster.ts';
 import { flotilla, REPOSITORY } from './process.ts';
 
 const MACHINE = join(REPOSITORY, 'test/harness/pacemaker-machine.sh');
-const NAMES = ['n1', 'n2', 'n3'] as const;
 const ISOLATED = ['--mount', '--uts', '--ipc', '--pid', '--fork', '--mount-proc', '--kill-child'];
 const TIMEOUT_MS = 90_000;
 const LOGS = '/var/log/corosync/corosync.log /var/log/pacemaker/pacemaker.log /var/log/flotilla.log';
 
-export class PacemakerCluster {
-  readonly lan = new Lan([...NAMES, 'client']);
-  readonly client = new Agent(this.lan.machine('client'));
-  readonly watch: AddressWatch;
-  readonly #shared = mkdtempSync(join(tmpdir(), 'flotilla-pacemaker-'));
+export class Pacemaker {
+  readonly #cluster: Cluster;
+  /** The files that all machines can read. */
+  readonly #shared: string;
   readonly #machines = new Map<string, ChildProcess>();
   readonly #logs = new Map<string, NodeLog>();
 
-  /** `addresses` are the virtual addresses to watch, without prefix length. */
-  constructor(addresses: readonly string[]) {
-    const machines = NAMES.map((name) => this.lan.machine(name));
-    this.watch = new AddressWatch(machines, addresses);
+  /** The cluster must have three nodes on a LAN, and must not be started. Disposing of it also ends Pacemaker. */
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+    this.#shared = cluster.directory;
   }
 
   async start(configuration: object): Promise<void> {
     chmodSync(this.#shared, 0o755);
     await this.#writeFiles(configuration);
-    for (const name of NAMES) {
-      const { within, address } = this.lan.machine(name);
+    for (const name of this.#cluster.ids) {
+      const { within, address } = this.#cluster.lan.machine(name);
       const [program = '', ...args] = within;
       const machine = [MACHINE, name, address, this.#shared, REPOSITORY];
       const logFile = openSync(join(this.#shared, `${name}.log`), 'w');
@@ -53,7 +48,7 @@ export class PacemakerCluster {
     const files = join(this.#shared, 'files');
     mkdirSync(files);
     await flotilla(['certs', 'init', '--dir', files]);
-    const machines = NAMES.map((name) => this.lan.machine(name));
+    const machines = this.#cluster.ids.map((name) => this.#cluster.lan.machine(name));
     for (const { name, address } of machines)
       await flotilla(['certs', 'issue', name, '--dir', files, '--host', address]);
     const token = randomBytes(16).toString('hex');
@@ -85,7 +80,7 @@ export class PacemakerCluster {
     try {
       return await waitFor(description, condition, { timeoutMs: TIMEOUT_MS, everyMs: 250 });
     } catch (error) {
-      const logs = NAMES.map(async (name) => {
+      const logs = this.#cluster.ids.map(async (name) => {
         const more = await this.on(name, `tail -n 25 ${LOGS}`).catch(String);
         return `--- ${name}\n${readFileSync(join(this.#shared, `${name}.log`), 'utf8').slice(-2_000)}${more}`;
       });
@@ -115,15 +110,15 @@ export class PacemakerCluster {
   /** Sends a GET request to a node's API. Returns the body, or '' if the request fails. */
   get(path: string, name = 'n1'): Promise<string> {
     const access = '--cacert /etc/flotilla/ca.pem --header "authorization: Bearer $(cat /etc/flotilla/token)"';
-    return this.on(name, `curl -sf ${access} https://${this.lan.machine(name).address}:7400${path} || true`);
+    return this.on(name, `curl -sf ${access} https://${this.#cluster.lan.machine(name).address}:7400${path} || true`);
   }
 
   async allReady(): Promise<void> {
-    for (const name of NAMES) await this.until(`${name} to be ready`, () => this.get('/ready', name));
+    for (const name of this.#cluster.ids) await this.until(`${name} to be ready`, () => this.get('/ready', name));
   }
 
   async heldBy(name: string, address: string): Promise<void> {
-    await this.until(`${address} on ${name} alone`, () => this.watch.holders(address).join() === name);
+    await this.until(`${address} on ${name} alone`, () => this.#cluster.watch.holders(address).join() === name);
   }
 
   /** Returns the PID of the node on a machine, or '' if it is not running. */
@@ -139,13 +134,5 @@ export class PacemakerCluster {
       const text = await this.on(name, 'cat /var/log/flotilla.log').catch(() => '');
       log.append(text.slice(log.text.length));
     }
-  }
-
-  async remove(): Promise<void> {
-    await this.collectLogs();
-    this.watch.end();
-    this.client.end();
-    this.lan.remove();
-    rmSync(this.#shared, { recursive: true, force: true, maxRetries: 5 });
   }
 }
