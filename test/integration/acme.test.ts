@@ -3,7 +3,7 @@ import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
 import { connect } from 'node:tls';
 import { sendRequest } from '@flotilla/shared/runtime';
-import { CERTIFICATE_ONE, rounds, waitFor } from '@flotilla/shared/testing';
+import { CERTIFICATE_ONE, rounds, someOf, waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
 import { Pebble } from '../harness/pebble.ts';
@@ -13,6 +13,8 @@ import { startStoppedNodes } from '../harness/stopped-nodes.ts';
 const EAB_KEY = Buffer.alloc(32, 7).toString('base64url');
 /** Pebble's paths. A lost response to `finalize-order` is the hardest case: the certificate exists already. */
 const STEPS = ['finalize-order', 'sign-me-up', 'order-plz', 'my-order', 'authZ', 'chalZ', 'certZ'];
+/** The leader dies at the hardest step in every run, and at another that the seed chooses. */
+const FATAL_STEPS = [STEPS[0]!, ...someOf(STEPS.slice(1), rounds(1, STEPS.length))];
 
 const pebble = new Pebble();
 let cluster: Cluster;
@@ -191,7 +193,7 @@ it('keeps a site on HTTP while `expose` gets no certificate, and then redirects 
   await servedEverywhere(host);
 });
 
-it.each(STEPS.slice(0, rounds(1, STEPS.length)))('issues one certificate if the leader dies at %s', async (step) => {
+it.each(FATAL_STEPS)('issues one certificate if the leader dies at %s', async (step) => {
   const name = `step-${STEPS.indexOf(step)}`;
   const leader = await cluster.leader();
   await validateThrough(cluster.nodes.filter((node) => node !== leader));

@@ -9,6 +9,7 @@ import type { ApiCall } from '../harness/api.ts';
 import { Cluster, targetsOf, TEST_HEALTH } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
 import { Pins } from '../harness/pins.ts';
+import { SeededRandom } from '../harness/random.ts';
 import { DurabilityChecker } from '../harness/durability.ts';
 import type { Register } from '../harness/durability.ts';
 
@@ -18,7 +19,6 @@ const TIMEOUT_MS = 900_000;
 /** Low enough that each restart loads a recent snapshot and a log tail. */
 const SNAPSHOT_EVERY = 100;
 const READ_PATH = '/v1/pools/ledger/backends/w1';
-const CHANGES_BEFORE_CUT = 100;
 const CHANGES_AFTER_CUT = 10;
 /** Must not exceed the number of revisions that the history retains. */
 const CHANGES_MAX = 900;
@@ -166,6 +166,7 @@ it(
     const calls = nodes.map(({ call }) => call);
     const checker = new DurabilityChecker(calls, REGISTERS);
     const pins = new Pins({ header: 'x-user', pool: 'api', targets: targetsOf(nodes), calls });
+    const random = new SeededRandom();
     const backMs: number[] = [];
     onTestFinished(() => {
       const summary = `${checker.acknowledged} changes and ${pins.count} pins kept, ${checker.reads} reads`;
@@ -187,7 +188,8 @@ it(
     for (let cut = 0; cut < CUTS; cut += 1) {
       checker.resume(CHANGES_MAX, READ_PATH);
       pins.resume();
-      await changes('changes before the cut', CHANGES_BEFORE_CUT);
+      // The cut may fall anywhere between two snapshots.
+      await changes('changes before the cut', SNAPSHOT_EVERY + random.integer(0, SNAPSHOT_EVERY - 1));
       backMs.push(await cutPower());
       await changes('changes after the cut', CHANGES_AFTER_CUT);
       await Promise.all([checker.pause(), pins.pause()]);
