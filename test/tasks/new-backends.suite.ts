@@ -1,17 +1,12 @@
 /** Moves the traffic of a site to new instances of its application. No client may notice it. */
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
-import { Cluster, WEB_PORT } from '../harness/cluster.ts';
-import { runTask, site, TASK_CLUSTER } from './task.ts';
+import { WEB_PORT } from '../harness/cluster.ts';
+import { cluster } from './deployment-cluster.ts';
+import { runTask, site } from './task.ts';
 
 /** Longer than the default interval of health checks. */
 const SLOW_BOOT_MS = 6_000;
-
-let cluster: Cluster;
-beforeAll(async () => {
-  cluster = await Cluster.start(TASK_CLUSTER);
-});
-afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 it('replaces all backends in one change, and stops the previous ones at once', () =>
   runTask(cluster, async (task, b1, b2) => {

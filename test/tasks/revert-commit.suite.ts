@@ -2,12 +2,11 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { it } from 'vitest';
-import { Cluster } from '../harness/cluster.ts';
-import { runTask, site, TASK_CLUSTER } from './task.ts';
+import { cluster } from './deployment-cluster.ts';
+import { runTask, site } from './task.ts';
 
-it("reverts a commit after a colleague's change, and keeps that change", async () => {
-  await using cluster = await Cluster.start(TASK_CLUSTER);
-  await runTask(cluster, async (task, b1, b2) => {
+it("reverts a commit after a colleague's change, and keeps that change", () =>
+  runTask(cluster, async (task, b1, b2) => {
     const file = join(cluster.directory, 'cluster.yaml');
     const deploy = (commit: string, text: string) => {
       writeFileSync(file, text);
@@ -22,5 +21,4 @@ it("reverts a commit after a colleague's change, and keeps that change", async (
     await task.expectServedBy(b2, b3);
     await deploy('bbbbbbb', saved);
     await task.expectServedBy(b1, b2, b3);
-  });
-});
+  }));

@@ -1,7 +1,7 @@
 /** Deploys an application to the backends of a pool, one after the other. No client may notice it. */
-import { afterAll, beforeAll, expect, it } from 'vitest';
-import { Cluster } from '../harness/cluster.ts';
-import { runTask, type Task, TASK_CLUSTER } from './task.ts';
+import { expect, it } from 'vitest';
+import { cluster } from './deployment-cluster.ts';
+import { runTask, type Task } from './task.ts';
 
 /** The default health checks would fail twice in this time, which marks a backend as down. */
 const LONG_RESTART_MS = 11_000;
@@ -12,12 +12,6 @@ const SET_STATE = {
   CLI: (task: Task, id: string, state: string) => task.cli(state === 'enabled' ? 'undrain' : state, `shop/${id}`),
   API: (task: Task, id: string, state: string) => task.api('PATCH', `/v1/pools/shop/backends/${id}`, { state }),
 };
-
-let cluster: Cluster;
-beforeAll(async () => {
-  cluster = await Cluster.start(TASK_CLUSTER);
-});
-afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 it.each(['CLI', 'API'] as const)('deploys through the %s with a script that does not wait for health checks', (way) =>
   runTask(cluster, async (task, b1, b2) => {
