@@ -113,7 +113,7 @@ async function restoreBackupNextToCluster(): Promise<void> {
 
 async function restartNodes(): Promise<void> {
   await cluster.waitAllListedReady();
-  // `rolling-restart.test.ts` restarts all nodes in every run.
+  // `commands/rolling-restart.suite.ts` restarts all nodes in every run.
   const nodes = IS_RELEASE_RUN ? [] : ['--nodes', (await cluster.leader()).id];
   await run('rolling-restart', ...nodes, '--propagation', `${PROPAGATION_MS}`, '--deadline', '10000');
   await expectNoErrors();

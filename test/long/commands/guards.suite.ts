@@ -3,12 +3,13 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { parse, stringify } from 'yaml';
 import type { Guard } from '@flotilla/shared';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
-import { Cluster, type ClusterNode, TEST_HEALTH } from '../harness/cluster.ts';
-import { flotilla, FlotillaProcess } from '../harness/process.ts';
+import { type Cluster, type ClusterNode, TEST_HEALTH } from '../../harness/cluster.ts';
+import { flotilla, FlotillaProcess } from '../../harness/process.ts';
+import { freshCluster } from './cluster.ts';
 
 /** Each test has its own route, so that its errors are not in the baseline of another. */
 const NAMES = 'harm removed harmless idle confirm default shift stopped failover outage metrics'.split(' ');
@@ -24,11 +25,10 @@ let cluster: Cluster;
 let file: string;
 beforeAll(async () => {
   const routes = NAMES.map((name) => ({ name, match: { pathPrefix: `/${name}/` }, pool: 'b1' }));
-  cluster = await Cluster.start({
-    backends: 2,
+  cluster = await freshCluster({
     document: (backends) => ({
       listeners: [{ name: 'web', port: 8080, protocol: 'http', routes }],
-      pools: backends.map(({ id, port }) => ({
+      pools: backends.slice(0, 2).map(({ id, port }) => ({
         name: id,
         health: TEST_HEALTH,
         backends: [{ id, address: `127.0.0.1:${port}` }],
@@ -38,7 +38,6 @@ beforeAll(async () => {
   file = join(cluster.directory, 'edited.yaml');
   await waitFor('feature level 6', async () => (await read('/v1/config')).listeners[0].routes[0].name === 'harm');
 });
-afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 const environment = () => ({ FLOTILLA_SERVER: cluster.nodes.map(({ api }) => api).join() });
 const run = (...args: string[]) => flotilla(args, { env: environment() });

@@ -1,10 +1,11 @@
 /** Tests the waits for a backend's state, and how `flotilla deploy` handles failures and interruptions. */
 import { writeFileSync } from 'node:fs';
-import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
-import { Cluster } from '../harness/cluster.ts';
-import { openRequest } from '../harness/open-request.ts';
-import { flotilla, FlotillaProcess } from '../harness/process.ts';
+import type { Cluster } from '../../harness/cluster.ts';
+import { openRequest } from '../../harness/open-request.ts';
+import { flotilla, FlotillaProcess } from '../../harness/process.ts';
+import { freshCluster } from './cluster.ts';
 
 let cluster: Cluster;
 const path = (id: string): string => `/v1/pools/api/backends/${id}`;
@@ -41,13 +42,13 @@ async function openAtB1() {
 }
 
 beforeAll(async () => {
-  cluster = await Cluster.start({ nodes: 3, backends: 2 });
+  cluster = await freshCluster();
+  await cluster.request('DELETE', `${path('b3')}?wait=all`);
 });
 beforeEach(async () => {
   await call('PATCH', '/v1/pools/api', { affinity: null });
   await Promise.all(['b1', 'b2'].map(enable));
 });
-afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 it('waits for a request on another node, and warns of the last backend and of sticky sessions', async () => {
   await call('PATCH', '/v1/pools/api', { affinity: { type: 'source-ip' } });

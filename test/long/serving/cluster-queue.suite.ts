@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { waitFor } from '@flotilla/shared/testing';
 import { expect, it } from 'vitest';
-import { Cluster } from '../harness/cluster.ts';
+import { freshCluster } from './cluster.ts';
 
 const SERVICE_MS = 5;
 
@@ -25,8 +25,7 @@ it('passes one connection between all nodes, for any backend and for a hashed on
   // With three backends, each node has the share of one.
   const names = ['round-robin', 'least-connections', 'rendezvous'];
   const routes = names.map((pool) => ({ match: { path: `/${pool}` }, pool }));
-  await using cluster = await Cluster.start({
-    backends: 0,
+  const cluster = await freshCluster({
     document: {
       listeners: [{ name: 'web', port: 8080, protocol: 'http', routes }],
       pools: names.map((name) => ({ name, algorithm: name, upstream, backends, health: { protocol: 'none' } })),

@@ -3,11 +3,12 @@
  * everything listed here. Adding fields and metrics is allowed.
  */
 import { connect } from 'node:net';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
-import { Cluster, type ClusterNode } from '../harness/cluster.ts';
-import { pinSessions } from '../harness/pin-sessions.ts';
-import { flotilla } from '../harness/process.ts';
+import type { Cluster, ClusterNode } from '../../harness/cluster.ts';
+import { pinSessions } from '../../harness/pin-sessions.ts';
+import { flotilla } from '../../harness/process.ts';
+import { freshCluster } from './cluster.ts';
 
 const AFFINITY = { type: 'header', name: 'x-user', ttlMs: 3_600_000 };
 const HEX = expect.stringMatching(/^[0-9a-f]{16}$/);
@@ -18,8 +19,7 @@ const NUMBER = expect.any(Number);
 let cluster: Cluster;
 let node: ClusterNode;
 beforeAll(async () => {
-  cluster = await Cluster.start({ pool: { affinity: AFFINITY, retry: { attempts: 2 } } });
-  await cluster.waitAllListedReady();
+  cluster = await freshCluster({ pool: { affinity: AFFINITY, retry: { attempts: 2 } } });
   node = (await cluster.followers())[0] as ClusterNode;
   const users = Array.from({ length: 20 }, (_, index) => `user-${index}`);
   await pinSessions(node, 'x-user', users);
@@ -35,7 +35,6 @@ beforeAll(async () => {
     socket.resume().once('close', done);
   });
 });
-afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 const get = async (path: string) => (await node.call('GET', path)).body;
 

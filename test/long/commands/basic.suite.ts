@@ -9,10 +9,11 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { FatalError, freePorts, waitFor } from '@flotilla/shared/testing';
-import { Cluster } from '../harness/cluster.ts';
-import { openRequest } from '../harness/open-request.ts';
-import { flotilla, FlotillaProcess, flotillaProcess, REPOSITORY } from '../harness/process.ts';
-import { startStoppedNodes } from '../harness/stopped-nodes.ts';
+import type { Cluster } from '../../harness/cluster.ts';
+import { openRequest } from '../../harness/open-request.ts';
+import { flotilla, FlotillaProcess, flotillaProcess, REPOSITORY } from '../../harness/process.ts';
+import { startStoppedNodes } from '../../harness/stopped-nodes.ts';
+import { freshCluster } from './cluster.ts';
 
 const hasScript = spawnSync('script', ['--version']).status === 0;
 
@@ -22,7 +23,7 @@ let servers = '';
 const unreachable = `127.0.0.1:${(await freePorts(1))[0]}`;
 const directory = mkdtempSync(join(tmpdir(), 'flotilla-cli-'));
 beforeAll(async () => {
-  cluster = await Cluster.start();
+  cluster = await freshCluster();
   // Nothing listens on the first address, so every command below fails over.
   servers = [unreachable, ...cluster.nodes.map((node) => node.api)].join(',');
   initialConfig = (await cluster.node('n1').call('GET', '/v1/config')).body;
@@ -34,10 +35,7 @@ beforeEach(async () => {
   if (status !== 200) throw new Error(`cannot restore the configuration: ${JSON.stringify(body)}`);
   await waitFor('three healthy backends', async () => (await run('health')).stdout.match(/b\d +up/g)?.length === 3);
 });
-afterAll(async () => {
-  await cluster?.[Symbol.asyncDispose]();
-  rmSync(directory, { recursive: true, force: true });
-});
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 const run = (...args: string[]) => flotilla(args, { env: { FLOTILLA_SERVER: servers } });
 

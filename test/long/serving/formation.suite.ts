@@ -2,12 +2,12 @@
  * Tests that three nodes form a cluster and serve traffic, and that they keep serving it when a backend or a control
  * thread fails.
  */
-import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
+import { beforeAll, beforeEach, expect, it } from 'vitest';
 import { expectIncidents, rounds, waitFor } from '@flotilla/shared/testing';
-import { Cluster, targetsOf } from '../harness/cluster.ts';
-import type { ClusterNode } from '../harness/cluster.ts';
-import { startStoppedNodes } from '../harness/stopped-nodes.ts';
-import { Traffic } from '../harness/traffic.ts';
+import { type Cluster, type ClusterNode, targetsOf } from '../../harness/cluster.ts';
+import { startStoppedNodes } from '../../harness/stopped-nodes.ts';
+import { Traffic } from '../../harness/traffic.ts';
+import { freshCluster } from './cluster.ts';
 
 /** Only detects a hang, even on a busy machine. docs/performance.md has measurements for the 5 s target. */
 const RESTART_TIMEOUT_MS = 30_000;
@@ -16,7 +16,7 @@ const TRAFFIC_PAUSE_MS = rounds(200, 25);
 let cluster: Cluster;
 let initialConfig: object;
 beforeAll(async () => {
-  cluster = await Cluster.start({ env: { FLOTILLA_DEBUG: '1' } });
+  cluster = await freshCluster();
   initialConfig = (await cluster.node('n1').call('GET', '/v1/config')).body;
 });
 beforeEach(async () => {
@@ -26,7 +26,6 @@ beforeEach(async () => {
   if (status !== 200) throw new Error(`cannot restore the configuration: ${JSON.stringify(body)}`);
   for (const id of ['b1', 'b2', 'b3']) await waitForVerdict(id, 'up');
 });
-afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 const startTraffic = (): Traffic =>
   new Traffic({ targets: targetsOf(cluster.nodes), pauseMs: TRAFFIC_PAUSE_MS }).start();

@@ -1,7 +1,8 @@
 /** Tests on three real nodes what becomes of a node's share of a rate limit when it dies, stops or is drained. */
 import { waitFor } from '@flotilla/shared/testing';
-import { expect, it } from 'vitest';
-import { Cluster, type ClusterNode } from '../harness/cluster.ts';
+import { expect, it, onTestFinished } from 'vitest';
+import type { ClusterNode } from '../../harness/cluster.ts';
+import { freshCluster } from './cluster.ts';
 
 const filters = [{ type: 'rate-limit', key: 'header:x-client', requests: 30, perMs: 86_400_000 }];
 const routes = [{ match: {}, respond: { status: 200 }, filters }];
@@ -19,7 +20,7 @@ function whenBudgetIs(node: ClusterNode, requests: number): Promise<unknown> {
 }
 
 it('takes over the share of a dead node by default, and that of a stopped or drained one under the strict rule', async () => {
-  await using cluster = await Cluster.start({ backends: 0, document });
+  const cluster = await freshCluster({ document });
   const [n1, n2, n3] = [cluster.node('n1'), cluster.node('n2'), cluster.node('n3')];
   const warnings = async () => String((await n1.call('GET', '/v1/status')).body.warnings);
   const change = (path: string, body: object) =>
@@ -34,6 +35,8 @@ it('takes over the share of a dead node by default, and that of a stopped or dra
   await whenBudgetIs(n1, 30);
   expect(await warnings()).not.toMatch(/limit.*n3/);
 
+  // A reset keeps this setting, because the cluster does if a document omits it.
+  onTestFinished(async () => void (await change('/v1/config', { ...document, settings: { limitTakeover: true } })));
   await change('/v1/config', { ...document, settings: { limitTakeover: false, drainPropagationMs: 0 } });
   await whenBudgetIs(n1, 20);
   expect(await warnings()).toMatch(/33 % .*\(n3\).*set settings.limitTakeover to true/);

@@ -2,20 +2,20 @@
  * Drains, restarts and undrains each node in turn, while an upstream load balancer sends traffic to the ready nodes. No
  * request may fail.
  */
-import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
+import { beforeAll, beforeEach, expect, it } from 'vitest';
 import { rounds, waitFor } from '@flotilla/shared/testing';
-import { Cluster, targetsOf } from '../harness/cluster.ts';
-import { flotilla } from '../harness/process.ts';
-import { balance, PROPAGATION_MS, restartNode } from '../harness/rolling.ts';
-import { THIN_PAUSE_MS, Traffic } from '../harness/traffic.ts';
-import { Writer } from '../harness/writer.ts';
+import { type Cluster, targetsOf } from '../../harness/cluster.ts';
+import { flotilla } from '../../harness/process.ts';
+import { balance, PROPAGATION_MS, restartNode } from '../../harness/rolling.ts';
+import { THIN_PAUSE_MS, Traffic } from '../../harness/traffic.ts';
+import { Writer } from '../../harness/writer.ts';
+import { freshCluster } from './cluster.ts';
 
 let cluster: Cluster;
 beforeAll(async () => {
-  cluster = await Cluster.start();
+  cluster = await freshCluster();
 });
 beforeEach(() => cluster.waitAllListedReady());
-afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 it('fails no request during a manual rolling restart', async () => {
   const traffic = new Traffic({ targets: targetsOf(cluster.nodes), pauseMs: THIN_PAUSE_MS }).start();

@@ -2,14 +2,14 @@
  * Tests removing or draining a node just after another one has died. The replicated state still lists the dead node as
  * alive, so the safety checks must probe it.
  */
-import { afterAll, beforeAll, expect, it } from 'vitest';
-import { Cluster, type ClusterNode } from '../harness/cluster.ts';
+import { beforeAll, expect, it } from 'vitest';
+import type { Cluster, ClusterNode } from '../../harness/cluster.ts';
+import { freshCluster } from './cluster.ts';
 
 let cluster: Cluster;
 beforeAll(async () => {
-  cluster = await Cluster.start({ backends: 1 });
+  cluster = await freshCluster();
 });
-afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 /** Starts any node that is not running, and waits until all are listed as ready. */
 async function restartAll(): Promise<readonly [leader: ClusterNode, second: ClusterNode, third: ClusterNode]> {

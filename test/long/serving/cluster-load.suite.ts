@@ -5,7 +5,8 @@ import { type AddressInfo, connect, type Socket } from 'node:net';
 import { waitFor } from '@flotilla/shared/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { WebSocketServer } from 'ws';
-import { Cluster, type ClusterNode, WEB_PORT } from '../harness/cluster.ts';
+import { type ClusterNode, WEB_PORT } from '../../harness/cluster.ts';
+import { freshCluster } from './cluster.ts';
 
 const WEBSOCKET = `connection: upgrade\r\nupgrade: websocket\r\nsec-websocket-version: 13\r\nsec-websocket-key: ${'A'.repeat(22)}==\r\n`;
 const IDS = ['b1', 'b2', 'b3'];
@@ -48,7 +49,7 @@ test('nodes avoid backends that peers keep busy, also after a restart, unless th
     listeners: [{ name: 'web', port: WEB_PORT, protocol, routes: [{ pool: 'app' }] }],
     pools: [{ name: 'app', algorithm: 'least-connections', health: { protocol: 'none' }, backends, ...fields }],
   });
-  await using cluster = await Cluster.start({ backends: 0, document: documentOf('http') });
+  const cluster = await freshCluster({ document: documentOf('http') });
   const [n1, n2, n3] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
   const apply = (body: object) =>
     waitFor('the change', async () => (await n2.call('PUT', '/v1/config?wait=all', { body })).status === 200);

@@ -4,10 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { NameServer, rounds, waitFor } from '@flotilla/shared/testing';
-import { hasBrowser, openBrowser } from '../harness/browser.ts';
-import { Cluster, type ClusterNode, targetsOf } from '../harness/cluster.ts';
-import { flotilla } from '../harness/process.ts';
-import { Traffic } from '../harness/traffic.ts';
+import { hasBrowser, openBrowser } from '../../harness/browser.ts';
+import { type Cluster, type ClusterNode, targetsOf } from '../../harness/cluster.ts';
+import { flotilla } from '../../harness/process.ts';
+import { Traffic } from '../../harness/traffic.ts';
+import { freshCluster } from './cluster.ts';
 
 const NAME = '_http._tcp.api.test';
 
@@ -17,7 +18,7 @@ const directory = mkdtempSync(join(tmpdir(), 'flotilla-discovery-'));
 beforeAll(async () => {
   server = await NameServer.start();
   server.set('host.test', { a: ['127.0.0.1'] });
-  cluster = await Cluster.start({
+  cluster = await freshCluster({
     document: (backends) => {
       publish(backends.map(({ port }) => port));
       const discover = {
@@ -36,7 +37,6 @@ beforeAll(async () => {
   });
 });
 afterAll(async () => {
-  await cluster?.[Symbol.asyncDispose]();
   await server?.close();
   rmSync(directory, { recursive: true, force: true });
 });

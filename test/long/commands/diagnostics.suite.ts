@@ -11,8 +11,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { stringify } from 'yaml';
 import { CERTIFICATE_ONE, waitFor } from '@flotilla/shared/testing';
-import { Cluster, type ClusterNode } from '../harness/cluster.ts';
-import { flotilla, FlotillaProcess } from '../harness/process.ts';
+import type { Cluster, ClusterNode } from '../../harness/cluster.ts';
+import { flotilla, FlotillaProcess } from '../../harness/process.ts';
+import { freshCluster } from './cluster.ts';
 
 let cluster: Cluster;
 const directory = mkdtempSync(join(tmpdir(), 'flotilla-diagnostics-'));
@@ -29,11 +30,10 @@ const documentOf = (health: object) => ({
 
 beforeAll(async () => {
   await new Promise<void>((done) => void plain.listen(0, '127.0.0.1', done));
-  cluster = await Cluster.start({ backends: 1 });
-  await cluster.waitAllListedReady();
+  cluster = await freshCluster();
+  for (const id of ['b2', 'b3']) await cluster.request('DELETE', `/v1/pools/api/backends/${id}?wait=all`);
 });
-afterAll(async () => {
-  await cluster?.[Symbol.asyncDispose]();
+afterAll(() => {
   plain.close();
   rmSync(directory, { recursive: true, force: true });
 });
