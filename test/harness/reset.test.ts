@@ -1,7 +1,10 @@
 /** Tests that a reset removes what a test can leave behind. */
 import { expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
+import { has } from '../interop/tools.ts';
 import { apiOf } from './api.ts';
+import { Cluster, steered } from './cluster.ts';
+import { canMakeNetworks } from './lan.ts';
 import { sharedCluster } from './shared-cluster.ts';
 
 const freshCluster = sharedCluster({ backends: 2, pool: { affinity: { type: 'header', name: 'x-user' } } });
@@ -32,3 +35,30 @@ it('restores nodes, backends and the configuration, and ends drains, guards, loc
   expect(await list('/v1/leases')).toEqual([]);
   expect(await list('/v1/sessions?pool=api')).toEqual([]);
 });
+
+it.skipIf(!canMakeNetworks() || !has('cc'))(
+  'heals a LAN and its disks, and gives the address a holder again',
+  async () => {
+    const address = '10.77.0.100';
+    const document = steered({ addresses: [{ name: 'web', address: `${address}/24` }] });
+    await using cluster = await Cluster.start({
+      network: 'lan',
+      nodes: 1,
+      addresses: [address],
+      faults: 'slow-disks',
+      document,
+    });
+    cluster.faults.hangDisk('n1', true);
+    cluster.lan.partition([['n1', 'client']]);
+    cluster.lan.plug('n1', false);
+    cluster.lan.signalAll('n1', 'SIGSTOP');
+
+    await cluster.reset();
+
+    expect(cluster.watch.holders(address)).toEqual(['n1']);
+    expect((await cluster.client.call('GET', `http://${address}/`)).headers).toContainEqual([
+      'location',
+      expect.stringContaining('/there'),
+    ]);
+  },
+);
