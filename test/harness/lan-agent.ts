@@ -2,28 +2,13 @@
  * Runs inside a network namespace of a `Lan`. Sends API requests for the test and measures availability as a client.
  */
 import { Resolver } from 'node:dns/promises';
-import { flushCompileCache } from 'node:module';
 import { connect } from 'node:net';
 import { apiOf, type ApiRequestOptions } from './api.ts';
+import { serveTasks } from './remote-tasks.ts';
 
 const QUERY_INTERVAL_MS = 5;
 const TIMEOUT_MS = 5_000;
 const FAILURES_MAX_COUNT = 10;
-
-export type AgentTask =
-  | { readonly type: 'call'; readonly method: string; readonly url: string; readonly options: ApiRequestOptions }
-  | { readonly type: 'start'; readonly url: string; readonly intervalMs: number }
-  | { readonly type: 'stop' }
-  | { readonly type: 'resolve'; readonly server: string; readonly name: string }
-  | { readonly type: 'start-queries'; readonly server: string; readonly name: string }
-  | { readonly type: 'stop-queries' };
-
-export type AgentRequest = AgentTask & { readonly id: number };
-
-export interface AgentResponse {
-  readonly id: number;
-  readonly value: unknown;
-}
 
 /** Without a response, the status is 0 and the text is the reason. */
 export interface CallResult {
@@ -128,35 +113,23 @@ class Traffic {
   }
 }
 
-let traffic: Traffic | null = null;
+let traffic: Traffic | undefined;
 let stopQueries: (() => QueryReport) | undefined;
 
-async function handle(request: AgentRequest): Promise<unknown> {
-  if (request.type === 'start') {
-    traffic = new Traffic(new URL(request.url), request.intervalMs);
-    return null;
-  }
-  if (request.type === 'stop') {
-    const report = traffic?.end();
-    traffic = null;
-    return report;
-  }
-  if (request.type === 'resolve')
-    return resolve(request.server, request.name).then(String, ({ code }: NodeJS.ErrnoException) => code);
-  if (request.type === 'start-queries') {
-    stopQueries = startQueries(request.server, request.name);
-    return null;
-  }
-  if (request.type === 'stop-queries') return stopQueries?.();
-  return apiOf('')(request.method, request.url, request.options).then(
-    (response): CallResult => ({ ...response, headers: [...response.headers] }),
-    (error: Error): CallResult => ({ status: 0, body: error.message, text: error.message, headers: [] }),
-  );
-}
+const tasks = {
+  call: (method: string, url: string, options: ApiRequestOptions): Promise<CallResult> =>
+    apiOf('')(method, url, options).then(
+      (response) => ({ ...response, headers: [...response.headers] }),
+      ({ message }: Error) => ({ status: 0, body: message, text: message, headers: [] }),
+    ),
+  startTraffic: (url: string, intervalMs: number): void => void (traffic = new Traffic(new URL(url), intervalMs)),
+  stopTraffic: (): TrafficReport => traffic!.end(),
+  resolve: (server: string, name: string): Promise<string> =>
+    resolve(server, name).then(String, ({ code }: NodeJS.ErrnoException) => String(code)),
+  startQueries: (server: string, name: string): void => void (stopQueries = startQueries(server, name)),
+  stopQueries: (): QueryReport => stopQueries!(),
+};
 
-// Node.js saves its compile cache at exit, but tests kill this process, so it is saved now.
-flushCompileCache();
-process.on('disconnect', () => process.exit());
-process.on('message', (request: AgentRequest) => {
-  void handle(request).then((value) => process.send?.({ id: request.id, value } satisfies AgentResponse));
-});
+export type LanTasks = typeof tasks;
+
+serveTasks(tasks);

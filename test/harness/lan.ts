@@ -9,11 +9,11 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { rounds, waitFor } from '@flotilla/shared/testing';
 import type { ApiCall, ApiRequestOptions } from './api.ts';
-import type { AgentResponse, AgentTask, CallResult, QueryReport, TrafficReport } from './lan-agent.ts';
+import type { CallResult, LanTasks, QueryReport, TrafficReport } from './lan-agent.ts';
+import { RemoteTasks } from './remote-tasks.ts';
 import type { StreamReport, Streams } from './stream-agent.ts';
 import { SwitchWatch } from './switch-watch.ts';
 
-const AGENT = fileURLToPath(new URL('lan-agent.ts', import.meta.url));
 const STREAM_AGENT = fileURLToPath(new URL('stream-agent.ts', import.meta.url));
 const CALL_TIMEOUT_MS = 5_000;
 const HOLDER_WITHIN_MS = 90_000;
@@ -299,27 +299,14 @@ export async function holdStreams(
 }
 
 /** Controls a `lan-agent.ts` process, which sends requests from one of the machines. */
-export class Agent {
-  readonly #child: ChildProcess;
-  readonly #pending = new Map<number, (response: AgentResponse) => void>();
-  #next = 1;
-
+export class Agent extends RemoteTasks<LanTasks> {
   constructor({ within }: Machine) {
-    const [program = '', ...args] = within;
-    this.#child = fork(AGENT, [], { execPath: program, execArgv: [...args, process.execPath] });
-    this.#child.on('message', (response: AgentResponse) => {
-      this.#pending.get(response.id)?.(response);
-      this.#pending.delete(response.id);
-    });
-  }
-
-  get pid(): number | undefined {
-    return this.#child.pid;
+    super(new URL('lan-agent.ts', import.meta.url), within);
   }
 
   /** Sends an HTTP request from the machine. Returns status 0 if there is no response. */
   call(method: string, url: string, options: ApiRequestOptions = { timeoutMs: CALL_TIMEOUT_MS }): Promise<CallResult> {
-    return this.#send({ type: 'call', method, url, options }) as Promise<CallResult>;
+    return this.run('call', method, url, options);
   }
 
   /** Creates a client for an API that the machine can reach. A call rejects only if no response arrives. */
@@ -333,36 +320,24 @@ export class Agent {
 
   /** Sends a request on a new connection every `intervalMs` until `stopTraffic` is called. */
   async startTraffic(url: string, intervalMs = 5): Promise<void> {
-    await this.#send({ type: 'start', url, intervalMs });
+    await this.run('startTraffic', url, intervalMs);
   }
 
   stopTraffic(): Promise<TrafficReport> {
-    return this.#send({ type: 'stop' }) as Promise<TrafficReport>;
+    return this.run('stopTraffic');
   }
 
   /** Sends one DNS query. Returns the IPv4 addresses of the name, separated by commas, or an error code. */
   resolve(server: string, name: string): Promise<string> {
-    return this.#send({ type: 'resolve', server, name }) as Promise<string>;
+    return this.run('resolve', server, name);
   }
 
   /** Sends a DNS query every few milliseconds until it is stopped. */
   async startQueries(server: string, name: string): Promise<void> {
-    await this.#send({ type: 'start-queries', server, name });
+    await this.run('startQueries', server, name);
   }
 
   stopQueries(): Promise<QueryReport> {
-    return this.#send({ type: 'stop-queries' }) as Promise<QueryReport>;
-  }
-
-  end(): void {
-    this.#child.kill('SIGKILL');
-  }
-
-  #send(task: AgentTask): Promise<unknown> {
-    const id = this.#next++;
-    return new Promise((resolve) => {
-      this.#pending.set(id, ({ value }) => resolve(value));
-      this.#child.send({ ...task, id });
-    });
+    return this.run('stopQueries');
   }
 }

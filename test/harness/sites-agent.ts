@@ -2,8 +2,8 @@
 import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
 import { createServer, get, type Server } from 'node:http';
-import { flushCompileCache } from 'node:module';
 import { text } from 'node:stream/consumers';
+import { serveTasks } from './remote-tasks.ts';
 
 const REQUEST_TIMEOUT_MS = 10_000;
 const QUERY_TIMEOUT_MS = 2_000;
@@ -115,10 +115,4 @@ const tasks = {
 
 export type SiteTasks = typeof tasks;
 
-// Node.js saves its compile cache at exit, but tests kill this process, so it is saved now.
-flushCompileCache();
-process.on('disconnect', () => process.exit());
-process.on('message', ({ id, task, args }: { id: number; task: keyof SiteTasks; args: unknown[] }) => {
-  const result: unknown = Reflect.apply(tasks[task], undefined, args);
-  void Promise.resolve(result).then((value) => process.send?.({ id, value }));
-});
+serveTasks(tasks);

@@ -2,18 +2,17 @@
  * Three sites in network namespaces, which serve one zone: `fra` has three nodes, `nyc` and `sgp` have one each. A
  * client resolves the names through Unbound, which finds the sites by a delegation in the parent zone.
  */
-import { type ChildProcess, fork, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import type { SitesStatus } from '@flotilla/shared/api';
 import { waitFor } from '@flotilla/shared/testing';
 import { ClusterLan } from './cluster-lan.ts';
 import { Cluster, type ClusterNode } from './cluster.ts';
-import type { Machine } from './lan.ts';
+import { RemoteTasks } from './remote-tasks.ts';
 import type { SiteTasks } from './sites-agent.ts';
 
-const AGENT = fileURLToPath(new URL('sites-agent.ts', import.meta.url));
+const AGENT = new URL('sites-agent.ts', import.meta.url);
 
 export const ZONE = 'gslb.example.com';
 export const SITES = ['fra', 'nyc', 'sgp'] as const;
@@ -41,33 +40,11 @@ export interface SitesOptions {
   readonly failbackMs: number;
 }
 
-/** Controls a `sites-agent.ts` process. */
-class SitesAgent {
-  readonly #child: ChildProcess;
-  readonly #pending = new Map<number, (value: never) => void>();
-  #next = 1;
-
-  constructor({ within: [program = '', ...args] }: Machine) {
-    this.#child = fork(AGENT, [], { execPath: program, execArgv: [...args, process.execPath] });
-    this.#child.on('message', ({ id, value }: { id: number; value: never }) => {
-      this.#pending.get(id)?.(value);
-      this.#pending.delete(id);
-    });
-  }
-
-  run<T extends keyof SiteTasks>(task: T, ...args: Parameters<SiteTasks[T]>) {
-    return new Promise<Awaited<ReturnType<SiteTasks[T]>>>((resolve) => {
-      this.#pending.set(this.#next, resolve);
-      this.#child.send({ id: this.#next++, task, args });
-    });
-  }
-}
-
 export class Sites {
   readonly #resources = new AsyncDisposableStack();
   readonly lan = this.#resources.use(new ClusterLan(NODES, ['backends']));
-  readonly #client = new SitesAgent(this.lan.machine('client'));
-  readonly #backends = new SitesAgent(this.lan.machine('backends'));
+  readonly #client = new RemoteTasks<SiteTasks>(AGENT, this.lan.machine('client').within);
+  readonly #backends = new RemoteTasks<SiteTasks>(AGENT, this.lan.machine('backends').within);
   readonly #clusters = new Map<Site, Cluster>();
   readonly #options: SitesOptions;
   /** The machines whose network needs a repair. */
