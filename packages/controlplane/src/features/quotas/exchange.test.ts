@@ -1,12 +1,12 @@
 /** Tests the sharing of limits in a simulated cluster: accuracy while it is healthy, and the upper bound under faults. */
-import { rounds } from '@flotilla/shared/testing';
+import { seeds } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
 import { type Limit, type SimulatedNode, Simulation, STEP_MS } from './testing/simulation.ts';
 import { admittedRate } from './testing/traffic.ts';
 
 const API: Limit = { requests: 1_000, perMs: 1_000 };
 const LOGINS: Limit = { requests: 5, perMs: 60_000 };
-const SEEDS = Array.from({ length: rounds(3, 300) }, (_, at) => at + 1);
+const SEEDS = seeds({ few: 10, many: 300 });
 
 /** Sends `count` requests to each of the nodes, 100 ms apart. */
 function admittedSlowly(cluster: Simulation, limit: Limit, nodes: readonly SimulatedNode[], count: number): number {
@@ -165,7 +165,7 @@ describe('rate limits', () => {
     // The level of a leaky bucket is the largest excess over the rate in any interval that ends now.
     let [level, highest] = [0, 0];
     for (let phase = 0; phase < 10; phase++) {
-      cluster.disturb();
+      if (cluster.disturb()) level = Math.min(level, limit.burst);
       const busy = cluster.nodes.filter(() => cluster.random() < 0.7);
       cluster.run(cluster.random() * 2_500, () => {
         level = Math.max(0, level - STEP_MS);

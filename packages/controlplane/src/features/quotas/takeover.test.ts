@@ -1,5 +1,5 @@
 /** Simulates nodes that lose their share of the rate limits and get it back, with direct reports and through a hub. */
-import { rounds } from '@flotilla/shared/testing';
+import { seeds } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
 import { type Limit, type SimulatedNode, Simulation, STEP_MS } from './testing/simulation.ts';
 import { admittedRate } from './testing/traffic.ts';
@@ -7,7 +7,7 @@ import { COPY_WAIT_MS } from './vacancies.ts';
 
 const API: Limit = { requests: 1_000, perMs: 1_000 };
 const LOGINS: Limit = { requests: 5, perMs: 600_000, client: 2 };
-const SEEDS = Array.from({ length: rounds(6, 100) }, (_, at) => at + 1);
+const SEEDS = seeds({ few: 10, many: 100, kept: [1_071_549_630, 1_542_397_563] });
 
 /** Floods the nodes, and checks which part of the limit they admit together. */
 function expectPart(cluster: Simulation, nodes: readonly SimulatedNode[], part: number): void {
@@ -86,7 +86,7 @@ describe.each([3, 7])('%i nodes', (count) => {
     // The level of a leaky bucket is the largest excess over the bound in any interval that ends now.
     let [level, highest] = [0, 0];
     for (let phase = 0; phase < 8; phase++) {
-      cluster.disturb();
+      if (cluster.disturb()) level = Math.min(level, API.requests);
       const informed = cluster.nodes.filter(() => cluster.random() < 0.8);
       cluster.commitHolders(phase % 4 === 3 ? cluster.nodes : others, informed);
       cluster.run(cluster.random() * 3_000, () => {

@@ -1,12 +1,12 @@
 /** Tests the sharing of limits through a hub in simulated clusters of up to fifty nodes. */
-import { rounds } from '@flotilla/shared/testing';
+import { seeds } from '@flotilla/shared/testing';
 import { expect, it } from 'vitest';
 import { type Limit, Simulation, STEP_MS } from '../testing/simulation.ts';
 import { admittedRate } from '../testing/traffic.ts';
 
 const API: Limit = { requests: 1_000, perMs: 1_000 };
 const LOGINS: Limit = { requests: 5, perMs: 600_000 };
-const SEEDS = Array.from({ length: rounds(4, 100) }, (_, at) => at + 1);
+const SEEDS = seeds({ few: 10, many: 100 });
 
 const onAll = (rate: number): number[] => Array.from({ length: 50 }, () => rate);
 const onNode = (at: number, rate: number): number[] => onAll(0).with(at, rate);
@@ -127,7 +127,7 @@ it.each(SEEDS)('keeps a rate through a hub under random faults (seed %i)', (seed
   // The level of a leaky bucket is the largest excess over the rate in any interval that ends now.
   let [level, highestLevel] = [0, 0];
   for (let phase = 0; phase < 10; phase++) {
-    cluster.disturb();
+    if (cluster.disturb()) level = Math.min(level, API.requests);
     const busy = cluster.nodes.filter(() => cluster.random() < 0.5);
     cluster.run(cluster.random() * 4_000, () => {
       level = Math.max(0, level - STEP_MS);

@@ -158,8 +158,14 @@ export class Simulation {
     });
   }
 
-  /** Injects one random fault, or heals the network. Half of the faults hit the usual hub, if there is one. */
-  disturb(): void {
+  /**
+   * Injects one random fault, or heals the network. Half of the faults hit the usual hub, if there is one.
+   *
+   * Returns whether it has cut a link. Each loss of contact may exceed a limit once, and a client that takes all it can
+   * get never pays that back, so a test must not add up the excess of several.
+   */
+  disturb(): boolean {
+    const { isCut: wasCut, nodes } = this;
     const pick = (): SimulatedNode => this.node(Math.floor(this.random() * this.nodes.length));
     const [a, b] = [this.usesHub && this.random() < 0.5 ? this.node(0) : pick(), pick()];
     const faults = [
@@ -179,5 +185,6 @@ export class Simulation {
       },
     ];
     faults[Math.floor(this.random() * faults.length)]?.();
+    return nodes.some((from) => nodes.some((to) => from !== to && this.isCut(from, to) && !wasCut(from, to)));
   }
 }
