@@ -1,13 +1,13 @@
 /** Generates access rules, and checks that no request which the real proxy refuses passes their import. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { rounds } from '@flotilla/shared/testing';
+import { seeds } from '@flotilla/shared/testing';
 import { SeededRandom } from '../../harness/random.ts';
 import { has } from '../tools.ts';
 import { haproxySites, nginxSites, requestsFor } from './access-rules.ts';
 import { sendAll } from './raw-requests.ts';
 import { SideBySide } from './side-by-side.ts';
 
-const ROUNDS_COUNT = rounds(1, 20);
+const SEEDS = seeds({ few: 1, many: 20 });
 const REQUESTS_PER_RULE_COUNT = 24;
 
 for (const [program, file, generate] of [
@@ -21,14 +21,12 @@ for (const [program, file, generate] of [
     });
     afterAll(() => proxies?.close());
 
-    const random = new SeededRandom();
-    const seeds = Array.from({ length: ROUNDS_COUNT }, () => random.integer(1, 1_000_000));
-    it.each(seeds)(
-      'refuses what the original refuses, and serves the plain requests that it serves: %i',
+    it.each(SEEDS)(
+      'refuses what the original refuses, and serves the plain requests that it serves (seed %i)',
       async (seed) => {
-        const own = new SeededRandom(seed);
-        const { source, sites } = generate(own);
-        const requests = sites.flatMap((site) => requestsFor(site, REQUESTS_PER_RULE_COUNT, own));
+        const random = new SeededRandom(seed);
+        const { source, sites } = generate(random);
+        const requests = sites.flatMap((site) => requestsFor(site, REQUESTS_PER_RULE_COUNT, random));
         const { before, after, closed } = await proxies.both(file, source, (port) => sendAll(requests, port));
         const where = (test: (at: number) => boolean): string[] =>
           requests.flatMap(({ site, head, source: client }, at) =>

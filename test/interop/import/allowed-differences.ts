@@ -11,6 +11,8 @@ interface Case {
   readonly own: readonly Finding[];
   /** The findings for the defaults of the original, which concern all sites. */
   readonly general: readonly Finding[];
+  /** The findings for all sites. The remarks on static files are made only for the first site that has any. */
+  readonly all: readonly Finding[];
 }
 
 interface Allowance {
@@ -21,6 +23,8 @@ interface Allowance {
 }
 
 const NORMALIZATION = { text: /normalized/ };
+const SERVES_FILES = { text: /FLOTILLA_FILE_ROOTS/ };
+const HIDES_ESCAPED_SLASHES = { text: /paths with %2F/ };
 
 const GENERAL: readonly Allowance[] = [
   { text: /X-Forwarded-For/, covers: (change) => change.startsWith('request.x-forwarded-for: 127.7.7.7') },
@@ -77,8 +81,17 @@ function respelled(seen: Observation): Observation {
   return Object.fromEntries(Object.entries(seen).map(([field, value]) => [field, usual(value)]));
 }
 
+/** Whether the original has found a file or directory for a path with `%2F`, which Flotilla treats as missing. */
+function isHiddenFile({ before, after, own, all }: Case): boolean {
+  if (announced([SERVES_FILES], own).length === 0 || announced([HIDES_ESCAPED_SLASHES], all).length === 0) return false;
+  if (before.probe?.path.includes('%2F') !== true || before.seen['pool'] !== undefined) return false;
+  // A 403 may come from an access rule, so only a 404 may replace it.
+  return ['200', '301'].includes(before.seen['status'] ?? '') || after.seen['status'] === '404';
+}
+
 /** Returns the differences that the report does not name. */
 export function silentDifferences(details: Case): string[] {
+  if (isHiddenFile(details)) return [];
   const { before, after, own, general } = details;
   const allowances = [...announced(GENERAL, general), ...announced(OF_DIRECTIVES, own)];
   const silent = (one: Observation, other: Observation): string[] =>

@@ -2,7 +2,7 @@
 import { mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { freePorts, rounds, TEST_SEED } from '@flotilla/shared/testing';
+import { freePorts, seeds } from '@flotilla/shared/testing';
 import { SeededRandom } from '../../harness/random.ts';
 import { has } from '../tools.ts';
 import { silentDifferences } from './allowed-differences.ts';
@@ -13,9 +13,8 @@ import { type Exchange, FILES, randomProbe, repeat, type Site } from './generate
 import { observeAll } from './observe.ts';
 import { SideBySide } from './side-by-side.ts';
 
-const CONFIGURATIONS_COUNT = rounds(1, 20);
-/** CI checks for regressions with one known set of sites. A release run searches for new differences. */
-const SEED = rounds(31, TEST_SEED);
+const ROUTING_SEEDS = seeds({ few: 1, many: 20, kept: [1_501_119_061] });
+const OUTAGE_SEEDS = seeds({ few: 1, many: 20 });
 const SITES_COUNT = 18;
 const REQUESTS_PER_SITE_COUNT = 30;
 const OUTAGES_COUNT = 3 * FAILURES.length;
@@ -77,34 +76,42 @@ describe('generated configurations', () => {
           if (own.some(({ outcome }) => outcome !== 'different')) continue;
           translatedCount += 1;
           const silent = before[at]!.flatMap((exchange, index) => {
-            const changes = silentDifferences({ before: exchange, after: after[at]![index]!, own, general });
+            const changes = silentDifferences({
+              before: exchange,
+              after: after[at]![index]!,
+              own,
+              general,
+              all: findings,
+            });
             return changes.length === 0 ? [] : [`${exchange.request}\n  ${changes.join('\n  ')}`];
           });
           const report = own.map(({ directive, messages }) => `reported: ${directive.text}: ${messages.join(' ')}`);
           if (silent.length > 0) failures.push([...lines, ...report, ...silent].join('\n'));
         }
-        const seed = `seed ${SEED}`;
         const shown = failures.slice(0, SHOWN_COUNT).join('\n\n');
-        expect(failures.length, `${seed}, ${program} -> Flotilla:\n${shown}\n`).toBe(0);
-        expect(translatedCount, `${seed}: too few sites were imported completely`).toBeGreaterThan(sites.length / 4);
+        expect(failures.length, `${program} -> Flotilla:\n${shown}\n`).toBe(0);
+        expect(translatedCount, 'too few sites were imported completely').toBeGreaterThan(sites.length / 4);
       }
 
-      it(`routes and rewrites requests as ${program} does, or reports the difference`, async () => {
-        const random = new SeededRandom(SEED);
-        for (let round = 0; round < CONFIGURATIONS_COUNT; round++) {
+      it.each(ROUTING_SEEDS)(
+        `routes and rewrites requests as ${program} does, or reports the difference (seed %i)`,
+        async (seed) => {
+          const random = new SeededRandom(seed);
           const sites = repeat(SITES_COUNT, (at) => randomSite(random, `s${at}`, listenerPorts[at]!));
-          const seeds = sites.map(() => random.integer(0, 2 ** 31));
+          const clientSeeds = sites.map(() => random.integer(0, 2 ** 31));
           await compare(sites, async (port) => {
             const exchanges = [];
-            for (const [at, site] of sites.entries()) exchanges.push(await browse(site, site.port ?? port, seeds[at]!));
+            for (const [at, site] of sites.entries())
+              exchanges.push(await browse(site, site.port ?? port, clientSeeds[at]!));
             return exchanges;
           });
-        }
-      });
+        },
+      );
 
-      it(`handles slow, failing and restarting backends as ${program} does, or reports the difference`, async () => {
-        const random = new SeededRandom(SEED);
-        for (let round = 0; round < CONFIGURATIONS_COUNT; round++) {
+      it.each(OUTAGE_SEEDS)(
+        `handles slow, failing and restarting backends as ${program} does, or reports the difference (seed %i)`,
+        async (seed) => {
+          const random = new SeededRandom(seed);
           const outages = repeat(
             OUTAGES_COUNT,
             (at) => new Outage(random, FAILURES[at % FAILURES.length]!, serverPorts.slice(at * SERVERS_MAX_COUNT)),
@@ -113,7 +120,7 @@ describe('generated configurations', () => {
           await compare(sites, (port) =>
             Promise.all(sites.map((site, at) => outages[at]!.run(site.host, site.port ?? port))),
           );
-        }
-      });
+        },
+      );
     });
 });

@@ -33,9 +33,9 @@ const ENDS_AT_DIRECTORY = /\/[)?*+]*\$/;
 const INDEX_MAX_COUNT = 8;
 const TYPES_MAX_COUNT = 8;
 const DIFFERENCES =
-  'Flotilla hides dot files other than .well-known and links that leave the directory, and has its own media types, ' +
-  'character sets and ETags. Methods other than GET and HEAD get 405 or go to the pool, whether the file ' +
-  'exists or not. A directory without an index gets the fallback, the pool or 403. ' +
+  'Flotilla hides dot files other than .well-known, paths with %2F and links that leave the directory, and has its ' +
+  'own media types, character sets and ETags. Methods other than GET and HEAD get 405 or go to the pool, whether ' +
+  'the file exists or not. A directory without an index gets the fallback, the pool or 403. ' +
   'See docs/migrate/nginx-files.md.';
 const RESPONSE_DIFFERENCES =
   "add_header with always and the route's headers.response also apply to 403, 404 and 405. " +
