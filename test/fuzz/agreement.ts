@@ -142,5 +142,7 @@ export function normalizeResponse(text: string): string {
     plain = plain.replaceAll(/(?<=\r\n)(?:content-length|transfer-encoding):.*\r\n/gi, '');
   else if (/\r\ntransfer-encoding:[ \t]*chunked[ \t]*\r\n/i.test(plain))
     plain = plain.replaceAll(/(?<=\r\n)content-length:[ \t]*\d+[ \t]*\r\n/gi, '');
-  return plain + (isInterim ? normalizeResponse(rest) : rest.replaceAll(FRAMING_TRAILER, ''));
+  if (isInterim) return plain + normalizeResponse(rest);
+  // Any other body may look like a last chunk with trailers, but is only data.
+  return plain + (/\r\ntransfer-encoding:.*chunked/i.test(plain) ? rest.replaceAll(FRAMING_TRAILER, '') : rest);
 }
