@@ -3,7 +3,7 @@
  * receive. Deliberate differences belong in `fixes.ts`.
  */
 import { inspect } from 'node:util';
-import { rounds, TEST_SEED } from '@flotilla/shared/testing';
+import { freshSeed, rounds, TEST_SEED } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { REPOSITORY } from '../harness/process.ts';
 import { SeededRandom } from '../harness/random.ts';
@@ -87,7 +87,7 @@ describe.skipIf(!hasRelease(commit))('the proxy compared with release 0.4.0', ()
   ] as const)(
     'treats an HTTP/%i client and an HTTP/%i backend as 0.4.0 does',
     async ([client, backend], { signal }) => {
-      const random = new SeededRandom(TEST_SEED + 2 * client + backend).fork();
+      const random = new SeededRandom(freshSeed(2 * client + backend));
       const cases = new Cases(random, client, backend);
       const { events } = proxies[1]!;
       events.clear();

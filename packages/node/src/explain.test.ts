@@ -7,6 +7,7 @@ import { step, TEST_PINS_MAX_COUNT, TestLog, SETUP_COMMANDS } from '@flotilla/co
 import { explain } from '@flotilla/dataplane/table';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { seeds } from '@flotilla/shared/testing';
 
 const EMPTY_CONF = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 const HASHING = ['rendezvous', 'maglev', 'round-robin'] as const;
@@ -54,32 +55,30 @@ async function joined(log: TestLog, at: number): Promise<ClusterStateMachine> {
 it('explains any request identically on all replicas at the same index', async () => {
   let decided = 0;
   let pinned = 0;
-  await fc.assert(
-    fc.asyncProperty(
-      fc.array(step, { maxLength: 50, size: 'max' }),
-      fc.array(request, { minLength: 10, maxLength: 20 }),
-      fc.array(fc.integer({ min: 1, max: 9 }), { minLength: 1, maxLength: 4 }),
-      fc.record({ at: fc.nat(), algorithm: fc.constantFrom(...HASHING) }),
-      async (steps, requests, sizes, { at, algorithm }) => {
-        const log = new TestLog();
-        for (const command of SETUP_COMMANDS) log.run(command);
-        log.run({ type: 'resource.patch', kind: 'pool', name: 'api', patch: { algorithm } });
-        for (const { command, waitMs } of steps) {
-          log.pass(waitMs);
-          log.run(command);
-        }
-        const replicas = [replayed(log, [1]), replayed(log, sizes), await joined(log, 1 + (at % log.entries.length))];
-        for (const query of requests) {
-          const explanations = replicas.map((machine) => explanationOf(machine.state, query));
-          expect(new Set(explanations).size, explanations.join('\n')).toBe(1);
-          if (/"choice":"/.test(explanations[0] ?? '')) decided++;
-          if (/"pin":"/.test(explanations[0] ?? '')) pinned++;
-        }
-      },
-    ),
-    // The fixed seed makes the coverage counts below reproducible.
-    { numRuns: 120, seed: 42 },
+  const property = fc.asyncProperty(
+    fc.array(step, { maxLength: 50, size: 'max' }),
+    fc.array(request, { minLength: 10, maxLength: 20 }),
+    fc.array(fc.integer({ min: 1, max: 9 }), { minLength: 1, maxLength: 4 }),
+    fc.record({ at: fc.nat(), algorithm: fc.constantFrom(...HASHING) }),
+    async (steps, requests, sizes, { at, algorithm }) => {
+      const log = new TestLog();
+      for (const command of SETUP_COMMANDS) log.run(command);
+      log.run({ type: 'resource.patch', kind: 'pool', name: 'api', patch: { algorithm } });
+      for (const { command, waitMs } of steps) {
+        log.pass(waitMs);
+        log.run(command);
+      }
+      const replicas = [replayed(log, [1]), replayed(log, sizes), await joined(log, 1 + (at % log.entries.length))];
+      for (const query of requests) {
+        const explanations = replicas.map((machine) => explanationOf(machine.state, query));
+        expect(new Set(explanations).size, explanations.join('\n')).toBe(1);
+        if (/"choice":"/.test(explanations[0] ?? '')) decided++;
+        if (/"pin":"/.test(explanations[0] ?? '')) pinned++;
+      }
+    },
   );
+  // The kept seed reaches every case that is required below.
+  for (const seed of seeds({ few: 1, many: 10, kept: [42] })) await fc.assert(property, { seed, numRuns: 120 });
   // Make sure that the test compared real routing decisions, not only rejections.
   expect(decided).toBeGreaterThan(100);
   expect(pinned).toBeGreaterThan(0);

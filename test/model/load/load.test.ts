@@ -1,4 +1,8 @@
-/** Compares simulated clusters that share their load with one node, and with clusters that do not. The seeds are fixed. */
+/**
+ * Compares simulated clusters that share their load with one node, and with clusters that do not. Response times are
+ * compared under a fixed seed, because they are estimates that vary by chance.
+ */
+import { seeds } from '@flotilla/shared/testing';
 import { expect, test } from 'vitest';
 import { type Scenario, simulate } from './simulation.ts';
 
@@ -29,7 +33,13 @@ test.each<[string, number, Scenario]>([
   expect(simulate(scenario).meanMs / local.meanMs).toBeLessThan(ratio);
 });
 
-test.each<Scenario>([{ serviceMs: 1 }, { pool: { algorithm: 'round-robin' } }, { pool: { algorithm: 'rendezvous' } }])(
+const WITHOUT_SHARING: Scenario[] = [
+  { serviceMs: 1 },
+  { pool: { algorithm: 'round-robin' } },
+  { pool: { algorithm: 'rendezvous' } },
+];
+
+test.each(seeds({ few: 1, many: 50 }).flatMap((seed) => WITHOUT_SHARING.map((scenario) => ({ ...scenario, seed }))))(
   'nodes send no load with %j',
   (scenario) => expect(simulate({ ...scenario, requests: 5_000 }).messageRate).toBe(0),
 );

@@ -3,7 +3,7 @@
  * and backups.
  */
 import { get } from 'node:http';
-import { waitFor } from '@flotilla/shared/testing';
+import { TEST_SEED, waitFor } from '@flotilla/shared/testing';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { TestCluster, type TestNode } from '../testing/index.ts';
 
@@ -24,7 +24,7 @@ afterEach(() => cluster.close());
 const setWeight = (weight: number, query = '') =>
   node.request(`/v1/pools/api/backends/b1${query}`, { method: 'PATCH', body: { weight } });
 
-/** A seeded random generator, so that every run sends the same requests. */
+/** A seeded random generator, so that the seed of a run repeats its requests. */
 function seededRandom(seed: number): () => number {
   let state = seed;
   return () => {
@@ -60,7 +60,7 @@ const VALUES: readonly unknown[] = [
 describe('invalid input', () => {
   it('survives random invalid requests and responds with well-formed errors, never with 500', async () => {
     const { body: description } = await node.request('/openapi.json');
-    const random = seededRandom(7);
+    const random = seededRandom(TEST_SEED);
     const pick = <T>(from: readonly T[]): T => from[Math.floor(random() * from.length)] as T;
     const paths = Object.entries(description.paths as Record<string, Record<string, unknown>>).filter(
       ([path]) => path !== '/v1/watch',

@@ -1,27 +1,24 @@
 /**
  * Fuzzes the API with valid, nearly valid and malformed raw requests generated from its OpenAPI document. The API must
  * never stall or return 500, all errors must have the same format, and a rejected request must change nothing.
- *
- * CI uses a fixed seed. A release run takes longer and uses its own seed.
  */
 import { ERROR_CODES, type ErrorCode } from '@flotilla/shared';
 import fc from 'fast-check';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { rounds, TEST_SEED, IS_RELEASE_RUN } from '@flotilla/shared/testing';
+import { rounds, TEST_SEED } from '@flotilla/shared/testing';
 import { exchangeRaw, isTruncated, type RawResponse } from '../testing/fuzz/raw-exchange.ts';
 import { type FuzzRequest, operationsOf, requestArbitrary } from '../testing/fuzz/request-arbitrary.ts';
 import { dereference, TestCluster, type TestNode } from '../testing/index.ts';
 
 const FUZZ_MS = 45_000;
 const REQUESTS_COUNT = rounds(400, 1_000_000);
-const SEED = IS_RELEASE_RUN ? TEST_SEED : 2026;
 /** Longer than any internal timeout of the API, so a slower response counts as a stall. */
 const STALL_MS = 12_000;
 const LIVE_EVERY_MS = 50;
 
 const DOCUMENT = {
   listeners: [{ name: 'web', port: 8080, protocol: 'http', routes: [{ match: {}, pool: 'api' }] }],
-  pools: [{ name: 'api', health: { protocol: 'none' }, backends: [{ id: 'b1', address: '10.0.0.1:80' }] }],
+  pools: [{ name: 'api', health: { protocol: 'none' }, backends: [{ id: 'b1', address: '127.0.0.1:1' }] }],
 };
 /** Excludes the endless stream, the long poll, and operations that could take down the only node. */
 const LEFT_OUT = [/^GET \/v1\/watch/, /^GET \/v1\/served/, /^DELETE \/v1\/members/, /^POST \/v1\/members/];
@@ -58,7 +55,7 @@ function sourceOf(count: number): string {
 }
 
 function checkResponse(request: FuzzRequest, response: RawResponse): void {
-  const what = `seed ${SEED}: ${request.method} ${request.target} → ${response.status} ${response.text.slice(0, 400)}`;
+  const what = `seed ${TEST_SEED}: ${request.method} ${request.target} → ${response.status} ${response.text.slice(0, 400)}`;
   expect(response.status, what).not.toBe(500);
   // The client closed the connection early, so there may be no response.
   if (response.status === 0 && isTruncated(request)) return;
@@ -107,7 +104,6 @@ it(
     });
     try {
       await fc.assert(property, {
-        seed: SEED,
         numRuns: REQUESTS_COUNT,
         interruptAfterTimeLimit: FUZZ_MS,
         // Shrink a failing case for as long as the time limit allows.

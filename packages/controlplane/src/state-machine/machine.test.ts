@@ -2,7 +2,7 @@
 import { RaftNode } from '@flotilla/raft';
 import { MemoryDisk, MemoryNetwork, MemoryStorage, MemoryTransport } from '@flotilla/raft/testing';
 import { LEVEL_OF } from '@flotilla/shared';
-import { rounds, waitFor } from '@flotilla/shared/testing';
+import { freshSeed, rounds, waitFor } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
 import { ClusterStateMachine } from './machine.ts';
 import { sampleDocument, TestLog } from './testing/log.ts';
@@ -118,7 +118,8 @@ describe('snapshots', () => {
     const bytes = Buffer.concat(await collect(chunks));
     const copy = new ClusterStateMachine();
     const before = copy.digest();
-    for (let at = 40; at < bytes.length; at += Math.ceil(bytes.length / rounds(15, 50))) {
+    const step = Math.ceil(bytes.length / rounds(15, 50));
+    for (let at = 40 + (freshSeed(level) % step); at < bytes.length; at += step) {
       const broken = Uint8Array.from(bytes);
       broken[at] = (broken[at] ?? 0) ^ 1;
       await expect(copy.restore(meta(log, sizeBytes), stream(broken, 10_000)), `byte ${at}`).rejects.toThrow();

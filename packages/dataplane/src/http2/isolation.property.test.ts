@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer as createHttp2Server } from 'node:http2';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
-import { rounds, TEST_SEED, waitFor } from '@flotilla/shared/testing';
+import { seeds, waitFor } from '@flotilla/shared/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { MemoryBudget } from '../base/memory-budget.ts';
 import { startFixture, startProxy, response as rawResponse } from '../testing/http-fixture.ts';
@@ -31,7 +31,7 @@ test('finishes requests beside streams that stall, cancel, read late or send a l
   const memory = new MemoryBudget();
   const { port } = server.address() as AddressInfo;
   const proxy = await startProxy([port], { upstream: { protocol: 'h2c' }, overrides: { memory } });
-  for (let round = 0; round < rounds(1, 20); round++) await checkStreamIsolation(proxy.port, TEST_SEED + round);
+  for (const seed of seeds({ few: 1, many: 20 })) await checkStreamIsolation(proxy.port, seed);
   await waitFor('the windows to be released', () => memory.reservedBytes === 0);
 });
 

@@ -1,12 +1,11 @@
 /** Tests stream lookup by ID as streams open and close. */
 import { expect, test } from 'vitest';
+import { TEST_SEED } from '@flotilla/shared/testing';
 import { seededRandom } from '../testing/random.ts';
 import { OpenStreams } from './open-streams.ts';
 
-const SEED = 7;
-
 test('finds exactly the open streams, regardless of the order in which they close', () => {
-  const random = seededRandom(SEED);
+  const random = seededRandom(TEST_SEED);
   const streams = new OpenStreams<{ id: number }>();
   const known = new Map<number, { id: number }>();
   for (let id = 1; id < 4_000; id += 2) {

@@ -3,7 +3,7 @@
  */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { rounds, waitFor } from '@flotilla/shared/testing';
 import { startBackend, startProxy } from '../testing/http-fixture.ts';
 import { OK_RESPONSE, rawClient, rawRequest } from '../testing/raw-tcp.ts';
 
@@ -68,7 +68,7 @@ test('leaks nothing and keeps serving when clients and backends disconnect at an
       client.socket.resetAndDestroy();
       await waitFor('nothing in flight', () => inFlight() === 0 && proxy.connections.size === 0, { everyMs: 1 });
     }),
-    { numRuns: 120, seed: 7 },
+    { numRuns: rounds(120, 2_000) },
   );
   next = { response: OK_RESPONSE, end: 'keep' };
   expect(await rawRequest(proxy.port, 'GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n')).toContain(

@@ -4,6 +4,7 @@
  */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { rounds } from '@flotilla/shared/testing';
 import type { Algorithm, BackendSpec, HashSource, PoolSpec } from '@flotilla/shared';
 import { seededRandom } from '../testing/random.ts';
 import { backendSpec, poolSpec, routingSnapshot } from '../testing/snapshots.ts';
@@ -13,7 +14,8 @@ import type { PickContext, Pool } from './table.ts';
 
 const ALL: readonly Algorithm[] = ['round-robin', 'least-connections', 'p2c', 'ewma', 'random', 'rendezvous', 'maglev'];
 const HASHING: readonly Algorithm[] = ['rendezvous', 'maglev'];
-const DRAWS = 30_000;
+/** With this many draws, one percent is six standard deviations of a share. */
+const DRAWS = 90_000;
 /** Allowed share of keys that Maglev moves between backends that were not changed (see the Maglev paper). */
 const MAGLEV_EXTRA_RATIO = 0.1;
 
@@ -60,7 +62,7 @@ const assignments = (pool: Pool, keys: number): (string | undefined)[] =>
 const weights = fc.array(fc.integer({ min: 1, max: 1_000 }), { minLength: 1, maxLength: 24 });
 const backendsOf = (all: readonly number[]): BackendSpec[] =>
   all.map((weight, index) => backendSpec(`b${index}`, { weight }));
-const runs = { numRuns: 6, seed: 4 };
+const runs = { numRuns: rounds(6, 100) };
 
 describe.each(ALL)('%s', (algorithm) => {
   test('gives each backend its weighted share within one percent', () => {
@@ -104,7 +106,8 @@ describe('slow start across nodes', () => {
 });
 
 describe.each(HASHING)('%s', (algorithm) => {
-  const keys = 4_000;
+  // With this many keys, three percent are six standard deviations of a share.
+  const keys = 10_000;
 
   test('all nodes map a key to the same backend regardless of configuration order', () => {
     fc.assert(

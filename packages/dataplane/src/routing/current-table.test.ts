@@ -3,6 +3,7 @@ import { routingUpdate, spliceBetween } from '@flotilla/shared';
 import type { RouteSpec, RoutingUpdate } from '@flotilla/shared';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { seeds } from '@flotilla/shared/testing';
 import { backendSpec, listenerSpec, poolSpec, routeTo, routingSnapshot } from '../testing/snapshots.ts';
 import { CurrentTable } from './current-table.ts';
 import { LogClock } from './log-clock.ts';
@@ -128,21 +129,20 @@ test('a listener with spliced routes matches like one that was built from all of
   const [changed, rebuilt] = [start().current, start().current];
   const seen = new Set<string>();
   let routesCount = 0;
-  fc.assert(
-    fc.property(fc.array(step, { minLength: 6 }), (steps) => {
-      let routes: RouteSpec[] = [];
-      let before = outcomes(changed, whole(routes));
-      for (const [at, removedCount, matches] of steps) {
-        const next = routes.toSpliced(at, removedCount, ...matches.map((match) => routeTo(`p${routesCount++}`, match)));
-        const routeSplices = new Map([['web', spliceBetween(routes, next)]]);
-        const after = outcomes(changed, { snapshot: routingSnapshot(), removed: NOTHING_REMOVED, routeSplices });
-        expect(after).toEqual(outcomes(rebuilt, whole(next)));
-        seen.add(`${before.passesThrough} ${after.passesThrough}`);
-        [routes, before] = [next, after];
-      }
-    }),
-    { seed: 1, numRuns: 50 },
-  );
+  const property = fc.property(fc.array(step, { minLength: 6 }), (steps) => {
+    let routes: RouteSpec[] = [];
+    let before = outcomes(changed, whole(routes));
+    for (const [at, removedCount, matches] of steps) {
+      const next = routes.toSpliced(at, removedCount, ...matches.map((match) => routeTo(`p${routesCount++}`, match)));
+      const routeSplices = new Map([['web', spliceBetween(routes, next)]]);
+      const after = outcomes(changed, { snapshot: routingSnapshot(), removed: NOTHING_REMOVED, routeSplices });
+      expect(after).toEqual(outcomes(rebuilt, whole(next)));
+      seen.add(`${before.passesThrough} ${after.passesThrough}`);
+      [routes, before] = [next, after];
+    }
+  });
+  // The kept seed reaches every case that is required below.
+  for (const seed of seeds({ few: 1, many: 10, kept: [1] })) fc.assert(property, { seed, numRuns: 50 });
   expect(seen.size).toBe(4);
 });
 

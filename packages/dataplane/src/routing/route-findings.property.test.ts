@@ -1,6 +1,7 @@
 /** Checks the analysis of hidden routes and lost access filters against the router. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { rounds } from '@flotilla/shared/testing';
 import { type AnyConditions, type AnyRoute, effectivePosition } from '@flotilla/shared';
 import { type RouteFinding, routeFindings } from '@flotilla/shared/runtime';
 import { configuredSnapshot } from '../testing/configured-proxy.ts';
@@ -95,8 +96,7 @@ test('reports a loss exactly if the router opens a request, and only routes that
       expect(findings.some(({ kind }) => kind === 'lost') ? undefined : REQUESTS.find(isLost)).toBeUndefined();
     }),
     {
-      seed: 1,
-      numRuns: 300,
+      numRuns: rounds(300, 5_000),
       examples: [
         [[admin, site], 7, 0, site],
         [twoExceptions, 1, 1, null],
@@ -120,7 +120,7 @@ test('finds every hidden route of a long list of hosts and paths, and places it 
       expect(findings.some(({ kind }) => kind === 'hidden')).toBe(!isReachedAt(routes.length));
       expect(isReachedAt(effectivePosition(routes, added))).toBe(true);
     }),
-    { seed: 1, numRuns: 40, examples: [[{ pool: 'app' }, admin]] },
+    { numRuns: rounds(40, 1_000), examples: [[{ pool: 'app' }, admin]] },
   );
 });
 

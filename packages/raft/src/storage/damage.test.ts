@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 import { cp, mkdtemp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { rounds } from '@flotilla/shared/testing';
+import { freshSeed, rounds } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Recovered } from '../driver/ports.ts';
 import { RaftError } from '../driver/errors.ts';
@@ -82,6 +82,14 @@ afterAll(async () => {
   await rm(root, { recursive: true });
 });
 
+/** Returns offset 0, and evenly spaced offsets from a start that each run chooses. */
+function offsetsIn(size: number): Set<number> {
+  const step = Math.max(1, Math.floor(size / OFFSETS_PER_FILE));
+  const offsets = new Set(size === 0 ? [] : [0]);
+  for (let offset = freshSeed() % step; offset < size; offset += step) offsets.add(offset);
+  return offsets;
+}
+
 /** Damages a copy of the store at offsets spread over every file, and counts the outcomes. */
 async function damageAll(damage: (file: string, offset: number) => Promise<void>): Promise<Record<string, number>> {
   const counts: Record<string, number> = { right: 0, refused: 0, wrong: 0 };
@@ -89,8 +97,7 @@ async function damageAll(damage: (file: string, offset: number) => Promise<void>
   const files = (await readdir(join(original, 'db'))).filter((name) => name !== 'LOCK' && !name.startsWith('LOG'));
   for (const name of files) {
     const { size } = await stat(join(original, 'db', name));
-    const step = Math.max(1, Math.floor(size / OFFSETS_PER_FILE));
-    for (let offset = 0; offset < size; offset += step) {
+    for (const offset of offsetsIn(size)) {
       await cp(original, copy, { recursive: true });
       await damage(join(copy, 'db', name), offset);
       const { outcome, why } = await opened(copy);
@@ -109,7 +116,7 @@ test('recovers the whole log from the undamaged store', () => {
 test('returns correct data or reports damage after any bit flip', { timeout: 60_000 }, async () => {
   const counts = await damageAll(async (file, offset) => {
     const bytes = await readFile(file);
-    bytes[offset] = (bytes[offset] ?? 0) ^ 0x10;
+    bytes[offset] = (bytes[offset] ?? 0) ^ (1 << (freshSeed(offset) % 8));
     await writeFile(file, bytes);
   });
   expect(counts.refused).toBeGreaterThan(20);

@@ -8,11 +8,11 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { rounds } from '@flotilla/shared/testing';
+import { seeds } from '@flotilla/shared/testing';
 import { expect, test } from 'vitest';
 import { openStorage } from './level-storage.ts';
 
-const ROUNDS = rounds(3, 6);
+const SEEDS = seeds({ few: 3, many: 6 });
 const CHILD = fileURLToPath(new URL('../testing/writer-child.ts', import.meta.url));
 
 /** Runs the writer until it has acknowledged some writes, kills it, and returns the last acknowledgement. */
@@ -32,8 +32,8 @@ async function writeAndDie(directory: string, acknowledgements: number): Promise
 
 test('keeps acknowledged writes after SIGKILL', { timeout: 60_000 }, async () => {
   const directory = await mkdtemp(join(tmpdir(), 'raft-kill-'));
-  for (let round = 0; round < ROUNDS; round++) {
-    const acknowledged = await writeAndDie(directory, 20 + round * 37);
+  for (const seed of SEEDS) {
+    const acknowledged = await writeAndDie(directory, 20 + (seed % 100));
     const { storage, recovered } = await openStorage({ directory });
     expect(recovered.faults).toEqual([]);
     const last = recovered.entries.at(-1);

@@ -1,14 +1,14 @@
 /** Runs many chaos seeds. Safety is checked after every step, and the cluster must converge at the end. */
 import { describe, expect, it } from 'vitest';
-import { rounds } from '@flotilla/shared/testing';
+import { seeds } from '@flotilla/shared/testing';
 import { Chaos } from './chaos.ts';
 
-const SEED_COUNT = rounds(25, 400);
+const SEEDS = seeds({ few: 50, many: 400 });
 const STEP_COUNT = 2500;
 
 function runSeeds(membership: boolean, pacing = false): Record<string, number> {
   const total: Record<string, number> = {};
-  for (let seed = 1; seed <= SEED_COUNT; seed += 1) {
+  for (const seed of SEEDS) {
     const chaos = new Chaos({ seed, stepCount: STEP_COUNT, membership, pacing });
     try {
       chaos.run();
@@ -23,7 +23,7 @@ function runSeeds(membership: boolean, pacing = false): Record<string, number> {
 describe('a cluster of cores under chaos', () => {
   it('stays safe and converges under random faults with a fixed membership', () => {
     const counts = runSeeds(false);
-    expect(counts['elections']).toBeGreaterThan(SEED_COUNT);
+    expect(counts['elections']).toBeGreaterThan(SEEDS.length);
     for (const name of ['committed', 'truncations', 'installs', 'reads', 'restarts']) {
       expect(counts[name], name).toBeGreaterThan(10);
     }

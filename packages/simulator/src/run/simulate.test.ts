@@ -1,9 +1,10 @@
-/** Runs whole simulations: the seeds that found bugs in the past, a range of short seeds, and a determinism check. */
-import { rounds } from '@flotilla/shared/testing';
+/** Runs whole simulations: the seeds that found bugs in the past, new seeds, and a determinism check. */
+import { freshSeed, rounds } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
 import { planOf } from '../plan/plan.ts';
 import { Coverage } from '../plan/coverage.ts';
 import regressions from './regressions.json' with { type: 'json' };
+import { failureText } from './report.ts';
 import { runSimulation } from './run.ts';
 import { simulate } from './simulate.ts';
 
@@ -11,13 +12,15 @@ import { simulate } from './simulate.ts';
 const TIMEOUT_MS = 400_000;
 const SHORT_MS = 5000;
 const REPEATED_MS = rounds(1500, SHORT_MS);
-const SEEDS = rounds(12, 150);
+/** Any 15 consecutive seeds include one with an autopilot, and three with guards. */
+const NEW_SEEDS_COUNT = rounds(15, 150);
+const NEW_SEED_MS = 10_000;
 
 describe('regressions', () => {
   it.each(regressions)(
     'passes seed $seed, which found that $found',
-    async ({ seed }) => {
-      const { violation } = await simulate(planOf(seed));
+    async ({ seed, timeMs }) => {
+      const { violation } = await simulate(planOf(seed, timeMs));
       expect(violation).toBeNull();
     },
     TIMEOUT_MS,
@@ -41,11 +44,21 @@ it(
 );
 
 it(
+  'finds no violations with new seeds',
+  async () => {
+    const result = await runSimulation({ seeds: NEW_SEEDS_COUNT, firstSeed: freshSeed(), timeMs: NEW_SEED_MS });
+    expect(result.failure && failureText(result.failure), 'keep the seed in regressions.json').toBeNull();
+    expect(result.seedsDone).toBe(NEW_SEEDS_COUNT);
+  },
+  TIMEOUT_MS,
+);
+
+it(
   'finds no violations in short runs that cover elections, restarts, snapshots and reads',
   async () => {
-    const result = await runSimulation({ seeds: SEEDS, firstSeed: 1000, timeMs: SHORT_MS });
+    // These seeds are fixed, because a few new ones can all lack a truncation.
+    const result = await runSimulation({ seeds: 12, firstSeed: 1000, timeMs: SHORT_MS });
     expect(result.failure).toBeNull();
-    expect(result.seedsDone).toBe(SEEDS);
     for (const kind of [
       'election',
       'restart',

@@ -5,11 +5,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { RaftError, type ReplicatedLog } from '@flotilla/raft';
-import { rounds, waitFor } from '@flotilla/shared/testing';
+import { seeds, waitFor } from '@flotilla/shared/testing';
 import { MemoryDatabase, type MemoryFaults } from '../testing/memory-store.ts';
 import { StoreCluster } from '../testing/store-cluster.ts';
 
-const SEED_COUNT = rounds(1, 8);
+const SEEDS = seeds({ few: 1, many: 8 });
 const STEP_COUNT = 30;
 const STEP_MS = 120;
 const NAMES = ['n1', 'n2', 'n3'];
@@ -27,7 +27,7 @@ const HEALTHY = { unreachable: false, full: false, lostResponses: 0, lateWrites:
 
 /** Returns a seeded generator of numbers in [0, 1). */
 function randomOf(seed: number): () => number {
-  let state = seed * 2_654_435_761;
+  let state = Math.imul(seed, 2_654_435_761);
   return () => {
     state = (Math.imul(state ^ (state >>> 15), 0x2c1b3c6d) + 0x9e3779b9) | 0;
     return ((state ^ (state >>> 13)) >>> 0) / 2 ** 32;
@@ -155,7 +155,7 @@ class Chaos {
   }
 }
 
-it.each(Array.from({ length: SEED_COUNT }, (_, at) => at + 1))(
+it.each(SEEDS)(
   'applies acknowledged writes exactly once and rejected writes never, with fault seed %i',
   async (seed) => {
     const { acknowledged, ...violations } = await Chaos.run(seed);

@@ -4,12 +4,12 @@
  * in time when it dies.
  */
 import { expect, it } from 'vitest';
-import { rounds, TEST_SEED } from '@flotilla/shared/testing';
+import { seeds } from '@flotilla/shared/testing';
 import { playSchedule } from './testing/lease-schedule.ts';
 import { playVoterChanges } from './testing/voter-schedule.ts';
 
 /** The first schedule is known to include a takeover, which a few random ones may all lack. */
-const SEEDS = [1, ...Array.from({ length: rounds(4, 500) }, (_, at) => TEST_SEED + at)];
+const SEEDS = seeds({ few: 4, many: 500, kept: [1] });
 
 it.each([
   ['the built-in log', 1_500],

@@ -66,7 +66,7 @@ function objectOf({ properties, additionalProperties: value, required = [] }: Sc
 function stringOf({ pattern, minLength = 0, maxLength = 40 }: Schema): fc.Arbitrary<string> {
   if (pattern?.startsWith('^[a-z0-9][a-z0-9-]') === true) return fc.constantFrom(...NAMES);
   const free = fc.string({ minLength, maxLength: Math.max(minLength, Math.min(maxLength, 40)) });
-  const usual = fc.constantFrom('10.0.0.1:80', '127.0.0.1', 'a.example', '/path', ...NAMES);
+  const usual = fc.constantFrom('127.0.0.1:1', '127.0.0.1', 'a.example', '/path', ...NAMES);
   return pattern === undefined ? fc.oneof(usual, free) : fc.oneof(usual, fc.stringMatching(new RegExp(pattern)));
 }
 

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { LoginTable } from '@flotilla/shared';
-import { rounds, TEST_SEED, waitFor } from '@flotilla/shared/testing';
+import { seeds, waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import type { Received } from '../../testing/configured-proxy.ts';
 import { IdentityProvider } from '../../testing/identity-provider.ts';
@@ -31,12 +31,12 @@ async function logIn(fields: Partial<OidcInput> = {}) {
   return { ...site, sendTo, deliver: ({ headers }: Received) => browser.store(headers['set-cookie']) };
 }
 
-test.each([...Array(rounds(3, 50)).keys()])(
-  'keeps the right user logged in or out for random order %i of requests, responses and failures',
-  async (round) => {
-    const random = seededRandom(TEST_SEED + round);
+test.each(seeds({ few: 3, many: 50 }))(
+  'keeps the right user logged in or out for a random order of requests, responses and failures (seed %i)',
+  async (seed) => {
+    const random = seededRandom(seed);
     const below = (count: number): number => Math.floor(random() * count);
-    const delays = seededRandom(TEST_SEED - round);
+    const delays = seededRandom(~seed);
     const { browser, network, sendTo, deliver, ageSession } = await logIn({ forwardAccessToken: true });
     network.transit = provider.beforeTokens = async () => {
       for (let turns = delays() * 8; turns > 1; turns--) await nextTurn();

@@ -1,6 +1,7 @@
 /** Checks that changing single routes has the same outcome as replacing the whole document, at a constant cost. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { seeds } from '@flotilla/shared/testing';
 import { FEATURE_LEVEL } from '../../../limits.ts';
 import { checkState } from '../../../state-machine/check-state.ts';
 import { compileRouting } from '../../../state-machine/index.ts';
@@ -34,8 +35,10 @@ const change = fc.record({
 
 it('gives a change of routes the same verdict, rows and warnings as the whole document', () => {
   const seen = new Set<string>();
-  fc.assert(
-    fc.property(fc.constantFrom('http', 'tls', 'udp'), fc.array(change, { minLength: 8 }), (protocol, changes) => {
+  const property = fc.property(
+    fc.constantFrom('http', 'tls', 'udp'),
+    fc.array(change, { minLength: 8 }),
+    (protocol, changes) => {
       const log = start(listener([{ name: 'last', pool: 'api' }], protocol));
       for (const { type, value } of changes) {
         const { routes } = log.state.listeners.get('web')!;
@@ -56,9 +59,10 @@ it('gives a change of routes the same verdict, rows and warnings as the whole do
         expect(single).toEqual(whole);
         seen.add(`${type} ${log.run(commands[type]).ok}`);
       }
-    }),
-    { seed: 1, numRuns: 20 },
+    },
   );
+  // The kept seed reaches every case that is required below.
+  for (const seed of seeds({ few: 1, many: 10, kept: [1] })) fc.assert(property, { seed, numRuns: 20 });
   expect(seen.size).toBe(5);
 });
 

@@ -5,7 +5,7 @@
 // oxlint-disable vitest/no-standalone-expect -- the rule does not recognize methods as helpers of tests
 import { type Config, routeId } from '@flotilla/shared';
 import { routeSpec } from '@flotilla/shared/schema';
-import { rounds, TEST_SEED } from '@flotilla/shared/testing';
+import { freshSeed, rounds } from '@flotilla/shared/testing';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { type TestCommand, TestLog } from '../../../state-machine/testing/log.ts';
@@ -358,6 +358,6 @@ it('changes the configuration and ends guards as the model does, in random seque
   const missing = () => CASES.filter((name) => !seen.has(name));
   // A seed that misses a rare case gets further batches.
   for (let batch = 0; batch < 20 && missing().length > 0; batch++)
-    fc.assert(property, { numRuns: rounds(30, 600), seed: TEST_SEED + batch, examples: [[RARE], [RETURNING]] });
+    fc.assert(property, { numRuns: rounds(30, 600), seed: freshSeed(batch), examples: [[RARE], [RETURNING]] });
   expect(missing()).toEqual([]);
 }, 300_000);
