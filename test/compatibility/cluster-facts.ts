@@ -18,7 +18,7 @@ import type { ObservedResponse } from './response-schemas.ts';
 const USERS = 5;
 /** The timeout for each request. Some have to wait for a node to restart. */
 const REQUEST_TIMEOUT_MS = 15_000;
-/** The events to wait for. Removing a member is the last step, so all other events have arrived by then. */
+/** The events to wait for. Removing a member is among the last steps, so all other kinds have arrived by then. */
 const EVENTS = ['config', 'drain', 'leader', 'session', 'verdict', 'member.removed'];
 
 export type ClusterFacts = Record<'requests' | 'answers' | 'events' | 'metrics' | 'access-log', Facts>;
@@ -74,6 +74,8 @@ function document(backends: readonly BackendThread[], deadPort: number): object 
         health: { protocol: 'none' },
         backends: [{ id: 'x1', address: `127.0.0.1:${deadPort}` }, ...all],
       },
+      // The nodes share the load of this pool, which has a metric of its own.
+      { name: 'shared', algorithm: 'least-connections', health: { protocol: 'none' }, backends: all },
     ],
     certificates: [{ name: 'site', ...CERTIFICATE_ONE }],
   };
@@ -113,10 +115,11 @@ async function responseFacts(
 ): Promise<Facts> {
   const facts: Facts = {};
   const revision = (await call('GET', '/v1/config/history')).body.items.at(-1).revision as number;
-  const names: Record<string, string> = { leader: id, other, revision: String(revision) };
+  const version = ((await call('GET', '/v1/status')).body.node.version as string).replace(/\+.*/, '');
+  const names: Record<string, string> = { leader: id, other, revision: String(revision), version };
   const fill = (text: string): string =>
     text.replace(
-      /":(revision|token)"|:(leader|other|revision|token|guard)\b/g,
+      /":(revision|token)"|:(leader|other|revision|token|guard|version)\b/g,
       (_, quoted, bare) => names[quoted ?? bare] ?? '',
     );
   const errors: string[] = [];

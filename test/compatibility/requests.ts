@@ -1,8 +1,8 @@
 /**
  * The API requests whose responses are recorded. Order matters, because some depend on earlier ones. Braces in a path
  * mark a parameter value. `:leader` and `:other` stand for nodes, `:revision` for the oldest revision in the history,
- * `:token` for the token of the last lease, and `:guard` for the revision of the last shift. Routes that a version does
- * not have are skipped.
+ * `:token` for the token of the last lease, `:guard` for the revision of the last shift, and `:version` for the version
+ * of the nodes. Routes that a version does not have are skipped.
  */
 import { CERTIFICATE_TWO } from '@flotilla/shared/testing';
 import type { ApiRequestOptions } from '../harness/api.ts';
@@ -16,6 +16,8 @@ const BACKEND = '/v1/pools/{api}/backends/{b1}';
 const drain = (ms: number): ApiRequestOptions => ({ body: { deadlineMs: ms, propagationMs: ms, reason: 'recorded' } });
 const LISTENER = { port: 8083, protocol: 'tcp', routes: [{ pool: 'api' }] };
 const NEW_BACKEND = { address: '127.0.0.1:9' };
+const INPUT_FILE = { saved: { revision: 1, at: 1 }, commit: 'abcdef0', path: 'cluster.yaml' };
+const INPUT = { listeners: [{ name: 'last', ...LISTENER }], pools: [{ name: 'api' }] };
 
 const lists = 'status leader digest members config listeners pools certificates health audit config/history sessions';
 const TRACE = '0123abcd';
@@ -118,10 +120,9 @@ export const REQUESTS: readonly RecordedRequest[] = [
     { body: { id: 'abcdef0', saved: { revision: 1, at: 1 }, base: { revision: 1, at: 1 }, equalsBase: true } },
   ],
   ['GET', '/v1/applied-commit', 200],
-  ['POST', '/v1/config/inputs?dryRun=true', 200, { body: { file: { saved: { revision: 1, at: 1 } }, document: {} } }],
-  ['GET', '/v1/config/inputs', 200],
+  ['POST', '/v1/config/inputs?dryRun=true', 200, { body: { file: INPUT_FILE, document: {} } }],
   ['POST', '/v1/upgrade/hold', 409, { body: { version: '0.5.0' } }],
-  ['POST', '/v1/upgrade/hold', 200, { body: { version: '0.6.0' } }],
+  ['POST', '/v1/upgrade/hold', 200, { body: { version: ':version' } }],
   ['GET', '/v1/upgrade', 200],
   ['POST', '/v1/upgrade/finish', 200],
   ['GET', '/v1/served?revision=1', 200],
@@ -140,4 +141,7 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ['POST', '/v1/members/{:other}/stop', 200],
   ['POST', '/v1/leader/transfer', 200, { body: {} }],
   ['DELETE', '/v1/members/{:other}', 200],
+  // This replaces the whole configuration, so it comes last.
+  ['POST', '/v1/config/inputs?wait=commit', 200, { body: { file: INPUT_FILE, document: INPUT } }],
+  ['GET', '/v1/config/inputs', 200],
 ];
