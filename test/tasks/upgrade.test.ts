@@ -1,13 +1,20 @@
-/** Upgrades a cluster from the previous release with a hold, and takes it back. No client may notice it. */
+/** Upgrades a cluster from a release with a hold, and takes it back. No client may notice it. */
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { FEATURE_LEVELS } from '@flotilla/shared';
+import { FEATURE_LEVELS, HOLDABLE_VERSIONS } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { EtcdCluster } from '@flotilla/store/testing';
+import { CHOSEN_RELEASES } from '../harness/chosen-releases.ts';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
 import { flotilla, REPOSITORY } from '../harness/process.ts';
-import { CURRENT_FEATURE_LEVEL, hasRelease, PREVIOUS_RELEASE, releasedCode } from '../harness/released-code.ts';
+import {
+  CURRENT_FEATURE_LEVEL,
+  hasRelease,
+  PREVIOUS_RELEASE,
+  type Release,
+  releasedCode,
+} from '../harness/released-code.ts';
 import { SPARSE_PAUSE_MS } from '../harness/traffic.ts';
 import { runTask, site, type Task, TASK_CLUSTER } from './task.ts';
 
@@ -16,24 +23,30 @@ const CURRENT = FEATURE_LEVELS.at(-1)!.version;
 const TIMEOUT_MS = 300_000;
 const SNAPSHOT_EVERY_COUNT = 100;
 const POLL = { timeoutMs: 60_000, everyMs: 250 };
-const HELD = `the upgrade is held at feature level ${PREVIOUS_RELEASE.level}, so nodes can return to ${PREVIOUS}`;
+const HOLDABLE_RELEASES = CHOSEN_RELEASES.filter(({ version }) => HOLDABLE_VERSIONS.has(version));
+
+const held = ({ level, version }: Release): string =>
+  `the upgrade is held at feature level ${level}, so nodes can return to ${version}`;
 
 const runUpgrade: typeof runTask = (cluster, steps) => runTask(cluster, steps, SPARSE_PAUSE_MS);
 
-describe.skipIf(!hasRelease(PREVIOUS_RELEASE.commit))(
-  `a held upgrade from ${PREVIOUS}`,
-  { timeout: TIMEOUT_MS },
-  () => {
-    it('goes back node by node after writes and snapshots, and is finished at the second attempt', async () => {
-      const previous = await releasedCode(PREVIOUS_RELEASE.commit);
+const hasHistory = HOLDABLE_RELEASES.every(({ commit }) => hasRelease(commit));
+
+describe.skipIf(!hasHistory)('a held upgrade', { timeout: TIMEOUT_MS }, () => {
+  it.each(HOLDABLE_RELEASES)(
+    'goes back to $version after writes and snapshots, and is finished at the second attempt',
+    async (from) => {
+      const previous = await releasedCode(from.commit);
       await using cluster = await prepare(previous, {});
       const n1 = cluster.node('n1');
       await runUpgrade(cluster, async (task, b1, b2) => {
-        expect(await refusal(n1, 'upgrade', 'hold', CURRENT)).toContain(`n1 runs ${PREVIOUS}`);
-        await task.cli('upgrade', 'hold', PREVIOUS);
-        await task.cli('upgrade', 'hold', PREVIOUS);
+        // Version 0.5.0 knows no holds, so the command line checks the version itself.
+        const reason = from.version === '0.5.0' ? 'n1 runs 0.5.0' : 'must be equal to one of the allowed values';
+        expect(await refusal(n1, 'upgrade', 'hold', CURRENT)).toContain(reason);
+        await task.cli('upgrade', 'hold', from.version);
+        await task.cli('upgrade', 'hold', from.version);
         for (const node of cluster.nodes) await task.replaceProcess(node, REPOSITORY);
-        expect(await task.cli('status')).toContain(HELD);
+        expect(await task.cli('status')).toContain(held(from));
 
         // At the next feature level, these changes would store fields that the previous version lacks.
         const b3 = await task.application('b3');
@@ -56,54 +69,54 @@ describe.skipIf(!hasRelease(PREVIOUS_RELEASE.commit))(
         await task.waitServedBy(b1, b2, b3);
 
         for (const node of cluster.nodes) await task.replaceProcess(node, REPOSITORY);
-        expect(await task.cli('status')).toContain(HELD);
+        expect(await task.cli('status')).toContain(held(from));
         expect(await task.cli('upgrade', 'finish')).toContain(`feature level ${CURRENT_FEATURE_LEVEL}`);
         expect(await task.api('POST', '/v1/upgrade/finish')).toMatchObject({ heldFor: null });
-        expect(await refusal(n1, 'upgrade', 'hold', PREVIOUS)).toContain('too late');
+        expect(await refusal(n1, 'upgrade', 'hold', from.version)).toContain('too late');
       });
-    });
+    },
+  );
 
-    it('is held after the first node and goes back with the log in etcd', async ({ skip }) => {
-      skip(spawnSync('etcd', ['--version']).status !== 0, 'etcd is not installed');
-      const previous = await releasedCode(PREVIOUS_RELEASE.commit);
-      await using resources = new AsyncDisposableStack();
-      const etcd = resources.adopt(new EtcdCluster(), (each) => each.stop());
-      await etcd.start();
-      const store = `etcd://${etcd.members.map(({ port }) => `127.0.0.1:${port}`).join(',')}/upgrade`;
-      await using cluster = await prepare(previous, { FLOTILLA_STORE: store }, 2);
-      await runUpgrade(cluster, async (task) => {
-        await task.replaceProcess(cluster.node('n2'), REPOSITORY);
-        await task.cli('upgrade', 'hold', PREVIOUS);
-        await task.replaceProcess(cluster.node('n1'), REPOSITORY);
-        expect(await task.cli('status')).toContain(HELD);
-        await task.api('PATCH', '/v1/pools/shop/backends/b1', { weight: 7 });
-        const written = await stored(cluster.node('n1'));
-        for (const node of cluster.nodes) await task.replaceProcess(node, previous);
-        await cluster.converge();
-        for (const node of cluster.nodes) expect(await stored(node)).toEqual(written);
-      });
+  it(`is held after the first node and goes back to ${PREVIOUS} with the log in etcd`, async ({ skip }) => {
+    skip(spawnSync('etcd', ['--version']).status !== 0, 'etcd is not installed');
+    const previous = await releasedCode(PREVIOUS_RELEASE.commit);
+    await using resources = new AsyncDisposableStack();
+    const etcd = resources.adopt(new EtcdCluster(), (each) => each.stop());
+    await etcd.start();
+    const store = `etcd://${etcd.members.map(({ port }) => `127.0.0.1:${port}`).join(',')}/upgrade`;
+    await using cluster = await prepare(previous, { FLOTILLA_STORE: store }, 2);
+    await runUpgrade(cluster, async (task) => {
+      await task.replaceProcess(cluster.node('n2'), REPOSITORY);
+      await task.cli('upgrade', 'hold', PREVIOUS);
+      await task.replaceProcess(cluster.node('n1'), REPOSITORY);
+      expect(await task.cli('status')).toContain(held(PREVIOUS_RELEASE));
+      await task.api('PATCH', '/v1/pools/shop/backends/b1', { weight: 7 });
+      const written = await stored(cluster.node('n1'));
+      for (const node of cluster.nodes) await task.replaceProcess(node, previous);
+      await cluster.converge();
+      for (const node of cluster.nodes) expect(await stored(node)).toEqual(written);
     });
+  });
 
-    it('is held by the setting and goes back while a node is dead, which then catches up', async () => {
-      const previous = await releasedCode(PREVIOUS_RELEASE.commit);
-      await using cluster = await prepare(previous, { FLOTILLA_HOLD_UPGRADE: PREVIOUS });
-      const [n1, n2, n3] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
-      await runUpgrade(cluster, async (task, b1, b2) => {
-        await task.killNode(n3);
-        // Each restart interrupts the quorum, which the traffic of the remaining node must survive.
-        for (const node of [n1, n2]) await task.replaceProcess(node, REPOSITORY);
-        expect(await task.cli('status')).toContain(HELD);
-        expect(await refusal(n1, 'upgrade', 'finish')).toContain('cannot be finished: n3');
-        const written = await writeUntilSnapshots(task, [n1, n2]);
-        for (const node of [n1, n2]) await task.replaceProcess(node, previous);
-        await task.startNode(n3);
-        await cluster.converge();
-        for (const node of cluster.nodes) expect(await stored(node)).toEqual(written);
-        await task.waitServedBy(b1, b2);
-      });
+  it(`is held by the setting and goes back to ${PREVIOUS} while a node is dead, which then catches up`, async () => {
+    const previous = await releasedCode(PREVIOUS_RELEASE.commit);
+    await using cluster = await prepare(previous, { FLOTILLA_HOLD_UPGRADE: PREVIOUS });
+    const [n1, n2, n3] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
+    await runUpgrade(cluster, async (task, b1, b2) => {
+      await task.killNode(n3);
+      // Each restart interrupts the quorum, which the traffic of the remaining node must survive.
+      for (const node of [n1, n2]) await task.replaceProcess(node, REPOSITORY);
+      expect(await task.cli('status')).toContain(held(PREVIOUS_RELEASE));
+      expect(await refusal(n1, 'upgrade', 'finish')).toContain('cannot be finished: n3');
+      const written = await writeUntilSnapshots(task, [n1, n2]);
+      for (const node of [n1, n2]) await task.replaceProcess(node, previous);
+      await task.startNode(n3);
+      await cluster.converge();
+      for (const node of cluster.nodes) expect(await stored(node)).toEqual(written);
+      await task.waitServedBy(b1, b2);
     });
-  },
-);
+  });
+});
 
 async function prepare(code: string, env: Readonly<Record<string, string>>, nodes = 3): Promise<Cluster> {
   const snapshots = { FLOTILLA_SNAPSHOT_EVERY: String(SNAPSHOT_EVERY_COUNT) };
