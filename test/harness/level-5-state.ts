@@ -82,7 +82,8 @@ export class Level5State {
         { match: {}, pool: 'api' },
       ],
     });
-    const labels = { path: '/container', listener: 'shop', port: String(cluster.backends[0]?.port), health: 'none' };
+    const [, port = ''] = ((await call('GET', '/v1/pools/api/backends/b1')).body.address as string).split(':');
+    const labels = { path: '/container', listener: 'shop', port, health: 'none' };
     const NetworkSettings = { Networks: { front: { IPAddress: '127.0.0.1' } } };
     this.#engine.put(container(1, labels, { NetworkSettings }), 'start');
     for (const node of cluster.nodes)

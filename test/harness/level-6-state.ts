@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { expect } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { FatalError, waitFor } from '@flotilla/shared/testing';
 import type { Cluster, ClusterNode } from './cluster.ts';
 import { HOST, POLL, securePort, send } from './level-5-state.ts';
 import { flotilla } from './process.ts';
@@ -55,7 +55,7 @@ export class Level6State {
     const prepared = await flotilla(['rotate', 'key', '--prepare', '--server', node.api], { code });
     expect(prepared.code, prepared.stderr).toBe(0);
     const isServed = async (): Promise<boolean> => {
-      this.#session = (await handshake(cluster.node('n2'))).session;
+      this.#session = (await handshake(cluster.nodes.at(-1)!)).session;
       for (const each of cluster.nodes) await this.expectServed(each);
       return true;
     };
@@ -109,6 +109,7 @@ export function write({ call }: ClusterNode, method: string, path: string, body:
   const headers = { 'idempotency-key': crypto.randomUUID() };
   return waitFor(`${method} ${path}`, async () => {
     const response = await call(method, `/v1/${path}`, { body, headers });
+    if (response.status === 422) throw new FatalError(JSON.stringify(response.body));
     if (response.status !== 200) throw new Error(JSON.stringify(response.body));
     return response.body.revision as number;
   });

@@ -21,8 +21,9 @@ const SNAPSHOT_TIMEOUT_MS = 60_000;
 const BALLAST_COUNT = 32;
 const BALLAST_TAG_CHARS = 1_000;
 
-/** What to write to the log. One of the two must be enough to trigger a snapshot. */
-interface LogSize {
+interface Amounts {
+  readonly usersCount?: number;
+  /** The writes or the ballast must be enough to trigger a snapshot. */
   readonly writesCount: number;
   readonly ballastBytes: number;
 }
@@ -32,8 +33,7 @@ interface LogSize {
  * has live backends.
  */
 export function storedDocument(backends: readonly BackendThread[], deadPort: number): object {
-  // No backend fails after the start, so frequent checks would only cost CPU time.
-  const health = { ...TEST_HEALTH, intervalMs: 2_000, timeoutMs: 1_500 };
+  const health = TEST_HEALTH;
   const dead = { id: 'x1', address: `127.0.0.1:${deadPort}` };
   const edits = {
     set: { 'x-edge': 'flotilla' },
@@ -114,11 +114,12 @@ const idempotentWrite = (call: ApiCall, at: number) =>
 
 /**
  * Adds state to a cluster that runs `storedDocument`: sessions, a snapshot on every node, verdicts, idempotent results
- * and a drain of n3.
+ * and a drain of the last node.
  */
-export async function populateState(cluster: Cluster, log: LogSize): Promise<SessionClients> {
+export async function populateState(cluster: Cluster, amounts: Amounts): Promise<SessionClients> {
+  const { usersCount = USERS, writesCount, ballastBytes } = amounts;
   await cluster.waitAllBackendsUp();
-  const users = new SessionClients({ count: USERS, header: HEADER, targets: targetsOf(cluster.nodes) });
+  const users = new SessionClients({ count: usersCount, header: HEADER, targets: targetsOf(cluster.nodes) });
   const leader = await cluster.leader();
   // A node whose commits are slow skips optional pins and proposes them later, so one round may not store them all.
   await waitFor(
@@ -126,12 +127,12 @@ export async function populateState(cluster: Cluster, log: LogSize): Promise<Ses
     async () => {
       await users.round(0);
       const { items } = (await leader.call('GET', `/v1/sessions?${PAGE}`)).body as { items: { key: string }[] };
-      return items.filter(({ key }) => key.startsWith('client-')).length === USERS;
+      return items.filter(({ key }) => key.startsWith('client-')).length === usersCount;
     },
     { timeoutMs: 60_000, everyMs: 500 },
   );
-  await writeMany(leader.api, log.writesCount);
-  if (log.ballastBytes > 0) await writeBallast(leader.call, log.ballastBytes);
+  await writeMany(leader.api, writesCount);
+  if (ballastBytes > 0) await writeBallast(leader.call, ballastBytes);
   // Wait on each node, because a follower may lag behind.
   for (const { process } of cluster.nodes) await process.waitForOutput('snapshot saved', SNAPSHOT_TIMEOUT_MS);
   const certificate = await leader.call('PUT', '/v1/certificates/later', { body: CERTIFICATE_TWO });
@@ -139,8 +140,11 @@ export async function populateState(cluster: Cluster, log: LogSize): Promise<Ses
   for (let at = 0; at < IDEMPOTENT_WRITES; at += 1) await idempotentWrite(leader.call, at);
   await waitFor('the verdict', async () => (await verdicts(leader.call)).some((verdict) => verdict.includes('down')));
   await cluster.waitAllListedReady();
-  await leader.call('PUT', '/v1/members/n3/drain', { body: { propagationMs: 0, deadlineMs: 0, reason: 'kept' } });
-  await waitFor('n3 to be drained', async () => (await drains(leader.call)).join() === 'n3 drained kept');
+  const { id } = cluster.nodes.at(-1)!;
+  const body = { propagationMs: 0, deadlineMs: 0, reason: 'kept' };
+  const drain = await leader.call('PUT', `/v1/members/${id}/drain?force=${cluster.nodes.length === 1}`, { body });
+  if (drain.status !== 200) throw new Error(`${id} was not drained: ${JSON.stringify(drain.body)}`);
+  await waitFor(`${id} to be drained`, async () => (await drains(leader.call)).join() === `${id} drained kept`);
   return users;
 }
 

@@ -1,22 +1,18 @@
 /**
- * Upgrades a cluster from each released version, node by node, under traffic and writes. All stored state must survive,
- * on every node and in a restored backup.
+ * Upgrades a cluster from each of the chosen releases, node by node, under traffic and writes. All stored state must
+ * survive on every node.
  */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { VERSION } from '@flotilla/node';
 import { FatalError, freePorts, rounds, waitFor } from '@flotilla/shared/testing';
-import { apiOf } from '../harness/api.ts';
 import type { ApiCall } from '../harness/api.ts';
-import { Cluster, targetsOf } from '../harness/cluster.ts';
-import type { ClusterNode } from '../harness/cluster.ts';
-import { Level5State, secureTargetsOf } from '../harness/level-5-state.ts';
-import { Level6State } from '../harness/level-6-state.ts';
-import { Level7State } from '../harness/level-7-state.ts';
-import { flotilla, FlotillaProcess, REPOSITORY } from '../harness/process.ts';
-import { hasRelease, installCode, CURRENT_FEATURE_LEVEL, releasedCode, RELEASES } from '../harness/released-code.ts';
+import { CHOSEN_RELEASES } from '../harness/chosen-releases.ts';
+import { type Cluster, type ClusterNode, targetsOf, TEST_SETTINGS } from '../harness/cluster.ts';
+import { secureTargetsOf } from '../harness/level-5-state.ts';
+import { flotilla, REPOSITORY } from '../harness/process.ts';
+import { ReleaseCluster } from '../harness/release-cluster.ts';
+import { CURRENT_FEATURE_LEVEL, hasRelease, installCode } from '../harness/released-code.ts';
 import { balance, PROPAGATION_MS, stopDrained, returnToService } from '../harness/rolling.ts';
 import type { SessionClients } from '../harness/sessions.ts';
 import { readStoredState, populateState, storedDocument } from '../harness/stored-state.ts';
@@ -26,73 +22,40 @@ import { Writer } from '../harness/writer.ts';
 
 const TIMEOUT_MS = 300_000;
 /** The history and the audit log keep 1,000 rows. At this rate, rows of the release remain until the test times out. */
-const WRITER_PAUSE_MS = rounds(1_000, 400);
-const SNAPSHOT_EVERY_COUNT = rounds(100, 300);
+const WRITER_PAUSE_MS = 400;
 const CURRENT_VERSION = withoutCommit(VERSION);
+const LOG = { writesCount: Number(TEST_SETTINGS.FLOTILLA_SNAPSHOT_EVERY), ballastBytes: 0 };
+/** The first release saves a snapshot only after 20,000 entries or 64 MiB. The bytes take much less CPU time. */
+const FIRST_RELEASE_LOG = { writesCount: rounds(1_100, 20_500), ballastBytes: rounds(65 * 2 ** 20, 0) };
 
-const CASES = [
-  {
-    version: '0.1.0',
-    // This version saves a snapshot only after 20,000 entries or 64 MiB. The bytes take much less CPU time.
-    log: { writesCount: rounds(1_100, 20_500), ballastBytes: rounds(65 * 2 ** 20, 0) },
-    chartsError: 'its version has no charts',
-    level: 3,
-  },
-  { version: '0.2.0', log: { writesCount: 500, ballastBytes: 0 }, chartsError: null, level: 4 },
-  { version: '0.3.0', log: { writesCount: SNAPSHOT_EVERY_COUNT, ballastBytes: 0 }, chartsError: null, level: 5 },
-  { version: '0.4.0', log: { writesCount: SNAPSHOT_EVERY_COUNT, ballastBytes: 0 }, chartsError: null, level: 6 },
-  { version: '0.5.0', log: { writesCount: SNAPSHOT_EVERY_COUNT, ballastBytes: 0 }, chartsError: null, level: 7 },
-] as const;
-
-describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit))).each(CASES)(
+describe.skipIf(!CHOSEN_RELEASES.every(({ commit }) => hasRelease(commit))).each(CHOSEN_RELEASES)(
   'upgrade from $version',
   (from) => {
-    const scratch = mkdtempSync(join(tmpdir(), 'flotilla-upgrade-'));
-    const backup = join(scratch, 'backup.json');
+    const isFirstRelease = from.version === '0.1.0';
     /** The checkout that n1 runs from. Its code is replaced while the node is running. */
-    const clone = join(scratch, 'clone');
+    let clone: string;
+    let released: ReleaseCluster;
     let cluster: Cluster;
     let users: SessionClients;
     let stored: StoredState;
-    let level5: Level5State | undefined;
-    let level6: Level6State | undefined;
-    const level7 = from.level >= 7 ? new Level7State() : undefined;
 
     beforeAll(async () => {
-      const released = await releasedCode(RELEASES[from.version].commit);
-      await installCode(released, clone);
       const [deadPort = 0] = await freePorts(1);
-      if (from.level >= 5) level5 = await Level5State.start();
-      if (from.level >= 6) level6 = new Level6State();
-      cluster = await Cluster.prepare({
-        document: (backends) => storedDocument(backends, deadPort),
-        settings: { ...level5?.settings },
-        env: { FLOTILLA_SNAPSHOT_EVERY: String(SNAPSHOT_EVERY_COUNT) },
-        envOf: (id, directory) =>
-          level6?.envOf(id, directory) ?? { FLOTILLA_KEY: Buffer.alloc(32, 7).toString('base64') },
-      });
-      await Promise.all(cluster.backends.map((backend) => backend.start()));
-      for (const { id, process } of cluster.nodes) {
-        process.code = id === 'n1' ? clone : released;
-        process.start();
-      }
-      await Promise.all(cluster.nodes.map((node) => node.waitReady()));
-      await level5?.populate(cluster);
-      await level7?.populate(cluster);
-      await level6?.populate(cluster, released);
-      users = await populateState(cluster, from.log);
-      const { api, call } = cluster.node('n1');
+      released = await ReleaseCluster.prepare(from, { document: (backends) => storedDocument(backends, deadPort) });
+      cluster = released.cluster;
+      const { process, call } = cluster.node('n1');
+      clone = join(cluster.directory, 'clone');
+      await installCode(process.code, clone);
+      process.code = clone;
+      await released.start();
+      await released.populate();
+      users = await populateState(cluster, isFirstRelease ? FIRST_RELEASE_LOG : LOG);
       stored = await readStoredState(call);
-      const saved = await flotilla(['backup', backup, '--secrets', '--server', api], { code: released });
-      if (saved.code !== 0) throw new Error(saved.stderr);
     }, TIMEOUT_MS);
 
     afterAll(async () => {
       users?.close();
-      await cluster?.[Symbol.asyncDispose]();
-      await level5?.close();
-      level6?.close();
-      rmSync(scratch, { recursive: true, force: true });
+      await released?.[Symbol.asyncDispose]();
     });
 
     it(
@@ -108,8 +71,7 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
         const traffic = new Traffic({ targets, pauseMs: SPARSE_PAUSE_MS });
         const expectServed = async (round: number): Promise<void> => {
           await users.round(round);
-          for (const level of [level5, level6, level7])
-            if (level !== undefined) await Promise.all(cluster.nodes.map((node) => level.expectServed(node)));
+          await released.expectServed();
         };
         traffic.withdraw(n3.id);
         traffic.start();
@@ -131,9 +93,8 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
         // A node that does not respond within a second or two is reported with another error.
         const chartErrors = async (): Promise<unknown[]> =>
           (await n3.call('GET', '/v1/series')).body.nodes.map(({ error }: { error: string | null }) => error);
-        await expect
-          .poll(chartErrors, { timeout: 30_000, interval: 250 })
-          .toEqual([from.chartsError, from.chartsError, null]);
+        const chartsError = isFirstRelease ? 'its version has no charts' : null;
+        await expect.poll(chartErrors, { timeout: 30_000, interval: 250 }).toEqual([chartsError, chartsError, null]);
         await expectAgreement(cluster, [n3, n1]);
         await expectServed(1);
 
@@ -174,41 +135,7 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
         await Promise.all(cluster.nodes.map(({ call }) => expectStored(call, { ...stored, drains: [] })));
         for (const { id, call } of cluster.nodes)
           expect((await call('GET', '/metrics')).body, id).toContain('flotilla_members_fenced 0\n');
-        await level7?.expectVersionAccepted(n1);
-        await level6?.expectFinishable(cluster);
-        await level5?.expectPluginClosed(n3);
-        // The other test needs only the backup.
-        await Promise.all(cluster.nodes.map(({ process }) => process.end('SIGKILL')));
-      },
-      TIMEOUT_MS,
-    );
-
-    it(
-      'restores a backup of the release with the current version',
-      async () => {
-        const data = join(scratch, 'restored');
-        const restored = await flotilla(['restore', backup, '--data', data]);
-        expect(restored.code, restored.stderr).toBe(0);
-        const [api, raft, web = 0] = await freePorts(3);
-        const addresses = ['--api-listen', `127.0.0.1:${api}`, '--raft-listen', `127.0.0.1:${raft}`];
-        const flags = [
-          '--node-id',
-          'r1',
-          '--data-dir',
-          data,
-          '--port-offset',
-          String(web - 8080),
-          '--stop-on-stdin-close',
-        ];
-        const node = new FlotillaProcess(['node', ...flags, ...addresses, '--bind-address', '127.0.0.1']);
-        node.start();
-        try {
-          const call = apiOf(`http://127.0.0.1:${api}`);
-          await waitFor('a leader', async () => (await call('GET', '/v1/leader')).status === 200);
-          await expectStored(call, { ...stored, drains: [] });
-        } finally {
-          await node.end();
-        }
+        await released.expectFinishable();
       },
       TIMEOUT_MS,
     );

@@ -1,0 +1,74 @@
+/** A cluster that runs the code of a release, and holds every kind of data that the release supports. */
+import { Cluster, type ClusterOptions } from './cluster.ts';
+import { Level5State } from './level-5-state.ts';
+import { Level6State } from './level-6-state.ts';
+import { Level7State } from './level-7-state.ts';
+import { Level8State } from './level-8-state.ts';
+import { type Release, releasedCode } from './released-code.ts';
+
+export const TEST_KEY = Buffer.alloc(32, 7).toString('base64');
+
+export class ReleaseCluster {
+  readonly cluster: Cluster;
+  readonly #release: Release;
+  readonly #level5: Level5State | undefined;
+  readonly #level6: Level6State | undefined;
+  readonly #level7: Level7State | undefined;
+  readonly #level8: Level8State | undefined;
+
+  private constructor(release: Release, cluster: Cluster, level5?: Level5State, level6?: Level6State) {
+    this.cluster = cluster;
+    this.#release = release;
+    this.#level5 = level5;
+    this.#level6 = level6;
+    this.#level7 = release.level >= 7 ? new Level7State() : undefined;
+    this.#level8 = release.level >= 8 ? new Level8State() : undefined;
+  }
+
+  /** Starts no node yet. The document of `options` must be a `storedDocument`. */
+  static async prepare(release: Release, options: ClusterOptions): Promise<ReleaseCluster> {
+    const level5 = release.level >= 5 ? await Level5State.start() : undefined;
+    const level6 = release.level >= 6 ? new Level6State() : undefined;
+    const cluster = await Cluster.prepare({
+      ...options,
+      code: await releasedCode(release.commit),
+      settings: { ...level5?.settings, ...options.settings },
+      envOf: (id, directory) => level6?.envOf(id, directory) ?? { FLOTILLA_KEY: TEST_KEY },
+    });
+    return new ReleaseCluster(release, cluster, level5, level6);
+  }
+
+  async start(): Promise<void> {
+    await this.cluster.launch();
+    await Promise.all(this.cluster.nodes.map((node) => node.waitReady()));
+  }
+
+  /** Adds the data of feature level 5 and later. */
+  async populate(): Promise<void> {
+    for (const level of [this.#level5, this.#level7, this.#level8]) await level?.populate(this.cluster);
+    // This level comes last, because its guards and its rotation must remain unfinished.
+    await this.#level6?.populate(this.cluster, await releasedCode(this.#release.commit));
+  }
+
+  /** Expects every node to serve that data, and the nodes to work together. */
+  async expectServed(): Promise<void> {
+    const { nodes } = this.cluster;
+    for (const level of [this.#level5, this.#level6, this.#level7, this.#level8])
+      if (level !== undefined) await Promise.all(nodes.map((node) => level.expectServed(node)));
+    await this.#level8?.expectLinked(nodes);
+  }
+
+  /** Completes with the current version what the release has begun. This stops n3. */
+  async expectFinishable(): Promise<void> {
+    await this.#level7?.expectVersionAccepted(this.cluster.node('n1'));
+    await this.#level6?.expectFinishable(this.cluster);
+    await this.#level5?.expectPluginClosed(this.cluster.node('n3'));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.cluster[Symbol.asyncDispose]();
+    await this.#level5?.close();
+    this.#level6?.close();
+    this.#level8?.close();
+  }
+}
