@@ -37,6 +37,11 @@ const GENERAL: readonly Allowance[] = [
     text: /even without `option redispatch`/,
     covers: (change) => /^results: (.*), 503 from the proxy -> \1$/.test(change),
   },
+  {
+    text: /refuses a connection is avoided/,
+    covers: (change, { before }) =>
+      before.request.endsWith('refuse)') && /^results: (.*) -> 200 from backup \d+, \1$/.test(change),
+  },
 ];
 
 const OF_DIRECTIVES: readonly Allowance[] = [
@@ -49,6 +54,10 @@ const OF_DIRECTIVES: readonly Allowance[] = [
   {
     text: /gets? the (response )?headers of/,
     covers: (change, { after }) => change.startsWith('response.x-') && after.seen['pool'] === undefined,
+  },
+  {
+    text: /access rules of \S+ also apply to existing files/,
+    covers: (change, { before }) => change === 'status: 200 -> 403' && before.seen['pool'] === undefined,
   },
   { text: /status 444/, covers: (change) => change === 'status: closed -> 444' },
   { text: /begins with "\/\/"/, covers: (change) => /^target: \/(\/.*) -> \1$/.test(change) },

@@ -25,7 +25,8 @@ export async function startEcho(pool: string, isTls: boolean, path?: string) {
       target: url,
       ...Object.fromEntries(seen.map(([name, value]) => [`request.${name}`, value])),
     };
-    const status = url?.includes('missing') ? 404 : 200;
+    // A real backend decodes the path, so it does not matter whether a proxy has.
+    const status = /(?:m|%6d)issing/.test(url ?? '') ? 404 : 200;
     response.writeHead(status, { 'x-echo': JSON.stringify(echo), 'x-powered-by': 'echo', 'content-length': 0 }).end();
   };
   const server = isTls ? https.createServer(TLS, listener) : http.createServer(listener);
