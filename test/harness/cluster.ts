@@ -263,6 +263,8 @@ export class Cluster {
     await this.waitReady();
     const watch = this.#layout.lan?.watch;
     if (watch === undefined || watch.addresses.length === 0) return;
+    // The first node that the log lists as ready gets all addresses, and passes some on when the others follow.
+    await this.waitAllListedReady();
     const isSettled = async (): Promise<boolean> => {
       const { body } = await this.#running().call('GET', '/v1/steering');
       return body.nodes.length === this.nodes.length && watch.agreesWith(body.addresses);

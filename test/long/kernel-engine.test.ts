@@ -133,7 +133,10 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     };
     const end = await holdStreams(client, { host: V4, port: PORT, count: STREAMS });
     await end();
-    const isSame = async (): Promise<boolean> => (await counted()).join() === sent().join();
+    const isSame = async (): Promise<boolean> => {
+      expect(await counted(), `counters of ${holder}`).toEqual(sent());
+      return true;
+    };
     await waitFor('everything to be counted', isSame, { everyMs: 500 });
     const isCharted = async (): Promise<boolean> => {
       const { body } = await cluster.node(holder).call('GET', '/v1/series/ranking?pool=db');
