@@ -13,9 +13,10 @@ export async function openRequest({ webPort }: ClusterNode): Promise<OpenRequest
   const headers = { expect: '100-continue' };
   const request = httpRequest({ host: '127.0.0.1', port: webPort, method: 'POST', headers, agent: false });
   const response = once(request, 'response') as Promise<[IncomingMessage]>;
-  // `finish` reports the error.
-  response.catch(() => undefined);
-  await once(request, 'continue');
+  const refused = response.then(([{ statusCode }]) => {
+    throw new Error(`the request got status ${statusCode} instead of 100 Continue`);
+  });
+  await Promise.race([once(request, 'continue'), refused]);
   return {
     async finish() {
       request.end('end');

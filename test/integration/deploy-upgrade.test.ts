@@ -19,6 +19,7 @@ it('waits for the requests of an older node, ignores a witness, and trusts no ve
   await cluster.backends[0]!.start();
   for (const node of cluster.nodes) node.process.start();
   await Promise.all([older.waitReady(), current.waitReady()]);
+  await cluster.waitAllBackendsUp();
   const run = (line: string, ...rest: string[]) =>
     flotilla([...line.split(' '), ...rest], { env: { FLOTILLA_SERVER: `${older.api},${current.api}` } });
 
