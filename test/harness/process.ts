@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { type CommandResult, runInThread } from '@flotilla/cli/testing';
 import { IS_RELEASE_RUN, NodeLog, waitFor } from '@flotilla/shared/testing';
 import { waitUntilStopped } from './stopped.ts';
-import { noteTransition } from './transitions.ts';
+import { noteOutput, noteTransition } from './transitions.ts';
 
 export const REPOSITORY = fileURLToPath(new URL('../../', import.meta.url));
 /** The launchers of earlier releases pass these flags, which a node now sets itself. */
@@ -86,7 +86,7 @@ export class FlotillaProcess {
     });
     for (const output of [child.stdout, child.stderr]) {
       this.#log.follow(output);
-      output.on('data', noteTransition);
+      output.on('data', noteOutput);
     }
     child.once('exit', (_code, signal) => {
       if (CRASH_SIGNALS.has(signal)) this.#log.append(`process crashed with ${signal}\n`);
