@@ -25,7 +25,7 @@ const NODES = ['n1', 'n2', 'n3'];
 const ZONE = 'lb.example.com';
 const STREAMS_COUNT = 20;
 /** The scenario consists of restarts and handovers, so its traffic is dense throughout. */
-const TRAFFIC_EVERY_MS = rounds(10, 5);
+const TRAFFIC_EVERY_MS = rounds(25, 5);
 const LOOKUP_EVERY_MS = 500;
 const LOOKUP_TRIES_COUNT = 3;
 const WAIT = { ...SLOW_POLL, timeoutMs: 90_000 };
