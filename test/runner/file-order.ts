@@ -9,6 +9,8 @@ import { readCosts } from './costs.ts';
 
 /** A new scenario has no recorded cost yet, and probably takes this long. */
 const SCENARIO_SECONDS = 30;
+/** A worker restarts for a file of another tier, and loads all modules again. Shorter files therefore run by tier. */
+const BY_TIER_BELOW_SECONDS = 20;
 
 export class FileOrder extends BaseSequencer {
   override sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -17,14 +19,17 @@ export class FileOrder extends BaseSequencer {
     const described = files.map((file) => {
       const path = relative(root, file.moduleId);
       const seconds = costs.get(path)?.seconds ?? (path.startsWith('test/') ? SCENARIO_SECONDS : 0);
-      return { file, path, seconds, lot: hash('sha256', `${sequence.seed} ${path}`) };
+      const tier = seconds < BY_TIER_BELOW_SECONDS ? file.project.name : '';
+      return { file, path, seconds, tier, lot: hash('sha256', `${sequence.seed} ${path}`) };
     });
     // A shuffled run keeps only the order of magnitude, so that the files of a worker follow each other differently.
     const magnitudeOf = (seconds: number): number => Math.floor(Math.log10(seconds + 1));
-    described.sort((a, b) =>
-      sequence.shuffle
-        ? magnitudeOf(b.seconds) - magnitudeOf(a.seconds) || a.lot.localeCompare(b.lot)
-        : b.seconds - a.seconds || a.path.localeCompare(b.path),
+    described.sort(
+      (a, b) =>
+        a.tier.localeCompare(b.tier) ||
+        (sequence.shuffle
+          ? magnitudeOf(b.seconds) - magnitudeOf(a.seconds) || a.lot.localeCompare(b.lot)
+          : b.seconds - a.seconds || a.path.localeCompare(b.path)),
     );
     return Promise.resolve(described.map(({ file }) => file));
   }
