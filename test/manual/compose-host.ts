@@ -7,10 +7,11 @@ import { REPOSITORY } from '../harness/process.ts';
 import { runCommand } from './run.ts';
 import { Shell } from './shell.ts';
 
+export const PAGE_TIMEOUT_MS = 900_000;
 /** Compose names the project after its directory, so the volumes of the developer's own cluster are not touched. */
 const PROJECT = 'flotilla-manual';
 /** The names differ, as they do for an unpacked archive, because Compose removes dots and capitals. */
-export const DIRECTORY = 'Flotilla-.Manual';
+const DIRECTORY = 'Flotilla-.Manual';
 const PROGRAMS = 'docker curl cat grep rm sed sort stat uniq';
 /** COMPOSE_PROJECT_NAME would make a page delete the volumes of the developer's own cluster. */
 export const ENV = {
@@ -28,7 +29,7 @@ function removeProject(project: string): void {
 }
 
 /** Like a fresh clone, the copy has no installed dependencies and no `.env`. */
-export async function shellInCopy(context: TestContext, project = PROJECT): Promise<Shell> {
+export async function shellInCopy(context: TestContext, project = PROJECT, directory = DIRECTORY): Promise<Shell> {
   skipUnlessRuns(context, 'Docker with Compose v2', ['docker', 'compose', 'ls']);
   removeProject(project);
   const shell = new Shell({ cwd: tmpdir(), env: ENV });
@@ -38,10 +39,10 @@ export async function shellInCopy(context: TestContext, project = PROJECT): Prom
   });
   await runCommand(
     shell,
-    `cd ${shell.directory} && mkdir ${DIRECTORY} bin && ln -s $(type -P ${PROGRAMS}) bin &&
+    `cd ${shell.directory} && mkdir ${directory} bin && ln -s $(type -P ${PROGRAMS}) bin &&
     git -C '${REPOSITORY}' ls-files --cached --others --exclude-standard |
-      tar -c -C '${REPOSITORY}' --ignore-failed-read -T - | tar -x -C ${DIRECTORY} &&
-    PATH=$PWD/bin && cd ${DIRECTORY}`,
+      tar -c -C '${REPOSITORY}' --ignore-failed-read -T - | tar -x -C ${directory} &&
+    PATH=$PWD/bin && cd ${directory}`,
   );
   return shell;
 }

@@ -1,40 +1,12 @@
 /** Runs the pages for Compose as written, on a host that has only Docker, curl and the usual text tools. */
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { it } from 'vitest';
 import { NodeLog } from '@flotilla/shared/testing';
 // As a separate file, this suite would run beside these pages, and their nodes would see each other's containers.
 import '../containers/docker-provider.suite.ts';
 import { upgradeWithAndWithoutDeadNode } from '../containers/upgrade.ts';
-import { DIRECTORY, ENV, shellInCopy } from './compose-host.ts';
+import { PAGE_TIMEOUT_MS, shellInCopy } from './compose-host.ts';
 import type { Step } from './page.ts';
-import { demoSteps, runCommand, runPage, startDemo } from './run.ts';
-import { Shell } from './shell.ts';
-
-const PAGE_TIMEOUT_MS = 900_000;
-const TASK_PAGES = ['health-checks', 'load-balancing', 'sticky-sessions', 'configuration'];
-
-it('gets the results that the task pages show in the demo container', { timeout: PAGE_TIMEOUT_MS }, async (context) => {
-  const host = await shellInCopy(context);
-  const parentDirectory = host.directory;
-  const cwd = join(parentDirectory, DIRECTORY);
-  const services = { demo: { volumes: [`${parentDirectory}:${parentDirectory}`] } };
-  writeFileSync(join(cwd, 'docker-compose.override.yml'), JSON.stringify({ services }));
-  const [create, enter, remove] = demoSteps('With Docker Compose', 'compose').map(({ command }) => command);
-  const wrapper = enter!.replace(/ bash$/, '').split(' ');
-  for (const page of TASK_PAGES) {
-    // Even a build from the cache takes seconds.
-    await runCommand(host, page === TASK_PAGES[0] ? create! : create!.replace(' --build', ''));
-    try {
-      await using shell = new Shell({ cwd, env: ENV, wrapper, parentDirectory });
-      await startDemo(shell, 'npm start');
-      await runPage(shell, `docs/${page}.md`, { variant: 'npm' });
-      new NodeLog('demo').append(await runCommand(shell, 'cat .flotilla/n?.log'));
-    } finally {
-      await runCommand(host, remove!);
-    }
-  }
-});
+import { runCommand, runPage } from './run.ts';
 
 it('gets the results that the README, docs/deploy.md and docs/compose.md show', {
   timeout: PAGE_TIMEOUT_MS,
