@@ -12,7 +12,7 @@ export interface Cost {
 }
 
 /** With this limit, `npm test` stays below four minutes on two cores. */
-export const QUICK_MAX_CPU_SECONDS = 1.2;
+export const QUICK_MAX_CPU_SECONDS = 0.9;
 /** These files are worth their cost in every run: a real cluster, and the rules that an ordinary edit can break. */
 const ALWAYS_QUICK = /^test\/(smoke\/cluster|repo\/(boundaries|configuration|docs|reference|tidy|tiers))\.test\.ts$/;
 
