@@ -19,6 +19,7 @@ const POD_WORKERS = 2;
 
 /** Groups of tiers, in the order in which they run. The tiers of a group share their workers. */
 const [UNIT_GROUP, PROCESS_GROUP, EXCLUSIVE_GROUP, CONTAINER_GROUP, FIRST_START_GROUP, POD_GROUP] = [0, 1, 2, 3, 4, 5];
+const SITE_GROUP = 6;
 
 const UNIT_TIMEOUT_MS = 120_000;
 const PROCESS_TIMEOUT_MS = 300_000;
@@ -128,7 +129,7 @@ export default defineConfig({
         testTimeout: POD_TIMEOUT_MS,
         hookTimeout: POD_TIMEOUT_MS,
       }),
-      project('site', PROCESS_GROUP, { include: [SITE_FOLDER] }),
+      project('site', SITE_GROUP, { include: [SITE_FOLDER] }),
     ],
   },
 });

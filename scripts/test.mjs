@@ -36,7 +36,7 @@ const STEPS = [
   { name: 'knip', group: 'static', command: [bin('knip/bin/knip.js'), '--treat-config-hints-as-errors'] },
   { name: 'quick', projects: 'unit', environment: { FLOTILLA_TEST_QUICK: '1' } },
   { name: 'unit', optIn: true },
-  { name: 'site', group: 'processes', optIn: true },
+  { name: 'site', optIn: true },
   { name: 'integration', group: 'processes', optIn: true, startsNodes: true },
   { name: 'io', group: 'processes', optIn: true, projects: 'io-*' },
   { name: 'exclusive', optIn: true, startsNodes: true },
