@@ -14,6 +14,8 @@ const TICK_MS = 20;
 const SLOT_COUNT = 512;
 /** The number of empty slots from which sleeping saves wake-ups. */
 const SLEEP_MIN_COUNT = 3;
+/** A tick that is this late means that the thread was blocked or did not get the CPU. */
+const STALL_MS = 2 * TICK_MS;
 
 export class Timer {
   /** When the timer is due, or Infinity if it has fired or was cancelled. */
@@ -112,11 +114,22 @@ export class Timers {
     this.#enqueue(timer);
   }
 
-  /** Runs the timers that are due. Called by the interval, or directly by tests with a fake clock. */
+  /** Runs the timers that are due. For tests with a fake clock. */
   advance(): void {
+    this.#readClock();
+    this.#runDue();
+  }
+
+  /** Returns by how much this tick is late. */
+  #readClock(): number {
     this.#nowMs = this.#now();
-    this.#onLag(Math.max(0, this.#nowMs - this.#dueMs));
+    const lagMs = Math.max(0, this.#nowMs - this.#dueMs);
+    this.#onLag(lagMs);
     this.#dueMs = this.#nowMs + TICK_MS;
+    return lagMs;
+  }
+
+  #runDue(): void {
     const target = Math.floor(this.#nowMs / TICK_MS);
     // After a pause longer than one revolution, a single revolution is enough to visit every slot.
     let tick = Math.max(this.#tick, target - SLOT_COUNT);
@@ -146,12 +159,15 @@ export class Timers {
   }
 
   #onTick(): void {
-    const dueMs = this.#dueMs;
     const wasUsed = this.#isUsed;
     this.#isUsed = false;
-    this.advance();
+    const lagMs = this.#readClock();
+    // Node.js runs timers before it reads sockets. After a stall of this thread, a peer that responded in time would
+    // therefore get a timeout, so the sockets are read first.
+    if (lagMs >= STALL_MS) setImmediate(() => this.#runDue());
+    else this.#runDue();
     // A late tick keeps the wheel awake, so that `onLag` reports when the delays have ended.
-    const isQuiet = !wasUsed && this.#nowMs - dueMs < TICK_MS;
+    const isQuiet = !wasUsed && lagMs < TICK_MS;
     // A callback may have closed the wheel.
     if (isQuiet && this.#maySleep && this.#interval !== null) this.#sleep();
   }
