@@ -10,6 +10,8 @@ import { onTestFinished } from 'vitest';
 
 const PAGE = Buffer.from(randomBytes(200_000).toString('hex'));
 const PORT = 8080;
+/** Hundreds of connections open at once on a saturated machine, and two lost SYNs exceed the default timeout. */
+const CONNECT_MS = 30_000;
 const HTTP2_OPTIONS = { maxSessionMemory: 1_000 };
 const ignore = (): void => {};
 
@@ -19,7 +21,7 @@ export async function startBackends(host: string): Promise<object> {
     await once(server.listen({ host, port: 0, backlog: 4_096 }), 'listening');
     onTestFinished(() => void server.close());
     const backends = [{ id: name, address: `${host}:${(server.address() as AddressInfo).port}` }];
-    return { name, backends, health: { protocol: 'none' }, upstream: { protocol } };
+    return { name, backends, health: { protocol: 'none' }, upstream: { protocol, connectTimeoutMs: CONNECT_MS } };
   }
   const pages = createServer({ keepAliveTimeout: 0 }, (request, response) => {
     request.resume().on('end', () => response.setHeader('content-type', 'text/html').end(PAGE));
