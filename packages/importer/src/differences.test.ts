@@ -65,6 +65,7 @@ it.each<readonly [directive: string, remark: string, run: Import]>([
     ] as const
   ).map(([line, remark]) => [line, remark, haproxy('retries 1', line)] as const),
   ['listen a', 'without 400 or 408', haproxy('retries 1')],
+  ['(defaults of http)', 'refuses a connection is avoided', retrying('off')],
   ['dontlog-normal', 'no access log', logged('option dontlog-normal')],
   ['logasap', 'when it ends', logged('option logasap')],
   ['/dev/log', 'not sampled', logged('retries 1', 'sample 1:10 local0')],

@@ -1,6 +1,6 @@
 /** Decides whether the report of an import has announced a difference between the original and Flotilla. */
 import type { Finding } from '@flotilla/importer';
-import type { Exchange } from './generated-site.ts';
+import { type Exchange, FILES } from './generated-site.ts';
 import type { Observation } from './observe.ts';
 import { differences } from './side-by-side.ts';
 
@@ -59,6 +59,10 @@ const OF_DIRECTIVES: readonly Allowance[] = [
     text: /access rules of \S+ also apply to existing files/,
     covers: (change, { before }) => change === 'status: 200 -> 403' && before.seen['pool'] === undefined,
   },
+  {
+    text: /directory can get 403 instead of 404/,
+    covers: (change, { before }) => change === 'status: 404 -> 403' && isDirectory(before),
+  },
   { text: /status 444/, covers: (change) => change === 'status: closed -> 444' },
   { text: /begins with "\/\/"/, covers: (change) => /^target: \/(\/.*) -> \1$/.test(change) },
   { text: /ends with "&"/, covers: (change) => /^\S+ (.*) -> \1&$/.test(change) },
@@ -67,6 +71,11 @@ const OF_DIRECTIVES: readonly Allowance[] = [
     covers: (change, { after }) => /^response\.x-\S+ undefined/.test(change) && after.seen['pool'] === undefined,
   },
 ];
+
+function isDirectory({ probe }: Exchange): boolean {
+  const directory = (probe!.usual?.path ?? probe!.path).replace(/\/?$/, '/');
+  return FILES.some((name) => `/${name}`.startsWith(directory));
+}
 
 /** Node.js reads headers as Latin-1, so a value can have been encoded twice. */
 function differsInEncoding(change: string): boolean {

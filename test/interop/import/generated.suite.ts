@@ -34,9 +34,9 @@ const PROGRAMS = [
     frame: NGINX_FRAME,
     site: nginxSite,
     outageSite: nginxOutageSite,
-    // About one new seed in twelve finds a difference that no allowance covers yet, so only a release run draws any.
-    routingSeeds: seeds({ few: 0, many: 20, kept: [1_501_119_061, 507_664_659, 1_078_659_416] }),
-    outageSeeds: seeds({ few: 0, many: 20, kept: [831_029_393] }),
+    // The kept seed requests `/%6dissing`, which the echo backend must treat as `/missing`.
+    routingSeeds: seeds({ few: 1, many: 20, kept: [1_078_659_416] }),
+    outageSeeds: seeds({ few: 1, many: 20 }),
   },
 ];
 

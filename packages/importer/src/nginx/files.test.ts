@@ -158,6 +158,21 @@ describe('nginx static files', () => {
     expect(outcome).toMatch(message);
   });
 
+  it.each([
+    ['/i.html', 'location / { return 404; }', 'A directory can get 403 instead of 404.'],
+    ['/i.html', 'location / { if ($http_x) { return 404; } }', 'A directory can get 403 instead of 404.'],
+    ['$uri/ @other', 'location @other { add_header A b always; return 404; }', 'A missing file gets the response head'],
+    ['@app', 'location @app { deny 10.0.0.1; proxy_pass http://app; }', 'The access rules of @app also apply'],
+  ])('reports the difference if try_files $uri %s leads to %s', async (names, target, remark) => {
+    const { outcomeOf } = await importServer(`root /srv; location /a/ { try_files $uri ${names}; } ${target}`);
+    expect(outcomeOf('try_files')).toContain(`different: ${remark}`);
+  });
+
+  it('reports no difference for a fallback that is found in its own location', async () => {
+    const { outcomeOf } = await importServer('root /srv; location / { try_files $uri /i.html; }');
+    expect(outcomeOf('try_files')).toBe('translated');
+  });
+
   it('fails if an index file is dropped, unless it is denied in one directory', async () => {
     const closedBy = async (location: string) => (await importServer(`root /srv; ${location} { deny all; }`)).closed;
     expect(await closedBy('location = /priv/index.html')).toEqual([]);
@@ -172,6 +187,7 @@ describe('nginx static files', () => {
     expect([outcomeOf('root /b'), outcomeOf('root /acme')].filter((text) => text.includes('dot files'))).toHaveLength(
       1,
     );
+    expect(outcomeOf('root /b') + outcomeOf('root /acme')).toContain('paths with %2F');
     expect(outcomeOf('root /acme')).toMatch(/FLOTILLA_FILE_ROOTS.*certbot/);
     expect(outcomeOf('autoindex')).toMatch(/^different/);
   });

@@ -117,9 +117,10 @@ function routesOf(plan: Plan, branch: Branch, site: Site, redirect: Redirect): R
   const status = last.startsWith('=') ? Number(last.slice(1)) : null;
   // The fallback usually leads to the same location, in which it is then found as a file.
   const isRepeated = branch.redirects > 0 && branch.path?.split('?')[0] === last.split(/\?|\$is_args/)[0];
+  const redirects = fixed === undefined && status === null && !isRepeated;
   let targets: Route[];
   if (fixed !== undefined) targets = fixedFile(fixed);
-  else if (status === null && !isRepeated) targets = redirect(last, branch);
+  else if (redirects) targets = redirect(last, branch);
   else targets = [finishRoute({ respond: { status: lookup === null ? (status ?? 404) : 404 } }, branch, site)];
   if (lookup === null) return targets;
   if (fixed === undefined && status !== null && !lookup.trailingSlash)
@@ -131,11 +132,25 @@ function routesOf(plan: Plan, branch: Branch, site: Site, redirect: Redirect): R
     const own = fileRoutes(inner, site, { ...lookup, keepsPath: target.pool !== undefined });
     const routes = [...withEnding(plan, inner, target, site), ...own];
     if (own.every(({ files }) => files === undefined)) return [target];
+    if (redirects && target.respond?.status === 404) reportOwnNotFound(plan, target, inner, site);
     const merged = routes.map((route) =>
       route.files === undefined ? target : merge(route, target, inner, { plan, site }),
     );
     return [...new Set(merged)];
   });
+}
+
+/** If the redirect ends in a 404, the route for the files responds with its own errors instead. */
+function reportOwnNotFound({ statement, lookup, last }: Plan, target: Route, branch: Branch, site: Site): void {
+  if (lookup?.trailingSlash === false) site.report.different(statement, 'A directory can get 403 instead of 404.');
+  if (differsInHeaders(target, branch, site))
+    site.report.different(statement, `A missing file gets the response headers of this location, not of ${last}.`);
+}
+
+function differsInHeaders({ filters = [] }: Route, branch: Branch, site: Site): boolean {
+  const isHeaders = (filter: Filter): boolean =>
+    filter.type === 'headers' && filter.response !== undefined && filter.when === undefined;
+  return !isDeepStrictEqual(responseFilters(branch, site).filter(isHeaders), filters.filter(isHeaders));
 }
 
 /** A route looks up one name, so the ending is added to exactly those paths that have none. */
@@ -172,10 +187,7 @@ function merge(own: Route, target: Route, branch: Branch, { plan, site }: { plan
     report.unsupported(statement, `No files are served here: ${reason}.`);
     return target;
   }
-  const usual = responseFilters(branch, site);
-  const isHeaders = (filter: Filter): boolean =>
-    filter.type === 'headers' && filter.response !== undefined && filter.when === undefined;
-  const hasOtherHeaders = !isDeepStrictEqual(usual.filter(isHeaders), (target.filters ?? []).filter(isHeaders));
+  const hasOtherHeaders = differsInHeaders(target, branch, site);
   const rules = withAccessRules(branch, site, () => [{}])[0]?.filters ?? [];
   if (access.some((filter) => !rules.some((rule) => isDeepStrictEqual(rule, filter))))
     report.different(statement, `The access rules of ${last} also apply to existing files.`);
