@@ -106,6 +106,7 @@ export default defineConfig({
           SITE_FOLDER,
           '**/node_modules/**',
         ],
+        env: { FLOTILLA_TEST_CHEAP_NODES: process.env['FLOTILLA_TEST_CHEAP_NODES'] ?? (IS_RELEASE ? '0' : '1') },
       }),
       ...REPEATED_IO.map((io) =>
         project(`io-${io}`, PROCESS_GROUP, {

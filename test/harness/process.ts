@@ -11,6 +11,20 @@ import { noteOutput, noteTransition } from './transitions.ts';
 export const REPOSITORY = fileURLToPath(new URL('../../', import.meta.url));
 /** The launchers of earlier releases pass these flags, which a node now sets itself. */
 const RELEASED_FLAGS = ['--no-allocation-site-pretenuring', '--compaction-max-evacuated-bytes-mb=1'];
+/**
+ * The nodes of a test exit before it pays off to optimize much of their code or to keep their heaps small. These flags
+ * save about a tenth of their CPU time. They would slow a command down, because V8 then compiles Node.js's modules again.
+ */
+const SHORT_LIVED_FLAGS = [
+  '--invocation-count-for-maglev=2500',
+  '--invocation-count-for-turbofan=50000',
+  '--no-concurrent-sparkplug',
+  '--min-semi-space-size=4',
+  '--initial-old-space-size=128',
+  '--no-memory-reducer',
+  '--no-flush-bytecode',
+];
+const NODE_FLAGS = process.env['FLOTILLA_TEST_CHEAP_NODES'] === '1' ? SHORT_LIVED_FLAGS : [];
 const CRASH_SIGNALS = new Set<string | null>(['SIGSEGV', 'SIGABRT', 'SIGBUS', 'SIGILL', 'SIGTRAP']);
 /** Commands that cannot run in a thread: they handle signals, spawn, open a data directory or call `process.exit`. */
 const PROCESS_COMMANDS = new Set(
@@ -19,10 +33,11 @@ const PROCESS_COMMANDS = new Set(
 /** Environment variables that a command reads on each run. Others are read once, when its code is loaded. */
 const COMMAND_VARIABLES = new Set(['FLOTILLA_SERVER', 'FLOTILLA_TOKEN', 'FLOTILLA_CA']);
 
-/** Returns the Node.js arguments that the `./flotilla` launcher of a checkout would use. */
+/** Returns the Node.js arguments that the `./flotilla` launcher of a checkout would use, and those of the tier. */
 const launch = (code: string, args: readonly string[]): string[] => [
   '--single-threaded-gc',
   ...(code === REPOSITORY ? [] : RELEASED_FLAGS),
+  ...(args[0] === 'node' ? NODE_FLAGS : []),
   join(code, 'packages/cli/src/main.ts'),
   ...args,
 ];
