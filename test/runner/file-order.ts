@@ -5,10 +5,12 @@
 import { hash } from 'node:crypto';
 import { relative } from 'node:path';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
-import { readCosts } from './costs.ts';
+import { type Cost, readCosts } from './costs.ts';
+import { spreadHeavyFiles } from './heavy-files.ts';
 
-/** A new scenario has no recorded cost yet, and probably takes this long. */
-const SCENARIO_SECONDS = 30;
+/** A new scenario has no recorded cost yet, and probably has this one. */
+const NEW_SCENARIO: Cost = { seconds: 30, cpuSeconds: 20 };
+const NEGLIGIBLE: Cost = { seconds: 0, cpuSeconds: 0 };
 /** A worker restarts for a file of another tier, and loads all modules again. Shorter files therefore run by tier. */
 const BY_TIER_BELOW_SECONDS = 20;
 
@@ -18,19 +20,19 @@ export class FileOrder extends BaseSequencer {
     const costs = readCosts();
     const described = files.map((file) => {
       const path = relative(root, file.moduleId);
-      const seconds = costs.get(path)?.seconds ?? (path.startsWith('test/') ? SCENARIO_SECONDS : 0);
-      const tier = seconds < BY_TIER_BELOW_SECONDS ? file.project.name : '';
-      return { file, path, seconds, tier, lot: hash('sha256', `${sequence.seed} ${path}`) };
+      const cost = costs.get(path) ?? (path.startsWith('test/') ? NEW_SCENARIO : NEGLIGIBLE);
+      const batch = cost.seconds < BY_TIER_BELOW_SECONDS ? file.project.name : '';
+      return { file, path, ...cost, tier: file.project.name, batch, lot: hash('sha256', `${sequence.seed} ${path}`) };
     });
     // A shuffled run keeps only the order of magnitude, so that the files of a worker follow each other differently.
     const magnitudeOf = (seconds: number): number => Math.floor(Math.log10(seconds + 1));
     described.sort(
       (a, b) =>
-        a.tier.localeCompare(b.tier) ||
+        a.batch.localeCompare(b.batch) ||
         (sequence.shuffle
           ? magnitudeOf(b.seconds) - magnitudeOf(a.seconds) || a.lot.localeCompare(b.lot)
           : b.seconds - a.seconds || a.path.localeCompare(b.path)),
     );
-    return Promise.resolve(described.map(({ file }) => file));
+    return Promise.resolve(spreadHeavyFiles(described).map(({ file }) => file));
   }
 }
