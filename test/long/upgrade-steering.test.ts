@@ -71,10 +71,13 @@ const LISTENERS = [
 const [STEERING_LEVEL, SITES_LEVEL] = [4, 7];
 const LOGS = ['the built-in log', 'etcd'];
 const RELEASES = CHOSEN_RELEASES.filter(({ level }) => level >= STEERING_LEVEL);
-const CASES = RELEASES.flatMap((release) => {
-  const logs = release === PREVIOUS_RELEASE || IS_RELEASE_RUN ? LOGS : [new SeededRandom().pick(LOGS)];
-  return logs.map((log) => [release.version, log, release] as const);
-});
+const ALL_CASES = RELEASES.flatMap((release) => LOGS.map((log) => [release.version, log, release] as const));
+const PREVIOUS_LOG = new SeededRandom().pick(LOGS);
+/** Two releases take one log each, so that every run covers both releases and both logs. */
+const CASES = ALL_CASES.filter(
+  ([, log, release]) =>
+    IS_RELEASE_RUN || RELEASES.length !== 2 || (release === PREVIOUS_RELEASE) === (log === PREVIOUS_LOG),
+);
 
 const isPossible = canMakeNetworks() && has('etcd') && RELEASES.every(({ commit }) => hasRelease(commit));
 
