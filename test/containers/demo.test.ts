@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { it } from 'vitest';
 import { NodeLog } from '@flotilla/shared/testing';
 import { ENV, PAGE_TIMEOUT_MS, shellInCopy } from '../manual/compose-host.ts';
-import { demoSteps, runCommand, runPage, startDemo } from '../manual/run.ts';
+import { demoSteps, runCommand, runPage } from '../manual/run.ts';
+import { SharedDemo } from '../manual/shared-demo.ts';
 import { Shell } from '../manual/shell.ts';
 
 /** The service publishes no ports, so in a project of its own it can run beside the other pages for Compose. */
@@ -19,16 +20,16 @@ it('gets the results that the task pages show in the demo container', { timeout:
   writeFileSync(join(cwd, 'docker-compose.override.yml'), JSON.stringify({ services }));
   const [create, enter, remove] = demoSteps('With Docker Compose', 'compose').map(({ command }) => command);
   const wrapper = enter!.replace(/ bash$/, '').split(' ');
-  for (const page of TASK_PAGES) {
-    // Even a build from the cache takes seconds.
-    await runCommand(host, page === TASK_PAGES[0] ? create! : create!.replace(' --build', ''));
-    try {
-      await using shell = new Shell({ cwd, env: ENV, wrapper, parentDirectory });
-      await startDemo(shell, 'npm start');
+  await runCommand(host, create!);
+  try {
+    await using shell = new Shell({ cwd, env: ENV, wrapper, parentDirectory });
+    const demo = new SharedDemo(shell, 'npm start');
+    for (const page of TASK_PAGES) {
+      await demo.makeFresh();
       await runPage(shell, `docs/${page}.md`, { variant: 'npm' });
-      new NodeLog('demo').append(await runCommand(shell, 'cat .flotilla/n?.log'));
-    } finally {
-      await runCommand(host, remove!);
     }
+    new NodeLog('demo').append(await runCommand(shell, 'cat .flotilla/n?.log'));
+  } finally {
+    await runCommand(host, remove!);
   }
 });

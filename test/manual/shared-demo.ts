@@ -12,17 +12,19 @@ export const canShareDemo = (markdown: string): boolean =>
 
 export class SharedDemo {
   readonly shell: Shell;
+  readonly #startCommand: string | undefined;
   #freshConfig: string | undefined;
 
-  constructor(shell: Shell) {
+  constructor(shell: Shell, startCommand?: string) {
     this.shell = shell;
+    this.#startCommand = startCommand;
   }
 
   /** Starts the demo, or resets it and checks that its configuration, readiness and verdicts are as after the start. */
   async makeFresh(): Promise<void> {
     const readConfig = `curl -fsS ${CONFIG_URL}`;
     if (this.#freshConfig === undefined) {
-      await startDemo(this.shell);
+      await startDemo(this.shell, this.#startCommand);
       this.#freshConfig = await repeatCommand(this.shell, readConfig);
       return;
     }
