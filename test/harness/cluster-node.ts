@@ -10,7 +10,7 @@ import type { Variables } from './cluster-options.ts';
 import { flotilla, FlotillaProcess, REPOSITORY } from './process.ts';
 
 export const READY_WITHIN_MS = 90_000;
-/** Each poll of a node from `init` costs a TLS handshake. */
+/** Polls are infrequent because `flotilla init` enables TLS for the API, and each request then needs a new handshake. */
 const POLL = { timeoutMs: READY_WITHIN_MS, everyMs: 200 };
 
 export interface NodeStatus {

@@ -58,7 +58,10 @@ export class ReleaseCluster {
     await this.#level8?.expectLinked(nodes);
   }
 
-  /** Completes with the current version what the release has begun. This stops n3. */
+  /**
+   * Checks that the upgraded cluster can continue what was started under the release: a conditional write, guarded
+   * changes and a key rotation. Then stops n3 to check that its plug-in is closed.
+   */
   async expectFinishable(): Promise<void> {
     await this.#level7?.expectVersionAccepted(this.cluster.node('n1'));
     await this.#level6?.expectFinishable(this.cluster);
