@@ -1,5 +1,6 @@
 /** Simulates nodes that share a pool: the real table and protocol, with virtual time, links and proxy threads. */
-import { allocateQuotas, combine32, openQuotas, RELEASE } from '@flotilla/shared';
+import { combine32, RELEASE } from '@flotilla/shared';
+import { simulatedQuotas } from '../../../testing/simulated-quotas.ts';
 import { Participant } from '../participant.ts';
 import type { Message } from '../protocol.ts';
 
@@ -7,7 +8,7 @@ const QUEUE_POLL_MS = 20;
 const WAKE_MS = 0.15;
 const REDIAL_MS = 50;
 
-const newTable = () => openQuotas(allocateQuotas(64)).connections;
+const newTable = () => simulatedQuotas().connections;
 
 export class SimulatedNode {
   readonly id: string;

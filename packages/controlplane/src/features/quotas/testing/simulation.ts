@@ -1,12 +1,12 @@
 /** A deterministic simulation of nodes that share limits: the real tables and protocol, with virtual time and network. */
-import { allocateQuotas, combine32, openQuotas, type Quotas } from '@flotilla/shared';
+import { combine32, type Quotas } from '@flotilla/shared';
 import { FULL_MESH_MAX_COUNT } from '../../../state/full-mesh.ts';
+import { simulatedQuotas } from '../../../testing/simulated-quotas.ts';
 import { Exchange } from '../exchange.ts';
 import { HubExchange } from '../hub/hub-exchange.ts';
 import { type Call, CALL_TIMEOUT_MS, type Protocol } from '../protocol.ts';
 
 export const STEP_MS = 2;
-const KEYS_COUNT = 64;
 
 export interface Limit {
   readonly requests: number;
@@ -18,7 +18,7 @@ export interface Limit {
 
 export class SimulatedNode {
   readonly id: string;
-  quotas: Quotas = openQuotas(allocateQuotas(KEYS_COUNT));
+  quotas: Quotas = simulatedQuotas();
   /** Null while the control thread is down. */
   exchange: Protocol | null = null;
   /** The holders of shares in this node's copy of the log, or null for all members. */
@@ -89,7 +89,7 @@ export class Simulation {
 
   /** Restarts the process, which loses its memory. */
   restart(node: SimulatedNode): void {
-    node.quotas = openQuotas(allocateQuotas(KEYS_COUNT));
+    node.quotas = simulatedQuotas();
     this.startControl(node);
   }
 
