@@ -11,8 +11,14 @@ import { FileOrder } from './test/runner/file-order.ts';
 import { Gate } from './test/runner/gate.ts';
 import { REPEATED_IO, repeatedFiles, repeatedIoOf } from './test/runner/io-repetitions.ts';
 
-/** Most tests wait for sockets, disks and timers, so more files run at once than there are cores. */
-const WORKERS = Math.min(2 * availableParallelism(), 8);
+const IS_RELEASE = process.env['FLOTILLA_TEST_RELEASE'] === '1';
+const IS_QUICK = process.env['FLOTILLA_TEST_QUICK'] === '1';
+
+/**
+ * Most tests wait for sockets, disks and timers, so more files run at once than there are cores. In a release run, one
+ * scenario with its dense traffic needs a whole core.
+ */
+const WORKERS = Math.min((IS_RELEASE ? 1 : 2) * availableParallelism(), 8);
 const CONTAINER_WORKERS = 3;
 /** A Kubernetes cluster mostly waits for its timers, and needs less than one core. */
 const POD_WORKERS = 2;
@@ -38,9 +44,6 @@ const POD_FOLDER = 'test/pods/**/*.test.ts';
 
 /** Tests of the data plane allocate many Buffers, and V8 would collect a worker's whole heap after every few of them. */
 const FEWER_COLLECTIONS = ['--initial-old-space-size=768', '--external-memory-accounted-in-global-limit'];
-
-const IS_RELEASE = process.env['FLOTILLA_TEST_RELEASE'] === '1';
-const IS_QUICK = process.env['FLOTILLA_TEST_QUICK'] === '1';
 
 normalizeEnvironment();
 
