@@ -34,7 +34,8 @@ const put = (path: string, body: object) => first.request(`/v1/${path}`, { metho
 const health = async (pool: string): Promise<BackendHealth[]> =>
   (await first.request(`/v1/health?pool=${pool}`)).body.items;
 const CHECK = { intervalMs: 60_000, timeoutMs: 30_000, observers: 'any' };
-const avoided = ({ thread }: TestNode): string => thread.overlay.map(({ id }) => id).join();
+const avoided = ({ thread }: TestNode, name = 'app'): string =>
+  thread.overlay.flatMap(({ pool, id }) => (pool === name ? [id] : [])).join();
 
 it('takes a socket out of service only on the node whose checks or requests fail', async () => {
   await using stack = new AsyncDisposableStack();
@@ -113,6 +114,6 @@ it.each(['edit', 'restart'])('keeps a socket out of service until healthyAfter i
   // An overlay that names this missing socket was computed after the pass.
   const marker = { id: `${name}-marker`, address: `unix:${inner}/missing.sock` };
   await waitFor('the write', async () => (await put(`pools/${name}/backends/${marker.id}`, marker)).status === 200);
-  await waitFor('a new overlay', () => avoided(second).includes(marker.id));
-  expect(avoided(second).split(',')).toContain(name);
+  await waitFor('a new overlay', () => avoided(second, name).includes(marker.id));
+  expect(avoided(second, name).split(',')).toContain(name);
 });
