@@ -74,6 +74,10 @@ const twoExceptions = [
   { pool: 'app', filters: [{ type: 'deny' }] },
   { pool: 'app', filters: OFFICE },
 ];
+const reachedAsException = [
+  { match: { not: [{ pathPrefix: '/a/b' }] }, pool: 'app' },
+  { match: { header: { Key: '1' } }, pool: 'app', filters: [{ type: 'deny', when: { pathPrefix: '/a' } }] },
+];
 
 test('reports a loss exactly if the router opens a request, and only routes that the router passes over', () => {
   const seen = new Set<string>();
@@ -100,6 +104,7 @@ test('reports a loss exactly if the router opens a request, and only routes that
       examples: [
         [[admin, site], 7, 0, site],
         [twoExceptions, 1, 1, null],
+        [reachedAsException, 0, 0, { match: {}, pool: 'app' }],
       ],
     },
   );

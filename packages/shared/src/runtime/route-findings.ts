@@ -133,7 +133,7 @@ class Analysis {
     if ((!isProtected(old.route) && this.#dropped.length === 0) || this.#isExhausted) return;
     const now = this.#now.overlapping(old.set);
     const lastAt = now.find(({ route }) => hidesRoute(route, old.route))?.at ?? Infinity;
-    const hints = combinations([this.#listener, ...now.map(({ route }) => route)].flatMap(exceptionsOf));
+    const exceptions = [this.#listener, ...now.map(({ route }) => route)].flatMap(exceptionsOf);
     for (const taker of takers !== undefined && takers.length < now.length ? takers : now) {
       if (taker.at > lastAt || this.#isExhausted) return;
       if (!admitsRequests(taker.route) || isDefaultRefusal(old, taker)) continue;
@@ -142,6 +142,9 @@ class Analysis {
       if (rules.length === 0) continue;
       const before = this.#before.overlapping(coversRequests(old.set, taker.set) ? taker.set : old.set);
       if (before.some(({ at, route }) => at < old.at && hidesRoute(route, taker.route))) continue;
+      // A request may have reached the old route only as an exception of an earlier one, which is now gone.
+      const earlier = before.flatMap(({ at, route }) => (at < old.at ? exceptionsOf(route) : []));
+      const hints = combinations(distinct([...exceptions, ...earlier]));
       for (const extra of rules.flatMap((when) => hints.map((hint) => [when, ...hint])))
         for (const example of this.#examples([old.set.conditions, taker.set.conditions, ...extra])) {
           const rule = this.#lostRule(example, old, taker);
@@ -195,6 +198,10 @@ const applying = (owner: Pick<AnyRoute, 'filters'>, request: ExampleRequest): An
 /** Requests that are exempt from a route or a filter are the likeliest to lose it. */
 const exceptionsOf = (owner: Pick<AnyRoute, 'match' | 'filters'>): AnyConditions[] =>
   [owner.match, ...accessFilters(owner).map(({ when }) => when)].flatMap((conditions) => conditions?.not ?? []);
+
+const distinct = (conditions: readonly AnyConditions[]): AnyConditions[] => [
+  ...new Map(conditions.map((each) => [JSON.stringify(each), each])).values(),
+];
 
 /** Returns none of the items, each one, and the pairs of the first few. */
 function combinations<T>(items: readonly T[]): T[][] {
