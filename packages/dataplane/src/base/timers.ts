@@ -9,6 +9,7 @@
  * After a tick in which nothing used the wheel, it sleeps until its next occupied slot. Reading the time or queuing a
  * timer wakes it, so callers never see an old time.
  */
+import { currentLoop } from '../wire/io-loop.ts';
 
 const TICK_MS = 20;
 const SLOT_COUNT = 512;
@@ -16,6 +17,7 @@ const SLOT_COUNT = 512;
 const SLEEP_MIN_COUNT = 3;
 /** A tick that is this late means that the thread was blocked or did not get the CPU. */
 const STALL_MS = 2 * TICK_MS;
+const CATCH_UP_MAX_MS = 1_000;
 
 export class Timer {
   /** When the timer is due, or Infinity if it has fired or was cancelled. */
@@ -65,6 +67,8 @@ export class Timers {
   #alarm: NodeJS.Timeout | null = null;
   /** Whether the time was read or a timer was queued since the last tick. Always false during sleep. */
   #isUsed = false;
+  /** Whether the due timers are waiting until the ready sockets have been read. */
+  #isCatchingUp = false;
   #tick: number;
   #nowMs: number;
   /** When `advance` should be called next. */
@@ -162,14 +166,29 @@ export class Timers {
     const wasUsed = this.#isUsed;
     this.#isUsed = false;
     const lagMs = this.#readClock();
-    // Node.js runs timers before it reads sockets. After a stall of this thread, a peer that responded in time would
-    // therefore get a timeout, so the sockets are read first.
-    if (lagMs >= STALL_MS) setImmediate(() => this.#runDue());
+    if (this.#isCatchingUp) return;
+    // An overloaded thread always has ready sockets, so its timers wait no longer than the stall itself has taken.
+    if (lagMs >= STALL_MS) this.#runDueAfterReading(this.#nowMs + Math.min(lagMs, CATCH_UP_MAX_MS));
     else this.#runDue();
     // A late tick keeps the wheel awake, so that `onLag` reports when the delays have ended.
     const isQuiet = !wasUsed && lagMs < TICK_MS;
     // A callback may have closed the wheel.
     if (isQuiet && this.#maySleep && this.#interval !== null) this.#sleep();
+  }
+
+  /**
+   * Node.js runs timers before it reads sockets, and one turn reads only a limited number of them. After a stall of this
+   * thread, peers that responded in time would therefore get a timeout.
+   */
+  #runDueAfterReading(untilMs: number): void {
+    const fullTurnsCount = currentLoop()?.fullTurnsCount;
+    this.#isCatchingUp = true;
+    setImmediate(() => {
+      this.#isCatchingUp = false;
+      const hasMoreToRead = currentLoop()?.fullTurnsCount !== fullTurnsCount;
+      if (hasMoreToRead && this.#now() < untilMs) this.#runDueAfterReading(untilMs);
+      else this.#runDue();
+    });
   }
 
   #sleep(): void {

@@ -46,6 +46,8 @@ export class IoLoop {
   readonly output = transferBuffers().output;
   readonly pipe: SplicePipe;
   batch!: SendBatch;
+  /** Counts the turns that may have left ready sockets for the next one. */
+  fullTurnsCount = 0;
   #reads!: Batch;
   #ring: Ring | null | undefined;
   /** Undefined until it is needed, and null if it is not available. */
@@ -138,6 +140,7 @@ export class IoLoop {
 
   #turn(count: number): void {
     if (this.#reads instanceof SequentialBatch) this.#useAioIfBusy(count);
+    if (count === POLL_EVENTS_COUNT) this.fullTurnsCount++;
     const poller = this.#poller;
     const reads = this.#reads;
     for (let at = 0; at < count; at++) {
