@@ -2,10 +2,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { waitFor } from '@flotilla/shared/testing';
 import type { Cluster, ClusterNode } from './cluster.ts';
+import { READY_WITHIN_MS } from './cluster-node.ts';
 import type { Traffic } from './traffic.ts';
 
 /** How often the upstream load balancer polls /ready. */
 const POLL_INTERVAL_MS = 200;
+/** A node that returns is polled more often, so that its first moments in service get requests. */
+const RETURN_POLL_INTERVAL_MS = 20;
 /** The timeout of each step, generous for busy machines. */
 const STEP_TIMEOUT_MS = 60_000;
 /** The delay between /ready returning 503 and connections closing. It is the minimum for drains under `balance`. */
@@ -22,9 +25,10 @@ export async function balance(nodes: readonly ClusterNode[], traffic: Traffic, s
   const check = async (node: ClusterNode): Promise<void> => {
     while (!signal.aborted) {
       const untilMs = performance.now() + POLL_VALID_MS;
-      if (await node.isReady().catch(() => false)) traffic.restore(node.id, untilMs);
+      const isReady = await node.isReady().catch(() => false);
+      if (isReady) traffic.restore(node.id, untilMs);
       else traffic.withdraw(node.id);
-      await sleep(POLL_INTERVAL_MS);
+      await sleep(isReady ? POLL_INTERVAL_MS : RETURN_POLL_INTERVAL_MS);
     }
   };
   await Promise.all(nodes.map(check));
@@ -59,7 +63,10 @@ export async function returnToService(cluster: Cluster, node: ClusterNode, traff
   const { id, call } = node;
   const undrain = async (): Promise<boolean> => (await call('DELETE', `/v1/members/${id}/drain`)).status === 200;
   await waitFor(`${id} to be undrained`, undrain, { timeoutMs: STEP_TIMEOUT_MS });
-  await node.waitReady();
+  await waitFor(`${id} to be ready`, () => node.isReady(), {
+    everyMs: RETURN_POLL_INTERVAL_MS,
+    timeoutMs: READY_WITHIN_MS,
+  });
   traffic.restore(id);
   await cluster.waitAllListedReady();
 }

@@ -28,7 +28,7 @@ export const HEALTHY: Answers = { www: 'fra nyc sgp', db: 'nyc', app: 'sgp' };
 
 const RESOLVER = '127.0.0.1';
 const BACKENDS = [0, 1];
-const TRAFFIC_INTERVAL_MS = 100;
+const TRAFFIC_INTERVAL_MS = 50;
 /** An answer for a weighted name has only some of the sites. So many answers practically never miss one. */
 const WEIGHTED_QUERIES_COUNT = 48;
 

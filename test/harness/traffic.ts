@@ -4,7 +4,8 @@
  * an Idempotency-Key, because otherwise a proxy must not retry it when the backend dies.
  *
  * Dense traffic takes a third of a core, so a test may thin it out. That applies only while the nodes are calm: around
- * each start, stop and handover, every node gets each kind of request often enough to reveal an outage of 100 ms.
+ * each start, stop and handover, every node gets a request every 60 ms, however long the earlier ones take, and one as
+ * soon as it returns to service. That reveals an outage of 100 ms, unless the test's own process stalls.
  */
 import { createHash, randomBytes, randomUUID } from 'node:crypto';
 import { Agent, request as requestHttp } from 'node:http';
@@ -68,6 +69,13 @@ export interface TrafficOptions {
   readonly omitsIdempotencyKey?: boolean;
 }
 
+/** Waits between two requests of a client: for `calmMs`, but no longer than in dense traffic during a transition. */
+export async function pauseBetweenRequests(calmMs: number): Promise<void> {
+  const endMs = performance.now() + calmMs;
+  do await sleep(Math.max(0, Math.min(DENSE_PAUSE_MS, endMs - performance.now())));
+  while (!isInTransition() && performance.now() < endMs - 1);
+}
+
 export class Traffic {
   readonly #random = new SeededRandom();
   readonly #options: TrafficOptions;
@@ -82,6 +90,8 @@ export class Traffic {
   readonly #withdrawnAtMs = new Map<string, number>();
   /** The requests in flight that were sent to a node that was up. */
   readonly #pending = new Set<Promise<void>>();
+  /** All requests in flight. */
+  readonly #inFlight = new Set<Promise<void>>();
   #running = true;
   #workers: Promise<void>[] = [];
 
@@ -123,8 +133,12 @@ export class Traffic {
 
   /** Resumes sending requests to a withdrawn node, until `performance.now()` reaches `untilMs`. */
   restore(id: string, untilMs = Infinity): void {
-    if (!this.#isInService(id)) noteTransition();
+    const wasInService = this.#isInService(id);
     this.#withdrawnAtMs.set(id, untilMs);
+    if (wasInService) return;
+    noteTransition();
+    if (!this.#running || this.#workers.length === 0 || !this.#isInService(id)) return;
+    for (const target of this.#options.targets) if (target.id === id) void this.#request(target, 'GET', undefined);
   }
 
   get okCount(): number {
@@ -139,7 +153,7 @@ export class Traffic {
   /** Waits for requests in flight and returns the report. */
   async stop(): Promise<TrafficReport> {
     this.#running = false;
-    await Promise.all(this.#workers);
+    await Promise.all([...this.#workers, ...this.#inFlight]);
     return this.report();
   }
 
@@ -160,14 +174,14 @@ export class Traffic {
     // The first pauses differ by kind, which spreads the requests over time.
     let phase = (keepAlive ? 0.25 : 0.5) + (method === 'GET' ? 0 : 0.5);
     let dueAtMs = 0;
+    // One kind does not wait for its responses in a transition, because slow ones would leave gaps.
+    const keepsPace = method === 'GET' && !keepAlive;
     while (this.#running) {
       const isDue = isInTransition() || performance.now() >= dueAtMs;
       // Keep sending while the node is down, so that a starting node gets requests as soon as it listens.
       if (isDue && this.#isInService(target.id)) {
-        const request = this.#sendOne(target, method, agent);
-        if (!this.#down.has(target.id)) this.#pending.add(request);
-        await request;
-        this.#pending.delete(request);
+        const request = this.#request(target, method, agent);
+        if (!keepsPace || !isInTransition()) await request;
         // Half a step keeps a timer that fires slightly early from adding a whole step to the pause.
         dueAtMs = performance.now() + phase * (pauseMs - stepMs / 2);
       }
@@ -175,6 +189,15 @@ export class Traffic {
       phase = 1;
     }
     agent?.destroy();
+  }
+
+  async #request(target: TrafficTarget, method: 'GET' | 'POST', agent: Agent | undefined): Promise<void> {
+    const request = this.#sendOne(target, method, agent);
+    this.#inFlight.add(request);
+    if (!this.#down.has(target.id)) this.#pending.add(request);
+    await request;
+    this.#inFlight.delete(request);
+    this.#pending.delete(request);
   }
 
   #isInService(id: string): boolean {

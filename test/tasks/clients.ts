@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { waitFor } from '@flotilla/shared/testing';
 import { Sessions } from '../chaos/sessions.ts';
-import { THIN_PAUSE_MS, Traffic, type TrafficTarget } from '../harness/traffic.ts';
+import { pauseBetweenRequests, THIN_PAUSE_MS, Traffic, type TrafficTarget } from '../harness/traffic.ts';
 import { type Connection, Http2Connection, WebSocketConnection } from './connections.ts';
 
 const SESSIONS_COUNT = 4;
@@ -98,7 +98,7 @@ export class Clients {
       const exchange = connection.exchange().then(() => (this.#okCounts[kind] += 1), onError);
       this.#exchanges.set(connection, exchange);
       await exchange;
-      await sleep(this.#pauseMs);
+      await pauseBetweenRequests(this.#pauseMs);
     }
   }
 }
