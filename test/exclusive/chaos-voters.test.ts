@@ -3,6 +3,7 @@
  * checks where requests go while one node's disk hangs and another node cannot receive.
  */
 import { expect, it } from 'vitest';
+import { TEST_SEED } from '@flotilla/shared/testing';
 import { hasSlowDisks, members, oneWay } from '../chaos/faults.ts';
 import { checkRouting, hangDisk } from '../chaos/routing-faults.ts';
 import { injectFault } from '../chaos/schedule.ts';
@@ -10,13 +11,12 @@ import { VOTER_FAULTS } from '../chaos/voter-faults.ts';
 import { Workload } from '../chaos/workload.ts';
 import { SCENARIO_TIMEOUT_MS } from '../harness/scenario-timeout.ts';
 
-const SEED = 1;
 const NAMES = ['leader killed while a dead voter is replaced', 'leader cut off while the number of voters changes'];
 
 it('fails no request and loses no write with faults during changes of voters, a hung disk and a one-way link', {
   timeout: SCENARIO_TIMEOUT_MS,
 }, async () => {
-  await using workload = await Workload.open(SEED, 9);
+  await using workload = await Workload.open(TEST_SEED, 9);
   const { context } = workload;
   for (const name of NAMES) {
     await injectFault(context, VOTER_FAULTS.find((fault) => fault.name === name)!, await context.cluster.leader());
