@@ -61,6 +61,12 @@ test('gives each feature one level, and finds code that depends on it', () => {
   expect(report(problems, `remove the feature from ${TABLE}`)).toBe('');
 });
 
+// Members of a released version do not have a feature that is added to their level later.
+test.each(RELEASED_LEVELS)('keeps the features of released level $level unchanged', async ({ level, features }) => {
+  const lines = Object.keys(features).map((name) => `${name}\n`);
+  await expect(lines.toSorted().join('')).toMatchFileSnapshot(`../compatibility/features/level-${level}.txt`);
+});
+
 test('finds no constant for a feature level and no comparison with its number outside the table', () => {
   const problems = sources.flatMap(({ path, code }) =>
     (code.match(LEVEL_NUMBER) ?? []).map((hit) => `${path}: ${hit}`),
