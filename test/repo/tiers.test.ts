@@ -56,4 +56,5 @@ test('`.ci/run --all` runs every tier', () => {
   const run = [...lists].flatMap((match) => (match[1] ?? match[2] ?? '').split(','));
   const tiers = new Set(testFiles.flatMap(projectsOf).map((name) => name.replace(/-.*/, '')));
   expect(run.toSorted()).toEqual([...tiers].toSorted());
+  expect(script).toMatch(/^ +--all\) steps\+=,\$more_steps ;;$[^]+^run npm test .*--only "\$steps"$/m);
 });

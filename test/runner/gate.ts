@@ -18,6 +18,8 @@ export interface Report {
   /** One line for each failed test, failed hook, unhandled error and violated rule. */
   readonly failures: readonly string[];
   readonly files: readonly FileCost[];
+  /** Whether the costs are those of an ordinary run: all tests of each file ran at their usual depth, and passed. */
+  readonly hasUsualCosts: boolean;
 }
 
 interface FileCost {
@@ -80,11 +82,14 @@ export class Gate implements Reporter {
     for (const violation of violations) this.#vitest.logger.error(`FAIL ${violation}`);
 
     const unhandled = unhandledErrors.map((error) => `${describeErrors('unhandled error', [error])}${originOf(error)}`);
+    const failures = [...modules.flatMap(failuresOf), ...unhandled, ...violations];
+    const isRelease = process.env['FLOTILLA_TEST_RELEASE'] === '1';
     const report: Report = {
       passed: tests.filter((test) => test.result().state === 'passed').length,
       skips: skipped.map(skipReasonOf),
-      failures: [...modules.flatMap(failuresOf), ...unhandled, ...violations],
+      failures,
       files: modules.map(costOf),
+      hasUsualCosts: !isRelease && pattern === undefined && failures.length === 0,
     };
     if (report.failures.length > 0) process.exitCode = 1;
     const file = process.env['FLOTILLA_TEST_REPORT'];

@@ -1,5 +1,5 @@
 /** Updates costs.tsv from the reports of the last test runs. Files that did not run keep their record. */
-import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, globSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { COSTS_FILE, QUICK_MAX_CPU_SECONDS, readCosts } from './costs.ts';
 import type { Report } from './gate.ts';
@@ -9,9 +9,11 @@ import { RESULTS_DIRECTORY } from './results.ts';
 const RECORDED_FROM_SECONDS = 10;
 
 const costs = readCosts();
-for (const report of globSync(`${RESULTS_DIRECTORY}/*.json`)) {
-  const { files } = JSON.parse(readFileSync(report, 'utf8')) as Report;
-  for (const file of files) if (!file.tier.startsWith('io-')) costs.set(file.path, file);
+const reports = globSync(`${RESULTS_DIRECTORY}/*.json`).toSorted((a, b) => statSync(a).mtimeMs - statSync(b).mtimeMs);
+for (const report of reports) {
+  const { files, hasUsualCosts } = JSON.parse(readFileSync(report, 'utf8')) as Report;
+  if (!hasUsualCosts) console.log(`skipped ${report}: that run failed, selected tests by name, or was a release run`);
+  else for (const file of files) if (!file.tier.startsWith('io-')) costs.set(file.path, file);
 }
 const rows = [...costs]
   .filter(([path]) => existsSync(new URL(`../../${path}`, import.meta.url)))
