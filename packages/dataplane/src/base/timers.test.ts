@@ -1,9 +1,11 @@
 /** Tests the timer wheel with a fake clock (accuracy, restarts, cancellation, long pauses), and its sleep. */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { hasNativeIo } from '@flotilla/native';
 import { waitFor } from '@flotilla/shared/testing';
 import fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
+import { currentLoop, selectIo } from '../wire/io-loop.ts';
 import { Timers } from './timers.ts';
 
 setFlagsFromString('--expose-gc');
@@ -135,4 +137,24 @@ test('wakes for a new timer, and again when the timer is due', async () => {
   const fired = new Promise<number>((resolve) => timers.after(300, () => resolve(performance.now())));
   expect(timers.isAsleep).toBe(false);
   expect(await fired).toBeGreaterThanOrEqual(dueMs);
+});
+
+test.skipIf(!hasNativeIo())('lets the I/O loop catch up after a stall that began during sleep', async () => {
+  const [stallMs, backlogMs] = [1_000, 100];
+  selectIo('epoll');
+  onTestFinished(() => void selectIo('node'));
+  const timers = await sleepingWheel();
+  let firedMs = 0;
+  const timer = timers.after(stallMs, () => (firedMs = performance.now()));
+  await waitFor('the wheel to sleep again', () => {
+    timers.restart(timer, stallMs);
+    return timers.isAsleep;
+  });
+
+  firedMs = 0;
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, stallMs);
+  const readAllMs = performance.now() + backlogMs;
+  for (; performance.now() < readAllMs; await new Promise(setImmediate)) currentLoop()!.fullTurnsCount++;
+  await waitFor('the timer', () => firedMs > 0);
+  expect(firedMs).toBeGreaterThanOrEqual(readAllMs);
 });

@@ -15,8 +15,8 @@ const TICK_MS = 20;
 const SLOT_COUNT = 512;
 /** The number of empty slots from which sleeping saves wake-ups. */
 const SLEEP_MIN_COUNT = 3;
-/** A tick that is this late means that the thread was blocked or did not get the CPU. */
-const STALL_MS = 2 * TICK_MS;
+/** If the wheel is this far behind, the thread may have been blocked or may not have had the CPU. */
+const STALL_MS = 3 * TICK_MS;
 const CATCH_UP_MAX_MS = 1_000;
 
 export class Timer {
@@ -167,27 +167,33 @@ export class Timers {
     this.#isUsed = false;
     const lagMs = this.#readClock();
     if (this.#isCatchingUp) return;
-    // An overloaded thread always has ready sockets, so its timers wait no longer than the stall itself has taken.
-    if (lagMs >= STALL_MS) this.#runDueAfterReading(this.#nowMs + Math.min(lagMs, CATCH_UP_MAX_MS));
-    else this.#runDue();
     // A late tick keeps the wheel awake, so that `onLag` reports when the delays have ended.
     const isQuiet = !wasUsed && lagMs < TICK_MS;
+    // The lag would not reveal a stall that began while the wheel was asleep.
+    const behindMs = this.#nowMs - this.#tick * TICK_MS;
+    if (behindMs < STALL_MS) this.#finishTick(isQuiet);
+    else this.#finishTickAfterReading(isQuiet, this.#nowMs + Math.min(behindMs, CATCH_UP_MAX_MS));
+  }
+
+  #finishTick(isQuiet: boolean): void {
+    this.#runDue();
     // A callback may have closed the wheel.
     if (isQuiet && this.#maySleep && this.#interval !== null) this.#sleep();
   }
 
   /**
    * Node.js runs timers before it reads sockets, and one turn reads only a limited number of them. After a stall of this
-   * thread, peers that responded in time would therefore get a timeout.
+   * thread, peers that responded in time would therefore get a timeout. An overloaded thread always has ready sockets,
+   * so the reading ends at `untilMs`.
    */
-  #runDueAfterReading(untilMs: number): void {
+  #finishTickAfterReading(isQuiet: boolean, untilMs: number): void {
     const fullTurnsCount = currentLoop()?.fullTurnsCount;
     this.#isCatchingUp = true;
     setImmediate(() => {
       this.#isCatchingUp = false;
       const hasMoreToRead = currentLoop()?.fullTurnsCount !== fullTurnsCount;
-      if (hasMoreToRead && this.#now() < untilMs) this.#runDueAfterReading(untilMs);
-      else this.#runDue();
+      if (hasMoreToRead && this.#now() < untilMs) this.#finishTickAfterReading(false, untilMs);
+      else this.#finishTick(isQuiet);
     });
   }
 
