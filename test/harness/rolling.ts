@@ -62,11 +62,11 @@ export async function stopDrained(node: ClusterNode, traffic: Traffic): Promise<
 export async function returnToService(cluster: Cluster, node: ClusterNode, traffic: Traffic): Promise<void> {
   const { id, call } = node;
   const undrain = async (): Promise<boolean> => (await call('DELETE', `/v1/members/${id}/drain`)).status === 200;
-  await waitFor(`${id} to be undrained`, undrain, { timeoutMs: STEP_TIMEOUT_MS });
-  await waitFor(`${id} to be ready`, () => node.isReady(), {
-    everyMs: RETURN_POLL_INTERVAL_MS,
-    timeoutMs: READY_WITHIN_MS,
-  });
-  traffic.restore(id);
+  const poll = { everyMs: RETURN_POLL_INTERVAL_MS, timeoutMs: READY_WITHIN_MS };
+  // The node can be ready before the response to the DELETE arrives.
+  await Promise.all([
+    waitFor(`${id} to be undrained`, undrain, { timeoutMs: STEP_TIMEOUT_MS }),
+    waitFor(`${id} to be ready`, () => node.isReady(), poll).then(() => traffic.restore(id)),
+  ]);
   await cluster.waitAllListedReady();
 }
