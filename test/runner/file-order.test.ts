@@ -16,12 +16,21 @@ async function orderOf(shuffle: boolean, seed: number): Promise<string[]> {
   return (await order.sort(files as TestSpecification[])).map(({ moduleId }) => moduleId.slice(1));
 }
 
-it.each([false, true])('runs every file once, and the long ones in the first half (shuffled: %s)', async (shuffle) => {
-  const order = await orderOf(shuffle, 1);
-  expect(order.toSorted()).toEqual(PATHS.toSorted());
-  const isLong = (path: string): boolean => (COSTS.get(path)?.seconds ?? 0) >= 100;
-  expect(order.findLastIndex(isLong)).toBeGreaterThan(0);
-  expect(order.findLastIndex(isLong)).toBeLessThan(order.length / 2);
+it.each([false, true])('runs every file once (shuffled: %s)', async (shuffle) => {
+  expect((await orderOf(shuffle, 1)).toSorted()).toEqual(PATHS.toSorted());
+});
+
+it.each([false, true])('starts light files of minutes before those of seconds (shuffled: %s)', async (shuffle) => {
+  const costs = (await orderOf(shuffle, 1)).flatMap((path) => COSTS.get(path) ?? []);
+  const light = costs.filter(({ cpuSeconds }) => cpuSeconds < 60);
+  expect(light.findIndex(({ seconds }) => seconds < 99)).toBeGreaterThan(0);
+  expect(light.findIndex(({ seconds }) => seconds < 99)).toBe(light.findLastIndex(({ seconds }) => seconds >= 99) + 1);
+});
+
+it('starts some heavy scenarios after much shorter files, so that they do not all run at once', async () => {
+  const costs = (await orderOf(false, 1)).flatMap((path) => COSTS.get(path) ?? []);
+  const firstShort = costs.findIndex(({ seconds }) => seconds < 60);
+  expect(costs.findLastIndex(({ cpuSeconds }) => cpuSeconds >= 65)).toBeGreaterThan(firstShort);
 });
 
 it('lets the seed decide a shuffled order', async () => {

@@ -8,6 +8,9 @@ import { RESULTS_DIRECTORY } from './results.ts';
 /** The order of shorter files has no effect on the length of a run. */
 const RECORDED_FROM_SECONDS = 10;
 
+/** Rounding down could move a file below the limit of `npm test`. */
+const roundedUp = (seconds: number): string => (Math.ceil(Math.round(seconds * 100) / 10) / 10).toFixed(1);
+
 const costs = readCosts();
 const reports = globSync(`${RESULTS_DIRECTORY}/*.json`).toSorted((a, b) => statSync(a).mtimeMs - statSync(b).mtimeMs);
 for (const report of reports) {
@@ -18,6 +21,6 @@ for (const report of reports) {
 const rows = [...costs]
   .filter(([path]) => existsSync(new URL(`../../${path}`, import.meta.url)))
   .filter(([, { seconds, cpuSeconds }]) => cpuSeconds > QUICK_MAX_CPU_SECONDS || seconds >= RECORDED_FROM_SECONDS)
-  .map(([path, { seconds, cpuSeconds }]) => `${path}\t${seconds.toFixed(0)}\t${cpuSeconds.toFixed(1)}\n`);
+  .map(([path, { seconds, cpuSeconds }]) => `${path}\t${seconds.toFixed(0)}\t${roundedUp(cpuSeconds)}\n`);
 writeFileSync(COSTS_FILE, `path\tseconds\tcpuSeconds\n${rows.toSorted().join('')}`);
 console.log(`recorded ${rows.length} files in ${fileURLToPath(COSTS_FILE)}`);
