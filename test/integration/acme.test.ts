@@ -103,6 +103,8 @@ const run = (...args: string[]) => flotilla([...args, '--server', cluster.nodes[
 /** Reports a failed validation, and stays ready and serves the other certificates of the listener. */
 async function failValidation(): Promise<void> {
   const node = await cluster.leader();
+  // `first` has no alternative names, so it is served only as the default, and other tests list their own before it.
+  listed.splice(0, listed.length, 'first');
   await order(node, entry('unknown'));
   await serve(node, 'unknown');
   const warnings = async () => JSON.stringify((await node.call('GET', '/v1/status')).body);

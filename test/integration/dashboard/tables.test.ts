@@ -109,7 +109,8 @@ describe.runIf(hasBrowser)('tables', () => {
     const page = await dashboard.open('backends');
     await waitForFirst('backends', 'down');
     await sortBy('backends', 'p50');
-    await waitForFirst('backends', 's1');
+    // The text of another row can contain "s1", because its cells are joined without spaces.
+    await waitFor('the slow backend to be first', async () => (await keys('backends'))[0] === 'slow/s1');
     await slowRequests.stop();
     expect((await keys('backends')).at(-1), 'a backend without responses').toContain(LONG_NAME);
     await expectNoSidewaysScrolling();
