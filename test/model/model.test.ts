@@ -16,3 +16,9 @@ it('replaces a node with a hung disk, link or thread in bounded time, and keeps 
   const { stdout } = await promisify(execFile)(process.execPath, args, { signal });
   expect(stdout).toMatch(/^[1-9]\d* scenarios/m);
 });
+
+it('does not let a leader that wakes up declare its successor dead', async ({ signal }) => {
+  const args = [join(import.meta.dirname, 'members/main.ts'), '1049265280', 'leader: the machine freezes during'];
+  const { stdout } = await promisify(execFile)(process.execPath, args, { signal });
+  expect(stdout).toMatch(/^1 scenarios/m);
+});

@@ -58,7 +58,7 @@ export function membershipLeaderTasks(options: MembershipTaskOptions): LeaderTas
 }
 
 async function updateLiveness(host: ClusterHost, leaderSinceMs: number): Promise<void> {
-  const { peers, linked } = host.status();
+  const { peers, linked, term } = host.status();
   const silentMs = new Map(peers.map((peer) => [peer.id, peer.silentMs]));
   const items: { id: string; alive: boolean }[] = [];
   const stopped: MemberRow[] = [];
@@ -74,6 +74,10 @@ async function updateLiveness(host: ClusterHost, leaderSinceMs: number): Promise
     if (id !== host.nodeId && isStalled(row) && !countsAsAlive({ ...facts, wasAlive: true })) stopped.push(row);
     if (alive !== row.alive) items.push({ id, alive });
   }
+  if (items.length === 0 && stopped.length === 0) return;
+  // A leader that was frozen finds its peers silent before it learns of its successor, which would commit that verdict.
+  await host.read('linearizable');
+  if (host.status().term !== term) return;
   if (items.length > 0) await host.proposeOwn({ type: 'member.liveness', items });
   // Drains and deployments wait for a stalled member, because it still serves. That must end when it stops.
   for (const { id, reasons: before } of stopped) {
