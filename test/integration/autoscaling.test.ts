@@ -1,5 +1,5 @@
 /** Tests a fleet of real processes whose nodes are cut off, expire, leave on SIGTERM, return and restart in batches. */
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { Cluster, type ClusterNode, targetsOf, WITH_FAULTS } from '../harness/cluster.ts';
 import { flotilla } from '../harness/process.ts';
@@ -43,46 +43,49 @@ beforeAll(async () => {
 }, TIMEOUT_MS);
 afterAll(() => cluster[Symbol.asyncDispose]());
 
-it('restarts non-voters together, even if they expire meanwhile', { timeout: TIMEOUT_MS }, async () => {
-  const { voters, others } = await settled(nodes);
-  const options = `--parallel 3 --propagation 0s --nodes ${idsOf(others).join()} --server ${voters[1]!.api}`;
-  const { code, stdout, stderr } = await flotilla(['rolling-restart', ...options.split(' ')]);
-  expect(code, stderr).toBe(0);
-  const steps = [...stdout.matchAll(/n\d: (.*)/g)].map(([, step]) => step);
-  expect(steps.join()).toBe('drains,drains,restarts,restarts,in service,in service');
-  for (const node of nodes) expect(node.process.output).not.toContain('leaving the cluster');
-});
+// Each test leaves fewer nodes for the next.
+describe('a fleet', { shuffle: false }, () => {
+  it('restarts non-voters together, even if they expire meanwhile', { timeout: TIMEOUT_MS }, async () => {
+    const { voters, others } = await settled(nodes);
+    const options = `--parallel 3 --propagation 0s --nodes ${idsOf(others).join()} --server ${voters[1]!.api}`;
+    const { code, stdout, stderr } = await flotilla(['rolling-restart', ...options.split(' ')]);
+    expect(code, stderr).toBe(0);
+    const steps = [...stdout.matchAll(/n\d: (.*)/g)].map(([, step]) => step);
+    expect(steps.join()).toBe('drains,drains,restarts,restarts,in service,in service');
+    for (const node of nodes) expect(node.process.output).not.toContain('leaving the cluster');
+  });
 
-it('readmits a node that expired in a partition, but not one that was banned', { timeout: TIMEOUT_MS }, async () => {
-  const { voters, others } = await settled(nodes);
-  const [returning, banned] = others as [ClusterNode, ClusterNode];
-  const traffic = new Traffic({ targets: targetsOf([returning]), pauseMs: THIN_PAUSE_MS });
-  traffic.start();
-  cluster.relays.partition(idsOf(voters), idsOf(others));
-  await settled(voters);
-  expect((await voters[0]!.call('DELETE', `/v1/members/${banned.id}`)).status).toBe(200);
-  cluster.relays.heal();
-  await banned.process.waitForOutput(REMOVED);
-  await banned.process.end('SIGKILL');
-  nodes = [returning, ...voters];
-  await settled(nodes);
-  expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, errors: [] });
-  expect(returning.process.output).not.toContain(REMOVED);
-});
+  it('readmits a node that expired in a partition, but not one that was banned', { timeout: TIMEOUT_MS }, async () => {
+    const { voters, others } = await settled(nodes);
+    const [returning, banned] = others as [ClusterNode, ClusterNode];
+    const traffic = new Traffic({ targets: targetsOf([returning]), pauseMs: THIN_PAUSE_MS });
+    traffic.start();
+    cluster.relays.partition(idsOf(voters), idsOf(others));
+    await settled(voters);
+    expect((await voters[0]!.call('DELETE', `/v1/members/${banned.id}`)).status).toBe(200);
+    cluster.relays.heal();
+    await banned.process.waitForOutput(REMOVED);
+    await banned.process.end('SIGKILL');
+    nodes = [returning, ...voters];
+    await settled(nodes);
+    expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, errors: [] });
+    expect(returning.process.output).not.toContain(REMOVED);
+  });
 
-it('keeps the quorum and all requests if every voter is terminated at once', { timeout: TIMEOUT_MS }, async () => {
-  const { voters, others } = await settled(nodes);
-  const traffic = new Traffic({ targets: targetsOf(nodes), pauseMs: THIN_PAUSE_MS });
-  const abort = new AbortController();
-  const balancing = balance(nodes, traffic, abort.signal);
-  traffic.start();
-  const exits = await Promise.all(voters.map(({ process }) => process.end('SIGTERM')));
-  abort.abort();
-  await balancing;
-  expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, errors: [] });
-  expect(exits.map(({ code }) => code)).toEqual([0, 0, 0]);
-  for (const { process } of voters) expect(process.output).toContain('left the cluster');
-  await settled(others);
-  voters[0]!.process.start();
-  await settled([...others, voters[0]!]);
+  it('keeps the quorum and all requests if every voter is terminated at once', { timeout: TIMEOUT_MS }, async () => {
+    const { voters, others } = await settled(nodes);
+    const traffic = new Traffic({ targets: targetsOf(nodes), pauseMs: THIN_PAUSE_MS });
+    const abort = new AbortController();
+    const balancing = balance(nodes, traffic, abort.signal);
+    traffic.start();
+    const exits = await Promise.all(voters.map(({ process }) => process.end('SIGTERM')));
+    abort.abort();
+    await balancing;
+    expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, errors: [] });
+    expect(exits.map(({ code }) => code)).toEqual([0, 0, 0]);
+    for (const { process } of voters) expect(process.output).toContain('left the cluster');
+    await settled(others);
+    voters[0]!.process.start();
+    await settled([...others, voters[0]!]);
+  });
 });
