@@ -139,7 +139,8 @@ test('wakes for a new timer, and again when the timer is due', async () => {
   expect(await fired).toBeGreaterThanOrEqual(dueMs);
 });
 
-test.skipIf(!hasNativeIo())('lets the I/O loop catch up after a stall that began during sleep', async () => {
+test('lets the I/O loop catch up after a stall that began during sleep', async (context) => {
+  context.skip(!hasNativeIo(), 'this system has no native I/O');
   const [stallMs, backlogMs] = [1_000, 100];
   selectIo('epoll');
   onTestFinished(() => void selectIo('node'));
