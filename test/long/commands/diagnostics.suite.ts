@@ -11,6 +11,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { stringify } from 'yaml';
 import { CERTIFICATE_ONE, waitFor } from '@flotilla/shared/testing';
+import { apiOf } from '../../harness/api.ts';
 import type { Cluster, ClusterNode } from '../../harness/cluster.ts';
 import { flotilla, FlotillaProcess } from '../../harness/process.ts';
 import { freshCluster } from './cluster.ts';
@@ -45,8 +46,9 @@ async function run(...args: string[]) {
   return done;
 }
 
-const get = (node: ClusterNode, path: string, headers: Record<string, string> = {}): Promise<Response> =>
-  fetch(`http://127.0.0.1:${node.webPort}${path}`, { headers: { connection: 'close', ...headers } });
+/** Opens a new connection. `fetch` could reuse one that belongs to the removed listener of an earlier suite. */
+const get = (node: ClusterNode, path: string, headers: Record<string, string> = {}) =>
+  apiOf(`http://127.0.0.1:${node.webPort}`)('GET', path, { headers });
 
 /** Streams matching requests from all nodes and ends the trace when the command exits. */
 async function streamTrace(): Promise<void> {
@@ -103,8 +105,7 @@ async function applyFailingHealthCheck(): Promise<void> {
   expect((await run('status')).stdout).toMatch(warning);
   expect(await apply({ path: '/' })).toMatchObject({ code: 0, stderr: '' });
   expect((await run('status')).stdout).not.toContain('warning');
-  const [node] = cluster.nodes;
-  expect((await fetch(`http://127.0.0.1:${node!.webPort}/`)).status).toBe(200);
+  expect((await get(cluster.nodes[0]!, '/')).status).toBe(200);
 }
 
 /** Picks the listener for explain, or asks for --listener if it is ambiguous. */
