@@ -33,7 +33,7 @@ const PROCESS_COMMANDS = new Set(
 /** Environment variables that a command reads on each run. Others are read once, when its code is loaded. */
 const COMMAND_VARIABLES = new Set(['FLOTILLA_SERVER', 'FLOTILLA_TOKEN', 'FLOTILLA_CA']);
 
-/** Returns the Node.js arguments that the `./flotilla` launcher of a checkout would use, and those of the tier. */
+/** Returns the Node.js arguments of a checkout's `./flotilla` launcher, plus the cheaper V8 flags for test nodes. */
 const launch = (code: string, args: readonly string[]): string[] => [
   '--single-threaded-gc',
   ...(code === REPOSITORY ? [] : RELEASED_FLAGS),

@@ -174,7 +174,8 @@ export class Traffic {
     // The first pauses differ by kind, which spreads the requests over time.
     let phase = (keepAlive ? 0.25 : 0.5) + (method === 'GET' ? 0 : 0.5);
     let dueAtMs = 0;
-    // One kind does not wait for its responses in a transition, because slow ones would leave gaps.
+    // While nodes start or stop, the worker for GETs on new connections sends without waiting for its responses.
+    // Otherwise a few slow responses would hold up all workers, and a short outage could pass unseen.
     const keepsPace = method === 'GET' && !keepAlive;
     while (this.#running) {
       const isDue = isInTransition() || performance.now() >= dueAtMs;

@@ -73,7 +73,7 @@ const LOGS = ['the built-in log', 'etcd'];
 const RELEASES = CHOSEN_RELEASES.filter(({ level }) => level >= STEERING_LEVEL);
 const ALL_CASES = RELEASES.flatMap((release) => LOGS.map((log) => [release.version, log, release] as const));
 const PREVIOUS_LOG = new SeededRandom().pick(LOGS);
-/** Two releases take one log each, so that every run covers both releases and both logs. */
+/** To save time, one release is upgraded with the built-in log and the other with etcd. A release run tries all pairs. */
 const CASES = ALL_CASES.filter(
   ([, log, release]) =>
     IS_RELEASE_RUN || RELEASES.length !== 2 || (release === PREVIOUS_RELEASE) === (log === PREVIOUS_LOG),

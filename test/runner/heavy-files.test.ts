@@ -1,4 +1,4 @@
-/** Tests the order in which heavy and light files are queued. */
+/** Tests that the test files with the most CPU time are queued apart, with cheaper files between them. */
 import { expect, it } from 'vitest';
 import { spreadHeavyFiles } from './heavy-files.ts';
 

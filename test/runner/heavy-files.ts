@@ -30,7 +30,7 @@ export function spreadHeavyFiles<File extends Queued>(files: readonly File[]): F
         queue.push(heavy);
         [heavySeconds, gapSeconds] = [heavy.seconds, NEIGHBORS_COUNT * heavy.seconds];
       }
-      // A longer file still occupies only one worker.
+      // Only the time that a light file runs beside the heavy one counts, even if it continues afterwards.
       gapSeconds -= Math.min(file.seconds, heavySeconds);
     }
     queue.push(file);

@@ -6,7 +6,7 @@ import { get, startFixture } from '../testing/http-fixture.ts';
 import { OK_RESPONSE, rawClient, type RawPeer } from '../testing/raw-tcp.ts';
 
 const RESPONSE_TIMEOUT_MS = 25_000;
-/** Longer than a tick of the timer wheel, so that the tick comes before the next read. */
+/** The test blocks the thread for longer than the 20 ms between timer checks, so that one is due before the next read. */
 const BLOCKED_MS = 50;
 
 test.each([1, 2 * POLL_EVENTS_COUNT + 1])(
