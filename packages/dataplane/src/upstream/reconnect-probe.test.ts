@@ -1,5 +1,5 @@
 /** Tests that requests wait for a restarting backend if the pool sets `reconnectMs`. */
-import { waitFor } from '@flotilla/shared/testing';
+import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { expect, test } from 'vitest';
 import { Timers } from '../base/timers.ts';
 import { startBackend, startProxy } from '../testing/http-fixture.ts';
@@ -9,8 +9,8 @@ import { ReconnectProbe } from './reconnect-probe.ts';
 const POST = 'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\nConnection: close\r\n\r\nhi';
 
 test('holds requests while the backend is down and serves them when it returns', async () => {
-  const first = await startBackend();
-  const { port } = first;
+  const [port = 0] = await freePorts(1);
+  const first = await startBackend(undefined, port);
   const proxy = await startProxy([port], { upstream: { reconnectMs: 20_000, queueTimeoutMs: 20_000 } });
   await first.close();
   const responses = Promise.all([1, 2, 3].map(() => rawRequest(proxy.port, POST)));

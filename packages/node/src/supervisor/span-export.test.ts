@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { createLogger } from '@flotilla/shared/runtime';
-import { waitFor } from '@flotilla/shared/testing';
+import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { SpanExport } from './span-export.ts';
 
 const log = createLogger({ level: 'silent', nodeId: 'n1', thread: 'main' });
@@ -36,7 +36,8 @@ beforeEach(async () => {
   responses = [{ status: 200 }];
   received = [];
   server = createServer((request, response) => void receive(request, response));
-  await listen(0);
+  const [port = 0] = await freePorts(1);
+  await listen(port);
   spans = exporter(20);
 });
 afterEach(async () => {

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { setImmediate as turn } from 'node:timers/promises';
 import { afterEach, describe, expect, test } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { ByteWriter } from '../codec/bytes.ts';
 import type { Clock, RaftLogger } from '../driver/ports.ts';
 import { silentLogger, systemClock } from '../driver/system.ts';
@@ -267,9 +267,9 @@ describe('links', () => {
   });
 
   test('reconnects to a peer that restarts', async () => {
-    const [a, b] = [await node('n1#a'), await node('n2#b')];
+    const [port = 0] = await freePorts(1);
+    const [a, b] = [await node('n1#a'), await node('n2#b', { listen: { host: '127.0.0.1', port } })];
     await introduce(a, b);
-    const port = b.address.port;
     await b.transport.close();
     await waitFor('the loss', () => a.links.includes('down n2#b reset'));
     const again = await node('n2#b', { listen: { host: '127.0.0.1', port } });

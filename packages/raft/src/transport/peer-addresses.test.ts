@@ -1,7 +1,7 @@
 /** Tests that a peer is found again after its address changes, and that it is identified only by authentication. */
 import dns from 'node:dns';
 import { afterEach, describe, expect, test } from 'vitest';
-import { skipWithout, waitFor } from '@flotilla/shared/testing';
+import { freePorts, skipWithout, waitFor } from '@flotilla/shared/testing';
 import { silentLogger } from '../driver/system.ts';
 import { TestAuthority } from '../testing/certificates.ts';
 import { introduce, isUp, startEndpoint } from '../testing/transport-suite.ts';
@@ -54,10 +54,10 @@ describe('a peer that moved', () => {
   });
 
   test('dials a moved peer at its source address if it still advertises the old one', async () => {
-    const [a, b] = [await node('n1#a'), await node('n2#b', { listen: { host: '127.0.0.2', port: 0 } })];
+    const [port = 0] = await freePorts(1);
+    const [a, b] = [await node('n1#a'), await node('n2#b', { listen: { host: '127.0.0.2', port } })];
     await introduce(a, b);
     await b.transport.close();
-    const { port } = b.address;
     const moved = await node('n2#b', {
       listen: { host: '127.0.0.1', port },
       advertise: { host: '127.0.0.2', port },
@@ -77,7 +77,8 @@ describe('a peer that moved', () => {
 
   test("resolves a peer's host name again after its address changes", async () => {
     let address = '127.0.0.2';
-    const named = { replica: 'n2#b', host: 'n2.flotilla.test', port: 0 };
+    const [port = 0] = await freePorts(1);
+    const named = { replica: 'n2#b', host: 'n2.flotilla.test', port };
     // Replace the system resolver, so that the test can change the address of the name.
     dns.lookup = ((host: string, options: dns.LookupOptions, done: (...given: unknown[]) => void) =>
       host !== named.host
@@ -86,15 +87,15 @@ describe('a peer that moved', () => {
             options.all === true ? done(null, [{ address, family: 4 }]) : done(null, address, 4),
           )) as typeof dns.lookup;
     const a = await node('n1#a');
-    const b = await node('n2#b', { listen: { host: '127.0.0.2', port: 0 } });
+    const b = await node('n2#b', { listen: { host: '127.0.0.2', port } });
     // The peer cannot dial back to advertise its address, so only the name leads to it.
     const unreachable = { ...a.address, port: 1 };
     b.transport.setPeers([unreachable]);
-    a.transport.setPeers([{ ...named, port: b.address.port }]);
+    a.transport.setPeers([named]);
     await waitFor('the link', () => isUp(a, 'n2#b'));
     await b.transport.close();
     address = '127.0.0.1';
-    const moved = await node('n2#b', { listen: { host: address, port: b.address.port } });
+    const moved = await node('n2#b', { listen: { host: address, port } });
     moved.transport.setPeers([unreachable]);
     await waitFor('the link to the new address', () => a.links.filter((line) => line === 'up n2#b').length === 2);
   });

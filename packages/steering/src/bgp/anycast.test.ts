@@ -1,10 +1,10 @@
 /** Tests the BGP speaker over real sockets, against a scripted router that records the messages it receives. */
-import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
+import { createServer, type Server, type Socket } from 'node:net';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import type { BgpConfig, SteeredAddress, SteeringView } from '@flotilla/shared';
 import { BgpSchema, complete } from '@flotilla/shared/schema';
-import { waitFor } from '@flotilla/shared/testing';
+import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Anycast } from './anycast.ts';
 import { message, readMessages } from './messages.ts';
@@ -37,9 +37,8 @@ class Router {
     });
   }
 
-  async listen(port = 0): Promise<number> {
+  async listen(port: number): Promise<void> {
     await new Promise<void>((resolve) => this.server.listen(port, '127.0.0.1', resolve));
-    return (this.server.address() as AddressInfo).port;
   }
 
   async close(): Promise<void> {
@@ -87,7 +86,8 @@ function viewWith(
 beforeEach(async () => {
   events.length = 0;
   router = new Router();
-  port = await router.listen();
+  [port = 0] = await freePorts(1);
+  await router.listen(port);
   const record = (): void => void events.push(`${anycast.addresses()[0]?.task} ${router.routes.at(-1)}`);
   anycast = new Anycast({
     node: 'n1',
