@@ -94,7 +94,11 @@ export class DurabilityChecker {
 
   async #writeAll(register: Register): Promise<void> {
     while (this.#isRunning && this.#left > 0) {
-      const number = (this.#numbers.get(register.name) ?? 0) + 1;
+      const last = this.#numbers.get(register.name) ?? 0;
+      // Values repeat, and a write of the stored value creates no revision. A write without effect therefore keeps its
+      // number, so that a long outage cannot cycle through all values.
+      const isStored = this.#possible.get(register.name)?.has(register.valueOf(last)) ?? true;
+      const number = isStored ? last + 1 : last;
       this.#numbers.set(register.name, number);
       await this.#write(register, register.valueOf(number));
       await sleep(register.pauseMs ?? 1);
