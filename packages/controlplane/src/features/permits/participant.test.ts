@@ -5,7 +5,9 @@ import { type SimulatedNode, Simulation } from './testing/simulation.ts';
 
 /** This seed exceeds the limit if an arbiter accepts delayed claims. */
 const KNOWN_SEED = 93;
-const SEEDS = seeds({ few: 90, many: 600, kept: [KNOWN_SEED] });
+/** This seed restarts a control thread while requests from before a lower limit are still open. */
+const LOWERED_LIMIT_SEED = 941_260_719;
+const SEEDS = seeds({ few: 90, many: 600, kept: [KNOWN_SEED, LOWERED_LIMIT_SEED] });
 const USUAL = { forMs: 20_000, load: 0.8 };
 
 function expectIdleWithAllPermits(cluster: Simulation): void {
@@ -139,11 +141,12 @@ it.each(SEEDS)('keeps the limit with long requests through restarts, drains and 
   ];
   let fullCount = 0;
   for (let phase = 0; phase < 15; phase++) {
-    const limitBefore = cluster.limit;
+    // A lower limit closes no request, and a node that is briefly out of contact may replace those within its share.
+    const allowedBefore = Math.max(cluster.limit, cluster.mostOpenCount);
     cluster.pick(changes)(cluster.pick(cluster.nodes));
     cluster.reconfigure();
     cluster.run(100);
-    expect(cluster.peak).toBeLessThanOrEqual(Math.max(limitBefore, cluster.limit));
+    expect(cluster.peak).toBeLessThanOrEqual(Math.max(allowedBefore, cluster.limit));
     cluster.peak = 0;
     const nodes = [cluster.pick(cluster.nodes), cluster.pick(cluster.nodes)];
     cluster.offer({ forMs: 3_000 * cluster.random(), load: 1.5, serviceMs: 700, nodes });

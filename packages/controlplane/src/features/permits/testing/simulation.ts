@@ -72,6 +72,11 @@ export class Simulation {
     this.run(1_000);
   }
 
+  /** The most requests that one backend has now. */
+  get mostOpenCount(): number {
+    return Math.max(...this.#slots.map((slot) => this.#openCount(slot)));
+  }
+
   random(): number {
     return (combine32(this.#seed, this.#draws++) + 0.5) / 2 ** 32;
   }
@@ -207,6 +212,10 @@ export class Simulation {
     });
   }
 
+  #openCount(slot: number): number {
+    return this.nodes.reduce((total, node) => total + (node.inFlight[slot] as number), 0);
+  }
+
   #dispatch(node: SimulatedNode): void {
     const { table, inFlight, queue } = node;
     const { nowMs } = this;
@@ -221,10 +230,7 @@ export class Simulation {
       table.noteUse(slot, nowMs);
       node.servedCount++;
       this.#responsesMs += nowMs - head.atMs + head.serviceMs;
-      this.peak = Math.max(
-        this.peak,
-        this.nodes.reduce((total, each) => total + (each.inFlight[slot] as number), 0),
-      );
+      this.peak = Math.max(this.peak, this.#openCount(slot));
       this.after(head.serviceMs, () => {
         Atomics.sub(inFlight, slot, 1);
         table.notifyRelease(slot);
