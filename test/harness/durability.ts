@@ -95,8 +95,8 @@ export class DurabilityChecker {
   async #writeAll(register: Register): Promise<void> {
     while (this.#isRunning && this.#left > 0) {
       const last = this.#numbers.get(register.name) ?? 0;
-      // Values repeat, and a write of the stored value creates no revision. A write without effect therefore keeps its
-      // number, so that a long outage cannot cycle through all values.
+      // A register cycles through its values, and writing the value that is already stored creates no revision. So a
+      // refused write is repeated with the same value, or a long outage could advance the cycle to the stored one.
       const isStored = this.#possible.get(register.name)?.has(register.valueOf(last)) ?? true;
       const number = isStored ? last + 1 : last;
       this.#numbers.set(register.name, number);
