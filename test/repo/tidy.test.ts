@@ -27,6 +27,16 @@ const PURE_FILES = [
   ...pureControlPlane.map((glob) => `packages/controlplane/src/${glob}`),
 ];
 
+/** The files of the CLI that may pause by themselves. */
+const CLI_TIMER_FILES = [
+  'wait.ts',
+  'backend/respond.ts',
+  'helm/members.ts',
+  'setup/new-cluster.ts',
+  'sites/follow.ts',
+  'top/index.ts',
+];
+
 /** Joins a banned word from parts, so that this file does not match its own rules. */
 const word = (...parts: string[]): string => parts.join('');
 
@@ -106,6 +116,14 @@ const BANS: Readonly<Record<string, Ban>> = {
     fix: 'print through output/terminal.ts',
     where: (path) =>
       path.startsWith('packages/cli/src/') && !isTest(path) && path !== 'packages/cli/src/output/terminal.ts',
+  },
+  'CLI command has its own wait loop': {
+    pattern: /'node:timers\/promises'|\bnew Promise\b.*\bsetTimeout\b/,
+    fix: 'use waitFor or poll of wait.ts; for a single pause, add the file to CLI_TIMER_FILES',
+    where: (path) =>
+      path.startsWith('packages/cli/src/') &&
+      inSources(path) &&
+      !CLI_TIMER_FILES.some((file) => path === `packages/cli/src/${file}`),
   },
   'catch block is empty': {
     pattern: /catch\s*(\([^)]*\)\s*)?\{\s*\}/,

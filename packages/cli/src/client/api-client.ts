@@ -3,7 +3,6 @@
  * cannot have taken effect, or if the caller marks it as safe to repeat.
  */
 import type { IncomingMessage } from 'node:http';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { ApiResponse, DryRunResponse, Endpoint, ErrorResponse, ListName } from '@flotilla/shared';
 import type { HttpResponse } from '@flotilla/shared/runtime';
 import {
@@ -13,6 +12,7 @@ import {
   RETRY_PAUSE_MS,
   VERIFY_TIMEOUT_MS,
 } from '../limits.ts';
+import { Deadline, poll } from '../wait.ts';
 import { type EndpointArgs, type Query, resolveEndpoint, withQuery } from './endpoint.ts';
 import { exchange, ExchangeError, type ExchangeRequest, open } from './exchange.ts';
 
@@ -189,13 +189,14 @@ export class ApiClient {
 
   async #send<T>(call: ApiCall): Promise<ApiResult<T>> {
     const { retryForMs = RETRY_FOR_DEFAULT_MS } = this.#options;
-    const deadlineMs = performance.now() + Math.min(retryForMs, call.retryForMs ?? Infinity);
-    for (;;) {
-      const outcome = await this.#tryServers(call);
-      if ('response' in outcome) return toResult<T>(outcome.response, outcome.server);
-      if (performance.now() + RETRY_PAUSE_MS > deadlineMs) throw outcome.failure;
-      await sleep(RETRY_PAUSE_MS);
-    }
+    const outcome = await poll(() => this.#tryServers(call), {
+      until: (result) => 'response' in result,
+      everyMs: RETRY_PAUSE_MS,
+      // No attempt may start after the time for retries.
+      deadline: new Deadline(Math.min(retryForMs, call.retryForMs ?? Infinity) - RETRY_PAUSE_MS),
+    });
+    if ('failure' in outcome) throw outcome.failure;
+    return toResult<T>(outcome.response, outcome.server);
   }
 
   /**

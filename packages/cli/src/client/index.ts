@@ -4,3 +4,4 @@ export * from './endpoint.ts';
 export * from './exchange.ts';
 export * from './may-stop.ts';
 export * from './servers.ts';
+export * from './transient.ts';

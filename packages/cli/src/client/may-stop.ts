@@ -3,9 +3,9 @@
  * This file adds the cases in which a refusal would protect nothing, so that every cluster can be upgraded. It runs in
  * the client because the nodes still have their old version when an upgrade needs the result.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { MemberStatus } from '@flotilla/shared';
 import { MAY_STOP_POLL_MS } from '../limits.ts';
+import { Deadline, poll } from '../wait.ts';
 import { type ApiClient, ApiError } from './api-client.ts';
 import { LOCAL_READ, type MayLack } from './endpoint.ts';
 
@@ -36,19 +36,16 @@ const lacksQuorum = (error: unknown): boolean =>
   error instanceof ApiError && ['NO_QUORUM', 'NO_LEADER'].includes(error.code);
 
 /** A refusal is checked again for `withinMs`, because the previous node may still be returning. */
-export async function mayStop(
-  client: ApiClient,
-  id: string,
-  withinMs: number,
-  reserves = false,
-): Promise<StopDecision> {
-  const deadlineMs = performance.now() + withinMs;
-  for (;;) {
-    let decision = await decide(client, id);
-    if (decision.mayStop && reserves) decision = await decideAlone(client, id);
-    if (decision.mayStop || performance.now() >= deadlineMs) return decision;
-    await sleep(MAY_STOP_POLL_MS);
-  }
+export function mayStop(client: ApiClient, id: string, withinMs: number, reserves = false): Promise<StopDecision> {
+  const check = async (): Promise<StopDecision> => {
+    const decision = await decide(client, id);
+    return decision.mayStop && reserves ? decideAlone(client, id) : decision;
+  };
+  return poll(check, {
+    until: (decision) => decision.mayStop,
+    everyMs: MAY_STOP_POLL_MS,
+    deadline: new Deadline(withinMs),
+  });
 }
 
 export const stopText = (id: string, decision: StopDecision): string =>

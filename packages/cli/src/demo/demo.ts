@@ -5,12 +5,12 @@
 import type { ChildProcess } from 'node:child_process';
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { get } from 'node:http';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { EXIT } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { DEMO_POLL_MS, DEMO_READY_MS, DEMO_STOP_MS, DEMO_WATCH_MS } from '../limits.ts';
 import { colors } from '../output/index.ts';
+import { Deadline, NotYet, poll, waitFor } from '../wait.ts';
 import { greeting } from './greeting.ts';
 import type { DemoPart, DemoPlan } from './plan.ts';
 import { takenPorts } from './ports.ts';
@@ -18,6 +18,7 @@ import { logTail, runningPid, sendSignal, startPart } from './process.ts';
 
 /** Nodes must stop this long before the shutdown deadline, so that backends outlive the nodes that use them. */
 const NODES_FIRST_MS = 600;
+const EXIT_POLL_MS = 20;
 
 export class Demo {
   readonly #plan: DemoPlan;
@@ -52,8 +53,8 @@ export class Demo {
   /** Reports processes that stop or come back, until the demo is stopped. */
   async watch(): Promise<void> {
     const down = new Set<string>();
-    while (this.#stopping === null) {
-      await Promise.all(
+    const reportChanges = () =>
+      Promise.all(
         this.#parts.map(async (part) => {
           if (!down.has(part.id) && this.#ownPids(part).length > 0) return;
           const ready = await isReady(part);
@@ -67,8 +68,7 @@ export class Demo {
           }
         }),
       );
-      await sleep(DEMO_WATCH_MS);
-    }
+    await poll(reportChanges, { until: () => this.#stopping !== null, everyMs: DEMO_WATCH_MS });
     await this.#stopping;
   }
 
@@ -102,7 +102,7 @@ export class Demo {
 
   async #untilReady(startedMs: number): Promise<void> {
     const waiting = new Set(this.#parts);
-    while (waiting.size > 0 && this.#stopping === null) {
+    const attempt = async (): Promise<NotYet | null> => {
       await Promise.all(
         [...waiting].map(async (part) => {
           const ready = await isReady(part);
@@ -114,25 +114,26 @@ export class Demo {
           if (ready) this.#print(`  ${part.id} is ready (${((performance.now() - startedMs) / 1000).toFixed(1)} s)`);
         }),
       );
-      if (performance.now() - startedMs > DEMO_READY_MS) {
-        const ids = [...waiting].map((part) => part.id).join(', ');
-        throw new CliError(
-          EXIT.unavailable,
-          `${ids}: not ready after ${DEMO_READY_MS / 1000} s; logs are in ${this.#plan.data}`,
-        );
-      }
-      if (waiting.size > 0) await sleep(DEMO_POLL_MS);
-    }
+      if (waiting.size === 0 || this.#stopping !== null) return null;
+      return new NotYet([...waiting].map((part) => part.id).join(', '));
+    };
+    const onTimeout = ({ reason: ids }: NotYet): never => {
+      throw new CliError(
+        EXIT.unavailable,
+        `${ids}: not ready after ${DEMO_READY_MS / 1000} s; logs are in ${this.#plan.data}`,
+      );
+    };
+    await waitFor(attempt, { everyMs: DEMO_POLL_MS, deadline: new Deadline(DEMO_READY_MS), onTimeout });
   }
 
   async #stopInOrder(): Promise<void> {
     // If this demo never started because its ports were taken, do not stop the demo that is using them.
     if (this.#children.size === 0) return;
-    const deadlineMs = performance.now() + DEMO_STOP_MS;
+    const deadline = new Deadline(DEMO_STOP_MS);
     this.#signal(this.#plan.nodes, 'SIGTERM');
-    await this.#untilGone(this.#plan.nodes, deadlineMs - NODES_FIRST_MS);
+    await this.#untilGone(this.#plan.nodes, new Deadline(deadline.leftMs - NODES_FIRST_MS));
     this.#signal(this.#plan.backends, 'SIGTERM');
-    await this.#untilGone(this.#parts, deadlineMs);
+    await this.#untilGone(this.#parts, deadline);
     this.#signal(this.#parts, 'SIGKILL');
   }
 
@@ -151,8 +152,9 @@ export class Demo {
     for (const pid of parts.flatMap((part) => this.#pids(part))) sendSignal(pid, signal);
   }
 
-  async #untilGone(parts: readonly DemoPart[], deadlineMs: number): Promise<void> {
-    while (performance.now() < deadlineMs && parts.some((part) => this.#pids(part).length > 0)) await sleep(20);
+  async #untilGone(parts: readonly DemoPart[], deadline: Deadline): Promise<void> {
+    const pids = (): number[] => parts.flatMap((part) => this.#pids(part));
+    await poll(pids, { until: ({ length }) => length === 0, everyMs: EXIT_POLL_MS, deadline });
   }
 }
 

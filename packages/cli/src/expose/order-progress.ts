@@ -1,8 +1,8 @@
 /** Reports on the order of a site's certificate until it is issued, has failed, or the time is over. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { type AcmeCertificate, oneLine } from '@flotilla/shared';
-import { type ApiClient, LOCAL_READ, UnreachableError } from '../client/index.ts';
+import { type ApiClient, isTransient, LOCAL_READ } from '../client/index.ts';
 import { FLOTILLA } from '../invocation.ts';
+import { Deadline, NotYet, waitFor } from '../wait.ts';
 import type { Document } from './document.ts';
 
 const POLL_MS = 250;
@@ -14,22 +14,26 @@ interface Wait {
   readonly printsReasons: boolean;
 }
 
-/** `problem` is why the site has no certificate. An order that is pending with a `timeoutMs` of 0 is no problem. */
-export async function waitForCertificate(
+interface OrderResult {
+  readonly isIssued: boolean;
+  /** Why the site has no certificate. An order that is pending with a `timeoutMs` of 0 is no problem. */
+  readonly problem: string | null;
+}
+
+export function waitForCertificate(
   client: ApiClient,
   name: string,
   { timeoutMs, print, printsReasons }: Wait,
-): Promise<{ readonly isIssued: boolean; readonly problem: string | null }> {
-  const deadlineMs = performance.now() + timeoutMs;
+): Promise<OrderResult> {
+  const deadline = new Deadline(timeoutMs);
   const printed = new Set<string>();
   const printOnce = (text: string): void => {
     if (!printed.has(text)) print(oneLine(`certificate ${name} ${text}`));
     printed.add(text);
   };
   const failure = (text: string) => ({ isIssued: false, problem: `certificate ${name} ${text}` });
-  for (;;) {
+  const attempt = async (): Promise<OrderResult | NotYet> => {
     const order = await readOrder(client, name);
-    const leftMs = deadlineMs - performance.now();
     if (order?.status === 'valid') {
       printOnce(`is valid until ${order.validTo}, and renews itself`);
       return { isIssued: true, problem: null };
@@ -38,14 +42,14 @@ export async function waitForCertificate(
       const outcome = order.nextAttemptAt === null ? 'is not served' : 'was not issued';
       const reason = `${outcome}: ${order.fault}.${order.advice ? ` ${order.advice}` : ''}`;
       const waitMs = order.isAttempting === true ? 0 : Date.parse(order.nextAttemptAt ?? '') - Date.now();
-      if (!(Math.max(0, waitMs) < leftMs))
+      if (!(Math.max(0, waitMs) < deadline.leftMs))
         return failure(`${printed.has(reason) ? `${outcome}.` : reason} ${nextStep(order)}`);
       if (printsReasons && waitMs > 0) printOnce(reason);
     } else printOnce('is being ordered');
-    if (timeoutMs === 0) return { isIssued: false, problem: null };
-    if (leftMs <= 0) return failure(`is not issued yet; see ${FLOTILLA} certs list`);
-    await sleep(POLL_MS);
-  }
+    return timeoutMs === 0 ? { isIssued: false, problem: null } : new NotYet();
+  };
+  const onTimeout = () => failure(`is not issued yet; see ${FLOTILLA} certs list`);
+  return waitFor<OrderResult>(attempt, { everyMs: POLL_MS, deadline, onTimeout });
 }
 
 /** Returns the names of the valid ACME certificates. */
@@ -56,13 +60,13 @@ export async function readIssued(client: ApiClient, { certificates }: Document):
   return items.flatMap(({ name, status }) => (status === 'valid' ? name : []));
 }
 
-/** The order continues while a node restarts, so an unreachable API does not end the wait. */
+/** The order continues while a node restarts, so an unavailable API does not end the wait. */
 async function readOrder(client: ApiClient, name: string): Promise<AcmeCertificate | undefined> {
   try {
     const { items } = await client.get('GET /v1/acme/certificates', { query: LOCAL_READ });
     return items.find((item) => item.name === name);
   } catch (error) {
-    if (error instanceof UnreachableError) return undefined;
+    if (isTransient(error)) return undefined;
     throw error;
   }
 }

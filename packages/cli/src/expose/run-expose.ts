@@ -1,5 +1,4 @@
 /** Applies the edit of `flotilla expose`, and reports on the backends, the address and the certificate. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { isLoopback } from '@flotilla/node';
 import { type DryRunResponse, EXIT, FlotillaError, type Guard, oneLine } from '@flotilla/shared';
 import { certificatesOf } from '@flotilla/shared/runtime';
@@ -13,6 +12,7 @@ import { FIRST_CHECKS_POLL_MS } from '../limits.ts';
 import { reportOutcome } from '../outcome/index.ts';
 import { renderDiff } from '../output/diff.ts';
 import { colors, remark, show, showDone } from '../output/index.ts';
+import { Deadline, poll } from '../wait.ts';
 import { backendLine, readBackends } from './backend-health.ts';
 import {
   clientPort,
@@ -180,16 +180,6 @@ function withOwnHint(error: unknown): never {
   });
 }
 
-/** Repeats `read` until its result is final or the time is over, and returns the last result. */
-async function poll<T>(read: () => Promise<T>, isFinal: (value: T) => boolean, timeoutMs: number): Promise<T> {
-  const deadlineMs = performance.now() + timeoutMs;
-  for (;;) {
-    const value = await read();
-    if (isFinal(value) || performance.now() >= deadlineMs) return value;
-    await sleep(FIRST_CHECKS_POLL_MS);
-  }
-}
-
 /** Returns the problems of the site's pool. */
 async function reportBackends(
   client: ApiClient,
@@ -198,17 +188,17 @@ async function reportBackends(
   print: Print,
 ): Promise<string[]> {
   print('waiting for the health checks');
-  const deadlineMs = performance.now() + BACKEND_WAIT_MS;
+  const deadline = new Deadline(BACKEND_WAIT_MS);
   const problems = await reportOutcome(client, {
     revision,
     concerns: (name) => name === pool,
     waitMs: BACKEND_WAIT_MS,
   });
-  const states = await poll(
-    async () => (await readBackends(client)).filter((state) => state.pool === pool),
-    (all) => all.every(({ verdict }) => verdict !== 'unknown'),
-    deadlineMs - performance.now(),
-  );
+  const states = await poll(async () => (await readBackends(client)).filter((state) => state.pool === pool), {
+    until: (all) => all.every(({ verdict }) => verdict !== 'unknown'),
+    everyMs: FIRST_CHECKS_POLL_MS,
+    deadline,
+  });
   const backends = document.pools.find(({ name }) => name === pool)?.backends ?? [];
   for (const state of states)
     print(backendLine(backends.find(({ id }) => id === state.id)?.address ?? state.id, state));
@@ -233,7 +223,11 @@ async function waitForAddress(client: ApiClient, name: string | null, print: Pri
     const { addresses, nodes } = await client.get('GET /v1/steering');
     return { placement: addresses.find((item) => item.name === name), nodes };
   };
-  const { placement, nodes } = await poll(read, (now) => now.placement?.holders.length !== 0, ADDRESS_WAIT_MS);
+  const { placement, nodes } = await poll(read, {
+    until: (now) => now.placement?.holders.length !== 0,
+    everyMs: FIRST_CHECKS_POLL_MS,
+    deadline: new Deadline(ADDRESS_WAIT_MS),
+  });
   if (placement === undefined) return `the virtual address ${name} was removed in the meantime`;
   if (placement.holders.length > 0) {
     print(`address ${placement.address} is on ${placement.holders.join(', ')}`);

@@ -2,7 +2,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { devNull } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { isLoopback, type NodeSettings, resolveSettings, runNode } from '@flotilla/node';
 import { EXIT, formatHostPort, type HostPort, isSocketPath, isWildcard } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
@@ -12,6 +11,7 @@ import { FLOTILLA, HERE } from '../invocation.ts';
 import { colors, show } from '../output/index.ts';
 import { probePort } from '../port-probe.ts';
 import { report } from '../report.ts';
+import { NotYet, waitFor } from '../wait.ts';
 import { backendLine, readBackends } from './backend-health.ts';
 import { freeName } from './document.ts';
 import { editConfig } from './edit-config.ts';
@@ -131,22 +131,20 @@ async function greet(
 }
 
 /** Prints each backend once it has a verdict, and again whenever that changes. */
-async function watchBackends(client: ApiClient): Promise<never> {
+function watchBackends(client: ApiClient): Promise<never> {
   const printed = new Map<string, string>();
-  for (;;) {
-    try {
-      for (const state of await readBackends(client)) {
-        const { pool, id, verdict } = state;
-        if (verdict === 'unknown' || printed.get(`${pool}/${id}`) === verdict) continue;
-        const params = { pool, name: id };
-        // A backend that was found through DNS is not in the configuration.
-        const backend = await client.once('GET /v1/pools/:pool/backends/:name', { params }).catch(() => null);
-        printed.set(`${pool}/${id}`, verdict);
-        show(backendLine(backend?.address ?? id, state));
-      }
-    } catch {
-      // The API is unavailable while the node stops or restarts its control thread. Traffic does not depend on it.
+  const printChanges = async (): Promise<NotYet> => {
+    for (const state of await readBackends(client)) {
+      const { pool, id, verdict } = state;
+      if (verdict === 'unknown' || printed.get(`${pool}/${id}`) === verdict) continue;
+      const params = { pool, name: id };
+      // A backend that was found through DNS is not in the configuration.
+      const backend = await client.once('GET /v1/pools/:pool/backends/:name', { params }).catch(() => null);
+      printed.set(`${pool}/${id}`, verdict);
+      show(backendLine(backend?.address ?? id, state));
     }
-    await sleep(HEALTH_POLL_MS);
-  }
+    return new NotYet();
+  };
+  // The API is unavailable while the node stops or restarts its control thread. Traffic does not depend on it.
+  return waitFor<never>(printChanges, { everyMs: HEALTH_POLL_MS, retries: () => true });
 }

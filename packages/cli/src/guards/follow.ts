@@ -1,5 +1,4 @@
 /** Polls a guard until it has a result. The cluster does the watching, so the command may end at any time. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type ConfigChange,
   EXIT,
@@ -10,12 +9,13 @@ import {
   type WriteResponse,
 } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
-import { type ApiClient, ApiError, type ApiResult, UnreachableError } from '../client/index.ts';
+import { type ApiClient, ApiError, type ApiResult, isTransient } from '../client/index.ts';
 import type { ApiContext } from '../command-base/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { HISTORY_MAX_COUNT } from '../limits.ts';
 import { type Change, reportOutcome } from '../outcome/index.ts';
 import { exitAfterOutput, type OutputFormat, remark, show, showDone, showProgress } from '../output/index.ts';
+import { Deadline, NotYet, waitFor } from '../wait.ts';
 import { type GuardOptions, readGuards } from './options.ts';
 import { detachedText, isStoppedShort, progressText, resultText } from './text.ts';
 
@@ -29,6 +29,7 @@ const UNKNOWN_WATCH_MS = 60_000;
 /** The command stops waiting for a watch in overtime when only this long is left to confirm the change. */
 const CONFIRM_RESERVE_MS = 30_000;
 const EXIT_INTERRUPTED = 130;
+const UNAVAILABLE = new NotYet('No node or leader is available; retrying. The guard continues without this command.');
 /** The API also responds with 404 to the path of a field, which cannot be deleted. */
 const WHOLE_ITEM = /^\w+\.[^.]+(\.backends\.[^.]+|\.routes\..+)?$/;
 
@@ -57,7 +58,7 @@ export async function followGuard(
     exitAfterOutput(EXIT_INTERRUPTED);
   };
   process.once('SIGINT', detach);
-  const guard = await poll(context, revision).finally(() => {
+  const guard = await watchGuard(context, revision).finally(() => {
     process.off('SIGINT', detach);
     showProgress('');
   });
@@ -188,24 +189,14 @@ export async function whenDeleted(
 const mustConfirmNow = ({ confirmLeftMs, watchLeftMs }: Guard): boolean =>
   confirmLeftMs !== null && confirmLeftMs <= (watchLeftMs || CONFIRM_RESERVE_MS);
 
-async function poll({ client, format, retryForMs }: Context, revision: number): Promise<Guard> {
-  let giveUpMs = performance.now() + UNKNOWN_WATCH_MS + retryForMs;
-  let lineDueMs = 0;
+function watchGuard({ client, format, retryForMs }: Context, revision: number): Promise<Guard> {
+  const deadline = new Deadline(UNKNOWN_WATCH_MS + retryForMs);
+  const nextLine = new Deadline(0);
   let longestMs = 0;
   let stepCount = 0;
-  let isLost = false;
-  for (; ; await sleep(POLL_MS)) {
+  const attempt = async (): Promise<Guard | NotYet> => {
     const guard = await client.once('GET /v1/guards/:revision', { params: { revision } }).catch(nullIfUnavailable);
-    const nowMs = performance.now();
-    if (guard === null) {
-      if (nowMs > giveUpMs)
-        throw new CliError(EXIT.unavailable, `the result of the guard is unknown. ${detachedText(revision)}`);
-      showProgress('');
-      if (!isLost) remark('No node or leader is available; retrying. The guard continues without this command.');
-      isLost = true;
-      continue;
-    }
-    isLost = false;
+    if (guard === null) return UNAVAILABLE;
     const { steps = [], percent = 0, from, to } = guard.shift ?? {};
     for (; (steps[stepCount] ?? Infinity) <= percent; stepCount++) {
       showProgress('');
@@ -214,17 +205,30 @@ async function poll({ client, format, retryForMs }: Context, revision: number): 
     if (guard.status !== 'watching' || mustConfirmNow(guard)) return guard;
     longestMs = Math.max(longestMs, guard.watchLeftMs ?? 0);
     // A watch starts again after a time without a leader.
-    giveUpMs = nowMs + (longestMs + OVERTIME_MS) * (1 + steps.length - stepCount) + retryForMs;
+    deadline.restart((longestMs + OVERTIME_MS) * (1 + steps.length - stepCount) + retryForMs);
     if (process.stderr.isTTY) showProgress(`${progressText(guard)} (Ctrl-C leaves the guard running)`);
-    else if (nowMs >= lineDueMs) {
+    else if (nextLine.hasPassed) {
       remark(progressText(guard));
-      lineDueMs = nowMs + PROGRESS_LINE_MS;
+      nextLine.restart(PROGRESS_LINE_MS);
     }
-  }
+    return new NotYet();
+  };
+  return waitFor<Guard>(attempt, {
+    everyMs: POLL_MS,
+    deadline,
+    onProgress(pending) {
+      if (pending !== UNAVAILABLE) return;
+      showProgress('');
+      remark(pending.reason);
+    },
+    onTimeout() {
+      throw new CliError(EXIT.unavailable, `the result of the guard is unknown. ${detachedText(revision)}`);
+    },
+  });
 }
 
 function nullIfUnavailable(error: unknown): null {
-  if (error instanceof UnreachableError || (error instanceof ApiError && error.status >= 502)) return null;
+  if (isTransient(error)) return null;
   throw error;
 }
 

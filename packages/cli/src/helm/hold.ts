@@ -6,7 +6,7 @@ import { ApiError, mayStop, stopText } from '../client/index.ts';
 import { ROUTES_WAIT_MS } from '../limits.ts';
 import { show } from '../output/index.ts';
 import { listObjects, patchObject } from './kubernetes.ts';
-import { eventually, Refusal } from './poll.ts';
+import { eventually, Refusal } from './retry.ts';
 import {
   clientOf,
   containerOf,

@@ -22,7 +22,7 @@ import {
   withoutMachines,
 } from './machine-plan.ts';
 import { readMembers, removeMember } from './members.ts';
-import { eventually, Refusal } from './poll.ts';
+import { eventually, Refusal } from './retry.ts';
 import {
   installedValues,
   isManagedByHelm,

@@ -5,7 +5,7 @@ import { remark } from '../output/index.ts';
 import { report } from '../report.ts';
 import { holdPods } from './hold.ts';
 import { checkMachines, completeMachines } from './machines.ts';
-import { eventually } from './poll.ts';
+import { eventually } from './retry.ts';
 import { clientOf, isManagedByHelm, type Release, statefulSetOf } from './release.ts';
 import { completeRollout, readyClient } from './rollout.ts';
 import { start } from './start.ts';

@@ -6,9 +6,10 @@ import { errorText } from '@flotilla/shared';
 import { type ApiClient, ApiError, LOCAL_READ } from '../client/index.ts';
 import { ROUTES_WAIT_MS } from '../limits.ts';
 import { remark, show } from '../output/index.ts';
+import { Deadline } from '../wait.ts';
 import { absentMachines, assertMayStop, ON_DELETE, partitioned, partitionOf, setStrategy } from './hold.ts';
 import { deleteObject } from './kubernetes.ts';
-import { eventually, Refusal } from './poll.ts';
+import { eventually, Refusal } from './retry.ts';
 import {
   clientOf,
   containerOf,
@@ -133,13 +134,13 @@ async function resume(release: Release, name: string, set: StatefulSet): Promise
 
 /** A timeout is no reason to stop the upgrade: a node may be unable to hold addresses for good. */
 export async function waitForSettledAddresses(release: Release): Promise<void> {
-  let calmSinceMs = performance.now();
+  const calm = new Deadline(CALM_MS);
   const expectCalm = async (): Promise<void> => {
     const { addresses, nodes } = await (await readyClient(release)).get('GET /v1/steering');
     if (addresses.length === 0) return;
     if (addresses.some(({ movingTo }) => movingTo !== null) || nodes.some(({ can }) => can.length === 0))
-      calmSinceMs = performance.now();
-    if (performance.now() - calmSinceMs < CALM_MS) throw new Error('they may still move');
+      calm.restart(CALM_MS);
+    if (!calm.hasPassed) throw new Error('they may still move');
   };
   await eventually('the addresses', expectCalm, SETTLE_MAX_MS).catch((error: unknown) => remark(errorText(error)));
 }
@@ -178,10 +179,10 @@ export async function drainMember(release: Release, id: string, force: boolean):
   const params = { id };
   show(`draining ${id}`);
   // The cluster refuses while BGP routes return, but also for good if it has two nodes or nothing to serve.
-  const forceAtMs = performance.now() + ROUTES_WAIT_MS;
+  const unforced = new Deadline(ROUTES_WAIT_MS);
   const client = await eventually(`the start of the drain of ${id}`, async () => {
     const ready = await readyClient(release);
-    const query = { force: force || performance.now() > forceAtMs };
+    const query = { force: force || unforced.hasPassed };
     await ready.call('PUT /v1/members/:id/drain', { params, query, body: { reason: DRAIN_REASON } });
     return ready;
   });

@@ -10,7 +10,7 @@ import { remark } from '../output/index.ts';
 import { listObjects } from './kubernetes.ts';
 import { type Disk, mustJoin } from './machine-plan.ts';
 import { type Membership, readMembers, removeMember } from './members.ts';
-import { Refusal } from './poll.ts';
+import { Refusal } from './retry.ts';
 import { addressIn, type Release, type Settings, SETTINGS_SUFFIX } from './release.ts';
 
 const SETTINGS_DIRECTORY = '/etc/flotilla';

@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { errorText } from '@flotilla/shared';
 import { remark } from '../output/index.ts';
 import { listObjects, type Metadata, patchObject } from './kubernetes.ts';
-import { eventually } from './poll.ts';
+import { eventually } from './retry.ts';
 import { installedValues, isManagedByHelm, podsOf, type Release, statefulSetOf, statefulSetPath } from './release.ts';
 
 const CORE = '/api/v1';

@@ -1,7 +1,7 @@
 /** Applies the values that a restart of the pods does not apply, and refuses changes that cannot take effect. */
 import { type ApiClient, ApiError } from '../client/index.ts';
 import { followGuard, isRejected } from '../guards/index.ts';
-import { Refusal } from './poll.ts';
+import { Refusal } from './retry.ts';
 import { installedValues, type Release, type StatefulSet } from './release.ts';
 
 /** Throws if the release changes a value that is fixed once the cluster has formed. */

@@ -1,10 +1,10 @@
 /** Checks what clients get after a change, so that the text, the JSON and the exit code of a command agree with it. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { type BackendHealth, type ConfigDiff, errorText, EXIT, oneLine, type PoolConfig } from '@flotilla/shared';
 import { type ApiClient, LOCAL_READ } from '../client/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { FIRST_CHECKS_MS, FIRST_CHECKS_POLL_MS } from '../limits.ts';
 import { colors, describePoolsDown, isInService, remark } from '../output/index.ts';
+import { Deadline, poll } from '../wait.ts';
 import { routedPools, switchedPools } from './switched-pools.ts';
 
 export interface Change {
@@ -66,15 +66,16 @@ The change stays in effect. Repair the pool, or run: ${FLOTILLA} rollback ${prev
 async function awaitPools(client: ApiClient, { diff, concerns, waitMs }: Change): Promise<PoolHealth[]> {
   const changed = new Set(diff?.changes.map(({ path }) => /^pools\.([^.]+)/.exec(path)?.[1]));
   const isAwaited = ({ pool }: PoolHealth): boolean => waitMs !== undefined || changed.has(pool.name);
-  const deadlineMs = performance.now() + (waitMs ?? FIRST_CHECKS_MS);
+  const deadline = new Deadline(waitMs ?? FIRST_CHECKS_MS);
   const { items } = await client.get('GET /v1/pools', { query: LOCAL_READ });
   const pools = items.filter(({ name }) => concerns?.(name) ?? true);
-  for (; ; await sleep(FIRST_CHECKS_POLL_MS)) {
+  const read = async (): Promise<PoolHealth[]> => {
     const health = Map.groupBy((await client.get('GET /v1/health', { query: LOCAL_READ })).items, ({ pool }) => pool);
-    const all = pools.map((pool) => ({ pool, backends: health.get(pool.name) ?? [] }));
-    if (performance.now() < deadlineMs && all.some((item) => isAwaited(item) && awaitsPass(item))) continue;
-    return all.filter((item) => !hasVerdict(item, 'up') && (isAwaited(item) || !hasVerdict(item, 'unknown')));
-  }
+    return pools.map((pool) => ({ pool, backends: health.get(pool.name) ?? [] }));
+  };
+  const until = (all: readonly PoolHealth[]): boolean => !all.some((item) => isAwaited(item) && awaitsPass(item));
+  const all = await poll(read, { until, everyMs: FIRST_CHECKS_POLL_MS, deadline });
+  return all.filter((item) => !hasVerdict(item, 'up') && (isAwaited(item) || !hasVerdict(item, 'unknown')));
 }
 
 const hasVerdict = ({ backends }: PoolHealth, verdict: BackendHealth['verdict']): boolean =>

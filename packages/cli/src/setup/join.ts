@@ -1,6 +1,5 @@
 /** Sets up a further node with the credentials that a member hands out for a join token. */
 import type { X509Certificate } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type ApiResponse,
   errorText,
@@ -15,6 +14,7 @@ import { CliError } from '../cli-error.ts';
 import { ApiError, parseResponse } from '../client/index.ts';
 import { CONNECT_TIMEOUT_MS, RESPONSE_TIMEOUT_MS, RETRY_FOR_DEFAULT_MS, RETRY_PAUSE_MS } from '../limits.ts';
 import { remark } from '../output/index.ts';
+import { Deadline, NotYet, poll, waitFor } from '../wait.ts';
 import { chooseAddress } from './identity.ts';
 import { chooseInstallation, type Installation, readNodeSettings } from './installation.ts';
 import { fetchPinnedCa, type JoinToken, parseJoinToken, sha256 } from './join-token.ts';
@@ -75,22 +75,24 @@ async function setUpThroughAny(
   token: JoinToken,
   options: JoinOptions,
 ): Promise<void> {
-  const deadlineMs = performance.now() + (options.wait ?? 0);
+  const deadline = new Deadline(options.wait ?? 0);
   const reported = new Map<HostPort, string>();
-  for (;;) {
+  const tryAll = async (): Promise<NotYet | null> => {
     for (const server of servers) {
       try {
-        return await setUp(installation, server, token, options);
+        await setUp(installation, server, token, options);
+        return null;
       } catch (error) {
         if (!(error instanceof CliError) || error instanceof TokenError) throw error;
         if (error.exitCode !== EXIT.unavailable && error.exitCode !== EXIT.failure) throw error;
-        if (server === servers.at(-1) && performance.now() >= deadlineMs) throw error;
+        if (server === servers.at(-1) && deadline.hasPassed) throw error;
         if (reported.get(server) !== error.message) remark(error.message);
         reported.set(server, error.message);
       }
     }
-    await sleep(ROUND_PAUSE_MS);
-  }
+    return new NotYet();
+  };
+  await waitFor(tryAll, { everyMs: ROUND_PAUSE_MS });
 }
 
 async function setUp(
@@ -115,18 +117,16 @@ async function enroll(
   ca: X509Certificate,
   body: { secret: string; id: string },
 ): Promise<Enrollment> {
-  const deadlineMs = performance.now() + RETRY_FOR_DEFAULT_MS;
-  for (;;) {
-    const { status, text } = await post(server, ca, { ...body, nowMs: Date.now() });
-    if (status === 200) return parseResponse<Enrollment>(text);
-    if (status < 503 || performance.now() > deadlineMs) {
-      // Not thrown as it is, because the CLI's general hint for 401 is about API tokens.
-      const { message, hint } = new ApiError(status, text);
-      const Failure = status === 401 ? TokenError : CliError;
-      throw new Failure(status < 503 ? EXIT.failure : EXIT.unavailable, `${oneLine(message)}\n${oneLine(hint)}`);
-    }
-    await sleep(RETRY_PAUSE_MS);
-  }
+  const { status, text } = await poll(() => post(server, ca, { ...body, nowMs: Date.now() }), {
+    until: (response) => response.status < 503,
+    everyMs: RETRY_PAUSE_MS,
+    deadline: new Deadline(RETRY_FOR_DEFAULT_MS),
+  });
+  if (status === 200) return parseResponse<Enrollment>(text);
+  // Not thrown as it is, because the CLI's general hint for 401 is about API tokens.
+  const { message, hint } = new ApiError(status, text);
+  const Failure = status === 401 ? TokenError : CliError;
+  throw new Failure(status < 503 ? EXIT.failure : EXIT.unavailable, `${oneLine(message)}\n${oneLine(hint)}`);
 }
 
 function post(server: HostPort, ca: X509Certificate, body: object): Promise<HttpResponse> {

@@ -2,7 +2,6 @@
 import { spawnSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText, EXIT, oneLine } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
 import { ApiClient, exchange, parseResponse } from '../client/index.ts';
@@ -11,6 +10,7 @@ import { writeAtomically } from '../files.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { VERIFY_TIMEOUT_MS } from '../limits.ts';
 import { remark } from '../output/index.ts';
+import { Deadline, poll } from '../wait.ts';
 import { AUTHORITY_DATES_FIX, authorityDatesError } from './diagnosis.ts';
 import { type Installation, readNodeSettings } from './installation.ts';
 import { shellWord } from './messages.ts';
@@ -45,13 +45,13 @@ export async function startNode(installation: Installation, shouldStart: boolean
   }
   remark('starting the service flotilla');
   systemctl('enable', '--now', '--no-block', 'flotilla');
-  const deadlineMs = performance.now() + START_TIMEOUT_MS;
-  for (;;) {
-    const reason = await obstacle(node, ca);
-    if (reason === null) return client;
-    if (performance.now() > deadlineMs) throw notStarted(installation, reason);
-    await sleep(POLL_MS);
-  }
+  const reason = await poll(() => obstacle(node, ca), {
+    until: (text) => text === null,
+    everyMs: POLL_MS,
+    deadline: new Deadline(START_TIMEOUT_MS),
+  });
+  if (reason !== null) throw notStarted(installation, reason);
+  return client;
 }
 
 /** Returns why the node is not a working member, or null if it is. */

@@ -1,6 +1,5 @@
 /** `flotilla rotate`: replaces the credentials that all nodes share. The cluster keeps the phase; this command drives it. */
 import { createHash, randomBytes } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { Argument, type Command, Option } from 'commander';
 import {
   type ApiResponse,
@@ -12,11 +11,12 @@ import {
   oneLine,
 } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
-import { type ApiClient, ApiError, UnknownOutcomeError, UnreachableError } from '../../client/index.ts';
+import { type ApiClient, isTransient } from '../../client/index.ts';
 import { apiCommand, apiContext, confirmOnTerminal, duration, findLocalNode } from '../../command-base/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
 import { AUTHORITY_DAYS } from '../../limits.ts';
 import { type OutputFormat, remark, showDone, showStep } from '../../output/index.ts';
+import { Deadline, NotYet, waitFor } from '../../wait.ts';
 
 type Rotation = ApiResponse<'POST /v1/rotation'>;
 type Kind = CredentialKind | 'all';
@@ -165,12 +165,13 @@ async function createCa(): Promise<object> {
 }
 
 /** Returns the rotation after a completed phase, or what it waits for. Throws if that is the operator. */
-async function step(client: ApiClient, id: string, kind: Kind): Promise<Rotation | string> {
+async function step(client: ApiClient, id: string, kind: Kind): Promise<Rotation | NotYet> {
   const { body: rotation } = await client.call('POST /v1/rotation/steps', { body: { id } });
   const lines = rotation.waiting.map(({ nodes, message }) =>
     oneLine(nodes.length === 0 ? message : `${nodes.join(', ')}: ${message}`),
   );
-  if (!rotation.waiting.some(({ needsOperator }) => needsOperator)) return lines.join('\n') || rotation;
+  if (!rotation.waiting.some(({ needsOperator }) => needsOperator))
+    return lines.length === 0 ? rotation : new NotYet(lines.join('\n'));
   const loading = rotation.external
     ? 'Files are loaded by this command; after changing variables, restart the nodes one by one.\n'
     : '';
@@ -181,23 +182,15 @@ async function step(client: ApiClient, id: string, kind: Kind): Promise<Rotation
 }
 
 /** Repeats `attempt` while it returns a reason to wait or a node is unavailable. Shows each new reason once. */
-async function untilReady<T extends object>(
-  { timeout }: RotateOptions,
-  attempt: () => Promise<T | string>,
-): Promise<T> {
-  const deadlineMs = performance.now() + timeout;
-  for (let shown = ''; ; await sleep(POLL_MS)) {
-    const result = await attempt().catch((error: unknown) => {
-      const isTemporary =
-        error instanceof UnreachableError ||
-        error instanceof UnknownOutcomeError ||
-        (error instanceof ApiError && error.status > 500);
-      if (isTemporary) return oneLine(error.message.replaceAll(/\n\s*/g, ' '));
-      throw error;
-    });
-    if (typeof result !== 'string') return result;
-    if (performance.now() >= deadlineMs)
-      throw new CliError(EXIT.unavailable, `${result}\nRun the same command again to continue.`);
-    if (result !== shown) remark(`waiting: ${(shown = result)}`);
-  }
+function untilReady<T>({ timeout }: RotateOptions, attempt: () => Promise<T | NotYet>): Promise<T> {
+  const textOf = ({ reason, error }: NotYet): string => (error ? oneLine(reason.replaceAll(/\n\s*/g, ' ')) : reason);
+  return waitFor<T>(attempt, {
+    everyMs: POLL_MS,
+    deadline: new Deadline(timeout),
+    retries: isTransient,
+    onProgress: (pending) => remark(`waiting: ${textOf(pending)}`),
+    onTimeout(pending) {
+      throw new CliError(EXIT.unavailable, `${textOf(pending)}\nRun the same command again to continue.`);
+    },
+  });
 }

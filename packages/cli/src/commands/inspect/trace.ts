@@ -2,7 +2,6 @@
  * `flotilla trace`: shows matching requests from all nodes in real time, for a limited period. The results can be read
  * through any node until newer traces replace them.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { EXIT, type Trace } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
@@ -20,6 +19,7 @@ import {
   showDone,
   showStep,
 } from '../../output/index.ts';
+import { poll } from '../../wait.ts';
 
 const DURATION_DEFAULT_MS = 300_000;
 const DURATION_RANGE = { minMs: 1_000, maxMs: 3_600_000 };
@@ -101,15 +101,13 @@ async function follow(client: ApiClient, format: OutputFormat, id: string): Prom
   process.once('SIGINT', () => stop.abort());
   process.stdout.once('error', () => stop.abort());
   const known = new Map<string, number>();
-  for (;;) {
+  const printNew = async (): Promise<{ readonly isOver: boolean }> => {
+    const isStopped = stop.signal.aborted;
+    if (isStopped) await end(client, id);
     const { active } = await print(client, format, id, known);
-    if (!active) return;
-    await sleep(TRACE_POLL_MS, undefined, { signal: stop.signal }).catch(() => undefined);
-    if (!stop.signal.aborted) continue;
-    await end(client, id);
-    await print(client, format, id, known);
-    return;
-  }
+    return { isOver: isStopped || !active };
+  };
+  await poll(printNew, { until: ({ isOver }) => isOver, everyMs: TRACE_POLL_MS, signal: stop.signal });
 }
 
 const end = async (client: ApiClient, id: string): Promise<Trace> =>

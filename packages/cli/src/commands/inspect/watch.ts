@@ -2,16 +2,15 @@
  * `flotilla watch`: prints changes as they happen. If the connection breaks, it reconnects to any server and resumes
  * after the last printed change.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { type ApiClient, ApiError, parseResponse, type ServerEvent, UnreachableError } from '../../client/index.ts';
+import { type ApiClient, ApiError, isTransient, parseResponse, type ServerEvent } from '../../client/index.ts';
 import { apiCommand, apiContext, wholeNumber } from '../../command-base/index.ts';
 import { examples } from '../../invocation.ts';
 import { RETRY_PAUSE_MS } from '../../limits.ts';
 import { colors, eventText, remark, showStep } from '../../output/index.ts';
+import { Deadline, poll } from '../../wait.ts';
 
 const TOO_OLD = 410;
-const UNAVAILABLE = 503;
 
 interface Options {
   readonly from?: string;
@@ -46,11 +45,12 @@ interface WatchContext {
 async function follow({ client, retryForMs, signal, print }: WatchContext, options: Options): Promise<void> {
   let { from } = options;
   let lastId: string | undefined;
-  let lastContactMs = performance.now();
-  while (!signal.aborted) {
+  const reconnecting = new Deadline(retryForMs);
+  const printEvents = async (): Promise<void> => {
+    if (signal.aborted) return;
     try {
       for await (const event of client.events(watchPath(from, options.sessions), signal, lastId)) {
-        lastContactMs = performance.now();
+        reconnecting.restart(retryForMs);
         if (event.id !== '') {
           lastId = event.id;
           // Version 0.1.0 only understands the revision part of an event id.
@@ -59,21 +59,17 @@ async function follow({ client, retryForMs, signal, print }: WatchContext, optio
         if (event.data !== '') print(event);
       }
       if (!signal.aborted) remark(colors.dim('connection closed; reconnecting'));
-      lastContactMs = performance.now();
+      reconnecting.restart(retryForMs);
     } catch (error) {
       if (error instanceof ApiError && error.status === TOO_OLD && options.from !== from) {
         remark(colors.yellow('some changes were missed and are no longer available; continuing from now'));
         from = undefined;
         lastId = undefined;
-      } else if (!isTransient(error) || performance.now() - lastContactMs > retryForMs) throw error;
+      } else if (!isTransient(error) || reconnecting.hasPassed) throw error;
     }
-    await sleep(RETRY_PAUSE_MS, undefined, { signal }).catch(() => undefined);
-  }
+  };
+  await poll(printEvents, { until: () => signal.aborted, everyMs: RETRY_PAUSE_MS, signal });
 }
-
-/** Returns true if no server is reachable or the server has not joined its cluster yet. */
-const isTransient = (error: unknown): boolean =>
-  error instanceof UnreachableError || (error instanceof ApiError && error.status === UNAVAILABLE);
 
 const lineOf = ({ event, data, id }: ServerEvent): string => {
   const text = eventText(event, data);

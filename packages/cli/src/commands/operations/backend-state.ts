@@ -1,6 +1,5 @@
 /** Changes the state of a backend, and waits until the nodes report the effect. */
 import { randomUUID } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { Option } from 'commander';
 import { type BackendState, type BackendUsage, errorText, EXIT } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
@@ -9,6 +8,7 @@ import { type ApiContext, duration } from '../../command-base/index.ts';
 import { FLOTILLA } from '../../invocation.ts';
 import { DRAIN_POLL_MS, FAILOVER } from '../../limits.ts';
 import { colors, remark, showDone, showStep } from '../../output/index.ts';
+import { Deadline, poll } from '../../wait.ts';
 import { backendParams } from '../configuration/config.ts';
 import { Marker } from './deploy-leases.ts';
 
@@ -72,22 +72,23 @@ export class BackendControl {
   }
 
   /** Returns the last report, which does not meet the condition if the time ran out. */
-  async wait(target: string, { until, timeoutMs, isEnabled, progress }: UsageWait): Promise<BackendUsage> {
-    const endMs = performance.now() + timeoutMs;
-    let shown = { text: '', atMs: -Infinity };
-    for (;;) {
+  wait(target: string, { until, timeoutMs, isEnabled, progress }: UsageWait): Promise<BackendUsage> {
+    const read = async (): Promise<BackendUsage> => {
       const usage = await this.usage(target);
       if ((usage.state === 'enabled') !== isEnabled)
         throw new CliError(EXIT.failure, `the state of ${target} has meanwhile been changed to ${usage.state}`);
-      const atMs = performance.now();
-      if (until(usage) || atMs >= endMs) return usage;
-      const text = progress ?? usage.waitsFor;
-      if (text !== shown.text && atMs - shown.atMs >= PROGRESS_EVERY_MS) {
-        remark(`  ${text}`);
-        shown = { text, atMs };
-      }
-      await sleep(DRAIN_POLL_MS);
-    }
+      return usage;
+    };
+    return poll(read, {
+      until,
+      everyMs: DRAIN_POLL_MS,
+      deadline: new Deadline(timeoutMs),
+      describe: (usage) => progress ?? usage.waitsFor,
+      onProgress({ reason }) {
+        if (reason !== '') remark(`  ${reason}`);
+      },
+      progressEveryMs: PROGRESS_EVERY_MS,
+    });
   }
 }
 

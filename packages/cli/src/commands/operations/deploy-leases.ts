@@ -1,11 +1,11 @@
 /** The leases of `flotilla deploy`: the lock of a pool, and markers on the backends that it has taken out of service. */
 import { createHash } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { type BackendUsage, EXIT, type Lease } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
 import type { ApiClient } from '../../client/index.ts';
 import { FAILOVER, LOCK_RETRY_MS } from '../../limits.ts';
 import { remark } from '../../output/index.ts';
+import { NotYet, waitFor } from '../../wait.ts';
 import { acquire, HeldLock, isHeld } from './held-lock.ts';
 
 /** This outlasts an election together with a failover from an unresponsive node. */
@@ -26,10 +26,10 @@ async function findLease(client: ApiClient, name: string): Promise<Lease | undef
 }
 
 /** Fails if a running deployment has the lock, but waits for the lock of a killed one to expire. */
-export async function lockPool(client: ApiClient, pool: string): Promise<HeldLock> {
+export function lockPool(client: ApiClient, pool: string): Promise<HeldLock> {
   const name = leaseName(pool);
   let first: Lease | undefined;
-  for (;;) {
+  const attempt = async (): Promise<HeldLock | NotYet> => {
     try {
       const grant = await acquire(client, name, { ttl: LOCK_TTL_MS, wait: false, ...FAILOVER });
       return new HeldLock(client, grant, RENEW_EVERY_MS);
@@ -43,8 +43,9 @@ export async function lockPool(client: ApiClient, pool: string): Promise<HeldLoc
       if (lease.renewed !== first.renewed)
         throw new CliError(EXIT.failure, `another deployment of pool ${pool} is running (${lease.holder})`);
     }
-    await sleep(LOCK_RETRY_MS);
-  }
+    return new NotYet();
+  };
+  return waitFor<HeldLock>(attempt, { everyMs: LOCK_RETRY_MS });
 }
 
 /** The time makes a marker invalid if an operator has since enabled the backend and taken it out again. */

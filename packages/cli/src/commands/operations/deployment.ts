@@ -1,11 +1,11 @@
 /** The steps of a rolling deployment: for each backend, take it out of service, run the command, and bring it back. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { type ApiResponse, type BackendUsage, checksForMaster, EXIT, isHealthy, parseHostPort } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
 import type { ApiClient } from '../../client/index.ts';
 import { FLOTILLA } from '../../invocation.ts';
 import { DRAIN_POLL_MS, FAILOVER } from '../../limits.ts';
 import { type OutputFormat, remark, showStep } from '../../output/index.ts';
+import { Deadline, NotYet, waitFor } from '../../wait.ts';
 import { BackendControl, effectText, isNotFound, warn } from './backend-state.ts';
 import { Marker } from './deploy-leases.ts';
 
@@ -209,8 +209,8 @@ export class Deployment {
   async #awaitVerdict(target: string): Promise<void> {
     const { pool, options } = this.#context;
     const staleMs = (pool.health.intervalMs + pool.health.timeoutMs) * pool.health.unhealthyAfter;
-    const freshAtMs = performance.now() + staleMs;
-    const until = ({ verdict }: BackendUsage): boolean => verdict === 'up' && performance.now() >= freshAtMs;
+    const stale = new Deadline(staleMs);
+    const until = ({ verdict }: BackendUsage): boolean => verdict === 'up' && stale.hasPassed;
     const wait = {
       until,
       timeoutMs: staleMs + options.timeout,
@@ -222,17 +222,22 @@ export class Deployment {
   }
 
   /** A provider or DNS lists a recreated container as a new backend. */
-  async #awaitReplacement(target: string, others: readonly string[]): Promise<BackendUsage> {
+  #awaitReplacement(target: string, others: readonly string[]): Promise<BackendUsage> {
     remark(`  ${target} has left the pool; waiting for its replacement`);
-    const endMs = performance.now() + this.#context.options.timeout;
-    do {
+    const findReplacement = async (): Promise<BackendUsage | NotYet> => {
       for (const { backend } of await this.#backends()) {
         if (others.includes(backend)) continue;
         const usage = await this.#control.usage(this.#target(backend));
         if (usage.used) return usage;
       }
-      await sleep(DRAIN_POLL_MS);
-    } while (performance.now() < endMs);
-    throw failure(`timed out: ${target} has left the pool, and no new backend is in service`);
+      return new NotYet();
+    };
+    return waitFor<BackendUsage>(findReplacement, {
+      everyMs: DRAIN_POLL_MS,
+      deadline: new Deadline(this.#context.options.timeout),
+      onTimeout() {
+        throw failure(`timed out: ${target} has left the pool, and no new backend is in service`);
+      },
+    });
   }
 }

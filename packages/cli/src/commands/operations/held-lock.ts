@@ -1,11 +1,11 @@
 /** Acquires and renews a cluster-wide lock, and runs commands that a watchdog process stops before the lock expires. */
 import { type ChildProcess, fork } from 'node:child_process';
 import { hostname } from 'node:os';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText } from '@flotilla/shared';
-import { type ApiClient, ApiError, UnreachableError } from '../../client/index.ts';
+import { type ApiClient, ApiError, isTransient } from '../../client/index.ts';
 import { LOCK_RETRY_MS } from '../../limits.ts';
 import { remark } from '../../output/index.ts';
+import { waitFor } from '../../wait.ts';
 import { Job, monotonicMs, waitForExit } from './lock-job.ts';
 import type { Deadlines, JobSpec, WatchdogReport, WatchdogRequest } from './lock-watchdog.ts';
 
@@ -30,34 +30,31 @@ const TERMINATE_AT = 2 / 3;
 const KILL_AT = 9 / 10;
 
 /** A grant whose response was lost expires by itself, so a waiting caller can safely ask again. */
-export async function acquire(client: ApiClient, name: string, options: LockOptions): Promise<Lease> {
+export function acquire(client: ApiClient, name: string, options: LockOptions): Promise<Lease> {
   const { ttl, wait, repeatAfterMs = wait ? ttl * TERMINATE_AT : undefined } = options;
   const body = { holder: `${hostname()}/${process.pid}`, ttlMs: ttl };
   const call = { params: { name }, body, ...(repeatAfterMs !== undefined && { repeatAfterMs }) };
   let reason: 'held' | 'unavailable' | null = null;
-  for (;;) {
+  const request = async (): Promise<Lease> => {
     const atMs = monotonicMs();
-    try {
-      const { body: lease } = await client.call('POST /v1/leases/:name', call);
-      const { token } = lease;
-      const grantedMs = monotonicMs();
-      if (grantedMs - atMs < ttl * RENEW_AT) return { name, ttlMs: ttl, token, atMs };
-      // A grant can wait for the previous holder. The first regular renewal would then come too late for the command.
-      await client.call('PUT /v1/leases/:name', { params: { name }, body: { token }, repeatAfterMs: ttl * RENEW_AT });
-      return { name, ttlMs: ttl, token, atMs: grantedMs };
-    } catch (error) {
-      // Wait through outages, except on the first attempt, when the server address may simply be wrong.
-      if (!wait || !(isHeld(error) || (reason !== null && isOutage(error)))) throw error;
-      const next = isHeld(error) ? 'held' : 'unavailable';
-      if (next !== reason) remark(`waiting: ${errorText(error)}`);
+    const { body: lease } = await client.call('POST /v1/leases/:name', call);
+    const { token } = lease;
+    const grantedMs = monotonicMs();
+    if (grantedMs - atMs < ttl * RENEW_AT) return { name, ttlMs: ttl, token, atMs };
+    // A grant can wait for the previous holder. The first regular renewal would then come too late for the command.
+    await client.call('PUT /v1/leases/:name', { params: { name }, body: { token }, repeatAfterMs: ttl * RENEW_AT });
+    return { name, ttlMs: ttl, token, atMs: grantedMs };
+  };
+  return waitFor(request, {
+    everyMs: LOCK_RETRY_MS,
+    // Wait through outages, except on the first attempt, when the server address may simply be wrong.
+    retries: (error) => wait && (isHeld(error) || (reason !== null && isTransient(error))),
+    onProgress(pending) {
+      const next = isHeld(pending.error) ? 'held' : 'unavailable';
+      if (next !== reason) remark(`waiting: ${pending.reason}`);
       reason = next;
-      await sleep(LOCK_RETRY_MS);
-    }
-  }
-}
-
-function isOutage(error: unknown): boolean {
-  return error instanceof UnreachableError || (error instanceof ApiError && [503, 504].includes(error.status));
+    },
+  });
 }
 
 export function isHeld(error: unknown): boolean {

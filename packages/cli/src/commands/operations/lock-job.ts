@@ -2,7 +2,7 @@
 import type { ChildProcess } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { poll } from '../../wait.ts';
 
 export const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
 /** Shells report death by a signal as this value plus the signal number. */
@@ -44,7 +44,7 @@ export class Job {
   /** Repeats the signal until no process is left. */
   async untilEnded(signal: 'SIGKILL' | 0): Promise<void> {
     // A process that forks and exits during a scan of /proc hides its child from that scan, so a second one confirms.
-    while (this.signal(signal) || this.signal(signal)) await sleep(POLL_MS);
+    await poll(() => this.signal(signal) || this.signal(signal), { until: (isLeft) => !isLeft, everyMs: POLL_MS });
   }
 }
 

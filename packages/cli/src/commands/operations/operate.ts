@@ -1,5 +1,4 @@
 /** Commands that operate a running cluster: `drain`, `undrain`, `maintenance`, `transfer` and `backup`. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { type Config, type DrainStatus, errorText, EXIT } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
@@ -19,6 +18,7 @@ import {
   showStep,
   writeOut,
 } from '../../output/index.ts';
+import { poll } from '../../wait.ts';
 import { poolAndBackend } from '../configuration/config.ts';
 import { changeBackend, timeoutOption, type WaitOptions } from './backend-state.ts';
 
@@ -88,14 +88,14 @@ function drainCommand(): Command {
 /** Prints the drain phase and the number of remaining connections until the node is drained. */
 async function followDrain(client: ApiClient, id: string, format: OutputFormat): Promise<void> {
   let shown = '';
-  for (;;) {
+  const read = async (): Promise<DrainStatus> => {
     const drain = await client.get('GET /v1/members/:id/drain', { params: { id } });
     const line = progressText(drain);
     if (line !== shown) showStep(format, line, drain);
     shown = line;
-    if (drain.phase === 'drained') return;
-    await sleep(DRAIN_POLL_MS);
-  }
+    return drain;
+  };
+  await poll(read, { until: ({ phase }) => phase === 'drained', everyMs: DRAIN_POLL_MS });
 }
 
 /** Version 0.1.0 sends neither `waitsFor` nor `addresses`. */

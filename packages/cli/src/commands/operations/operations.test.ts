@@ -63,6 +63,22 @@ it('ends a rolling restart if its drain is cancelled', async () => {
   expect(await rollingRestart({}, true)).toMatchObject({ code: 1, restarted: [] });
 });
 
+it.each([
+  [503, 0, /waiting: injected/],
+  [403, 1, /HTTP_403: injected/],
+])('handles one error %i while a rolling restart waits for a drain: exit code %i', async (status, code, text) => {
+  const items = [{ id: 'n1', alive: true, ready: true, reasons: [], drain: null }];
+  const body = { live: true, items, phase: 'drained', node: { startedAt: 'now' }, quorum: true, reasons: [] };
+  const error = { code: `HTTP_${status}`, message: 'injected' };
+  let readsCount = 0;
+  const server = await serve(({ method, url = '' }, response) => {
+    const fails = method === 'GET' && url.endsWith('/drain') && readsCount++ === 0;
+    response.writeHead(fails ? status : 200).end(JSON.stringify(fails ? { error } : body));
+  });
+  const result = await runInThread({ args: ['rolling-restart', '--server', server, '--retry-for', '0'], env: {} });
+  expect(result).toMatchObject({ code, stderr: expect.stringMatching(text) });
+});
+
 it('removes a member through the server that is named before the subcommand', async () => {
   const named = await serve((_request, response) => response.end('{"live":true}'));
   const env = { FLOTILLA_SERVER: await serveLists({}, 'token of another cluster') };

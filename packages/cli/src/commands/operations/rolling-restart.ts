@@ -2,16 +2,24 @@
  * `flotilla rolling-restart`: drains, restarts and undrains the nodes: non-voters in batches, then one voter at a time.
  * The command keeps no state of its own, so it can be run again after an interruption.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { VERSION } from '@flotilla/node';
 import { EXIT, LEAVING_REASON, type MemberStatus } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
-import { type ApiClient, ApiError, type CallOptions, type MayLack, mayStop, stopText } from '../../client/index.ts';
+import {
+  type ApiClient,
+  ApiError,
+  type CallOptions,
+  isTransient,
+  type MayLack,
+  mayStop,
+  stopText,
+} from '../../client/index.ts';
 import { apiCommand, apiContext, wholeNumber } from '../../command-base/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
 import { DRAIN_POLL_MS, RESTART_WAIT_MS, ROUTES_WAIT_MS } from '../../limits.ts';
 import { colors, remark, showStep } from '../../output/index.ts';
+import { Deadline, NotYet, waitFor } from '../../wait.ts';
 import { drainMs } from './operate.ts';
 
 const REASON_DEFAULT = 'rolling restart';
@@ -203,7 +211,7 @@ async function restartNode(
     throw new CliError(EXIT.failure, `${stopText(id, decision)}. It stays drained until: ${FLOTILLA} undrain ${id}`);
   const { body } = await client.call('POST /v1/members/:id/restart', { params });
   report('restarts');
-  await waitFor(`${id} to be back`, () => isBack(client, id, body.startedAt), RESTART_WAIT_MS);
+  await untilRestarted(`${id} to be back`, () => isBack(client, id, body.startedAt));
   const after = await versionOf(client, id);
   if (isForeign(await currentDrain(), options)) {
     report(`stays drained for another reason; to end that: ${FLOTILLA} undrain ${id}`);
@@ -211,7 +219,7 @@ async function restartNode(
   }
   await client.call('DELETE /v1/members/:id/drain', { params });
   const isSettled = (member: MemberStatus): boolean => isHealthy(member) || unhealthy.includes(member.id);
-  await waitFor(`${id} to be ready`, async () => (await membersOf(client)).every(isSettled), RESTART_WAIT_MS);
+  await untilRestarted(`${id} to be ready`, async () => (await membersOf(client)).every(isSettled));
   report('in service');
   return { before, after };
 }
@@ -221,33 +229,38 @@ async function restartNode(
  * The drain of a node that is leaving ends by itself, so a conflict with it is retried too.
  */
 async function startDrain(client: ApiClient, id: string, options: CallOptions): Promise<void> {
-  const startedMs = performance.now();
-  for (;;) {
-    const isAnyLeaving = (await membersOf(client)).some(isLeaving);
-    try {
-      return void (await client.call('PUT /v1/members/:id/drain', { ...options, params: { id } }));
-    } catch (error) {
-      const isLastRoute = error instanceof ApiError && error.details.some((detail) => detail.path === 'steering.bgp');
-      const isBlocked = isAnyLeaving && error instanceof ApiError && error.code === 'CONFLICT';
-      const limitMs = isBlocked ? RESTART_WAIT_MS : ROUTES_WAIT_MS;
-      if (!(isLastRoute || isBlocked) || performance.now() - startedMs > limitMs) throw error;
-    }
-    await sleep(DRAIN_POLL_MS);
-  }
+  const [routesReturn, leavingEnds] = [new Deadline(ROUTES_WAIT_MS), new Deadline(RESTART_WAIT_MS)];
+  let isAnyLeaving = false;
+  const request = async (): Promise<void> => {
+    isAnyLeaving = (await membersOf(client)).some(isLeaving);
+    await client.call('PUT /v1/members/:id/drain', { ...options, params: { id } });
+  };
+  const retries = (error: Error): boolean => {
+    if (!(error instanceof ApiError)) return false;
+    if (isAnyLeaving && error.code === 'CONFLICT') return !leavingEnds.hasPassed;
+    return error.details.some((detail) => detail.path === 'steering.bgp') && !routesReturn.hasPassed;
+  };
+  await waitFor(request, { everyMs: DRAIN_POLL_MS, retries });
 }
 
 /** Waits through outages, but not after a cancellation, because the next drain of the node would then restart it. */
 async function untilDrained(client: ApiClient, id: string): Promise<void> {
-  for (;;) {
+  const check = async (): Promise<NotYet | null> => {
     try {
-      if ((await client.get('GET /v1/members/:id/drain', { params: { id } })).phase === 'drained') return;
+      const { phase } = await client.get('GET /v1/members/:id/drain', { params: { id } });
+      return phase === 'drained' ? null : new NotYet();
     } catch (error) {
-      if (error instanceof ApiError && error.code === 'NOT_FOUND')
-        throw new CliError(EXIT.failure, `the drain of ${id} was cancelled; to continue, run the command again`);
-      if (error instanceof ApiError && error.code === 'UNAUTHENTICATED') throw error;
+      if (!(error instanceof ApiError && error.code === 'NOT_FOUND')) throw error;
+      throw new CliError(EXIT.failure, `the drain of ${id} was cancelled; to continue, run the command again`);
     }
-    await sleep(DRAIN_POLL_MS);
-  }
+  };
+  await waitFor(check, {
+    everyMs: DRAIN_POLL_MS,
+    retries: isTransient,
+    onProgress({ reason, error }) {
+      if (error !== undefined) remark(`waiting: ${reason}`);
+    },
+  });
 }
 
 const versionOf = async (client: ApiClient, id: string): Promise<string> =>
@@ -276,19 +289,15 @@ function isHealthy({
   return alive && (operational || drain !== null || witness);
 }
 
-/** Polls until the condition holds. Errors are expected while the node restarts, so they count as "not yet". */
-async function waitFor(what: string, condition: () => Promise<boolean>, withinMs: number): Promise<void> {
-  const deadlineMs = performance.now() + withinMs;
-  for (;;) {
-    const problem = await condition().then(
-      (isMet) => (isMet ? null : 'not yet'),
-      (error: unknown) => String(error),
-    );
-    if (problem === null) return;
-    if (performance.now() > deadlineMs) {
-      remark(`last response: ${problem}`);
+/** Waits for a stage of a restart. Errors of all kinds are expected meanwhile, so they count as "not yet". */
+async function untilRestarted(what: string, condition: () => Promise<boolean>): Promise<void> {
+  await waitFor(async () => ((await condition()) ? null : new NotYet()), {
+    everyMs: DRAIN_POLL_MS,
+    deadline: new Deadline(RESTART_WAIT_MS),
+    retries: () => true,
+    onTimeout({ reason, error }) {
+      remark(`last response: ${String(error ?? reason)}`);
       throw new CliError(EXIT.failure, `timed out waiting for ${what}; solve the problem and run the command again`);
-    }
-    await sleep(DRAIN_POLL_MS);
-  }
+    },
+  });
 }
