@@ -3,7 +3,7 @@
  * errors, and offers linearizable and local reads. All writes go through it.
  */
 import { setImmediate as immediate } from 'node:timers/promises';
-import type { ConfState, RaftStatus, ReplicatedLog } from '@flotilla/raft';
+import type { ConfState, ProposeOptions, RaftStatus, ReplicatedLog } from '@flotilla/raft';
 import { FlotillaError, LEVEL_OF } from '@flotilla/shared';
 import { configItemsCount } from '../features/configuration/state/index.ts';
 import {
@@ -136,7 +136,7 @@ export class ClusterHost {
   }
 
   /** Resolves when the command is committed and applied locally. Throws if the state machine rejects it. */
-  async propose(draft: Draft, givenMs?: number, onStored?: () => void): Promise<CommandOk> {
+  async propose(draft: Draft, givenMs?: number, options: Omit<ProposeOptions, 'timeoutMs'> = {}): Promise<CommandOk> {
     refuseUnadmitted(draft);
     const isDeparture = draft.type === 'lease.release' || (draft.type === 'member.remove' && draft.id === this.nodeId);
     if (!isDeparture) this.assertNotRemoved();
@@ -149,7 +149,7 @@ export class ClusterHost {
     if (data.length >= LARGE_BODY_BYTES) await immediate();
     if (!this.#hasQuorum()) await this.#whenQuorum(deadlineMs);
     const remainingMs = Math.max(1, deadlineMs - this.#nowMs());
-    const { result } = await this.raft.propose(data, { timeoutMs: remainingMs, onStored });
+    const { result } = await this.raft.propose(data, { ...options, timeoutMs: remainingMs });
     const outcome = result as CommandResult;
     if (outcome.ok) return outcome;
     throw new FlotillaError(outcome.code, outcome.message, { details: outcome.details });
@@ -209,7 +209,18 @@ export class ClusterHost {
 
   /** Like `propose`, with this node as the author. */
   proposeOwn(draft: Draft, timeoutMs?: number, onStored?: () => void): Promise<CommandOk> {
-    return this.propose({ ...draft, author: `node:${this.nodeId}` }, timeoutMs, onStored);
+    return this.propose({ ...draft, author: `node:${this.nodeId}` }, timeoutMs, { onStored });
+  }
+
+  /**
+   * Like `proposeOwn`, for a decision that rests on the leader's own observations or timers. It is never passed on to
+   * another leader: a leader that was frozen finds its peers silent and its deadlines over before it learns of its successor.
+   */
+  async proposeAsLeader(draft: Draft): Promise<CommandOk> {
+    const { role, term } = this.status();
+    if (role !== 'leader')
+      throw new FlotillaError('NO_LEADER', 'this node is no longer the leader; nothing was changed');
+    return this.propose({ author: `node:${this.nodeId}`, ...draft }, undefined, { onlyInTerm: term });
   }
 
   /**

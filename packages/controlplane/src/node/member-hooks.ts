@@ -13,7 +13,10 @@ export interface MemberServices {}
  */
 export const LEADER_PHASES = ['providers', 'bootstrap', 'members', 'time', 'maintenance'] as const;
 
-/** Work that only the leader does. It must be idempotent, because the next leader may repeat it. */
+/**
+ * Work that only the leader does. It must be idempotent, because the next leader may repeat it. A decision that rests on
+ * the leader's own observations or timers must be proposed with `ClusterHost.proposeAsLeader`.
+ */
 export interface LeaderTask {
   /** The default is the last phase. */
   readonly phase?: (typeof LEADER_PHASES)[number];

@@ -10,12 +10,12 @@ const VIEW = { leader: null, quorumReachable: true };
 
 function setUp(deadlineMs = 1000): {
   proposals: Proposals;
-  submit: (text: string, once?: boolean) => Promise<Committed>;
+  submit: (text: string, once?: boolean, onlyInTerm?: Term) => Promise<Committed>;
 } {
   const proposals = new Proposals({ self: 'n1#a', firstSeq: 100, commitSeconds: undefined });
-  const submit = (text: string, once = false): Promise<Committed> =>
+  const submit = (text: string, once = false, onlyInTerm?: Term): Promise<Committed> =>
     new Promise((resolve, reject) => {
-      const submission = { data: Buffer.from(text), change: null, once, startedMs: 0, deadlineMs };
+      const submission = { data: Buffer.from(text), change: null, once, onlyInTerm, startedMs: 0, deadlineMs };
       proposals.submit({ ...submission, resolve, reject });
     });
   return { proposals, submit };
@@ -142,4 +142,12 @@ test('fails a proposal with `once` instead of forwarding it after the loss of le
   const result = submit('a', true);
   expect(proposals.take(false).proposals).toEqual([]);
   await expect(result).rejects.toMatchObject({ code: 'NO_LEADER' });
+});
+
+test('sends a proposal for one term only in that term, also if an external store leads the log', async () => {
+  const { proposals, submit } = setUp();
+  const outdated = submit('a', true, 3);
+  void submit('b', true, 4);
+  expect(proposals.take(false, 4).proposals.map(({ seq }) => seq)).toEqual([101]);
+  await expect(outdated).rejects.toMatchObject({ code: 'NO_LEADER' });
 });

@@ -42,6 +42,8 @@ export interface Submission extends Waiter<Committed> {
   readonly change: ConfChange | null;
   /** If true, the proposal depends on the current state of the cluster and is not retried under another leader. */
   readonly once: boolean;
+  /** With `once`: the only term in which the proposal may be sent. By default, this node must be the leader instead. */
+  readonly onlyInTerm?: Term | undefined;
   readonly startedMs: number;
 }
 
@@ -77,7 +79,7 @@ export class Proposals {
     return this.#batch.length > 0;
   }
 
-  submit({ data, change, once, startedMs, deadlineMs, resolve, reject }: Submission): void {
+  submit({ data, change, once, onlyInTerm, startedMs, deadlineMs, resolve, reject }: Submission): void {
     const bytes = this.#bytes + data.length;
     if (this.#pending.size >= PROPOSALS_PENDING_MAX_COUNT || bytes > PROPOSALS_PENDING_MAX_BYTES) {
       reject(raftError('OVERLOADED', null));
@@ -88,6 +90,7 @@ export class Proposals {
       data,
       change,
       once,
+      onlyInTerm,
       startedMs,
       deadlineMs,
       resolve,
@@ -103,13 +106,17 @@ export class Proposals {
   }
 
   /** Dequeues all waiting proposals. Membership changes are returned separately, since each needs its own event. */
-  take(isLeader = true): { readonly proposals: Proposal[]; readonly changes: { seq: number; change: ConfChange }[] } {
+  take(
+    isLeader = true,
+    term: Term = 0,
+  ): { readonly proposals: Proposal[]; readonly changes: { seq: number; change: ConfChange }[] } {
     const proposals: Proposal[] = [];
     const changes: { seq: number; change: ConfChange }[] = [];
     for (const pending of this.#batch) {
       if (!this.#pending.has(pending.seq)) continue;
       // Leadership may have ended since the submission. The next leader may have changed the membership already.
-      if (pending.once && !isLeader) {
+      const isCurrent = pending.onlyInTerm === undefined ? isLeader : pending.onlyInTerm === term;
+      if (pending.once && !isCurrent) {
         this.#remove(pending);
         pending.reject(raftError('NO_LEADER', null));
         continue;

@@ -2,7 +2,7 @@
  * The public API of one member of a Raft group. Callers propose commands and get the results of applying them, and the
  * runtime does the work. A node never exits the process itself: it emits `halt` when its owner must do so.
  */
-import type { ConfChange, Index, ReplicaId } from '../core/types.ts';
+import type { ConfChange, Index, ReplicaId, Term } from '../core/types.ts';
 import { BusyNotice } from './busy.ts';
 import { RaftError } from './errors.ts';
 import {
@@ -29,6 +29,8 @@ export interface ProposeOptions extends TimeoutOption {
    * calls it, and a lost response skips it. Each such proposal needs its own `data` object.
    */
   readonly onStored?: (() => void) | undefined;
+  /** The command is appended in this term or never. It fails with NO_LEADER instead of being retried. */
+  readonly onlyInTerm?: Term;
 }
 
 const NO_BYTES = new Uint8Array(0);
@@ -307,7 +309,7 @@ export class RaftNode {
   #submit(
     data: Uint8Array,
     change: ConfChange | null,
-    { timeoutMs = PROPOSAL_TIMEOUT_MS, once = false }: TimeoutOption & { readonly once?: boolean },
+    { timeoutMs = PROPOSAL_TIMEOUT_MS, once = false, onlyInTerm }: ProposeOptions & { readonly once?: boolean },
   ): Promise<Committed> {
     const runtime = this.#runtime;
     return new Promise((resolve, reject) => {
@@ -316,7 +318,8 @@ export class RaftNode {
       runtime.proposals.submit({
         data,
         change,
-        once,
+        once: once || onlyInTerm !== undefined,
+        onlyInTerm,
         startedMs: nowMs,
         deadlineMs: nowMs + timeoutMs,
         resolve,

@@ -244,7 +244,7 @@ export class Runtime {
     const nowMs = this.clock.nowMs();
     if (this.proposals.ready) {
       const wallMs = this.clock.wallMs();
-      const { proposals, changes } = this.proposals.take(this.role.role === 'leader');
+      const { proposals, changes } = this.proposals.take(this.role.role === 'leader', this.role.term);
       if (proposals.length > 0) this.#queue.push({ type: 'propose', nowMs, wallMs, proposals });
       for (const { seq, change } of changes) this.#queue.push({ type: 'propose-conf', nowMs, wallMs, seq, change });
     }

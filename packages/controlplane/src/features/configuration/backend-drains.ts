@@ -38,7 +38,13 @@ export class BackendDrains {
       // The precondition fails if an operator has just re-enabled the backend.
       // It would create a revision for each provided endpoint, so those have none.
       const condition = host.state.endpoints.get(due.pool)?.includes(due.id) === true ? {} : { ifMatch: host.revision };
-      await host.proposeOwn({ type: 'backend.set', pool: due.pool, id: due.id, state: 'maintenance', ...condition });
+      await host.proposeAsLeader({
+        type: 'backend.set',
+        pool: due.pool,
+        id: due.id,
+        state: 'maintenance',
+        ...condition,
+      });
     }
   }
 

@@ -69,7 +69,7 @@ export class DnsStore implements ResourceStore<DnsResult> {
     const isSame = hasDiscovered(this.#host.state, pool, items);
     const isNewFault = fault !== '' && fault !== this.#host.state.discoveries.get(pool)?.fault;
     try {
-      await this.#host.proposeOwn({ type: 'discovery.put', pool, source, items, fault });
+      await this.#host.proposeAsLeader({ type: 'discovery.put', pool, source, items, fault });
     } catch (error) {
       // A rejection usually means that the cluster-wide backend limit is exceeded. A retry will not fix it, so report it.
       const { code } = error as { code?: string };
@@ -90,7 +90,7 @@ export class DnsStore implements ResourceStore<DnsResult> {
   }
 
   async #putError({ name: pool, source, error }: DnsResult): Promise<void> {
-    await this.#host.proposeOwn({ type: 'discovery.put', pool, source, fault: error });
+    await this.#host.proposeAsLeader({ type: 'discovery.put', pool, source, fault: error });
     this.#log.warn({ pool, reason: error }, 'cannot update the backends discovered by DNS; keeping the current ones');
   }
 }

@@ -76,7 +76,7 @@ export class GuardLoop {
     void (async () => {
       for (const proposal of proposals) {
         if (proposal.type === 'guard.baseline' && !isComplete) continue;
-        const { changed } = await this.#host.proposeOwn(proposal);
+        const { changed } = await this.#host.proposeAsLeader(proposal);
         if (changed && proposal.type !== 'guard.baseline') this.#logDecision(proposal.revision);
       }
     })()

@@ -39,7 +39,7 @@ export class MemberExpiry {
     const id = nameOf(replica);
     // The row goes first, because that records the reason. If this leader died after the other step alone, the member
     // would conclude that an operator had removed it.
-    if (host.state.members.has(id)) await host.proposeOwn({ type: 'member.remove', id, source: '' });
+    if (host.state.members.has(id)) await host.proposeAsLeader({ type: 'member.remove', id, source: '' });
     if (!host.state.members.has(id) && replicasOf(host.status().conf).includes(replica))
       await changeMembers(host, [{ op: 'remove', id: replica }]);
     return id;
