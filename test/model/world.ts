@@ -4,10 +4,10 @@
  */
 import { EventEmitter } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
-import { createRoutingControl, type SimulatedControl, TestLog, WITNESS_REASON } from '@flotilla/controlplane/testing';
+import { createRoutingControl, type SimulatedControl, TestLog } from '@flotilla/controlplane/testing';
 import { ModelProxy, type ModelResponse } from '@flotilla/dataplane/testing';
 import type { StateMachine } from '@flotilla/raft';
-import type { ControlToProxy } from '@flotilla/shared';
+import { type ControlToProxy, WITNESS_REASON } from '@flotilla/shared';
 import { createLineLogger } from '@flotilla/shared/runtime';
 import type { SeededRandom } from '../harness/random.ts';
 import { ModelReplica } from './replica.ts';

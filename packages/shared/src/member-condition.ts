@@ -1,6 +1,7 @@
 /**
  * The condition of a member. Stored rows and the API encode it as flags and English reasons, which every release
- * compares, so the texts must not change. Only this file decodes them.
+ * compares, so the texts must not change. Only this file decodes them. The transitions between conditions are in
+ * the control plane's `features/membership/transitions.ts`.
  */
 
 export const WITNESS_REASON = 'witness: it votes and carries no traffic';
@@ -74,4 +75,13 @@ export function hasAnnouncedStop(member: Reasons | undefined): boolean {
 export function isDeparture(drain: EncodedDrain | null | undefined): boolean {
   if (drain?.reason !== LEAVING_REASON || (drain.fence ?? null) !== null) return false;
   return drain.author === undefined || drain.author === `node:${drain.id}`;
+}
+
+/** Returns the reasons that are still known to be true of a member that is not alive. */
+export function lastingReasons({ reasons }: Reasons): string[] {
+  return reasons.filter((reason) => reason === WITNESS_REASON || reason === STALLED_REASON);
+}
+
+export function withoutStall({ reasons }: Reasons): string[] {
+  return reasons.filter((reason) => reason !== STALLED_REASON);
 }

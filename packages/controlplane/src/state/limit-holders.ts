@@ -8,9 +8,9 @@
  * | dead or cut off from the leader    | yes         | no       |
  * | any other                          | yes         | yes      |
  */
-import { LEVEL_OF } from '@flotilla/shared';
+import { hasAnnouncedStop, isRunning, isWitness, LEVEL_OF } from '@flotilla/shared';
 import { clusterLevel, takesOverByDefault } from './feature-level.ts';
-import { isStalled, STOPPING_REASON, WITNESS_REASON } from './members.ts';
+import { memberCondition } from './members.ts';
 import type { ReadonlyState } from './state.ts';
 
 export interface LimitHolders {
@@ -27,14 +27,12 @@ export interface LimitHolders {
  * the first node of a new cluster is not alone.
  */
 export function limitHolders(state: ReadonlyState, replicaNames: readonly string[] = []): LimitHolders {
-  const hasReason = (id: string, reason: string) => state.members.get(id)?.reasons.includes(reason) === true;
-  // A member with a stalled disk does not count as alive, but is known to serve.
-  const isDead = (id: string) => state.members.get(id)?.alive === false && !isStalled(state.members.get(id));
+  const isDead = (id: string) => state.members.has(id) && !isRunning(memberCondition(state, id));
   const takesOver = state.settings.get('settings')?.limitTakeover ?? takesOverByDefault(state);
   const holds = (id: string) =>
-    state.drains.get(id)?.phase !== 'drained' && !hasReason(id, STOPPING_REASON) && !(takesOver && isDead(id));
+    state.drains.get(id)?.phase !== 'drained' && !hasAnnouncedStop(state.members.get(id)) && !(takesOver && isDead(id));
   const ids = new Set([...replicaNames, ...state.members.keys()]);
-  const members = [...ids].filter((id) => !hasReason(id, WITNESS_REASON)).sort();
+  const members = [...ids].filter((id) => !isWitness(state.members.get(id))).sort();
   // Older versions reserve a share for every member, and all nodes must divide the limits alike.
   const holders =
     clusterLevel(state) >= LEVEL_OF.limitTakeover && members.some(holds) ? members.filter(holds) : members;

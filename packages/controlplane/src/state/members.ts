@@ -2,6 +2,10 @@
  * The rows of the members and their drains. The core owns these tables, because the feature level, the connections to
  * peers and readiness depend on them. The commands that change them are a feature.
  */
+import { conditionOf, type MemberCondition } from '@flotilla/shared';
+import type { ReadonlyState } from './state.ts';
+
+export { STALLED_REASON, STOPPING_REASON, WITNESS_REASON } from '@flotilla/shared';
 
 export interface MemberRow {
   readonly id: string;
@@ -89,16 +93,11 @@ export function incarnationOf(replica: string): string {
   return replica.slice(replica.indexOf('#') + 1);
 }
 
-/** Why a witness is not ready. Peers and the state machine recognize a witness by this text. */
-export const WITNESS_REASON = 'witness: it votes and carries no traffic';
+export function memberCondition(state: Pick<ReadonlyState, 'members' | 'drains'>, id: string): MemberCondition {
+  const row = state.members.get(id);
+  return conditionOf(row && { alive: row.alive, ready: row.ready, reasons: row.reasons, drain: state.drains.get(id) });
+}
 
-/** A member that shuts down reports this reason, and keeps it until it runs again. Peers recognize it by this text. */
-export const STOPPING_REASON = 'stopping';
-
-/** Peers recognize a stalled member by this reason, so the text must not change. */
-export const STALLED_REASON = 'its disk does not respond';
-
-/** Whether a member still runs and serves its last state, but applies no changes. It does not count as alive. */
-export function isStalled(row: Pick<MemberRow, 'reasons'> | undefined): boolean {
-  return row?.reasons.includes(STALLED_REASON) === true;
+export function isStalled(row: MemberRow | undefined): boolean {
+  return conditionOf(row) === 'stalled';
 }

@@ -1,6 +1,5 @@
 /** Test helpers: in-process clusters of control threads, and fake proxy threads and backends. */
 export { TestAuthority } from '@flotilla/raft/testing';
-export { WITNESS_REASON } from '../state/members.ts';
 export { byCodeUnit } from '../state/table.ts';
 export { step, SETUP_COMMANDS } from '../state-machine/testing/arbitrary.ts';
 export { TEST_PINS_MAX_COUNT, TestLog } from '../state-machine/testing/log.ts';

@@ -2,11 +2,10 @@
  * Decides whether this node should receive traffic, and gives the reasons if not. The only state it keeps is whether
  * the startup conditions have been met once.
  */
-import type { ReadyResponse } from '@flotilla/shared';
+import { type ReadyResponse, STALLED_REASON, STOPPING_REASON, WITNESS_REASON } from '@flotilla/shared';
 import { forwardedAddresses, steeringOf } from '../features/configuration/state/index.ts';
 import { isReturningMaster, observersOf } from '../features/health/state/index.ts';
 import type { ReadonlyState } from '../state-machine/index.ts';
-import { STALLED_REASON, STOPPING_REASON, WITNESS_REASON } from '../state/members.ts';
 
 export const REMOVED =
   'removed from the cluster: stop this node. To add it again, move its data directory away and start it with FLOTILLA_JOIN=<API address of a member>';

@@ -1,15 +1,12 @@
 /** Pure functions that build the API's status views of this node, the members and their drains. */
 import type { RaftStatus } from '@flotilla/raft';
-import type { DrainStatus, MemberStatus, NodeStatus } from '@flotilla/shared';
+import { type DrainStatus, isWitness, lastingReasons, type MemberStatus, type NodeStatus } from '@flotilla/shared';
 import { bgpPropagationMs, dnsPropagationMs } from '../features/configuration/state/index.ts';
 import { finite, nameOf } from '../host/cluster-host.ts';
 import type { PeerView } from '../rpc/peers.ts';
 import { callHooks, type DrainRow, type MemberRow, type ReadonlyState } from '../state-machine/index.ts';
-import { incarnationOf, STALLED_REASON, WITNESS_REASON } from '../state/members.ts';
+import { incarnationOf } from '../state/members.ts';
 import { nothingToServe, servicesCount } from './readiness.ts';
-
-/** The stored reasons that are still known to be true of a member that is not alive. */
-const LASTING_REASONS: ReadonlySet<string> = new Set([WITNESS_REASON, STALLED_REASON]);
 
 export function drainView(row: DrainRow, state: ReadonlyState): DrainStatus {
   const { id, phase, phaseSinceMs, startedMs, propagationMs, deadlineMs, reason, connections } = row;
@@ -69,7 +66,7 @@ export function memberViews({ state, status, peer, self, nowMs }: MembersFacts):
     const drain = state.drains.get(id);
     const operational = own ? self.ready : responds && seen.ready;
     const isStale = status.quorum && !alive;
-    const reasons = own ? self.reasons : seen.reasons.filter((reason) => !isStale || LASTING_REASONS.has(reason));
+    const reasons = own ? self.reasons : isStale ? lastingReasons(seen) : seen.reasons;
     const isIdle = operational && servicesCount(state) === 0;
     return [
       {
@@ -88,7 +85,7 @@ export function memberViews({ state, status, peer, self, nowMs }: MembersFacts):
         lagMs: own ? 0 : finite(progress?.silentMs ?? (view?.reachable ? nowMs - view.atMs : undefined)),
         version: row.version,
         featureLevel: row.featureLevel,
-        witness: reasons.includes(WITNESS_REASON),
+        witness: isWitness({ reasons }),
         drain: drain === undefined ? null : drainView(drain, state),
         healed: healedView(row),
       },

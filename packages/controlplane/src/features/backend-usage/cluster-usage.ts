@@ -5,9 +5,11 @@ import {
   type BackendUsage,
   errorText,
   exclusionReason,
+  isRunning,
   LEVEL_OF,
   type MemberStatus,
   type NodeUsage,
+  STALLED_REASON,
 } from '@flotilla/shared';
 import { kernelPool } from '@flotilla/shared/schema';
 import { CONFIRM_TIMEOUT_MS, SERVED_SLACK_MS } from '../../limits.ts';
@@ -15,7 +17,7 @@ import type { NodeServices } from '../../node/feature.ts';
 import type { Caller } from '../../rpc/delegated-call.ts';
 import { backendKey, clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import { supportedLevel } from '../../state/held-version.ts';
-import { isStalled, STALLED_REASON } from '../../state/members.ts';
+import { memberCondition } from '../../state/members.ts';
 import { kernelServices } from '../steering/index.ts';
 import { type BackendRef, behind, ownUsage, rowsOf, unseen } from './own-usage.ts';
 
@@ -31,13 +33,14 @@ export async function clusterUsage(node: NodeServices, ref: BackendRef, caller: 
   const health = state.verdicts.get(backendKey(ref.pool, ref.name));
   const reportOf = async ({ id, drain, ...release }: MemberStatus): Promise<NodeUsage> => {
     if (id === api.nodeId) return ownUsage(node, ref, index);
-    if (isStalled(state.members.get(id))) {
+    const condition = memberCondition(state, id);
+    if (condition === 'stalled') {
       // A stalled node does not learn that a backend is out of service, and sends it the requests that still arrive.
       if (backend.config.state === 'enabled' || drain?.phase === 'drained') return unseen(id, 'dead', STALLED_REASON);
       return unseen(id, 'pending', `${STALLED_REASON}, so it may still use the backend (drain or stop that node)`);
     }
     // One failed call does not show that a node has stopped serving, so only the cluster's decision counts.
-    if (state.members.get(id)?.alive !== true) return unseen(id, 'dead', 'it has no contact with the cluster');
+    if (!isRunning(condition)) return unseen(id, 'dead', 'it has no contact with the cluster');
     const timeoutMs = CONFIRM_TIMEOUT_MS + SERVED_SLACK_MS;
     const get: Get = (path) => api.callMember(id, { method: 'GET', path, caller, timeoutMs, keepAlive: true });
     try {

@@ -1,10 +1,11 @@
 /** The leader tasks of membership: fencing, liveness, drain phases, the choice of voters, and replacing and removing members. */
+import { conditionOf, isRunning } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { LeaderTask } from '../../node/member-hooks.ts';
 import type { Peers } from '../../rpc/peers.ts';
-import { callHooks, clusterLevel, commandLevel, type MemberRow } from '../../state-machine/index.ts';
-import { isStalled, STALLED_REASON } from '../../state/members.ts';
+import { callHooks, clusterLevel, commandLevel } from '../../state-machine/index.ts';
+import { memberCondition } from '../../state/members.ts';
 import { Departures } from './departures.ts';
 import { drainStep } from './drain.ts';
 import type { Fencing } from './fencing.ts';
@@ -13,6 +14,7 @@ import { MemberExpiry } from './member-expiry.ts';
 import { changeMembers } from './membership.ts';
 import { replaceFenced } from './replacement.ts';
 import { Autopilot } from './state/autopilot.ts';
+import { commandsForObservations, type Observation } from './transitions.ts';
 
 export interface MembershipTaskOptions {
   readonly host: ClusterHost;
@@ -58,44 +60,31 @@ export function membershipLeaderTasks(options: MembershipTaskOptions): LeaderTas
 }
 
 async function updateLiveness(host: ClusterHost, leaderSinceMs: number): Promise<void> {
-  const { peers, linked, term } = host.status();
+  const { peers, linked } = host.status();
   const silentMs = new Map(peers.map((peer) => [peer.id, peer.silentMs]));
-  const items: { id: string; alive: boolean }[] = [];
-  const stopped: MemberRow[] = [];
-  for (const [id, row] of host.state.members.entries()) {
+  const observations = [...host.state.members.entries()].map(([id, row]): Observation => {
     const facts = {
-      wasAlive: row.alive,
+      wasAlive: isRunning(conditionOf(row)),
       silentMs: silentMs.get(row.replica) ?? Infinity,
       blockedMs: host.raft.blockedMs(silentMs.get(row.replica) ?? 0),
       linked: linked.includes(row.replica),
       leaderForMs: performance.now() - leaderSinceMs,
     };
-    const alive = id === host.nodeId || (countsAsAlive(facts) && !isStalled(row));
-    if (id !== host.nodeId && isStalled(row) && !countsAsAlive({ ...facts, wasAlive: true })) stopped.push(row);
-    if (alive !== row.alive) items.push({ id, alive });
-  }
-  if (items.length === 0 && stopped.length === 0) return;
-  // A leader that was frozen finds its peers silent before it learns of its successor, which would commit that verdict.
-  await host.read('linearizable');
-  if (host.status().term !== term) return;
-  if (items.length > 0) await host.proposeOwn({ type: 'member.liveness', items });
-  // Drains and deployments wait for a stalled member, because it still serves. That must end when it stops.
-  for (const { id, reasons: before } of stopped) {
-    const reasons = before.filter((reason) => reason !== STALLED_REASON);
-    await host.proposeOwn({ type: 'member.status', id, ready: false, reasons });
-  }
+    return { row, event: id === host.nodeId || countsAsAlive(facts) ? 'responds' : 'timesOut' };
+  });
+  for (const command of commandsForObservations(observations)) await host.proposeAsLeader(command);
 }
 
 async function advanceDrains({ host, peers, self }: MembershipTaskOptions): Promise<void> {
   for (const [id, row] of host.state.drains.entries()) {
     const polled = id === host.nodeId ? { ...self(), reachable: true, ready: false, stalled: false } : peers.view(id);
     const { reachable, ready, drained, connections } = polled;
-    const member = host.state.members.get(id);
-    const stalled = polled.stalled || isStalled(member);
-    const alive = member?.alive === true || stalled;
+    const condition = memberCondition(host.state, id);
+    const stalled = polled.stalled || condition === 'stalled';
+    const alive = stalled || isRunning(condition);
     const addressCount = callHooks(host.state, 'heldAddresses', host.state, id).flat().length;
     const view = { alive, ready, stalled, drained, connections: reachable ? connections : null, addressCount };
     const step = drainStep(row, host.state.meta.logTimeMs, view);
-    if (step !== null) await host.proposeOwn({ type: 'drain.phase', id, ...step });
+    if (step !== null) await host.proposeAsLeader({ type: 'drain.phase', id, ...step });
   }
 }

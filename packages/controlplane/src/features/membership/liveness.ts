@@ -6,7 +6,7 @@
 import { LIVENESS_TIMEOUT_MS, LIVENESS_UNLINKED_MS } from '../../limits.ts';
 
 export interface LivenessFacts {
-  /** The member's committed liveness. */
+  /** Whether the member runs according to its committed condition. */
   readonly wasAlive: boolean;
   /** Time since the member last responded to this leader, or since the election if it never has. */
   readonly silentMs: number;

@@ -1,5 +1,5 @@
 /** The tasks by which each member keeps its own row in the member table up to date. */
-import { LEVEL_OF } from '@flotilla/shared';
+import { LEVEL_OF, STALLED_REASON } from '@flotilla/shared';
 import { logFailure } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { REASONS_MAX_COUNT } from '../../limits.ts';
@@ -7,9 +7,9 @@ import type { NodeServices } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
 import { announcedAddresses } from '../../node/public-addresses.ts';
 import { clusterLevel, type MemberRow } from '../../state-machine/index.ts';
-import { STALLED_REASON } from '../../state/members.ts';
 import type { ReadyView } from '../../views/readiness.ts';
 import { announcedRelease } from '../upgrades/index.ts';
+import { commandsForReport } from './transitions.ts';
 
 const STALL_REPORT_EVERY_MS = 1_000;
 
@@ -31,11 +31,10 @@ export async function announceMember({ settings, identity }: NodeServices, membe
 
 /** Reports the readiness of this node if it has changed. */
 export async function reportReadiness(host: ClusterHost, view: ReadyView): Promise<void> {
-  if (view.stalled === true) return;
-  const reasons = view.reasons.slice(0, REASONS_MAX_COUNT);
   const row = host.state.members.get(host.nodeId);
-  if (row === undefined || (row.ready === view.ready && row.reasons.join('\n') === reasons.join('\n'))) return;
-  await host.proposeOwn({ type: 'member.status', id: host.nodeId, ready: view.ready, reasons });
+  if (view.stalled === true || row === undefined) return;
+  const commands = commandsForReport(row, { ready: view.ready, reasons: view.reasons.slice(0, REASONS_MAX_COUNT) });
+  await Promise.all(commands.map((command) => host.proposeOwn(command)));
 }
 
 /**

@@ -8,6 +8,7 @@ import {
   type ErrorDetail,
   errorText,
   FlotillaError,
+  isWitness,
   type SteeringNeed,
   type SteeringProblem,
 } from '@flotilla/shared';
@@ -19,7 +20,6 @@ import { callerOf, idParameter, NoQuery, type WriteParameters } from '../../api/
 import { addRoute } from '../../api/route.ts';
 import type { Draft } from '../../host/cluster-host.ts';
 import type { Feature } from '../../node/feature.ts';
-import { WITNESS_REASON } from '../../state/members.ts';
 import { steeringOf } from '../configuration/state/index.ts';
 import { steeringStatus } from '../steering/index.ts';
 import { addedNeeds, type FieldNeed } from './needs.ts';
@@ -107,9 +107,7 @@ async function checkChange(context: Context, draft: Draft): Promise<ErrorDetail[
   const { state } = context.api.host();
   const added = addedNeeds(state, draft);
   if (added === null || added.needs.length === 0) return [];
-  const nodes = state.members
-    .sortedKeys()
-    .filter((id) => state.members.get(id)?.reasons.includes(WITNESS_REASON) !== true);
+  const nodes = state.members.sortedKeys().filter((id) => !isWitness(state.members.get(id)));
   const checkAll = async (ids: readonly string[], needs: readonly FieldNeed[]): Promise<Found[]> =>
     (await Promise.all(ids.map((id) => checkMember(context, id, needs)))).flat();
   if (dryRun) return detailsOf(await checkAll(nodes, added.needs));

@@ -1,8 +1,8 @@
 /** Derives from the replicated state what the steering agent of one node should do with each virtual address. */
-import { type BgpConfig, ORPHAN_TOKEN, type SteeredAddress } from '@flotilla/shared';
+import { type BgpConfig, isRunning, ORPHAN_TOKEN, type SteeredAddress } from '@flotilla/shared';
 import { BgpSchema, complete } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../state-machine/index.ts';
-import { isStalled } from '../../state/members.ts';
+import { memberCondition } from '../../state/members.ts';
 import { activeSteering, mayHold } from '../configuration/state/index.ts';
 import { isIsolated } from '../health/state/index.ts';
 import {
@@ -124,10 +124,7 @@ function isWronglyPresumedDead(state: ReadonlyState, node: LocalNode, address: s
 /** Whether the previous holder of an address may still have connections through it. */
 function hasConnections(state: ReadonlyState, id: string, address: string): boolean {
   const report = state.steerers.get(id);
-  const member = state.members.get(id);
-  return (
-    (member?.alive === true || isStalled(member)) && report !== undefined && report.drained?.includes(address) !== true
-  );
+  return isRunning(memberCondition(state, id)) && report !== undefined && report.drained?.includes(address) !== true;
 }
 
 /** Whether a node is draining or stopping, so that its connections end within a deadline. */

@@ -1,10 +1,10 @@
 /**
  * Tests how the state machine derives verdicts: voting, observer timeouts, drains, isolation, flapping and ejection.
  */
+import { WITNESS_REASON } from '@flotilla/shared';
 import { describe, expect, it } from 'vitest';
 import { FEATURE_LEVEL } from '../../../limits.ts';
 import { sampleDocument, TestLog } from '../../../state-machine/testing/log.ts';
-import { WITNESS_REASON } from '../../../state/members.ts';
 import { isIsolated, readHealth } from './reads.ts';
 
 function cluster(options: { nodes?: number; backends?: number; pool?: object } = {}): TestLog {

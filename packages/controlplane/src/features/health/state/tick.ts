@@ -1,7 +1,7 @@
 /** Health changes that depend on time alone: observers time out or become isolated, and hold-downs and ejections end. */
+import { isWitness } from '@flotilla/shared';
 import type { Context } from '../../../state/context.ts';
 import { OBSERVER_FRESH_MS } from '../../../state/limits.ts';
-import { WITNESS_REASON } from '../../../state/members.ts';
 import { byCodeUnit } from '../../../state/table.ts';
 import { hasStrictObservations } from './checks.ts';
 import { dropObservations } from './observations.ts';
@@ -23,11 +23,10 @@ function expireObservers(context: Context, isAfterGap: boolean): void {
     const row = state.observers.get(node);
     if (row?.fresh !== true) continue;
     // Every member becomes an observer when it announces itself, but a witness checks nothing.
-    const isWitness =
-      hasStrictObservations(state) && state.members.get(node)?.reasons.includes(WITNESS_REASON) === true;
-    if (isAfterGap && !isWitness) {
+    const checksNothing = hasStrictObservations(state) && isWitness(state.members.get(node));
+    if (isAfterGap && !checksNothing) {
       state.observers.set(node, { ...row, heardMs: timeMs });
-    } else if (isWitness || timeMs - row.heardMs > OBSERVER_FRESH_MS * (row.heartbeatScale ?? 1)) {
+    } else if (checksNothing || timeMs - row.heardMs > OBSERVER_FRESH_MS * (row.heartbeatScale ?? 1)) {
       state.observers.set(node, { ...row, fresh: false });
       dropObservations(context, node);
     }

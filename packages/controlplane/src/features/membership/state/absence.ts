@@ -2,7 +2,7 @@
  * Remembers the replicas that expired or left, which may return with their data. The table lists who may return rather
  * than who may not, so a replica whose row was dropped stays out.
  */
-import { LEAVING_REASON } from '@flotilla/shared';
+import { isDeparture } from '@flotilla/shared';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { recordAudit } from '../../../state/journal.ts';
 import type { AbsentRow } from '../../../state/members.ts';
@@ -26,8 +26,7 @@ export function mayReturn(state: ReadonlyState, replica: string): boolean {
 
 /** Whether the node has drained itself in order to leave. */
 export function isLeaving(state: ReadonlyState, id: string): boolean {
-  const drain = state.drains.get(id);
-  return drain?.author === `node:${id}` && drain.reason === LEAVING_REASON && drain.fence === undefined;
+  return isDeparture(state.drains.get(id));
 }
 
 /** A fenced member is being replaced. With an external log, expiry is on by default, and a drain suspends it. */

@@ -3,11 +3,10 @@
  * in the leader's memory, so a new leader observes the members for itself before it moves a vote.
  */
 import type { RaftStatus } from '@flotilla/raft';
-import { LEVEL_OF } from '@flotilla/shared';
+import { isWitness, LEVEL_OF } from '@flotilla/shared';
 import { LIVENESS_TIMEOUT_MS, PROMOTION_IDLE_MAX_MS, PROMOTION_LAG_MAX } from '../../../limits.ts';
 import { clusterLevel, defaultVoterCount } from '../../../state/feature-level.ts';
 import { FULL_MESH_MAX_COUNT } from '../../../state/full-mesh.ts';
-import { WITNESS_REASON } from '../../../state/members.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { readSettings } from '../../configuration/state/index.ts';
 import { leasesFollowVoters } from '../../locks/state/index.ts';
@@ -100,7 +99,7 @@ export class Autopilot {
         replica,
         isVoter,
         isLeader,
-        isWitness: row?.reasons.includes(WITNESS_REASON) === true,
+        isWitness: isWitness(row),
         zone: row?.zone ?? '',
         // A learner that is not listed has not finished joining, or is being removed.
         isCurrent: hasLog && (isVoter || row !== undefined),
