@@ -127,6 +127,7 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ['POST', '/v1/upgrade/finish', 200],
   ['GET', '/v1/served?revision=1', 200],
   ['GET', '/v1/ports?tcp=1', 200],
+  ['GET', '/v1/steering/own', 200],
   ['GET', '/v1/steering/short-lease', 200],
   ['POST', '/v1/steering/check', 200, { body: { needs: [] } }],
   ['GET', '/v1/steering/memory?service=l_none', 200],

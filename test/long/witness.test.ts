@@ -1,6 +1,6 @@
 /**
- * Tests two load balancers and a witness. Either balancer keeps a quorum with the witness, and a lone node follows
- * `takeWithoutQuorum`.
+ * Tests two load balancers and a witness. Either balancer keeps a quorum with the witness. A lone node follows
+ * `takeWithoutQuorum`, and without that setting, reports the outage and how to end it.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
@@ -50,6 +50,8 @@ describe.skipIf(!isPossible)('two balancers and a witness', () => {
     await waitFor('the address to be removed', () => cluster.watch.holders(WEB).length === 0);
     cluster.node(second).process.start();
     await waitFor(`${WEB} on ${second}`, isOnSecond);
+    const isShown = async () => (await cluster.node(second).must('status')).includes(`${WEB}/24 on ${second}`);
+    await waitFor('the status to show the address without a lease', isShown);
     cluster.node(first).process.start();
     cluster.node('n3').process.start();
     await waitFor('a lease again', async () => {
@@ -59,8 +61,38 @@ describe.skipIf(!isPossible)('two balancers and a witness', () => {
     expect(cluster.watch.overlaps, cluster.watch.events.join('\n')).toEqual([]);
   }
 
-  it('fails over with the witness, which gets no address, and takes a free address without a quorum', async () => {
+  async function followAdviceWithoutQuorum(): Promise<void> {
+    await cluster.configure(steered({ addresses: [{ name: 'web', address: `${WEB}/24` }] }));
+    await cluster.converge();
+    const holder = await cluster.watch.holder(WEB);
+    const alone = cluster.node(BALANCERS.find((name) => name !== holder) ?? '');
+    for (const { id } of cluster.nodes) cluster.lan.signalAll(id, 'SIGKILL');
+    await Promise.all(cluster.nodes.map((node) => node.process.end('SIGKILL')));
+    await waitFor('the address to be removed', () => cluster.watch.holders(WEB).length === 0);
+    alone.process.start();
+    const step = await waitFor('the advice', async () => /sudo (ip address add .*)/.exec(await alone.must('status')));
+    expect(step.input).toMatch(new RegExp(`on no node$[^]*clients cannot connect[^]*^ +Start ${holder} or n3,`, 'm'));
+    const { code, stdout } = await alone.run('doctor');
+    expect([code, stdout]).toEqual([1, expect.stringMatching(/^failure +capabilities .*clients cannot connect/m)]);
+    expect(stdout).not.toMatch(/ is on n\d|members remove/);
+
+    const command = step[1] ?? '';
+    const isServed = async () => (await cluster.client.call('GET', `http://${WEB}/`)).status > 0;
+    cluster.lan.shell(alone.id, command);
+    await waitFor('a response', isServed);
+    expect(await alone.must('status')).not.toContain('clients cannot connect');
+    for (const id of [holder, 'n3']) cluster.node(id).process.start();
+    await cluster.converge();
+    await waitFor('a single machine with the address', () => cluster.watch.holders(WEB).join() === alone.id);
+    cluster.lan.shell(alone.id, command.replace(' add ', ' delete '));
+    await waitFor('a node to take the address', async () => /\/24 on n\d/.test(await alone.must('status')));
+    await waitFor('a response', isServed);
+    expect(cluster.watch.overlaps, cluster.watch.events.join('\n')).toEqual([]);
+  }
+
+  it('fails over with the witness, which gets no address, and restores service without a quorum', async () => {
     await expectWitnessNotReadyAndWithoutAddress();
     await failOverWithAndWithoutQuorum();
+    await followAdviceWithoutQuorum();
   });
 });

@@ -10,6 +10,7 @@ import { RETRY_FOR_DEFAULT_MS } from '../limits.ts';
 import { OUTPUT_FORMATS, type OutputFormat, remark } from '../output/index.ts';
 import { findContainerNode } from './container-node.ts';
 import { duration } from './duration.ts';
+import { foreignAddressProblem } from './foreign-address.ts';
 import { findLocalNode, localTokens } from './local-node.ts';
 
 interface ApiOptions {
@@ -69,6 +70,9 @@ export function apiContext(command: Command, findNode = () => findContainerNode(
   const contained = isDefault && local === null ? findNode() : null;
   const own = local ?? contained;
   const servers = own === null ? options.server : [own.server];
+  // This is no error, because the settings of a node may have been copied on purpose, to manage it from elsewhere.
+  const foreign = local && foreignAddressProblem(local);
+  if (foreign !== null && options.output === 'table') remark(`warning: ${foreign.message}. ${foreign.fix}`);
   // A path is neither used nor rejected, because scripts may pass the URL of the dashboard or of `/v1`.
   for (const { origin, pathname } of servers)
     if (pathname !== '/' && options.output === 'table')

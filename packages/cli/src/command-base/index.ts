@@ -4,6 +4,7 @@ export * from './confirm.ts';
 export { findConfiguredNode } from './container-node.ts';
 export * from './data-dir.ts';
 export * from './duration.ts';
+export * from './foreign-address.ts';
 export * from './local-node.ts';
 export * from './quick-read.ts';
 export * from './stale-read.ts';

@@ -7,7 +7,7 @@ import { errorText, type MemberStatus, type NodeStatus, parseHostPort } from '@f
 import { type ApiClient, ApiError, LOCAL_READ, type MayLack } from '../client/index.ts';
 import type { ApiContext } from '../command-base/index.ts';
 import { FLOTILLA } from '../invocation.ts';
-import { describePoolsDown, findPoolsDown, nodesText } from '../output/index.ts';
+import { describePoolsDown, findPoolsDown, STEERING_FIX, summarizeAddresses } from '../output/index.ts';
 import {
   type Finding,
   findings,
@@ -56,7 +56,7 @@ export async function checkCluster(context: ApiContext, status: NodeStatus): Pro
     found.push(...(await checkRestart(client)), ...(await checkLocalPaths(client)));
     found.push(
       ...(await checkPorts(client, members, status.quorum)),
-      ...(await checkAddresses(client, members, stallsMs)),
+      ...(await checkAddresses(client, members, stallsMs, status.quorum)),
     );
     const { warning } = findings('backends');
     for (const text of await describePoolsDown(client, await findPoolsDown(client)))
@@ -106,17 +106,22 @@ async function checkMember(
   const { client, clientOf, servers } = context;
   const { ok, warning, failure } = findings('peers', id);
   const isQueried = id === queried.node.id;
-  const fix = `Start it (systemctl status flotilla), and allow TCP to ${api} and ${raft} from the other nodes.`;
+  const connection = `Check its disk and its load, and allow TCP to ${api} and ${raft} from the other nodes.`;
   const diskError = member.reasons.find((reason) => reason.startsWith('its disk '));
   if (!alive && diskError !== undefined) return [failure(diskError, 'Repair the disk, or replace the node.')];
-  if (!alive && !isQueried) return [failure(`does not respond at ${api}`, fix)];
   const found: Finding[] = [];
   try {
     // The queried node forwards this request, which also tests the connection between the two.
     const status = isQueried ? queried : await client.once('GET /v1/members/:id/status', { params: { id } });
-    found.push(ok(`responds at ${api}`), ...rateStatus(status, member));
+    // A node whose disk is slow, or whose Raft port is blocked, counts as dead although it runs.
+    const contact =
+      alive || isQueried ? ok(`responds at ${api}`) : failure('runs, but does not respond to the leader', connection);
+    found.push(contact, ...rateStatus(status, member));
   } catch (error) {
-    return [failure(`${queried.node.id} cannot reach its API: ${reasonOf(error)}`, fix)];
+    const message = alive
+      ? `${queried.node.id} cannot reach its API: ${reasonOf(error)}`
+      : `does not respond at ${api}`;
+    return [failure(message, `If it is stopped, start it (systemctl status flotilla). ${connection}`)];
   }
   try {
     if (!isQueried && isLocal(api) && !servers.some(({ host }) => isLocal(host)))
@@ -225,19 +230,18 @@ async function checkAddresses(
   client: ApiClient,
   members: readonly MemberStatus[],
   stallsMs: ReadonlyMap<string, number>,
+  hasQuorum: boolean,
 ): Promise<Finding[]> {
-  const { addresses, nodes, leaseMs } = await client.get('GET /v1/steering', { query: LOCAL_READ });
+  const steering = await client.get('GET /v1/steering', { query: LOCAL_READ });
+  const { addresses, nodes, leaseMs } = steering;
   const { ok, skipped, failure } = findings('capabilities');
   if (addresses.length === 0) return [skipped('none are needed, because there are no virtual addresses')];
-  const general = `Correct the node's settings or network, or the address. For details, run: ${FLOTILLA} steering`;
   return [
-    ...addresses.map(({ name, address, holders, reason }) => {
-      // A node keeps the lease of an address that it cannot hold if no other node can hold it either.
-      const able = holders.filter((holder) => nodes.some(({ id, can }) => id === holder && can.includes(name)));
-      return able.length > 0 ? ok(`${address} is on ${nodesText(able)}`) : failure(`${address}: ${reason}`, general);
-    }),
+    ...summarizeAddresses(steering, hasQuorum).map(({ address, where, problem }) =>
+      problem === null ? ok(`${address} is on ${where}`) : failure(problem.message, problem.fix),
+    ),
     ...nodes.flatMap(({ id, reasons }) =>
-      reasons.map((text) => findings('capabilities', id).warning(text, fixFor(text, general))),
+      reasons.map((text) => findings('capabilities', id).warning(text, fixFor(text, STEERING_FIX))),
     ),
     ...(addresses.some(({ mode }) => mode === 'single')
       ? rateLease(leaseMs, stallsMs, await findLeaseLimit(client, members, { leaseMs, stallsMs }))

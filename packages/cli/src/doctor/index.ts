@@ -58,7 +58,7 @@ async function runDoctor({ config }: { readonly config?: string }, command: Comm
 function linesOf({ status, check, node, message, fix }: Finding): string[] {
   const text = oneLine(node === null ? message : `${node}: ${message}`);
   const line = `${PAINT[status](status.padEnd(STATUS_WIDTH))}${check.padEnd(CHECK_WIDTH)}${text}`;
-  return fix === null
-    ? [line]
-    : [line, `${' '.repeat(STATUS_WIDTH + CHECK_WIDTH)}${colors.bold('fix:')} ${oneLine(fix)}`];
+  const indent = ' '.repeat(STATUS_WIDTH + CHECK_WIDTH);
+  const steps = fix?.split('\n') ?? [];
+  return [line, ...steps.map((step, at) => `${indent}${at === 0 ? colors.bold('fix:') : '    '} ${oneLine(step)}`)];
 }

@@ -1,5 +1,6 @@
 /** Formats and prints results. */
 export * from './access-line.ts';
+export * from './addresses.ts';
 export * from './certificate-text.ts';
 export * from './cluster-load.ts';
 export * from './events.ts';

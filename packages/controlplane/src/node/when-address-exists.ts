@@ -3,6 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 const RETRY_MS = 100;
 const WAIT_MAX_MS = 10_000;
+const ADVICE =
+  'If the address of this machine has changed, edit apiListen and raftListen in the settings (/etc/flotilla/flotilla.yaml after init or join)';
 
 /** Repeats `bind` for a while if this machine lacks the address. `onWait` is called once, with the first error. */
 export async function whenAddressExists(
@@ -15,7 +17,8 @@ export async function whenAddressExists(
       return;
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
-      if (code !== 'EADDRNOTAVAIL' || waitedMs >= WAIT_MAX_MS) throw error;
+      if (code !== 'EADDRNOTAVAIL') throw error;
+      if (waitedMs >= WAIT_MAX_MS) throw Object.assign(new Error(`${message}. ${ADVICE}`, { cause: error }), { code });
       if (waitedMs === 0) onWait?.(message);
     }
     await sleep(RETRY_MS);

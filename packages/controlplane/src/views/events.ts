@@ -6,6 +6,7 @@
  */
 import { type ClusterEvent, isHealthy } from '@flotilla/shared';
 import type { EVENT_KINDS } from '@flotilla/shared/api';
+import { activeSteering } from '../features/configuration/state/index.ts';
 import { EVENTS_KEPT_COUNT, EVENTS_SUMMED_COUNT, QUORUM_MISSED_MS } from '../limits.ts';
 import { auditTarget } from '../secrets/session-names.ts';
 import type { AuditRow, Changes, ReadonlyState, StateEvent } from '../state-machine/index.ts';
@@ -87,7 +88,10 @@ export class EventList {
       // Shorter outages are elections or the node's startup.
       if (this.#quorumLoss.isReported || index === 0 || nowMs - this.#quorumLoss.sinceMs < QUORUM_MISSED_MS) return;
       this.#quorumLoss.isReported = true;
-      this.#append([{ ...seen, summary: 'has no quorum: changes are refused, traffic continues' }]);
+      const { addresses, takeWithoutQuorum } = activeSteering(state);
+      const losesAddresses = !takeWithoutQuorum && addresses.some(({ mode }) => mode === 'single');
+      const traffic = losesAddresses ? 'and it holds no virtual addresses' : 'traffic continues';
+      this.#append([{ ...seen, summary: `has no quorum: changes are refused, ${traffic}` }]);
     } else {
       if (this.#quorumLoss?.isReported === true) {
         const seconds = Math.round((nowMs - this.#quorumLoss.sinceMs) / 1_000);

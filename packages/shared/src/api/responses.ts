@@ -31,6 +31,7 @@ import {
   FlowStateSchema,
   LeaseSchema,
   leaseFields,
+  OwnAddressSchema,
   ShortLeaseSchema,
   SteeringCheckSchema,
   SteeringStatusSchema,
@@ -133,6 +134,7 @@ export const RESPONSES = {
 
   'GET /v1/steering': SteeringStatusSchema,
   'GET /v1/steering/memory': object({ memory: FlowStateSchema }),
+  'GET /v1/steering/own': object({ items: array(OwnAddressSchema) }),
   'GET /v1/steering/short-lease': ShortLeaseSchema,
   'POST /v1/steering/check': SteeringCheckSchema,
   'POST /v1/steering/leave': object({ node: string(), left: boolean() }),

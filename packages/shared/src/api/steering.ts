@@ -17,6 +17,15 @@ const AddressSchema = object({
   movingTo: nullable(string(), 'The next holder, during a move.'),
   former: nullable(string(), 'The previous holder, while it still serves connections to the address.'),
   reason: string('Why the address is on this node, or on none.'),
+  isUnserved: Type.Optional(boolean('True if neither a node nor another program is known to serve the address.')),
+  fix: Type.Optional(string('Without a quorum, the steps that restore service, one per line and the safest first.')),
+});
+
+export const OwnAddressSchema = object({
+  name: string(),
+  held: boolean('The node has the address on an interface.'),
+  foreign: boolean("Another program has the address on the node's machine."),
+  interface: nullable(string(), 'Null if the node cannot hold the address.'),
 });
 
 const RangeUsageSchema = object({
@@ -64,6 +73,9 @@ const LocalBgpSessionSchema = object({
 export const SteeringStatusSchema = object({
   leaseMs: integer(),
   addresses: array(AddressSchema),
+  isObserved: Type.Optional(
+    boolean('True if the state of this node is stale, so that the holders come from the nodes that it can reach.'),
+  ),
   ranges: array(RangeUsageSchema),
   dns: array(DnsNameSchema),
   nodes: array(SteeringNodeSchema),
@@ -103,6 +115,7 @@ export const LeaseSchema = object({
 });
 
 export type AddressPlacement = Static<typeof AddressSchema>;
+export type OwnAddress = Static<typeof OwnAddressSchema>;
 export type RangeUsage = Static<typeof RangeUsageSchema>;
 export type DnsNameStatus = Static<typeof DnsNameSchema>;
 export type SteeringNode = Static<typeof SteeringNodeSchema>;

@@ -14,7 +14,9 @@ it('shows the same role for the queried node in the summary and in the table', a
   const members = [{ id: 'n1', role: 'follower', alive: true, reasons: [] }];
   const server = await serve(({ url = '' }, response) =>
     response.end(
-      JSON.stringify(url.includes('status') ? status : { live: true, items: url.includes('members') ? members : [] }),
+      JSON.stringify(
+        url.includes('status') ? status : { live: true, addresses: [], items: url.includes('members') ? members : [] },
+      ),
     ),
   );
   const { stdout } = await runInThread({ args: ['status', '--server', server], env: {} });
@@ -49,7 +51,9 @@ it.each([
   }));
   const server = await serve(({ url = '' }, response) =>
     response.end(
-      JSON.stringify(url.includes('status') ? status : { live: true, items: url.includes('members') ? members : [] }),
+      JSON.stringify(
+        url.includes('status') ? status : { live: true, addresses: [], items: url.includes('members') ? members : [] },
+      ),
     ),
   );
   const run = async (...args: string[]) => (await runInThread({ args: [...args, '--server', server], env: {} })).stdout;
@@ -59,4 +63,18 @@ it.each([
   expect(table).toContain(`… and ${50 - listed.length} more`);
   expect(JSON.parse(await run('status', '--output', 'json')).members).toHaveLength(50);
   expect((await run('members')).match(/^n\d+/gm)).toEqual(members.map(({ id }) => id).reverse());
+});
+
+it.each([
+  ['a holder', true, { holders: ['n1'] }, /^addresses +10.0.0.100\/24 on n1$(?![^]*warning)/m],
+  ['a holder that cannot serve', true, { holders: ['n2'], isUnserved: true }, /on no node$[^]*cannot connect: why$/m],
+  ['the last holder that an older node knew', false, { holders: ['n1'] }, /on an unknown node$[^]*may be unable/m],
+])('shows an address with %s in the status', async (_, quorum, placement, expected) => {
+  const status = { node: { id: 'n1' }, quorum, ready: true, leader: null, warnings: [], proxyThreads: [] };
+  const addresses = [{ name: 'web', address: '10.0.0.100/24', reason: 'why', ...placement }];
+  const others = { live: true, items: [], addresses, nodes: [{ id: 'n1', can: ['web'] }] };
+  const server = await serve(({ url = '' }, response) =>
+    response.end(JSON.stringify(url.includes('status') ? status : others)),
+  );
+  expect((await runInThread({ args: ['status', '--server', server], env: {} })).stdout).toMatch(expected);
 });

@@ -1,10 +1,18 @@
 /** Commands that show the state of the cluster: `status`, `members`, `leader`, `health` and `sessions`. */
 import type { Command } from 'commander';
-import type { BackendHealth, DrainStatus, MemberStatus, NodeStatus, StickySession } from '@flotilla/shared';
-import { type ApiClient, LOCAL_READ, type MayLack, type Query } from '../../client/index.ts';
+import type {
+  ApiResponse,
+  BackendHealth,
+  DrainStatus,
+  MemberStatus,
+  NodeStatus,
+  StickySession,
+} from '@flotilla/shared';
+import { type ApiClient, ApiError, LOCAL_READ, type MayLack, type Query } from '../../client/index.ts';
 import { apiCommand, apiContext, numberBetween } from '../../command-base/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
 import {
+  type AddressSummary,
   colors,
   type Column,
   compareIds,
@@ -15,6 +23,7 @@ import {
   renderList,
   renderRecord,
   show,
+  summarizeAddresses,
   summarizeMembers,
 } from '../../output/index.ts';
 import { readSites, sitesRow } from '../../sites/index.ts';
@@ -129,6 +138,38 @@ function storeRow({ store }: NodeStatus): [string, unknown][] {
   return store ? [['log', store.fault === null ? `in ${store.name}` : `in ${store.name} (unavailable)`]] : [];
 }
 
+/** Returns null if there are no virtual addresses. */
+async function readSteering(client: ApiClient): Promise<ApiResponse<'GET /v1/steering'> | null> {
+  try {
+    const steering = await client.get('GET /v1/steering', { query: LOCAL_READ });
+    return steering.addresses.length > 0 ? steering : null;
+  } catch (error) {
+    // Version 0.1.0 lacks the route.
+    if (error instanceof ApiError && error.status === 404) return null;
+    throw error;
+  }
+}
+
+/** A cluster in Kubernetes can have hundreds of addresses. */
+const LISTED_ADDRESSES_COUNT = 4;
+
+function addressesRow(addresses: readonly AddressSummary[]): [string, unknown][] {
+  if (addresses.length === 0) return [];
+  const texts =
+    addresses.length > LISTED_ADDRESSES_COUNT
+      ? [...Map.groupBy(addresses, ({ where }) => where)].map(([where, { length }]) => `${length} on ${where}`)
+      : addresses.map(({ address, where }) => `${address} on ${where}`);
+  return [['addresses', texts.join('; ')]];
+}
+
+function showAddressProblems(addresses: readonly AddressSummary[]): void {
+  const problems = addresses.flatMap(({ problem }) => problem ?? []);
+  for (const { message, fix } of problems.slice(0, LISTED_ADDRESSES_COUNT))
+    show(colors.red(`warning: ${message}\n${fix.replace(/^/gm, '  ')}`));
+  const omitted = problems.length - LISTED_ADDRESSES_COUNT;
+  if (omitted > 0) show(colors.red(`warning: ${omitted} more addresses have problems: ${FLOTILLA} steering --local`));
+}
+
 function statusCommand(): Command {
   return apiCommand('status', 'Show the state of a node and the cluster')
     .action(async (_options, command: Command) => {
@@ -136,8 +177,12 @@ function statusCommand(): Command {
       const status = await client.get('GET /v1/status');
       const members = await client.get('GET /v1/members', { query: LOCAL_READ });
       const sites = await readSites(client);
-      if (format !== 'table')
-        return show(renderRecord(format, { ...status, members: members.items, ...(sites && { sites }) }, []));
+      const steering = await readSteering(client);
+      if (format !== 'table') {
+        const more = { ...(sites && { sites }), ...(steering && { addresses: steering.addresses }) };
+        return show(renderRecord(format, { ...status, members: members.items, ...more }, []));
+      }
+      const addresses = steering === null ? [] : summarizeAddresses(steering, status.quorum);
       const { node, leader, warnings } = status;
       const { rows, totals } = summarizeMembers<MemberRow>(
         members.items.map((member) => (member.id === node.id ? { ...member, role: status.role } : member)),
@@ -157,9 +202,11 @@ function statusCommand(): Command {
           ['digest', status.digest],
           ['proxy I/O', [...new Set(status.proxyThreads.map(({ io }) => io ?? 'node'))].join(', ') || 'none'],
           ...totals,
+          ...addressesRow(addresses),
           ...sitesRow(sites),
         ]),
       );
+      showAddressProblems(addresses);
       const down = await describePoolsDown(client, await findPoolsDown(client, { includesEmpty: true }));
       for (const warning of [...warnings, ...down]) show(colors.yellow(`warning: ${warning}`));
       const omitted = members.items.length - rows.length;

@@ -24,13 +24,17 @@ export class ClusterChanges {
 
   /** Reports how the state differs from the lines so far, if the changes in between are old or unknown. */
   reconcile(state: ReadonlyState): void {
+    this.reconcileVerdicts(state);
+    this.#addresses(state, () => 'found while catching up with the cluster');
+    for (const id of new Set([...this.#peers.keys(), ...state.members.sortedKeys()])) this.#peer(state, id);
+  }
+
+  reconcileVerdicts(state: ReadonlyState): void {
     for (const [key, { verdict, reason, sinceMs }] of state.verdicts.entries()) {
       const from = this.#failed.get(key);
       if (from === undefined ? isFailure(verdict) : from !== verdict)
         this.#verdict(state, key, { verdict, reason, since: new Date(sinceMs).toISOString() });
     }
-    this.#addresses(state, () => 'found while catching up with the cluster');
-    for (const id of new Set([...this.#peers.keys(), ...state.members.sortedKeys()])) this.#peer(state, id);
   }
 
   apply(state: ReadonlyState, { verdicts, members, notices, config }: Changes): void {

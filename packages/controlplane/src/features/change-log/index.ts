@@ -22,10 +22,12 @@ export const changeLog: Feature = ({ log, status, gate }) => ({
       const view = status.traffic();
       if (gate.member !== null) {
         const overlay = member.service('healthOverlay');
-        // A node that starts without a quorum cannot catch up, and serves with the state from its disk.
-        if (hasSkipped && (member.tasks.caughtUp || overlay.isActive)) {
+        if (hasSkipped && member.tasks.caughtUp) {
           hasSkipped = false;
           cluster.reconcile(host.state);
+        } else if (hasSkipped && overlay.isActive) {
+          // A node that starts without a quorum serves with the verdicts from its disk, but cannot know its peers' state.
+          cluster.reconcileVerdicts(host.state);
         }
         own.verdicts(overlay, host.state);
         const report = member.service('steering').status;

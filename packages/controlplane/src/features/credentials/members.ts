@@ -42,7 +42,7 @@ export function surveyOf(
       ids.map((id) =>
         (id === host.nodeId ? own[action]() : api.callMember(id, { ...call, caller: AS_MEMBER })).then(
           (report) => report as NodeCredentials,
-          (error: unknown) => failureOf(host, id, error),
+          (error: unknown) => failureOf(host, id, error, gate.member?.peers.latest(id)?.reachable === true),
         ),
       ),
     );
@@ -53,17 +53,17 @@ export function surveyOf(
   };
 }
 
-function failureOf({ state }: ClusterHost, id: string, error: unknown): Survey['failures'][number] {
+function failureOf(host: ClusterHost, id: string, error: unknown, isRunning: boolean): Survey['failures'][number] {
   const code = error instanceof FlotillaError ? error.code : null;
-  const row = state.members.get(id);
+  const row = host.state.members.get(id);
   if (row !== undefined && row.featureLevel < commandLevel('credentials.report'))
     return { id, message: 'runs an older version; upgrade it', isTemporary: false };
-  if (code === 'UNREACHABLE')
-    return {
-      id,
-      message: `${errorText(error).replace(`${id} at`, 'its API at')}. Start it, or run: flotilla members remove ${id}`,
-      isTemporary: true,
-    };
+  if (code === 'UNREACHABLE') {
+    // Removing a member is a change, which needs a quorum.
+    const removal = host.status().quorum ? `, or run: flotilla members remove ${id}` : '';
+    const advice = isRunning ? 'It runs, so check its disk and its load' : `Start it if it is stopped${removal}`;
+    return { id, message: `${errorText(error).replace(`${id} at`, 'its API at')}. ${advice}`, isTemporary: true };
+  }
   // A node's signature is unknown to its peers for a moment after its start.
   if (code === 'UNAUTHENTICATED') return { id, message: 'has not caught up with the cluster', isTemporary: true };
   return { id, message: errorText(error), isTemporary: code !== 'CONFLICT' };

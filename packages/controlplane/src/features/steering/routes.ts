@@ -3,15 +3,16 @@
  * sends.
  */
 import { createHash, timingSafeEqual } from 'node:crypto';
-import { FlotillaError } from '@flotilla/shared';
+import { type ApiResponse, FlotillaError, type OwnAddress } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
-import type { FastifyInstance } from 'fastify';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
-import { fresh, idParameter, NoQuery, ReadQuery } from '../../api/exchange.ts';
+import { callerOf, fresh, idParameter, NoQuery, ReadQuery } from '../../api/exchange.ts';
 import { addRoute } from '../../api/route.ts';
 import { NO_OVERLAY } from './dns/endpoints.ts';
 import { FAILING_NODES_PATH } from './dns/failing-nodes.ts';
+import { type Observations, observedPlacement } from './observed-holders.ts';
 import { steeringStatus } from './status.ts';
 import type { Steering } from './steering.ts';
 
@@ -30,6 +31,8 @@ const FlowTableQuery = closed({
   }),
 });
 const tags = ['steering'];
+const OWN_PATH = '/v1/steering/own';
+const OWN_TIMEOUT_MS = 1_000;
 
 export function steeringRoutes(app: FastifyInstance, context: SteeringContext): void {
   addRoute(
@@ -47,8 +50,21 @@ export function steeringRoutes(app: FastifyInstance, context: SteeringContext): 
       const { state } = await fresh(context, request, reply);
       const steering = context.steering();
       const sessions = (steering?.status?.neighbors ?? []).map((neighbor) => ({ node: context.nodeId, ...neighbor }));
-      return { ...steeringStatus(state, steering?.dns.overlay ?? NO_OVERLAY), sessions };
+      const status = { ...steeringStatus(state, steering?.dns.overlay ?? NO_OVERLAY), sessions };
+      if (status.addresses.length === 0 || !context.views.ready().stale) return status;
+      const observations = await observe(context, request);
+      const addresses = status.addresses.map((stored) => observedPlacement(stored, observations));
+      return { ...status, addresses, isObserved: true };
     },
+  );
+  addRoute(
+    app,
+    'GET /v1/steering/own',
+    {
+      config: { role: 'viewer' },
+      schema: { tags, summary: "Internal: get the virtual addresses on this node's machine", querystring: NoQuery },
+    },
+    () => ({ items: ownAddresses(context) }),
   );
   addRoute(
     app,
@@ -97,4 +113,23 @@ export function steeringRoutes(app: FastifyInstance, context: SteeringContext): 
       return { node, left: true };
     },
   );
+}
+
+function ownAddresses(context: SteeringContext): OwnAddress[] {
+  const addresses = context.steering()?.status?.addresses ?? [];
+  return addresses.map(({ name, held, foreign, interface: device }) => ({ name, held, foreign, interface: device }));
+}
+
+async function observe(context: SteeringContext, request: FastifyRequest): Promise<Observations> {
+  const { nodeId } = context;
+  const members = await context.views.polledMembers();
+  const call = { method: 'GET', path: OWN_PATH, caller: callerOf(request), timeoutMs: OWN_TIMEOUT_MS } as const;
+  const query = async (id: string): Promise<[string, readonly OwnAddress[]][]> => {
+    // A peer that does not respond, or whose version lacks the route, is reported as unknown.
+    const response = await context.callMember(id, { ...call, keepAlive: true }).catch(() => null);
+    return response === null ? [] : [[id, (response as ApiResponse<'GET /v1/steering/own'>).items]];
+  };
+  const peers = await Promise.all(members.filter(({ id }) => id !== nodeId).map(({ id }) => query(id)));
+  const reports = new Map([[nodeId, ownAddresses(context)], ...peers.flat()]);
+  return { nodeId, members, reports, hasStore: context.host().status().store !== undefined };
 }

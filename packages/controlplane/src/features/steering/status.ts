@@ -19,31 +19,38 @@ export type SteeringStatus = Omit<ApiResponse<'GET /v1/steering'>, 'sessions'>;
 export function steeringStatus(state: ReadonlyState, overlay = NO_OVERLAY): SteeringStatus {
   const { addresses, leaseMs } = activeSteering(state);
   const plan = planAddresses(state);
+  const placements = addresses.map(({ name, address, mode, prefer }): AddressPlacement => {
+    if (mode === 'anycast') return anycastView(state, { name, address });
+    const lease = state.leases.get(addressLease(address));
+    const next = plan.get(name) ?? null;
+    const holder = lease?.holder ?? null;
+    return {
+      name,
+      address,
+      mode,
+      holders: holder === null ? [] : [holder],
+      since: lease?.grantedMs ?? null,
+      token: lease?.token ?? null,
+      movingTo: next === holder ? null : next,
+      former: lease?.former?.node === holder ? null : previousHolderOf(state, lease?.former),
+      reason: reasonOf(state, { name, holder, next, prefer }),
+    };
+  });
   return {
     leaseMs,
-    addresses: addresses.map(({ name, address, mode, prefer }) => {
-      if (mode === 'anycast') return anycastView(state, { name, address });
-      const lease = state.leases.get(addressLease(address));
-      const next = plan.get(name) ?? null;
-      const holder = lease?.holder ?? null;
-      return {
-        name,
-        address,
-        mode,
-        holders: holder === null ? [] : [holder],
-        since: lease?.grantedMs ?? null,
-        token: lease?.token ?? null,
-        movingTo: next === holder ? null : next,
-        former: lease?.former?.node === holder ? null : previousHolderOf(state, lease?.former),
-        reason: reasonOf(state, { name, holder, next, prefer }),
-      };
-    }),
+    addresses: placements.map((item) => (isUnserved(state, item) ? { ...item, isUnserved: true } : item)),
     ranges: rangeUsage(state),
     dns: dnsNames(state, overlay),
     nodes: [...state.steerers.entries()]
       .sort(([a], [b]) => (a < b ? -1 : 1))
       .map(([id, row]) => agentView(state, id, row)),
   };
+}
+
+/** A node keeps the lease of an address that it cannot hold if no other node can hold it either. */
+function isUnserved(state: ReadonlyState, { name, holders }: AddressPlacement): boolean {
+  const canServe = (id: string): boolean => state.steerers.get(id)?.can.includes(name) === true;
+  return !holders.some(canServe) && foreignHolder(state, name) === null;
 }
 
 /** Shows the BGP sessions of an unresponsive node as down, because its last report is stale. */
