@@ -36,7 +36,7 @@ export const importTable = {
   },
   dashboard: {
     may: ['shared'],
-    fix: 'dashboard is a client of the API: it may import only the response types of @flotilla/shared/api, and @flotilla/shared/traversal.',
+    fix: 'dashboard is a client of the API: it may import only the response types of @flotilla/shared/api, @flotilla/shared/traversal and @flotilla/shared/spare.',
   },
   node: {
     may: ['shared', 'raft', 'store', 'dataplane', 'controlplane', 'dashboard', 'steering', 'kubernetes', 'native'],
@@ -111,7 +111,8 @@ const pureImports = {
   schemas: {
     libraries: '^([^.@t]|t[^y]|@[^f])',
     entries: '^@flotilla/shared/[^sp]',
-    words: 'Use the pure entries @flotilla/shared, @flotilla/shared/schema and @flotilla/shared/packed.',
+    words:
+      'Use the pure entries @flotilla/shared, @flotilla/shared/schema, @flotilla/shared/spare and @flotilla/shared/packed.',
   },
 };
 

@@ -33,6 +33,8 @@ const FILES = {
   'packages/dashboard/src/build.ts': `process.getBuiltinModule('fs').mkdirSync(process.argv[2]);`,
   'packages/dashboard/tsconfig.json': '{}',
   'packages/shared/src/is-object.ts': '',
+  'packages/shared/src/member-condition.ts': '',
+  'packages/shared/src/spare.ts': '',
   'packages/shared/src/traversal.ts': '',
   'broken/node': '#!/bin/sh\nexit 1',
 };

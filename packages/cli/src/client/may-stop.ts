@@ -3,7 +3,8 @@
  * This file adds the cases in which a refusal would protect nothing, so that every cluster can be upgraded. It runs in
  * the client because the nodes still have their old version when an upgrade needs the result.
  */
-import type { MemberStatus } from '@flotilla/shared';
+import { conditionOf, isWitness, type MemberStatus } from '@flotilla/shared';
+import { clusterFacts, spareObstacle } from '@flotilla/shared/spare';
 import { MAY_STOP_POLL_MS } from '../limits.ts';
 import { Deadline, poll } from '../wait.ts';
 import { type ApiClient, ApiError } from './api-client.ts';
@@ -14,9 +15,11 @@ export interface StopDecision {
   readonly reason: string;
 }
 
-/** Versions up to 0.2.0 do not send `operational`, and 0.1.0 does not send `witness`. */
-type Member = MayLack<MemberStatus, 'operational' | 'witness'>;
+/** Versions up to 0.2.0 do not send `operational`. */
+type Member = MayLack<MemberStatus, 'operational'>;
 
+/** The reason why a drained node is not ready. */
+export const DRAINING_REASON = 'draining';
 const IGNORES_DRY_RUN = /^0\.[12]\./;
 /** A reservation only has to last until the cluster sees that the node is stopping. */
 const RESERVATION_MS = 10_000;
@@ -24,13 +27,13 @@ const RESERVATION_MS = 10_000;
 const allow = (reason: string): StopDecision => ({ mayStop: true, reason });
 const refuse = (reason: string): StopDecision => ({ mayStop: false, reason });
 
-const keepsRunning = ({ alive, ready, reasons }: Member): boolean => alive && (ready || !reasons.includes('stopping'));
-const isServing = ({ alive, ready, operational = ready }: Member): boolean => alive && operational;
+const isServing = (member: Member): boolean => conditionOf(member) === 'ready';
 /** A drained node still serves the clients that reach it, and `undrain` returns it to service at once. */
 const canServe = (member: Member): boolean =>
-  isServing(member) || (member.alive && member.drain !== null && member.reasons.join() === 'draining');
+  isServing(member) ||
+  (conditionOf(member) === 'unready' && member.drain !== null && member.reasons.join() === DRAINING_REASON);
 const isInService = (member: Member): boolean =>
-  member.drain === null && (isServing(member) || (member.alive && member.witness === true));
+  member.drain === null && (isServing(member) || (conditionOf(member) === 'unready' && isWitness(member)));
 
 const lacksQuorum = (error: unknown): boolean =>
   error instanceof ApiError && ['NO_QUORUM', 'NO_LEADER'].includes(error.code);
@@ -118,8 +121,7 @@ async function drainObstacle(client: ApiClient, { id }: Member, members: readonl
  * a stopping node for as long as that finishes its open requests.
  */
 async function quorumObstacle(client: ApiClient, own: Member, members: readonly Member[]): Promise<string | null> {
-  const voters = members.filter(({ voter }) => voter);
-  const leftCount = voters.filter((member) => member !== own && keepsRunning(member)).length;
-  if (!own.voter || leftCount * 2 > voters.length || (await client.get('GET /v1/status')).store) return null;
-  return `${leftCount} of ${voters.length} voters would be left, which is less than a quorum`;
+  const obstacle = spareObstacle('stop', own.id, clusterFacts(members));
+  if (obstacle?.kind !== 'quorum' || (await client.get('GET /v1/status')).store) return null;
+  return `${obstacle.leftCount} of ${obstacle.totalCount} voters would be left, which is less than a quorum`;
 }

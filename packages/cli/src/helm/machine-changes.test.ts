@@ -90,7 +90,13 @@ class Model {
   }
 
   #observe(wanted: readonly string[]): Situation {
-    const members = [...this.#members].map((id) => ({ id, alive: this.#isAlive(id), voter: true }));
+    const members = [...this.#members].map((id) => ({
+      id,
+      alive: this.#isAlive(id),
+      voter: true,
+      ready: true,
+      reasons: [],
+    }));
     const factsOf = ({ name, isOld }: Pod, ordinal: number): PodFacts => ({
       name: String(ordinal),
       ordinal,

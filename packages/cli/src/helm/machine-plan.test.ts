@@ -1,5 +1,6 @@
 /** Tests the decisions about a change of `machines`. Machines have names of one letter, and capitals are dead. */
 import { describe, expect, it } from 'vitest';
+import { STOPPING_REASON } from '@flotilla/shared';
 import { ADDRESSES_ANNOTATION, type Machine, mustJoin, nextStep, obstacleOf } from './machine-plan.ts';
 import { type PodFacts, type Situation, surplusMembers, withoutMachines } from './machine-plan.ts';
 
@@ -16,7 +17,13 @@ function situation(pods: string, wanted: string, members: string | null = pods):
     members:
       members === null
         ? null
-        : lettersOf(members).map((it) => ({ id: it.toLowerCase(), alive: isAlive(it), voter: true })),
+        : lettersOf(members).map((it) => ({
+            id: it.toLowerCase(),
+            alive: isAlive(it),
+            voter: true,
+            ready: true,
+            reasons: [],
+          })),
     pods: lettersOf(pods).map((letter, ordinal) => ({
       name: `pod-${ordinal}`,
       ordinal,
@@ -37,6 +44,17 @@ function situation(pods: string, wanted: string, members: string | null = pods):
 const withPod = (base: Situation, ordinal: number, change: Partial<PodFacts>): Situation => ({
   ...base,
   pods: base.pods.map((pod) => (pod.ordinal === ordinal ? { ...pod, ...change } : pod)),
+});
+
+it('does not count on the vote of a member that is stopping', () => {
+  const whileStopping = (base: Situation, id: string): Situation => ({
+    ...base,
+    members: base.members!.map((it) => (it.id === id ? { ...it, ready: false, reasons: [STOPPING_REASON] } : it)),
+  });
+  const [shrinking, moving] = [situation('abcd', 'bcd'), situation('abc', 'abd')];
+  expect([obstacleOf(shrinking, true), nextStep(moving).kind]).toEqual([null, 'stop']);
+  expect(obstacleOf(whileStopping(shrinking, 'b'), true)).toMatch('the rest would have no quorum');
+  expect(nextStep(whileStopping(moving, 'b')).kind).toBe('wait');
 });
 
 describe('the check of a change of machines', () => {

@@ -2,18 +2,13 @@
  * Decides how a change of `machines` proceeds. Every decision follows from the current state, so an interrupted change
  * can continue towards any list of machines, including the previous one.
  */
+import { clusterFacts, countVotes, type ListedMember as Member } from '@flotilla/shared/spare';
 
 export interface Machine {
   /** The name of the Node. */
   readonly name: string;
   readonly id: string;
   readonly address: string;
-}
-
-export interface Member {
-  readonly id: string;
-  readonly alive: boolean;
-  readonly voter: boolean;
 }
 
 export interface NodeFacts {
@@ -56,12 +51,14 @@ export type Step =
 
 const SPARE_MIN_COUNT = 3;
 
-const isMajorityAlive = (members: readonly Member[], stopped: readonly (string | undefined)[]): boolean =>
-  members.filter(({ id, alive }) => alive && !stopped.includes(id)).length * 2 > members.length;
+const keepsVotes = (members: readonly Member[], stopped: readonly string[]): boolean =>
+  countVotes('stop', stopped, clusterFacts(members)).spareCount >= 0;
+
+const asVoters = (members: readonly Member[]): Member[] => members.map((member) => ({ ...member, voter: true }));
 
 /** The leader may give any member a vote at any time, so the non-voters count too. */
-const keepsQuorum = (members: readonly Member[], stopped: readonly (string | undefined)[]): boolean =>
-  [members, members.filter(({ voter }) => voter)].every((group) => isMajorityAlive(group, stopped));
+const keepsQuorum = (members: readonly Member[], stopped: readonly string[]): boolean =>
+  keepsVotes(members, stopped) && keepsVotes(asVoters(members), stopped);
 
 const leavingMembers = ({ wanted, previousIds, members }: Situation): Member[] =>
   (members ?? []).filter(({ id }) => previousIds.includes(id) && !wanted.some((machine) => machine.id === id));
@@ -115,10 +112,10 @@ export function obstacleOf(situation: Situation, isFormed: boolean): string | nu
   const rest = members.filter((member) => !surplus.includes(member));
   const restarted = pods
     .filter(({ ordinal }) => ordinal >= wanted.length)
-    .map(({ machine }) => machine?.id)
+    .flatMap(({ machine }) => machine?.id ?? [])
     .filter((id) => rest.some((member) => member.id === id));
   // If all voters leave, the leader promotes others as they go.
-  const isSafe = rest.some(({ voter }) => voter) ? keepsQuorum(rest, restarted) : isMajorityAlive(rest, restarted);
+  const isSafe = keepsQuorum(rest.some(({ voter }) => voter) ? rest : asVoters(rest), restarted);
   if (!isSafe && restarted.length > 0)
     return `Kubernetes would restart the pod on ${restarted.join(' and ')}, and the rest would have no quorum. Remove one machine at a time, and keep three`;
   const moved = replaced.find(({ alive }) => alive);
@@ -169,7 +166,7 @@ export function nextStep(situation: Situation): Step {
   );
   if (misplaced === undefined) return { kind: 'done' };
   // A small cluster has no quorum during any restart, and only a new address gets this far in one.
-  return members.length < SPARE_MIN_COUNT || keepsQuorum(members, [misplaced.machine?.id])
+  return members.length < SPARE_MIN_COUNT || keepsQuorum(members, [misplaced.machine?.id ?? ''])
     ? { kind: 'stop', pod: misplaced.name }
     : wait(`the cluster would have no quorum without ${misplaced.name}`);
 }

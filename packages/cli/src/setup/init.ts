@@ -13,7 +13,7 @@ import { authorityDatesError } from './diagnosis.ts';
 import { chooseAddress } from './identity.ts';
 import { chooseInstallation, type Installation, readNodeSettings } from './installation.ts';
 import { sha256 } from './join-token.ts';
-import { showJoinCommand, toleranceText } from './messages.ts';
+import { showJoinCommand, SINGLE_NODE_TEXT, toleranceText } from './messages.ts';
 import { assertFirstCluster, writeNewClusterMark } from './new-cluster.ts';
 import { type InitOptions, JOIN_TOKEN_TTL_MS, RAFT_PORT } from './options.ts';
 import { alreadySetUp, assertSameNode, ownSettings } from './own-settings.ts';
@@ -53,7 +53,7 @@ export async function init(options: InitOptions): Promise<void> {
   remark(`set up ${nodeId} at ${apiListen.host} in ${installation.directory}`);
   remark(`Keep a copy of ${CREDENTIAL_FILES.keyFile} from there: you need it to restore a backup.`);
   await startNode(installation, options.start);
-  remark(toleranceText([{ voter: true, alive: true }]));
+  remark(SINGLE_NODE_TEXT);
   const caFingerprint = sha256(new X509Certificate(authority?.certPem ?? '').raw);
   return showJoinCommand({ api: formatHostPort(apiListen), caFingerprint, secret, expiresAt });
 }

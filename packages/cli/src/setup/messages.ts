@@ -1,5 +1,6 @@
 /** The texts that `init`, `join` and `join-token` have in common. */
-import { parseHostPort } from '@flotilla/shared';
+import { isStaying, parseHostPort } from '@flotilla/shared';
+import { clusterFacts, countVotes, type ListedMember, majorityOf } from '@flotilla/shared/spare';
 import { FLOTILLA } from '../invocation.ts';
 import { remark, show } from '../output/index.ts';
 import { formatJoinToken, type JoinToken } from './join-token.ts';
@@ -16,19 +17,20 @@ export function showJoinCommand(token: JoinToken & { readonly api: string; reado
   show(`${FLOTILLA} join ${member} --token ${formatJoinToken(token)}`);
 }
 
-export function toleranceText(members: readonly { readonly voter: boolean; readonly alive: boolean }[]): string {
+export const SINGLE_NODE_TEXT = 'One node tolerates no failure, and neither do two. Add two more.';
+
+export function toleranceText(members: readonly ListedMember[]): string {
   const nodesCount = members.length;
-  if (nodesCount === 1) return 'One node tolerates no failure, and neither do two. Add two more.';
+  if (nodesCount === 1) return SINGLE_NODE_TEXT;
   if (nodesCount === 2)
     return (
       'Two nodes tolerate no failure: if either is lost, changes are refused and virtual addresses cannot move.\n' +
       'Add a third; a small machine with --witness is enough.'
     );
-  const votersCount = members.filter(({ voter }) => voter).length;
-  const downCount = members.filter(({ alive }) => !alive).length;
+  const cluster = clusterFacts(members);
+  const { totalCount: votersCount, spareCount } = countVotes('stop', [], cluster);
+  const downCount = cluster.members.filter(({ condition }) => !isStaying(condition)).length;
   if (downCount > 0) {
-    const liveVotersCount = members.filter(({ voter, alive }) => voter && alive).length;
-    const spareCount = liveVotersCount - Math.floor(votersCount / 2) - 1;
     const tolerated = spareCount > 0 ? `the failure of ${spareCount} more` : 'no further failure';
     return (
       `The cluster has ${nodesCount} nodes, of which ${downCount} ${downCount === 1 ? 'is' : 'are'} down. With its current voters, it tolerates ${tolerated}.\n` +
@@ -37,6 +39,6 @@ export function toleranceText(members: readonly { readonly voter: boolean; reado
   }
   // A single non-voter is about to vote, or makes no difference, because the wanted number of voters is odd.
   if (nodesCount > 3 && nodesCount - votersCount > 1)
-    return `The cluster has ${nodesCount} nodes and tolerates the failure of ${Math.floor((votersCount - 1) / 2)} of its ${votersCount} voters.`;
-  return `The cluster has ${nodesCount} nodes and tolerates the failure of ${Math.floor((nodesCount - 1) / 2)}.`;
+    return `The cluster has ${nodesCount} nodes and tolerates the failure of ${spareCount} of its ${votersCount} voters.`;
+  return `The cluster has ${nodesCount} nodes and tolerates the failure of ${nodesCount - majorityOf(nodesCount)}.`;
 }

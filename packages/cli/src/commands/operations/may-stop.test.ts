@@ -1,5 +1,6 @@
 /** Tests the decisions of `may-stop` for each state of a cluster, and for the responses of earlier versions. */
 import { expect, it } from 'vitest';
+import { LEAVING_REASON, WITNESS_REASON } from '@flotilla/shared';
 import { ApiClient, mayStop, parseServers } from '../../client/index.ts';
 import { runInThread } from '../../testing/index.ts';
 import { serve, serveLists } from '../../testing/stub-api.ts';
@@ -10,7 +11,8 @@ const STATES: Readonly<Record<string, object>> = {
   unready: {},
   stopping: { reasons: ['stopping'] },
   drained: { drain: {}, reasons: ['draining'] },
-  witness: { witness: true },
+  witness: { witness: true, reasons: [WITNESS_REASON] },
+  leaving: { drain: { reason: LEAVING_REASON }, reasons: ['draining'] },
 };
 
 function membersOf(states: string): object[] {
@@ -26,6 +28,7 @@ it.each([
   ['unready up dead', 'CONFLICT', false],
   ['up up stopping', 'OK', false],
   ['drained up stopping', 'OK', false],
+  ['drained up leaving', 'OK', false],
   ['up up up up stopping', 'OK', true],
   ['up up unready', 'OK', true],
   ['dead up up', 'CONFLICT', true],
@@ -33,6 +36,7 @@ it.each([
   ['drained up dead', 'OK', false],
   ['drained dead witness', 'OK', false],
   ['drained unready witness', 'OK', false],
+  ['drained leaving witness witness witness', 'OK', false],
   ['drained up witness', 'OK', true],
   ['drained witness witness', 'OK', true],
   ['drained drained drained', 'OK', true],

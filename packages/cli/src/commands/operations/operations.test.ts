@@ -23,7 +23,15 @@ async function rollingRestart(reasons: Record<string, string | null>, isCancelle
     if (request.method === 'DELETE') reasons[id] = null;
     else if (action === 'restart') restarted.push(id);
     else if (action === 'drain') return drainOf(id) ? send(drainOf(id)) : send({ error: { code: 'NOT_FOUND' } }, 404);
-    const items = ['n1', 'n2'].map((each) => ({ id: each, alive: true, ready: true, drain: drainOf(each) }));
+    // A leaving node is gone once its drain no longer blocks the next one.
+    const ids = ['n1', 'n2'].filter((each) => reasons[each] !== 'leaving the cluster' || conflictsCount >= 0);
+    const items = ids.map((each) => ({
+      id: each,
+      alive: true,
+      ready: true,
+      reasons: [],
+      drain: drainOf(each),
+    }));
     return send({ live: true, items, node: { startedAt: 'now' }, quorum: true, reasons: [] });
   });
   return { ...(await runInThread({ args: ['rolling-restart', '--server', server], env: {} })), restarted, reasons };
@@ -47,7 +55,14 @@ it.each([
   [null, 'n1: drains,n1: restarts'],
   [{ kind: 'etcd' }, 'n1: drains,n2: drains'],
 ])('restarts voters together only with an external store: %j', async (store, expected) => {
-  const items = [1, 2, 3, 4, 5, 6].map((n) => ({ id: `n${n}`, alive: true, ready: true, voter: true, drain: null }));
+  const items = [1, 2, 3, 4, 5, 6].map((n) => ({
+    id: `n${n}`,
+    alive: true,
+    ready: true,
+    voter: true,
+    reasons: [],
+    drain: null,
+  }));
   const body = { live: true, items, store, phase: 'drained', node: { startedAt: 'now' }, quorum: true, reasons: [] };
   const server = await serve((_request, response) => response.end(JSON.stringify(body)));
   const { stdout } = await runInThread({ args: ['rolling-restart', '--parallel', '2', '--server', server], env: {} });

@@ -4,12 +4,13 @@
  */
 import type { Command } from 'commander';
 import { VERSION } from '@flotilla/node';
-import { EXIT, LEAVING_REASON, type MemberStatus } from '@flotilla/shared';
+import { EXIT, isDeparture, type MemberStatus, WITNESS_REASON } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
 import {
   type ApiClient,
   ApiError,
   type CallOptions,
+  DRAINING_REASON,
   isTransient,
   type MayLack,
   mayStop,
@@ -101,7 +102,7 @@ ${examples('rolling-restart', 'rolling-restart --propagation 10s --deadline 1m',
 const membersOf = async (client: ApiClient): Promise<readonly MemberStatus[]> =>
   (await client.get('GET /v1/members')).items;
 
-const isLeaving = ({ drain }: MemberStatus): boolean => drain?.reason === LEAVING_REASON;
+const isLeaving = ({ drain }: MemberStatus): boolean => isDeparture(drain);
 
 const stayingMembers = async (client: ApiClient): Promise<MemberStatus[]> =>
   (await membersOf(client)).filter((member) => !isLeaving(member));
@@ -274,7 +275,7 @@ async function isBack(client: ApiClient, id: string, startedAt: string): Promise
   return (
     status.node.startedAt !== startedAt &&
     status.quorum &&
-    status.reasons.every((reason) => reason === 'draining' || reason.startsWith('witness:'))
+    status.reasons.every((reason) => reason === DRAINING_REASON || reason === WITNESS_REASON)
   );
 }
 

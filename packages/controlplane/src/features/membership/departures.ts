@@ -5,6 +5,7 @@
  */
 import type { ConfStep } from '@flotilla/raft';
 import type { Logger } from '@flotilla/shared/runtime';
+import { type MemberFacts, spareObstacle } from '@flotilla/shared/spare';
 import { type ClusterHost, nameOf, replicasOf } from '../../host/cluster-host.ts';
 import { Durations } from '../../host/durations.ts';
 import { TRANSFER_TIMEOUT_MS } from '../../limits.ts';
@@ -13,7 +14,7 @@ import { REJOIN_MAX_MS } from './member-expiry.ts';
 import { changeMembers } from './membership.ts';
 import { leaderCandidates } from './replacement.ts';
 import { absenceOf, isLeaving, mayExpire } from './state/absence.ts';
-import { isCurrent } from './state/autopilot.ts';
+import { currentReplicas } from './voter-facts.ts';
 
 /** Expiry never reduces the voters below the smallest group that tolerates a failure. */
 const VOTERS_KEPT_COUNT = 3;
@@ -139,11 +140,14 @@ export class Departures {
     return !confPending && leasesFollowVoters(this.#host.state, conf.voters) && this.#hasMajorityWithout(replica);
   }
 
+  /** Announcements are ignored, because voters that leave at the same time need each other's votes to do so. */
   #hasMajorityWithout(replica: string): boolean {
-    const { conf, peers, linked, lastIndex, self } = this.#host.status();
-    const current = peers.filter((peer) => linked.includes(peer.id) && isCurrent(peer, lastIndex)).map(({ id }) => id);
-    const rest = conf.voters.filter((voter) => voter !== replica);
-    return rest.filter((voter) => voter === self || current.includes(voter)).length * 2 > rest.length;
+    const status = this.#host.status();
+    const current = currentReplicas(status);
+    const members = status.conf.voters.map(
+      (id): MemberFacts => ({ id, voter: true, condition: current.has(id) ? 'ready' : 'down', drain: 'none' }),
+    );
+    return spareObstacle('remove', replica, { members }) === null;
   }
 }
 

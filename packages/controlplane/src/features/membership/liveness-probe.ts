@@ -2,7 +2,7 @@
  * Polls all members for their current status before a drain or removal. Liveness in the log can be three seconds old,
  * which would allow a node to be removed just after another one has died.
  */
-import { FlotillaError } from '@flotilla/shared';
+import { FlotillaError, hasAnnouncedStop } from '@flotilla/shared';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
 import type { Peers } from '../../rpc/peers.ts';
 import type { MemberRow } from '../../state-machine/index.ts';
@@ -35,11 +35,11 @@ export async function pollLiveness(
 ): Promise<LivenessPoll> {
   const present = new Set(own.stalled === true ? [] : [own.id]);
   const ready = new Set(own.ready ? [own.id] : []);
-  const stopping = new Set(own.reasons.includes('stopping') ? [own.id] : []);
+  const stopping = new Set(hasAnnouncedStop(own) ? [own.id] : []);
   for (const [id, view] of await peers.pollAll()) {
     if (view.reachable && !view.stalled) present.add(id);
     if (view.ready) ready.add(id);
-    if (view.reasons.includes('stopping')) stopping.add(id);
+    if (hasAnnouncedStop(view)) stopping.add(id);
   }
   return { present, ready, stopping };
 }

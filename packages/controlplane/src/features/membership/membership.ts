@@ -9,6 +9,7 @@ import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ConfState, RaftError } from '@flotilla/raft';
 import { FlotillaError, type JoinResponse } from '@flotilla/shared';
+import { spareObstacle } from '@flotilla/shared/spare';
 import type { RequestOrigin } from '../../api/exchange.ts';
 import { type ClusterHost, nameOf, replicasOf } from '../../host/cluster-host.ts';
 import { CONF_PENDING_RETRY_MS, INCARNATION_BYTES, PROPOSAL_TIMEOUT_MS } from '../../limits.ts';
@@ -17,6 +18,7 @@ import { unfinishedRotation, unfinishedText } from '../credentials/state/index.t
 import { keepsRunning, type LivenessPoll } from './liveness-probe.ts';
 import { absenceOf } from './state/absence.ts';
 import { announceRejection } from './state/members.ts';
+import { voterFacts } from './voter-facts.ts';
 
 const NO_CONTEXT = new Uint8Array(0);
 
@@ -116,16 +118,18 @@ function assertQuorumRemains(
   host: ClusterHost,
   { conf, id, poll }: { readonly conf: ConfState; readonly id: string; readonly poll: LivenessPoll },
 ): void {
-  const rest = conf.voters.filter((voter) => nameOf(voter) !== id);
-  if (rest.length === conf.voters.length) return;
-  const alive = rest.filter((voter) => {
-    const name = nameOf(voter);
-    return host.state.members.get(name)?.alive === true && keepsRunning(poll, name);
+  const replica = conf.voters.find((voter) => nameOf(voter) === id);
+  if (replica === undefined) return;
+  // The reasons in the log may date from before a restart, and the poll has the current ones.
+  const observe = (voter: string) => ({
+    alive: host.state.members.get(nameOf(voter))?.alive === true && keepsRunning(poll, nameOf(voter)),
+    reasons: [],
   });
-  if (rest.length === 0 || alive.length <= rest.length / 2)
+  const obstacle = spareObstacle('remove', replica, voterFacts(host.state, conf, observe));
+  if (obstacle?.kind === 'quorum')
     throw new FlotillaError(
       'CONFLICT',
-      `without ${id}, only ${alive.length} of ${rest.length} voters would be running`,
+      `without ${id}, only ${obstacle.leftCount} of ${obstacle.totalCount} voters would be running`,
       {
         hint: 'Start other members first. To skip this check, use ?force=true.',
       },

@@ -3,31 +3,37 @@
  * from the start, so losing another node while it starts does not cost the quorum permanently.
  *
  * Until the successor has the log, the group is as weak as during a node restart. Voters are therefore replaced one
- * at a time, only if the quorum does not depend on a node that is down or draining, and only if a majority agrees on
+ * at a time, only if the quorum does not depend on a node that is down, stopping or draining, and only if a majority agrees on
  * the state that the successor will receive.
  */
 import type { ConfState } from '@flotilla/raft';
+import { majorityOf, spareObstacle } from '@flotilla/shared/spare';
 import { type ClusterHost, nameOf, replicasOf } from '../../host/cluster-host.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { leasesFollowVoters } from '../locks/state/index.ts';
 import { changeMembers } from './membership.ts';
 import { isCurrent } from './state/autopilot.ts';
 import { readFence } from './state/fence.ts';
+import { currentReplicas, voterFacts } from './voter-facts.ts';
 
 /** Leader task that replaces at most one fenced replica. Returns its node id, or null. */
 export async function replaceFenced(host: ClusterHost): Promise<string | null> {
-  const { conf, confPending, peers, lastIndex, linked, self } = host.status();
+  const status = host.status();
+  const { conf, confPending, peers, self } = status;
   if (confPending) return null;
-  const current = peers.filter((peer) => linked.includes(peer.id) && isCurrent(peer, lastIndex));
-  const present = new Set([self, ...current.map(({ id }) => id)]);
+  const present = currentReplicas(status);
   for (const id of host.state.drains.keys()) {
     const fence = readFence(host.state, id);
     if (fence?.successor === undefined || fence.replica === self || !replicasOf(conf).includes(fence.replica)) continue;
     // The fenced node must be running, so that it can restart as the successor.
     if (!present.has(fence.replica)) continue;
-    const isAvailable = (voter: string) => present.has(voter) && !isLeaving(host.state, nameOf(voter));
+    const voters = voterFacts(host.state, conf, (voter) => ({
+      alive: present.has(voter),
+      reasons: host.state.members.get(nameOf(voter))?.reasons ?? [],
+    }));
+    if (spareObstacle('replace', fence.replica, voters) !== null) continue;
     const agreeing = new Set([self, ...peers.filter(({ agreed }) => agreed >= fence.index).map((peer) => peer.id)]);
-    if (!canSpare(conf, fence.replica, isAvailable) || !isMajority(conf, (voter) => agreeing.has(voter))) continue;
+    if (!isMajority(conf, (voter) => agreeing.has(voter))) continue;
     // The autopilot may have changed the voters just before.
     if (conf.learners.length > 0 && !leasesFollowVoters(host.state, conf.voters)) continue;
     const steps = [
@@ -41,26 +47,14 @@ export async function replaceFenced(host: ClusterHost): Promise<string | null> {
   return null;
 }
 
-/**
- * Whether the group can do without `replica`: it has no vote, all other voters are available, or enough to survive one
- * more failure.
- */
-export function canSpare(conf: ConfState, replica: string, isAvailable: (voter: string) => boolean): boolean {
-  if (conf.learners.includes(replica)) return true;
-  const others = conf.voters.filter((voter) => voter !== replica);
-  const available = others.filter(isAvailable).length;
-  return available === others.length || available > Math.floor(others.length / 2) + 1;
-}
-
 /** Returns the nodes whose absence blocks the replacement of `replica`, according to the replicated state. */
 export function awaitedNodes(state: ReadonlyState, conf: ConfState, replica: string): string[] {
-  const isAvailable = (voter: string) => {
+  const observe = (voter: string) => {
     const row = state.members.get(nameOf(voter));
-    return row?.replica === voter && row.alive && !isLeaving(state, row.id);
+    return row?.replica === voter ? row : { alive: false, reasons: [] };
   };
-  if (canSpare(conf, replica, isAvailable)) return [];
-  const missing = conf.voters.filter((voter) => voter !== replica && !isAvailable(voter));
-  return missing.map(nameOf).sort();
+  const obstacle = spareObstacle('replace', replica, voterFacts(state, conf, observe));
+  return obstacle?.kind === 'quorum' ? obstacle.missing.map(nameOf).sort() : [];
 }
 
 /** Whether the unfenced voters are no majority, so that it is impossible to tell which state is correct. */
@@ -85,11 +79,5 @@ export function leaderCandidates(host: ClusterHost): string[] {
 }
 
 function isMajority({ voters }: ConfState, predicate: (voter: string) => boolean): boolean {
-  return voters.filter(predicate).length * 2 > voters.length;
-}
-
-/** Whether an operator has drained the node and may therefore stop it at any moment. */
-function isLeaving(state: ReadonlyState, id: string): boolean {
-  const drain = state.drains.get(id);
-  return drain !== undefined && (drain.fence === undefined || drain.fence.drainedFor !== undefined);
+  return voters.filter(predicate).length >= majorityOf(voters.length);
 }

@@ -1,5 +1,6 @@
 /** Applies the member commands: announcements, readiness, liveness, removal and drains. */
-import { LEVEL_OF } from '@flotilla/shared';
+import { conditionOf, LEVEL_OF } from '@flotilla/shared';
+import { drainFacts, type MemberFacts, spareObstacle } from '@flotilla/shared/spare';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import { callHooks } from '../../../state/feature.ts';
@@ -216,21 +217,23 @@ export function unsafeDrainReason(
   id: string,
   { externalLog, voters }: Pick<DrainSet, 'externalLog' | 'voters'>,
 ): string | null {
-  const others = [...state.members.entries()].map(([, row]) => row).filter((row) => row.id !== id);
-  const remaining = others.filter((row) => row.alive && !state.drains.has(row.id));
-  if (!remaining.some((row) => row.ready)) return 'no other node is ready, nobody would take its traffic';
-  const busy = others.filter((row) => ['withdrawing', 'draining'].includes(state.drains.get(row.id)?.phase ?? ''));
-  const votes = (row: { readonly id: string }) => voters?.includes(row.id) ?? true;
-  // Non-voters may drain together, but must not move most of the traffic at once.
-  const isMostLeft = remaining.length * 2 > others.length + 1;
-  const awaited = busy.find((row) => !isMostLeft || (votes(row) && votes({ id })));
-  if (awaited !== undefined) return `${awaited.id} is being drained, and it is one at a time`;
-  if (externalLog === true || !votes({ id })) return null;
-  const left = remaining.filter(votes).length;
-  const total = voters?.length ?? others.length + 1;
-  if (left * 2 > total) return null;
+  // Released versions read only the flags here. The API also considers stopping and stalled nodes before it proposes.
+  const members = Array.from(
+    state.members.entries(),
+    ([, row]): MemberFacts => ({
+      id: row.id,
+      voter: voters?.includes(row.id) ?? true,
+      condition: conditionOf({ alive: row.alive, ready: row.ready, reasons: [] }),
+      drain: drainFacts(state.drains.get(row.id)),
+    }),
+  );
+  const unlistedVotersCount = voters === undefined ? 0 : voters.length - members.filter(({ voter }) => voter).length;
+  const obstacle = spareObstacle('drain', id, { members, hasExternalLog: externalLog === true, unlistedVotersCount });
+  if (obstacle === null) return null;
+  if (obstacle.kind === 'none-ready') return 'no other node is ready, nobody would take its traffic';
+  if (obstacle.kind === 'other-drain') return `${obstacle.id} is being drained, and it is one at a time`;
   const noun = voters === undefined ? 'members' : 'voters';
-  return `${left} of ${total} ${noun} would be left, which is no quorum once ${id} stops`;
+  return `${obstacle.leftCount} of ${obstacle.totalCount} ${noun} would be left, which is no quorum once ${id} stops`;
 }
 
 const PHASES: readonly DrainPhase[] = ['withdrawing', 'draining', 'drained'];

@@ -10,6 +10,7 @@
  * keeps its vote, so no change causes an election.
  */
 import type { ConfStep } from '@flotilla/raft';
+import { majorityOf } from '@flotilla/shared/spare';
 
 /** A voter is replaced after it has failed for this long, which is longer than an ordinary restart. */
 export const FAILED_AFTER_MS = 10_000;
@@ -47,7 +48,7 @@ type Members = readonly VoterFacts[];
 export function planVoters(members: Members, wantedCount: number): VoterChange | null {
   const voters = members.filter(({ isVoter }) => isVoter);
   const learners = members.filter(({ isVoter, isCurrent }) => !isVoter && isCurrent);
-  if (voters.filter(({ isCurrent }) => isCurrent).length * 2 <= voters.length) return null;
+  if (voters.filter(({ isCurrent }) => isCurrent).length < majorityOf(voters.length)) return null;
   if (voters.length > wantedCount) return shrink(voters);
   if (voters.length === wantedCount) return replace(voters, learners) ?? rebalance(voters, learners);
   const candidates = members.length <= wantedCount ? learners : stableFor(0, learners);

@@ -1,5 +1,6 @@
 /** What the Nodes page shows about each node, and about the quorum. */
 import type { DrainStatus, MemberStatus, NodeStatus } from '@flotilla/shared/api';
+import { type ClusterFacts, clusterFacts, countVotes, majorityOf } from '@flotilla/shared/spare';
 import { nodeState, orderNodes, type State } from '../../cluster/health.ts';
 import { clock, count, duration, figure } from '../../ui/format.ts';
 
@@ -26,7 +27,7 @@ export interface NodeRow {
   readonly behind: number | null;
 }
 
-export const majorityOf = (voters: number): number => Math.floor(voters / 2) + 1;
+export const factsOf = ({ members, status }: ClusterView): ClusterFacts => clusterFacts(members, status.store !== null);
 
 function progressText(drain: DrainStatus, nowMs: number): string {
   const { phase, connections, addresses, since, propagationMs, deadlineMs } = drain;
@@ -90,11 +91,9 @@ export function logText(behind: number | null): string {
 export function quorumText({ status, members, isStale }: ClusterView): string {
   if (status.store !== null)
     return `The log is stored in ${status.store.name}. Changes need ${status.store.name} and one running node.`;
-  const voters = members.filter(({ voter }) => voter);
-  if (voters.length < 2) return 'This cluster has a single voting node, so it cannot tolerate a failure.';
-  const needed = majorityOf(voters.length);
-  const rule = `Changes need ${needed} of the ${voters.length} voting nodes`;
-  const spare = voters.filter(({ alive }) => alive).length - needed;
-  if (!status.quorum || isStale || spare < 0) return `${rule}.`;
-  return spare === 0 ? `${rule}, so the next failure stops them.` : `${rule}, so ${spare} more can fail.`;
+  const { totalCount, spareCount } = countVotes('stop', [], clusterFacts(members));
+  if (totalCount < 2) return 'This cluster has a single voting node, so it cannot tolerate a failure.';
+  const rule = `Changes need ${majorityOf(totalCount)} of the ${totalCount} voting nodes`;
+  if (!status.quorum || isStale || spareCount < 0) return `${rule}.`;
+  return spareCount === 0 ? `${rule}, so the next failure stops them.` : `${rule}, so ${spareCount} more can fail.`;
 }

@@ -1,6 +1,7 @@
 /** Tests what the Nodes page shows about a node, and which actions it considers possible. */
 import type { DrainStatus, MemberStatus } from '@flotilla/shared/api';
 import { expect, it } from 'vitest';
+import { STOPPING_REASON } from '@flotilla/shared';
 import { type ClusterView, logText, nodeRows, quorumText } from './node-text.ts';
 import { drainRisk, obstacle } from './rules.ts';
 
@@ -25,6 +26,7 @@ const HEALTHY: MemberStatus = {
   healed: null,
 };
 const DOWN = { alive: false, ready: false, operational: false };
+const STOPPING = { ready: false, operational: false, reasons: [STOPPING_REASON] };
 
 function inDrain(phase: DrainStatus['phase'], fields: Partial<DrainStatus> = {}): Partial<MemberStatus> {
   const times = { since: NOW_MS - 2000, startedAt: 0, propagationMs: 5000, deadlineMs: 30_000, resolversUntil: null };
@@ -89,6 +91,7 @@ it('lists unhealthy nodes first only in a large cluster, and the others in natur
 it.each([
   ['Changes need 2 of the 3 voting nodes, so 1 more can fail.', cluster([{}, {}, {}, { voter: false }])],
   ['Changes need 2 of the 3 voting nodes, so the next failure stops them.', cluster([DOWN, {}, {}])],
+  ['Changes need 2 of the 3 voting nodes, so the next failure stops them.', cluster([STOPPING, {}, {}])],
   ['Changes need 2 of the 3 voting nodes.', cluster([{}, {}, {}], NO_QUORUM)],
   ['The log is stored in etcd. Changes need etcd and one running node.', cluster([DOWN, {}], ETCD)],
 ])('describes the quorum as "%s"', (expected, view) => {
@@ -116,6 +119,11 @@ it.each([
     'Only 1 of the other 2 voting nodes would be running. Start or remove the others first.',
     cluster([{}, DOWN, {}]),
   ],
+  [
+    'remove',
+    'Only 1 of the other 2 voting nodes would be running. Start or remove the others first.',
+    cluster([{}, STOPPING, {}]),
+  ],
   ['remove', null, cluster([{}, DOWN, {}], ETCD)],
 ] as const)('finds for the action %s the obstacle %j', (action, expected, view) => {
   expect(obstacle(action, view.members[0]!, view)).toBe(expected);
@@ -128,6 +136,10 @@ it.each([
   [
     'Only 1 of 3 nodes would stay in service. Stopping the drained nodes would end the quorum.',
     cluster([{}, inDrain('drained'), {}]),
+  ],
+  [
+    'Only 1 of 3 nodes would stay in service. Stopping the drained nodes would end the quorum.',
+    cluster([{}, STOPPING, {}]),
   ],
   [null, cluster([{}, {}], ETCD)],
   [null, cluster([{ voter: false }, inDrain('draining'), {}, {}, { voter: false }])],

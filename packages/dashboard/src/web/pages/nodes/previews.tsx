@@ -1,9 +1,10 @@
 /** The contents of the confirmation dialogs. They update if the cluster changes while a dialog is open. */
+import { countVotes, majorityOf, spareObstacle } from '@flotilla/shared/spare';
 import { usePoll } from '../../api/poll.ts';
 import { abbreviated, compareNames, count } from '../../ui/format.ts';
 import { Notice } from '../../ui/page.tsx';
-import { majorityOf } from './node-text.ts';
-import { type ActionName, drainRisk, obstacle, remainingVoters } from './rules.ts';
+import { factsOf } from './node-text.ts';
+import { type ActionName, drainRisk, obstacle } from './rules.ts';
 import { useClusterView } from './view.ts';
 
 const DEADLINE_DEFAULT_S = 30;
@@ -64,14 +65,13 @@ export function OwnNodeNote({ id }: { id: string }) {
 /** The API stops any drained node, even if other nodes have failed since the drain. */
 export function StopWarning({ id }: { id: string }) {
   const view = useClusterView();
-  const voters = view.members.filter(({ voter }) => voter).length;
-  if (view.status.store !== null || remainingVoters(id, view).alive >= majorityOf(voters)) return null;
+  if (spareObstacle('stop', id, factsOf(view)) === null) return null;
   return <Notice tone="warn">Without {id}, the cluster has no quorum and refuses changes.</Notice>;
 }
 
 export function RemovalPreview({ id }: { id: string }) {
   const view = useClusterView();
-  const { total, alive } = remainingVoters(id, view);
+  const { totalCount: total, leftCount: alive } = countVotes('remove', [id], factsOf(view));
   const { store } = view.status;
   const remain = `${count(total, store === null ? 'voting node' : 'node')} ${total === 1 ? 'remains' : 'remain'}`;
   return (

@@ -3,18 +3,13 @@
  * checks again, with newer information.
  */
 import type { MemberStatus } from '@flotilla/shared/api';
+import { spareObstacle } from '@flotilla/shared/spare';
 import { count } from '../../ui/format.ts';
-import { type ClusterView, majorityOf } from './node-text.ts';
+import { type ClusterView, factsOf } from './node-text.ts';
 
 export type ActionName = 'drain' | 'return' | 'lead' | 'restart' | 'stop' | 'remove';
 
 type Rule = (member: MemberStatus, view: ClusterView) => string | null;
-
-/** Counts the voters that are left without a node. */
-export function remainingVoters(id: string, { members }: ClusterView): { total: number; alive: number } {
-  const voters = members.filter((other) => other.id !== id && other.voter);
-  return { total: voters.length, alive: voters.filter(({ alive }) => alive).length };
-}
 
 const quorum: Rule = (_, { status }) => {
   if (status.quorum) return null;
@@ -28,11 +23,11 @@ const drained: Rule = ({ drain }) => {
   return drain.phase === 'drained' ? null : 'Wait until the drain has finished.';
 };
 
-const removable: Rule = ({ id, voter }, view) => {
+const removable: Rule = ({ id }, view) => {
   if (view.members.length < 2) return 'The last node cannot be removed.';
-  const { total, alive } = remainingVoters(id, view);
-  if (view.status.store !== null || !voter || alive >= majorityOf(total)) return null;
-  return `Only ${alive} of the other ${count(total, 'voting node')} would be running. Start or remove the others first.`;
+  const found = spareObstacle('remove', id, factsOf(view));
+  if (found?.kind !== 'quorum') return null;
+  return `Only ${found.leftCount} of the other ${count(found.totalCount, 'voting node')} would be running. Start or remove the others first.`;
 };
 
 /** The first rule that objects gives the reason. Restarting and stopping do not write to the log. */
@@ -61,22 +56,13 @@ export function obstacle(action: ActionName, member: MemberStatus, view: Cluster
 }
 
 /** Returns why the API drains a node only if it is forced to, or null if the drain is safe. */
-export function drainRisk(id: string, { members, status }: ClusterView): string | null {
-  const others = members.filter((other) => other.id !== id);
-  const remaining = others.filter(({ alive, drain }) => alive && drain === null);
-  if (!remaining.some(({ operational }) => operational))
-    return 'No other node is ready, so new clients will not be served.';
-  const isVoter = members.some((member) => member.id === id && member.voter);
-  const isMostLeft = remaining.length >= majorityOf(members.length);
-  const busy = others.find(
-    ({ drain, voter }) => drain !== null && drain.phase !== 'drained' && (!isMostLeft || (isVoter && voter)),
-  );
-  if (busy !== undefined) return `${busy.id} is still being drained. Nodes should be drained one at a time.`;
-  const total = members.filter(({ voter }) => voter).length;
-  const left = remaining.filter(({ voter }) => voter).length;
-  if (status.store !== null || !isVoter || left >= majorityOf(total)) return null;
-  const noun = total === members.length ? 'node' : 'voting node';
-  return `Only ${left} of ${count(total, noun)} would stay in service. Stopping the drained nodes would end the quorum.`;
+export function drainRisk(id: string, view: ClusterView): string | null {
+  const found = spareObstacle('drain', id, factsOf(view));
+  if (found === null) return null;
+  if (found.kind === 'none-ready') return 'No other node is ready, so new clients will not be served.';
+  if (found.kind === 'other-drain') return `${found.id} is still being drained. Nodes should be drained one at a time.`;
+  const noun = found.totalCount === view.members.length ? 'node' : 'voting node';
+  return `Only ${found.leftCount} of ${count(found.totalCount, noun)} would stay in service. Stopping the drained nodes would end the quorum.`;
 }
 
 /** Returns the one of two opposite actions that applies to a node. */
