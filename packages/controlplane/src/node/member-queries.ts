@@ -20,6 +20,7 @@ export function serveMemberQueries(
 ): MemberQueries {
   const own = { replica: raft.replica, clusterId: raft.clusterId, initialConf, members: [], view: new Map() };
   let onNonMember: NonMemberHandler | null = null;
+  transport.recognizeMembers((replica) => replicasOf(raft.status().conf).includes(replica));
   transport.answerFormation(({ from, clusterId, host, port }) => {
     // While the log is replayed, the transport lacks the members whose addresses are still to be applied. A member that
     // is missing from this response would conclude that it was removed, and stop serving.

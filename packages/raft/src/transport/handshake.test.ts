@@ -29,10 +29,8 @@ async function node(
   options: Partial<TcpTransportOptions> = {},
 ): Promise<Endpoint & { codes: string[] }> {
   const codes: string[] = [];
-  const logger: RaftLogger = {
-    ...silentLogger,
-    warn: (fields) => void codes.push(String((fields as { code?: string }).code)),
-  };
+  const collect = ({ code }: { code?: string }): void => void (code !== undefined && codes.push(code));
+  const logger: RaftLogger = { ...silentLogger, info: collect, warn: collect };
   const transport = new TcpTransport({
     listen: { host: '127.0.0.1', port: 0 },
     clusterName: 'test',
@@ -92,6 +90,18 @@ describe('rejected connections', () => {
     b.transport.setPeers([a.address]);
     await waitFor('the refusal', () => a.codes.includes('NOT_MEMBER') && b.codes.includes('NOT_MEMBER'));
     expect(b.links).toEqual([]);
+  });
+
+  test('rejects a member whose address is not known yet with BUSY, and logs nothing', async () => {
+    const refused: string[] = [];
+    const metrics = { connectionRefused: (code: string) => void refused.push(code) };
+    const [a, b] = [await node('n1#a'), await node('n2#b', { metrics })];
+    (a.transport as TcpTransport).recognizeMembers((replica) => replica === 'n2#b');
+    b.transport.setPeers([a.address]);
+    await waitFor('the refusal', () => refused.length > 0);
+    a.transport.setPeers([b.address]);
+    await waitFor('the link', () => isUp(b, 'n1#a'));
+    expect([[...new Set(refused)], a.codes, b.codes]).toEqual([['BUSY'], [], []]);
   });
 
   test('logs repeated rejections of a peer only once', async () => {

@@ -67,5 +67,7 @@ export const FORMATION_HELLO_TIMEOUT_MS = 2_000;
 
 /** A rejection is logged once per peer and code within this interval. */
 export const LOG_REPEAT_MS = 10_000;
+/** Nodes disagree on their members for a moment when one starts or joins. Only a longer disagreement is a problem. */
+export const NOT_MEMBER_GRACE_MS = 30_000;
 
 export const WRITE_SLAB_BYTES = 64 * 1024;

@@ -22,13 +22,14 @@ type Node = Endpoint & { readonly transport: TcpTransport; readonly codes: strin
 
 async function node(replica: string, options: Partial<TcpTransportOptions> = {}): Promise<Node> {
   const codes: string[] = [];
+  const collect = ({ code }: { code?: string }): void => void (code !== undefined && codes.push(code));
   const transport = new TcpTransport({
     listen: { host: '127.0.0.1', port: 0 },
     clusterName: 'test',
     clusterId: 'c1',
     replica,
     secret: 'the right secret',
-    logger: { ...silentLogger, warn: (fields) => void codes.push(String((fields as { code?: string }).code)) },
+    logger: { ...silentLogger, info: collect, warn: collect },
     ...options,
   });
   opened.push(transport);

@@ -47,6 +47,7 @@ export class TcpTransport implements Transport {
   #handlers: TransportHandlers | null = null;
   #formation: ((caller: Hello) => FormationState) | null = null;
   #screen: (hello: Hello) => boolean = () => true;
+  #isMember: (replica: ReplicaId) => boolean = () => false;
   #port = 0;
   #listening: Promise<void> | null = null;
   #closed = false;
@@ -159,6 +160,11 @@ export class TcpTransport implements Transport {
   /** Sets a check of each authenticated peer, including those that expect another replica of this node. */
   screenPeers(accepts: (hello: Hello) => boolean): void {
     this.#screen = accepts;
+  }
+
+  /** Sets a check for members whose addresses are not known yet, as during a replay. They get BUSY, not NOT_MEMBER. */
+  recognizeMembers(isMember: (replica: ReplicaId) => boolean): void {
+    this.#isMember = isMember;
   }
 
   async start(handlers: TransportHandlers): Promise<void> {
@@ -290,7 +296,7 @@ export class TcpTransport implements Transport {
     if (this.#handlers === null || this.#local.clusterId === '') return 'BUSY';
     if (hello.clusterId !== this.#local.clusterId) return 'WRONG_CLUSTER';
     if (!this.#addresses.some((peer) => peer.replica === hello.from) && !this.#admitProvisionally(hello))
-      return 'NOT_MEMBER';
+      return this.#isMember(hello.from) ? 'BUSY' : 'NOT_MEMBER';
     return this.#claimIdentity(hello) ? null : 'IDENTITY_IN_USE';
   }
 
