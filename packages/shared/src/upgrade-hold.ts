@@ -6,6 +6,9 @@ export const HOLDABLE_VERSIONS: ReadonlyMap<string, number> = new Map(
   FEATURE_LEVELS.filter(({ level }) => level >= LEVEL_OF.upgradeHolds).map(({ version, level }) => [version, level]),
 );
 
+/** Removes the build metadata from a version as members report it, such as `0.6.0+48d41af`. */
+export const releaseOf = (version: string): string => version.replace(/\+[\w.-]+$/, '');
+
 /** The lease that requests a hold at a feature level. Its TTL is the longest that version 0.5.0 grants. */
 export function upgradeHoldLease(level: number) {
   return { name: `upgrade-hold-${level}`, holder: 'flotilla upgrade hold', ttlMs: 3_600_000 };

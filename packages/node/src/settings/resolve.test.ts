@@ -32,6 +32,14 @@ function errorsOf(environment: Record<string, string>, path = file('{}')): strin
   return resolved.ok ? [] : resolved.errors.map((error) => `${error.path}: ${error.message}`);
 }
 
+it('accepts the version of a hold with its build metadata, but no unknown release', () => {
+  const environment = { FLOTILLA_NODE_ID: 'n1', FLOTILLA_HOLD_UPGRADE: '0.5.0+075c7f3' };
+  expect(resolveValid(environment).holdUpgrade).toBe('0.5.0');
+  expect(errorsOf({ FLOTILLA_HOLD_UPGRADE: '0.4.0+66862c3' })).toEqual([
+    expect.stringContaining('is not one of 0.5.0'),
+  ]);
+});
+
 describe('the cluster secret', () => {
   const secretFile = (text: string): string => {
     const path = join(directory, 'secret');

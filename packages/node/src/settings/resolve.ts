@@ -16,6 +16,7 @@ import {
   isWildcard,
   parseDurationMs,
   PROXY_IO,
+  releaseOf,
 } from '@flotilla/shared';
 import { readMemory, readTextFile, reusePort, type TextFile } from '@flotilla/shared/runtime';
 import {
@@ -118,7 +119,7 @@ function assemble(reader: Reader): Omit<NodeSettings, 'exposedFiles' | 'credenti
     // A missing file only causes a warning, because it must not keep the node from serving.
     geoipFile: geoipFile === null ? null : resolve(geoipFile),
     zone: reader.text('zone'),
-    holdUpgrade: reader.text('holdUpgrade') ? reader.choice('holdUpgrade', '', [...HOLDABLE_VERSIONS.keys()]) : null,
+    holdUpgrade: heldVersion(reader),
     pluginDir: reader.directory('pluginDir'),
     fileRoots: reader.paths('fileRoots'),
     socketDirs: reader.paths('socketDirs'),
@@ -380,3 +381,11 @@ const splitList = (text: string | null): string[] =>
     .split(',')
     .map((item) => item.trim())
     .filter((item) => item !== '');
+
+/** Also accepts a version as `members` prints it. */
+function heldVersion(reader: Reader): string | null {
+  const text = reader.text('holdUpgrade');
+  if (!text) return null;
+  const version = releaseOf(text);
+  return HOLDABLE_VERSIONS.has(version) ? version : reader.choice('holdUpgrade', '', [...HOLDABLE_VERSIONS.keys()]);
+}

@@ -94,6 +94,21 @@ it.each([
   expect(result).toMatchObject({ code, stderr: expect.stringMatching(text) });
 });
 
+it.each([
+  ['0.5.0', 0, [{ version: '0.5.0' }]],
+  ['0.5.0+075c7f3', 0, [{ version: '0.5.0' }]],
+  ['0.6.0+643e50c.held.8', 0, [{ version: '0.6.0' }]],
+  ['0.4.0+66862c3', 64, []],
+])('holds an upgrade from the version %s with exit code %i', async (version, expectedCode, expectedBodies) => {
+  const bodies: unknown[] = [];
+  const server = await serve((request, response) => {
+    if (request.method !== 'POST') return void response.end('{"live":true}');
+    return void json(request).then((body) => response.end(JSON.stringify({ featureLevel: bodies.push(body) })));
+  });
+  const { code } = await runInThread({ args: ['upgrade', 'hold', version, '--server', server], env: {} });
+  expect([code, bodies]).toEqual([expectedCode, expectedBodies]);
+});
+
 it('removes a member through the server that is named before the subcommand', async () => {
   const named = await serve((_request, response) => response.end('{"live":true}'));
   const env = { FLOTILLA_SERVER: await serveLists({}, 'token of another cluster') };

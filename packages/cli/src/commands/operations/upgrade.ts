@@ -1,6 +1,13 @@
 /** `flotilla upgrade`: holds the feature level so that nodes can return to the previous version, and ends that hold. */
-import { Argument, Command } from 'commander';
-import { type ApiResponse, EXIT, HOLDABLE_VERSIONS, RELEASED_LEVELS, upgradeHoldLease } from '@flotilla/shared';
+import { Argument, Command, InvalidArgumentError } from 'commander';
+import {
+  type ApiResponse,
+  EXIT,
+  HOLDABLE_VERSIONS,
+  RELEASED_LEVELS,
+  releaseOf,
+  upgradeHoldLease,
+} from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
 import { type ApiClient, ApiError } from '../../client/index.ts';
 import { apiCommand, apiContext, confirmOnTerminal } from '../../command-base/index.ts';
@@ -13,11 +20,12 @@ type Upgrade = ApiResponse<'GET /v1/upgrade'>;
 
 /** A node waits up to 10 s for the other members. */
 const CALL = { repeatAfterMs: 20_000, skipsNotFound: true };
+const VERSIONS = [...HOLDABLE_VERSIONS.keys()];
 const HOLD_EXAMPLE = `upgrade hold ${RELEASED_LEVELS.at(-1)?.version}`;
 
 export function registerUpgrade(program: Command): void {
   const hold = apiCommand('hold', 'Keep the feature level, so that nodes can return to a version')
-    .addArgument(new Argument('<version>', 'the version before the upgrade').choices([...HOLDABLE_VERSIONS.keys()]))
+    .addArgument(new Argument('<version>', 'the version before the upgrade').choices(VERSIONS).argParser(parseVersion))
     .action(async (version: string, _options, command: Command) => {
       const { client, format } = apiContext(command);
       const upgrade = (await requestHold(client, version)) ?? (await holdThroughOlderNode(client, version));
@@ -44,6 +52,13 @@ export function registerUpgrade(program: Command): void {
       .addCommand(finish)
       .addHelpText('after', examples(HOLD_EXAMPLE, 'upgrade finish')),
   );
+}
+
+/** Also accepts a version as `members` prints it. */
+function parseVersion(text: string): string {
+  const version = releaseOf(text);
+  if (!VERSIONS.includes(version)) throw new InvalidArgumentError(`Allowed choices are ${VERSIONS.join(', ')}.`);
+  return version;
 }
 
 function nullIfOlder(error: unknown): null {
