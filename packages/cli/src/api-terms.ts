@@ -7,6 +7,7 @@ import { FLOTILLA } from './invocation.ts';
 
 const TERMS: readonly (readonly [api: string | RegExp, cli: string])[] = [
   [/--force \(\?force=true\)|\?force=true \(--force\)|(?<= )\??force=true/, '--force'],
+  ['Add ?before=', 'Add --before '],
   ['reads with ?consistency=local', 'commands with --local'],
   [/GET \/v1\/config\/history(?![/?])/, `${FLOTILLA} history`],
   ['GET /v1/guards lists', `${FLOTILLA} guards lists`],

@@ -19,6 +19,7 @@ import { type GuardOptions, guardQuery, showWritten, whenDeleted, withGuardOptio
 import { examples } from '../../invocation.ts';
 import { remark, remarkWarnings, renderValue, show } from '../../output/index.ts';
 import { applyCommand, diffCommand } from './apply.ts';
+import { reportHiddenRoute } from './hidden-route.ts';
 import { registerHistory } from './history.ts';
 import { rollbackCommand } from './rollback.ts';
 
@@ -192,6 +193,7 @@ function routeCommand(): Command {
       const { body } = await client.call('PUT /v1/listeners/:listener/routes/:name', { params, query, yaml });
       remarkWarnings(body);
       await showWritten(context, body.changed ? `revision ${body.revision}` : 'no changes', body, guarding);
+      if (before === undefined) await reportHiddenRoute(client, { ...params, isNew: body.created });
     })
     .addHelpText('after', examples("route web/cart '{match: {pathPrefix: /cart}, pool: api}'"));
 }

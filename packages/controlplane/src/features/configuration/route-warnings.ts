@@ -1,20 +1,23 @@
 /** Reports hidden routes and lost access filters for dry runs and writes. This runs outside the state machine. */
 import {
+  effectivePosition,
   type ErrorDetail,
   FlotillaError,
   isForOtherHost,
   isObject,
   isProtected,
   isWholeSite,
+  LEVEL_OF,
   mayOverlap,
   requestSet,
 } from '@flotilla/shared';
 import { type RoutedListener, type RouteFinding, routeFindings } from '@flotilla/shared/runtime';
 import type { Draft } from '../../host/cluster-host.ts';
-import type { ReadonlyState } from '../../state-machine/index.ts';
+import { clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
+import { heldHint } from '../../state/held-version.ts';
 import { planConfigCommand } from './state/config-commands.ts';
 import type { ConfigPlan, ResourceCommand } from './state/plan-result.ts';
-import { keyOfRoute } from './state/route-keys.ts';
+import { keyOfRoute, routesWithKey } from './state/route-keys.ts';
 import type { StoredRoute } from './state/tables.ts';
 
 const detailsOf = (findings: readonly RouteFinding[], prefix = ''): ErrorDetail[] =>
@@ -61,12 +64,13 @@ export function watchRoutes(stateOf: () => ReadonlyState, draft: Draft): () => E
 
 /**
  * Returns the warnings for a write of one route. Throws if the client left the position of a new route open, and the route
- * can take effect only by removing protection.
+ * would not take effect, or only by removing protection.
  */
 export function checkSingleRoute(state: ReadonlyState, draft: Draft, force: boolean): ErrorDetail[] {
   if (!('kind' in draft) || draft.kind !== 'route') return [];
   const { listener = '', name, before } = draft;
   const command = { v: 1, ...draft } as ResourceCommand;
+  if (before === undefined && clusterLevel(state) < LEVEL_OF.routePlacement) refuseHiddenRoute(state, command);
   if (isIsolated(state.listeners.get(listener)?.routes ?? [], command)) return [];
   const planned = planConfigCommand(state, command);
   const [next] = planned.ok ? Object.values(planned.plan.listeners) : [];
@@ -78,6 +82,31 @@ export function checkSingleRoute(state: ReadonlyState, draft: Draft, force: bool
     details: detailsOf(lost),
     hint: 'Give the new route an access filter too. If it is meant to be open, add ?force=true.',
   });
+}
+
+/** Until the cluster can place a new route, it goes after all but a default route, even if one takes its requests. */
+function refuseHiddenRoute(state: ReadonlyState, command: ResourceCommand): void {
+  const { listener = '', name } = command;
+  if (command.type !== 'resource.put' || routesWithKey(state, command).length > 0) return;
+  const planned = planConfigCommand(state, command);
+  const routes = (planned.ok && planned.plan.listeners[listener]?.routes) || [];
+  const added = routes.find((route) => keyOfRoute(route) === name);
+  if (added === undefined) return;
+  const earlier = routes.slice(0, routes.indexOf(added));
+  const at = effectivePosition(earlier, added);
+  const hider = earlier[at];
+  if (hider === undefined) return;
+  const key = keyOfRoute(hider);
+  const isAddressable = key !== null && routesWithKey(state, { ...command, name: key }).length === 1;
+  const remedy = isAddressable ? `Add ?before=${key}.` : 'Put it ahead of that route in the whole configuration.';
+  const upgrade = heldHint(state) ?? 'The cluster chooses the position itself once all members are upgraded.';
+  throw new FlotillaError(
+    'CONFLICT',
+    `route ${name} would come after routes[${at}], which takes its requests; nothing was changed`,
+    {
+      hint: `${remedy} ${upgrade}`,
+    },
+  );
 }
 
 /**
