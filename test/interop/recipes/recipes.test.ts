@@ -4,7 +4,7 @@
  */
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer, type ServerResponse } from 'node:http';
 import { Agent } from 'node:https';
 import { connect } from 'node:net';
@@ -264,6 +264,7 @@ const CHECKS: Readonly<Record<string, (recipe: string) => Promise<void>>> = {
     const data = createPostgres(site.scratch);
     const rules = ['host all,replication postgres samehost trust', 'host all flotilla samehost scram-sha-256'];
     writeFileSync(`${data}/pg_hba.conf`, rules.join('\n'));
+    appendFileSync(`${data}/postgresql.conf`, site.block(recipe, 'ini'));
     const primary = await startPostgres(data, site.port(41));
     onTestFinished(() => primary.end('SIGINT'));
     await sql(41, "create user flotilla password 'sesame'");
@@ -292,7 +293,10 @@ const CHECKS: Readonly<Record<string, (recipe: string) => Promise<void>>> = {
       .on('error', () => undefined)
       .resume();
     await once(open, 'connect');
-    await sql(42, "alter user flotilla password 'changed'");
+    await sql(42, 'alter user flotilla connection limit 0');
+    await waitFor('four refused checks', () => standby.output.split('too many connections').length > 4);
+    expect([open.closed, await sql(5432, 'select 1')]).toEqual([false, '1']);
+    await sql(42, "alter user flotilla password 'changed' connection limit -1");
     await site.waitForHealth(/password authentication failed/);
     await waitFor('the open connection to be closed', () => open.closed);
   },

@@ -71,7 +71,7 @@ export class Site {
   }
 
   /** Returns the first code block of a recipe in that language. */
-  block(recipe: string, language: 'yaml' | 'sh'): string {
+  block(recipe: string, language: 'yaml' | 'sh' | 'ini'): string {
     const code = read(`docs/recipes/${recipe}.md`).split(`\`\`\`${language}\n`)[1]!.split('\n```')[0]!;
     return code
       .replaceAll(/(?<=port: )\d+/g, (port) => String(this.port(port)))

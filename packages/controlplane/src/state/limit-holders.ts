@@ -7,6 +7,9 @@
  * | witness, drained, stopping/stopped | no          | no       |
  * | dead or cut off from the leader    | yes         | no       |
  * | any other                          | yes         | yes      |
+ *
+ * A takeover also frees the permits of connections that a backend may still hold. No node can learn when the backend
+ * drops them, and withholding them would lock out all clients if the dead node had the virtual address.
  */
 import { hasAnnouncedStop, isRunning, isWitness, LEVEL_OF } from '@flotilla/shared';
 import { clusterLevel, takesOverByDefault } from './feature-level.ts';

@@ -2,9 +2,12 @@
 import { backendAuthority } from '@flotilla/shared';
 import type { ProbeTarget } from './target.ts';
 
+/** The code of a probe that could not learn a server's role, because the server has no room for another connection. */
+export const SERVER_FULL = 'SERVER_FULL';
+
 export interface Attempt {
   /** Ends the probe with a result; `ok` means healthy. Only the first call has an effect. */
-  settle(ok: boolean, detail: string): void;
+  settle(ok: boolean, detail: string, code?: string): void;
   /** Ends the probe with a system error. */
   fail(error: unknown): void;
   /** If set, it provides the failure reason for a timeout. */

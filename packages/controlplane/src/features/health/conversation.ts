@@ -6,7 +6,7 @@
  */
 import type { Socket } from 'node:net';
 import { networkErrorText } from '../../rpc/network-error.ts';
-import type { Attempt } from './attempt.ts';
+import { type Attempt, SERVER_FULL } from './attempt.ts';
 import { quote } from './bytes.ts';
 
 /** The most input that a script may search or buffer while it waits for one message. */
@@ -21,10 +21,15 @@ export type Reading<T> = Generator<void, T, void>;
 export interface Outcome {
   readonly ok: boolean;
   readonly detail: string;
+  readonly code?: typeof SERVER_FULL;
 }
 
 export const up = (detail: string): Outcome => ({ ok: true, detail });
 export const down = (detail: string): Outcome => ({ ok: false, detail });
+
+/** A server that refuses a check for lack of connections is alive, but does not report its role. */
+export const full = (detail: string, role: string | undefined): Outcome =>
+  role === undefined ? up(`full: ${detail}`) : { ...down(`full: ${detail}`), code: SERVER_FULL };
 
 /** Starts TLS on a connected socket, and calls `ready` after the handshake. */
 export type StartTls = (ready: (secured: Socket) => void) => void;
@@ -135,7 +140,7 @@ export class Conversation {
 
   #resume(): void {
     const outcome = this.#advance();
-    if (outcome !== null) this.#attempt.settle(outcome.ok, outcome.detail);
+    if (outcome !== null) this.#attempt.settle(outcome.ok, outcome.detail, outcome.code);
   }
 
   #advance(): Outcome | null {

@@ -144,7 +144,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
 /** What the replicated state knows about a backend for which this node has no result yet. */
 function previousHealth(
   attached: () => Member['host'] | undefined,
-): Pick<ProberOptions, 'isKnownDown' | 'isKnownUp' | 'isStarting' | 'joining'> {
+): Pick<ProberOptions, 'isKnownDown' | 'isKnownUp' | 'hasPassed' | 'isStarting' | 'joining'> {
   const fromState = (test: typeof wasUp) => (pool: string, id: string) => {
     const host = attached();
     return host !== undefined && test(host.state, backendKey(pool, id));
@@ -158,6 +158,7 @@ function previousHealth(
       return !(hadFailed && isInDeadPool(host.state, pool, id));
     },
     isKnownUp: fromState(wasUp),
+    hasPassed: fromState((state, key) => state.verdicts.get(key)?.probe === 'up'),
     isStarting: fromState(isStarting),
     joining: (pool, id) => attached()?.state.verdicts.get(backendKey(pool, id))?.joining,
   };

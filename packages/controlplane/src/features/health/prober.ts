@@ -11,9 +11,13 @@
  *
  * A backend that is starting has not failed, so one pass brings it up. Its probes back off from `STARTING_RETRY_MS` to
  * the interval, which adds at most a fifth to the time of its start.
+ *
+ * A server that is too full to report its role keeps the one that it had. If that counted as a failure, `closeWhenDown`
+ * would cut all of its working connections.
  */
 import { nearestAlignedMs } from '@flotilla/shared/runtime';
 import { PROBE_JITTER_RATIO, PROBE_LATE_MS } from '../../limits.ts';
+import { SERVER_FULL } from './attempt.ts';
 import { type Deadline, Deadlines } from './deadlines.ts';
 import { NO_SOCKET, probe } from './probe.ts';
 import { ProbeQueue } from './probe-queue.ts';
@@ -42,6 +46,8 @@ export interface ProberOptions {
   readonly isKnownDown?: (pool: string, backend: string, hadFailed: boolean) => boolean;
   /** True if a backend needs `unhealthyAfter` failures even for its first opinion. */
   readonly isKnownUp?: (pool: string, backend: string) => boolean;
+  /** True if the cluster's checks have found a backend up. */
+  readonly hasPassed?: (pool: string, backend: string) => boolean;
   readonly isStarting?: (pool: string, backend: string) => boolean;
   readonly joining?: (pool: string, backend: string) => VerdictRow['joining'];
   /** Replaces the function that runs one probe. */
@@ -67,6 +73,8 @@ interface TargetState {
   streak: number;
   /** True if the last result was a failure of a backend that is known to be up, and there was no opinion yet. */
   isFalling: boolean;
+  /** True if the server has failed a check since its last pass, other than by being full or unreachable. */
+  mayHaveNewRole: boolean;
   /** When the next probe is due; null before the first one has ended. */
   next: Deadline<TargetState> | null;
   /** Cancels the running probe, if there is one. */
@@ -197,6 +205,7 @@ export class Prober {
         reportedDetail: '',
         streak: 0,
         isFalling: false,
+        mayHaveNewRole: false,
         next: null,
         cancel: null,
         cancelExtra: null,
@@ -212,6 +221,7 @@ export class Prober {
         const hadFailed = entry.opinion === null ? entry.hadFailed : !entry.opinion.ok;
         entry.hadFailed = hadFailed && !hasMoved && entry.startingSinceMs === null;
         entry.opinion = null;
+        entry.mayHaveNewRole = false;
         this.#unprobed.add(entry);
       }
       this.#stop(entry);
@@ -248,11 +258,13 @@ export class Prober {
 
   #start(entry: TargetState): void {
     const lateMs = performance.now() + entry.target.health.timeoutMs + PROBE_LATE_MS;
-    entry.cancel = (this.#options.probe ?? probe)(entry.target, (result, code) => {
+    entry.cancel = (this.#options.probe ?? probe)(entry.target, (probed, code) => {
       entry.cancel = null;
       this.#queue.finished(entry.target.pool);
-      if (code === NO_SOCKET) return this.#skip(entry, result);
+      if (code === NO_SOCKET) return this.#skip(entry, probed);
       if (performance.now() <= lateMs) {
+        const result = code === SERVER_FULL ? { ...probed, ok: this.#hadRole(entry) } : probed;
+        if (code !== SERVER_FULL && !UNREACHABLE_CODES.has(code ?? '')) entry.mayHaveNewRole = !result.ok;
         this.#recordResult(entry, result, code);
         if (!result.ok) this.#options.onFailure?.(entry.target.pool, entry.target.backend);
         return;
@@ -260,6 +272,12 @@ export class Prober {
       this.#restart(entry);
       this.#queue.run();
     });
+  }
+
+  /** A node that has just started has no result of its own, and relies on those of the cluster. */
+  #hadRole({ opinion, mayHaveNewRole, target: { pool, backend } }: TargetState): boolean {
+    if (mayHaveNewRole) return false;
+    return opinion?.ok ?? (this.#options.hasPassed?.(pool, backend) === true && !this.isKnownDown(pool, backend));
   }
 
   #skip(entry: TargetState, { detail }: ProbeResult): void {

@@ -4,7 +4,7 @@
  * towards that limit and, as for `mysqladmin ping`, shows that the server is running.
  */
 import { bufferOf, quote, quoteMessage, utf8 } from '../bytes.ts';
-import { type Conversation, down, MESSAGE_MAX_BYTES, type Outcome, type Reading, up } from '../conversation.ts';
+import { type Conversation, down, full, MESSAGE_MAX_BYTES, type Outcome, type Reading, up } from '../conversation.ts';
 import type { ProbeTarget } from '../target.ts';
 
 const [OK, GREETING, AUTH_SWITCH, ERROR] = ['\x00', '\x0a', '\xfe', '\xff'];
@@ -15,8 +15,9 @@ const CLIENT_SSL = 0x800;
 const UTF8_GENERAL_CI = 33;
 const ED25519_SIGNATURE_BYTES = 64;
 const AUTH_ROUNDS_MAX_COUNT = 8;
-/** Too many connections, bad handshake, Galera node not ready, shutdown in progress, host blocked, host not allowed. */
-const UNAVAILABLE = new Set([1040, 1043, 1047, 1053, 1129, 1130]);
+const TOO_MANY_CONNECTIONS = 1040;
+/** Bad handshake, Galera node not ready, shutdown in progress, host blocked, host not allowed. */
+const UNAVAILABLE = new Set([1043, 1047, 1053, 1129, 1130]);
 
 interface Packet {
   readonly sequence: number;
@@ -31,7 +32,7 @@ export function* checkMysql(peer: Conversation, { health }: ProbeTarget): Readin
   peer.expected = 'a MySQL greeting';
   const greeting = yield* readPacket(peer);
   peer.closingMessage = '';
-  if (greeting?.payload[0] === ERROR) return down(errorText(greeting.payload));
+  if (greeting?.payload[0] === ERROR) return ifFull(greeting.payload) ?? down(errorText(greeting.payload));
   if (greeting?.payload[0] !== GREETING) return down(`not a MySQL greeting: ${quote(greeting?.payload ?? peer.input)}`);
   const usesTls = peer.needsTls && offersTls(greeting.payload);
   if (usesTls) {
@@ -53,7 +54,8 @@ function* finishLogin(peer: Conversation): Reading<Outcome> {
       peer.closingMessage = frame(0, COM_QUIT);
       return up('logged in');
     }
-    if (payload[0] === ERROR) return { ok: !UNAVAILABLE.has(errorCode(payload)), detail: errorText(payload) };
+    if (payload[0] === ERROR)
+      return ifFull(payload) ?? { ok: !UNAVAILABLE.has(errorCode(payload)), detail: errorText(payload) };
     // MariaDB handles an unknown user with the plug-in of some other account. Its ed25519 plug-in counts a response of
     // the wrong length as an incomplete handshake.
     const needsSignature = payload.startsWith(`${AUTH_SWITCH}client_ed25519\0`);
@@ -92,6 +94,9 @@ function offersTls(greeting: string): boolean {
 }
 
 const errorCode = (payload: string): number => payload.charCodeAt(1) | (payload.charCodeAt(2) << 8);
+
+const ifFull = (payload: string): Outcome | null =>
+  errorCode(payload) === TOO_MANY_CONNECTIONS ? full(errorText(payload), undefined) : null;
 
 function errorText(payload: string): string {
   return `error ${errorCode(payload)} ${quoteMessage(payload.slice(3).replace(/^#\w{5}/, ''))}`;

@@ -5,7 +5,7 @@
  * With `role`, the login must succeed, because only then does the server report whether it is a standby.
  */
 import { bufferOf, quote, quoteMessage, utf8 } from '../bytes.ts';
-import { type Conversation, down, MESSAGE_MAX_BYTES, type Outcome, type Reading, up } from '../conversation.ts';
+import { type Conversation, down, full, MESSAGE_MAX_BYTES, type Outcome, type Reading, up } from '../conversation.ts';
 import type { ProbeTarget } from '../target.ts';
 import { ScramClient } from './scram.ts';
 
@@ -18,6 +18,9 @@ const SASL_FINAL = '\0\0\0\x0c';
 const TERMINATE = 'X\0\0\0\x04';
 /** The SQLSTATEs admin_shutdown, crash_shutdown and cannot_connect_now. */
 const UNAVAILABLE = new Set(['57P01', '57P02', '57P03']);
+const TOO_MANY_CONNECTIONS = '53300';
+/** PgBouncer uses the same SQLSTATE for most of its errors. */
+const POOLER_FULL = 'no more connections allowed';
 const ACCEPTING = 'accepting connections';
 
 export function* checkPostgresql(peer: Conversation, { health, secret }: ProbeTarget): Reading<Outcome> {
@@ -45,7 +48,7 @@ export function* checkPostgresql(peer: Conversation, { health, secret }: ProbeTa
     yield* peer.fill(1 + length);
     const message = peer.take(1 + length);
     const [type, body] = [message[0], message.slice(5)];
-    if (type === 'E') return evaluateError(body, role !== undefined);
+    if (type === 'E') return evaluateError(body, role);
     if (type === 'Z') return role === undefined ? up(ACCEPTING) : evaluateRole(actualRole, role);
     if (type === 'S' && body.startsWith('in_hot_standby\0'))
       actualRole = body.endsWith('\0off\0') ? 'primary' : 'standby';
@@ -87,11 +90,13 @@ function int32(value: number): string {
 
 const withLength = (body: string): string => int32(4 + body.length) + body;
 
-function evaluateError(body: string, needsLogin: boolean): Outcome {
+function evaluateError(body: string, role: string | undefined): Outcome {
   const fields = new Map(body.split('\0').map((field) => [field[0], field.slice(1)]));
   const code = fields.get('C') ?? '';
   const message = fields.get('M') ?? body;
   if (!/^\w{5}$/.test(code)) return down(`error ${quoteMessage(message)}`);
-  if (needsLogin || UNAVAILABLE.has(code)) return down(`error ${code} ${quoteMessage(message)}`);
+  if (code === TOO_MANY_CONNECTIONS || message.startsWith(POOLER_FULL))
+    return full(`error ${code} ${quote(message, 76)}`, role);
+  if (role !== undefined || UNAVAILABLE.has(code)) return down(`error ${code} ${quoteMessage(message)}`);
   return up(`${ACCEPTING}; error ${code} ${quote(message, 76)}`);
 }

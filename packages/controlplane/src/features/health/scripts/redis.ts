@@ -1,7 +1,10 @@
 /** The Redis check: AUTH if a password is set, PING, and INFO if a role is required. */
 import { quote, quoteMessage, utf8 } from '../bytes.ts';
-import { type Conversation, down, type Outcome, type Reading, up } from '../conversation.ts';
+import { type Conversation, down, full, type Outcome, type Reading, up } from '../conversation.ts';
 import type { ProbeTarget } from '../target.ts';
+
+/** A full server sends this in place of its first reply. In cluster mode, the text continues differently. */
+const FULL = '-ERR max number of clients';
 
 export function* checkRedis(peer: Conversation, { health, secret }: ProbeTarget): Reading<Outcome> {
   const { user, passwordSecret, role } = health;
@@ -9,10 +12,12 @@ export function* checkRedis(peer: Conversation, { health, secret }: ProbeTarget)
     const password = secret(passwordSecret);
     if (password === undefined) return down(`this node cannot read the secret "${passwordSecret}"`);
     const reply = yield* command(peer, 'AUTH', ...(user === undefined ? [] : [user]), password);
+    if (reply.startsWith(FULL)) return full(quoteMessage(reply), role);
     if (reply !== '+OK') return down(`AUTH: ${quoteMessage(withoutPassword(reply, utf8(password)))}`);
   }
   // A server that is loading its data set responds with an error.
   const pong = yield* command(peer, 'PING');
+  if (pong.startsWith(FULL)) return full(quoteMessage(pong), role);
   if (pong !== '+PONG') return down(`PING: ${quoteMessage(pong)}`);
   if (role === undefined) return up('PONG');
   // Unlike ROLE, INFO also reports a failover in progress, during which the master does not accept writes.
