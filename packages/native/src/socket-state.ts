@@ -88,6 +88,29 @@ export function restrainBuffers(fd: number, isRestrained: boolean): void {
   functions?.setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, value, 4);
 }
 
+const [SO_KEEPALIVE, TCP_KEEPIDLE, TCP_KEEPINTVL, TCP_KEEPCNT] = [9, 4, 5, 6];
+
+export interface KeepAlive {
+  readonly idleMs: number;
+  readonly intervalMs: number;
+  readonly probesCount: number;
+}
+
+/** Turns on TCP keepalive. The connections of a listening socket inherit it. Returns false if that is not possible. */
+export function setKeepAlive(fd: number, { idleMs, intervalMs, probesCount }: KeepAlive): boolean {
+  if (functions === undefined) functions = load();
+  const set = (level: number, option: number, number: number): boolean => {
+    value.writeInt32LE(number);
+    return functions?.setsockopt(fd, level, option, value, 4) === 0;
+  };
+  return (
+    set(IPPROTO_TCP, TCP_KEEPIDLE, idleMs / 1_000) &&
+    set(IPPROTO_TCP, TCP_KEEPINTVL, intervalMs / 1_000) &&
+    set(IPPROTO_TCP, TCP_KEEPCNT, probesCount) &&
+    set(SOL_SOCKET, SO_KEEPALIVE, 1)
+  );
+}
+
 const readMemory = (fd: number, offset: number): number | null =>
   readOption(fd, SOL_SOCKET, SO_MEMINFO, MEMORY.end) ? value.readUInt32LE(offset) : null;
 

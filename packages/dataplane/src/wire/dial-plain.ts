@@ -7,6 +7,7 @@ import type { DialTarget } from './dial-lookup.ts';
 import { currentLoop, type IoLoop } from './io-loop.ts';
 import { NativeWire } from './native-wire.ts';
 import { countRead } from './read-meter.ts';
+import { keepAliveIfLasting } from './tcp-keepalive.ts';
 import { isThrottled, readBytes, throttleable } from './throttle.ts';
 import type { DialedWire, Receiver } from './wire.ts';
 
@@ -26,7 +27,7 @@ export function dialPlain(target: DialTarget, receiver: Receiver): DialedWire {
     };
     const options = { allowHalfOpen: true, onread: { buffer: nextBuffer, callback } };
     if (isSocketPath(host)) return new UnixSocket(target, options);
-    return throttleable(connect({ ...target, ...options, noDelay: true }));
+    return throttleable(keepAliveIfLasting(connect({ ...target, ...options, noDelay: true })));
   }
   return dialNative(loop, target, receiver);
 }
@@ -38,7 +39,7 @@ export function dialNative(loop: IoLoop, target: DialTarget, receiver: Receiver)
   if (isSocketPath(host)) connectToPath(wire, target);
   else if (isIP(host) === 0 || host.includes('%')) connectByName(wire, target);
   else connectToAddress(wire, target);
-  return wire;
+  return isSocketPath(host) ? wire : keepAliveIfLasting(wire);
 }
 
 function connectToAddress(wire: NativeWire, { host, port }: DialTarget): void {

@@ -26,6 +26,7 @@ import { currentLoop } from './io-loop.ts';
 import { keepReadingOnWriteError } from './keep-reading.ts';
 import { NativeWire } from './native-wire.ts';
 import { countRead } from './read-meter.ts';
+import { keepAliveIfLasting } from './tcp-keepalive.ts';
 import { throttleable } from './throttle.ts';
 import type { DialedWire, Receiver, Wire } from './wire.ts';
 
@@ -128,10 +129,10 @@ function possibleIssuers(socket: TLSSocket, { ca }: BackendCredentials): Buffer[
 
 function openSocket(target: DialTarget, options: ConnectionOptions, preface: (() => string) | null): TLSSocket {
   const isUnix = isSocketPath(target.host);
-  if (preface === null && !isUnix) return connectTls({ ...options, ...target });
+  if (preface === null && !isUnix) return keepAliveIfLasting(connectTls({ ...options, ...target }));
   const tcp = isUnix
     ? new UnixSocket(target, { allowHalfOpen: true })
-    : connect({ ...target, noDelay: true, allowHalfOpen: true });
+    : keepAliveIfLasting(connect({ ...target, noDelay: true, allowHalfOpen: true }));
   // Register this before the TLS socket does, so that the preface precedes the ClientHello.
   if (preface !== null) tcp.once('connect', () => tcp.write(preface(), 'latin1'));
   // For a host name with several addresses, Node.js tries each with a new handle. The TLS socket would keep using the

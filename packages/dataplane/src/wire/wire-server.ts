@@ -6,6 +6,7 @@ import { acceptDescriptor, descriptorOf, hasFfi, POLL, systemError, TcpSocket } 
 import { bindListeningSocket, canBindNatively, type ListeningAddress, reusePort } from '@flotilla/shared/runtime';
 import { currentLoop, type IoHandler, type IoLoop } from './io-loop.ts';
 import { NativeWire } from './native-wire.ts';
+import { keepAlive, keepClientsAlive } from './tcp-keepalive.ts';
 import { throttleable } from './throttle.ts';
 import type { Wire } from './wire.ts';
 import { reportLater } from './write-turn.ts';
@@ -39,9 +40,11 @@ export async function listenForWires(address: ListeningAddress, events: WireServ
   const loop = currentLoop();
   const bindsNatively = isIP(host) !== 0 && canBindNatively(host);
   if (loop !== null && bindsNatively) return new NativeServer(loop, address, events);
+  let inheritsKeepAlive = false;
   const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
     // Keep an error from crashing the thread before the new owner has added its own handler.
     socket.on('error', () => socket.destroy());
+    if (!inheritsKeepAlive) keepAlive(socket);
     events.accepted(throttleable(socket));
   });
   if (bindsNatively && !isBindAddress)
@@ -52,6 +55,7 @@ export async function listenForWires(address: ListeningAddress, events: WireServ
     server.listen({ host, port, backlog: BACKLOG_COUNT, ...options });
   }
   await once(server, 'listening');
+  inheritsKeepAlive = keepClientsAlive(descriptorOf(server));
   server.on('error', (error) => events.failed(error));
   return {
     port: (server.address() as AddressInfo).port,
@@ -98,6 +102,7 @@ class NativeServer implements WireServer, IoHandler {
     this.#socket = socket;
     this.#events = events;
     loop.add(socket, this);
+    keepClientsAlive(socket.fd);
     try {
       socket.listen(BACKLOG_COUNT);
     } catch (error) {
