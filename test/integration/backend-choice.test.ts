@@ -1,6 +1,6 @@
 /**
  * Runs one table of cases against everything that chooses a backend, each starting from the same replicated state.
- * The proxy gets real traffic. For DNS, sites and the kernel engine, the test reads what they would publish.
+ * The proxy gets real traffic, with each scope of connection limit. For DNS, sites and the kernel engine, the test reads what they would publish.
  */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -14,7 +14,7 @@ import {
   nameReport,
   TestLog,
 } from '@flotilla/controlplane/testing';
-import { InProcessProxy, send, startProxyThreads } from '@flotilla/dataplane/testing';
+import { InProcessProxy, OtherNodes, send, startProxyThreads } from '@flotilla/dataplane/testing';
 import {
   awaitsCheck,
   type BackendFacts,
@@ -173,6 +173,17 @@ const request = (port: number): Promise<string> =>
     () => '!',
   );
 
+/** `here` lists the slots of the backends whose permit the node has. Other nodes have the rest. */
+const LIMITS: readonly { title: string; upstream?: object; here?: readonly number[] }[] = [
+  { title: 'no limit' },
+  { title: 'a limit for each node', upstream: { maxConnections: 1 } },
+  ...[0, 1, 2].map((slot) => ({
+    title: `only the permit of ${IDS[slot]}`,
+    upstream: { maxConnections: 1, maxConnectionsScope: 'cluster' },
+    here: [slot],
+  })),
+];
+
 describe.each([
   ['HTTP', () => ({ protocol: 'http' })],
   ['TCP', () => ({ protocol: 'tcp' })],
@@ -181,13 +192,17 @@ describe.each([
     (pool: string) => ({ protocol: 'http', filters: [{ type: 'forward-auth', pool, path: '/', timeoutMs: 60_000 }] }),
   ],
 ])('%s', (kind, listenerOf) => {
-  test.for(CASES)('%s', async ([, backends, result, { pool, whileQueued, subrequests, http } = {}]) => {
+  const cases = LIMITS.flatMap((limit) => CASES.map((each) => [each[0], limit.title, each, limit] as const));
+  test.for(cases)('%s, with %s', async ([, , [, backends, result, details = {}], limit]) => {
+    const { pool, whileQueued, subrequests, http } = details;
     const ports = await startBackends(backends);
-    const upstream = { maxConnections: whileQueued ? 1 : 0, queueTimeoutMs: 60_000 };
+    const upstream = { maxConnections: whileQueued ? 1 : 0, queueTimeoutMs: 60_000, ...limit.upstream };
     const snapshotOf = (name: string, members: readonly (Backend | null)[]) =>
       compileRouting(stateOf(members, { name, pool: { upstream, ...pool }, listener: listenerOf(name), ports }));
     const proxy = await new InProcessProxy(snapshotOf('app', backends)).listen();
     onTestFinished(() => proxy.close());
+    const others = limit.here && new OtherNodes(proxy, { here: limit.here });
+    onTestFinished(() => others?.close());
     const results: string[] = [];
     if (whileQueued) {
       const { runtime } = proxy.backend('app', 'a');

@@ -27,6 +27,10 @@ export class AddressSelector extends Selector {
     return drawPool(engineOf(context).affinity.narrowSplit(shares, { pick: this, affinityKey: '' }), random);
   }
 
+  protected override get canWait(): boolean {
+    return false;
+  }
+
   protected override get queuesForRestart(): boolean {
     return false;
   }
@@ -56,6 +60,10 @@ export class StreamSelector extends AddressSelector {
     this.#listener = listener;
     this.#routedWith = listener.table();
     this.#serverName = serverName;
+  }
+
+  protected override get canWait(): boolean {
+    return true;
   }
 
   /** The route's new pool takes over, unless it has both other backends and other rules. */

@@ -98,6 +98,14 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
     if (!connection.isConnecting) this.#send(connection);
   }
 
+  get queueKey(): string {
+    return this.exchange.selector.queueKey;
+  }
+
+  get queueLimitMs(): number {
+    return this.exchange.selector.queueLimitMs;
+  }
+
   findBackend(): boolean {
     const { selector } = this.exchange;
     return selector.chooseFromQueue() === null || !selector.waitsForPool;

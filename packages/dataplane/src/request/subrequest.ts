@@ -16,7 +16,8 @@ import { FIELD } from '../message/known-fields.ts';
 import { isRefusal } from '../message/reply.ts';
 import type { Backend, Pool } from '../routing/table.ts';
 import { OUTCOME, type Outcome, recordOutcome } from '../upstream/outcome.ts';
-import { upstreamPoolOf } from '../upstream/pool-factory.ts';
+import { poolQueueOf, upstreamPoolOf } from '../upstream/pool-factory.ts';
+import type { QueuedRequest } from '../upstream/pool-queue.ts';
 import { Selector } from '../upstream/selector.ts';
 import { type Refusal, REUSE_CHECK, type UpstreamHandle, type Upstreams, type UpstreamUser } from '../upstream/user.ts';
 
@@ -49,7 +50,7 @@ class SubrequestSelector extends Selector {
   }
 }
 
-class PendingSubrequest implements UpstreamUser {
+class PendingSubrequest implements UpstreamUser, QueuedRequest {
   readonly exchange = { own: null };
   readonly upgradeOffer = '';
   readonly tunnel = null;
@@ -61,7 +62,7 @@ class PendingSubrequest implements UpstreamUser {
   readonly #outcome = Promise.withResolvers<Subresponse>();
   readonly #timer: Timer;
   readonly #onAbort = (): void => this.#reject(this.#request.signal?.reason);
-  #queue: Upstreams | null = null;
+  #queue: Pick<Upstreams, 'cancelWaiting'> | null = null;
   #connection: UpstreamHandle | null = null;
   #hasReconnected = false;
   #sentMs = Infinity;
@@ -94,6 +95,23 @@ class PendingSubrequest implements UpstreamUser {
 
   hasLostBackend(): boolean {
     return this.#selector.hasLostBackend();
+  }
+
+  get queueKey(): string {
+    return this.#selector.queueKey;
+  }
+
+  findBackend(): boolean {
+    return this.#selector.chooseFromQueue() === null || !this.#selector.waitsForPool;
+  }
+
+  leaveQueue(): void {
+    this.#queue = null;
+    this.#acquire(false);
+  }
+
+  fail(error: HttpError): void {
+    this.#fail(error);
   }
 
   assigned(connection: UpstreamHandle): void {
@@ -197,8 +215,12 @@ class PendingSubrequest implements UpstreamUser {
     const { backend, pool } = this.#selector;
     if (backend === null || pool === null) return this.#fail(ERROR.noBackend);
     this.#sentMs = Infinity;
-    this.#queue = upstreamPoolOf(backend, pool, this.#context);
-    const connection = this.#queue.acquire(this, fresh);
+    if (this.#selector.waitsForPool) {
+      const queue = (this.#queue = poolQueueOf(pool, this.#context));
+      return queue.add(this, pool.spec.upstream, pool.backends.length);
+    }
+    const upstreams = (this.#queue = upstreamPoolOf(backend, pool, this.#context));
+    const connection = upstreams.acquire(this, fresh);
     if (connection !== null) this.assigned(connection);
   }
 

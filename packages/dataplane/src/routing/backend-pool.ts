@@ -16,6 +16,7 @@ import {
 import type { Skip } from '../balancing/chooser.ts';
 import { hashKey } from './hash-key.ts';
 import { type AlgorithmKind, ALGORITHMS } from './algorithms.ts';
+import { type Alternatives, PermitWait } from './permit-wait.ts';
 import { buildPlan, type PickInputs, type PickPlan, type Tier, type TierKind } from './pick-plan.ts';
 import type { PoolMark } from './runtime-registry.ts';
 import type { Backend, PickContext, Pool, PoolWaiting } from './table.ts';
@@ -104,10 +105,14 @@ export class BackendPool implements Pool {
   }
 
   pick(request: PickContext): Backend | null {
+    const awaited = request.permitWait ? this.#pickAwaited(request.permitWait, request) : null;
+    if (awaited !== null) return awaited;
     const keyHash = this.kind.hashes ? hash32(hashKey(this.spec.hash, request), KEY_SEED) : 0;
     const backend = this.#pickFrom('tiers', keyHash, request);
     if (backend === null || this.kind.hashes || !this.isFull(backend)) return backend;
-    const other = this.#pickWithCapacity(backend, request);
+    const alternatives = this.#alternatives(backend, request);
+    const other =
+      this.#pickBeforePermit(backend, alternatives, request) ?? alternatives.choose((each) => this.isFull(each));
     if (other === null) request.waitsForPool = true;
     return other ?? backend;
   }
@@ -124,16 +129,41 @@ export class BackendPool implements Pool {
     return !runtime.hasRoom(this.spec.upstream);
   }
 
-  /** Picks a backend with spare capacity and the same priority. Backup tiers are for failures, not for overflow. */
-  #pickWithCapacity(full: Backend, { tried }: PickContext): Backend | null {
-    const nowMs = this.#inputs.nowMs();
-    const tiers = this.plan().tiers.filter(({ priority }) => priority === full.spec.priority);
-    return pickFrom(
-      tiers,
-      0,
-      // `isFull` comes last, because it makes a waiting request claim the backend's next connection.
-      (candidate) => isSuspect(candidate, nowMs) || hasBackend(tried, candidate) || this.isFull(candidate),
-    );
+  /** The alternatives to a full backend have the same priority. Backup tiers are for failures, not for overflow. */
+  #alternatives(full: Backend, { tried }: PickContext): Alternatives {
+    const plan = this.plan();
+    const tiers = plan.tiers.filter(({ priority }) => priority === full.spec.priority);
+    // A waiting request keeps this function, so it reads the clock itself, but only for a backend that has failed.
+    const isUsable = (backend: Backend): boolean =>
+      !isSuspect(backend, backend.runtime.suspectUntilMs && this.#inputs.nowMs()) && !hasBackend(tried, backend);
+    // `skip` comes last, because `isFull` makes a waiting request claim the backend's next connection.
+    return { plan, tiers, isUsable, choose: (skip) => pickFrom(tiers, 0, (each) => !isUsable(each) || skip(each)) };
+  }
+
+  /** Picks a backend whether or not this node has its permit. Returns null if the request should take any with room. */
+  #pickBeforePermit(first: Backend, alternatives: Alternatives, request: PickContext): Backend | null {
+    const { upstream } = this.spec;
+    if (upstream.maxConnectionsScope !== 'cluster' || request.permitWait !== null) return null;
+    if (this.#mark.queue?.isPoolFull === true) return null;
+    const isKnownFull = (backend: Backend): boolean =>
+      backend.runtime.borrowablePermits(upstream) === null && this.isFull(backend);
+    const isCandidate =
+      alternatives.isUsable(first) && alternatives.tiers.some((tier) => tier.backends.includes(first));
+    const chosen = isCandidate && !isKnownFull(first) ? first : alternatives.choose(isKnownFull);
+    const permits = chosen?.runtime.borrowablePermits(upstream) ?? null;
+    if (chosen === null || permits === null || !this.isFull(chosen)) return chosen;
+    request.permitWait = new PermitWait(chosen, alternatives, permits);
+    return this.#pickAwaited(request.permitWait, request);
+  }
+
+  /** Returns null if the request accepts any backend, or must choose again because the pool has changed. */
+  #pickAwaited(wait: PermitWait, request: PickContext): Backend | null {
+    if (!wait.acceptsAny && wait.alternatives.plan !== this.plan()) return (request.permitWait = null);
+    wait.update((backend) => !this.isFull(backend));
+    if (wait.acceptsAny) return null;
+    const backend = wait.alternatives.choose((each) => !wait.accepts(each) || this.isFull(each));
+    if (backend === null) request.waitsForPool = true;
+    return backend ?? wait.chosen;
   }
 
   pickByKey(key: string, request: PickContext): Backend | null {

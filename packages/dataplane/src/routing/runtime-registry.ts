@@ -197,6 +197,11 @@ class SharedRuntime implements BackendRuntime {
     return false;
   }
 
+  borrowablePermits(upstream: UpstreamSpec): Quotas['connections'] | null {
+    const hasAll = Math.max(this.#allowed(upstream), this.inFlight()) >= upstream.maxConnections;
+    return hasAll ? null : (this.#quotas?.().connections ?? null);
+  }
+
   #allowed({ maxConnections, maxConnectionsScope }: UpstreamSpec): number {
     if (maxConnectionsScope !== 'cluster' || this.#quotas === undefined) return maxConnections;
     return this.#quotas().connections.allowed(this.#slot, maxConnections, sharedClockMs(performance.now()));

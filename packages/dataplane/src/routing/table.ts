@@ -4,13 +4,22 @@
  * A request keeps its route until it ends, and its pool for one attempt, so it never sees a partial change. State
  * that must survive a change (in-flight counts, pooled connections, suspicion) lives in {@link BackendRuntime}.
  */
-import type { BackendSpec, Grade, ListenerSpec, PoolSpec, RoutingSnapshot, UpstreamSpec } from '@flotilla/shared';
+import type {
+  BackendSpec,
+  Grade,
+  ListenerSpec,
+  PoolSpec,
+  Quotas,
+  RoutingSnapshot,
+  UpstreamSpec,
+} from '@flotilla/shared';
 import type { FailurePenalty } from '../balancing/failure-penalty.ts';
 import type { CountedRoute } from '../metrics/route-counters.ts';
 import type { AlgorithmKind } from './algorithms.ts';
 import type { Certificates } from './certificate-store.ts';
 import type { Challenges } from './challenges.ts';
 import type { Conditions } from './conditions.ts';
+import type { PermitWait } from './permit-wait.ts';
 import type { RouteQuery } from './readings.ts';
 
 export interface RoutingTable {
@@ -86,7 +95,7 @@ export interface Pool {
   pickByKey(key: string, request: PickContext): Backend | null;
   /** Whether any backend is eligible for new sessions. */
   hasEligibleBackend(): boolean;
-  /** Whether the backend has reached `upstream.maxConnections` requests in flight. */
+  /** Whether `upstream.maxConnections` keeps this node from sending the backend another request right now. */
   isFull(backend: Backend): boolean;
   /** The queue of requests that wait for any backend of this pool. It survives table swaps. */
   readonly waiting: PoolWaiting;
@@ -100,7 +109,11 @@ export interface Pool {
 
 export interface PoolWaiting {
   /** Null until a request has had to wait. */
-  queue: { serve(): void } | null;
+  queue: {
+    serve(): void;
+    /** Whether a request is waiting that would accept any backend. */
+    readonly isPoolFull: boolean;
+  } | null;
 }
 
 export interface PickContext {
@@ -110,8 +123,10 @@ export interface PickContext {
   header(lowerName: string): string | undefined;
   /** Backends already tried for this request. */
   readonly tried: readonly Backend[];
-  /** Set by `pick` if all backends are full and the request can wait for any of them. */
+  /** Set by `pick` if the request must wait in the pool's queue, and then pick again. */
   waitsForPool?: boolean;
+  /** What `pick` remembers for that. Absent for work that cannot wait, and null before the first pick of an attempt. */
+  permitWait?: PermitWait | null | undefined;
 }
 
 export interface Backend {
@@ -133,6 +148,8 @@ export interface BackendRuntime {
   inFlight(): number;
   /** Returns whether `maxConnections` allows one more request. */
   hasRoom(upstream: UpstreamSpec): boolean;
+  /** Returns the table of permits if other nodes have some of this backend, which this node could request. */
+  borrowablePermits(upstream: UpstreamSpec): Quotas['connections'] | null;
   /** Counts one more request if `maxConnections` allows it, atomically for all threads. */
   tryBegin(upstream: UpstreamSpec): boolean;
   begin(): void;

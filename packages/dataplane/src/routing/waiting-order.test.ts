@@ -28,7 +28,13 @@ function twoThreads(maxConnections: number, secondHasSessions = false) {
     return {
       take,
       async enqueue(name: string) {
-        const request = { exchange: {}, findBackend: take, leaveQueue: () => void served.push(name), fail() {} };
+        const request = {
+          exchange: {},
+          queueKey: '',
+          findBackend: take,
+          leaveQueue: () => void served.push(name),
+          fail() {},
+        };
         queue.add(request, upstream, 1);
         const ticket = takeTicket(false);
         await waitFor('a much later ticket', () => ((takeTicket(false) - ticket) | 0) > OVERTAKE_MS);
@@ -107,7 +113,11 @@ test.each([
   const timers = new Timers(() => nowMs);
   onTestFinished(() => timers.close());
   const queue = new PoolQueue(timers, true);
-  queue.add({ exchange: {}, findBackend: () => runtime.tryBegin(upstream), leaveQueue() {}, fail() {} }, upstream, 1);
+  queue.add(
+    { exchange: {}, queueKey: '', findBackend: () => runtime.tryBegin(upstream), leaveQueue() {}, fail() {} },
+    upstream,
+    1,
+  );
   for (; queue.waitingCount > 0 && nowMs < 60_000; nowMs += 20) {
     if (nowMs >= recoveryMs) connections.setDeadline('settled', Infinity);
     timers.advance();

@@ -86,8 +86,13 @@ export class QueueHead {
     this.#polledMs = nowMs;
   }
 
-  hasExpired({ deadlineMs, pausedMs }: QueueDeadline, nowMs: number): boolean {
-    return nowMs >= deadlineMs + Math.min(this.pausedMs - pausedMs, PERMIT_RECOVERY_MAX_MS);
+  /** Returns a request's deadline, including the pauses so far. */
+  deadlineOf({ deadlineMs, pausedMs }: QueueDeadline): number {
+    return deadlineMs + Math.min(this.pausedMs - pausedMs, PERMIT_RECOVERY_MAX_MS);
+  }
+
+  hasExpired(deadline: QueueDeadline, nowMs: number): boolean {
+    return nowMs >= this.deadlineOf(deadline);
   }
 
   /** Must be called when the queue has become empty. */

@@ -2,11 +2,12 @@
 import { connect, constants } from 'node:http2';
 import { waitFor } from '@flotilla/shared/testing';
 import { expect, onTestFinished, test } from 'vitest';
+import { Timers } from '../base/timers.ts';
 import { fixtureSnapshot, get, startBackend, startProxy } from '../testing/http-fixture.ts';
 import type { InProcessProxy } from '../testing/in-process-proxy.ts';
 import { OK_RESPONSE, rawClient, rawRequest } from '../testing/raw-tcp.ts';
 import type { RawPeer } from '../testing/raw-tcp.ts';
-import { backendSpec } from '../testing/snapshots.ts';
+import { backendSpec, poolSpec } from '../testing/snapshots.ts';
 import { PoolQueue } from './pool-queue.ts';
 
 const upstream = { maxConnections: 1, queueTimeoutMs: 3_600_000 };
@@ -51,6 +52,52 @@ test.each([0, 1])('sends queued requests in order to backend %i if it becomes fr
   peers[free]?.send(OK_RESPONSE);
   for (const client of clients) expect(await client.toEnd()).toMatch(/^HTTP\/1.1 200/);
   expect(backends[free]?.received).toMatch(/\/first[^]*\/second[^]*\/third/);
+});
+
+test('serves the requests behind a retry that cannot return to the free backend', async () => {
+  const backends = [await startBackend(holdsSlowRequests), await startBackend(holdsSlowRequests)];
+  const retry = { ...poolSpec('app').retry, on: ['reset' as const] };
+  const proxy = await startProxy(
+    backends.map(({ port }) => port),
+    { upstream, pool: { retry } },
+  );
+  await send(proxy.port, '/slow-long');
+  const busy = await waitFor('the long request', () => backends.find(({ received }) => received.includes('/slow')));
+  const retried = await send(proxy.port, '/slow-retried');
+  const other = backends.find((backend) => backend !== busy)!;
+  await waitFor('the second request', () => other.received.includes('/slow-retried'));
+  (await other.peer()).socket.resetAndDestroy();
+  await queued(proxy, 1);
+  await send(proxy.port, '/slow-next');
+  const next = await other.peer(1);
+  const behind = await send(proxy.port, '/behind');
+  await queued(proxy, 2);
+  next.send(OK_RESPONSE);
+  expect(await behind.toEnd()).toMatch(/^HTTP\/1.1 200/);
+  const peer = await busy.peer();
+  peer.send(OK_RESPONSE);
+  await waitFor('the retry', () => busy.received.includes('/slow-retried'));
+  peer.send(OK_RESPONSE);
+  expect(await retried.toEnd()).toMatch(/^HTTP\/1.1 200/);
+});
+
+test('keeps the order of arrival across lanes, also for a request that changes its lane', () => {
+  const timers = new Timers(() => 0);
+  onTestFinished(() => timers.close());
+  const queue = new PoolQueue(timers);
+  const served: string[] = [];
+  let freeCount = 0;
+  const [moving] = ['a', '', 'b', ''].map((queueKey, at) => {
+    const findBackend = () => freeCount > 0 && freeCount-- > 0;
+    const request = { exchange: {}, queueKey, findBackend, leaveQueue: () => void served.push(`${at}`), fail() {} };
+    queue.add(request, { maxPending: 0, queueTimeoutMs: 1 }, 1);
+    return request;
+  });
+  moving!.queueKey = '';
+  queue.serve();
+  freeCount = 4;
+  queue.serve();
+  expect([served.join(''), queue.waitingCount, queue.isPoolFull]).toEqual(['0123', 0, false]);
 });
 
 test('a queued request goes to a backend that is added while it waits', async () => {

@@ -5,6 +5,7 @@
 import { gradeBackend, type RetrySpec, routeSplit } from '@flotilla/shared';
 import type { DataplaneContext } from '../base/context.ts';
 import { ERROR, type HttpError } from '../message/errors.ts';
+import { idlePermitWaitMs, type PermitWait } from '../routing/permit-wait.ts';
 import type { Backend, PickContext, Pool, PoolWaiting, RouteTable } from '../routing/table.ts';
 import { OUTCOME, recordOutcome } from './outcome.ts';
 import { RetryBudget } from './retry-budget.ts';
@@ -20,6 +21,9 @@ const budgets = new WeakMap<PoolWaiting, RetryBudget>();
 export abstract class Selector implements PickContext {
   abstract readonly clientIp: string;
   waitsForPool = false;
+  permitWait: PermitWait | null | undefined = undefined;
+  /** Shortens `queueTimeoutMs` for the chosen backend. */
+  queueLimitMs = Infinity;
   protected readonly context: DataplaneContext;
   #pool: Pool | null = null;
   #backend: Backend | null = null;
@@ -47,7 +51,18 @@ export abstract class Selector implements PickContext {
     return this.#retriesCount;
   }
 
+  /** Is the same for queued work that can use the same backends, and empty if it can use any. */
+  get queueKey(): string {
+    if (!this.waitsForPool) return this.#backend?.runtime.key ?? '';
+    return this.permitWait?.key || this.#tried.map(({ runtime }) => runtime.key).join();
+  }
+
   // ---- what differs between protocols ----
+
+  /** Whether the work can wait in a queue. If not, it prefers the backends whose permits this node has. */
+  protected get canWait(): boolean {
+    return true;
+  }
 
   get path(): string {
     return '';
@@ -147,13 +162,25 @@ export abstract class Selector implements PickContext {
     const failed = this.#backend;
     // The backend left service while the request was in its queue, which does not count as an attempt.
     if (error === ERROR.noBackend) return this.#chooseAnother();
-    // A request that has timed out in a queue is not queued again.
     if (error === ERROR.queueTimeout)
-      return this.retry('connect-failure', (other, pool) => other.runtime !== failed?.runtime && !pool.isFull(other));
+      return this.retry(
+        'connect-failure',
+        (other, pool) => other.runtime !== failed?.runtime && (!pool.isFull(other) || this.mayAwaitPermit(other, pool)),
+      );
     // Each destination has its own supply of ports, so a retry can succeed even if this node had no socket.
     if (error !== ERROR.queueFull && error !== ERROR.noSocket)
       recordOutcome(this.context, failed, OUTCOME.connectFailed);
     return this.retry('connect-failure');
+  }
+
+  /**
+   * Work that has timed out in a queue is not queued again, except for the moment that an idle permit needs to come from
+   * another node. Returns whether the backend may have one, and limits the wait if so.
+   */
+  mayAwaitPermit(backend: Backend, pool: Pool): boolean {
+    const waitMs = this.waitsForPool ? 0 : idlePermitWaitMs(pool, backend);
+    if (waitMs > 0) this.queueLimitMs = waitMs;
+    return waitMs > 0;
   }
 
   /** Begins a new round of attempts, in which the backends that have failed are candidates again. */
@@ -170,18 +197,23 @@ export abstract class Selector implements PickContext {
 
   /** If there is no acceptable backend, keeps the previous one for the log and returns false. */
   #chooseAnother(accepts?: Accepts): boolean {
-    const { pool, backend, waitsForPool } = this;
+    const { pool, backend, waitsForPool, permitWait } = this;
     const other = this.#choose(false);
     if (other !== null && this.#pool !== null && accepts?.(other, this.#pool) !== false) return true;
     this.#pool = pool;
     this.#backend = backend;
     this.waitsForPool = waitsForPool;
+    this.permitWait = permitWait;
     return false;
   }
 
   #choose(isQueued: boolean): Backend | null {
     const pool = this.#currentPool();
     this.waitsForPool = false;
+    if (!isQueued) {
+      this.permitWait = this.canWait ? null : undefined;
+      this.queueLimitMs = Infinity;
+    }
     if (pool === null) return (this.#backend = null);
     // A slot that another thread has freed goes to the work that is already waiting for this pool.
     if (!isQueued || pool.waiting !== this.#pool?.waiting) pool.waiting.queue?.serve();

@@ -95,6 +95,8 @@ export interface UpstreamUser extends BodySink {
   proxiedAddresses(): ProxiedAddresses;
   /** True if the backend has left service. Its queue then calls `connectFailed` with `ERROR.noBackend`. */
   hasLostBackend(): boolean;
+  /** Shortens `queueTimeoutMs`. */
+  readonly queueLimitMs?: number;
   /** Called when a queued request gets a connection, which may still be connecting. */
   assigned(connection: UpstreamHandle): void;
   /** Called when the connection is established and the request can be sent. */

@@ -57,7 +57,7 @@ export class WaitingQueue implements CountedQueue {
     this.#waiting.push({
       user,
       ticket: takeTicket(true),
-      deadlineMs: this.#options.timers.nowMs + queueTimeoutMs,
+      deadlineMs: this.#options.timers.nowMs + Math.min(queueTimeoutMs, user.queueLimitMs ?? Infinity),
       pausedMs: this.#head.pausedMs,
     });
     this.#head.onAdded();

@@ -30,6 +30,9 @@ const SLOT_WORDS = 12;
  */
 const DEADLINE = { lease: 0, fallback: 1, reserve: 2, settled: 3 } as const;
 const DEADLINES_BYTES = 32;
+/** Two times in milliseconds: how long a permit needs to arrive, and until when the budget for exact choices is spent. */
+const TIMES_OFFSET = 64;
+const [TRAVEL, CHOICES_SPENT] = [0, 1];
 /** Every request writes this counter, so it has a cache line of its own. */
 const USES_OFFSET = 128;
 const HEADER_BYTES = 192;
@@ -40,6 +43,7 @@ export function connectionTableBytes(slotsCount: number): number {
 
 export class ConnectionTable {
   readonly #deadlines: Float64Array;
+  readonly #times: Float64Array;
   /** A flag for each kind of release. Changes of the queues set that of `report`. */
   readonly #signals: Int32Array;
   /** A bit for each slot whose queues have changed. */
@@ -51,6 +55,7 @@ export class ConnectionTable {
   constructor(memory: SharedArrayBuffer, offset: number, slotsCount: number, shares: QuotaShares) {
     this.#deadlines = new Float64Array(memory, offset, Object.keys(DEADLINE).length);
     this.#signals = new Int32Array(memory, offset + DEADLINES_BYTES, Object.keys(RELEASE).length);
+    this.#times = new Float64Array(memory, offset + TIMES_OFFSET, 2);
     this.#uses = new Int32Array(memory, offset + USES_OFFSET, 1);
     this.#changed = new Int32Array(memory, offset + HEADER_BYTES, slotsCount / 32);
     this.#words = new Int32Array(memory, offset + HEADER_BYTES + slotsCount / 8, slotsCount * SLOT_WORDS);
@@ -98,6 +103,24 @@ export class ConnectionTable {
 
   setDeadline(name: keyof typeof DEADLINE, atMs: number): void {
     this.#deadlines[DEADLINE[name]] = atMs;
+  }
+
+  /** The time in which a permit that is idle at another node should arrive, as the control thread estimates it. */
+  get travelMs(): number {
+    return this.#times[TRAVEL] as number;
+  }
+
+  set travelMs(ms: number) {
+    this.#times[TRAVEL] = ms;
+  }
+
+  /** The state of a budget that the proxy threads share. An update that is lost in a race does no harm. */
+  get choicesSpentUntilMs(): number {
+    return this.#times[CHOICES_SPENT] as number;
+  }
+
+  set choicesSpentUntilMs(atMs: number) {
+    this.#times[CHOICES_SPENT] = atMs;
   }
 
   /** Returns the ticket of the waiting request that gets the next connection, or 0. */

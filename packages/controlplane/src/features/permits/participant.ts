@@ -29,6 +29,8 @@ import { Stock, type StockOptions } from './stock.ts';
 /** How long a node waits for an offer. Nodes notice the loss of their arbiter up to one ping apart. */
 const SEARCH_MS = 1.5 * PING_MS;
 const TRIP_MIN_MS = 1;
+/** An idle permit arrives within two round trips, or four if a node must first renew its stamp. */
+const TRAVEL_TRIPS_COUNT = 4;
 
 export interface ParticipantOptions extends StockOptions {
   /** Unique for each participant. */
@@ -184,7 +186,7 @@ export class Participant {
     const { table } = this.#options;
     // A reserved permit is idle until the next step.
     if (table.isSignaled(RELEASE.reserve)) return 0;
-    // Queues pause their timeouts until an arbiter responds, even if that is this node because it reaches no peer.
+    // A holder that reaches no peer must still step. It is its own arbiter, whose order ends the pause of queue timeouts.
     const hasPeers = this.#linked.size > 0 || this.#membership.holders.length > 1;
     const isSignaled = table.isSignaled(RELEASE.report) && (hasPeers || this.#stock.deviating.size > 0);
     return Math.min(this.#pingAtMs(), Math.max(this.#pace.nextStepMs, isSignaled ? 0 : this.#stepAtMs));
@@ -201,6 +203,7 @@ export class Participant {
   #step(nowMs: number): void {
     const { holders, users } = this.#membership;
     const tripMs = Math.max(TRIP_MIN_MS, this.tripMs) + this.#pace.pauseMs / 2;
+    this.#options.table.travelMs = TRAVEL_TRIPS_COUNT * tripMs;
     const demands = this.#handover.step(tripMs, holders.includes(this.#options.self), nowMs);
     const counts = this.#lastingLoans.takeOwn(nowMs);
     if (counts !== null) for (const peer of this.#linked) this.#send(peer, { type: 'lasting', counts });

@@ -83,7 +83,13 @@ class Connector implements QueuedRequest {
       ? poolQueueOf(pool, context)
       : backendQueues.getOrInsertComputed(backend.runtime, () => new PoolQueue(context.timers, true));
     this.#onQueued();
-    this.#queue.add(this, pool.spec.upstream, takesAny ? pool.backends.length : 1);
+    const { maxPending, queueTimeoutMs } = pool.spec.upstream;
+    const limits = { maxPending, queueTimeoutMs: Math.min(queueTimeoutMs, this.#selector.queueLimitMs) };
+    this.#queue.add(this, limits, takesAny ? pool.backends.length : 1);
+  }
+
+  get queueKey(): string {
+    return this.#selector.queueKey;
   }
 
   cancel(): void {
@@ -109,9 +115,11 @@ class Connector implements QueuedRequest {
   /** A stream that could not get its own backend may use another one that has room now. Backups take no overflow. */
   fail(error: HttpError): void {
     const priority = this.#selector.backend?.spec.priority;
-    const accepts = (other: Backend, pool: Pool): boolean => other.spec.priority === priority && reserve(other, pool);
-    if (this.#selector.retry('connect-failure', accepts)) this.leaveQueue();
-    else this.#done(null, error.reason);
+    const accepts = (other: Backend, pool: Pool): boolean =>
+      other.spec.priority === priority && (reserve(other, pool) || this.#selector.mayAwaitPermit(other, pool));
+    if (!this.#selector.retry('connect-failure', accepts)) this.#done(null, error.reason);
+    else if (this.#selector.queueLimitMs < Infinity) this.attempt();
+    else this.leaveQueue();
   }
 
   #connect(backend: Backend, { spec }: Pool): void {
