@@ -92,6 +92,31 @@ test.each<Case>([
     },
   ],
   [
+    'redirects to a path with a final slash, before shorter paths and restrictions',
+    [
+      ingress('app', ['x.test / Prefix a', 'x.test /gra Other a', 'x.test /grafana/ Other b', 'x.test /one/ Exact b']),
+      ingress('closed', ['x.test /admin/ Other b'], { annotations: SNIPPET }),
+    ],
+    {
+      'x.test/grafana': '301 http://x.test/grafana/',
+      'x.test:8080/grafana?a=1&b': '301 http://x.test:8080/grafana/?a=1&b',
+      'x.test/grafana/': 'b /grafana/',
+      'x.test/grafanas': 'a /grafanas',
+      'x.test/one': '301 http://x.test/one/',
+      'x.test/admin': '301 http://x.test/admin/',
+      'x.test/admin/': '503',
+    },
+  ],
+  [
+    'adds no final slash if a rule has the path without it, or if the host uses expressions',
+    [
+      ingress('slash', ['x.test /a/ Other b', 'x.test /b/ Other b', 'x.test /c/ Other b', 'x.test /d/ Exact b']),
+      ingress('bare', ['x.test /a Exact a', 'x.test /b Prefix a', 'x.test /c Other a', 'x.test /d/ Prefix a']),
+      ingress('regex', ['y.test /a/ Other b'], { annotations: { 'use-regex': 'true' } }),
+    ],
+    { 'x.test/a': 'a /a', 'x.test/b': 'a /b', 'x.test/c': 'a /c', 'x.test/d': 'a /d', 'y.test/a': '404' },
+  ],
+  [
     'matches one label with a wildcard, and never passes a request on to a less specific host',
     [ingress('app', ['www.x.test /only', '*.x.test /w Prefix b', '- / Prefix a'])],
     {

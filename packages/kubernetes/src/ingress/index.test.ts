@@ -220,7 +220,9 @@ describe('annotations', () => {
         ingress('app', ['x.test'], { annotations: { 'auth-url': 'https://$host/oauth2/auth?group=a' } }),
         ingress('other', [`x.test ${path} b`], { annotations }),
       ]);
-      const route = config.listeners[0]?.routes[1];
+      const route = config.listeners[0]?.routes.find(
+        ({ match }) => match.pathPrefix === '/' || match.pathRegex === '(?i)^/',
+      );
       expect(route?.filters?.[0]?.type ?? route?.respond?.status).toBe(type ?? 503);
     },
   );

@@ -87,6 +87,17 @@ export function conditionOf(
   return { match: { pathPrefix }, key: pathPrefix, rank: `1${longestFirst(pathPrefix)}a` };
 }
 
+/**
+ * nginx redirects `/app` to `/app/` if only the latter is a location. Returns the condition for such requests, or null if
+ * the path is not of that kind. A path of the type `Prefix` matches them itself, as Kubernetes specifies.
+ */
+export function withoutFinalSlash({ match }: PathCondition): PathCondition | null {
+  const text = match.path ?? match.pathPrefix ?? '';
+  if (!/[^/]\/$/.test(text)) return null;
+  const path = text.slice(0, -1);
+  return { match: { path }, key: `=${path}`, rank: '0' };
+}
+
 /** Whether a request for a path without escapes meets the condition. */
 export function accepts({ match: { path, pathPrefix, pathRegex } }: PathCondition, requested: string): boolean {
   if (typeof pathRegex === 'string') return new Regex(pathRegex).test(requested);

@@ -7,7 +7,16 @@ import { type AuthServer, usersOf } from './authentication.ts';
 import { type CertificateFilter, certificateFilter } from './client-certificates.ts';
 import { type Alias, ANY_HOST, nameOf } from './hosts.ts';
 import { labelOf, type Output } from './output.ts';
-import { accepts, ACME_PATH, conditionOf, isSolverPath, literalPrefix, type PathCondition, textOf } from './paths.ts';
+import {
+  accepts,
+  ACME_PATH,
+  conditionOf,
+  isSolverPath,
+  literalPrefix,
+  type PathCondition,
+  textOf,
+  withoutFinalSlash,
+} from './paths.ts';
 import { authPool, backendPool } from './pools.ts';
 import { allFilters, type Handling, settingsOf } from './settings.ts';
 import { type HeaderEdit, withHidden } from './snippets.ts';
@@ -17,6 +26,7 @@ const CLOSED: RouteInput = { respond: { status: 503, body: 'Service Unavailable\
 const NOT_FOUND: RouteInput = { respond: { status: 404, body: 'Not Found\n' } };
 const MISDIRECTED: RouteInput = { respond: { status: 421, body: 'Misdirected Request\n' } };
 const TO_HTTPS: RouteInput = { redirect: { scheme: 'https', status: 308 } };
+const ADD_SLASH: RouteInput = { redirect: { location: '%{scheme}://%{authority}%{path}/?%{query}', status: 301 } };
 const DEFAULT_BACKEND: PathCondition = { match: {}, key: 'default', rank: '2' };
 /** Leaves room for the two filters of client certificates, and the one for requests that a trusted proxy has decrypted. */
 const OWN_FILTERS_MAX_COUNT = FILTERS_MAX_COUNT - 3;
@@ -86,7 +96,7 @@ export function routesOf(host: Host, output: Output): HostRoute[] {
         );
     }
     routes = entries.map((entry) => entryRoute({ ...host, serverEdits }, entry, entries, output));
-    routes.push(...appRootRoute(host));
+    routes.push(...appRootRoute(host), ...finalSlashRoutes(entries));
     if (!entries.some(({ condition }) => ['default', '/', '~(?i)^/'].includes(condition.key)))
       routes.push({ key: 'default', order: '3', http: host.hasTls ? TO_HTTPS : NOT_FOUND, https: NOT_FOUND });
     if (verification !== null) routes = routes.map((route) => verified(route, verification, entries));
@@ -158,6 +168,18 @@ function appRootRoute({ ingresses }: Host): HostRoute[] {
     return [{ key: 'app-root', order: '0', ingress, http: route, https: route }];
   }
   return [];
+}
+
+/** As in nginx, these redirects come before shorter paths and all restrictions, but yield to a rule for that very path. */
+function finalSlashRoutes(entries: readonly Entry[]): HostRoute[] {
+  const taken = new Set(entries.flatMap(({ path, condition }) => [textOf(path), condition.match.pathPrefix]));
+  return entries.flatMap(({ condition }) => {
+    const bare = withoutFinalSlash(condition);
+    if (bare === null || taken.has(bare.match.path)) return [];
+    taken.add(bare.match.path);
+    const route: RouteInput = { match: bare.match, ...ADD_SLASH };
+    return { key: bare.key, order: bare.rank, http: route, https: route };
+  });
 }
 
 function hostCondition(host: string): [rank: string, match: Match] {
