@@ -1,10 +1,11 @@
 /**
  * Reconciles the listeners of one proxy thread with the routing table. Unchanged listeners keep their sockets, new ones
- * are bound, and removed ones stop accepting and drain.
+ * are bound, and removed ones stop accepting and drain. One that returns while it drains keeps its connections.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { canonicalIp, commonPortCount, type ListenerSpec, rangeSocketCount, type ThreadPorts } from '@flotilla/shared';
 import { canBindNatively, canBindTransparently, rangeFilesError } from '@flotilla/shared/runtime';
+import type { Timer } from '../base/timers.ts';
 import type { ListenerTable, RoutingTable } from '../routing/table.ts';
 import {
   BIND_ERRORS_LOGGED_MAX_COUNT,
@@ -70,8 +71,8 @@ export class ListenerSet {
   /** Keyed by {@link PlannedPort.key}. */
   readonly #ports = new Map<number, PortGroup<StreamListener> | PortGroup<UdpListener>>();
   readonly #states = new Map<string, ListenerState>();
-  /** Removed listeners that still have connections. */
-  readonly #draining = new Set<Listener>();
+  /** Removed listeners that still have connections, with the timers that will end those. */
+  readonly #draining = new Map<Listener, readonly Timer[]>();
   readonly #diversion: TcpDiversion;
   #planner: PortPlanner;
   #isDiverting = false;
@@ -191,7 +192,7 @@ export class ListenerSet {
   }
 
   #all(): Listener[] {
-    return [...this.#active.values(), ...this.#draining];
+    return [...this.#active.values(), ...this.#draining.keys()];
   }
 
   /** Returns the failures by listener name. */
@@ -262,11 +263,20 @@ export class ListenerSet {
     if (engine === 'kernel') return '';
     const existing = this.#active.get(name);
     if (existing !== undefined) return existing.update(table);
-    const listener = new (protocol === 'udp' ? UdpListener : StreamListener)(table, this.#environment);
+    const returning = [...this.#draining.keys()].findLast(
+      (item) => item.name === name && continues(item.table().spec, table.spec),
+    );
+    const listener = returning ?? new (protocol === 'udp' ? UdpListener : StreamListener)(table, this.#environment);
     const error = listener.update(table);
-    if (error === '') this.#active.set(name, listener);
-    else this.#environment.context.log.error({ listener: name }, error);
-    return error;
+    if (error !== '') {
+      this.#environment.context.log.error({ listener: name }, error);
+      // Its connections now see the new routes, but nothing has checked them against the new TLS settings.
+      returning?.destroyConnections();
+      return error;
+    }
+    this.#active.set(name, listener);
+    if (returning !== undefined) this.#cancelRemoval(returning);
+    return '';
   }
 
   #createGroup(transport: 'tcp' | 'udp', configuredPort: number): PortGroup<StreamListener> | PortGroup<UdpListener> {
@@ -298,12 +308,18 @@ export class ListenerSet {
     this.#states.delete(name);
     listener.stopAccepting();
     if (listener.connectionCount === 0) return;
-    this.#draining.add(listener);
     const { timers } = this.#environment.context;
-    timers.after(REMOVED_LISTENER_DEADLINE_MS * DRAIN_CLOSE_IDLE_RATIO, () => listener.closeConnections());
-    timers.after(REMOVED_LISTENER_DEADLINE_MS, () => {
+    const idle = timers.after(REMOVED_LISTENER_DEADLINE_MS * DRAIN_CLOSE_IDLE_RATIO, () => listener.closeConnections());
+    const deadline = timers.after(REMOVED_LISTENER_DEADLINE_MS, () => {
       listener.destroyConnections();
       this.#draining.delete(listener);
     });
+    this.#draining.set(listener, [idle, deadline]);
+  }
+
+  #cancelRemoval(listener: Listener): void {
+    for (const timer of this.#draining.get(listener) ?? []) timer.cancel();
+    this.#draining.delete(listener);
+    listener.resumeAccepting();
   }
 }

@@ -98,7 +98,7 @@ export class InProcessProxy {
   }
 
   async listen(options: { readonly port?: number; readonly tls?: { cert: string; key: string } } = {}): Promise<this> {
-    const context = { ...this.#context(), ...this.overrides };
+    const context = { ...this.context(), ...this.overrides };
     this.#engine = engineOf(context);
     this.#engine.throwsOnBugs = true;
     const listener: ListenerHandle = {
@@ -145,7 +145,7 @@ export class InProcessProxy {
     return buildTable(snapshot, this.#registry, inputs);
   }
 
-  #context(): DataplaneContext {
+  context(): DataplaneContext {
     return {
       table: () => this.#table,
       stats: this.stats,

@@ -5,8 +5,14 @@
  * A configuration change replaces only its table. A new listener is created only if it keeps none of its ports.
  */
 import { AccessList, CLIENT_DENIED } from '../../base/access-list.ts';
-import { type Accepted, NO_EXTENSIONS } from '../../base/connection.ts';
-import type { ClientConnection, Endpoints, ListenerHandle, PortMapping, TlsIdentity } from '../../base/connection.ts';
+import type {
+  Accepted,
+  ClientConnection,
+  Endpoints,
+  ListenerHandle,
+  PortMapping,
+  TlsIdentity,
+} from '../../base/connection.ts';
 import type { DataplaneContext } from '../../base/context.ts';
 import { Roster } from '../../base/roster.ts';
 import type { RosterItem } from '../../base/roster.ts';
@@ -24,6 +30,7 @@ import { CONNECTION_AGE_JITTER_RATIO } from '../limits.ts';
 import { peekServerName } from '../tls/peek-server-name.ts';
 import type { Protocols } from './protocols.ts';
 import { readProxyHeader } from './proxy-header-reader.ts';
+import { SocketEndpoints } from './socket-endpoints.ts';
 import { hostAuthority } from '../tls/host-authority.ts';
 import { TlsTermination } from '../tls/tls-termination.ts';
 import type { SessionTickets } from '../tls/tls-tickets.ts';
@@ -130,6 +137,17 @@ export class StreamListener implements ListenerHandle {
   stopAccepting(): void {
     this.#removed = true;
     this.#tls.close();
+  }
+
+  /**
+   * Undoes `stopAccepting`, after `update` has applied the table with which the listener returns. That table may be
+   * another service's, so a client that was not verified by its rules gets no last request.
+   */
+  resumeAccepting(): void {
+    this.#removed = false;
+    this.#tls.reopen();
+    for (const tracked of this.#connections.all())
+      if (tracked.accepted?.needsVerification === true) this.#cut(tracked, CLIENT_DENIED);
   }
 
   closeConnections(): void {
@@ -369,27 +387,5 @@ export class StreamListener implements ListenerHandle {
   #reject(socket: Wire, reason: string): void {
     this.stats.error(reason);
     socket.destroy();
-  }
-}
-
-/** The addresses of a socket. The local address is read on demand, which saves most connections a system call. */
-class SocketEndpoints implements Endpoints {
-  readonly clientIp: string;
-  readonly clientPort: number;
-  readonly extensions = NO_EXTENSIONS;
-  readonly #socket: Wire;
-
-  constructor(socket: Wire, peerIp: string) {
-    this.clientIp = canonicalAddress(peerIp);
-    this.clientPort = socket.remotePort ?? 0;
-    this.#socket = socket;
-  }
-
-  get localIp(): string {
-    return canonicalAddress(this.#socket.localAddress ?? '');
-  }
-
-  get localPort(): number {
-    return this.#socket.localPort ?? 0;
   }
 }

@@ -122,6 +122,15 @@ export class TlsTermination {
     this.#freeContexts();
   }
 
+  /** Undoes `close`. A closed acceptor is replaced, because it would create a context for each handshake. */
+  reopen(): void {
+    this.#isClosed = false;
+    if (this.#current === null) return;
+    const { settings, fallback, acceptor } = this.#current;
+    acceptor.close();
+    this.#current = { ...this.#current, acceptor: new TlsAcceptor(settings, fallback === null ? [] : [fallback]) };
+  }
+
   #freeContexts(): void {
     this.#current?.acceptor.close();
     this.#current?.set.clear();

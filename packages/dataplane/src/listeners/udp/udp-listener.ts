@@ -104,6 +104,10 @@ export class UdpListener {
     this.#removed = true;
   }
 
+  resumeAccepting(): void {
+    this.#removed = false;
+  }
+
   /** Does nothing: UDP cannot ask a client to reconnect, so sessions continue until the drain deadline. */
   closeConnections(): void {}
 
