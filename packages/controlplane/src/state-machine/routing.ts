@@ -30,7 +30,7 @@ import {
   servedNames,
   virtualAddressesOf,
 } from '../features/configuration/state/index.ts';
-import { routedVerdict, type VerdictRow } from '../features/health/state/index.ts';
+import { routedVerdict, shedsSessions, type VerdictRow } from '../features/health/state/index.ts';
 import { callHooks } from '../state/feature.ts';
 import type { Changes } from '../state/result.ts';
 import type { PoolRow } from '../state/rows.ts';
@@ -152,6 +152,7 @@ function backendSpec(state: ReadonlyState, pool: string, id: string): BackendSpe
     weight,
     state: admin,
     verdict: routedVerdict(verdict, isSocketAddress(row.config.address)),
+    ...(shedsSessions(state, key) && { shedsSessions: true }),
     upSinceMs: upSinceMs(row, verdict),
     priority,
     tags,

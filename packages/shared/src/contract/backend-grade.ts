@@ -8,6 +8,8 @@ export interface BackendFacts {
   readonly state: BackendState;
   readonly weight: number;
   readonly verdict: RoutedVerdict;
+  /** The backend is about to exit, so its sticky sessions move as soon as the pool has a healthy backend. */
+  readonly shedsSessions?: boolean;
 }
 
 export interface Grade {
@@ -56,7 +58,9 @@ export function gradeBackend(backend: BackendFacts, fallback: Fallback = 'none')
   if (backend.state === 'maintenance') return NO_WORK;
   const { verdict } = backend;
   const grades = GRADES[TREATED_AS[fallback][awaitsCheck(verdict) ? 'unchecked' : 'checked'] ?? verdict];
-  return isInService(backend) ? grades.inService : grades.leaving;
+  if (isInService(backend)) return grades.inService;
+  const isShedding = backend.shedsSessions === true && fallback === 'none';
+  return isShedding && grades.leaving.keepsSessions ? OPEN_WORK : grades.leaving;
 }
 
 export function poolFallback(backends: readonly BackendFacts[], failOpen: boolean): Fallback {

@@ -221,6 +221,8 @@ export interface BackendSpec {
   readonly weight: number;
   readonly state: BackendState;
   readonly verdict: RoutedVerdict;
+  /** Set while the backend is terminating, if its pool has affinity that is not strict. Deltas do not change it. */
+  readonly shedsSessions?: boolean;
   /** Log time at which the backend last became available. Slow start is measured from this time. */
   readonly upSinceMs: number;
   /** Backends with a higher number are used only if none with a lower number is available. */

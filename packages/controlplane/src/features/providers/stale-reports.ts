@@ -14,13 +14,10 @@ import { discoveredId, readBackend } from '../configuration/state/index.ts';
 import { BATCH_MAX_COUNT } from './limits.ts';
 import { endpointClaims, endpointsOf, hasOrigin, isCurrent, nodeReports } from './node-reports.ts';
 import { REMOVAL_ORDER } from './pending-changes.ts';
-import type { Source, Submission } from './state/commands.ts';
+import { REPLACED, type Source, type Submission } from './state/commands.ts';
 import { isSameSource, readSubmissions } from './state/reads.ts';
 import { sourceKey, sourceOf } from './state/reports.ts';
 import type { ResourceKey } from './state/resources.ts';
-
-/** Takes the place of the fingerprint in a list that the leader has drained, so that any leader can undo the drain. */
-const REPLACED = 'replaced';
 
 /** Proposes at most one batch, so that the next round decides from the state at that time. */
 export async function withdrawStaleReports(host: ClusterHost, log: Logger): Promise<void> {

@@ -50,6 +50,7 @@ test.each([
   ['two-way', 'removed', 'second', null],
   ['two-way', 'in maintenance', 'second', { state: 'maintenance' }],
   ['two-way', 'draining', 'first', { state: 'draining' }],
+  ['two-way', 'terminating', 'first', { state: 'draining', shedsSessions: true }],
   ['one-way', 'draining', 'second', { state: 'draining' }],
   ['one-way', 'without weight', 'second', { weight: 0 }],
 ] as const)('sends a %s session whose backend is %s to the %s backend', async (kind, _, expected, fields) => {

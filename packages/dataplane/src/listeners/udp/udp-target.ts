@@ -1,6 +1,6 @@
 /** Chooses the backend of a UDP client, and decides when its session has to move to another one. */
 import type { DataplaneContext } from '../../base/context.ts';
-import { routeSplit } from '@flotilla/shared';
+import { isHealthy, routeSplit } from '@flotilla/shared';
 import type { Backend, ListenerTable, RouteTable } from '../../routing/table.ts';
 import { stillConfigured } from '../../upstream/selector.ts';
 import { portMapping } from '../backend-port.ts';
@@ -49,10 +49,13 @@ export function fitnessOf(
   isStateful: boolean,
 ): number {
   const pool = context.table().pools.get(backend.pool);
-  if (pool === undefined || stillConfigured(pool, backend) === null) return FITNESS.gone;
+  const current = stillConfigured(pool ?? null, backend);
+  if (pool === undefined || current === null) return FITNESS.gone;
   const { takesNew, keepsSessions, keepsOpen } = pool.grade(backend);
   if (!keepsOpen && pool.spec.closeWhenDown) return FITNESS.gone;
-  if (!keepsSessions || backend.runtime.locallyDown) return FITNESS.down;
+  // A terminating backend gives up its sticky sessions, but not its open connections.
+  const isWorking = keepsSessions || (current.spec.shedsSessions === true && isHealthy(current.spec.verdict));
+  if (!isWorking || backend.runtime.locallyDown) return FITNESS.down;
   return isStateful || (takesNew && leadsTo(table.matchSni(''), backend.pool)) ? FITNESS.good : FITNESS.draining;
 }
 

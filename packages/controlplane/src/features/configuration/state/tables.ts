@@ -31,6 +31,8 @@ export interface DiscoveredRow {
   readonly share: number;
   /** Set while a provided endpoint is terminating: the state to which it returns if it becomes ready again. */
   readonly stateIfReady?: StoredBackend['state'];
+  /** Since level 9: the endpoint is about to exit, unlike one that drains only because its report is outdated. */
+  readonly isExiting?: true;
 }
 
 export interface Owner {

@@ -13,6 +13,12 @@ export function backendFacts({ backends, verdicts }: ReadonlyState, key: string,
   return { state: config.state, weight: config.weight, verdict: local ?? routedVerdict(row) };
 }
 
+/** With strict affinity, a session that left its backend would fail, so it stays for as long as the backend exists. */
+export function shedsSessions({ backends, pools }: ReadonlyState, key: string): boolean {
+  const row = backends.get(key);
+  return row?.discovered?.isExiting === true && pools.get(row.pool)?.affinity?.strict === false;
+}
+
 /** Each node decides for itself whether a Unix socket is down, and passes that to its proxy threads in the overlay. */
 export function routedVerdict({ verdict, joining }: VerdictRow, isSocket = false): RoutedVerdict {
   if (verdict === 'unknown') return joining ?? verdict;

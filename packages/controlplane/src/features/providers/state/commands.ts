@@ -5,6 +5,12 @@ import type { ResourceKey } from './resources.ts';
 /** The maximum number of resources that one command can put, and also remove. */
 export const UPDATE_MAX_COUNT = 5_000;
 
+/**
+ * Takes the place of the fingerprint in a list of endpoints that the leader has drained, so that any leader can undo the
+ * drain. Such endpoints may keep running, so they keep their sticky sessions.
+ */
+export const REPLACED = 'replaced';
+
 /** Identifies one set of resources. */
 export interface Source {
   readonly provider: string;

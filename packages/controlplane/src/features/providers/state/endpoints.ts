@@ -16,7 +16,8 @@ import {
   removeBackend,
   writeBackend,
 } from '../../configuration/state/index.ts';
-import { reviewBackend, reviewOutages } from '../../health/state/index.ts';
+import { reviewBackend, reviewOutages, shedsSessions } from '../../health/state/index.ts';
+import { REPLACED } from './commands.ts';
 import { type Attempt, isSameJson, rejected, type Reviewer, roomFor } from './reviewer.ts';
 import type { Claim } from './tables.ts';
 
@@ -26,9 +27,15 @@ const STATES: ReadonlyMap<unknown, BackendConfig['state']> = new Map([
 ]);
 const FULL = `the cluster already has ${BACKENDS_MAX_COUNT} backends, so some endpoints are left out; remove some`;
 
+interface WantedBackend {
+  readonly config: BackendConfig;
+  /** True if a source has seen that the endpoint is being stopped. */
+  readonly isExiting: boolean;
+}
+
 export const reviewEndpoints: Reviewer = (context, { name, claims }) => {
   const { state } = context;
-  const wanted = new Map<string, BackendConfig>();
+  const wanted = new Map<string, WantedBackend>();
   const obstacle = poolObstacle(state, name);
   const reasons = claims.map((claim) => obstacle ?? claim.error ?? collect(state, claim, wanted));
   const before = state.endpoints.get(name) ?? [];
@@ -38,7 +45,7 @@ export const reviewEndpoints: Reviewer = (context, { name, claims }) => {
   for (const id of removed) release(context, backendKey(name, id), configured.has(id));
   const ids = [...wanted.keys()]
     .sort(byCodeUnit)
-    .filter((id) => writeEndpoint(context, name, wanted.get(id) as BackendConfig));
+    .filter((id) => writeEndpoint(context, name, wanted.get(id) as WantedBackend));
   if (ids.length === 0) state.endpoints.delete(name);
   else state.endpoints.set(name, ids);
   if (!isSameJson(before, ids)) markPool(context, name);
@@ -58,14 +65,26 @@ function poolObstacle(state: ReadonlyState, name: string): string | null {
 }
 
 /** Adds the valid endpoints of a claim to `wanted`, and returns why the first invalid one is left out. */
-function collect(state: ReadonlyState, { value }: Claim, wanted: Map<string, BackendConfig>): string | null {
+function collect(
+  state: ReadonlyState,
+  { value, fingerprint }: Claim,
+  wanted: Map<string, WantedBackend>,
+): string | null {
   if (!Array.isArray(value)) return 'must be a list';
+  const reportsExits = fingerprint !== REPLACED && clusterLevel(state) >= LEVEL_OF.terminatingBackends;
   let reason: string | null = null;
   for (const [at, endpoint] of value.entries()) {
     const result = toBackend(endpoint, clusterLevel(state));
-    if ('reason' in result) reason ??= `endpoint ${at} is left out: ${result.reason}`;
-    // Terminating wins, because the other nodes may not have seen the stop signal yet.
-    else if (wanted.get(result.value.id)?.state !== 'draining') wanted.set(result.value.id, result.value);
+    if ('reason' in result) {
+      reason ??= `endpoint ${at} is left out: ${result.reason}`;
+      continue;
+    }
+    const other = wanted.get(result.value.id);
+    wanted.set(result.value.id, {
+      // Terminating wins, because the other nodes may not have seen the stop signal yet.
+      config: other?.config.state === 'draining' ? other.config : result.value,
+      isExiting: other?.isExiting === true || (reportsExits && result.value.state === 'draining'),
+    });
   }
   return reason;
 }
@@ -91,7 +110,7 @@ function release(context: Context, key: string, isConfigured: boolean): void {
 }
 
 /** Keeps the weight and state that an operator has set. Returns false if there is no room for a new backend. */
-function writeEndpoint(context: Context, pool: string, wanted: BackendConfig): boolean {
+function writeEndpoint(context: Context, pool: string, { config: wanted, isExiting }: WantedBackend): boolean {
   const { state } = context;
   const key = backendKey(pool, wanted.id);
   const present = state.backends.get(key);
@@ -106,12 +125,20 @@ function writeEndpoint(context: Context, pool: string, wanted: BackendConfig): b
     weight: present === undefined || present.config.weight === previous?.share ? weight : present.config.weight,
     state: isTerminating ? (current === 'maintenance' ? current : 'draining') : stateIfReady,
   };
-  const discovered: DiscoveredRow = { priority, weight, share: weight, ...(isTerminating ? { stateIfReady } : {}) };
+  const discovered: DiscoveredRow = {
+    priority,
+    weight,
+    share: weight,
+    ...(isTerminating && { stateIfReady }),
+    ...(isExiting && { isExiting }),
+  };
   if (isSameJson(present?.config, config) && isSameJson(previous, discovered)) return true;
+  const wasShedding = shedsSessions(state, key);
   const needsVerdict = writeBackend(context, key, config);
   state.backends.set(key, { ...(state.backends.get(key) as BackendRow), discovered });
   if (needsVerdict) reviewBackend(context, key);
   // A delta carries weights and states. Anything else needs a snapshot of the pool.
-  if (!isSameJson({ ...present?.config, weight: config.weight, state: config.state }, config)) markPool(context, pool);
+  const isSameOtherwise = isSameJson({ ...present?.config, weight: config.weight, state: config.state }, config);
+  if (!isSameOtherwise || wasShedding !== shedsSessions(state, key)) markPool(context, pool);
   return true;
 }

@@ -7,7 +7,7 @@ export type RouteInput = NonNullable<ListenerInput['routes']>[number];
 export interface Endpoint {
   /** IP:PORT. */
   readonly address: string;
-  /** A terminating endpoint drains. */
+  /** A terminating endpoint drains, and its sticky sessions move to other backends. */
   readonly state: 'ready' | 'terminating';
   readonly weight?: number;
   readonly priority?: number;

@@ -29,7 +29,7 @@ import type { CommandResult } from '../../../state/result.ts';
 import type { PoolRow } from '../../../state/rows.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
 import { backendIds } from '../../configuration/state/index.ts';
-import { backendFacts } from '../../health/state/index.ts';
+import { backendFacts, shedsSessions } from '../../health/state/index.ts';
 import type { PinsClear, PinsDelete, PinsPut } from './commands.ts';
 import { PIN_WORDS } from './pin-codec.ts';
 
@@ -223,12 +223,14 @@ function isDead(state: State, stored: StoredPin, nowS: number): boolean {
   return pool === undefined || pinTtlMs(pool) === 0;
 }
 
-/** Whether a backend may keep its pinned sessions, as a draining one does. */
+/** Whether a backend may keep its pinned sessions, as a draining one does unless it is about to exit. */
 function mayServe(state: ReadonlyState, owner: SlotOwner, pool: PoolRow): boolean {
-  const facts = backendFacts(state, owner.key);
+  const facts = { ...backendFacts(state, owner.key), shedsSessions: shedsSessions(state, owner.key) };
   if (gradeBackend(facts).keepsSessions) return true;
   // Reading the whole pool for each pin is expensive, so it is done only if a fallback could apply to this backend.
   if (!gradeBackend(facts, poolFallback([], pool.failOpen)).keepsSessions) return false;
-  const all = backendIds(state, pool).map((id) => backendFacts(state, `${pool.name}/${id}`));
-  return gradeBackend(facts, poolFallback(all, pool.failOpen)).keepsSessions;
+  const ids = backendIds(state, pool);
+  const factsOf = (id: string) => backendFacts(state, `${pool.name}/${id}`);
+  if (ids.some((id) => gradeBackend(factsOf(id)).takesNew)) return false;
+  return gradeBackend(facts, poolFallback(ids.map(factsOf), pool.failOpen)).keepsSessions;
 }
