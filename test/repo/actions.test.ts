@@ -11,8 +11,8 @@ const SPECIAL_CASES = [
   'request/file-access.ts files',
   // A fixed 404 can hide the URL of a fallback without refusing the file.
   'request/file-access.ts respond',
-  // A site's clients follow a redirect to HTTPS, and a fixed error does not serve them.
-  'sites/client-path.ts redirect',
+  // A site's clients follow a redirect, and a fixed error does not serve them.
+  'explain/host-routes.ts redirect',
   'sites/client-path.ts respond',
   // The dashboard has its own wording for redirects.
   'pages/explain/sentences.ts redirect',

@@ -66,4 +66,29 @@ it('keeps a site in the answers only while it has the pool, route and certificat
   await put('fra', 'pools/next', { backends: [] });
   for (const site of ['fra', 'nyc'] as const) await until(site, 'has 0 healthy');
   await expect.poll(async () => (await get('ams', 'sites')).names[0].answers, WAIT).toEqual(['nyc']);
+
+  // Behind a CNAME, all sites warn until the record names the host of its clients. Then the pool of that host counts.
+  const config = await get('fra', 'config');
+  const routes = [
+    { match: { host: 'blog.test' }, pool: 'api' },
+    { match: { host: 'shop.test' }, pool: 'next' },
+  ];
+  const pools = [
+    { name: 'api', backends },
+    { name: 'next', backends },
+  ];
+  const apply = (record: object) => {
+    config.steering.dns.zones[0].records = [{ name: 'www', sites: { checkPort: port, ...record } }];
+    const listeners = [{ name: 'web', port, protocol: 'http', routes }];
+    const secrets = [{ name: 'sites', value: 'a secret that all sites share' }];
+    return put('fra', 'config', { listeners, pools, secrets, steering: config.steering });
+  };
+  const warnings = async () => JSON.stringify(await get('ams', 'status'));
+  await apply({});
+  await expect.poll(warnings, WAIT).toMatch(/fra: www.sites.test may not fail over .* set hosts/);
+  await apply({ hosts: ['Shop.test.'] });
+  await until('fra', 'serving');
+  expect(await warnings()).not.toContain('may not fail over');
+  await put('fra', 'pools/next', { backends: [] });
+  await until('fra', 'down pool next has 0 healthy');
 });

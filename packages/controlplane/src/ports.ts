@@ -7,9 +7,11 @@ import type { RaftLogger, RaftNodeOptions, Recovered, ReplicatedLog } from '@flo
 import type {
   CredentialKind,
   ExplainRequest,
+  HostRoutes,
   HostPort,
   PublishedPort,
   KernelService,
+  ListenerSpec,
   NodeCondition,
   RouteExplanation,
   RoutingSnapshot,
@@ -172,6 +174,8 @@ export interface ControlLinks {
   readonly proxyPorts: readonly { readonly threadId: number; readonly port: MessagePort }[];
   /** Computes the data plane's routing decision from a snapshot. Returns null if the listener does not exist. */
   readonly explain?: (snapshot: RoutingSnapshot, request: ExplainRequest) => RouteExplanation | null;
+  /** Asks the data plane's router which routes of a listener serve a host. */
+  readonly hostRoutes?: (listener: ListenerSpec, host: string) => HostRoutes;
   /**
    * Returns the backend that the kernel engine picks for a client, or null if that does not depend on the client's
    * address.

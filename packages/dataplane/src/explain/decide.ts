@@ -34,7 +34,7 @@ const accessLists = new WeakMap<ListenerSpec, AccessList>();
 const filterConditions = new WeakMap<FilterConfig, FilterCondition>();
 
 /** Compiles a listener without its pools. */
-export function compileListener(spec: ListenerSpec): ListenerTable {
+export function compileListener(spec: ListenerSpec): CompiledListener {
   const newest = { pools: new PoolStore(), version: 0 };
   const listener = new CompiledListener(spec, newest);
   for (const route of spec.routes) listener.addRoute(routeKey(route), new CompiledRoute(route, newest));

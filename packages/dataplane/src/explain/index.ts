@@ -8,3 +8,4 @@ export type { RouteQuery } from '../routing/readings.ts';
 export type { ListenerTable, RouteTable } from '../routing/table.ts';
 export * from './decide.ts';
 export { explain } from './explain.ts';
+export { hostRoutes } from './host-routes.ts';

@@ -75,6 +75,11 @@ export class CompiledListener implements ListenerTable {
     return this.#routes.keys().map((position) => this.#route(position));
   }
 
+  /** Returns the routes that are tried for the requests of a host, in their order. */
+  candidatesFor(host: string): CompiledRoute[] {
+    return this.#byHost.candidates(host).map((position) => this.#route(position));
+  }
+
   #route(position: number): CompiledRoute {
     const route = this.#routes[position] as CompiledRoute | EncodedItem<RouteSpec>;
     if (route instanceof EncodedItem) return (this.#routes[position] = new CompiledRoute(route.decode(), this.#newest));

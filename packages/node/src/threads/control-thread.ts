@@ -7,7 +7,7 @@
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import { dockerProvider, type SettingsOnDisk, startControl } from '@flotilla/controlplane';
 import { dashboardFiles } from '@flotilla/dashboard';
-import { explain } from '@flotilla/dataplane/table';
+import { explain, hostRoutes } from '@flotilla/dataplane/table';
 import { kubernetesProvider } from '@flotilla/kubernetes';
 import { threadResources } from '@flotilla/native';
 import { allocateClientCounts, errorText, FlotillaError } from '@flotilla/shared';
@@ -79,6 +79,7 @@ try {
       onWorkload,
       readSettings,
       explain,
+      hostRoutes,
       kernelChoice,
       providers: [kubernetesProvider(settings.kubernetes ?? null), dockerProvider],
       pages: dashboardFiles(),

@@ -1,5 +1,6 @@
 /** Input for explaining how the data plane would route a request, without sending one. */
 import type { Explanation } from '../api/index.ts';
+import type { RouteSpec } from '../schema/index.ts';
 
 /** A hypothetical request for `GET /v1/explain`. */
 export interface ExplainRequest {
@@ -17,3 +18,11 @@ export interface ExplainRequest {
 
 /** The data plane's part of an explanation. `index` is the log index of the routing snapshot. */
 export type RouteExplanation = Omit<Explanation, 'resolvedBy' | 'reachedBy'> & { readonly index: number };
+
+/** What a listener does with the requests for one host. */
+export interface HostRoutes {
+  /** The routes that those requests can reach, in their order. */
+  readonly routes: readonly RouteSpec[];
+  /** Set if the last route redirects to another host or port. */
+  readonly redirect: { readonly host: string; readonly port: number } | null;
+}

@@ -2,9 +2,10 @@
 import type { ListenerSpec, RemovedNames, RoutingSnapshot } from '@flotilla/shared';
 import { certificateFacts } from '@flotilla/shared/runtime';
 import { acmeDomains } from '@flotilla/shared/schema';
+import type { ControlLinks } from '../../ports.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { servedCertificate } from '../configuration/state/index.ts';
-import { type ClientPath, clientPath } from './client-path.ts';
+import { type NamePath, namePath } from './name-path.ts';
 import type { SiteName } from './plan.ts';
 
 interface Coverage {
@@ -15,10 +16,16 @@ interface Coverage {
 }
 
 export class ClientPaths {
+  readonly #hostRoutes: ControlLinks['hostRoutes'];
   readonly #listeners = new Map<string, ListenerSpec>();
   readonly #facts = new Map<string, ReturnType<typeof certificateFacts>>();
   readonly #coverage = new Map<string, Coverage>();
-  #paths = new WeakMap<SiteName, Map<string, ClientPath | null>>();
+  #paths = new WeakMap<SiteName, Map<string, NamePath>>();
+
+  /** Without a router, only the `pool` of a record counts. */
+  constructor(hostRoutes?: ControlLinks['hostRoutes']) {
+    this.#hostRoutes = hostRoutes;
+  }
 
   get listeners(): ListenerSpec[] {
     return [...this.#listeners.values()];
@@ -34,9 +41,13 @@ export class ClientPaths {
     this.#coverage.clear();
   }
 
-  path(name: SiteName, address: string): ClientPath | null {
+  path(name: SiteName, address: string): NamePath {
+    const hostRoutes = this.#hostRoutes;
+    if (hostRoutes === undefined) return { visits: [], lacksRoute: false, doubt: '' };
     const byAddress = this.#paths.getOrInsertComputed(name, () => new Map());
-    return byAddress.getOrInsertComputed(address, () => clientPath(this.listeners, name, address));
+    return byAddress.getOrInsertComputed(address, () =>
+      namePath({ listeners: this.listeners, hostRoutes, address, pool: name.pool }, name),
+    );
   }
 
   coverage(state: ReadonlyState, { name: listener, tls }: ListenerSpec, host: string): Coverage {

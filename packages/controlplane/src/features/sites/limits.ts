@@ -23,6 +23,11 @@ export const STALL_MAX_MS = 10_000;
 /** Two of the longest intervals. It must be shorter than the time for which an ACME order waits for its own nodes. */
 export const CHALLENGE_WAIT_MAX_MS = 22_000;
 
+/** Enough for a redirect to HTTPS and one to the canonical host, with one to spare. */
+export const REDIRECTS_MAX_COUNT = 3;
+/** How many names each kind of warning lists. */
+export const NAME_WARNINGS_MAX_COUNT = 5;
+
 export const REPORT_PATH = '/v1/site-report';
 /** Names the site of the node that requests a report. */
 export const READER_HEADER = 'flotilla-site';

@@ -40,6 +40,10 @@ const ReportSchema = Type.Object({
       /** Whether the site has a route, and a valid certificate, for the name itself rather than for an alias. */
       hasRoute: Type.Optional(Type.Boolean()),
       hasCertificate: Type.Optional(Type.Boolean()),
+      /** Those of the record's `hosts` for which the site has a valid certificate. */
+      certifiedHosts: Type.Optional(list(text)),
+      /** Why the site cannot tell which backends the name has. It then counts as healthy, and all sites warn. */
+      doubt: Type.Optional(text),
       addresses: Type.Unsafe<readonly string[]>(
         Type.Array(Type.String({ format: 'ip' }), { minItems: 1, maxItems: SITE_ADDRESSES_MAX_COUNT }),
       ),

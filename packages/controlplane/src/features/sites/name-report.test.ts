@@ -14,13 +14,10 @@ it.for([
   [ADDRESSES, undefined],
 ] as [string[], string | undefined][])('with no certificate on %j, limits the shortage to %s', ([broken, family]) => {
   const paths: ClientPaths = Object.assign(new ClientPaths(), {
-    path: (_name: SiteName, name: string) => ({
-      listener: { name },
-      host: 'www',
-      route: 'named',
-      terminatesTls: true,
-      pools: [],
-    }),
+    path: (_name: SiteName, name: string) => {
+      const last = { listener: { name }, host: 'www', route: 'named', terminatesTls: true, pools: [] };
+      return { visits: [{ last, earlier: [] }], lacksRoute: false, doubt: '' };
+    },
     coverage: (_state: unknown, { name }: { name: string }) => ({ untilMs: broken.includes(name) ? 0 : Infinity }),
   });
   const sources = { state: new TestLog().state, paths, others: [], localVerdict: () => undefined };

@@ -3,22 +3,22 @@ import { canonicalIp, isIpv6, routeSplit } from '@flotilla/shared';
 import { fixedSiteAddresses } from '../../node/public-addresses.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import type { ClientPaths } from './client-paths.ts';
+import { NAME_WARNINGS_MAX_COUNT } from './limits.ts';
 import type { SitePlan } from './plan.ts';
-
-const POOL_WARNINGS_MAX_COUNT = 5;
 
 export function poolWarnings({ names, site }: SitePlan, paths: ClientPaths): string[] {
   const warnings = names.flatMap((item) => {
     const { name, pool, targets } = item;
     const addresses = targets.find((target) => target.site === site)?.addresses ?? [];
     if (pool === null || addresses.length === 0) return [];
-    const found = addresses.flatMap((address) => paths.path(item, address) ?? []);
-    if (found.length > 0 ? found.some((path) => path.usesRecordPool) : isRouted(paths, pool)) return [];
+    const found = addresses.flatMap((address) => paths.path(item, address).visits.map(({ last }) => last));
+    if (found.length > 0 ? found.some((hop) => hop.usesRecordPool) : isRouted(paths, pool)) return [];
     const current = found[0]?.pools.join(' and ');
     const conflict = current ? `its route leads to ${current}, which counts instead` : 'none of its routes leads there';
-    return `${name} has the pool ${pool} in steering.dns, but ${conflict}; change or remove that field`;
+    const advice = `change or remove that field${item.hosts === undefined ? ', and set hosts if clients use a CNAME' : ''}`;
+    return `${name} has the pool ${pool} in steering.dns, but ${conflict}; ${advice}`;
   });
-  return warnings.slice(0, POOL_WARNINGS_MAX_COUNT);
+  return warnings.slice(0, NAME_WARNINGS_MAX_COUNT);
 }
 
 /** A cluster without listeners only serves DNS, so it has no routes to contradict. */

@@ -44,7 +44,16 @@ export function sitePlan(dns: DnsConfig & { readonly sites: SitesConfig }, site:
     records.flatMap((record): SiteName[] => {
       const name = recordName(record.name, zone);
       if (record.sites === undefined || enclosingZone(name, zoneNames) !== absolute(zone)) return [];
-      return [{ ...record.sites, name, ttlSeconds, targets: siteTargets(record.sites, sites.members) }];
+      const hosts = record.sites.hosts?.map(absolute);
+      return [
+        {
+          ...record.sites,
+          ...(hosts && { hosts }),
+          name,
+          ttlSeconds,
+          targets: siteTargets(record.sites, sites.members),
+        },
+      ];
     }),
   );
   const servers = sites.members.flatMap((member) =>

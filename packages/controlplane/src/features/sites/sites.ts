@@ -15,7 +15,7 @@ import { sitesStatus, siteWarnings } from './status.ts';
 import { SiteWatcher } from './watcher.ts';
 
 export class Sites implements SiteSource {
-  readonly paths = new ClientPaths();
+  readonly paths: ClientPaths;
   readonly #node: NodeServices;
   readonly #member: Member;
   #watcher: SiteWatcher | null = null;
@@ -30,6 +30,7 @@ export class Sites implements SiteSource {
   #isClosed = false;
 
   constructor(node: NodeServices, member: Member) {
+    this.paths = new ClientPaths(node.links.hostRoutes);
     this.#node = node;
     this.#member = member;
   }

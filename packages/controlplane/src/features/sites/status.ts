@@ -3,10 +3,11 @@ import type { ClientRegion, SiteChoice, SiteNameStatus, SitesStatus, SiteStatus 
 import { type Family, sample } from '../../metrics/exposition.ts';
 import { gauge } from '../../metrics/node-families.ts';
 import { OTHER_CLUSTER } from './checker.ts';
+import { NAME_WARNINGS_MAX_COUNT } from './limits.ts';
+import type { SiteReport } from './message.ts';
 import type { SiteWatcher } from './watcher.ts';
 
 const DIFFERENT = 'its steering.dns differs from that of this site; apply the same sites and shared zones everywhere';
-const NAME_WARNINGS_MAX_COUNT = 5;
 
 export function sitesStatus(watcher: SiteWatcher | null, node: string): SitesStatus {
   if (watcher === null) return { site: null, node, isCutOff: false, intervalMs: 0, sites: [], names: [] };
@@ -43,6 +44,7 @@ function siteStatus({ knowledge, checker }: SiteWatcher, name: string, nowMs: nu
       // Many networks do not let a site connect to its own public addresses.
       ...checker.errors(name, nowMs).filter((error) => !isOwn || error.endsWith(OTHER_CLUSTER)),
       ...(report === undefined || report.digest === plan.digest ? [] : [DIFFERENT]),
+      ...(report === undefined ? [] : doubtsOf(report)),
     ],
     drain:
       drain?.isDrained === true
@@ -58,6 +60,14 @@ function siteStatus({ knowledge, checker }: SiteWatcher, name: string, nowMs: nu
     requestsPerSecond: report?.requestsPerSecond ?? null,
     connections: report?.connections ?? null,
   };
+}
+
+function doubtsOf({ names }: SiteReport): string[] {
+  const doubts = Object.entries(names).flatMap(([name, { doubt }]) =>
+    doubt === undefined ? [] : `${name} may not fail over if its backends fail: ${doubt}`,
+  );
+  const moreCount = doubts.length - NAME_WARNINGS_MAX_COUNT;
+  return moreCount > 0 ? [...doubts.slice(0, NAME_WARNINGS_MAX_COUNT), `and ${moreCount} more of its names`] : doubts;
 }
 
 const canServe = ({ state }: SiteNameStatus['targets'][number]): boolean => state === 'serving' || state === 'standby';

@@ -1,5 +1,5 @@
 /** Validates the sites, their regions, and the zones that they share. Documents without sites satisfy all rules. */
-import { addressBytes, canonicalIp, commonPortCount, isCidr, isIpv6 } from '../../net/index.ts';
+import { addressBytes, canonicalIp, commonPortCount, isCidr, isHostName, isIpv6 } from '../../net/index.ts';
 import type { Config } from '../config.ts';
 import type { ErrorCollector } from '../language/check.ts';
 import { checkPoolName, checkUnique, type RelationContext } from '../language/relation-context.ts';
@@ -167,7 +167,13 @@ function checkRecord({ service }: DnsRecordConfig, record: SiteRecordConfig, ite
       path,
       `needs the same address families in all sites, but "${first.site}" has ${families(first)} and "${odd.site}" has ${families(odd)}`,
     );
-  if (record.pool === null && record.minHealthy !== 1) errors.add(`${path}.minHealthy`, 'needs a pool');
+  for (const [at, host] of (record.hosts ?? []).entries())
+    if (!isHostName(host))
+      errors.add(`${path}.hosts[${at}]`, `must be a host name without a wildcard, scheme or port, is "${host}"`);
+  if (record.hosts !== undefined && record.checkPort === null)
+    errors.add(`${path}.hosts`, 'need a checkPort, whose listener has their routes');
+  if (record.pool === null && record.hosts === undefined && record.minHealthy !== 1)
+    errors.add(`${path}.minHealthy`, 'needs a pool');
   if (record.pool !== null && targets.some(({ site }) => site === ownSite))
     checkPoolName(record.pool, `${path}.pool`, scope);
   if (record.policy === 'nearest' && sites.regions.length === 0) errors.add(`${path}.policy`, `needs ${PATH}.regions`);

@@ -31,6 +31,7 @@ const regions = (...lists: readonly string[][]) => ({
 it.each<[string, Parts]>([
   ['the defaults', {}],
   ['a pool that an observer lacks', { site: 'obs', record: { pool: 'app' } }],
+  ['hosts instead of a pool', { record: { hosts: ['shop.test', 'WWW.shop.test.'], minHealthy: 2 } }],
   ['nested networks in different regions', { sites: regions(['10.0.0.0/8', '::/0'], ['10.0.0.0/9', '0.0.0.0/0']) }],
   ['fixed records beside it', { others: [{ name: 'mail', values: ['10.1.0.9'] }, { txt: ['text'] }] }],
 ])('accepts a name with sites and %s', (_title, parts) => {
@@ -48,6 +49,8 @@ it.each<[Parts, string]>([
   [{ sites: regions(['10.0.0.0/33']) }, 'networks[0]: must be a network'],
   [{ record: { pool: 'app' } }, 'pool: there is no pool "app"'],
   [{ record: { minHealthy: 2 } }, 'minHealthy: needs a pool'],
+  [{ record: { hosts: ['*.shop.test'] } }, 'hosts[0]: must be a host name'],
+  [{ record: { hosts: ['shop.test'], checkPort: null } }, 'hosts: need a checkPort'],
   [{ record: { policy: 'nearest' } }, 'policy: needs steering.dns.sites.regions'],
   [{ record: { policy: 'failover', targets: [{ site: 'fra', weight: 2 }] } }, 'weight: is for the policy weighted'],
   [{ record: { targets: [{ site: 'obs' }] } }, 'targets[0]: needs addresses'],

@@ -3,7 +3,8 @@
  * Cross-field rules are in `relations-sites.ts`.
  */
 import Type from 'typebox';
-import { closed, type CompleteStatic, id, oneOf, orNull, withDefault } from '../language/build.ts';
+import { LEVEL_OF } from '../../feature-levels.ts';
+import { closed, type CompleteStatic, id, oneOf, orNull, sparse, withDefault } from '../language/build.ts';
 
 export const SITES_MAX_COUNT = 16;
 /** Every report lists all of them for every site. */
@@ -13,8 +14,10 @@ export const REGION_NETWORKS_MAX_COUNT = 200_000;
 const ONE_REGION_NETWORKS_MAX_COUNT = 100_000;
 export const SITE_ADDRESSES_MAX_COUNT = 16;
 const SITE_NAME_SERVERS_MAX_COUNT = 4;
+const RECORD_HOSTS_MAX_COUNT = 16;
 const REGIONS_MAX_COUNT = 256;
 const COUNTRIES_MAX_COUNT = 512;
+const HOST_MAX_CHARS = 253;
 const IP_MAX_CHARS = 45;
 const CIDR_MAX_CHARS = 49;
 
@@ -145,8 +148,19 @@ export const SiteRecordSchema = closed(
       }),
       [],
     ),
+    hosts: sparse(
+      LEVEL_OF.recordHosts,
+      Type.Array(Type.String({ maxLength: HOST_MAX_CHARS, description: 'A host name, such as shop.example.com.' }), {
+        minItems: 1,
+        maxItems: RECORD_HOSTS_MAX_COUNT,
+        description:
+          'The host names that clients use, if they reach this name through a CNAME. A site must be able to serve all of them.',
+      }),
+    ),
     pool: orNull(
-      id('The pool behind the name. If the routes of the name lead only to other pools, those count instead.'),
+      id(
+        'The pool that counts if a host has several routes, or none is found. If its routes lead only to other pools, those count instead.',
+      ),
     ),
     minHealthy: withDefault(
       Type.Integer({

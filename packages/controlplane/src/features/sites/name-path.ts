@@ -1,0 +1,46 @@
+/** Finds the listeners and pools behind a record at one address, or the reason why they are not known. */
+import { type Destination, listenerAt, type Visit, visit } from './client-path.ts';
+import { impliedVisit } from './implied-host.ts';
+import type { SiteName } from './plan.ts';
+
+export interface NamePath {
+  /** One for each host. Empty if no listener has the record's `checkPort`. */
+  readonly visits: readonly Visit[];
+  /** True if the record has no `hosts`, and no route accepts the name itself. */
+  readonly lacksRoute: boolean;
+  /** Why the backends of the name are not known, and what to do. Empty if they are, or if it needs none. */
+  readonly doubt: string;
+}
+
+export function namePath(destination: Destination, { name, hosts, pool, checkPort }: SiteName): NamePath {
+  const unlessPool = (doubt: string): string => (pool === null ? doubt : '');
+  const first = checkPort === null ? undefined : listenerAt(destination, checkPort);
+  if (first === undefined) {
+    const doubt = checkPort === null ? 'its record has no checkPort; set pool' : missingListener(checkPort);
+    // A cluster without listeners only serves DNS, so it has no backends.
+    return { visits: [], lacksRoute: false, doubt: destination.listeners.length === 0 ? '' : unlessPool(doubt) };
+  }
+  if (hosts !== undefined) {
+    const visits = hosts.map((host) => visit(destination, first, host));
+    return { visits, lacksRoute: false, doubt: unlessPool(lostRedirect(visits)) };
+  }
+  const implied = impliedVisit(destination, first, name);
+  const { listener, host, pools } = implied.visit.last;
+  const assumed =
+    pools.length === 0 ? 'no pool counts' : `the route of ${host === name ? 'all other hosts' : host} counts`;
+  const guess = `listener ${listener.name} has no route for that name, so ${assumed}; set hosts in its record to the names that clients use`;
+  return {
+    visits: [implied.visit],
+    lacksRoute: visit(destination, listener, name).last.route === 'none',
+    doubt: unlessPool(implied.isGuess ? guess : lostRedirect([implied.visit])),
+  };
+}
+
+const missingListener = (port: number): string =>
+  `its clients use port ${port}, which no listener has; set pool in its record, or checkPort`;
+
+/** A redirect to another port of the same host leads back to this site, for example through a forwarded port. */
+function lostRedirect(visits: readonly Visit[]): string {
+  const lost = visits.find(({ last }) => last.redirect?.host === last.host && last.pools.length === 0)?.last.redirect;
+  return lost === undefined || lost === null ? '' : missingListener(lost.port);
+}
