@@ -1,10 +1,23 @@
 /** `flotilla steering`: shows the holders of virtual addresses, the BGP sessions of all nodes, and DNS answers. */
-import type { Command } from 'commander';
-import type { AddressPlacement, DnsNameStatus, RangeUsage, SteeringNode } from '@flotilla/shared';
+import { type Command, Option } from 'commander';
+import {
+  type AddressPlacement,
+  type ApiResponse,
+  type DnsNameStatus,
+  EXIT,
+  type RangeUsage,
+  type SteeringNode,
+} from '@flotilla/shared';
+import { CliError } from '../../cli-error.ts';
 import { LOCAL_READ, type MayLack } from '../../client/index.ts';
-import { apiCommand, apiContext } from '../../command-base/index.ts';
+import { apiCommand, apiContext, duration } from '../../command-base/index.ts';
 import { examples } from '../../invocation.ts';
-import { type Column, compareIds, nodesText, remark, renderList, show } from '../../output/index.ts';
+import { type Column, compareIds, nodesText, type OutputFormat, remark, renderList, show } from '../../output/index.ts';
+import { Deadline, poll } from '../../wait.ts';
+
+const WAIT_DEFAULT_MS = 30_000;
+/** Short, because a script may have to stop the previous owner of an address as soon as the cluster has it. */
+const WAIT_POLL_MS = 100;
 
 const COLUMNS: readonly Column<AddressPlacement>[] = [
   { title: 'name', get: ({ name }) => name },
@@ -67,29 +80,63 @@ function recordsText({ records = [] }: DnsName): string | null {
   return texts.join('; ') || null;
 }
 
+function showSteering(format: OutputFormat, value: ApiResponse<'GET /v1/steering'>): void {
+  // Version 0.2.0 does not send `ranges`.
+  const { addresses, ranges = [], dns } = value as MayLack<typeof value, 'ranges'>;
+  const addressTable = renderList(format, { value, rows: addresses, columns: COLUMNS });
+  if (format !== 'table') return show(addressTable);
+  const sessions = value.nodes
+    .toSorted(compareIds)
+    .flatMap(({ id, bgp }) => bgp.map((session) => ({ node: id, ...session })));
+  const tables = [
+    ...(addresses.length > 0 ? [addressTable] : []),
+    ...(ranges.length > 0 ? [renderList(format, { value, rows: ranges, columns: RANGE_COLUMNS })] : []),
+    ...(sessions.length > 0 ? [renderList(format, { value, rows: sessions, columns: SESSION_COLUMNS })] : []),
+    ...(dns.length > 0 ? [renderList(format, { value, rows: dns, columns: NAME_COLUMNS })] : []),
+  ];
+  show(tables.map((table) => table.trimEnd()).join('\n\n') || addressTable);
+  for (const { id, reasons } of value.nodes) for (const reason of reasons) remark(`${id}: ${reason}`);
+}
+
+/** Returns what `--wait` still waits for, or null. */
+function missingHolders(addresses: readonly AddressPlacement[]): string | null {
+  if (addresses.length === 0) return 'the configuration has no virtual addresses';
+  const unheld = addresses.filter(({ holders }) => holders.length === 0);
+  return unheld.length === 0 ? null : `no node holds ${listed(unheld.map(({ address }) => address))}`;
+}
+
+interface SteeringOptions {
+  readonly local?: boolean;
+  readonly wait?: boolean;
+  readonly timeout: number;
+}
+
 export function registerSteering(program: Command): void {
   program.addCommand(
     apiCommand('steering', 'Show virtual addresses and their holders, BGP sessions and DNS answers')
       .option('--local', 'show the local state of the queried node, without asking the leader')
-      .action(async (options: { local?: boolean }, command: Command) => {
+      .addOption(
+        new Option('--wait', 'wait until every virtual address has a holder; exits with 1 if one has none').conflicts(
+          'local',
+        ),
+      )
+      .addOption(
+        new Option('--timeout <time>', 'how long --wait may take')
+          .default(WAIT_DEFAULT_MS, '30s')
+          .argParser(duration()),
+      )
+      .action(async (options: SteeringOptions, command: Command) => {
         const { client, format } = apiContext(command);
-        const value = await client.get('GET /v1/steering', { query: options.local ? LOCAL_READ : {} });
-        // Version 0.2.0 does not send `ranges`.
-        const { addresses, ranges = [], dns } = value as MayLack<typeof value, 'ranges'>;
-        const addressTable = renderList(format, { value, rows: addresses, columns: COLUMNS });
-        if (format !== 'table') return show(addressTable);
-        const sessions = value.nodes
-          .toSorted(compareIds)
-          .flatMap(({ id, bgp }) => bgp.map((session) => ({ node: id, ...session })));
-        const tables = [
-          ...(addresses.length > 0 ? [addressTable] : []),
-          ...(ranges.length > 0 ? [renderList(format, { value, rows: ranges, columns: RANGE_COLUMNS })] : []),
-          ...(sessions.length > 0 ? [renderList(format, { value, rows: sessions, columns: SESSION_COLUMNS })] : []),
-          ...(dns.length > 0 ? [renderList(format, { value, rows: dns, columns: NAME_COLUMNS })] : []),
-        ];
-        show(tables.map((table) => table.trimEnd()).join('\n\n') || addressTable);
-        for (const { id, reasons } of value.nodes) for (const reason of reasons) remark(`${id}: ${reason}`);
+        const value = await poll(() => client.get('GET /v1/steering', { query: options.local ? LOCAL_READ : {} }), {
+          until: ({ addresses }) =>
+            options.wait !== true || addresses.length === 0 || missingHolders(addresses) === null,
+          everyMs: WAIT_POLL_MS,
+          deadline: new Deadline(options.timeout),
+        });
+        showSteering(format, value);
+        const missing = options.wait === true ? missingHolders(value.addresses) : null;
+        if (missing !== null) throw new CliError(EXIT.failure, missing);
       })
-      .addHelpText('after', examples('steering', 'steering --output json')),
+      .addHelpText('after', examples('steering', 'steering --wait', 'steering --output json')),
   );
 }
