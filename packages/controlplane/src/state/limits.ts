@@ -103,6 +103,12 @@ export const DNS_MARGIN_MS = 5_000;
 export const WITHDRAWAL_MARGIN_MS = 500;
 /** How long a returning node must run without restarting before addresses move back to it. */
 export const STEER_BACK_MS = 3_000;
+/** How long a node must be fit again before addresses move to it, after it has lost them once, twice and so on. */
+export const STEER_HOLD_DOWNS_MS = [STEER_BACK_MS, 30_000, 120_000, 600_000];
+/** The failures of a node no longer count once it has been fit for this long. */
+export const STEER_FAILURES_KEPT_MS = 1_800_000;
+/** Addresses move to even out the nodes only for this long after a node has returned or an address has been placed. */
+export const STEER_BALANCE_MS = 30_000;
 
 /**
  * The approximate size of a snapshot chunk, which is serialized without yielding. All nodes take their snapshots at

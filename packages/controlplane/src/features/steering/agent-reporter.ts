@@ -12,6 +12,9 @@ import type { PodReach, SteeringAgentRow } from './state/tables.ts';
 const PORT_OFFSET_REASON =
   'holds no virtual addresses: its portOffset puts the listeners on other ports than clients use';
 
+/** A disk counts as slow for this long after a write was overdue. */
+const SLOW_DISK_MS = 5_000;
+
 export interface AgentReporterOptions {
   readonly host: ClusterHost;
   readonly session: string;
@@ -27,6 +30,7 @@ export class AgentReporter {
   readonly #options: AgentReporterOptions;
   readonly #startedMs = performance.now();
   #reporting = false;
+  #diskOverdueMs = -Infinity;
 
   constructor(options: AgentReporterOptions) {
     this.#options = options;
@@ -35,6 +39,7 @@ export class AgentReporter {
   /** Proposes a report if the stored row is out of date. */
   async report(): Promise<void> {
     const { host, log } = this.#options;
+    if (host.status().disk.stalled) this.#diskOverdueMs = performance.now();
     if (this.#reporting || !host.state.members.has(host.nodeId)) return;
     const row = host.state.steerers.get(host.nodeId);
     const wanted = this.#wantedRow(row);
@@ -64,6 +69,8 @@ export class AgentReporter {
     const reasons = hasPortOffset && activeSteering(host.state).addresses.length > 0 ? [PORT_OFFSET_REASON] : [];
     const level = clusterLevel(host.state);
     const pods = level >= LEVEL_OF.podReachability ? this.#options.pods() : undefined;
-    return { session, sinceMs: 0, ...agentFacts(status, isLeaving(), reasons, level), ...(pods && { pods }) };
+    const hasSlowDisk = level >= LEVEL_OF.steadyAddresses && performance.now() - this.#diskOverdueMs < SLOW_DISK_MS;
+    const facts = agentFacts(status, isLeaving(), reasons, level);
+    return { session, sinceMs: 0, ...facts, ...(pods && { pods }), ...(hasSlowDisk && { hasSlowDisk }) };
   }
 }

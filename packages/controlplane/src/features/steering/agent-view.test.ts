@@ -48,6 +48,15 @@ it('keeps the address of a running node that the leader has declared dead, unles
   ]);
 });
 
+it('keeps the address of a ready node whose report of that is committed after those of its peers', () => {
+  const { log } = preferringN1();
+  const own = { nodeId: 'n1', session: 'n1', returned: new Set<number>(), leaving: false, takesOrphans: false };
+  log.run({ type: 'member.status', id: 'n1', ready: false, reasons: ['waiting for the first health checks'] });
+  expect(planAddresses(log.state).get('web')).toBe('n2');
+  const tasks = [true, false].map((ready) => steeredAddresses(log.state, { ...own, ready })[0]?.task);
+  expect(tasks).toEqual(['hold', 'yield']);
+});
+
 it('does not hold an address while its previous holder may rely on the lease', () => {
   const { log } = preferringN1();
   const own = { nodeId: 'n1', session: 'n1', returned: new Set<number>(), leaving: false, takesOrphans: false };

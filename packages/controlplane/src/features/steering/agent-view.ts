@@ -1,5 +1,5 @@
 /** Derives from the replicated state what the steering agent of one node should do with each virtual address. */
-import { type BgpConfig, isRunning, ORPHAN_TOKEN, type SteeredAddress } from '@flotilla/shared';
+import { type BgpConfig, ORPHAN_TOKEN, type SteeredAddress } from '@flotilla/shared';
 import { BgpSchema, complete } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { memberCondition } from '../../state/members.ts';
@@ -12,6 +12,7 @@ import {
   foreignHolder,
   planAddresses,
 } from './state/address-plan.ts';
+import { isFinishing, servingPredecessor } from './state/previous-holder.ts';
 
 /**
  * The renewal status of a lease that this node holds.
@@ -74,13 +75,11 @@ export function steeredAddresses(state: ReadonlyState, node: LocalNode): Steered
     }
     if (node.isDelayed?.(addressLease(address)) === true) return { ...common, task: 'none', token: 0 };
     const planned = plan.get(name) ?? (isAllowed && foreignHolder(state, name) === null ? nodeId : null);
-    const next = planned !== null && isAllowed && isWronglyPresumedDead(state, node, name) ? nodeId : planned;
-    const { former } = lease;
-    // An address can return to the node that released it, if the plan has changed in the meantime.
-    const isServing = former !== undefined && former.node !== nodeId && hasConnections(state, former.node, name);
-    const formerLink = isServing && former.link !== '' ? former.link : null;
-    // Packets are forwarded only to the latest previous holder, so another move would cut its last requests.
-    const postponesMove = next !== null && isServing && isFinishing(state, former.node) && isEligible(name);
+    const next = planned !== null && isAllowed && isWronglyPresumedUnfit(state, node, name) ? nodeId : planned;
+    const former = servingPredecessor(state, name, lease);
+    const formerLink = former?.link ?? null;
+    // Another move would cut the last requests of the previous holder.
+    const postponesMove = next !== null && former !== null && isFinishing(state, former.node) && isEligible(name);
     // The node could not commit that it is leaving. Renewing the lease would keep clients from a node that accepts them.
     const blocksSuccessor =
       node.areListenersClosing === true && state.steerers.get(nodeId)?.can.includes(name) === true;
@@ -112,28 +111,14 @@ export function renewableLeases(state: ReadonlyState, node: LocalNode): OwnLease
 }
 
 /**
- * The leader declares a node dead whose control thread was blocked for seconds, even if its keep-alives and its traffic
- * continued. A node that reads this in the log is running again, so that is no reason to move its address.
+ * Whether a node is ready although its row is not, which is no reason to move its address. The leader declares a node
+ * dead whose control thread was blocked for seconds, even if its keep-alives and its traffic continued. And in a new
+ * cluster, all nodes become ready at once, but their reports are committed one by one.
  */
-function isWronglyPresumedDead(state: ReadonlyState, node: LocalNode, address: string): boolean {
+function isWronglyPresumedUnfit(state: ReadonlyState, node: LocalNode, address: string): boolean {
   const report = state.steerers.get(node.nodeId);
   const isFit = report?.can.includes(address) === true && report.unreachable?.includes(address) !== true;
-  return state.members.get(node.nodeId)?.alive === false && isFit && anycastTask(state, node) === 'hold';
-}
-
-/** Whether the previous holder of an address may still have connections through it. */
-function hasConnections(state: ReadonlyState, id: string, address: string): boolean {
-  const report = state.steerers.get(id);
-  return isRunning(memberCondition(state, id)) && report !== undefined && report.drained?.includes(address) !== true;
-}
-
-/** Whether a node is draining or stopping, so that its connections end within a deadline. */
-function isFinishing(state: ReadonlyState, id: string): boolean {
-  const drain = state.drains.get(id);
-  if (drain !== undefined) return drain.phase !== 'drained';
-  const report = state.steerers.get(id);
-  // A node that cannot hold addresses for any other cause gives its reasons.
-  return report?.can.length === 0 && (report.reasons.length === 0 || state.members.get(id)?.ready === false);
+  return memberCondition(state, node.nodeId) !== 'ready' && isFit && anycastTask(state, node) === 'hold';
 }
 
 /**

@@ -4,11 +4,12 @@ import { callHooks } from '../../../state/feature.ts';
 import type { CommandResult } from '../../../state/result.ts';
 import type { LeaseRelease, LeaseVote } from './commands.ts';
 import { dropLease } from './leases.ts';
+import type { LeaseRow } from './tables.ts';
 
 declare module '../../../state/feature.ts' {
   interface StateHooks {
     readonly onLeaseVote?: (context: Context) => void;
-    readonly onLeaseReleased?: (context: Context, command: LeaseRelease, holder: string) => void;
+    readonly onLeaseReleased?: (context: Context, command: LeaseRelease, row: LeaseRow) => void;
   }
 }
 
@@ -33,6 +34,6 @@ export function applyLeaseRelease(context: Context, command: LeaseRelease): Comm
   const row = state.leases.get(name);
   if (row?.token !== token) return ok(context, false);
   dropLease(context, name);
-  callHooks(state, 'onLeaseReleased', context, command, row.holder);
+  callHooks(state, 'onLeaseReleased', context, command, row);
   return ok(context, true);
 }

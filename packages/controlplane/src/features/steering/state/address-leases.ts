@@ -1,21 +1,25 @@
 /** Grants the leases of virtual addresses, and applies the reports of the steering agents. */
-import { type BgpSession, LEVEL_OF } from '@flotilla/shared';
+import { type BgpSession, hasAnnouncedStop, LEVEL_OF } from '@flotilla/shared';
 import { LEASE_DEFAULT_MS } from '@flotilla/shared/schema';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import { recordAudit } from '../../../state/journal.ts';
 import type { CommandResult } from '../../../state/result.ts';
-import { allocatedIp, steeringOf } from '../../configuration/state/index.ts';
+import type { ReadonlyState } from '../../../state/state.ts';
+import { allocatedIp, mayHold, steeringOf } from '../../configuration/state/index.ts';
 import {
   dropLease,
   grantLease,
   isLeaseExpired,
+  type LeaseRow,
   notifyLease,
   type PreviousHolder,
   tokenAt,
 } from '../../locks/state/index.ts';
-import { addressLease, planAddresses, singleAddresses } from './address-plan.ts';
+import { addressLease, eligibleAddresses, planAddresses, singleAddresses } from './address-plan.ts';
 import type { AgentLeaveCommand, AgentReportCommand } from './commands.ts';
+import { isFinishing } from './previous-holder.ts';
+import { hasSteadyAddresses, recordFailure } from './standings.ts';
 
 /**
  * Records which addresses a node can hold. A new session starts without leases; those of the previous session are left
@@ -23,7 +27,7 @@ import type { AgentLeaveCommand, AgentReportCommand } from './commands.ts';
  */
 export function applyAgentReport(context: Context, command: AgentReportCommand): CommandResult {
   const { state, timeMs } = context;
-  const { id, session, can, reasons, secretHash, foreign, bgp, unreachable, drained, pods } = command;
+  const { id, session, can, reasons, secretHash, foreign, bgp, unreachable, drained, pods, hasSlowDisk } = command;
   if (!state.members.has(id)) return refuse(context, 'NOT_FOUND', `there is no member ${id}`);
   const before = state.steerers.get(id);
   const sinceMs = before?.session === session ? before.sinceMs : timeMs;
@@ -36,7 +40,13 @@ export function applyAgentReport(context: Context, command: AgentReportCommand):
     ...(unreachable && { unreachable }),
     ...(drained && { drained }),
   };
-  state.steerers.set(id, { ...row, ...(foreign && { foreign }), ...(bgp && { bgp }), ...(pods && { pods }) });
+  state.steerers.set(id, {
+    ...row,
+    ...(foreign && { foreign }),
+    ...(bgp && { bgp }),
+    ...(pods && { pods }),
+    ...(hasSlowDisk && { hasSlowDisk }),
+  });
   recordBgpChanges(context, command, before?.bgp ?? []);
   notifyLease(context.changes, '');
   reviewAddresses(context);
@@ -68,7 +78,7 @@ export function applyAgentLeave(context: Context, { id, session }: AgentLeaveCom
   const held = [...state.leases.entries()].filter(([, row]) => row.session === session && row.holder === id);
   for (const [name] of held) dropLease(context, name);
   notifyLease(context.changes, '');
-  reviewAddresses(context, new Map(held.map(([name]) => [name, { why: `the process of ${id} ended` }])));
+  reviewAddresses(context, new Map(held.map(([name, lease]) => [name, { lease, why: `the process of ${id} ended` }])));
   return ok(context, true);
 }
 
@@ -89,8 +99,20 @@ function nextToken({ state, index }: Context): number {
 
 /** How a lease ended. */
 interface Ended {
+  readonly lease: LeaseRow;
   readonly why: string;
+  readonly isReleased?: boolean;
   readonly former?: PreviousHolder;
+}
+
+/** Whether a lease has ended because its holder failed, rather than for a planned reason or to give way to another node. */
+function isFailure(state: ReadonlyState, name: string, { lease: { holder }, isReleased }: Ended): boolean {
+  if (state.drains.has(holder) || hasAnnouncedStop(state.members.get(holder)) || !mayHold(state, holder, name))
+    return false;
+  if (isReleased !== true) return true;
+  // A provider removes the listeners of an allocated address before the address, and then no node can hold it.
+  const isUnused = allocatedIp(state, name) !== undefined && state.steerers.get(holder)?.can.includes(name) === false;
+  return !isUnused && !isFinishing(state, holder) && !eligibleAddresses(state, holder).has(name);
 }
 
 /**
@@ -104,7 +126,7 @@ export function reviewAddresses(context: Context, ended = new Map<string, Ended>
   for (const [name, row] of [...state.leases.entries()]) {
     if (!isLeaseExpired(context, row)) continue;
     dropLease(context, name, row);
-    ended.set(name, { why: `${row.holder} did not renew its lease` });
+    ended.set(name, { lease: row, why: `${row.holder} did not renew its lease` });
     // A holder that failed to renew is presumed gone, whatever its liveness status, and reports again when it is back.
     // That does not apply if the address was removed from the configuration, because such leases are never renewed.
     if (wanted.has(name) && state.steerers.get(row.holder)?.session === row.session) state.steerers.delete(row.holder);
@@ -112,7 +134,11 @@ export function reviewAddresses(context: Context, ended = new Map<string, Ended>
   for (const [name, { why }] of ended) if (wanted.has(name)) context.changes.notify('leaseEnds', [name, why]);
   const free = addresses.filter(({ address }) => !state.leases.has(addressLease(address)));
   if (free.length === 0) return;
-  const plan = planAddresses(state);
+  for (const { name, address } of hasSteadyAddresses(state) ? free : []) {
+    const end = ended.get(addressLease(address));
+    if (end !== undefined && isFailure(state, name, end)) recordFailure(context, end.lease);
+  }
+  const plan = planAddresses(state, ended);
   // Until its keep-alives start, a lease depends on the control threads, which are busiest when many addresses move.
   const ttlMs = Math.max(steeringOf(state).leaseMs, LEASE_DEFAULT_MS);
   for (const { name, address } of free) {
@@ -120,8 +146,8 @@ export function reviewAddresses(context: Context, ended = new Map<string, Ended>
     const session = holder === null ? undefined : state.steerers.get(holder)?.session;
     if (holder === null || session === undefined) continue;
     const key = addressLease(address);
-    const { why, ...before } = ended.get(key) ?? { why: 'no node had it' };
-    grantLease(context, key, { holder, session, ttlMs, ...before }, nextToken(context));
+    const { why = 'no node had it', former } = ended.get(key) ?? {};
+    grantLease(context, key, { holder, session, ttlMs, ...(former && { former }) }, nextToken(context));
     const summary = `holds ${address} (${name}): ${why}`;
     const { changes, index, timeMs } = context;
     // A few failovers of hundreds of allocated addresses would push operators' changes out of the audit log.

@@ -1,12 +1,12 @@
 /**
  * Plans which node should hold each virtual address. The plan is a pure function of the state, so all nodes agree on it
- * without communicating. Addresses go to their preferred nodes; those without a preference are spread evenly and move
- * as little as possible.
+ * without communicating. An address leaves a fit holder only for a preferred node or to even out the nodes, and only
+ * for a node that is settled: see `standings.ts`.
  */
 import { LEVEL_OF, type VirtualAddress } from '@flotilla/shared';
 import { canonicalIp } from '@flotilla/shared/schema';
 import { clusterLevel } from '../../../state/feature-level.ts';
-import { LEASES_MAX_COUNT, STEER_BACK_MS } from '../../../state/limits.ts';
+import { LEASES_MAX_COUNT, STEER_BACK_MS, STEER_BALANCE_MS } from '../../../state/limits.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { byCodeUnit } from '../../../state/table.ts';
 import { activeSteering, mayHold } from '../../configuration/state/index.ts';
@@ -14,8 +14,11 @@ import { isIsolated, lostPoolCount } from '../../health/state/index.ts';
 import type { LeaseRow } from '../../locks/state/index.ts';
 import { limitToAnnouncers } from './bgp-reachability.ts';
 import { limitToPodNetwork, servedWithPods } from './pod-reachability.ts';
+import { servingPredecessor } from './previous-holder.ts';
+import { hasSteadyAddresses, heldDownMs, isNewcomer } from './standings.ts';
 
 export type Plan = ReadonlyMap<string, string | null>;
+type EndedLeases = ReadonlyMap<string, { readonly lease: LeaseRow }>;
 
 /** Caches `addressLease`, which would otherwise take most of the time of a plan. */
 const leaseNames = new Map<string, string>();
@@ -53,13 +56,17 @@ export function foreignHolder(state: ReadonlyState, name: string): string | null
   return state.steerers.sortedKeys().find((id) => hasIt(id) && state.members.get(id)?.alive === true) ?? null;
 }
 
-/** Returns the planned holder by address name. It is null if no node can or should hold the address. */
-export function planAddresses(state: ReadonlyState): Plan {
+/**
+ * Returns the planned holder by address name. It is null if no node can or should hold the address. `ended` has the
+ * leases that the current command has ended, by lease name.
+ */
+export function planAddresses(state: ReadonlyState, ended?: EndedLeases): Plan {
   const addresses = singleAddresses(state);
   const plan = new Map<string, string | null>();
   if (addresses.length === 0) return plan;
   const nodes = fittest(state);
   const free: VirtualAddress[] = [];
+  const predecessors = predecessorsOf(state, ended);
   for (const vip of addresses) {
     if (foreignHolder(state, vip.name) !== null) {
       plan.set(vip.name, null);
@@ -71,7 +78,8 @@ export function planAddresses(state: ReadonlyState): Plan {
       (id) => capable.find((node) => node.id === id && isSettled(node, holder)) ?? [],
     );
     const kept = capable.find(({ id }) => id === holder);
-    const next = preferred[0] ?? kept;
+    const predecessor = capable.find(({ id, isHeldDown }) => id === predecessors.get(vip.name) && !isHeldDown);
+    const next = preferred[0] ?? kept ?? predecessor;
     if (next === undefined) free.push(vip);
     else plan.set(vip.name, next.id);
   }
@@ -81,8 +89,20 @@ export function planAddresses(state: ReadonlyState): Plan {
     plan.set(vip.name, id);
     if (id !== null) counts.set(id, (counts.get(id) ?? 0) + 1);
   }
-  spread(addresses, nodes, plan, state);
+  spread(state, nodes, plan, predecessors);
   return plan;
+}
+
+/** Returns the previous holders that still have connections, by address name. */
+function predecessorsOf(state: ReadonlyState, ended: EndedLeases | undefined): Map<string, string> {
+  const predecessors = new Map<string, string>();
+  if (!hasSteadyAddresses(state)) return predecessors;
+  for (const { name, address } of singleAddresses(state)) {
+    const key = addressLease(address);
+    const former = servingPredecessor(state, name, state.leases.get(key) ?? ended?.get(key)?.lease);
+    if (former !== null) predecessors.set(name, former.node);
+  }
+  return predecessors;
 }
 
 /**
@@ -104,6 +124,11 @@ export function eligibleAddresses(state: ReadonlyState, id: string): ReadonlySet
   return fittest(state).find((node) => node.id === id)?.can ?? new Set();
 }
 
+/** Returns the nodes that are as fit as any other for at least one address. */
+export function fitNodes(state: ReadonlyState): ReadonlySet<string> {
+  return new Set(fittest(state).flatMap(({ id, can }) => (can.size > 0 ? [id] : [])));
+}
+
 /** Returns the addresses that a node which reaches no pods need not announce, because a better node does. */
 export function announcedWithPods(state: ReadonlyState, without: string): ReadonlySet<string> {
   const announces = (id: string): boolean =>
@@ -122,6 +147,8 @@ interface Candidate {
   readonly can: ReadonlySet<string>;
   /** True once the node has been up long enough to take addresses from other holders. */
   readonly settled: boolean;
+  /** True if the node has failed recently or has a slow disk, so that it gets only addresses that no other can hold. */
+  readonly isHeldDown: boolean;
 }
 
 /** Returns the ready nodes that can reach the most pools, sorted by ID. */
@@ -140,7 +167,8 @@ function readyNodes(state: ReadonlyState): Candidate[] {
     if (row === undefined || member?.ready !== true || !member.alive) return [];
     if (state.drains.has(id) || isIsolated(state, id)) return [];
     const can = new Set(row.can.filter((name) => mayHold(state, id, name)));
-    return [{ id, can, settled: logTimeMs - row.sinceMs >= STEER_BACK_MS }];
+    const isHeldDown = heldDownMs(state, id) > 0 || row.hasSlowDisk === true;
+    return [{ id, can, settled: logTimeMs - row.sinceMs >= STEER_BACK_MS, isHeldDown }];
   });
   const suspected = new Set(ready.flatMap(({ id }) => state.steerers.get(id)?.unreachable ?? []));
   for (const vip of singleAddresses(state)) if (suspected.has(vip.name)) excludeUnreachable(state, ready, vip);
@@ -162,12 +190,9 @@ function excludeUnreachable(
   if (remaining.length > 0) for (const node of capable) if (!remaining.includes(node)) node.can.delete(vip.name);
 }
 
-/**
- * Whether a node may receive an address. A flapping node must not take addresses from others, but any node may take an
- * unheld one.
- */
-function isSettled({ id, settled }: Candidate, holder: string | null): boolean {
-  return settled || holder === null || holder === id;
+/** Whether a node may receive an address. One that has just started may take an unheld one, but none from others. */
+function isSettled({ id, settled, isHeldDown }: Candidate, holder: string | null): boolean {
+  return holder === id || (!isHeldDown && (settled || holder === null));
 }
 
 function holderOf(state: ReadonlyState, { address }: VirtualAddress): string | null {
@@ -188,13 +213,17 @@ function loads(plan: Plan, nodes: readonly Candidate[]): Map<string, number> {
   return counts;
 }
 
+/** A node that is held down comes last. */
 function leastLoaded(
   counts: ReadonlyMap<string, number>,
   nodes: readonly Candidate[],
   { name }: VirtualAddress,
 ): Candidate | undefined {
   const capable = nodes.filter(({ can }) => can.has(name));
-  return capable.sort((a, b) => (counts.get(a.id) ?? 0) - (counts.get(b.id) ?? 0) || byCodeUnit(a.id, b.id))[0];
+  const steady = capable.filter(({ isHeldDown }) => !isHeldDown);
+  return (steady.length > 0 ? steady : capable).sort(
+    (a, b) => (counts.get(a.id) ?? 0) - (counts.get(b.id) ?? 0) || byCodeUnit(a.id, b.id),
+  )[0];
 }
 
 /**
@@ -214,13 +243,18 @@ function lastResort(state: ReadonlyState, vip: VirtualAddress): string | null {
 /**
  * Moves addresses without a preference until no node has two more than another node that could take one. Each move
  * reduces the imbalance, so the loop terminates. Planning again after the moves gives the same result.
+ *
+ * An even load is not worth a broken connection, so an address whose previous holder has connections moves only back
+ * to that node. Nor is it worth disturbing an established placement, as when other addresses are removed: either the
+ * address or its new holder must be new.
  */
 function spread(
-  addresses: readonly VirtualAddress[],
+  state: ReadonlyState,
   nodes: readonly Candidate[],
   plan: Map<string, string | null>,
-  state: ReadonlyState,
+  predecessors: ReadonlyMap<string, string>,
 ): void {
+  const addresses = singleAddresses(state);
   const counts = loads(plan, nodes);
   const loadOf = (id: string): number => counts.get(id) ?? 0;
   // Moving the address with the newest lease disturbs the fewest clients. It is usually one that was just added.
@@ -230,9 +264,14 @@ function spread(
     clusterLevel(state) >= LEVEL_OF.newestAddressMoves
       ? addresses.toSorted((a, b) => grantedMsOf(b) - grantedMsOf(a))
       : addresses;
+  const newcomers = hasSteadyAddresses(state) ? nodes.filter(({ id }) => isNewcomer(state, id)) : nodes;
   const movable = ordered.flatMap((vip) => {
     const holder = holderOf(state, vip);
-    const capable = nodes.filter((node) => node.can.has(vip.name) && isSettled(node, holder));
+    const isNew = state.meta.logTimeMs - grantedMsOf(vip) < STEER_BALANCE_MS;
+    const capable = (isNew ? nodes : newcomers).filter(
+      (node) =>
+        node.can.has(vip.name) && isSettled(node, holder) && (predecessors.get(vip.name) ?? node.id) === node.id,
+    );
     return vip.prefer.length > 0 ? [] : [{ name: vip.name, able: capable }];
   });
   for (let isMoved = true; isMoved; ) {

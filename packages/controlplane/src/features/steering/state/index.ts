@@ -7,9 +7,10 @@ import type { StateFeature } from '../../../state/feature.ts';
 import { Table } from '../../../state/table.ts';
 import { notifyLease } from '../../locks/state/index.ts';
 import { applyAgentLeave, applyAgentReport, reviewAddresses } from './address-leases.ts';
-import { heldAddresses } from './address-plan.ts';
+import { fitNodes, heldAddresses } from './address-plan.ts';
 import type { SteeringFeatureCommand } from './commands.ts';
 import { updateSerial } from './dns.ts';
+import { hasSteadyAddresses, reviewStandings } from './standings.ts';
 import type { SteeringTables } from './tables.ts';
 
 export { addressLease, singleAddresses } from './address-plan.ts';
@@ -18,8 +19,9 @@ export const steeringState: StateFeature<SteeringFeatureCommand, SteeringTables>
   tables: () => ({
     steerers: new Table('steerers'),
     serials: new Table('serials'),
+    standings: new Table('standings'),
   }),
-  secrecy: { steerers: 'public', serials: 'public' },
+  secrecy: { steerers: 'public', serials: 'public', standings: 'public' },
   commands: {
     'steerer.report': {
       level: 4,
@@ -33,6 +35,7 @@ export const steeringState: StateFeature<SteeringFeatureCommand, SteeringTables>
         unreachable: since(5, Type.Optional(Type.Array(id('Address.'), { maxItems: ADDRESSES_MAX_COUNT }))),
         drained: since(5, Type.Optional(Type.Array(id('Address.'), { maxItems: ADDRESSES_MAX_COUNT }))),
         pods: since(LEVEL_OF.podReachability, Type.Optional(oneOf(['reached', 'unreached'], 'Whether pods respond.'))),
+        hasSlowDisk: since(LEVEL_OF.steadyAddresses, Type.Optional(Type.Boolean())),
         bgp: Type.Optional(
           Type.Array(
             closed({
@@ -58,15 +61,20 @@ export const steeringState: StateFeature<SteeringFeatureCommand, SteeringTables>
   },
   afterCommand: updateSerial,
   onTick(context) {
+    const { state } = context;
+    if (hasSteadyAddresses(state) && state.steerers.size + state.standings.size > 0)
+      reviewStandings(context, fitNodes(state));
     // This also removes the expired leases of users.
-    if (context.state.leases.size + context.state.steerers.size > 0) reviewAddresses(context);
+    if (state.leases.size + state.steerers.size > 0) reviewAddresses(context);
   },
   onLeaseVote: (context) => reviewAddresses(context),
-  onLeaseReleased(context, { name, link }, holder) {
+  onLeaseReleased(context, { name, link }, lease) {
+    const { holder } = lease;
     const former = link === undefined ? {} : { former: { node: holder, link } };
-    reviewAddresses(context, new Map([[name, { why: `${holder} gave it back`, ...former }]]));
+    reviewAddresses(context, new Map([[name, { lease, why: `${holder} gave it back`, isReleased: true, ...former }]]));
   },
   onMemberRemoved({ state, changes }, id) {
+    state.standings.delete(id);
     if (state.steerers.delete(id)) notifyLease(changes, '');
   },
   heldAddresses,

@@ -30,11 +30,25 @@ export interface SteeringAgentRow {
   readonly bgp?: readonly BgpSession[];
   /** Whether pods respond to the node. Omitted if there are none, or in doubt. */
   readonly pods?: PodReach;
+  /** Set if the node's disk has just been slow. It might then apply the grant of a lease only after that has expired. */
+  readonly hasSlowDisk?: boolean;
+}
+
+/** How steadily a node has been able to hold addresses. Unlike its agent's report, this outlasts a failure. */
+export interface StandingRow {
+  /** Log time since which the node has been fit to hold addresses, or null if it is not. */
+  readonly fitSinceMs: number | null;
+  /** How often it has recently lost its addresses through a failure. A stall counts as at least the second. */
+  readonly failuresCount: number;
+  /** Log time of the latest of these failures. */
+  readonly failedMs: number;
 }
 
 export interface SteeringTables {
   /** The reports of the steering agents, keyed by node ID. */
   readonly steerers: Table<SteeringAgentRow>;
+  /** Keyed by node ID. Empty below feature level 9. */
+  readonly standings: Table<StandingRow>;
   /** The SOA serial once DNS zones are configured, and the last fencing token that was ahead of the log index. */
   readonly serials: Table<SerialRow>;
 }
