@@ -1,4 +1,7 @@
-/** A steering process without a kernel. It holds an address while the node assigns it and its lease is renewed. */
+/**
+ * A steering process without a kernel. It holds an address while the node assigns it and its lease is renewed. After a
+ * planned move, it serves its remaining connections, and the new holder forwards their packets.
+ */
 import { connect } from 'node:net';
 import type { FromSteering, StartSteering, SteeringView, ToSteering } from '@flotilla/shared';
 import { current, type Thread } from './threads.ts';
@@ -6,9 +9,12 @@ import { current, type Thread } from './threads.ts';
 const REPORT_EVERY_MS = 250;
 
 export class Agent {
+  /** The number of clients that are connected to this node through the address. */
+  connectionsCount = 0;
   readonly #thread: Thread;
   readonly #untilMs = new Map<number, number>();
   #view: SteeringView | null = null;
+  #isHandingOver = false;
   #send: (message: FromSteering) => void = () => undefined;
 
   constructor(thread: Thread) {
@@ -19,6 +25,19 @@ export class Agent {
     const { loop } = this.#thread;
     const address = this.#view?.addresses[0];
     return !loop.paused && address?.task === 'hold' && loop.nowMs() < (this.#untilMs.get(address.token) ?? 0);
+  }
+
+  get token(): number {
+    return this.#view?.addresses[0]?.token ?? 0;
+  }
+
+  /** Whether the packets that reach this holder get through to the connections of `other`. */
+  leadsTo(other: Agent): boolean {
+    return other === this || (other.#isHandingOver && this.#view?.addresses[0]?.formerLink === other.#link);
+  }
+
+  get #link(): string {
+    return this.#thread.machine.address;
   }
 
   readonly start: StartSteering = (onMessage) => {
@@ -37,14 +56,18 @@ export class Agent {
     const { renewalSocket } = message.view;
     if (renewalSocket !== undefined && renewalSocket !== this.#view?.renewalSocket)
       connect(renewalSocket).on('data', (line) => this.#receive(JSON.parse(line.toString()) as ToSteering));
+    this.#isHandingOver = message.view.addresses[0]?.task === 'yield' && (this.#isHandingOver || this.holds);
     this.#view = message.view;
     this.#report();
   }
 
   #report(): void {
+    if (this.connectionsCount === 0) this.#isHandingOver = false;
     const addresses = (this.#view?.addresses ?? []).map(({ name, address, task, token }) => {
-      if (task === 'yield' && token > 0) this.#send({ type: 'released', token, link: '' });
-      return { name, address, held: this.holds, interface: 'eth0', foreign: false, fault: '' };
+      if (task === 'yield' && token > 0)
+        this.#send({ type: 'released', token, link: this.#isHandingOver ? this.#link : '' });
+      const isDrained = task === 'yield' && token === 0 && !this.#isHandingOver;
+      return { name, address, held: this.holds, interface: 'eth0', foreign: false, fault: '', isDrained };
     });
     const unused = { faults: [], neighbors: [], services: [], counts: [], responses: {} };
     this.#send({ type: 'status', addresses, secretHash: 'ab'.repeat(32), ...unused });

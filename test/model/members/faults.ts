@@ -1,4 +1,4 @@
-/** The faults that strike the holder of the virtual address, and the symptoms that each may cause. */
+/** The faults that strike the holder of the virtual address, and the harm that each may cause. */
 import type { SimulatedNode } from './node.ts';
 
 export type Symptom =
@@ -21,11 +21,19 @@ export interface Target {
 
 export interface Fault {
   readonly inject: (target: Target) => void;
-  /** The role of the holder. By default, there is a scenario for each. */
-  readonly role?: 'leader' | 'follower';
+  /** The role of the holder. By default, there is a scenario for each. With `either`, the seed chooses one. */
+  readonly role?: 'leader' | 'follower' | 'either';
   readonly lastsMs: number;
+  /** If set, the address prefers the node, and the fault strikes this many times, with pauses in which the node recovers. */
+  readonly roundsCount?: number;
+  /** The pause after a round that has moved the address. By default, a node gets it back after its first failure. */
+  readonly pauseMs?: number;
   /** How long each symptom may last without a break. Symptoms that are not listed are allowed. */
   readonly limitsMs: Partial<Record<Symptom, number>>;
+  /** How often the address may move, including its return. The default is never. */
+  readonly movesMaxCount?: number;
+  /** How often connections may break. The default is never. */
+  readonly breaksMaxCount?: number;
 }
 
 const ALWAYS = { 'two holders': 0, 'another node is out of service': 0 };
@@ -35,6 +43,17 @@ const GIVES_WAY = { ...ALWAYS, 'no writes': 4_000, 'no holder': 4_000, 'the addr
 /** This includes a second in which the checks find that the backend is down. */
 const FOLLOWS_CHECKS = { 'requests go to a backend that is down': 6_000 };
 const FAILURE_MS = 9_000;
+/** The second move is the return to a preferred node, which breaks nothing. */
+const LOSES_CONNECTIONS = { movesMaxCount: 2, breaksMaxCount: 1 };
+/** The address returns after the first failure, but not after the second. */
+const REPEATED = {
+  role: 'either',
+  lastsMs: 6_000,
+  roundsCount: 3,
+  limitsMs: { ...ALWAYS, 'no holder': 4_000 },
+  movesMaxCount: 3,
+} as const;
+const SLOW = { role: 'either', lastsMs: 20_000, roundsCount: 1, limitsMs: { 'two holders': 0 } } as const;
 
 function cut(from: readonly SimulatedNode[], to: readonly SimulatedNode[]): void {
   for (const receiver of to) for (const sender of from) receiver.machine.drops.add(sender.machine);
@@ -50,6 +69,10 @@ function work(node: SimulatedNode): void {
   block(node);
 }
 
+function hangDisk({ node }: Target): void {
+  node.isDiskHung = true;
+}
+
 function freeze({ node, others }: Target): void {
   for (const { loop } of node.machine.threads) loop.pause(false);
   cut([node], others);
@@ -58,9 +81,10 @@ function freeze({ node, others }: Target): void {
 
 export const FAULTS: Readonly<Record<string, Fault>> = {
   'the disk hangs': {
-    inject: ({ node }) => void (node.isDiskHung = true),
+    inject: hangDisk,
     lastsMs: FAILURE_MS,
     limitsMs: { ...GIVES_WAY, ...FOLLOWS_CHECKS, 'the node is ready': 5_000 },
+    movesMaxCount: 1,
   },
   'all disks hang': {
     inject({ node, others }) {
@@ -85,17 +109,20 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     inject: ({ node, others }) => cut(others, [node]),
     lastsMs: FAILURE_MS,
     limitsMs: { ...GIVES_WAY, ...FOLLOWS_CHECKS },
+    ...LOSES_CONNECTIONS,
   },
   'the node receives nothing from the leader': {
     inject: ({ node, leader }) => cut([leader], [node]),
     role: 'follower',
     lastsMs: FAILURE_MS,
     limitsMs: { ...GIVES_WAY, ...FOLLOWS_CHECKS, 'the address has not moved': 7_000, 'a new term': 0 },
+    ...LOSES_CONNECTIONS,
   },
   'the node cannot send': {
     inject: ({ node, others }) => cut([node], others),
     lastsMs: FAILURE_MS,
     limitsMs: { ...GIVES_WAY, ...FOLLOWS_CHECKS },
+    ...LOSES_CONNECTIONS,
   },
   'the machine freezes during a large change': {
     inject(target) {
@@ -104,6 +131,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     },
     lastsMs: FAILURE_MS,
     limitsMs: GIVES_WAY,
+    ...LOSES_CONNECTIONS,
   },
   'the machine freezes after it has replicated a large entry': {
     inject(target) {
@@ -115,12 +143,14 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     role: 'leader',
     lastsMs: FAILURE_MS,
     limitsMs: { ...GIVES_WAY, 'no writes': 3_000 },
+    ...LOSES_CONNECTIONS,
   },
   // The proxy threads still serve the address, so moving it is less urgent.
   'the control thread hangs': {
     inject: ({ node }) => block(node),
     lastsMs: 14_000,
     limitsMs: { ...GIVES_WAY, 'the address has not moved': 13_000 },
+    ...LOSES_CONNECTIONS,
   },
   'the control thread is blocked briefly': { inject: ({ node }) => block(node), lastsMs: 1_500, limitsMs: STAYS },
   'the control thread is blocked repeatedly': {
@@ -166,10 +196,37 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     lastsMs: 15_000,
     limitsMs: STAYS,
   },
+  'the disk hangs repeatedly': { ...REPEATED, inject: hangDisk, movesMaxCount: 1 },
+  'the disk hangs, and the address returns': {
+    ...REPEATED,
+    inject: hangDisk,
+    roundsCount: 1,
+    pauseMs: 38_000,
+    movesMaxCount: 2,
+  },
+  'the machine freezes repeatedly': { ...REPEATED, inject: freeze, breaksMaxCount: 2 },
+  'the node repeatedly cannot send': {
+    ...REPEATED,
+    inject: ({ node, others }) => cut([node], others),
+    breaksMaxCount: 2,
+  },
+  // Some writes count as a stall and others do not, so the node keeps failing and recovering.
+  'the disk is slow': { ...SLOW, inject: ({ node }) => void (node.diskDelayMaxMs = 5_000), movesMaxCount: 1 },
+  'all disks are slow': {
+    ...SLOW,
+    inject({ node, others }) {
+      for (const each of [node, ...others]) each.diskDelayMaxMs = 2_000;
+    },
+  },
+  'the links are slow': {
+    ...SLOW,
+    inject: ({ node: { machine } }) => void (machine.sendDelayMs = machine.random.between(50, 250)),
+  },
 };
 
 export function repair(node: SimulatedNode): void {
   node.isDiskHung = node.machine.isStarved = false;
+  node.diskDelayMaxMs = node.machine.sendDelayMs = 0;
   node.machine.drops.clear();
   for (const { loop } of node.machine.threads) loop.resume();
 }

@@ -14,6 +14,7 @@ import { Agent } from './agent.ts';
 import { type Machine, Thread } from './threads.ts';
 
 const BACKENDS = [1, 2].map((port) => ({ id: `b${port}`, address: `127.0.0.1:${port}` }));
+const ADDRESS = { name: 'web', address: '192.0.2.1/24' };
 const CONFIG = {
   listeners: [{ name: 'web', port: 8080, protocol: 'http', routes: [{ pool: 'app' }] }],
   pools: [
@@ -24,13 +25,14 @@ const CONFIG = {
       backends: BACKENDS,
     },
   ],
-  steering: { addresses: [{ name: 'web', address: '192.0.2.1/24' }] },
 };
 
 export interface Environment {
   readonly world: World;
   readonly random: SimRandom;
   readonly nodes: readonly SimulatedNode[];
+  /** The nodes that the virtual address prefers. */
+  readonly prefer: readonly string[];
   /** The port of the backend that fails its checks, if any. It still responds to requests. */
   readonly demotedPort: number | null;
   log(node: string, line: string): void;
@@ -42,6 +44,8 @@ export class SimulatedNode {
   readonly thread: Thread;
   readonly agent: Agent;
   isDiskHung = false;
+  /** Each write takes a random time up to this much longer. */
+  diskDelayMaxMs = 0;
   readonly #environment: Environment;
   #control!: SimulatedControl;
   #proxy!: ModelProxy;
@@ -50,7 +54,8 @@ export class SimulatedNode {
     const { world, random } = (this.#environment = environment);
     this.id = `n${number}`;
     const address = `127.0.1.${number}`;
-    this.machine = { world, random: random.fork(this.id), address, threads: [], drops: new Set(), isStarved: false };
+    const faults = { drops: new Set<Machine>(), sendDelayMs: 0, isStarved: false };
+    this.machine = { world, random: random.fork(this.id), address, threads: [], ...faults };
     this.thread = new Thread(this.machine);
     this.agent = new Agent(new Thread(this.machine));
     this.thread.post(() => this.#start());
@@ -83,7 +88,7 @@ export class SimulatedNode {
       settings: {
         ...settingsOf(this.id, host),
         peers: environment.nodes.map(({ id, machine }) => ({ id, host: machine.address, port: RAFT_PORT })),
-        seedConfig: CONFIG,
+        seedConfig: { ...CONFIG, steering: { addresses: [{ ...ADDRESS, prefer: environment.prefer }] } },
         maxStallMs: 10_000,
       },
       storage: new MemoryStorage(this.#createDisk()),
@@ -115,7 +120,7 @@ export class SimulatedNode {
     disk.beforeWrite = () =>
       new Promise((resolve) => {
         const finish = (): void => (this.isDiskHung ? void world.after(50, finish) : this.thread.post(resolve));
-        world.after(random.exponential(3), finish);
+        world.after(random.exponential(3) + random.fraction() * this.diskDelayMaxMs, finish);
       });
     return disk;
   }

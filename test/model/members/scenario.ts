@@ -1,5 +1,6 @@
-/** Starts a cluster, injects one fault while a backend goes down, repairs it, and measures what clients would see. */
+/** Starts a cluster, injects a fault while a backend goes down, repairs it, perhaps repeats that, and measures what clients would see. */
 import { SimRandom, World } from '@flotilla/simulator';
+import { Clients } from './clients.ts';
 import { type Fault, repair, type Symptom, type Target } from './faults.ts';
 import { type Environment, SimulatedNode } from './node.ts';
 import { simulateSockets } from './sockets.ts';
@@ -9,22 +10,32 @@ const WRITE_EVERY_MS = 200;
 const SETTLE_MAX_MS = 30_000;
 /** A wrong verdict on a node can also follow the repair, when overdue timers fire. */
 const AFTERMATH_MS = 2_500;
+/** Long enough for an address to return to a node that has recovered from its first failure. */
+const RETURN_MS = 5_500;
 
 export class Scenario implements Environment {
   readonly world = new World();
   readonly random: SimRandom;
   readonly nodes: readonly SimulatedNode[];
+  readonly prefer: readonly string[];
+  readonly clients: Clients;
   readonly history: string[] = [];
   readonly violations: string[] = [];
   readonly longestMs = new Map<Symptom, number>();
   demotedPort: number | null = null;
   readonly #lastedMs = new Map<Symptom, number>();
+  readonly #fault: Fault;
   #writtenMs = 0;
 
-  constructor(seed: string) {
+  constructor(seed: string, fault: Fault) {
     simulateSockets();
+    this.#fault = fault;
     this.random = new SimRandom(seed);
     this.nodes = Array.from({ length: this.random.chance(0.25) ? 5 : 3 }, (_, at) => new SimulatedNode(at + 1, this));
+    const hasPreference =
+      fault.roundsCount !== undefined || (fault.movesMaxCount !== undefined && this.random.chance(0.5));
+    this.prefer = hasPreference ? [this.nodes[this.random.integer(this.nodes.length)]!.id] : [];
+    this.clients = new Clients(this.nodes, (text) => this.#note(text));
   }
 
   log(id: string, line: string): void {
@@ -41,33 +52,50 @@ export class Scenario implements Environment {
     if (level === 'error') this.violations.push(text);
   }
 
-  async play({ inject, lastsMs, limitsMs }: Fault, isLeader: boolean): Promise<void> {
-    const target = await this.#prepare(isLeader);
+  async play(role: NonNullable<Fault['role']>): Promise<void> {
+    const { inject, lastsMs, roundsCount = 1, pauseMs = RETURN_MS } = this.#fault;
+    const target = await this.#prepare(role === 'either' ? this.random.chance(0.5) : role === 'leader');
     const { term } = target.leader.status;
-    const watch = async (durationMs: number): Promise<void> => {
+    const watch = async (durationMs: number, isReturn = false): Promise<void> => {
       for (let elapsedMs = 0; elapsedMs < durationMs; elapsedMs += STEP_MS) {
-        if (elapsedMs % WRITE_EVERY_MS === 0) this.#write(target.others[0]!);
+        if (!isReturn && elapsedMs % WRITE_EVERY_MS === 0) this.#write(target.others[0]!);
+        this.clients.step();
         await this.#advance(STEP_MS);
-        this.#record(this.#symptoms(target, term));
+        this.#record(isReturn ? this.#holderSymptoms() : this.#symptoms(target, term));
       }
     };
-    this.#note(`the fault strikes ${target.node.id}; ${target.leader.id} leads ${this.nodes.length} nodes`);
     this.#writtenMs = this.world.nowMs;
     this.demotedPort = 1;
-    inject(target);
-    await watch(lastsMs);
-    this.#note('the repair begins');
-    for (const node of this.nodes) this.world.after(this.random.between(0, 300), () => repair(node));
-    await watch(AFTERMATH_MS);
+    this.clients.step();
+    for (let round = 0; round < roundsCount; round++) {
+      this.#note(`the fault strikes ${target.node.id}; ${target.leader.id} led ${this.nodes.length} nodes at first`);
+      inject(target);
+      await watch(lastsMs);
+      this.#note('the repair begins');
+      for (const node of this.nodes) this.world.after(this.random.between(0, 300), () => repair(node));
+      await watch(AFTERMATH_MS);
+      if (this.clients.movesCount > 0) await watch(pauseMs, true);
+    }
+    this.#checkLimits();
+    await this.#until('recover', () => this.#isHealthy());
+  }
+
+  #checkLimits(): void {
+    const { limitsMs, movesMaxCount = 0, breaksMaxCount = 0 } = this.#fault;
+    const { movesCount, breaksCount } = this.clients;
     for (const [symptom, longestMs] of this.longestMs) {
       const limitMs = limitsMs[symptom] ?? Infinity;
       if (longestMs > limitMs) this.violations.push(`${symptom} for ${longestMs} ms; the limit is ${limitMs} ms`);
     }
-    await this.#until('recover', () => this.#isHealthy());
+    if (movesCount > movesMaxCount)
+      this.violations.push(`the address moved ${movesCount} times; the limit is ${movesMaxCount}`);
+    if (breaksCount > breaksMaxCount)
+      this.violations.push(`connections broke ${breaksCount} times; the limit is ${breaksMaxCount}`);
   }
 
   async #prepare(isLeader: boolean): Promise<Target> {
-    await this.#until('start', () => this.#isHealthy());
+    const isPlaced = (): boolean => this.nodes.every(({ id, agent }) => agent.holds || !this.prefer.includes(id));
+    await this.#until('start', () => this.#isHealthy() && isPlaced());
     const node = this.nodes.find(({ agent }) => agent.holds)!;
     const others = this.nodes.filter((each) => each !== node);
     const leader = isLeader ? node : others[this.random.integer(others.length)]!;
@@ -79,12 +107,15 @@ export class Scenario implements Environment {
     return { node, leader, others };
   }
 
-  #symptoms({ node, others }: Target, term: number): Record<Symptom, boolean> {
+  #holderSymptoms(): Record<'two holders' | 'no holder', boolean> {
     const holders = this.nodes.filter(({ agent }) => agent.holds);
-    const hasMoved = holders.some((holder) => holder !== node);
+    return { 'two holders': holders.length > 1, 'no holder': holders.length === 0 };
+  }
+
+  #symptoms({ node, others }: Target, term: number): Record<Symptom, boolean> {
+    const hasMoved = others.some(({ agent }) => agent.holds);
     return {
-      'two holders': holders.length > 1,
-      'no holder': holders.length === 0,
+      ...this.#holderSymptoms(),
       'the address has not moved': !hasMoved,
       'the address has moved': hasMoved,
       'no writes': this.world.nowMs - this.#writtenMs > WRITE_EVERY_MS + STEP_MS,
@@ -96,7 +127,7 @@ export class Scenario implements Environment {
     };
   }
 
-  #record(symptoms: Record<Symptom, boolean>): void {
+  #record(symptoms: Partial<Record<Symptom, boolean>>): void {
     for (const [symptom, isPresent] of Object.entries(symptoms) as [Symptom, boolean][]) {
       const beforeMs = this.#lastedMs.get(symptom) ?? 0;
       if (isPresent === (beforeMs === 0)) this.#note(`${isPresent ? 'begins' : 'ends'}: ${symptom}`);

@@ -16,8 +16,8 @@ const udpSockets = new Map<string, UdpSocket>();
 const keyOf = (place: HostPort | string): string => (typeof place === 'string' ? place : `${place.host}:${place.port}`);
 const reaches = (from: Thread, to: Thread): boolean => !to.machine.drops.has(from.machine);
 
-function afterLatency({ machine: { world, random } }: Thread, run: () => void): void {
-  world.after(0.1 + random.exponential(0.5), run);
+function afterLatency({ machine: { world, random, sendDelayMs } }: Thread, run: () => void): void {
+  world.after(sendDelayMs + 0.1 + random.exponential(0.5), run);
 }
 
 class Socket extends EventEmitter {

@@ -20,6 +20,8 @@ export interface Machine {
   readonly threads: Thread[];
   /** The machines whose packets do not arrive here. */
   readonly drops: Set<Machine>;
+  /** Added to the latency of the packets that the machine sends. */
+  sendDelayMs: number;
   /** True if blocked threads are waiting for a CPU, rather than for something that may never happen. */
   isStarved: boolean;
 }
