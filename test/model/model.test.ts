@@ -11,14 +11,10 @@ it('uses only healthy backends and keeps sessions under random faults in every c
   expect(stdout).toMatch(/\d+ {2}scenarios/);
 });
 
-it('replaces a node with a hung disk, link or thread in bounded time, and keeps a busy one', async ({ signal }) => {
+it('replaces a node with a hung disk, link or thread in bounded time, keeps a busy one, and recovers without harm', async ({
+  signal,
+}) => {
   const args = [join(import.meta.dirname, 'members/main.ts'), String(TEST_SEED)];
   const { stdout } = await promisify(execFile)(process.execPath, args, { signal });
   expect(stdout).toMatch(/^[1-9]\d* scenarios/m);
-});
-
-it('does not let a leader that wakes up declare its successor dead', async ({ signal }) => {
-  const args = [join(import.meta.dirname, 'members/main.ts'), '1049265280', 'leader: the machine freezes during'];
-  const { stdout } = await promisify(execFile)(process.execPath, args, { signal });
-  expect(stdout).toMatch(/^1 scenarios/m);
 });

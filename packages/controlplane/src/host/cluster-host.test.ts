@@ -30,6 +30,19 @@ test('rejects a write with NO_QUORUM once the status has reported quorum loss', 
   await Promise.all([earlier, ...killed]);
 });
 
+test("passes a deposed leader's proposals on to its successor, but not its decisions", async () => {
+  cluster = await TestCluster.start({ names: ['n1', 'n2', 'n3'], machine: () => new ClusterStateMachine() });
+  const { name, node, machine } = await cluster.leader();
+  const host = new ClusterHost(node, machine, name);
+  await host.proposeAsLeader({ type: 'tick' });
+  const successor = cluster.running.find((member) => member.name !== name)!;
+  const transfer = node.transferLeadership(successor.replica);
+  const results = Promise.allSettled([host.proposeOwn({ type: 'tick' }), host.proposeAsLeader({ type: 'tick' })]);
+  await transfer;
+  expect(await results).toMatchObject([{ status: 'fulfilled' }, { reason: { code: 'NO_LEADER' } }]);
+  await expect(host.proposeAsLeader({ type: 'tick' })).rejects.toMatchObject({ code: 'NO_LEADER' });
+});
+
 test('reports overlapping long-running work once, until all of it has ended', async () => {
   cluster = await TestCluster.start({ names: ['n1'], machine: () => new ClusterStateMachine() });
   const { name, node, machine } = await cluster.leader();
