@@ -1,17 +1,22 @@
 /**
  * The chaos report. Runs traffic, sticky sessions and writes against real processes and injects every fault,
- * first one at a time and then several at once. Prints a table. Exits with 1 if any column that must be zero is not.
+ * first one at a time and then several at once. With root, a second cluster then gets a virtual address, long streams
+ * and faults of its own. Prints a table for each. Exits with 1 if a fault has caused more harm than it may.
  *
- *   npm run chaos -- [--minutes 3] [--nodes 3] [--seed N]
+ *   npm run chaos -- [--minutes 3] [--nodes 3] [--seed N] [--only requests|address]
  */
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import type { Cluster } from '../harness/cluster.ts';
+import { canMakeNetworks } from '../harness/lan.ts';
+import { ADDRESS_FAULTS } from './address-faults.ts';
+import { type AddressResult, AddressWorkload } from './address-workload.ts';
 import { Workload, MUST_BE_ZERO } from './workload.ts';
 import type { Totals } from './workload.ts';
 import { FAULTS } from './faults.ts';
-import { formatTable } from './report.ts';
+import { formatAddressTable, formatTable } from './report.ts';
 import type { Row } from './report.ts';
 import { ROUTING_FAULTS } from './routing-faults.ts';
 import { injectFault, runCombined, pickTarget } from './schedule.ts';
@@ -22,13 +27,17 @@ const { values } = parseArgs({
     minutes: { type: 'string', default: '3' },
     nodes: { type: 'string', default: '3' },
     seed: { type: 'string' },
+    only: { type: 'string' },
   },
 });
 const seed = Number(values.seed ?? Math.floor(Math.random() * 2 ** 31));
 const totalMs = Number(values.minutes) * 60_000;
 const nodes = Number(values.nodes);
-if (!(totalMs > 0) || !Number.isInteger(nodes) || nodes < 3 || !Number.isInteger(seed)) {
-  console.error('usage: npm run chaos -- [--minutes N] [--nodes N] [--seed N]');
+const parts = Object.entries({ requests: runRequests, address: runAddress }).filter(
+  ([name]) => name === (values.only ?? name),
+);
+if (parts.length === 0 || !(totalMs > 0) || !Number.isInteger(nodes) || nodes < 3 || !Number.isInteger(seed)) {
+  console.error('usage: npm run chaos -- [--minutes N] [--nodes N] [--seed N] [--only requests|address]');
   process.exit(64);
 }
 /** The share of the run that injects one fault at a time. Each fault is injected at least once. */
@@ -92,8 +101,7 @@ async function runCombinedFaults(workload: Workload, rows: Map<string, Row>, unt
   }
 }
 
-async function run(): Promise<boolean> {
-  log(`seed ${seed}`);
+async function runRequests(): Promise<boolean> {
   const workload = await Workload.open(seed, nodes);
   const rows = new Map<string, Row>();
   try {
@@ -106,20 +114,48 @@ async function run(): Promise<boolean> {
     console.log(formatTable([...rows.values()], total));
     for (const error of errors) console.log(error);
     const isClean = MUST_BE_ZERO.every((name) => total[name] === 0);
-    if (!isClean) saveLogs(workload);
+    if (!isClean) saveLogs(workload.context.cluster);
     return isClean;
   } catch (error) {
-    saveLogs(workload);
+    saveLogs(workload.context.cluster);
     throw error;
   } finally {
     await workload[Symbol.asyncDispose]();
   }
 }
 
-function saveLogs(workload: Workload): void {
+async function runAddress(): Promise<boolean> {
+  if (!canMakeNetworks()) {
+    log('skipped: the virtual address and its long streams need root, network namespaces, ip and nft');
+    return values.only === undefined;
+  }
+  await using workload = await AddressWorkload.open(seed);
+  const { cluster } = workload;
+  const results: AddressResult[] = [];
+  let isClean = false;
+  try {
+    for (const fault of ADDRESS_FAULTS) {
+      if (fault.needsSlowDisks === true && !cluster.faults.hasSlowDisks) {
+        log(`skipped: ${fault.name}: there is no C compiler (cc)`);
+        continue;
+      }
+      const result = await workload.inject(fault);
+      results.push(result);
+      log(`${fault.name}: ${result.violations.join('; ') || 'within limits'}`);
+    }
+    console.log(formatAddressTable(results));
+    isClean = results.every(({ violations }) => violations.length === 0);
+    return isClean;
+  } finally {
+    if (!isClean) saveLogs(cluster);
+  }
+}
+
+function saveLogs(cluster: Cluster): void {
   const file = join(mkdtempSync(join(tmpdir(), 'flotilla-chaos-')), 'nodes.log');
-  writeFileSync(file, workload.outputs);
+  writeFileSync(file, cluster.nodes.map((node) => `--- ${node.id}\n${node.process.output}`).join('\n'));
   log(`node logs: ${file}`);
 }
 
-process.exitCode = (await run()) ? 0 : 1;
+log(`seed ${seed}`);
+for (const [, run] of parts) if (!(await run())) process.exitCode = 1;

@@ -1,4 +1,5 @@
 /** Formats the chaos report as a Markdown table that can be pasted into the documentation. */
+import type { AddressResult } from './address-workload.ts';
 import type { Totals } from './workload.ts';
 
 export interface Row {
@@ -7,7 +8,9 @@ export interface Row {
   readonly totals: Totals;
 }
 
-const COLUMNS: readonly (readonly [string, (row: Row) => string])[] = [
+type Columns<T> = readonly (readonly [title: string, text: (row: T) => string])[];
+
+const COLUMNS: Columns<Row> = [
   ['fault', ({ name }) => name],
   ['times', ({ times }) => String(times)],
   ['requests sent', ({ totals }) => String(totals.sent)],
@@ -24,11 +27,28 @@ const COLUMNS: readonly (readonly [string, (row: Row) => string])[] = [
   ['divergences', ({ totals }) => String(totals.divergences)],
 ];
 
+const ADDRESS_COLUMNS: Columns<AddressResult> = [
+  ['fault', ({ name }) => name],
+  ['moves', ({ moves }) => String(moves)],
+  ['streams', ({ streams }) => String(streams)],
+  ['broken', ({ broken }) => String(broken)],
+  ['longest wait, ms', ({ longestGapMs }) => String(longestGapMs)],
+  ['within limits', ({ violations }) => (violations.length === 0 ? 'yes' : 'NO')],
+];
+
 export function formatTable(rows: readonly Row[], total: Totals): string {
   const times = rows.reduce((sum, row) => sum + row.times, 0);
   const all = [...rows, { name: '**total**', times, totals: total }];
-  const cells = [COLUMNS.map(([title]) => title), ...all.map((row) => COLUMNS.map(([, text]) => text(row)))];
-  const widths = COLUMNS.map((_, at) => Math.max(...cells.map((line) => line[at]?.length ?? 0)));
+  return format(COLUMNS, all);
+}
+
+export function formatAddressTable(results: readonly AddressResult[]): string {
+  return format(ADDRESS_COLUMNS, results);
+}
+
+function format<T>(columns: Columns<T>, rows: readonly T[]): string {
+  const cells = [columns.map(([title]) => title), ...rows.map((row) => columns.map(([, text]) => text(row)))];
+  const widths = columns.map((_, at) => Math.max(...cells.map((line) => line[at]?.length ?? 0)));
   const lines = cells.map((line) => `| ${line.map((cell, at) => pad(cell, widths[at] ?? 0, at)).join(' | ')} |`);
   const rule = `|${widths.map((width, at) => (at === 0 ? '-'.repeat(width + 2) : `${'-'.repeat(width + 1)}:`)).join('|')}|`;
   return [lines[0], rule, ...lines.slice(1)].join('\n');

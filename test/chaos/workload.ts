@@ -153,12 +153,6 @@ export class Workload {
     };
   }
 
-  /** The recent output of all nodes, for diagnosing a failure. */
-  get outputs(): string {
-    const parts = this.#cluster.nodes.map((node) => `--- ${node.id}\n${node.process.output}`);
-    return parts.join('\n');
-  }
-
   async [Symbol.asyncDispose](): Promise<void> {
     // After an error, the clients are still running. They would outlive the test and call ports that others reuse.
     const clients = [this.#ledger.halt(), this.#sessions.stop(), this.#traffic.stop(), this.#monitor.stop()];
