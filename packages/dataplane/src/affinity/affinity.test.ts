@@ -175,24 +175,6 @@ describe.each([
     expect(new Set(chosenIds).size).toBe(3);
   });
 
-  test.each(['cookie', 'source-ip'] as const)(
-    'a %s session leaves a terminating backend once another is up',
-    (type) => {
-      const fixture = new Fixture({ type }, ['b1', 'b2']);
-      fixture.set('b2', { verdict: 'down' });
-      const cookie = cookieFrom(fixture.choose().setCookie);
-      const terminating = fixture.backend('b1');
-      terminating.spec = { ...terminating.spec, shedsSessions: true };
-      fixture.set('b1', { state: 'draining' });
-      expect(fixture.choose({ cookie }).id).toBe('b1');
-      fixture.set('b2', { verdict: 'up' });
-      const moved = fixture.choose({ cookie });
-      expect(moved.id).toBe('b2');
-      fixture.set('b1', { state: 'enabled' });
-      expect(fixture.choose({ cookie: cookieFrom(moved.setCookie) }).id).toBe('b2');
-    },
-  );
-
   test('a pin survives weight changes and draining, but moves when its backend goes down', () => {
     const fixture = new Fixture(settings);
     const before = keys.map((key) => fixture.choose(request(key)).id);
@@ -309,4 +291,19 @@ test.each(['b1', 'b2', 'b3'])('cookie-learn finds %s on a node that lacks the pi
   const late = node();
   late.logNowMs += 31_000;
   expect(late.choose({ cookie: `SID=a; ${hint}` })).toEqual(node().choose({ cookie: 'SID=a' }));
+});
+
+test.each(['cookie', 'source-ip'] as const)('a %s session leaves a terminating backend once another is up', (type) => {
+  const fixture = new Fixture({ type }, ['b1', 'b2']);
+  fixture.set('b2', { verdict: 'down' });
+  const cookie = cookieFrom(fixture.choose().setCookie);
+  const terminating = fixture.backend('b1');
+  terminating.spec = { ...terminating.spec, shedsSessions: true };
+  fixture.set('b1', { state: 'draining' });
+  expect(fixture.choose({ cookie }).id).toBe('b1');
+  fixture.set('b2', { verdict: 'up' });
+  const moved = fixture.choose({ cookie });
+  expect(moved.id).toBe('b2');
+  fixture.set('b1', { state: 'enabled' });
+  expect(fixture.choose({ cookie: cookieFrom(moved.setCookie) }).id).toBe('b2');
 });
