@@ -3,7 +3,6 @@
  * peers and readiness depend on them. The commands that change them are a feature.
  */
 import { conditionOf, type MemberCondition } from '@flotilla/shared';
-import type { ReadonlyState } from './state.ts';
 
 export { STALLED_REASON, STOPPING_REASON, WITNESS_REASON } from '@flotilla/shared';
 
@@ -93,7 +92,12 @@ export function incarnationOf(replica: string): string {
   return replica.slice(replica.indexOf('#') + 1);
 }
 
-export function memberCondition(state: Pick<ReadonlyState, 'members' | 'drains'>, id: string): MemberCondition {
+interface MemberTables {
+  readonly members: Pick<ReadonlyMap<string, MemberRow>, 'get'>;
+  readonly drains: Pick<ReadonlyMap<string, DrainRow>, 'get'>;
+}
+
+export function memberCondition(state: MemberTables, id: string): MemberCondition {
   const row = state.members.get(id);
   return conditionOf(row && { alive: row.alive, ready: row.ready, reasons: row.reasons, drain: state.drains.get(id) });
 }

@@ -255,7 +255,7 @@ function spread(
   predecessors: ReadonlyMap<string, string>,
 ): void {
   const addresses = singleAddresses(state);
-  const counts = loads(plan, nodes);
+  const counts = loads(hasSteadyAddresses(state) ? onceSettled(addresses, nodes, plan) : plan, nodes);
   const loadOf = (id: string): number => counts.get(id) ?? 0;
   // Moving the address with the newest lease disturbs the fewest clients. It is usually one that was just added.
   const grantedMsOf = ({ address }: VirtualAddress): number =>
@@ -286,4 +286,18 @@ function spread(
       isMoved = true;
     }
   }
+}
+
+/**
+ * Returns the plan for the time when the preferred nodes that have just started are settled. If their addresses counted
+ * for the current holder, that would begin to release another one, only to get it back a moment later.
+ */
+function onceSettled(addresses: readonly VirtualAddress[], nodes: readonly Candidate[], plan: Plan): Plan {
+  const entries = addresses.map(({ name, prefer }) => {
+    const holder = plan.get(name) ?? null;
+    const takes = (id: string): boolean =>
+      id === holder || nodes.some((node) => node.id === id && node.can.has(name) && !node.isHeldDown);
+    return [name, holder === null ? null : (prefer.find(takes) ?? holder)] as const;
+  });
+  return new Map(entries);
 }

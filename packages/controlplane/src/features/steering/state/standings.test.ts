@@ -176,6 +176,23 @@ it('gives a free address to a node that is held down only if no other can hold i
   expect(nodes.moves).toEqual(['a0 n2>n3', 'a0 n3>n1']);
 });
 
+it('does not even out a holder that is about to pass an address on to its preferred node', () => {
+  const log = new TestLog();
+  log.join(...NODES);
+  const addresses = [
+    { name: 'a0', address: '10.0.0.1/24', prefer: ['n3'] },
+    { name: 'a1', address: '10.0.0.2/24' },
+  ];
+  log.run({ type: 'config.replace', document: { steering: { leaseMs: 60_000, addresses } } });
+  const plans = new Set<string>();
+  for (const id of [...NODES, ...NODES]) {
+    log.run({ type: 'steerer.report', id, session: id, can: ['a0', 'a1'], reasons: [], secretHash: 'aa' });
+    log.wait(1_000);
+    plans.add([...planAddresses(log.state).values()].join());
+  }
+  expect([...plans]).toEqual(['n1,n1', 'n3,n1']);
+});
+
 it('moves no address when others are removed', () => {
   const nodes = new Nodes(7);
   const [fullest = '', ...others] = NODES.toSorted((a, b) => nodes.heldBy(b).length - nodes.heldBy(a).length);
