@@ -1,4 +1,4 @@
-/** Tests a cluster-wide limit of one connection on three real nodes, two of which have no share of it. */
+/** Tests a cluster-wide limit of one connection on three real nodes, two of which have no share of each backend. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -7,6 +7,7 @@ import { expect, it } from 'vitest';
 import { freshCluster } from './cluster.ts';
 
 const SERVICE_MS = 5;
+const ROUNDS_COUNT = 30;
 
 it('passes one connection between all nodes, for any backend and for a hashed one, also after nodes die', async () => {
   const open = new Set<string>();
@@ -52,4 +53,30 @@ it('passes one connection between all nodes, for any backend and for a hashed on
   const get = (name: string) => fetch(`http://127.0.0.1:${webPort}/${name}`);
   await waitFor('a response', async () => (await Promise.any(names.map(get))).ok, { timeoutMs: 60_000 });
   await last.end('SIGKILL');
+}, 180_000);
+
+it('keeps a canary from getting the traffic of the node that has its permit', async () => {
+  await using servers = new AsyncDisposableStack();
+  const backends = [];
+  for (const [at, weight] of [100, 100, 2].entries()) {
+    const server = servers.use(createServer((_, response) => void response.end(`${weight}`)));
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    backends.push({ id: `b${at}`, address: `127.0.0.1:${(server.address() as AddressInfo).port}`, weight });
+  }
+  const upstream = { maxConnections: 1, maxConnectionsScope: 'cluster', queueTimeoutMs: 60_000 };
+  const cluster = await freshCluster({
+    document: {
+      listeners: [{ name: 'web', port: 8080, protocol: 'http', routes: [{ pool: 'app' }] }],
+      pools: [{ name: 'app', upstream, backends, health: { protocol: 'none' } }],
+    },
+  });
+  const canaryCounts = cluster.nodes.map(() => 0);
+  for (let round = 0; round < ROUNDS_COUNT; round++)
+    for (const [at, { webPort }] of cluster.nodes.entries()) {
+      const weight = await (await fetch(`http://127.0.0.1:${webPort}/`)).text();
+      expect(['100', '2']).toContain(weight);
+      if (weight === '2') canaryCounts[at]!++;
+    }
+  // On a busy machine, a permit can be so late that its backend counts as full.
+  expect(Math.max(...canaryCounts)).toBeLessThan(ROUNDS_COUNT / 2);
 }, 180_000);

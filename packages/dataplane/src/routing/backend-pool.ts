@@ -143,13 +143,14 @@ export class BackendPool implements Pool {
   /** Picks a backend whether or not this node has its permit. Returns null if the request should take any with room. */
   #pickBeforePermit(first: Backend, alternatives: Alternatives, request: PickContext): Backend | null {
     const { upstream } = this.spec;
-    if (upstream.maxConnectionsScope !== 'cluster' || request.permitWait !== null) return null;
+    if (upstream.maxConnectionsScope !== 'cluster' || request.permitWait) return null;
     if (this.#mark.queue?.isPoolFull === true) return null;
     const isKnownFull = (backend: Backend): boolean =>
       backend.runtime.borrowablePermits(upstream) === null && this.isFull(backend);
     const isCandidate =
       alternatives.isUsable(first) && alternatives.tiers.some((tier) => tier.backends.includes(first));
     const chosen = isCandidate && !isKnownFull(first) ? first : alternatives.choose(isKnownFull);
+    if (request.permitWait === undefined) return chosen;
     const permits = chosen?.runtime.borrowablePermits(upstream) ?? null;
     if (chosen === null || permits === null || !this.isFull(chosen)) return chosen;
     request.permitWait = new PermitWait(chosen, alternatives, permits);

@@ -2,6 +2,8 @@
 import type { BackendSpec, PoolSpec } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import type { DataplaneContext } from '../base/context.ts';
+import { AddressSelector } from '../listeners/choose-by-address.ts';
 import { get, response, startBackend, startProxy } from '../testing/http-fixture.ts';
 import { OtherNodes, type PermitLayout } from '../testing/other-nodes.ts';
 import { rawRequest } from '../testing/raw-tcp.ts';
@@ -141,6 +143,13 @@ describe.each(['http', 'tcp'] as const)('a hashed %s client that has waited in v
     proxy.aheadMs += 3_600_000;
     expect(await sent).toBe(isOtherFull ? '!' : IDS[1 - own]);
   });
+});
+
+test('starts UDP sessions at the chosen backend, without a permit', async () => {
+  const { proxy } = await start({ backends: WITH_CANARY, permits: { here: [2] } });
+  const context = { table: () => proxy.table } as DataplaneContext;
+  const ids = Array.from({ length: 21 }, () => new AddressSelector(context, '127.0.0.1').start(proxy.pool('app'))?.id);
+  expect(Math.abs(countOf(ids.join(''), 'a') - 10), ids.join('')).toBeLessThanOrEqual(1);
 });
 
 test('spends the budget of the node on exact choices', async () => {

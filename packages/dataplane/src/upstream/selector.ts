@@ -59,7 +59,7 @@ export abstract class Selector implements PickContext {
 
   // ---- what differs between protocols ----
 
-  /** Whether the work can wait in a queue. If not, it prefers the backends whose permits this node has. */
+  /** Whether the work can wait in a queue. If not, it starts without a permit. */
   protected get canWait(): boolean {
     return true;
   }

@@ -35,6 +35,11 @@ it.each([
   expect(shared.offer({ ...USUAL, ...traffic })).toBeLessThan(1.05 * fixed.offer({ ...USUAL, ...traffic }));
 });
 
+it('lets requests wait longer for a permit if the nodes are far apart', () => {
+  const { nodes } = new Simulation({ delayMs: 20 });
+  for (const { table } of nodes) expect(table.travelMs).toBeGreaterThan(4 * 20);
+});
+
 it.each([1, 40])('serves every node in an overload of one backend with a limit of %i', (limit) => {
   const cluster = new Simulation({ limit, backendsCount: 1 });
   cluster.queueTimeoutMs = 1_000;

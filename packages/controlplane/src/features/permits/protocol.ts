@@ -1,6 +1,54 @@
 /**
- * The messages and times with which nodes pass permits. A permit allows one request to a backend. Every node has a fixed
- * share of them, and messages name only what differs from it. Clocks are never compared between nodes.
+ * The messages and times with which nodes pass permits. Start reading here. Clocks are never compared between nodes, and
+ * messages name only what differs from the shares. Backends are identified by their slot.
+ *
+ * ## Terms
+ *
+ * | term | meaning |
+ * |---|---|
+ * | permit | the right to have one request open at a backend. A backend has `maxConnections` of them |
+ * | holder, share | a node that has a fixed part of each limit; that part, which it may use without any contact |
+ * | stock, cap | the permits that a node has now (`stock.ts`); their number for one backend, which proxy threads obey |
+ * | claim | the cap as the node reports it, or its open requests if there are more |
+ * | loan, lease | the part of a cap above the share; the time for which it may be used |
+ * | arbiter, group | the node that passes permits (`arbiter.ts`) and records them (`ledger.ts`); the nodes that use it |
+ * | session, stay | one life of an arbiter; one membership of a node in its group (`participant.ts`) |
+ * | origin | the session in which a joining node got its caps |
+ * | report, order | a message to the arbiter; one from it |
+ * | demand, recall | a request for a permit of any of some backends; its copy for a node that has one (`handover.ts`) |
+ * | grant, cut | an order to raise a cap; one to lower it |
+ * | fallback | the return of a node without an arbiter to its share |
+ *
+ * ## Invariant
+ *
+ * For each backend, the caps that are in effect on all nodes add up to at most its limit. Four rules keep it:
+ *
+ * 1. A node lowers its cap before it reports that, and claims at least its open requests (`Stock.setCap`).
+ * 2. The arbiter counts a permit as taken from the moment of the grant, and as free only after a report. A node of which
+ *    it knows nothing counts with its share (`Ledger`).
+ * 3. A cap rises only by a grant, or by a fallback. The fallback comes after the loans of that share have expired, because
+ *    `FALLBACK_MS` exceeds `TIMEOUT_MS` plus `LEASE_MS`, and the arbiter rejects older claims (`Arbiter.receive`).
+ * 4. A new arbiter withholds what a joining node lacks, until its loans must have expired or all nodes are accounted for.
+ *
+ * An expired lease closes no connection, and a takeover assumes that a node is dead. README.md lists how far the open
+ * connections can exceed the limit for these reasons.
+ *
+ * ## One permit moves
+ *
+ * The algorithm of node A has chosen backend 7, whose only permit is idle at node B.
+ *
+ * ```text
+ * A                          arbiter                        B
+ * |-- report: demand [7] ------>|                           |
+ * |                             |-- order: recall [7] ----->|  lowers its cap to 0
+ * |                             |<-- report: claim 7 = 0 ---|
+ * |<-- order: grant 7 + 1 ------|                           |
+ * |  raises its cap, wakes the queue, and sends the request |
+ * |-- report: no demand ------->|-- order: no recall ------>|
+ * ```
+ *
+ * If B is using the permit, it sends nothing until its request ends. After a moment, A's request then accepts other
+ * backends too (`dataplane/routing/permit-wait.ts`), and A reports the wider demand.
  */
 
 /** A node pings its arbiter at this interval, unless it has exactly its shares and no request waits for them. */
