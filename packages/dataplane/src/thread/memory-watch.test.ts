@@ -1,5 +1,7 @@
 /** Tests when a thread takes the steps against low memory, and what they do to traffic. */
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { Socket } from 'node:net';
 import { setImmediate } from 'node:timers/promises';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, onTestFinished, test } from 'vitest';
@@ -10,6 +12,7 @@ import { listenOnLoopback } from '../testing/wire-server.ts';
 import { dialPlain } from '../wire/dial-plain.ts';
 import { countRead, onBulkRead } from '../wire/read-meter.ts';
 import { isThrottled, setThrottled } from '../wire/throttle.ts';
+import { countedAsTls } from '../wire/tls-count.ts';
 import { MemoryWatch } from './memory-watch.ts';
 
 const MIB = 1_048_576;
@@ -57,6 +60,28 @@ test('takes no step if something other than traffic fills the memory', () => {
   expect(watching(20)(25)).toEqual(['none', 0, false]);
   expect(watching(0, [], 4_000)(28)).toEqual(['none', 0, false]);
   expect(watching(2)(0)).toEqual(['none', 0, false]);
+});
+
+test('refuses new work if idle connections fill the memory because they use TLS', async () => {
+  const sockets = Array.from({ length: 4_000 }, () => countedAsTls(new Socket()));
+  const closeAll = () => Promise.all(sockets.splice(0).map((socket) => once(socket.destroy(), 'close')));
+  onTestFinished(async () => void (await closeAll()));
+  const at = watching(0, [], 4_000);
+  expect(at(28)).toEqual(['refusing', 3, true]);
+  await closeAll();
+  expect(at(28)).toEqual(['none', 0, false]);
+});
+
+test('gives the gauge the number of open connections and requests', () => {
+  const memory = { connections: new SharedArrayBuffer(8), inFlight: new SharedArrayBuffer(8) };
+  new Int32Array(memory.connections).set([1, 2]);
+  new Int32Array(memory.inFlight).set([4, 8]);
+  const counts: unknown[] = [];
+  const read = (countSockets?: () => number) => {
+    counts.push(countSockets?.());
+    return { limitBytes: 500 * MIB, availableBytes: 500 * MIB, socketBytes: 0 };
+  };
+  expect([new MemoryWatch(memory, 0, { read }).budget.pressure, counts]).toEqual(['none', [15]]);
 });
 
 test.each([

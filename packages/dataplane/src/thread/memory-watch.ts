@@ -2,12 +2,19 @@
  * Measures the node's memory, and sets a proxy thread's budget and pressure. Each thread does this itself, so that the
  * protection also works while the control thread is busy or down.
  */
-import { allocateMemoryReports, MEMORY_PRESSURES, type MemoryReports, type SharedMemory } from '@flotilla/shared';
+import {
+  allocateMemoryReports,
+  countOpenItems,
+  MEMORY_PRESSURES,
+  type MemoryReports,
+  type SharedMemory,
+} from '@flotilla/shared';
 import { MemoryGauge, type MemoryReading } from '@flotilla/shared/runtime';
 import { MemoryBudget } from '../base/memory-budget.ts';
 import { type BlockedConnection, evictExcess } from '../listeners/tcp/eviction.ts';
 import { onBulkRead } from '../wire/read-meter.ts';
 import { setThrottled } from '../wire/throttle.ts';
+import { tlsConnectionsCount } from '../wire/tls-count.ts';
 import { BufferCollector } from './buffer-collector.ts';
 import { memoryStep, needsEviction } from './memory-steps.ts';
 
@@ -18,8 +25,12 @@ const BUDGET_AVAILABLE_RATIO = 0.5;
 /** The part of the available memory that dead Buffers may take. */
 const GARBAGE_RATIO = 0.25;
 const GARBAGE_MIN_BYTES = 2 * MIB;
-/** A low estimate for one connection or request. A high one would blame idle clients for the memory of other programs. */
+/**
+ * What an idle connection or an open request takes in the process and the kernel, and what TLS adds. They follow the
+ * measurements of `bench/connections.ts`. Higher values would blame idle clients for the memory of other programs.
+ */
 const OPEN_ITEM_BYTES = 8_192;
+const TLS_CONNECTION_BYTES = 22_528;
 /** The part of the limit that the blocked transfers of one client can hold without being evicted. */
 const CLIENT_SHARE_RATIO = 0.1;
 /** The search for such clients visits every connection, so it pauses for this long for each if it found none. */
@@ -40,8 +51,7 @@ export class MemoryWatch {
   reports: MemoryReports;
   blockedConnections: () => BlockedConnection[] = () => [];
   readonly #threadId: number;
-  readonly #connections: Int32Array;
-  readonly #requests: Int32Array;
+  readonly #memory: SharedMemory;
   readonly #gauge: Pick<MemoryGauge, 'read'>;
   readonly #buffers = new BufferCollector();
   #step = 0;
@@ -56,10 +66,9 @@ export class MemoryWatch {
   /** The watch lasts as long as its thread, whose end closes the files of the gauge. */
   constructor(memory: SharedMemory, threadId: number, gauge: Pick<MemoryGauge, 'read'> = new MemoryGauge()) {
     this.#threadId = threadId;
-    this.#connections = new Int32Array(memory.connections);
-    this.#requests = new Int32Array(memory.inFlight);
+    this.#memory = memory;
     this.#gauge = gauge;
-    this.reports = allocateMemoryReports(Math.max(threadId + 1, this.#connections.length));
+    this.reports = allocateMemoryReports(Math.max(threadId + 1, new Int32Array(memory.connections).length));
     onBulkRead(() => this.check());
     this.check();
   }
@@ -69,12 +78,14 @@ export class MemoryWatch {
     if (nowMs < this.#dueMs) return;
     const { budget, reports } = this;
     const threadCount = reports.steps.length;
-    const reading = this.#gauge.read();
+    const read = (): MemoryReading => this.#gauge.read(() => this.#countOpen(nowMs));
+    const reading = read();
     const availableBytes = reading.availableBytes / threadCount;
     const isTight = memoryStep(reading, Infinity, this.#step) > 0;
     if (isTight) this.#buffers.collect(Math.max(GARBAGE_MIN_BYTES, availableBytes * GARBAGE_RATIO), this.#step > 0);
-    reports.heldBytes[this.#threadId] = this.#buffers.bytes + budget.reservedBytes;
-    if (isTight) this.#relieve(this.#gauge.read(), nowMs);
+    reports.heldBytes[this.#threadId] =
+      this.#buffers.bytes + budget.reservedBytes + tlsConnectionsCount() * TLS_CONNECTION_BYTES;
+    if (isTight) this.#relieve(read(), nowMs);
     else this.#enter(0, nowMs);
     budget.maxBytes = Math.min(
       (reading.limitBytes / threadCount) * BUDGET_LIMIT_RATIO,
@@ -86,13 +97,17 @@ export class MemoryWatch {
     if (isLow) this.#recovery = setTimeout(() => this.check(), RECOVERY_CHECK_MS).unref();
   }
 
-  #relieve(reading: MemoryReading, nowMs: number): void {
+  #countOpen(nowMs: number): number {
     if (nowMs - this.#countedMs >= COUNT_EVERY_MS) {
       this.#countedMs = nowMs;
-      this.#openCount = sum(this.#connections) + sum(this.#requests);
+      this.#openCount = countOpenItems(this.#memory);
     }
+    return this.#openCount;
+  }
+
+  #relieve(reading: MemoryReading, nowMs: number): void {
     const heldBytes = this.reports.heldBytes.reduce((total, bytes) => total + bytes, reading.socketBytes);
-    const trafficBytes = heldBytes + this.#openCount * OPEN_ITEM_BYTES;
+    const trafficBytes = heldBytes + this.#countOpen(nowMs) * OPEN_ITEM_BYTES;
     this.#enter(memoryStep(reading, trafficBytes, this.#step), nowMs);
     if (nowMs < this.#nextSearchMs || !needsEviction(reading, trafficBytes)) return;
     const shareBytes = (reading.limitBytes / this.reports.steps.length) * CLIENT_SHARE_RATIO;
@@ -114,10 +129,4 @@ export class MemoryWatch {
     this.budget.hasSkippedCompression = false;
     return (this.reports.steps[this.#threadId] = Math.max(this.#step, Number(nowMs - this.#skippedMs < HOLD_MS)));
   }
-}
-
-function sum(counts: Int32Array): number {
-  let total = 0;
-  for (let at = 0; at < counts.length; at++) total += counts[at] as number;
-  return total;
 }

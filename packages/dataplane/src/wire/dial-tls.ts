@@ -28,6 +28,7 @@ import { NativeWire } from './native-wire.ts';
 import { countRead } from './read-meter.ts';
 import { keepAliveIfLasting } from './tcp-keepalive.ts';
 import { throttleable } from './throttle.ts';
+import { countedAsTls } from './tls-count.ts';
 import type { DialedWire, Receiver, Wire } from './wire.ts';
 
 const { EAGAIN } = constants.errno;
@@ -47,7 +48,7 @@ let publicContext: TlsClientContext | undefined;
 /** The wire allows half-open. It emits `secureConnect` once the backend is verified, and otherwise `error`. */
 export function dialTls(target: DialTarget, options: TlsOptions, receiver: Receiver): DialedWire {
   const loop = currentLoop();
-  if (loop === null) return throttleable(dialWithNode(target, options, receiver));
+  if (loop === null) return countedAsTls(throttleable(dialWithNode(target, options, receiver)));
   const wire = dialNative(loop, target, receiver);
   // These handshakes bypass the queue of `native-handshake.ts`, where a flood of clients would make them time out.
   const step = (): void => {
@@ -71,7 +72,7 @@ export function dialTls(target: DialTarget, options: TlsOptions, receiver: Recei
     if (!wire.destroyed) wire.emit('secureConnect');
   };
   wire.once('connect', step);
-  return wire;
+  return countedAsTls(wire);
 }
 
 /** Returns the negotiated ALPN protocol, or ''. */

@@ -43,6 +43,36 @@ it('finds the version 1 cgroup of a container at the root of the mount', () => {
   expect(gauge.read()).toEqual({ limitBytes: 1_000, availableBytes: 700, socketBytes: 0 });
 });
 
+const MIB = 1_048_576;
+
+it.each<{ version: number; files: Record<string, string>; availableMib: number[] }>([
+  {
+    version: 1,
+    files: {
+      'proc/self/cgroup': '4:memory:/\n',
+      'sys/fs/cgroup/memory/memory.limit_in_bytes': `${256 * MIB}\n`,
+      'sys/fs/cgroup/memory/memory.stat': `total_rss ${100 * MIB}\n`,
+      'sys/fs/cgroup/memory/memory.kmem.usage_in_bytes': `${60 * MIB}\n`,
+    },
+    availableMib: [148, 108, 96],
+  },
+  {
+    version: 2,
+    files: {
+      'proc/self/cgroup': '0::/\n',
+      'sys/fs/cgroup/memory.max': `${256 * MIB}\n`,
+      'sys/fs/cgroup/memory.stat': `anon ${100 * MIB}\nslab_reclaimable ${60 * MIB}\nslab_unreclaimable ${6 * MIB}\n`,
+    },
+    availableMib: [150, 140, 90],
+  },
+])(
+  'counts the kernel memory of open sockets, but not cached inodes, with cgroup v$version',
+  ({ files, availableMib }) => {
+    const { gauge } = machine({ ...files, 'proc/meminfo': 'MemAvailable: 1000000 kB\n' });
+    expect([0, 8_192, 1e6].map((count) => gauge.read(() => count).availableBytes / MIB)).toEqual(availableMib);
+  },
+);
+
 it('reports the memory of the machine until the cgroup gets a limit', () => {
   const { gauge, write } = machine({
     'proc/self/cgroup': '0::/\n',

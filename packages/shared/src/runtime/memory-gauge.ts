@@ -1,6 +1,9 @@
 /**
  * Reads how much memory this process may use, and how much of it is left, from its cgroup and its machine. The page
  * cache counts as available, because the kernel reclaims it before it kills a process.
+ *
+ * Both versions of cgroups report the kernel's objects for open sockets in one figure with its cache of file names and
+ * inodes, which can fill the whole limit. So that figure counts only as far as the open sockets explain it.
  */
 import { closeSync, openSync, readSync } from 'node:fs';
 import { totalmem } from 'node:os';
@@ -13,27 +16,35 @@ export interface MemoryReading {
   readonly socketBytes: number;
 }
 
-/** `used` names the lines of `memory.stat` that the kernel cannot reclaim. A machine with both versions uses the first. */
+const STAT = 'memory.stat';
+/**
+ * `used` names the lines of `memory.stat` that the kernel cannot reclaim. `mixed` finds the figure that includes caches,
+ * and has upper estimates of its other contents. A machine with both versions uses the first.
+ */
 const CGROUP_VERSIONS = [
   {
     membership: /^\d+:memory:(\/.*)$/m,
     mount: 'sys/fs/cgroup/memory',
     limits: ['memory.limit_in_bytes'],
     used: /^total_(?:rss|shmem) (\d+)/gm,
+    // This is all kernel memory except socket buffers, including page tables and stacks.
+    mixed: { file: 'memory.kmem.usage_in_bytes', figure: /^(\d+)/, baseBytes: 8_388_608, socketBytes: 5_120 },
   },
   {
     membership: /^0::(\/.*)$/m,
     mount: 'sys/fs/cgroup',
     limits: ['memory.max', 'memory.high'],
     used: /^(?:anon|shmem|sock|kernel_stack|pagetables|slab_unreclaimable) (\d+)/gm,
+    // The inode and the directory entry of a socket are listed as reclaimable, although they are not while it is open.
+    mixed: { file: STAT, figure: /^slab_reclaimable (\d+)/m, baseBytes: 0, socketBytes: 1_280 },
   },
 ] as const;
 const FILE_MAX_BYTES = 8_192;
 
 interface Cgroup {
   readonly limits: readonly string[];
-  readonly stat: string;
-  readonly used: RegExp;
+  readonly directory: string;
+  readonly version: (typeof CGROUP_VERSIONS)[number];
 }
 
 export class MemoryGauge {
@@ -50,13 +61,14 @@ export class MemoryGauge {
     this.close();
   }
 
-  read(): MemoryReading {
+  /** `countSockets` is called only if a cgroup sets the limit. */
+  read(countSockets: () => number = () => 0): MemoryReading {
     const cgroup = this.#cgroup;
     const limitBytes = cgroup === undefined ? this.#machineBytes : this.#limitOf(cgroup);
     const machineKib = /^MemAvailable: +(\d+)/m.exec(this.#text('proc/meminfo'))?.[1];
-    const stat = cgroup !== undefined && limitBytes < this.#machineBytes ? this.#text(cgroup.stat) : '';
-    let usedBytes = 0;
-    if (cgroup !== undefined) for (const [, bytes] of stat.matchAll(cgroup.used)) usedBytes += Number(bytes);
+    const stat =
+      cgroup !== undefined && limitBytes < this.#machineBytes ? this.#text(join(cgroup.directory, STAT)) : '';
+    let usedBytes = cgroup === undefined || stat === '' ? 0 : this.#usedBytes(cgroup, stat, countSockets());
     if (stat === '' && machineKib === undefined) usedBytes = residentBytes();
     return {
       limitBytes,
@@ -70,16 +82,25 @@ export class MemoryGauge {
     this.#files.clear();
   }
 
+  #usedBytes({ directory, version: { used, mixed } }: Cgroup, stat: string, socketsCount: number): number {
+    const text = mixed.file === STAT ? stat : this.#text(join(directory, mixed.file));
+    const mixedBytes = Number(mixed.figure.exec(text)?.[1] ?? 0);
+    const kernelBytes = Math.min(mixedBytes, mixed.baseBytes + socketsCount * mixed.socketBytes);
+    return stat.matchAll(used).reduce((total, [, bytes]) => total + Number(bytes), kernelBytes);
+  }
+
   /** Returns the process's cgroup and its ancestors. A container may see only its own, at the root of the mount. */
   #cgroups(): Cgroup[] {
     const memberships = this.#text('proc/self/cgroup');
     const found: Cgroup[] = [];
-    for (const { membership, mount, limits, used } of CGROUP_VERSIONS)
+    for (const version of CGROUP_VERSIONS) {
+      const { membership, mount, limits } = version;
       for (let path = membership.exec(memberships)?.[1]; path; path = path === '/' ? '' : dirname(path)) {
         const directory = join(mount, path);
         if (this.#text(join(directory, limits[0])) === '') continue;
-        found.push({ limits: limits.map((name) => join(directory, name)), stat: join(directory, 'memory.stat'), used });
+        found.push({ limits: limits.map((name) => join(directory, name)), directory, version });
       }
+    }
     return found;
   }
 
@@ -108,9 +129,9 @@ function residentBytes(): number {
   }
 }
 
-export function readMemory(): MemoryReading {
+export function readMemory(countSockets?: () => number): MemoryReading {
   const gauge = new MemoryGauge();
-  const reading = gauge.read();
+  const reading = gauge.read(countSockets);
   gauge.close();
   return reading;
 }

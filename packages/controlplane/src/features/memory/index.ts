@@ -2,7 +2,7 @@
  * Reports the steps that the proxy threads take when memory runs out. They decide without the control thread, which
  * only provides their shared memory, because the supervisor may be an older one after an upgrade in place.
  */
-import { allocateMemoryReports, MEMORY_PRESSURES } from '@flotilla/shared';
+import { allocateMemoryReports, countOpenItems, MEMORY_PRESSURES } from '@flotilla/shared';
 import { alignedInterval, readMemory } from '@flotilla/shared/runtime';
 import { sample } from '../../metrics/exposition.ts';
 import { gauge } from '../../metrics/node-families.ts';
@@ -20,6 +20,7 @@ const describe = (step: number): string =>
 export const memory: Feature = ({ publisher, links, log }) => {
   const reports = allocateMemoryReports(links.memory.connections.byteLength / Int32Array.BYTES_PER_ELEMENT);
   publisher.retain({ type: 'memory-reports', reports });
+  const read = () => readMemory(() => countOpenItems(links.memory));
   const seconds = STEPS.map(() => 0);
   let step = 0;
   const close = alignedInterval(POLL_MS, () => {
@@ -27,13 +28,13 @@ export const memory: Feature = ({ publisher, links, log }) => {
     step = Math.max(0, ...reports.steps);
     for (let at = 0; at < step; at++) seconds[at] = (seconds[at] ?? 0) + POLL_MS / 1_000;
     if (step === previous) return;
-    const fields = { step: MEMORY_PRESSURES[step], ...readMemory() };
+    const fields = { step: MEMORY_PRESSURES[step], ...read() };
     if (step === 0) log.info(fields, 'memory is no longer low');
     else log.warn(fields, describe(step));
   });
   return {
     metrics() {
-      const { limitBytes, availableBytes } = readMemory();
+      const { limitBytes, availableBytes } = read();
       return [
         gauge('memory_limit_bytes', 'The memory limit of the container or machine.', limitBytes),
         gauge('memory_available_bytes', 'The part of the memory limit that is free or reclaimable.', availableBytes),

@@ -9,6 +9,7 @@ import { type KeyPair, replaceSecureContext, TlsServerContext, type TlsSettings 
 import { currentLoop, type IoLoop } from '../../wire/io-loop.ts';
 import { startHandshake } from '../../wire/native-handshake.ts';
 import { NativeWire } from '../../wire/native-wire.ts';
+import { countedAsTls } from '../../wire/tls-count.ts';
 import type { Wire } from '../../wire/wire.ts';
 import type { TicketKey } from './tls-ticket-key.ts';
 
@@ -48,6 +49,7 @@ export class TlsAcceptor {
 
   /** The wire must be paused, with its ClientHello unread. Calls `done` on success, and otherwise destroys the wire. */
   accept(wire: Wire, ticketKey: TicketKey, done: Done): void {
+    countedAsTls(wire);
     if (wire instanceof NativeWire) return this.#acceptNative(wire, ticketKey, done);
     const key = peerKey(wire);
     this.#pending.set(key, done);
