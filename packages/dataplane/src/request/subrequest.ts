@@ -51,7 +51,7 @@ class SubrequestSelector extends Selector {
 }
 
 class PendingSubrequest implements UpstreamUser, QueuedRequest {
-  readonly exchange = { own: null };
+  readonly exchange = { own: null, route: null };
   readonly upgradeOffer = '';
   readonly tunnel = null;
   readonly method: string;

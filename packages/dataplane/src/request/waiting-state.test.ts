@@ -67,7 +67,7 @@ test('completes a queued authentication and the next one if all pools are rename
   const { runtime } = proxy.backend('first1', 'first11');
   runtime.begin();
   const response = send(proxy.port, '/');
-  await waitFor('the check to be queued', () => runtime.upstream !== null);
+  await waitFor('the check to be queued', () => runtime.waiting.queue !== null);
   proxy.replace(snapshot(1, auth.port));
   proxy.replace(snapshot(2, auth.port));
   runtime.end();

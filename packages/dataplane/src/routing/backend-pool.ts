@@ -19,7 +19,7 @@ import { type AlgorithmKind, ALGORITHMS } from './algorithms.ts';
 import { type Alternatives, PermitWait } from './permit-wait.ts';
 import { buildPlan, type PickInputs, type PickPlan, type Tier, type TierKind } from './pick-plan.ts';
 import type { PoolMark } from './runtime-registry.ts';
-import type { Backend, PickContext, Pool, PoolWaiting } from './table.ts';
+import type { AwaitedBackends, Backend, PickContext, Pool, PoolWaiting } from './table.ts';
 
 const KEY_SEED = 0x464c4f54;
 const REMOVED = gradeBackend({ state: 'maintenance', weight: 0, verdict: 'down' });
@@ -111,8 +111,7 @@ export class BackendPool implements Pool {
     const backend = this.#pickFrom('tiers', keyHash, request);
     if (backend === null || this.kind.hashes || !this.isFull(backend)) return backend;
     const alternatives = this.#alternatives(backend, request);
-    const other =
-      this.#pickBeforePermit(backend, alternatives, request) ?? alternatives.choose((each) => this.isFull(each));
+    const other = this.#pickBeforePermit(backend, alternatives, request) ?? alternatives.choose(alternatives.isFull);
     if (other === null) request.waitsForPool = true;
     return other ?? backend;
   }
@@ -137,7 +136,8 @@ export class BackendPool implements Pool {
     const isUsable = (backend: Backend): boolean =>
       !isSuspect(backend, backend.runtime.suspectUntilMs && this.#inputs.nowMs()) && !hasBackend(tried, backend);
     // `skip` comes last, because `isFull` makes a waiting request claim the backend's next connection.
-    return { plan, tiers, isUsable, choose: (skip) => pickFrom(tiers, 0, (each) => !isUsable(each) || skip(each)) };
+    const choose: Alternatives['choose'] = (skip) => pickFrom(tiers, 0, (each) => !isUsable(each) || skip(each));
+    return { plan, tiers, isUsable, choose, isFull: (backend) => this.isFull(backend) };
   }
 
   /** Picks a backend whether or not this node has its permit. Returns null if the request should take any with room. */
@@ -158,11 +158,10 @@ export class BackendPool implements Pool {
   }
 
   /** Returns null if the request accepts any backend, or must choose again because the pool has changed. */
-  #pickAwaited(wait: PermitWait, request: PickContext): Backend | null {
-    if (!wait.acceptsAny && wait.alternatives.plan !== this.plan()) return (request.permitWait = null);
-    wait.update((backend) => !this.isFull(backend));
+  #pickAwaited(wait: AwaitedBackends, request: PickContext): Backend | null {
+    if (!wait.acceptsAny && wait.plan !== this.plan()) return (request.permitWait = null);
+    const backend = wait.pick();
     if (wait.acceptsAny) return null;
-    const backend = wait.alternatives.choose((each) => !wait.accepts(each) || this.isFull(each));
     if (backend === null) request.waitsForPool = true;
     return backend ?? wait.chosen;
   }

@@ -79,7 +79,8 @@ describe.each<[string, PermitLayout | undefined]>([
     const ids = await send(42);
     // The random start of the rotation can shift a turn.
     expect(Math.abs(countOf(ids, 'c') - 2), ids).toBeLessThanOrEqual(1);
-    if (permits?.isBudgetSpent !== true) expect(Math.abs(countOf(ids, 'a') - 20), ids).toBeLessThanOrEqual(1);
+    // Without a budget, the other two are interchangeable, and may divide their traffic in any way.
+    expect(Math.abs(countOf(ids, 'a') - 20), ids).toBeLessThanOrEqual(permits?.isBudgetSpent ? 21 : 1);
   });
 
   test.each(['least-connections', 'p2c'] as const)('%s avoids a backend that fails', async (algorithm) => {
@@ -147,7 +148,7 @@ describe.each(['http', 'tcp'] as const)('a hashed %s client that has waited in v
 
 test('starts UDP sessions at the chosen backend, without a permit', async () => {
   const { proxy } = await start({ backends: WITH_CANARY, permits: { here: [2] } });
-  const context = { table: () => proxy.table } as DataplaneContext;
+  const context = { table: () => proxy.table } as unknown as DataplaneContext;
   const ids = Array.from({ length: 21 }, () => new AddressSelector(context, '127.0.0.1').start(proxy.pool('app'))?.id);
   expect(Math.abs(countOf(ids.join(''), 'a') - 10), ids.join('')).toBeLessThanOrEqual(1);
 });
@@ -157,7 +158,7 @@ test('spends the budget of the node on exact choices', async () => {
   const pool = proxy.pool('app') as BackendPool;
   const { connections } = proxy.quotas();
   const plan = pool.plan();
-  const alternatives = { plan, tiers: plan.tiers, isUsable: () => true, choose: () => null };
+  const alternatives = { plan, tiers: plan.tiers, isUsable: () => true, isFull: () => true, choose: () => null };
   const areExact = Array.from(
     { length: 1_000 },
     () => !new PermitWait(pool.backends[0]!, alternatives, connections).acceptsAny,

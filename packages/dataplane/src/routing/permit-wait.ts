@@ -14,7 +14,7 @@
  */
 import { type Quotas, sharedClockMs } from '@flotilla/shared';
 import type { PickPlan, Tier } from './pick-plan.ts';
-import type { Backend, Pool } from './table.ts';
+import type { AwaitedBackends, Backend, Pool } from './table.ts';
 
 type Permits = Quotas['connections'];
 
@@ -42,29 +42,32 @@ export interface Alternatives {
   /** The tiers of one priority. */
   readonly tiers: readonly Tier[];
   readonly isUsable: (backend: Backend) => boolean;
+  readonly isFull: (backend: Backend) => boolean;
   /** Returns the algorithm's choice among the usable backends that `skip` leaves. */
   readonly choose: (skip: (backend: Backend) => boolean) => Backend | null;
 }
 
-export class PermitWait {
+export class PermitWait implements AwaitedBackends {
   readonly chosen: Backend;
-  readonly alternatives: Alternatives;
+  readonly plan: PickPlan;
+  readonly #alternatives: Alternatives;
   /** Null once the request accepts any backend. */
   #accepted: Set<Backend> | null = new Set();
   readonly #permits: Permits;
   #isFirstStep = false;
   #choicesCount = 0;
-  #updatedMs = clockMs();
+  #triedMs = clockMs();
   #stepEndMs: number;
 
   constructor(chosen: Backend, alternatives: Alternatives, permits: Permits) {
     this.chosen = chosen;
-    this.alternatives = alternatives;
+    this.#alternatives = alternatives;
+    this.plan = alternatives.plan;
     this.#permits = permits;
-    this.#stepEndMs = this.#updatedMs + stepMs(permits);
+    this.#stepEndMs = this.#triedMs + stepMs(permits);
     const alike = this.#interchangeable(chosen);
-    this.#isFirstStep = alike.length > 1 && permits.choicesSpentUntilMs <= this.#updatedMs;
-    if (this.#isFirstStep) spend(permits, CHOICE_COST_MS, this.#updatedMs);
+    this.#isFirstStep = alike.length > 1 && permits.choicesSpentUntilMs <= this.#triedMs;
+    if (this.#isFirstStep) spend(permits, CHOICE_COST_MS, this.#triedMs);
     this.#accept(this.#isFirstStep ? [chosen] : alike);
   }
 
@@ -72,27 +75,36 @@ export class PermitWait {
     return this.#accepted === null;
   }
 
-  /** Is the same for requests that accept the same backends, and empty if they accept any. */
   get key(): string {
     return Array.from(this.#accepted ?? [], ({ slot }) => slot).join();
   }
 
-  accepts(backend: Backend): boolean {
+  pick(): Backend | null {
+    if (this.acceptsAny) return null;
+    const nowMs = clockMs();
+    if (this.#isFirstStep) spend(this.#permits, nowMs - this.#triedMs, nowMs);
+    this.#triedMs = nowMs;
+    const backend = this.#pickAccepted();
+    if (backend !== null || nowMs < this.#stepEndMs) return backend;
+    this.#stepEndMs = nowMs + stepMs(this.#permits);
+    this.#takeNextStep();
+    return this.acceptsAny ? null : this.#pickAccepted();
+  }
+
+  #pickAccepted(): Backend | null {
+    const { choose, isFull } = this.#alternatives;
+    return choose((backend) => !this.#accepts(backend) || isFull(backend));
+  }
+
+  #accepts(backend: Backend): boolean {
     return this.#accepted?.has(backend) ?? true;
   }
 
-  /** Must be called before each further attempt. Takes the next step if no permit has arrived in time. */
-  update(hasRoom: (backend: Backend) => boolean): void {
-    if (this.#accepted === null) return;
-    const nowMs = clockMs();
-    if (this.#isFirstStep) spend(this.#permits, nowMs - this.#updatedMs, nowMs);
-    this.#updatedMs = nowMs;
-    const { isUsable, choose } = this.alternatives;
-    if (nowMs < this.#stepEndMs || this.#accepted.values().some((each) => isUsable(each) && hasRoom(each))) return;
-    this.#stepEndMs = nowMs + stepMs(this.#permits);
+  #takeNextStep(): void {
     let next: Backend | null = null;
     if (this.#isFirstStep) next = this.chosen;
-    else if (this.#choicesCount++ < FURTHER_CHOICES_MAX_COUNT) next = choose((backend) => this.accepts(backend));
+    else if (this.#choicesCount++ < FURTHER_CHOICES_MAX_COUNT)
+      next = this.#alternatives.choose((backend) => this.#accepts(backend));
     this.#isFirstStep = false;
     if (next === null) this.#accepted = null;
     else this.#accept(this.#interchangeable(next));
@@ -100,13 +112,13 @@ export class PermitWait {
 
   #accept(backends: readonly Backend[]): void {
     for (const backend of backends) this.#accepted?.add(backend);
-    const { tiers, isUsable } = this.alternatives;
-    if (tiers.every((tier) => tier.backends.every((each) => this.accepts(each) || !isUsable(each))))
+    const { tiers, isUsable } = this.#alternatives;
+    if (tiers.every((tier) => tier.backends.every((each) => this.#accepts(each) || !isUsable(each))))
       this.#accepted = null;
   }
 
   #interchangeable(backend: Backend): Backend[] {
-    const { tiers, isUsable } = this.alternatives;
+    const { tiers, isUsable } = this.#alternatives;
     const { backends, weights } = tiers.find((tier) => tier.backends.includes(backend)) as Tier;
     const weight = weights[backends.indexOf(backend)];
     const isAvoided = backend.runtime.penalty.isActive;

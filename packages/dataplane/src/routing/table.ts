@@ -19,7 +19,6 @@ import type { AlgorithmKind } from './algorithms.ts';
 import type { Certificates } from './certificate-store.ts';
 import type { Challenges } from './challenges.ts';
 import type { Conditions } from './conditions.ts';
-import type { PermitWait } from './permit-wait.ts';
 import type { RouteQuery } from './readings.ts';
 
 export interface RoutingTable {
@@ -126,7 +125,20 @@ export interface PickContext {
   /** Set by `pick` if the request must wait in the pool's queue, and then pick again. */
   waitsForPool?: boolean;
   /** What `pick` remembers for that. Absent for work that cannot wait, and null before the first pick of an attempt. */
-  permitWait?: PermitWait | null | undefined;
+  permitWait?: AwaitedBackends | null | undefined;
+}
+
+/** The backends for whose permits a request waits. See `permit-wait.ts`. */
+export interface AwaitedBackends {
+  /** The algorithm's first choice. */
+  readonly chosen: Backend;
+  /** The pool's plan at the time of that choice. */
+  readonly plan: object;
+  readonly acceptsAny: boolean;
+  /** Is the same for requests that accept the same backends, and empty if they accept any. */
+  readonly key: string;
+  /** Returns an accepted backend that has room. Returns null if there is none, or if the request now accepts any. */
+  pick(): Backend | null;
 }
 
 export interface Backend {

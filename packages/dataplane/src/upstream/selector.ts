@@ -5,8 +5,8 @@
 import { gradeBackend, type RetrySpec, routeSplit } from '@flotilla/shared';
 import type { DataplaneContext } from '../base/context.ts';
 import { ERROR, type HttpError } from '../message/errors.ts';
-import { idlePermitWaitMs, type PermitWait } from '../routing/permit-wait.ts';
-import type { Backend, PickContext, Pool, PoolWaiting, RouteTable } from '../routing/table.ts';
+import { idlePermitWaitMs } from '../routing/permit-wait.ts';
+import type { AwaitedBackends, Backend, PickContext, Pool, PoolWaiting, RouteTable } from '../routing/table.ts';
 import { OUTCOME, recordOutcome } from './outcome.ts';
 import { RetryBudget } from './retry-budget.ts';
 
@@ -21,7 +21,7 @@ const budgets = new WeakMap<PoolWaiting, RetryBudget>();
 export abstract class Selector implements PickContext {
   abstract readonly clientIp: string;
   waitsForPool = false;
-  permitWait: PermitWait | null | undefined = undefined;
+  permitWait: AwaitedBackends | null | undefined = undefined;
   /** Shortens `queueTimeoutMs` for the chosen backend. */
   queueLimitMs = Infinity;
   protected readonly context: DataplaneContext;
