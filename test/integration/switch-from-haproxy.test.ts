@@ -93,7 +93,7 @@ done
 for number in 1 2 3; do at $number ${quoted(blocksOf(readPage('production.md'))[0] ?? '')}; done
 join=$(at 1 'flotilla init')
 at 2 "$join"
-at 3 "$join --witness --no-start; systemctl enable --now flotilla"
+at 3 "$join --witness"
 until grep -q '"replica":"n3#.*now a voter' journal-n[12]; do sleep 0.2; done
 flotilla import haproxy.cfg n1.conf n2.conf > cluster.yaml
 sed '/^steering:/,$d' cluster.yaml > trial.yaml

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { errorText, EXIT, oneLine } from '@flotilla/shared';
+import { errorText, EXIT, isWitness, oneLine } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
 import { ApiClient, exchange, parseResponse } from '../client/index.ts';
 import { findLocalNode, type LocalNode, localNodeIn, localToken } from '../command-base/index.ts';
@@ -60,7 +60,8 @@ async function obstacle({ server }: LocalNode, ca: string): Promise<string | nul
     const request = { method: 'GET', path: '/ready', headers: {}, body: null, ca };
     const { text } = await exchange(server, request, VERIFY_TIMEOUT_MS);
     const { operational, reasons = [] } = parseResponse<{ operational?: boolean; reasons?: string[] }>(text);
-    return operational === true ? null : reasons.join('; ');
+    // A witness is never operational, and works if that is its only reason.
+    return operational === true || (reasons.length === 1 && isWitness({ reasons })) ? null : reasons.join('; ');
   } catch (error) {
     return errorText(error);
   }
