@@ -209,7 +209,7 @@ export const FEATURE_LEVELS = [
       sharedZoneWarnings: 'Warnings consider that names in a shared zone are validated with dns-01.',
     },
     shims: [],
-    fallbacks: [],
+    fallbacks: ['cli/src/output/addresses.ts'],
   },
   {
     level: 9,
@@ -217,9 +217,7 @@ export const FEATURE_LEVELS = [
     commit: null,
     features: {
       steadyAddresses: 'An address moves only for a lasting reason, and a recovering member keeps its connections.',
-      chosenPermits: 'Nodes request the permit of the backend that the algorithm has chosen.',
-      fullBackends: 'A backend that refuses a check because it is full keeps its health and its role.',
-      recordHosts: 'A record can name the host that clients use.',
+      recordHosts: 'A record can name the hosts that clients use.',
       terminatingBackends: 'Sessions leave a terminating backend if another one can serve.',
     },
     shims: [],
