@@ -28,14 +28,7 @@ const PURE_FILES = [
 ];
 
 /** The files of the CLI that may pause by themselves. */
-const CLI_TIMER_FILES = [
-  'wait.ts',
-  'backend/respond.ts',
-  'helm/members.ts',
-  'setup/new-cluster.ts',
-  'sites/follow.ts',
-  'top/index.ts',
-];
+const CLI_TIMER_FILES = ['wait.ts', 'backend/respond.ts', 'helm/members.ts', 'setup/new-cluster.ts', 'top/index.ts'];
 
 /** Joins a banned word from parts, so that this file does not match its own rules. */
 const word = (...parts: string[]): string => parts.join('');

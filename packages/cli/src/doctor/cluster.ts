@@ -3,7 +3,14 @@
  * in which this command runs, so nothing here is measured locally.
  */
 import { isLoopback } from '@flotilla/node';
-import { errorText, type MemberStatus, type NodeStatus, parseHostPort } from '@flotilla/shared';
+import {
+  conditionOf,
+  errorText,
+  type MemberStatus,
+  type NodeStatus,
+  parseHostPort,
+  STALLED_REASON,
+} from '@flotilla/shared';
 import { type ApiClient, ApiError, LOCAL_READ, type MayLack } from '../client/index.ts';
 import type { ApiContext } from '../command-base/index.ts';
 import { FLOTILLA } from '../invocation.ts';
@@ -107,8 +114,7 @@ async function checkMember(
   const { ok, warning, failure } = findings('peers', id);
   const isQueried = id === queried.node.id;
   const connection = `Check its disk and its load, and allow TCP to ${api} and ${raft} from the other nodes.`;
-  const diskError = member.reasons.find((reason) => reason.startsWith('its disk '));
-  if (!alive && diskError !== undefined) return [failure(diskError, 'Repair the disk, or replace the node.')];
+  if (conditionOf(member) === 'stalled') return [failure(STALLED_REASON, 'Repair the disk, or replace the node.')];
   const found: Finding[] = [];
   try {
     // The queried node forwards this request, which also tests the connection between the two.

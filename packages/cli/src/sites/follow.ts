@@ -1,11 +1,11 @@
 /** Reads the state of the sites, and polls it until a drain or return is complete. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText, EXIT, type SitesStatus } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
 import { type ApiClient, ApiError, UnreachableError } from '../client/index.ts';
 import type { ApiContext } from '../command-base/index.ts';
 import { DRAIN_POLL_MS } from '../limits.ts';
 import { colors, duration, remark, showStep } from '../output/index.ts';
+import { Deadline, NotYet, waitFor } from '../wait.ts';
 import { type Goal, type Progress, progressOf, START } from './progress.ts';
 
 /** A node that hangs must not use up the deadline while other nodes could respond. */
@@ -25,18 +25,10 @@ export async function readSites(client: ApiClient): Promise<SitesStatus | null> 
   }
 }
 
-/** Returns the error if a later attempt may succeed. */
-async function poll(client: ApiClient): Promise<SitesStatus | Error> {
-  try {
-    return await client.once('GET /v1/sites', { repeatAfterMs: POLL_TIMEOUT_MS });
-  } catch (error) {
-    if (error instanceof UnreachableError || (error instanceof ApiError && error.status >= 500)) return error;
-    throw error;
-  }
-}
+const mayPass = (error: Error): boolean =>
+  error instanceof UnreachableError || (error instanceof ApiError && error.status >= 500);
 
 export async function follow({ client, format }: ApiContext, goal: Goal, deadlineMs: number): Promise<void> {
-  const endMs = performance.now() + deadlineMs;
   const warned = new Set<string>();
   const warn = (warning: string): void => {
     if (!warned.has(warning)) remark(colors.yellow(`warning: ${warning}`));
@@ -45,28 +37,31 @@ export async function follow({ client, format }: ApiContext, goal: Goal, deadlin
   const late = `the deadline of ${duration(deadlineMs)} has passed`;
   const stays = `The ${goal.isDrain ? 'drain' : 'return'} of ${goal.site} has not been undone`;
   let last: Progress | undefined;
-  for (; ; await sleep(DRAIN_POLL_MS)) {
-    const status = await poll(client);
-    const nowMs = performance.now();
-    if (status instanceof Error) {
-      if (nowMs >= endMs)
-        throw new CliError(
-          EXIT.unavailable,
-          `${late}; ${errorText(status)}\n${stays}. Repeat the command at any site.`,
-        );
-      warn('cannot read the state of the sites; retrying until the deadline');
-      continue;
-    }
-    const progress = progressOf(goal, status, last?.memory ?? START, nowMs);
-    const { phase, text, warnings, advice = 'Repeat the command with a longer --deadline' } = progress;
+  const attempt = async (): Promise<NotYet | undefined> => {
+    const status = await client.once('GET /v1/sites', { repeatAfterMs: POLL_TIMEOUT_MS });
+    const progress = progressOf(goal, status, last?.memory ?? START, performance.now());
+    const { phase, text, warnings } = progress;
     if (phase === 'failed') throw new CliError(EXIT.failure, text);
     for (const warning of warnings) warn(warning);
     const site = status.sites.find(({ name }) => name === goal.site);
     const { requestsPerSecond = null, connections = null } = site ?? {};
     if (text !== last?.text)
       showStep(format, text, { site: goal.site, phase, message: text, warnings, requestsPerSecond, connections });
-    if (phase === 'done') return;
-    if (nowMs >= endMs) throw new CliError(EXIT.failure, `${late}; ${text}\n${stays}. ${advice}.`);
     last = progress;
-  }
+    return phase === 'done' ? undefined : new NotYet(text);
+  };
+  await waitFor(attempt, {
+    everyMs: DRAIN_POLL_MS,
+    deadline: new Deadline(deadlineMs),
+    retries: mayPass,
+    onProgress({ error }) {
+      if (error !== undefined) warn('cannot read the state of the sites; retrying until the deadline');
+    },
+    onTimeout({ reason, error }) {
+      if (error !== undefined)
+        throw new CliError(EXIT.unavailable, `${late}; ${errorText(error)}\n${stays}. Repeat the command at any site.`);
+      const advice = last?.advice ?? 'Repeat the command with a longer --deadline';
+      throw new CliError(EXIT.failure, `${late}; ${reason}\n${stays}. ${advice}.`);
+    },
+  });
 }

@@ -3,6 +3,7 @@
  * The leases in that state may have ended long ago, so only the nodes themselves know what is on their interfaces.
  */
 import type { AddressPlacement, MemberStatus, OwnAddress } from '@flotilla/shared';
+import { majorityOf } from '@flotilla/shared/spare';
 
 export interface Observations {
   /** The node that makes the report. */
@@ -51,7 +52,7 @@ function quorumStep({ nodeId, members, reports, hasStore }: Observations): strin
   if (hasStore) return 'Restore the connection to the database that stores the log.';
   const voters = members.filter(({ voter }) => voter);
   const down = voters.filter(({ id, alive }) => id !== nodeId && !alive && !reports.has(id)).map(({ id }) => id);
-  const neededCount = Math.floor(voters.length / 2) + 1 - (voters.length - down.length);
+  const neededCount = majorityOf(voters.length) - (voters.length - down.length);
   if (neededCount <= 0) return 'Enough voters are running. Check their disks, and the Raft port between them.';
   if (neededCount === 1) return `Start ${listed(down, 'or')}, which restores the quorum.`;
   return `Start ${neededCount === down.length ? '' : `${neededCount} of `}${listed(down, 'and')}, which restores the quorum.`;
