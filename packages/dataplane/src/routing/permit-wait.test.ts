@@ -153,15 +153,18 @@ test('starts UDP sessions at the chosen backend, without a permit', async () => 
   expect(Math.abs(countOf(ids.join(''), 'a') - 10), ids.join('')).toBeLessThanOrEqual(1);
 });
 
-test('spends the budget of the node on exact choices', async () => {
+test('pays for an exact choice in advance, and gets the rest back when the permit arrives', async () => {
   const { proxy } = await start({ backends: [{}, {}] });
   const pool = proxy.pool('app') as BackendPool;
+  const chosen = pool.backends[0]!;
   const { connections } = proxy.quotas();
+  // A step this long takes more than the whole budget, however much time passes during the test.
+  connections.travelMs = 3_600_000;
   const plan = pool.plan();
-  const alternatives = { plan, tiers: plan.tiers, isUsable: () => true, isFull: () => true, choose: () => null };
-  const areExact = Array.from(
-    { length: 1_000 },
-    () => !new PermitWait(pool.backends[0]!, alternatives, connections).acceptsAny,
-  );
-  expect([areExact[0], areExact.includes(false)]).toEqual([true, true]);
+  const alternatives = { plan, tiers: plan.tiers, isUsable: () => true, isFull: () => false, choose: () => chosen };
+  const arrive = () => new PermitWait(chosen, alternatives, connections);
+  const [first, second] = [arrive(), arrive()];
+  expect([first.acceptsAny, second.acceptsAny]).toEqual([false, true]);
+  expect(first.pick()).toBe(chosen);
+  expect(arrive().acceptsAny).toBe(false);
 });

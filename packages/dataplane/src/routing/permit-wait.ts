@@ -56,7 +56,6 @@ export class PermitWait implements AwaitedBackends {
   readonly #permits: Permits;
   #isFirstStep = false;
   #choicesCount = 0;
-  #triedMs = clockMs();
   #stepEndMs: number;
 
   constructor(chosen: Backend, alternatives: Alternatives, permits: Permits) {
@@ -64,10 +63,12 @@ export class PermitWait implements AwaitedBackends {
     this.#alternatives = alternatives;
     this.plan = alternatives.plan;
     this.#permits = permits;
-    this.#stepEndMs = this.#triedMs + stepMs(permits);
+    const nowMs = clockMs();
+    this.#stepEndMs = nowMs + stepMs(permits);
     const alike = this.#interchangeable(chosen);
-    this.#isFirstStep = alike.length > 1 && permits.choicesSpentUntilMs <= this.#triedMs;
-    if (this.#isFirstStep) spend(permits, CHOICE_COST_MS, this.#triedMs);
+    this.#isFirstStep = alike.length > 1 && permits.choicesSpentUntilMs <= nowMs;
+    // The whole step is paid in advance, or all requests of a burst would take it at once, and scatter the permits.
+    if (this.#isFirstStep) spend(permits, CHOICE_COST_MS + stepMs(permits), nowMs);
     this.#accept(this.#isFirstStep ? [chosen] : alike);
   }
 
@@ -82,10 +83,11 @@ export class PermitWait implements AwaitedBackends {
   pick(): Backend | null {
     if (this.acceptsAny) return null;
     const nowMs = clockMs();
-    if (this.#isFirstStep) spend(this.#permits, nowMs - this.#triedMs, nowMs);
-    this.#triedMs = nowMs;
     const backend = this.#pickAccepted();
-    if (backend !== null || nowMs < this.#stepEndMs) return backend;
+    if (backend === null && nowMs < this.#stepEndMs) return null;
+    // This returns the unused part of the advance.
+    if (this.#isFirstStep) spend(this.#permits, nowMs - this.#stepEndMs, nowMs);
+    if (backend !== null) return backend;
     this.#stepEndMs = nowMs + stepMs(this.#permits);
     this.#takeNextStep();
     return this.acceptsAny ? null : this.#pickAccepted();
