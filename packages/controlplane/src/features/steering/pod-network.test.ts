@@ -101,11 +101,18 @@ it("reports nothing for a pod in the host's network", async () => {
   expect(new Set(await reports(clusterWithPods('127.0.0.2:1')))).toEqual(new Set([undefined]));
 });
 
-it('waits up to a minute for a machine that only refuses, and connects to the other only once', async () => {
+it('waits up to a minute if no machine accepts a connection', async () => {
+  const [log, network] = [clusterWithPods(REFUSING), new PodNetwork()];
+  await reports(log, network);
+  expect(new Set(await reports(log, network, 50_000))).toEqual(new Set(['unreached']));
+  expect(await reports(log, network, 60_000)).toEqual(PASSING);
+});
+
+it('waits ten seconds for a machine that only refuses, and connects to the other only once', async () => {
   const pod = await startPod();
   const [log, network] = [clusterWithPods(pod.address, REFUSING), new PodNetwork()];
   expect(new Set(await reports(log, network))).toEqual(new Set(['unreached']));
-  expect(await reports(log, network, 60_000)).toEqual(PASSING);
+  expect(await reports(log, network, 10_000)).toEqual(PASSING);
   expect(pod.connectionsCount).toBe(1);
 });
 

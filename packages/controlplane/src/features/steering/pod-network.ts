@@ -21,6 +21,8 @@ const CERTAIN_ROUNDS_COUNT = 4;
 const CLOSED_PORT = 9;
 /** Limits the wait for proof, because the fault may lie with a pod that is ready but accepts no connections. */
 const PROOF_MAX_MS = 60_000;
+/** Routes return within seconds of each other. A machine that stays unproven for longer probably denies ingress. */
+const NEXT_PROOF_MAX_MS = 10_000;
 
 interface Pod {
   readonly key: string;
@@ -57,7 +59,9 @@ export class PodNetwork {
     this.#isRunning = true;
     this.#proofEndsMs ??= nowMs + PROOF_MAX_MS;
     try {
+      const provenCount = this.#proven.size;
       const passed = await this.#round(state, !this.#hasPassed && nowMs < this.#proofEndsMs);
+      if (this.#proven.size > provenCount) this.#proofEndsMs = nowMs + NEXT_PROOF_MAX_MS;
       this.#hasPassed ||= passed === true;
       if (passed === undefined) this.#streak = 0;
       else this.#streak = passed ? Math.max(this.#streak, 0) + 1 : Math.min(this.#streak, 0) - 1;
