@@ -216,7 +216,7 @@ export const FEATURE_LEVELS = [
     version: '0.7.0',
     commit: null,
     features: {
-      steadyAddresses: 'An address moves only for a lasting reason, and a recovering member keeps its connections.',
+      steadyAddresses: 'Addresses stay away from nodes that have failed recently or have a slow disk.',
       recordHosts: 'A record can name the hosts that clients use.',
       terminatingBackends: 'Sessions leave a terminating backend if another one can serve.',
     },
