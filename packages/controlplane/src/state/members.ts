@@ -4,8 +4,6 @@
  */
 import { conditionOf, type MemberCondition } from '@flotilla/shared';
 
-export { STALLED_REASON, STOPPING_REASON, WITNESS_REASON } from '@flotilla/shared';
-
 export interface MemberRow {
   readonly id: string;
   /** `name#incarnation`. */
@@ -100,8 +98,4 @@ interface MemberTables {
 export function memberCondition(state: MemberTables, id: string): MemberCondition {
   const row = state.members.get(id);
   return conditionOf(row && { alive: row.alive, ready: row.ready, reasons: row.reasons, drain: state.drains.get(id) });
-}
-
-export function isStalled(row: MemberRow | undefined): boolean {
-  return conditionOf(row) === 'stalled';
 }

@@ -1,7 +1,6 @@
 /** Describes changes of the replicated state: verdicts, holders of addresses, and the condition of other nodes. */
-import { reword, type Verdict } from '@flotilla/shared';
+import { conditionOf, reword, STALLED_REASON, type Verdict } from '@flotilla/shared';
 import { backendKey, type Changes, type ReadonlyState } from '../../state-machine/index.ts';
-import { isStalled, STALLED_REASON } from '../../state/members.ts';
 import { addressLease, singleAddresses } from '../steering/state/index.ts';
 import type { WriteLine } from './flood-log.ts';
 
@@ -108,6 +107,10 @@ function peerCondition({ members }: ReadonlyState, id: string): [event: string, 
   const row = members.get(id);
   if (row === undefined) return ['peer-removed', 'is no longer a member', ''];
   if (!row.alive)
-    return ['peer-down', 'is down', isStalled(row) ? STALLED_REASON : 'it does not respond to the leader'];
+    return [
+      'peer-down',
+      'is down',
+      conditionOf(row) === 'stalled' ? STALLED_REASON : 'it does not respond to the leader',
+    ];
   return row.ready ? ['peer-ready', 'is ready', ''] : ['peer-not-ready', 'is not ready', row.reasons.join('; ')];
 }

@@ -65,14 +65,14 @@ export class Departures {
     }
     // A row without a replica remains if an operator's removal was interrupted. That node must not return.
     if (host.state.members.get(id)?.replica === replica && !replicasOf(conf).includes(replica))
-      await host.propose({ type: 'member.remove', id, author: 'leader', source: '' });
+      await host.proposeAsLeader({ type: 'member.remove', id, author: 'leader', source: '' });
     else await this.#recordAbsence(replica);
     this.#log.info({ id }, 'removed a member that was down for too long');
   }
 
   async #recordAbsence(replica: string): Promise<void> {
     const externalLog = this.#host.status().store !== undefined;
-    await this.#host.proposeOwn({ type: 'member.expire', id: nameOf(replica), replica, externalLog, source: '' });
+    await this.#host.proposeAsLeader({ type: 'member.expire', id: nameOf(replica), replica, externalLog, source: '' });
   }
 
   /** Whether the replica should be taken out of the Raft configuration now. */

@@ -1,9 +1,8 @@
 /** Tests which members hold a share of the limits, how the operator chooses the rule, and the warning about lost shares. */
-import { LEVEL_OF } from '@flotilla/shared';
+import { LEVEL_OF, STALLED_REASON, STOPPING_REASON, WITNESS_REASON } from '@flotilla/shared';
 import { expect, it } from 'vitest';
 import { sampleDocument, TestLog } from '../../state-machine/testing/log.ts';
 import { limitHolders } from '../../state/limit-holders.ts';
-import { STALLED_REASON, STOPPING_REASON, WITNESS_REASON } from '../../state/members.ts';
 import { lostShareWarnings } from './lost-shares.ts';
 
 const IDS = ['n1', 'n2', 'n3'];

@@ -1,10 +1,9 @@
 /** Keeps the shares of rate limits and connection limits from being lost in a shutdown, and reports those that are lost. */
-import { LEVEL_OF } from '@flotilla/shared';
+import { LEVEL_OF, STOPPING_REASON } from '@flotilla/shared';
 import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { clusterLevel } from '../../state/feature-level.ts';
 import { limitHolders } from '../../state/limit-holders.ts';
-import { STOPPING_REASON } from '../../state/members.ts';
 import type { ReadonlyState } from '../../state/state.ts';
 
 /** If the other nodes stop at the same time, nothing is committed, and the shutdown must not wait long for that. */

@@ -1,10 +1,9 @@
 /** Runs while sites are configured: checks them, serves this site's report, and keeps the verdicts current. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type DnsChallenge, type DnsEndpoint, isIpv6 } from '@flotilla/shared';
+import { type DnsChallenge, type DnsEndpoint, hasAnnouncedStop, isIpv6 } from '@flotilla/shared';
 import { alignedInterval } from '@flotilla/shared/runtime';
 import type { NodeServices } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
-import { STOPPING_REASON } from '../../state/members.ts';
 import { ownNameServers, type SiteAnswers } from '../steering/index.ts';
 import { withSafeCheckPorts } from './check-ports.ts';
 import { Checker } from './checker.ts';
@@ -105,7 +104,7 @@ export class SiteWatcher {
     if (server.servedCount !== this.#served.count) this.#served = { count: server.servedCount, atMs: nowMs };
     const current = ownReport({ node, member, knowledge }, nowMs - this.#served.atMs <= knowledge.freshMs, nowMs);
     const { state } = member.host;
-    const leavingCount = state.drains.size + Number(node.status.traffic().reasons.includes(STOPPING_REASON));
+    const leavingCount = state.drains.size + Number(hasAnnouncedStop(node.status.traffic()));
     const steady = this.#gaps.apply(current, leavingCount, nowMs, knowledge.gapMs);
     const own = withSafeCheckPorts(steady, state, knowledge.plan);
     knowledge.noteReport(own, nowMs);

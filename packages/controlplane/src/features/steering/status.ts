@@ -9,10 +9,11 @@ import { rangeUsage } from '../providers/state/index.ts';
 import { NO_OVERLAY } from './dns/endpoints.ts';
 import { dnsNames } from './dns/name-status.ts';
 import { addressLease, announcedWithPods, foreignHolder, planAddresses } from './state/address-plan.ts';
+import { heldDownMs } from './state/standings.ts';
 import type { SteeringAgentRow } from './state/tables.ts';
 
 const NO_PODS_REASON =
-  'reaches no pods, so nodes that do get their addresses. Check the network plug-in on its machine';
+  'reaches no pods, so nodes that do get their addresses. Check the network plug-in on its machine, and that NetworkPolicies admit it';
 
 export type SteeringStatus = Omit<ApiResponse<'GET /v1/steering'>, 'sessions'>;
 
@@ -92,6 +93,11 @@ function reasonOf(
   const rank = prefer.indexOf(next);
   if (prefer.length === 0) return 'distributed evenly';
   if (rank === 0) return 'preferred node';
+  const heldDown = prefer
+    .slice(0, rank === -1 ? undefined : rank)
+    .find((id) => state.members.get(id)?.alive === true && heldDownMs(state, id) > 0);
+  if (heldDown !== undefined)
+    return `${heldDown} has failed recently, and must be fit for ${Math.ceil(heldDownMs(state, heldDown) / 1_000)} s more`;
   return rank === -1 ? 'no preferred node is available' : `preferred node ${rank + 1} of ${prefer.length}`;
 }
 
