@@ -62,13 +62,14 @@ export function membershipLeaderTasks(options: MembershipTaskOptions): LeaderTas
 async function updateLiveness(host: ClusterHost, leaderSinceMs: number): Promise<void> {
   const { peers, linked } = host.status();
   const silentMs = new Map(peers.map((peer) => [peer.id, peer.silentMs]));
+  const leaderForMs = performance.now() - leaderSinceMs;
   const observations = [...host.state.members.entries()].map(([id, row]): Observation => {
     const facts = {
       wasAlive: isRunning(conditionOf(row)),
       silentMs: silentMs.get(row.replica) ?? Infinity,
       blockedMs: host.raft.blockedMs(silentMs.get(row.replica) ?? 0),
       linked: linked.includes(row.replica),
-      leaderForMs: performance.now() - leaderSinceMs,
+      leaderForMs,
     };
     return { row, event: id === host.nodeId || countsAsAlive(facts) ? 'responds' : 'timesOut' };
   });
