@@ -44,6 +44,8 @@ const UNRECORDED_TABLES = [
   // These need several nodes, a virtual address, a restore, learned cookies, or resources from Kubernetes.
   ...['absentMembers', 'allocations', 'cookiePools', 'listenerFailures', 'machines', 'rejections', 'siteAddresses'],
   'tokenOffsets',
+  // No release has these yet.
+  'standings',
 ];
 
 describe.each(Object.values(RELEASES))('the recording of $version', (release) => {
