@@ -11,7 +11,6 @@ import { foldName } from '../message/field-names.ts';
 import { hostName } from '../message/host.ts';
 import { canonicalAddress } from '../routing/address.ts';
 import { CompiledListener } from '../routing/compiled-listener.ts';
-import { CompiledRoute } from '../routing/compiled-route.ts';
 import type { Conditions } from '../routing/conditions.ts';
 import { FilterCondition, filteredPath, pathKeys } from '../routing/filter-condition.ts';
 import { PoolStore } from '../routing/pool-store.ts';
@@ -33,11 +32,10 @@ const IS_HTTP: Record<ListenerProtocol, boolean> = { http: true, https: true, tc
 const accessLists = new WeakMap<ListenerSpec, AccessList>();
 const filterConditions = new WeakMap<FilterConfig, FilterCondition>();
 
-/** Compiles a listener without its pools. */
+/** Compiles a listener without its pools. Its routes are compiled on demand, because most callers need only a few. */
 export function compileListener(spec: ListenerSpec): CompiledListener {
-  const newest = { pools: new PoolStore(), version: 0 };
-  const listener = new CompiledListener(spec, newest);
-  for (const route of spec.routes) listener.addRoute(routeKey(route), new CompiledRoute(route, newest));
+  const listener = new CompiledListener(spec, { pools: new PoolStore(), version: 0 });
+  for (const route of spec.routes) listener.addRoute(routeKey(route), route);
   return listener;
 }
 

@@ -17,6 +17,9 @@ import { hasLowerCase, OTHER_PATH, otherHost, type Reading, type RouteQuery, som
 import { RouteIndex } from './route-index.ts';
 import type { Ambiguity, ListenerTable, ResolvedRoute, RouteTable } from './table.ts';
 
+/** A route that is not compiled yet is compiled when it is first used. */
+type StoredRoute = CompiledRoute | EncodedItem<RouteSpec> | RouteSpec;
+
 export class CompiledListener implements ListenerTable {
   readonly spec: ListenerSpec;
   passesThrough = false;
@@ -25,7 +28,7 @@ export class CompiledListener implements ListenerTable {
   /** Set by `#match` when it evaluates a condition on a header, cookie or query parameter. */
   #hasReadValues = false;
   /** Routes from a large update stay encoded until they are first used. */
-  #routes: (CompiledRoute | EncodedItem<RouteSpec>)[] = [];
+  #routes: StoredRoute[] = [];
   readonly #newest: NewestPools;
   #byHost = new RouteIndex();
   #bySni = new RouteIndex();
@@ -40,7 +43,7 @@ export class CompiledListener implements ListenerTable {
   }
 
   /** Appends a route. Must be called in configuration order. */
-  addRoute(key: RouteKey, route: CompiledRoute | EncodedItem<RouteSpec>): void {
+  addRoute(key: RouteKey, route: StoredRoute): void {
     this.#index(key, this.#routes.length);
     this.#routes.push(route);
   }
@@ -81,9 +84,10 @@ export class CompiledListener implements ListenerTable {
   }
 
   #route(position: number): CompiledRoute {
-    const route = this.#routes[position] as CompiledRoute | EncodedItem<RouteSpec>;
-    if (route instanceof EncodedItem) return (this.#routes[position] = new CompiledRoute(route.decode(), this.#newest));
-    return route;
+    const route = this.#routes[position] as StoredRoute;
+    if (route instanceof CompiledRoute) return route;
+    const spec = route instanceof EncodedItem ? route.decode() : route;
+    return (this.#routes[position] = new CompiledRoute(spec, this.#newest));
   }
 
   #routeOrNull(position: number): CompiledRoute | null {
