@@ -111,6 +111,9 @@ test.each<[string, object[], string, object?]>([
 });
 
 const database = { name: 'db', port: 5432, protocol: 'tcp', routes: [to('api')] };
+const EXPRESSION = to('shop', { hostRegex: '^(www\\.)?shop\\.test$' });
+const WILDCARD = to('api', { host: '*.gslb.test' });
+const TO_BLOG = { redirect: { host: 'blog.test' } };
 
 test.each<[string, object[], string, object?]>([
   ['a route for the name', [http(BLOG, to('shop', { host: NAME }))], 'shop'],
@@ -125,6 +128,22 @@ test.each<[string, object[], string, object?]>([
     '?',
   ],
   ['a pool that selects the host', toHttps({ scheme: 'https' }), 'shop', { pool: 'shop' }],
+  ['a wildcard for the name', [http(WILDCARD)], 'api'],
+  ['a wildcard for the name beside other hosts', [http(SHOP, WILDCARD)], 'api?'],
+  ['a wildcard for the name and a pool that it does not use', [http(SHOP, WILDCARD)], 'api', { pool: 'shop' }],
+  ['an expression for other hosts', [http(BLOG, EXPRESSION)], 'shop?'],
+  ['a pool that selects an expression', [http(EXPRESSION, to('api'))], 'shop', { pool: 'shop' }],
+  ['a pool that selects an expression before a wildcard', [http(EXPRESSION, WILDCARD)], 'shop', { pool: 'shop' }],
+  ['a redirect of the name to another host', [http(SHOP, BLOG, { match: { host: NAME }, ...TO_BLOG })], 'blog'],
+  ['a redirect of all other hosts', [http(SHOP, BLOG, TO_BLOG)], 'blog?'],
+  ['a pool and a redirect of all other hosts', [http(SHOP, BLOG, TO_BLOG)], 'shop', { pool: 'shop' }],
+  ['a redirect of all hosts to one', toHttps({ scheme: 'https', host: 'blog.test' }), 'blog?'],
+  [
+    'a pool and a redirect of all hosts to one',
+    toHttps({ scheme: 'https', host: 'blog.test' }),
+    'shop',
+    { pool: 'shop' },
+  ],
   ['the pool of a database', [http(to('shop')), database], 'api', { pool: 'api' }],
   ['a pool and no checkPort', [http(SHOP)], 'api', { pool: 'api', checkPort: null }],
   ['no pool and no checkPort', [http(SHOP)], '?', { checkPort: null }],
@@ -139,6 +158,17 @@ test('follows a host through changes of the routes, and is down while the host h
   expect(site.dependencies([http(BLOG, to('api', { host: 'shop.test' }))])).toBe('api');
   for (const routes of [[BLOG], [BLOG, { respond: { status: 404 } }]])
     expect(site.apply([http(...routes)]).shortage).toBe('listener http has no route for shop.test');
+});
+
+test('counts a redirect of the name as its route, although the next listener has none for it', () => {
+  const site = startSite({});
+  const redirect = { match: { host: NAME }, redirect: { scheme: 'https', host: 'shop.test' } };
+  const others = [{ names: { [NAME]: { hasRoute: true } } }] as unknown as Others;
+  expect(site.apply([http(redirect), https([SHOP])], '', others)).toMatchObject({ shortage: '', hasRoute: true });
+  expect(site.apply([http(EXPRESSION)], '', others)).toMatchObject({
+    shortage: `listener http has no route for ${NAME}`,
+    hasRoute: false,
+  });
 });
 
 test('needs a certificate for a host once another site has one', () => {

@@ -1,5 +1,5 @@
 /** Follows a client of one host through this site's listeners. The data plane's router selects the routes. */
-import { canonicalIp, commonPortCount, type ListenerSpec, routeSplit } from '@flotilla/shared';
+import { canonicalIp, commonPortCount, type HostRoutes, type ListenerSpec, routeSplit } from '@flotilla/shared';
 import type { RouteSpec } from '@flotilla/shared/schema';
 import type { ControlLinks } from '../../ports.ts';
 import { REDIRECTS_MAX_COUNT } from './limits.ts';
@@ -67,8 +67,17 @@ function nextHop(destination: Destination, { host, pools, redirect }: Hop): Hop 
   return redirect.host === host || (next.route === 'named' && pools.length === 0) ? next : null;
 }
 
-function hopAt({ hostRoutes, pool }: Destination, listener: ListenerSpec, host: string): Hop {
-  const { routes, redirect } = hostRoutes(listener, host);
+/** Returns the last step of a visit at which the client still uses this host. */
+export function lastHopFor({ earlier, last }: Visit, host: string): Hop | undefined {
+  return [...earlier, last].findLast((hop) => hop.host === host);
+}
+
+export function hopAt(
+  { hostRoutes, pool }: Destination,
+  listener: ListenerSpec,
+  host: string,
+  { routes, redirect }: HostRoutes = hostRoutes(listener, host),
+): Hop {
   const recorded = routes.findLast((route) => leadsTo(route, pool));
   const main = recorded ?? routes.findLast((route) => sharesOf(route).length > 0);
   const shares = main === undefined ? [] : sharesOf(main);

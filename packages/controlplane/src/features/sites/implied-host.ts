@@ -1,9 +1,21 @@
 /**
  * Finds the routes of a record without `hosts`. Its clients may use the name itself or a CNAME, which the configuration
  * does not show. Records that are older than that field depend on this inference for their failover.
+ *
+ * The first of these decides:
+ *
+ * | the listener has                                  | it is a guess                   |
+ * |---------------------------------------------------|---------------------------------|
+ * | a route for exactly the name                      | no                              |
+ * | a route that takes the name to the record's pool  | no                              |
+ * | a host expression that leads to the record's pool | no                              |
+ * | a wildcard or expression that matches the name    | if it also forwards other hosts |
+ * | another host that leads to the record's pool      | no                              |
+ * | a route for all hosts, or a host expression       | if any route names a host       |
+ * | only one host that it forwards                    | yes                             |
  */
-import type { ListenerSpec } from '@flotilla/shared';
-import { type Destination, leadsTo, namesHost, sharesOf, type Visit, visit } from './client-path.ts';
+import { coversHost, type ListenerSpec, type RouteSpec } from '@flotilla/shared';
+import { type Destination, hopAt, lastHopFor, leadsTo, namesHost, sharesOf, type Visit, visit } from './client-path.ts';
 
 export interface ImpliedVisit {
   readonly visit: Visit;
@@ -11,20 +23,46 @@ export interface ImpliedVisit {
   readonly isGuess: boolean;
 }
 
+const hostOf = ({ match }: RouteSpec): string | null => match.host ?? match.sni;
+const hasExpression = ({ match }: RouteSpec): boolean => match.hostRegex !== undefined;
+
 export function impliedVisit(destination: Destination, first: ListenerSpec, name: string): ImpliedVisit {
-  const { listeners, pool } = destination;
+  const { listeners, hostRoutes, pool } = destination;
   const own = visit(destination, first, name);
-  const { listener, route, pools, usesRecordPool } = own.last;
-  if (route === 'named' || usesRecordPool) return { visit: own, isGuess: false };
+  // The host to which a route for all hosts redirects says nothing about the clients of this name.
+  const { listener, route } = lastHopFor(own, name) ?? own.last;
+  const reached = hostRoutes(listener, name).routes;
+  if (own.last.usesRecordPool || reached.some((item) => hostOf(item) === name)) return { visit: own, isGuess: false };
+
+  const forwarded = listener.routes.filter((item) => sharesOf(item).length > 0);
+  const expression = forwarded.find((item) => hasExpression(item) && leadsTo(item, pool));
+  if (expression !== undefined) return { visit: visitThrough(destination, listener, expression, name), isGuess: false };
+  if (route === 'named')
+    return { visit: own, isGuess: forwarded.some((item) => namesHost(item) && !reached.includes(item)) };
+
   // The name of a database may have the port of a web listener as its `checkPort`.
   const streams = listeners.filter(({ protocol }) => protocol !== 'http' && protocol !== 'https');
-  for (const item of [listener, ...streams]) {
+  for (const item of [listener, own.last.listener, ...streams]) {
     const recorded = item.routes.find((other) => leadsTo(other, pool));
-    const found = recorded && visit(destination, item, recorded.match.host ?? recorded.match.sni ?? name);
+    const found = recorded && visitThrough(destination, item, recorded, name);
     if (found?.last.usesRecordPool === true) return { visit: found, isGuess: false };
   }
-  const forwarded = listener.routes.filter((other) => sharesOf(other).length > 0);
-  const [only = null, ...others] = new Set(forwarded.map(({ match }) => match.host ?? match.sni));
-  const isOnlyHost = only !== null && others.length === 0 && pools.length === 0;
-  return { visit: isOnlyHost ? visit(destination, listener, only) : own, isGuess: listener.routes.some(namesHost) };
+
+  const general = forwarded.findLast(
+    (item) => reached.includes(item) || (hasExpression(item) && coversHost(hostOf(item) ?? '*', name)),
+  );
+  const assumed = general ?? (new Set(forwarded.map(hostOf)).size === 1 ? forwarded.at(-1) : undefined);
+  return {
+    visit: assumed === undefined ? own : visitThrough(destination, listener, assumed, name),
+    isGuess: [listener, own.last.listener].some(({ routes }) => routes.some(namesHost)),
+  };
+}
+
+/** Returns the visit of a client whose host a route accepts. */
+function visitThrough(destination: Destination, listener: ListenerSpec, route: RouteSpec, name: string): Visit {
+  const host = hostOf(route) ?? name;
+  if (!hasExpression(route)) return visit(destination, listener, host);
+  // An expression gives no host to look up, so its route counts as it is, but not as one for the name.
+  const hop = hopAt(destination, listener, host, { routes: [route], redirect: null });
+  return { earlier: [], last: { ...hop, route: 'general' } };
 }

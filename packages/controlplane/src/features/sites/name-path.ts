@@ -1,5 +1,5 @@
 /** Finds the listeners and pools behind a record at one address, or the reason why they are not known. */
-import { type Destination, listenerAt, type Visit, visit } from './client-path.ts';
+import { type Destination, hopAt, lastHopFor, listenerAt, type Visit, visit } from './client-path.ts';
 import { impliedVisit } from './implied-host.ts';
 import type { SiteName } from './plan.ts';
 
@@ -25,13 +25,13 @@ export function namePath(destination: Destination, { name, hosts, pool, checkPor
     return { visits, lacksRoute: false, doubt: unlessPool(lostRedirect(visits)) };
   }
   const implied = impliedVisit(destination, first, name);
-  const { listener, host, pools } = implied.visit.last;
-  const assumed =
-    pools.length === 0 ? 'no pool counts' : `the route of ${host === name ? 'all other hosts' : host} counts`;
-  const guess = `listener ${listener.name} has no route for that name, so ${assumed}; set hosts in its record to the names that clients use`;
+  const { earlier, last } = implied.visit;
+  const { listener } = lastHopFor(implied.visit, name) ?? earlier[0] ?? last;
+  const assumed = last.pools.length === 0 ? 'no pool' : `pool ${last.pools[0]}`;
+  const guess = `listener ${listener.name} has no route for exactly that name, so ${assumed} counts; set hosts in its record to the names that clients use`;
   return {
     visits: [implied.visit],
-    lacksRoute: visit(destination, listener, name).last.route === 'none',
+    lacksRoute: hopAt(destination, listener, name).route === 'none',
     doubt: unlessPool(implied.isGuess ? guess : lostRedirect([implied.visit])),
   };
 }

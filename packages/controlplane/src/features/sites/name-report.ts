@@ -3,7 +3,7 @@ import { gradeBackend, isIpv6, type ListenerSpec, type RoutedVerdict } from '@fl
 import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import { backendIds } from '../configuration/state/index.ts';
 import { backendFacts } from '../health/state/index.ts';
-import type { Hop } from './client-path.ts';
+import { type Hop, lastHopFor } from './client-path.ts';
 import type { ClientPaths } from './client-paths.ts';
 import { FAMILIES, inFamily } from './families.ts';
 import type { SiteReport } from './message.ts';
@@ -41,7 +41,7 @@ export function nameReport(sources: Sources, name: SiteName, addresses: readonly
     ...(lost && working.length > 0 && shortFamily && { shortFamily }),
     addresses: lost === undefined ? working.map(({ address }) => address) : addresses,
     checkPort: name.checkPort,
-    hasRoute: hops.some(({ host, route }) => host === name.name && route === 'named'),
+    hasRoute: checked.some(({ path }) => path.visits.some((item) => lastHopFor(item, name.name)?.route === 'named')),
     hasCertificate: hasCertificate(name.name),
     ...(name.hosts && { certifiedHosts: name.hosts.filter(hasCertificate) }),
     ...(doubt !== undefined && { doubt }),
