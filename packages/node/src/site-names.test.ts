@@ -16,6 +16,7 @@ type Others = Parameters<typeof nameReport>[0]['others'];
 
 const to = (pool: string, match: object = {}) => ({ match, pool });
 const SHOP = to('shop', { host: 'shop.test' });
+const SHOP_PATH = to('shop', { host: 'shop.test', pathPrefix: '/app' });
 const BLOG = to('blog', { host: 'blog.test' });
 const http = (...routes: object[]) => ({ name: 'http', port: 80, protocol: 'http', routes });
 const https = (routes: object[], names = ['shop', 'blog'], port = 443) => ({
@@ -81,6 +82,9 @@ test.each<[string, object[], string, object?]>([
     [http(to('api', { pathPrefix: '/api' }), to('blog', { pathRegex: '^/$' }), SHOP)],
     'shop',
   ],
+  ['only a path of its own', [http(SHOP_PATH, to('api'))], 'api?'],
+  ['only a path of its own, which the pool selects', [http(SHOP_PATH, to('api'))], 'shop', { pool: 'shop' }],
+  ['a path of its own in the pool of all hosts', [http(SHOP_PATH, to('shop'))], 'shop'],
   ['a rule for some clients', [http({ match: { not: [{ clientIp: ['10.0.0.0/8'] }] }, ...forbidden }, SHOP)], 'shop'],
   ['a route that the pool selects', [http(to('api', { pathPrefix: '/api' }), SHOP)], 'api', { pool: 'api' }],
   ['a pool that is no longer used', [http(to('blog', { host: 'blog.test' }), SHOP)], 'shop', { pool: 'blog' }],

@@ -23,6 +23,8 @@ export interface Hop {
   /** The pools that must be healthy. Empty if the listener forwards nothing for the host. */
   readonly pools: readonly string[];
   readonly usesRecordPool: boolean;
+  /** True if the pools are those of a route for many hosts, although this host has routes to others. */
+  readonly skipsOwnPools: boolean;
   readonly redirect: { readonly host: string; readonly port: number } | null;
 }
 
@@ -35,6 +37,7 @@ export interface Visit {
 export const sharesOf = (route: RouteSpec) => routeSplit(route).filter(({ weight }) => weight > 0);
 export const leadsTo = (route: RouteSpec, pool: string | null): boolean =>
   sharesOf(route).some((item) => item.pool === pool);
+export const hostOf = ({ match }: RouteSpec): string | null => match.host ?? match.sni;
 export const namesHost = ({ match }: RouteSpec): boolean =>
   (match.host ?? match.sni ?? match.hostRegex ?? null) !== null;
 
@@ -83,14 +86,17 @@ export function hopAt(
   const shares = main === undefined ? [] : sharesOf(main);
   // A failing canary is a matter for its guard, and must not move all clients to another site.
   const largest = Math.max(...shares.map(({ weight }) => weight));
+  const pools = shares.flatMap((share) => (share.weight === largest ? share.pool : []));
+  const own = routes.filter((route) => hostOf(route) === host && sharesOf(route).length > 0);
   const isRefused = routes.every(({ action }) => action.type === 'respond' && action.status >= 400);
   return {
     listener,
     host,
     route: isRefused ? 'none' : routes.some(namesHost) ? 'named' : 'general',
     terminatesTls: listener.tls !== null && main?.passthrough !== true,
-    pools: shares.flatMap((share) => (share.weight === largest ? share.pool : [])),
+    pools,
     usesRecordPool: recorded !== undefined,
+    skipsOwnPools: own.length > 0 && !own.some((route) => pools.some((item) => leadsTo(route, item))),
     redirect,
   };
 }

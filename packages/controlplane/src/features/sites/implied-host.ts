@@ -15,7 +15,17 @@
  * | only one host that it forwards                    | yes                             |
  */
 import { coversHost, type ListenerSpec, type RouteSpec } from '@flotilla/shared';
-import { type Destination, hopAt, lastHopFor, leadsTo, namesHost, sharesOf, type Visit, visit } from './client-path.ts';
+import {
+  type Destination,
+  hopAt,
+  hostOf,
+  lastHopFor,
+  leadsTo,
+  namesHost,
+  sharesOf,
+  type Visit,
+  visit,
+} from './client-path.ts';
 
 export interface ImpliedVisit {
   readonly visit: Visit;
@@ -23,7 +33,6 @@ export interface ImpliedVisit {
   readonly isGuess: boolean;
 }
 
-const hostOf = ({ match }: RouteSpec): string | null => match.host ?? match.sni;
 const hasExpression = ({ match }: RouteSpec): boolean => match.hostRegex !== undefined;
 
 export function impliedVisit(destination: Destination, first: ListenerSpec, name: string): ImpliedVisit {

@@ -22,7 +22,7 @@ export function namePath(destination: Destination, { name, hosts, pool, checkPor
   }
   if (hosts !== undefined) {
     const visits = hosts.map((host) => visit(destination, first, host));
-    return { visits, lacksRoute: false, doubt: unlessPool(lostRedirect(visits)) };
+    return { visits, lacksRoute: false, doubt: unlessPool(doubtOf(visits)) };
   }
   const implied = impliedVisit(destination, first, name);
   const { earlier, last } = implied.visit;
@@ -32,12 +32,21 @@ export function namePath(destination: Destination, { name, hosts, pool, checkPor
   return {
     visits: [implied.visit],
     lacksRoute: hopAt(destination, listener, name).route === 'none',
-    doubt: unlessPool(implied.isGuess ? guess : lostRedirect([implied.visit])),
+    doubt: unlessPool(implied.isGuess ? guess : doubtOf([implied.visit])),
   };
 }
 
 const missingListener = (port: number): string =>
   `its clients use port ${port}, which no listener has; set pool in its record, or checkPort`;
+
+const doubtOf = (visits: readonly Visit[]): string => lostRedirect(visits) || skippedPools(visits);
+
+/** The route of a host for some paths may lead to its application, or only to an exception. */
+function skippedPools(visits: readonly Visit[]): string {
+  const hop = visits.find(({ last }) => last.skipsOwnPools)?.last;
+  if (hop === undefined) return '';
+  return `the routes of ${hop.host} take only some of its requests, so pool ${hop.pools[0]} counts; set pool in its record`;
+}
 
 /** A redirect to another port of the same host leads back to this site, for example through a forwarded port. */
 function lostRedirect(visits: readonly Visit[]): string {
