@@ -74,10 +74,9 @@ export function planAddresses(state: ReadonlyState, ended?: EndedLeases): Plan {
     }
     const holder = holderOf(state, vip);
     const capable = nodes.filter(({ can }) => can.has(vip.name));
-    const preferred = vip.prefer.flatMap(
-      (id) => capable.find((node) => node.id === id && isSettled(node, holder)) ?? [],
-    );
     const kept = capable.find(({ id }) => id === holder);
+    const prefer = kept === undefined ? vip.prefer : worthMoving(state, vip, predecessors.get(vip.name));
+    const preferred = prefer.flatMap((id) => capable.find((node) => node.id === id && isSettled(node, holder)) ?? []);
     const predecessor = capable.find(({ id, isHeldDown }) => id === predecessors.get(vip.name) && !isHeldDown);
     const next = preferred[0] ?? kept ?? predecessor;
     if (next === undefined) free.push(vip);
@@ -91,6 +90,15 @@ export function planAddresses(state: ReadonlyState, ended?: EndedLeases): Plan {
   }
   spread(state, nodes, plan, predecessors);
   return plan;
+}
+
+/**
+ * Returns the preferred nodes for which an address leaves a fit holder. A previous holder that is held down will get it
+ * back, so a detour through a less preferred node would only cut its connections.
+ */
+function worthMoving(state: ReadonlyState, { prefer }: VirtualAddress, predecessor?: string): readonly string[] {
+  const rank = predecessor !== undefined && heldDownMs(state, predecessor) > 0 ? prefer.indexOf(predecessor) : -1;
+  return rank === -1 ? prefer : prefer.slice(0, rank);
 }
 
 /** Returns the previous holders that still have connections, by address name. */

@@ -140,6 +140,17 @@ it('leaves an address with a holder whose disk is slow, but moves none to such a
   expect(nodes.moves).toEqual(['a0 n1>n3']);
 });
 
+it('does not cut the connections of a preferred node for a less preferred one', () => {
+  const nodes = new Nodes(1, ['n1', 'n2']);
+  nodes.report('n2', { hasSlowDisk: true });
+  nodes.setUnready('n1', true, STALLED_REASON);
+  nodes.wait(4);
+  nodes.setUnready('n1', false);
+  nodes.report('n2');
+  nodes.wait(40);
+  expect(nodes.moves).toEqual(['a0 n1>n3', 'a0 n3>n1']);
+});
+
 it('follows an unsteady node below feature level 9, as released versions do', () => {
   const nodes = new Nodes(1, ['n1'], LEVEL_OF.steadyAddresses - 1);
   repeat(nodes, FAILURES['is not ready']!, 3);
