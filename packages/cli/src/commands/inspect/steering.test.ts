@@ -9,7 +9,13 @@ async function wait(responses: string[][][], ...args: string[]) {
     const holdersByAddress = (url === '/v1/steering' && responses.length > 1 ? responses.shift() : responses[0]) ?? [];
     const addresses = holdersByAddress.map((holders, at) => {
       const placement = { mode: 'single', since: null, movingTo: null, former: null, reason: '' };
-      return { name: `a${at}`, address: `10.0.0.10${at}/24`, holders, ...placement };
+      return {
+        name: `a${at}`,
+        address: `10.0.0.10${at}/24`,
+        holders,
+        isUnserved: holders.includes('unable'),
+        ...placement,
+      };
     });
     response.end(JSON.stringify({ live: true, addresses, dns: [], nodes: [] }));
   });
@@ -28,6 +34,11 @@ it('waits until all addresses have a holder', async () => {
 it('fails if an address has no holder in time', async () => {
   const result = await wait([[['n1'], []]], '--timeout', '1s');
   expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining('no node holds 10.0.0.101/24') });
+});
+
+it('fails if the holder of an address cannot serve it', async () => {
+  const result = await wait([[['unable']]], '--timeout', '1s');
+  expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining('no node holds 10.0.0.100/24') });
 });
 
 it('fails if the configuration has no address', async () => {

@@ -101,7 +101,8 @@ function showSteering(format: OutputFormat, value: ApiResponse<'GET /v1/steering
 /** Returns what `--wait` still waits for, or null. */
 function missingHolders(addresses: readonly AddressPlacement[]): string | null {
   if (addresses.length === 0) return 'the configuration has no virtual addresses';
-  const unheld = addresses.filter(({ holders }) => holders.length === 0);
+  // A node keeps the lease of an address that it cannot serve if no other node can serve it either.
+  const unheld = addresses.filter(({ holders, isUnserved }) => holders.length === 0 || isUnserved === true);
   return unheld.length === 0 ? null : `no node holds ${listed(unheld.map(({ address }) => address))}`;
 }
 
