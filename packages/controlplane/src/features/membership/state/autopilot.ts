@@ -4,6 +4,7 @@
  */
 import type { RaftStatus } from '@flotilla/raft';
 import { isWitness, LEVEL_OF } from '@flotilla/shared';
+import { type MemberFacts, spareObstacle } from '@flotilla/shared/spare';
 import { LIVENESS_TIMEOUT_MS, PROMOTION_IDLE_MAX_MS, PROMOTION_LAG_MAX } from '../../../limits.ts';
 import { clusterLevel, defaultVoterCount } from '../../../state/feature-level.ts';
 import { FULL_MESH_MAX_COUNT } from '../../../state/full-mesh.ts';
@@ -23,11 +24,13 @@ export function isCurrent({ state, match, silentMs }: RaftStatus['peers'][number
   return state === 'replicate' && silentMs < PROMOTION_IDLE_MAX_MS && lastIndex - match <= PROMOTION_LAG_MAX;
 }
 
-/** Whether a majority of the other voters has stored the latest commit, which shows that they can do without `replica`. */
+/** Whether the other voters can do without `replica`. Only those that have stored the latest commit count as working. */
 function commitsWithout({ conf, peers, commit, self }: RaftStatus, replica: string): boolean {
   const stored = new Set([self, ...peers.filter(({ match }) => match >= commit).map(({ id }) => id)]);
-  const others = conf.voters.filter((id) => id !== replica);
-  return others.filter((id) => stored.has(id)).length * 2 > others.length;
+  const members = conf.voters.map(
+    (id): MemberFacts => ({ id, voter: true, condition: stored.has(id) ? 'ready' : 'down', drain: 'none' }),
+  );
+  return spareObstacle('remove', replica, { members }) === null;
 }
 
 /** A committed entry that a member is expected to store. */
