@@ -1,6 +1,12 @@
 /** Tests the decoding of a member's condition. The texts are literals, because released versions send them. */
 import { expect, it } from 'vitest';
-import { conditionOf, type EncodedMember, type MemberCondition } from './member-condition.ts';
+import {
+  conditionOf,
+  type EncodedMember,
+  hasProblem,
+  isOnlyDrained,
+  type MemberCondition,
+} from './member-condition.ts';
 
 const STALLED = 'its disk does not respond';
 const departure = { id: 'n1', reason: 'leaving the cluster' };
@@ -21,4 +27,14 @@ it.each<[string, Partial<EncodedMember>, MemberCondition]>([
   ['a fenced departure', { drain: { ...departure, fence: {} } }, 'unready'],
 ])('decodes %s', (_, fields, condition) => {
   expect(conditionOf({ alive: true, ready: false, reasons: [], ...fields })).toBe(condition);
+});
+
+it.each([
+  [[], false, false],
+  [['draining'], true, false],
+  [['stopping'], false, false],
+  [['witness: it votes and carries no traffic', 'draining'], false, false],
+  [['draining', 'not caught up with the cluster yet'], false, true],
+])('tells planned reasons from problems in %j', (reasons, isDrained, isTroubled) => {
+  expect([isOnlyDrained({ reasons }), hasProblem({ reasons })]).toEqual([isDrained, isTroubled]);
 });

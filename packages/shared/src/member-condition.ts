@@ -6,7 +6,10 @@
 
 export const WITNESS_REASON = 'witness: it votes and carries no traffic';
 export const STOPPING_REASON = 'stopping';
+export const DRAINING_REASON = 'draining';
 export const STALLED_REASON = 'its disk does not respond';
+/** The start of the reason that a removed node reports. Advice follows it. */
+export const REMOVED_REASON = 'removed from the cluster';
 /** The reason of the drain by which a node announces that it leaves the cluster. */
 export const LEAVING_REASON = 'leaving the cluster';
 
@@ -69,6 +72,21 @@ export function isWitness(member: Reasons | undefined): boolean {
 /** Unlike the conditions stopping and stopped, this is also true of a member that stops while it is stalled or leaving. */
 export function hasAnnouncedStop(member: Reasons | undefined): boolean {
   return member?.reasons.includes(STOPPING_REASON) === true;
+}
+
+/** Whether nothing but a drain keeps the member from being ready. */
+export function isOnlyDrained({ reasons }: Reasons): boolean {
+  return reasons.length === 1 && reasons[0] === DRAINING_REASON;
+}
+
+/** Whether something other than a drain, a shutdown or the role of a witness keeps the member from being ready. */
+export function hasProblem({ reasons }: Reasons): boolean {
+  return reasons.some((reason) => ![DRAINING_REASON, STOPPING_REASON, WITNESS_REASON].includes(reason));
+}
+
+/** Returns the reason with its advice if the node knows that it is no longer a member, and otherwise null. */
+export function removalReason({ reasons }: Reasons): string | null {
+  return reasons.find((reason) => reason.startsWith(REMOVED_REASON)) ?? null;
 }
 
 /** Whether a node has drained itself in order to leave. Unlike the condition leaving, this outlasts its process. */

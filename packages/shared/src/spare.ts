@@ -6,6 +6,9 @@
  */
 import { conditionOf, type EncodedMember, isStaying, type MemberCondition } from './member-condition.ts';
 
+// The dashboard bundles only this entry.
+export { removalReason } from './member-condition.ts';
+
 export interface MemberFacts {
   readonly id: string;
   readonly voter: boolean;

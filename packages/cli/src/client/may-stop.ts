@@ -3,7 +3,7 @@
  * This file adds the cases in which a refusal would protect nothing, so that every cluster can be upgraded. It runs in
  * the client because the nodes still have their old version when an upgrade needs the result.
  */
-import { conditionOf, isWitness, type MemberStatus } from '@flotilla/shared';
+import { conditionOf, isOnlyDrained, isWitness, type MemberStatus } from '@flotilla/shared';
 import { clusterFacts, spareObstacle } from '@flotilla/shared/spare';
 import { MAY_STOP_POLL_MS } from '../limits.ts';
 import { Deadline, poll } from '../wait.ts';
@@ -18,8 +18,6 @@ export interface StopDecision {
 /** Versions up to 0.2.0 do not send `operational`. */
 type Member = MayLack<MemberStatus, 'operational'>;
 
-/** The reason why a drained node is not ready. */
-export const DRAINING_REASON = 'draining';
 const IGNORES_DRY_RUN = /^0\.[12]\./;
 /** A reservation only has to last until the cluster sees that the node is stopping. */
 const RESERVATION_MS = 10_000;
@@ -30,8 +28,7 @@ const refuse = (reason: string): StopDecision => ({ mayStop: false, reason });
 const isServing = (member: Member): boolean => conditionOf(member) === 'ready';
 /** A drained node still serves the clients that reach it, and `undrain` returns it to service at once. */
 const canServe = (member: Member): boolean =>
-  isServing(member) ||
-  (conditionOf(member) === 'unready' && member.drain !== null && member.reasons.join() === DRAINING_REASON);
+  isServing(member) || (conditionOf(member) === 'unready' && member.drain !== null && isOnlyDrained(member));
 const isInService = (member: Member): boolean =>
   member.drain === null && (isServing(member) || (conditionOf(member) === 'unready' && isWitness(member)));
 

@@ -2,13 +2,19 @@
  * Decides whether this node should receive traffic, and gives the reasons if not. The only state it keeps is whether
  * the startup conditions have been met once.
  */
-import { type ReadyResponse, STALLED_REASON, STOPPING_REASON, WITNESS_REASON } from '@flotilla/shared';
+import {
+  DRAINING_REASON,
+  type ReadyResponse,
+  REMOVED_REASON,
+  STALLED_REASON,
+  STOPPING_REASON,
+  WITNESS_REASON,
+} from '@flotilla/shared';
 import { forwardedAddresses, steeringOf } from '../features/configuration/state/index.ts';
 import { isReturningMaster, observersOf } from '../features/health/state/index.ts';
 import type { ReadonlyState } from '../state-machine/index.ts';
 
-export const REMOVED =
-  'removed from the cluster: stop this node. To add it again, move its data directory away and start it with FLOTILLA_JOIN=<API address of a member>';
+export const REMOVED = `${REMOVED_REASON}: stop this node. To add it again, move its data directory away and start it with FLOTILLA_JOIN=<API address of a member>`;
 
 export interface ReadinessFacts {
   /** True once a linearizable read has succeeded since the start. */
@@ -84,7 +90,7 @@ export class Readiness {
     else if (awaitsConfig) reasons.push('waiting for the initial configuration');
     else if (!this.#verdictsKnown) reasons.push(`waiting for the first health checks: ${summary(unknown)}`);
     reasons.push(...facts.listenerErrors);
-    if (facts.draining) reasons.push('draining');
+    if (facts.draining) reasons.push(DRAINING_REASON);
     if (facts.isolated) reasons.push('isolated: only this node sees most backends as down');
     if (facts.noQuorum !== null && !facts.readyWithoutQuorum) reasons.push(facts.noQuorum);
     return reasons;

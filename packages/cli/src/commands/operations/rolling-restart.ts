@@ -4,13 +4,12 @@
  */
 import type { Command } from 'commander';
 import { VERSION } from '@flotilla/node';
-import { EXIT, isDeparture, type MemberStatus, WITNESS_REASON } from '@flotilla/shared';
+import { EXIT, hasAnnouncedStop, hasProblem, isDeparture, type MemberStatus } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
 import {
   type ApiClient,
   ApiError,
   type CallOptions,
-  DRAINING_REASON,
   isTransient,
   type MayLack,
   mayStop,
@@ -272,11 +271,7 @@ const versionOf = async (client: ApiClient, id: string): Promise<string> =>
  */
 async function isBack(client: ApiClient, id: string, startedAt: string): Promise<boolean> {
   const status = await client.get('GET /v1/members/:id/status', { params: { id } });
-  return (
-    status.node.startedAt !== startedAt &&
-    status.quorum &&
-    status.reasons.every((reason) => reason === DRAINING_REASON || reason === WITNESS_REASON)
-  );
+  return status.node.startedAt !== startedAt && status.quorum && !hasProblem(status) && !hasAnnouncedStop(status);
 }
 
 /** Versions up to 0.2.0 do not send `operational`, and 0.1.0 does not send `witness`. */

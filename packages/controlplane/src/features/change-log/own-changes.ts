@@ -1,10 +1,8 @@
 /** Describes the changes that a node undergoes even without a quorum: its readiness, addresses and own verdicts. */
-import { type AddressStatus, NO_HEALTH_OVERLAY, type ReadyResponse, type Verdict } from '@flotilla/shared';
+import { type AddressStatus, hasProblem, NO_HEALTH_OVERLAY, type ReadyResponse, type Verdict } from '@flotilla/shared';
 import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import type { Overlay } from '../health/index.ts';
 import type { WriteLine } from './flood-log.ts';
-
-const PLANNED_REASONS = new Set(['draining', 'stopping']);
 
 export class OwnChanges {
   readonly #write: WriteLine;
@@ -27,7 +25,7 @@ export class OwnChanges {
       subject: 'this node',
       text: `this node is ${ready ? 'ready' : 'not ready'}`,
       reason: this.#reasons,
-      isWarning: before === '' && !operational && reasons.some((reason) => !PLANNED_REASONS.has(reason)),
+      isWarning: before === '' && !operational && hasProblem({ reasons }),
       fields: {},
     });
   }

@@ -9,3 +9,9 @@ it.each([
   const status = { node: { id: 'n3' }, quorum: false, store: null, warnings: [], reasons };
   expect(summary({ status: status as never, members: [], health: [] }, []).title).toBe(title);
 });
+
+it('warns about virtual addresses if there is no quorum', () => {
+  const status = { node: { id: 'n3' }, quorum: false, store: null, warnings: [], reasons: [] };
+  const { details } = summary({ status: status as never, members: [], health: [] }, []);
+  expect(details.join()).toMatch(/virtual addresses, they may be unable to connect/);
+});

@@ -1,5 +1,6 @@
 /** Summarizes the state of the cluster for the banner: what is wrong, what it means and what to do. */
 import type { ApiResponse, BackendHealth, MemberStatus, Topology } from '@flotilla/shared/api';
+import { removalReason } from '@flotilla/shared/spare';
 import { count, duration, listed } from '../ui/format.ts';
 import { isDown, isInService, poolsDown } from './health.ts';
 import type { ClusterState } from './state.ts';
@@ -55,8 +56,8 @@ export function summary(
   pools: readonly Pool[],
   unserved: readonly string[] = [],
 ): Summary {
-  const removal = status.reasons.find((reason) => reason.startsWith('removed from the cluster'));
-  if (removal !== undefined)
+  const removal = removalReason(status);
+  if (removal !== null)
     return {
       tone: 'bad',
       title: `${status.node.id} was removed from the cluster`,
@@ -81,7 +82,8 @@ export function summary(
       tone: 'bad',
       title: `No quorum${quorumLossCause(status, gone)}`,
       details: [
-        `Traffic continues with the state from ${duration(status.staleMs ?? 0)} ago. This node avoids backends that it cannot reach.`,
+        `This node serves the clients that reach it with the state from ${duration(status.staleMs ?? 0)} ago, and avoids backends that it cannot reach.`,
+        'If clients use virtual addresses, they may be unable to connect. `flotilla status` shows who has each, and what to do.',
         status.store === null
           ? 'Changes are refused until a majority is available again. Start the missing nodes or repair the network, and the cluster recovers automatically.'
           : `Changes are refused until ${status.store.name} can be used again. Repair it or the network, and the cluster recovers automatically.`,
