@@ -11,6 +11,7 @@ import {
   parseHostPort,
   STALLED_REASON,
 } from '@flotilla/shared';
+import { countVotes, type MemberFacts } from '@flotilla/shared/spare';
 import { type ApiClient, ApiError, LOCAL_READ, type MayLack } from '../client/index.ts';
 import type { ApiContext } from '../command-base/index.ts';
 import { FLOTILLA } from '../invocation.ts';
@@ -46,13 +47,15 @@ function fixFor(text: string, otherwise: string): string {
 
 export async function checkCluster(context: ApiContext, status: NodeStatus): Promise<Finding[]> {
   const { client } = context;
-  const found = [rateQuorum(status)];
+  const found: Finding[] = [];
+  const running = new Set<string>();
+  let members: readonly MemberStatus[] = [];
   try {
-    const { items: members } = await client.get('GET /v1/members', { query: LOCAL_READ });
+    members = (await client.get('GET /v1/members', { query: LOCAL_READ })).items;
     found.push(...rateMembership(members));
     const stallsMs = new Map<string, number>();
     const perMember = (
-      await Promise.all(members.map((member) => checkMember(context, member, status, stallsMs)))
+      await Promise.all(members.map((member) => checkMember(context, member, status, { stallsMs, running })))
     ).flat();
     // Every member repeats the warnings about pools and upgrades, and those about credentials, which name their node.
     const isRepeated = ({ message, node }: Finding): boolean =>
@@ -74,15 +77,27 @@ export async function checkCluster(context: ApiContext, status: NodeStatus): Pro
     const fix = 'Solve the problems above, or wait until the node has started. Then run this command again.';
     found.push(findings('node', status.node.id).failure(`cannot read the cluster: ${reasonOf(error)}`, fix));
   }
-  return found;
+  return [rateQuorum(status, members, running), ...found];
 }
 
-function rateQuorum({ quorum, leader, node, reasons }: NodeStatus): Finding {
+/** `running` has the members whose process is known to run, whether or not they take part in the log. */
+export function rateQuorum(
+  { quorum, leader, node, reasons, store }: NodeStatus,
+  members: readonly Pick<MemberStatus, 'id' | 'voter'>[],
+  running: ReadonlySet<string>,
+): Finding {
   const { ok, failure } = findings('peers', node.id);
   if (quorum && leader !== null) return ok(`has a quorum, and the leader is ${leader.id}`);
+  const message = ['has no quorum, so changes are refused', ...reasons].join('; ');
+  if (store) return failure(message, `Restore the connection to ${store.name}, which stores the log.`);
+  const facts = members.map(
+    ({ id, voter }): MemberFacts => ({ id, voter, condition: running.has(id) ? 'ready' : 'down', drain: 'none' }),
+  );
   return failure(
-    ['has no quorum, so changes are refused', ...reasons].join('; '),
-    'Start a majority of the voting nodes, and allow the API and Raft ports between them.',
+    message,
+    countVotes('stop', [], { members: facts }).spareCount >= 0
+      ? 'Enough voters are running. Check their disks, and the Raft port between them.'
+      : 'Start a majority of the voting nodes, and allow the API and Raft ports between them.',
   );
 }
 
@@ -102,23 +117,27 @@ export function rateMembership(members: readonly Pick<MemberStatus, 'voter' | 'v
   return found;
 }
 
-/** Also adds the member's longest stall to `stallsMs`. */
+/** Also adds the member to `running` if it runs, and its longest stall to `stallsMs`. */
 async function checkMember(
   context: ApiContext,
   member: MemberStatus,
   queried: NodeStatus,
-  stallsMs: Map<string, number>,
+  { stallsMs, running }: { readonly stallsMs: Map<string, number>; readonly running: Set<string> },
 ): Promise<Finding[]> {
   const { id, api, raft, alive } = member;
   const { client, clientOf, servers } = context;
   const { ok, warning, failure } = findings('peers', id);
   const isQueried = id === queried.node.id;
   const connection = `Check its disk and its load, and allow TCP to ${api} and ${raft} from the other nodes.`;
-  if (conditionOf(member) === 'stalled') return [failure(STALLED_REASON, 'Repair the disk, or replace the node.')];
+  if (conditionOf(member) === 'stalled') {
+    running.add(id);
+    return [failure(STALLED_REASON, 'Repair the disk, or replace the node.')];
+  }
   const found: Finding[] = [];
   try {
     // The queried node forwards this request, which also tests the connection between the two.
     const status = isQueried ? queried : await client.once('GET /v1/members/:id/status', { params: { id } });
+    running.add(id);
     // A node whose disk is slow, or whose Raft port is blocked, counts as dead although it runs.
     const contact =
       alive || isQueried ? ok(`responds at ${api}`) : failure('runs, but does not respond to the leader', connection);

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { addressLifetimeSeconds, type MemberStatus, type NodeStatus } from '@flotilla/shared';
 import { freePorts } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
-import { rateMembership, rateMetrics, rateStatus } from './cluster.ts';
+import { rateMembership, rateMetrics, rateQuorum, rateStatus } from './cluster.ts';
 import { condense } from './condense.ts';
 import { readLocalNode } from './examine.ts';
 import { type Finding, rateClock, rateFreeSpace, rateFsync, rateOpenFiles } from './finding.ts';
@@ -65,6 +65,17 @@ it('rates a node of version 0.1.0 by its readiness', () => {
   const status = { node: { id: 'n1', version: '0.1.0' }, reasons: [], warnings: [], draining: false };
   const rate = (ready: boolean) => rateStatus({ ...status, ready } as unknown as NodeStatus, {} as MemberStatus);
   expect(statusesOf([true, false].flatMap(rate))).toBe('ok failure');
+});
+
+it.each([
+  [['n1'], null, /^Start a majority/],
+  [['n1', 'n4'], null, /^Start a majority/],
+  [['n1', 'n2'], null, /^Enough voters are running/],
+  [['n1'], { name: 'PostgreSQL' }, /^Restore the connection to PostgreSQL/],
+])('advises on a lost quorum while %j run with the store %j', (running, store, fix) => {
+  const status = { node: { id: 'n1' }, quorum: false, leader: null, reasons: [], store } as unknown as NodeStatus;
+  const members = ['n1', 'n2', 'n3', 'n4'].map((id) => ({ id, voter: id !== 'n4' }));
+  expect(rateQuorum(status, members, new Set(running)).fix).toMatch(fix);
 });
 
 it('does not mistake a slow response for a wrong clock', () => {

@@ -18,7 +18,7 @@ const AddressSchema = object({
   former: nullable(string(), 'The previous holder, while it still serves connections to the address.'),
   reason: string('Why the address is on this node, or on none.'),
   isUnserved: Type.Optional(boolean('True if neither a node nor another program is known to serve the address.')),
-  fix: Type.Optional(string('Without a quorum, the steps that restore service, one per line and the safest first.')),
+  fix: Type.Optional(string('The steps that return the address to a node, one per line and the safest first.')),
 });
 
 export const OwnAddressSchema = object({

@@ -39,7 +39,7 @@ export function steeringStatus(state: ReadonlyState, overlay = NO_OVERLAY): Stee
   });
   return {
     leaseMs,
-    addresses: placements.map((item) => (isUnserved(state, item) ? { ...item, isUnserved: true } : item)),
+    addresses: placements.map((item) => withProblem(state, item)),
     ranges: rangeUsage(state),
     dns: dnsNames(state, overlay),
     nodes: [...state.steerers.entries()]
@@ -48,10 +48,17 @@ export function steeringStatus(state: ReadonlyState, overlay = NO_OVERLAY): Stee
   };
 }
 
-/** A node keeps the lease of an address that it cannot hold if no other node can hold it either. */
-function isUnserved(state: ReadonlyState, { name, holders }: AddressPlacement): boolean {
-  const canServe = (id: string): boolean => state.steerers.get(id)?.can.includes(name) === true;
-  return !holders.some(canServe) && foreignHolder(state, name) === null;
+function withProblem(state: ReadonlyState, placement: AddressPlacement): AddressPlacement {
+  const { name, address, holders } = placement;
+  // A node keeps the lease of an address that it cannot hold if no other node can hold it either.
+  if (holders.some((id) => state.steerers.get(id)?.can.includes(name) === true)) return placement;
+  const machine = foreignHolder(state, name);
+  if (machine === null) return { ...placement, isUnserved: true };
+  const fix = [
+    `It does not fail over. If you added it by hand, run on ${machine}: sudo ip address del ${address} dev INTERFACE`,
+    'Otherwise take it away from that program. A node then takes it within seconds, and its open connections break.',
+  ];
+  return { ...placement, fix: fix.join('\n') };
 }
 
 /** Shows the BGP sessions of an unresponsive node as down, because its last report is stale. */
