@@ -1,4 +1,5 @@
 /** Tests how the nodes' reports and the status of a lease determine what the holder of an address does. */
+import { STALLED_REASON } from '@flotilla/shared';
 import { expect, it } from 'vitest';
 import { TestLog } from '../../state-machine/testing/log.ts';
 import { type LeaseStatus, steeredAddresses } from './agent-view.ts';
@@ -133,6 +134,22 @@ it('forwards packets to the previous holder until it has no connections, leaves 
 });
 
 const RUNNING = { returned: new Set<number>(), ready: true, leaving: false, takesOrphans: false };
+
+it('forwards packets to the previous holder at each step of a stall and of the recovery', () => {
+  const { log, release } = preferringN1();
+  const steps = [
+    { type: 'member.liveness', items: [{ id: 'n1', alive: false }] },
+    { type: 'member.liveness', items: [{ id: 'n1', alive: true }] },
+    { type: 'member.status', id: 'n1', ready: true, reasons: [] },
+  ] as const;
+  log.run({ type: 'member.status', id: 'n1', ready: false, reasons: [STALLED_REASON] });
+  release();
+  const links = steps.map((step) => {
+    log.run(step);
+    return steeredAddresses(log.state, { ...RUNNING, nodeId: 'n2', session: 'n2' })[0]?.formerLink;
+  });
+  expect(links).toEqual(['aa:bb', 'aa:bb', 'aa:bb']);
+});
 
 it('postpones a move while the previous holder finishes its requests, unless the holder is unfit', () => {
   const { log, report, release } = preferringN1();
