@@ -4,6 +4,8 @@ import type { ProbeTarget } from './target.ts';
 
 /** The code of a probe that could not learn a server's role, because the server has no room for another connection. */
 export const SERVER_FULL = 'SERVER_FULL';
+/** The code of a probe to which a server has reported another role than the required one. */
+export const OTHER_ROLE = 'OTHER_ROLE';
 
 export interface Attempt {
   /** Ends the probe with a result; `ok` means healthy. Only the first call has an effect. */

@@ -6,7 +6,7 @@
  */
 import type { Socket } from 'node:net';
 import { networkErrorText } from '../../rpc/network-error.ts';
-import { type Attempt, SERVER_FULL } from './attempt.ts';
+import { type Attempt, OTHER_ROLE, SERVER_FULL } from './attempt.ts';
 import { quote } from './bytes.ts';
 
 /** The most input that a script may search or buffer while it waits for one message. */
@@ -21,11 +21,12 @@ export type Reading<T> = Generator<void, T, void>;
 export interface Outcome {
   readonly ok: boolean;
   readonly detail: string;
-  readonly code?: typeof SERVER_FULL;
+  readonly code?: typeof SERVER_FULL | typeof OTHER_ROLE;
 }
 
 export const up = (detail: string): Outcome => ({ ok: true, detail });
 export const down = (detail: string): Outcome => ({ ok: false, detail });
+export const otherRole = (detail: string): Outcome => ({ ...down(detail), code: OTHER_ROLE });
 
 /** A server that refuses a check for lack of connections is alive, but does not report its role. */
 export const full = (detail: string, role: string | undefined): Outcome =>

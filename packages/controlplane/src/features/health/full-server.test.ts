@@ -30,38 +30,78 @@ const REDIS = {
   restarting: '-LOADING Redis is loading the dataset in memory\r\n',
 };
 
-/** Runs one check for each step. Returns the opinions that the node has reported. */
-async function opinionsAfter(steps: Step[], replies: Record<Reply, string>, check: object, hasPassed: boolean) {
-  let doneCount = 0;
-  const server = createServer((socket) => {
-    const reply = replies[steps[doneCount] as Reply];
-    socket.on('error', () => undefined).once('data', () => socket.write(reply, 'latin1'));
-  });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const opinions: string[] = [];
+/** Checks the servers of one pool. `stepOf` decides each result, and leaves a check unfinished by returning nothing. */
+async function startChecks(
+  ids: readonly string[],
+  stepOf: (id: string) => Step | undefined,
+  { replies, check, hasPassed }: { replies: Record<Reply, string>; check: object; hasPassed: boolean },
+) {
+  const steps = new Map<string, Step | undefined>();
+  const opinions = new Map(ids.map((id) => [id, [] as string[]]));
+  const counts = new Map(ids.map((id) => [id, 0]));
   const prober = new Prober({
     hasPassed: () => hasPassed,
-    onOpinion: ({ ok }) => void opinions.push(ok ? 'up' : 'down'),
-    onProbe: () => void doneCount++,
-    probe(target, done) {
-      if (doneCount < steps.length && steps[doneCount] !== 'unreachable') return probe(target, done);
-      if (doneCount < steps.length) setImmediate(done, { ok: false, latencyMs: 0, detail: 'timeout' }, 'ETIMEDOUT');
+    onOpinion: ({ backend, ok }) => void opinions.get(backend)!.push(ok ? 'up' : 'down'),
+    probe(target, report) {
+      const step = stepOf(target.backend);
+      steps.set(target.backend, step);
+      const done: typeof report = (...result) => {
+        counts.set(target.backend, counts.get(target.backend)! + 1);
+        report(...result);
+      };
+      if (step !== undefined && step !== 'unreachable') return probe(target, done);
+      if (step !== undefined) setImmediate(done, { ok: false, latencyMs: 0, detail: 'timeout' }, 'ETIMEDOUT');
       return () => {};
     },
   });
-  onTestFinished(() => {
-    prober.close();
-    server.close();
-  });
+  onTestFinished(() => prober.close());
   const pool = validatePool({ name: 'db', health: { ...check, unhealthyAfter: 2, healthyAfter: 2 } });
   if (!pool.ok) throw new Error(JSON.stringify(pool.errors));
   const health = { ...pool.value.health, intervalMs: 10, timeoutMs: 30_000 };
-  const address = { host: '127.0.0.1', port: (server.address() as AddressInfo).port };
   const transport = { http2: false, proxyProtocol: 'none', tls: null } as const;
-  prober.setTargets([{ pool: 'db', backend: 'b1', health, secret: () => undefined, ...address, ...transport }]);
-  await waitFor('all checks', () => doneCount === steps.length);
-  // A failure is reported again if its reason changes.
-  return opinions.filter((opinion, at) => opinion !== opinions[at - 1]).join(' ');
+  const targets = ids.map(async (backend) => {
+    const server = createServer((socket) => {
+      const reply = replies[steps.get(backend) as Reply];
+      socket.on('error', () => undefined).once('data', () => socket.write(reply, 'latin1'));
+    });
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    onTestFinished(() => void server.close());
+    const address = { host: '127.0.0.1', port: (server.address() as AddressInfo).port };
+    return { pool: 'db', backend, health, secret: () => undefined, ...address, ...transport };
+  });
+  prober.setTargets(await Promise.all(targets));
+  return {
+    checksCount: (id: string) => counts.get(id)!,
+    // A failure is reported again if its reason changes.
+    opinionsOf: (id: string) =>
+      opinions
+        .get(id)!
+        .filter((opinion, at, all) => opinion !== all[at - 1])
+        .join(' '),
+  };
+}
+
+/** Runs one check for each step. Returns the opinions that the node has reported. */
+async function opinionsAfter(steps: Step[], replies: Record<Reply, string>, check: object, hasPassed: boolean) {
+  const left = [...steps];
+  const { checksCount, opinionsOf } = await startChecks(['b1'], () => left.shift(), { replies, check, hasPassed });
+  await waitFor('all checks', () => checksCount('b1') === steps.length);
+  return opinionsOf('b1');
+}
+
+/** Runs the steps of a second server while the first is full. Returns the opinions of the first. */
+async function opinionsBeside(steps: Step[], replies: Record<Reply, string>, check: object) {
+  const own: Step[] = ['wanted'];
+  const [first = 'wanted', ...left] = steps;
+  let isFull = false;
+  const stepOf = (id: string) => (id === 'b1' ? (own.shift() ?? 'full') : isFull ? left.shift() : first);
+  const { checksCount, opinionsOf } = await startChecks(['b1', 'b2'], stepOf, { replies, check, hasPassed: false });
+  await waitFor('a full server', () => checksCount('b1') >= 2 && checksCount('b2') >= 2);
+  isFull = true;
+  await waitFor('the second server to come up', () => opinionsOf('b2').endsWith('down up'));
+  const count = checksCount('b1');
+  await waitFor('further checks', () => checksCount('b1') >= count + 3);
+  return opinionsOf('b1');
 }
 
 describe.each([
@@ -82,4 +122,18 @@ describe.each([
   ])('a full server %s', async (_title, before, hasPassed, opinions) => {
     expect(await opinionsAfter([...before, 'full', 'full', 'full'], replies, check, hasPassed)).toBe(opinions);
   });
+
+  it.each<[title: string, steps: Step[], opinions: string]>([
+    ['goes down if another is promoted', ['other', 'wanted', 'wanted'], 'up down'],
+    ['goes down if another is promoted by a restart', ['other', 'restarting', 'wanted', 'wanted'], 'up down'],
+    ['stays up if another with the same role returns', ['restarting', 'wanted', 'wanted'], 'up'],
+  ])('a full server %s', async (_title, steps, opinions) => {
+    expect(await opinionsBeside(steps, replies, check)).toBe(opinions);
+  });
+});
+
+it('keeps a full standby up if another server becomes a standby', async () => {
+  const replies = { ...POSTGRESQL, wanted: POSTGRESQL.other, other: POSTGRESQL.wanted };
+  const check = { protocol: 'postgresql', role: 'standby' };
+  expect(await opinionsBeside(['other', 'wanted', 'wanted'], replies, check)).toBe('up');
 });

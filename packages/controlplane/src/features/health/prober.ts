@@ -11,9 +11,6 @@
  *
  * A backend that is starting has not failed, so one pass brings it up. Its probes back off from `STARTING_RETRY_MS` to
  * the interval, which adds at most a fifth to the time of its start.
- *
- * A server that is too full to report its role keeps the one that it had. If that counted as a failure, `closeWhenDown`
- * would cut all of its working connections.
  */
 import { nearestAlignedMs } from '@flotilla/shared/runtime';
 import { PROBE_JITTER_RATIO, PROBE_LATE_MS } from '../../limits.ts';
@@ -21,6 +18,7 @@ import { SERVER_FULL } from './attempt.ts';
 import { type Deadline, Deadlines } from './deadlines.ts';
 import { NO_SOCKET, probe } from './probe.ts';
 import { ProbeQueue } from './probe-queue.ts';
+import { rememberRole, type RoleMemory } from './role-memory.ts';
 import type { ObservationInput } from './state/commands.ts';
 import type { VerdictRow } from './state/tables.ts';
 import type { ProbeResult, ProbeTarget } from './target.ts';
@@ -56,7 +54,7 @@ export interface ProberOptions {
   readonly random?: () => number;
 }
 
-interface TargetState {
+interface TargetState extends RoleMemory {
   /** True if the last opinion from a previous check of the same address was a failure. */
   hadFailed: boolean;
   /** When this node began to check a starting backend; null after its first pass, and for other backends. */
@@ -73,8 +71,6 @@ interface TargetState {
   streak: number;
   /** True if the last result was a failure of a backend that is known to be up, and there was no opinion yet. */
   isFalling: boolean;
-  /** True if the server has failed a check since its last pass, other than by being full or unreachable. */
-  mayHaveNewRole: boolean;
   /** When the next probe is due; null before the first one has ended. */
   next: Deadline<TargetState> | null;
   /** Cancels the running probe, if there is one. */
@@ -205,7 +201,7 @@ export class Prober {
         reportedDetail: '',
         streak: 0,
         isFalling: false,
-        mayHaveNewRole: false,
+        role: 'unchanged',
         next: null,
         cancel: null,
         cancelExtra: null,
@@ -221,7 +217,7 @@ export class Prober {
         const hadFailed = entry.opinion === null ? entry.hadFailed : !entry.opinion.ok;
         entry.hadFailed = hadFailed && !hasMoved && entry.startingSinceMs === null;
         entry.opinion = null;
-        entry.mayHaveNewRole = false;
+        entry.role = 'unchanged';
         this.#unprobed.add(entry);
       }
       this.#stop(entry);
@@ -264,7 +260,8 @@ export class Prober {
       if (code === NO_SOCKET) return this.#skip(entry, probed);
       if (performance.now() <= lateMs) {
         const result = code === SERVER_FULL ? { ...probed, ok: this.#hadRole(entry) } : probed;
-        if (code !== SERVER_FULL && !UNREACHABLE_CODES.has(code ?? '')) entry.mayHaveNewRole = !result.ok;
+        const pool = this.#pools.get(entry.target.pool)?.values() ?? [];
+        if (!UNREACHABLE_CODES.has(code ?? '')) rememberRole(entry, pool, probed.ok, code);
         this.#recordResult(entry, result, code);
         if (!result.ok) this.#options.onFailure?.(entry.target.pool, entry.target.backend);
         return;
@@ -275,8 +272,8 @@ export class Prober {
   }
 
   /** A node that has just started has no result of its own, and relies on those of the cluster. */
-  #hadRole({ opinion, mayHaveNewRole, target: { pool, backend } }: TargetState): boolean {
-    if (mayHaveNewRole) return false;
+  #hadRole({ opinion, role, target: { pool, backend } }: TargetState): boolean {
+    if (role !== 'unchanged') return false;
     return opinion?.ok ?? (this.#options.hasPassed?.(pool, backend) === true && !this.isKnownDown(pool, backend));
   }
 

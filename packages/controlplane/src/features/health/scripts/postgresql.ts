@@ -5,7 +5,16 @@
  * With `role`, the login must succeed, because only then does the server report whether it is a standby.
  */
 import { bufferOf, quote, quoteMessage, utf8 } from '../bytes.ts';
-import { type Conversation, down, full, MESSAGE_MAX_BYTES, type Outcome, type Reading, up } from '../conversation.ts';
+import {
+  type Conversation,
+  down,
+  full,
+  MESSAGE_MAX_BYTES,
+  otherRole,
+  type Outcome,
+  type Reading,
+  up,
+} from '../conversation.ts';
 import type { ProbeTarget } from '../target.ts';
 import { ScramClient } from './scram.ts';
 
@@ -79,7 +88,7 @@ function authenticate(peer: Conversation, request: string, scram: ScramClient | 
 
 function evaluateRole(actual: string | null, wanted: string): Outcome {
   if (actual === null) return down('the server reports no role; that needs PostgreSQL 14 or later');
-  return actual === wanted ? up(actual) : down(`role is ${actual}, expected ${wanted}`);
+  return actual === wanted ? up(actual) : otherRole(`role is ${actual}, expected ${wanted}`);
 }
 
 function int32(value: number): string {

@@ -1,6 +1,6 @@
 /** The Redis check: AUTH if a password is set, PING, and INFO if a role is required. */
 import { quote, quoteMessage, utf8 } from '../bytes.ts';
-import { type Conversation, down, full, type Outcome, type Reading, up } from '../conversation.ts';
+import { type Conversation, down, full, otherRole, type Outcome, type Reading, up } from '../conversation.ts';
 import type { ProbeTarget } from '../target.ts';
 
 /** A full server sends this in place of its first reply. In cluster mode, the text continues differently. */
@@ -46,7 +46,7 @@ function evaluateRole(info: string, wanted: string): Outcome {
   const field = (name: string): string | undefined => new RegExp(`^${name}:(.*)`, 'm').exec(info)?.[1];
   const reported = field('role') ?? '';
   const role = reported === 'slave' ? 'replica' : reported;
-  if (role !== wanted) return down(`role is ${quote(role)}, expected ${wanted}`);
+  if (role !== wanted) return otherRole(`role is ${quote(role)}, expected ${wanted}`);
   const link = field('master_link_status') ?? '';
   if (role === 'replica' && link !== 'up') return down(`replica, but the link to its master is ${quote(link)}`);
   const failover = field('master_failover_state') ?? 'no-failover';
