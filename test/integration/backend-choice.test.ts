@@ -27,7 +27,7 @@ import { bucketsOf } from '@flotilla/steering/testing';
 
 type Backend = Partial<BackendFacts> & { readonly priority?: number; readonly refuses?: boolean };
 
-/** The backends are called a, b and c. A result lists those that get new work, and `!` means that some work fails. */
+/** The backends are called a to d. A result lists those that get new work, and `!` means that some work fails. */
 type Case = readonly [title: string, backends: readonly Backend[], result: string, details?: Details];
 
 interface Details {
@@ -88,8 +88,8 @@ const CASES: readonly Case[] = [
     { ...FAIL_OPEN, udp: '!b' },
   ],
   ['does not retry if retry.attempts is 0', [REFUSING, BACKUP], '!b', retrying({ attempts: 0 })],
-  ['stops after retry.attempts', [REFUSING, REFUSING, BACKUP], '!c', { pool: { retry: { attempts: 1 } } }],
-  ['uses all of retry.attempts', [REFUSING, REFUSING, BACKUP], 'c', { udp: '!c' }],
+  ['stops after retry.attempts', [REFUSING, REFUSING, REFUSING, BACKUP], '!d', { pool: { retry: { attempts: 1 } } }],
+  ['uses all of retry.attempts, and then a backup', [REFUSING, REFUSING, REFUSING, BACKUP], 'd', { udp: '!d' }],
   ['moves queued work off a removed backend', [UP, DOWN], 'b', { whileQueued: { name: 'app', backends: [null, UP] } }],
   [
     'moves queued work off a backend in maintenance',
@@ -108,7 +108,7 @@ const CASES: readonly Case[] = [
 /** Datagrams never wait, and only the proxy notices a refusal. */
 const UNQUEUED = CASES.filter(({ 3: details }) => details?.whileQueued === undefined);
 const WITHOUT_TRAFFIC = UNQUEUED.filter(([, backends]) => !backends.some(({ refuses }) => refuses === true));
-const IDS = 'abc';
+const IDS = 'abcd';
 const REQUESTS_COUNT = 4;
 
 const summary = (ids: readonly string[]): string => [...new Set(ids)].toSorted().join('') || '!';

@@ -37,6 +37,23 @@ describe('connection failures', () => {
     expect(proxy.stats.snapshot().retries).toContainEqual(['app', 'connect-failure', expect.any(Number)]);
   });
 
+  test.each([
+    ['goes to a backup if the primaries have used up the attempts', 'http', [3, 2], true],
+    ['goes to a backup if the primaries have used up the attempts', 'tcp', [3, 2], true],
+    ['does not go to a backup while a primary is left to try', 'http', [4, 2], false],
+    ['does not go to a backup if retries are off', 'http', [1, 0], false],
+  ] as const)('%s (%s)', async (_, protocol, [primariesCount, attempts], isServed) => {
+    const backup = await startBackend((_count, peer) => {
+      peer.socket.end(named('backup')());
+      return null;
+    });
+    const primaries = (await freePorts(primariesCount)).map((port, slot) => backendSpec(`b${slot}`, { port, slot }));
+    const backends = [...primaries, backendSpec('backup', { port: backup.port, slot: primariesCount, priority: 1 })];
+    const pool = { ...retry(['connect-failure'], { attempts }), backends };
+    const proxy = await startProxy([], { listener: { protocol }, pool });
+    expect(await rawRequest(proxy.port, get())).toMatch(isServed ? /backup$/ : /^HTTP\/1\.1 502 /);
+  });
+
   test('retries a body larger than the replay buffer if nothing was sent', async () => {
     const [dead = 0] = await freePorts(1);
     const alive = await startBackend(named('alive'));

@@ -145,13 +145,16 @@ export abstract class Selector implements PickContext {
     const { pool, backend, context } = this;
     if (pool === null || backend === null) return false;
     const policy = pool.latest.spec.retry;
-    if (!this.#allows(policy, failure)) return false;
+    const isExtra = !this.#allows(policy, failure);
+    if (isExtra && !this.#mayFailOver(policy, failure)) return false;
     // A failed connection has put no load on the pool, so it needs no budget.
     const isFree = failure === 'connect-failure';
     if (!isFree && !budgetOf(pool).tryRetry(context.timers.nowMs, policy.budgetRatio, policy.budgetMinCount))
       return false;
     this.#tried = [...this.#tried, backend];
-    if (!this.#chooseAnother(accepts)) return false;
+    const isAccepted: Accepts = (other, current) =>
+      (!isExtra || other.spec.priority > backend.spec.priority) && accepts?.(other, current) !== false;
+    if (!this.#chooseAnother(isAccepted)) return false;
     this.#retriesCount++;
     context.stats.retry(pool.spec.name, String(failure));
     return true;
@@ -193,6 +196,18 @@ export abstract class Selector implements PickContext {
 
   #allows({ on, attempts }: RetrySpec, failure: Failure): boolean {
     return this.#retriesCount < attempts && this.retriesOn(failure, on);
+  }
+
+  /** Primaries that refuse connections can use up all attempts. That must not fail the work beside a working backup. */
+  #mayFailOver({ on, attempts }: RetrySpec, failure: Failure): boolean {
+    const { pool, backend } = this;
+    if (pool === null || backend === null || attempts === 0) return false;
+    return (
+      failure === 'connect-failure' &&
+      this.retriesOn(failure, on) &&
+      backend.runtime.suspectUntilMs > this.context.nowMs() &&
+      pool.latest.backends.some(({ spec }) => spec.priority > backend.spec.priority)
+    );
   }
 
   /** If there is no acceptable backend, keeps the previous one for the log and returns false. */

@@ -173,7 +173,7 @@ export interface OutlierSpec {
 }
 
 export interface RetrySpec {
-  /** The maximum number of retries after the first attempt. */
+  /** The maximum number of retries after the first attempt, not counting a failover to a backup. */
   readonly attempts: number;
   readonly on: readonly ('connect-failure' | 'reset' | 'timeout' | 502 | 503 | 504)[];
   readonly budgetRatio: number;

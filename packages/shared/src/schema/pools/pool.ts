@@ -244,7 +244,8 @@ export const PoolSchema = closed(
             Type.Integer({
               minimum: 0,
               maximum: 10,
-              description: 'The maximum number of retries after the first attempt. 0 disables retries.',
+              description:
+                'The maximum number of retries after the first attempt. A failover to a backup is allowed in addition. 0 disables retries.',
             }),
             2,
           ),
