@@ -48,3 +48,36 @@ it('checks a newly allocated address at once, so that it is not held before it h
   tracker.update(log.state, node);
   expect(tracker.amend({ addresses: [], faults: [] }).faults).toEqual([expect.stringContaining('web is not held')]);
 });
+
+it('keeps an allocated address for as long as the connections of its removed listener can last', () => {
+  const log = new TestLog();
+  log.join('n1');
+  const steering = { addressRanges: [{ name: 'lan', first: '10.0.0.100/24', last: '10.0.0.109' }] };
+  assert(log.run({ type: 'config.replace', document: { steering } }).ok);
+  const tracker = new UnservedAddresses();
+  const node = { listen: { bindAddress: '0.0.0.0' }, log: { warn: () => undefined } };
+  const resourcesOf = (name: string) =>
+    [
+      { kind: 'address', name, object: name, fingerprint: name, value: { family: 'ipv4' } },
+      {
+        kind: 'listener',
+        name,
+        object: name,
+        fingerprint: name,
+        value: { port: 80, protocol: 'http', addresses: [name] },
+      },
+    ] as const;
+  const put = [...resourcesOf('web'), ...resourcesOf('other')];
+  function isHeldAt(nowMs: number, hasListener: boolean): boolean {
+    const change = hasListener
+      ? { put, remove: [] }
+      : { put: [], remove: [{ kind: 'listener', name: 'web' } as const] };
+    assert(log.run({ type: 'provider.update', provider: 'kubernetes', ...change }).ok);
+    // The tracker checks again after a second of log time.
+    const state = { ...log.state, meta: { ...log.state.meta, logTimeMs: nowMs } };
+    tracker.update(state, node, nowMs);
+    return tracker.amend({ addresses: [], faults: [] }).faults.length === 0;
+  }
+  expect([isHeldAt(0, true), isHeldAt(1_000, false), isHeldAt(20_000, true)]).toEqual([true, true, true]);
+  expect([25_000, 50_000, 56_000, 60_000].map((nowMs) => isHeldAt(nowMs, false))).toEqual([true, true, false, false]);
+});

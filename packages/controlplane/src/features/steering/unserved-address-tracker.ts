@@ -14,6 +14,11 @@ const RECHECK_MS = 1_000;
  * them, and the certificate of a Gateway may still have to be issued.
  */
 const ALLOCATED_GRACE_MS = 60_000;
+/**
+ * The connections of a removed listener last this long, and continue if it returns, as when a Gateway's Secret is replaced.
+ * A released address could come back on another node, which would reset them.
+ */
+const RETURN_WAIT_MS = 30_000;
 
 interface Node {
   readonly listen: { readonly bindAddress: string };
@@ -24,6 +29,8 @@ export class UnservedAddresses {
   #reasons: Unserved = new Map();
   /** When to log each address whose reason has not been logged yet. */
   readonly #dueMs = new Map<string, number>();
+  /** Until when each allocated address that has lost its listeners still counts as served. */
+  #keptUntilMs: ReadonlyMap<string, number> = new Map();
   #checkedNames: ReadonlySet<string> = new Set();
   #revision = -1;
   #index = -1;
@@ -39,9 +46,9 @@ export class UnservedAddresses {
     if (hasNew || mayBeServed || revision !== this.#revision || logTimeMs - this.#checkedMs >= RECHECK_MS) {
       this.#revision = revision;
       this.#index = index;
-      this.#checkedNames = new Set(addresses.map(({ name }) => name));
       this.#checkedMs = logTimeMs;
-      const reasons = unservedAddresses(state, node.listen.bindAddress);
+      const reasons = this.#withoutKept(state, unservedAddresses(state, node.listen.bindAddress), nowMs);
+      this.#checkedNames = new Set(addresses.map(({ name }) => name));
       for (const [name, reason] of reasons)
         if (this.#reasons.get(name) !== reason)
           this.#dueMs.set(name, nowMs + (allocatedIp(state, name) === undefined ? 0 : ALLOCATED_GRACE_MS));
@@ -53,6 +60,19 @@ export class UnservedAddresses {
       this.#dueMs.delete(name);
       if (reason !== undefined) node.log.warn(`steering: ${reason}`);
     }
+  }
+
+  /** An anycast address is on all nodes, so it can be withdrawn at once and still returns to its connections. */
+  #withoutKept(state: ReadonlyState, found: Unserved, nowMs: number): Unserved {
+    const kept = new Map<string, number>();
+    for (const { name, mode } of activeSteering(state).addresses) {
+      const wasServed = this.#checkedNames.has(name) && !this.#reasons.has(name);
+      if (!wasServed || !found.has(name) || mode !== 'single' || allocatedIp(state, name) === undefined) continue;
+      const untilMs = this.#keptUntilMs.get(name) ?? nowMs + RETURN_WAIT_MS;
+      if (nowMs < untilMs) kept.set(name, untilMs);
+    }
+    this.#keptUntilMs = kept;
+    return new Map(found.entries().filter(([name]) => !kept.has(name)));
   }
 
   /** Removes or yields the unserved addresses in the list for the steering agent. */
