@@ -14,7 +14,7 @@ import { isIsolated, lostPoolCount } from '../../health/state/index.ts';
 import type { LeaseRow } from '../../locks/state/index.ts';
 import { limitToAnnouncers } from './bgp-reachability.ts';
 import { limitToPodNetwork, servedWithPods } from './pod-reachability.ts';
-import { servingPredecessor } from './previous-holder.ts';
+import { isFinishing, servingPredecessor } from './previous-holder.ts';
 import { hasSteadyAddresses, heldDownMs, isNewcomer } from './standings.ts';
 
 export type Plan = ReadonlyMap<string, string | null>;
@@ -77,8 +77,16 @@ export function planAddresses(state: ReadonlyState, ended?: EndedLeases): Plan {
     const kept = capable.find(({ id }) => id === holder);
     const prefer = kept === undefined ? vip.prefer : worthMoving(state, vip, predecessors.get(vip.name));
     const preferred = prefer.flatMap((id) => capable.find((node) => node.id === id && isSettled(node, holder)) ?? []);
-    const predecessor = capable.find(({ id, isHeldDown }) => id === predecessors.get(vip.name) && !isHeldDown);
-    const next = preferred[0] ?? kept ?? predecessor;
+    const predecessor = capable.find(({ id }) => id === predecessors.get(vip.name));
+    // A planned stop must cut no connections, so it overrides a hold-down. A failure does not, or two unsteady nodes
+    // would pass the address back and forth.
+    const lease = latestLease(state, vip, ended);
+    const isPlanned = kept === undefined && lease !== undefined && isFinishing(state, lease.holder);
+    const order =
+      predecessor?.isHeldDown === true
+        ? [isPlanned ? predecessor : undefined, preferred[0], kept]
+        : [preferred[0], kept, predecessor];
+    const next = order.find((node) => node !== undefined);
     if (next === undefined) free.push(vip);
     else plan.set(vip.name, next.id);
   }
@@ -105,12 +113,16 @@ function worthMoving(state: ReadonlyState, { prefer }: VirtualAddress, predecess
 function predecessorsOf(state: ReadonlyState, ended: EndedLeases | undefined): Map<string, string> {
   const predecessors = new Map<string, string>();
   if (!hasSteadyAddresses(state)) return predecessors;
-  for (const { name, address } of singleAddresses(state)) {
-    const key = addressLease(address);
-    const former = servingPredecessor(state, name, state.leases.get(key) ?? ended?.get(key)?.lease);
-    if (former !== null) predecessors.set(name, former.node);
+  for (const vip of singleAddresses(state)) {
+    const former = servingPredecessor(state, vip.name, latestLease(state, vip, ended));
+    if (former !== null) predecessors.set(vip.name, former.node);
   }
   return predecessors;
+}
+
+function latestLease(state: ReadonlyState, { address }: VirtualAddress, ended?: EndedLeases): LeaseRow | undefined {
+  const key = addressLease(address);
+  return state.leases.get(key) ?? ended?.get(key)?.lease;
 }
 
 /**

@@ -151,6 +151,19 @@ it('does not cut the connections of a preferred node for a less preferred one', 
   expect(nodes.moves).toEqual(['a0 n1>n3', 'a0 n3>n1']);
 });
 
+it.each([
+  ['stops', { can: [] }, 'n1'],
+  ['fails', { unreachable: ['a0'] }, 'n3'],
+])('moves an address whose holder %s with %j to %s while n1 is held down with connections', (_, report, next) => {
+  for (const prefer of [[], NODES]) {
+    const nodes = new Nodes(1, prefer);
+    repeat(nodes, (_, isOn) => nodes.setUnready('n1', isOn, STALLED_REASON), 1, 2);
+    nodes.report('n2', report);
+    nodes.wait(5);
+    expect(nodes.moves).toEqual(['a0 n1>n2', `a0 n2>${next}`]);
+  }
+});
+
 it('follows an unsteady node below feature level 9, as released versions do', () => {
   const nodes = new Nodes(1, ['n1'], LEVEL_OF.steadyAddresses - 1);
   repeat(nodes, FAILURES['is not ready']!, 3);
