@@ -59,7 +59,7 @@ async function move({ setup = ':', more = {}, reusesPorts = false, sourcePort = 
   const isMoved = () =>
     neighbor.sh('ip neighbor show 10.0.0.100; ip neighbor show fd00::101').split(second.mac()).length === 3;
   await poll('the client to send to the new holder', isMoved);
-  return { lan, first, second, previous, next, client, onFirst, addresses, isMoved };
+  return { lan, first, second, neighbor, previous, next, client, onFirst, addresses, isMoved };
 }
 
 const ASK_OLD = 'list(map(ask, old))';
@@ -91,6 +91,18 @@ describe.skipIf(!isPossible)('a handover', () => {
     next.want(...addresses);
     await poll('the cleanup', () => first.temporaryObjects().length + second.temporaryObjects().length === 0);
     expect(await client('list(map(ask, new))')).toBe("['n2', 'n2']");
+  });
+
+  it('keeps an old connection that sends data while its address returns to the previous holder', async () => {
+    const { first, second, neighbor, previous, next, client, addresses } = await move();
+    expect(await client(OPEN_NEW)).toBe("['n2', 'n2']");
+    next.want(...addresses.map((address) => ({ ...address, task: 'yield' as const, formerLink: first.mac() })));
+    await waitFor('the releases', () => next.released.size === addresses.length);
+    next.want(...addresses.map((address) => ({ ...address, task: 'yield' as const, token: 0 })));
+    const responses = client(ASK_OLD);
+    await poll('unacknowledged data', () => /^0 +[1-9]/m.test(neighbor.sh('ss -Htn state established')));
+    await previous.hold(...addresses.map((it) => ({ ...it, token: it.token + 1_000, formerLink: second.mac() })));
+    expect([await responses, await client('list(map(ask, new))')]).toEqual(["['n1', 'n1']", "['n2', 'n2']"]);
   });
 
   it('keeps an old connection if its client uses the same source port for a new one', async () => {

@@ -29,6 +29,7 @@ import {
   FOREIGN_GONE_MS,
   GATED_EXTEND_LEAD_MS,
   GATED_MARGIN_MS,
+  HANDOVER_QUIET_MS,
   LEASE_MARGIN_MS,
   PROBE_EVERY_MS,
   REFUSED_MAX_MS,
@@ -115,6 +116,8 @@ export class AddressState {
   /** Whether the lifetime that was last set relied on the lease gate. */
   #isGated = false;
   #forwardedPorts: readonly number[] = [];
+  /** When this node last had the address while its previous holder had connections. */
+  #forwardedMs = -Infinity;
   #nowMs = 0;
 
   constructor(entry: SteeredAddress) {
@@ -213,6 +216,7 @@ export class AddressState {
       this.#validUntilMs = Math.max(this.#validUntilMs ?? 0, leaseEndMs);
     if (this.#refusal?.linkIndex !== this.link?.index) this.#refusal = null;
     if (!this.#wantsHold || (isV6(this.cidr.ip) && this.link?.hasIpv6 !== true)) this.#deniedSinceMs = null;
+    if (this.present !== null && this.entry.formerLink !== null) this.#forwardedMs = nowMs;
     const isIdle = this.handover !== null && this.present === null && nowMs - this.handover.busyMs > handoverIdleMs;
     const isMovedOn = mode === 'single' && (task === 'none' || (this.present !== null && !hasLease));
     if (this.#wantsHold || isIdle || isMovedOn || this.foreign !== null) this.handover = null;
@@ -226,7 +230,8 @@ export class AddressState {
       ({ owner, ip, linkIndex }) => owner === 'machine' && linkIndex === this.link?.index && !isV6(ip),
     );
     // Neighbors also answer an ARP request from 0.0.0.0, and do not update their caches from it.
-    return { ip: this.cidr.ip, arpSource: own === undefined || own.linkIndex === LOOPBACK_INDEX ? '0.0.0.0' : own.ip };
+    const arpSource = own === undefined || own.linkIndex === LOOPBACK_INDEX ? '0.0.0.0' : own.ip;
+    return { ip: this.cidr.ip, arpSource, wasForwarding: this.#nowMs - this.#forwardedMs < HANDOVER_QUIET_MS };
   }
 
   /** The input for the new holder's handover rules, which forward packets to the previous holder, or null. */

@@ -15,6 +15,11 @@ export interface Released {
   readonly ip: string;
   /** The address to use instead of `ip` as the sender of ARP requests. */
   readonly arpSource: string;
+  /**
+   * Whether this node has just stopped forwarding to an earlier holder. Clients of that node still send here until the
+   * next announcement. They must not be reset, because the address may be returning to it.
+   */
+  readonly wasForwarding: boolean;
 }
 
 /** An address whose previous holder still has connections. */
@@ -113,7 +118,8 @@ function forwarding(family: 'ip' | 'ip6', all: readonly Adopted[]): string[] {
 export function handoverRules({ released, adopted, isClosing, isTakingOverEarly }: Handovers): NftRules {
   const v4 = released.filter(({ ip }) => !isV6(ip));
   const closing = released.map(({ ip }) => `${familyOf(ip)} daddr ${ip} ${SYN} drop`);
-  const resets = released.map(({ ip }) => `${familyOf(ip)} saddr ${ip} tcp flags & rst != 0 drop`);
+  const quiet = released.filter(({ wasForwarding }) => wasForwarding || isTakingOverEarly);
+  const resets = quiet.map(({ ip }) => `${familyOf(ip)} saddr ${ip} tcp flags & rst != 0 drop`);
   return {
     arp: [
       ...baseChain(
@@ -127,10 +133,7 @@ export function handoverRules({ released, adopted, isClosing, isTakingOverEarly 
         v4.map(({ ip, arpSource }) => `arp saddr ip ${ip} arp saddr ip set ${arpSource}`),
       ),
     ],
-    inet: [
-      ...baseChain('closing', 'input', isClosing ? closing : []),
-      ...baseChain('standing_in', 'output', isTakingOverEarly ? resets : []),
-    ],
+    inet: [...baseChain('closing', 'input', isClosing ? closing : []), ...baseChain('standing_in', 'output', resets)],
     ip: forwarding('ip', adopted),
     ip6: forwarding('ip6', adopted),
   };

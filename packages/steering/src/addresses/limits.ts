@@ -57,6 +57,8 @@ export const HANDOVER_IDLE_MS = 5_000;
  * Replaces `HANDOVER_IDLE_MS` if there is a hook: a cloud routes to the previous holder until the hook takes effect.
  */
 export const HANDOVER_IDLE_WITH_HOOK_MS = 90_000;
+/** Covers the time from the release of an address until its next holder has announced it. */
+export const HANDOVER_QUIET_MS = 5_000;
 export const HANDOVER_CHECK_MS = 900;
 /** How often a stopping node checks whether its closed connections still have data to send. */
 export const FLUSH_CHECK_MS = 50;
