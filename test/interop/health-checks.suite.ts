@@ -3,8 +3,10 @@ import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
+import { connect as connectTls } from 'node:tls';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { probeOnce } from '@flotilla/controlplane/testing';
+import type { BackendHealth } from '@flotilla/shared';
 import { CERTIFICATE_ONE, freePorts, waitFor } from '@flotilla/shared/testing';
 import { Edge } from './edge.ts';
 import { ExternalServer, has, postgresPrograms, run, Scratch } from './tools.ts';
@@ -103,6 +105,47 @@ describe.skipIf(!has('redis-server'))('Redis', () => {
     await redis(second, 'shutdown', 'now');
     await becomes('down: replica, but the link to its master is "down"', first, REPLICA);
     expect(await probeOnce(first, { protocol: 'redis' })).toBe('up: PONG');
+  });
+
+  it('keeps the sessions of a full Redis master with TLS until another server is promoted', async () => {
+    const [master = 0, replica = 0] = await freePorts(2);
+    const tls = ['--tls-cert-file', cert, '--tls-key-file', key, '--tls-auth-clients', 'no'];
+    const masterAdmin = await startRedis(...tls, '--tls-port', `${master}`);
+    const replicaAdmin = await startRedis(
+      ...tls,
+      '--tls-port',
+      `${replica}`,
+      '--replicaof',
+      '127.0.0.1',
+      `${masterAdmin}`,
+    );
+    const health = { ...MASTER, intervalMs: 500, tlsOptions: { verify: false } };
+    await using edge = await Edge.start({
+      listeners: { redis: { protocol: 'tcp' } },
+      pools: { redis: { ports: [master, replica], pool: { health, closeWhenDown: true } } },
+    });
+    const shows = (expected: string) =>
+      waitFor(expected, async () => {
+        const { items } = (await edge.node.call('GET', '/v1/health')).body as { items: BackendHealth[] };
+        return items.map(({ verdict, failure }) => failure ?? verdict).join() === expected;
+      });
+    await shows('up,other-role');
+    await waitFor('the proxy to apply them', async () =>
+      (await redis(edge.port('redis'), '--tls', '--insecure', 'role')).startsWith('master'),
+    );
+    const session = connectTls({ host: '127.0.0.1', port: edge.port('redis'), rejectUnauthorized: false });
+    onTestFinished(() => void session.destroy());
+    let replies = '';
+    session.on('error', () => undefined).on('data', (data) => (replies += String(data)));
+    session.write('CONFIG SET maxclients 1\r\n');
+    await shows('busy,other-role');
+    // The proxy looks for down backends periodically, so the session must outlast several rounds.
+    session.write('BLPOP nothing 2\r\n');
+    await waitFor('the reply', () => replies.endsWith('*-1\r\n') || session.destroyed);
+    expect(replies).toBe('+OK\r\n*-1\r\n');
+    await redis(replicaAdmin, 'replicaof', 'no', 'one');
+    await shows('other-role,up');
+    await waitFor('the session to be closed', () => session.destroyed);
   });
 });
 

@@ -13,6 +13,7 @@ export * from './data-files.ts';
 export * from './dns/index.ts';
 export * from './durations.ts';
 export * from './errors.ts';
+export * from './failure-kinds.ts';
 export * from './feature-levels.ts';
 export * from './http/index.ts';
 export * from './is-object.ts';

@@ -1,5 +1,6 @@
 /** Responses about backends: health, discovery, load and sticky sessions. */
 import Type, { type Static } from 'typebox';
+import { FAILURE_KINDS } from '../failure-kinds.ts';
 import { oneOf } from '../schema/index.ts';
 import { CompleteBackendSchema } from './configuration.ts';
 import { array, boolean, integer, logTime, nullable, number, object, string } from './fields.ts';
@@ -13,6 +14,7 @@ const observer = object({
   at: number("Time of the result on that node's clock, in milliseconds since 1970."),
   latencyMs: number(),
   detail: string(),
+  failure: Type.Optional(oneOf(FAILURE_KINDS, 'Why the check fails. A full server that counts as up has busy.')),
   counts: boolean('The result counts toward the verdict.'),
   why: string('Why it does not count.'),
 });
@@ -21,6 +23,7 @@ export const BackendHealthSchema = object({
   pool: string(),
   backend: string(),
   verdict,
+  failure: Type.Optional(oneOf(FAILURE_KINDS, 'Why the checks took it down. A busy backend keeps its connections.')),
   since: logTime('Last change of the verdict.'),
   reason: string(),
   observers: array(observer),

@@ -42,6 +42,7 @@ const GRADES: Readonly<Record<RoutedVerdict, { readonly inService: Grade; readon
   resuming: { inService: { ...SESSIONS, isLastResort: true }, leaving: SESSIONS },
   starting: { inService: { ...OPEN_WORK, isLastResort: true }, leaving: OPEN_WORK },
   ejected: { inService: { ...OPEN_WORK, isLastResort: true }, leaving: OPEN_WORK },
+  busy: { inService: OPEN_WORK, leaving: OPEN_WORK },
   down: { inService: NO_WORK, leaving: NO_WORK },
 };
 
@@ -73,7 +74,7 @@ export function poolFallback(backends: readonly BackendFacts[], failOpen: boolea
 export function exclusionReason(backend: BackendFacts, fallback: Fallback = 'none'): string {
   if (gradeBackend(backend, fallback).takesNew) return '';
   if (!isInService(backend)) return backend.state === 'enabled' ? 'weight 0' : backend.state;
-  return awaitsCheck(backend.verdict) ? 'waiting for its health check' : backend.verdict;
+  return awaitsCheck(backend.verdict) ? 'waiting for its health check' : reportedVerdict(backend.verdict);
 }
 
 /** True if the configuration lets a backend take new work, whatever its health. */
@@ -86,12 +87,13 @@ export function isHealthy(verdict: RoutedVerdict): boolean {
   return GRADES[verdict].inService.takesNew;
 }
 
-export function awaitsCheck(verdict: RoutedVerdict): verdict is Exclude<RoutedVerdict, Verdict> {
+export function awaitsCheck(verdict: RoutedVerdict): verdict is 'starting' | 'resuming' {
   return verdict === 'starting' || verdict === 'resuming';
 }
 
 /** The verdict as the API and the metrics report it. */
 export function reportedVerdict(verdict: RoutedVerdict): Verdict {
+  if (verdict === 'busy') return 'down';
   return awaitsCheck(verdict) ? 'unknown' : verdict;
 }
 

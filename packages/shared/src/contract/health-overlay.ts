@@ -5,10 +5,14 @@ type BackendKey = Pick<BackendDelta, 'pool' | 'id'>;
 
 export interface HealthOverlay {
   /**
-   * The backends that the node does not use. Ejected ones keep their open connections. `joining` is the verdict on a Unix
-   * socket that is up on another node, but still awaits the check of this one.
+   * The backends that the node does not use. Ejected and busy ones keep their open connections. `joining` is the verdict
+   * on a Unix socket that is up on another node, but still awaits the check of this one.
    */
-  readonly down: readonly (BackendKey & { readonly isEjected?: true; readonly joining?: 'starting' | 'resuming' })[];
+  readonly down: readonly (BackendKey & {
+    readonly isEjected?: true;
+    readonly isBusy?: true;
+    readonly joining?: 'starting' | 'resuming';
+  })[];
   /** The backends that it uses although they are down or ejected. Versions up to 0.4.0 neither send nor read this. */
   readonly up?: readonly BackendKey[];
 }
@@ -21,8 +25,8 @@ export function overlayVerdicts({
   up = [],
 }: HealthOverlay): (pool: string, id: string) => RoutedVerdict | undefined {
   const verdicts = new Map<string, RoutedVerdict>();
-  for (const { pool, id, isEjected, joining } of down)
-    verdicts.set(`${pool}/${id}`, joining ?? (isEjected ? 'ejected' : 'down'));
+  for (const { pool, id, isEjected, isBusy, joining } of down)
+    verdicts.set(`${pool}/${id}`, joining ?? (isEjected ? 'ejected' : isBusy ? 'busy' : 'down'));
   for (const { pool, id } of up) verdicts.set(`${pool}/${id}`, 'up');
   return (pool, id) => verdicts.get(`${pool}/${id}`);
 }

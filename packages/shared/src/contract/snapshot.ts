@@ -14,8 +14,9 @@ export type Verdict = 'up' | 'down' | 'unknown' | 'ejected';
 /**
  * Routing distinguishes two more kinds of `unknown`, for a backend that joins the traffic of a pool and awaits its check.
  * It is `resuming` if it has served its sticky sessions until now, as during a drain, and `starting` otherwise.
+ * `busy` is the kind of `down` that keeps open connections (failure-kinds.ts).
  */
-export type RoutedVerdict = Verdict | 'starting' | 'resuming';
+export type RoutedVerdict = Verdict | 'starting' | 'resuming' | 'busy';
 export type HashSource =
   | { readonly on: 'source-ip' }
   | { readonly on: 'path' }

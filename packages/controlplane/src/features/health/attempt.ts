@@ -2,10 +2,13 @@
 import { backendAuthority } from '@flotilla/shared';
 import type { ProbeTarget } from './target.ts';
 
-/** The code of a probe that could not learn a server's role, because the server has no room for another connection. */
+/** The code of a probe to which a server has reported that it has no room for another connection. */
 export const SERVER_FULL = 'SERVER_FULL';
 /** The code of a probe to which a server has reported another role than the required one. */
 export const OTHER_ROLE = 'OTHER_ROLE';
+
+/** The codes of a probe whose connection was accepted, and then closed or reset without a response. */
+export const DROPPED_CODES: ReadonlySet<string | undefined> = new Set(['ECONNRESET', 'EPIPE']);
 
 export interface Attempt {
   /** Ends the probe with a result; `ok` means healthy. Only the first call has an effect. */

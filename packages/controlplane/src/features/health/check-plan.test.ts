@@ -9,14 +9,14 @@ import { observes } from './state/observer-sets.ts';
 import { type ProbeResult, type ProbeTarget, probeTargets } from './target.ts';
 
 /** The node observes several backends of pool `large`, and none of pool `small`. */
-function start(observers = 'majority') {
+function start(observers = 'majority', check: object = {}) {
   const log = new TestLog();
   log.isChecked = false;
   const nodes = Array.from({ length: 20 }, (_, at) => `n${at}`);
   log.join(...nodes);
   const pools = Object.entries({ large: 40, small: 2 }).map(([name, length]) => ({
     name,
-    health: { intervalMs: 50, timeoutMs: 50, observers: name === 'large' ? observers : 'majority' },
+    health: { intervalMs: 50, timeoutMs: 50, ...check, observers: name === 'large' ? observers : 'majority' },
     backends: Array.from({ length }, (_, at) => ({ id: `b${at}`, address: `127.0.0.1:${at + 1}` })),
   }));
   log.run({ type: 'config.replace', document: { pools } });
@@ -108,6 +108,11 @@ it('checks a required pool, and all pools without a quorum, ignoring one failed 
   plan.setAlone(true);
   await until('all checks', () => checkedCount() === keys.length);
   expect(failed).toEqual([]);
+});
+
+it('checks all servers of a pool of masters if it observes one, so that it notices a promotion', async () => {
+  const { keys, until, checkedCount } = start('majority', { protocol: 'redis', role: 'master' });
+  await until('the whole pool', () => checkedCount() === keys.filter((key) => key.startsWith('large/')).length);
 });
 
 it('is suspect only if it fails alone, if all nodes observe the pool', async () => {

@@ -6,7 +6,7 @@
  * backend. If its share suggests that it has lost a pool, or all pools, it checks them completely, so that it is never
  * withdrawn because of a sample. The log gets only a summary of these additional results.
  */
-import { BACKEND_SLOTS_MAX, isSocketAddress } from '@flotilla/shared';
+import { BACKEND_SLOTS_MAX, checksForMaster, isSocketAddress } from '@flotilla/shared';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { backendKey } from '../../state-machine/index.ts';
 import type { ObserverSets } from '../../state/derived.ts';
@@ -154,7 +154,10 @@ export class CheckPlan {
       this.needsAllResults || stored.isSuspect || isRecounting || this.#seemsLost(this.#pools.values(), disputes);
     for (const pool of this.#pools.values()) {
       const isComplete =
-        checksAll || this.#required.has(pool.name) || (disputes.has(pool) && this.#seemsLost([pool], disputes));
+        checksAll ||
+        this.#required.has(pool.name) ||
+        watchesPromotions(pool) ||
+        (disputes.has(pool) && this.#seemsLost([pool], disputes));
       if (isComplete !== pool.isComplete) changed.add(pool);
       pool.isComplete = isComplete;
     }
@@ -323,6 +326,10 @@ export class CheckPlan {
 }
 
 const isChecked = ({ isComplete, share }: PoolPlan, id: string): boolean => isComplete || share.has(id);
+
+/** The observers of a full primary learn that it has lost its role only from the promotion of another server. */
+const watchesPromotions = ({ share, targets: [first] }: PoolPlan): boolean =>
+  share.size > 0 && first?.health.role !== undefined && checksForMaster(first.health);
 
 function newPlan(name: string): PoolPlan {
   // A random start keeps the nodes from spot checking the same backend together.

@@ -6,7 +6,7 @@
  */
 import type { Socket } from 'node:net';
 import { networkErrorText } from '../../rpc/network-error.ts';
-import { type Attempt, OTHER_ROLE, SERVER_FULL } from './attempt.ts';
+import { type Attempt, DROPPED_CODES, OTHER_ROLE, SERVER_FULL } from './attempt.ts';
 import { quote } from './bytes.ts';
 
 /** The most input that a script may search or buffer while it waits for one message. */
@@ -21,7 +21,7 @@ export type Reading<T> = Generator<void, T, void>;
 export interface Outcome {
   readonly ok: boolean;
   readonly detail: string;
-  readonly code?: typeof SERVER_FULL | typeof OTHER_ROLE;
+  readonly code?: typeof SERVER_FULL | typeof OTHER_ROLE | 'ECONNRESET';
 }
 
 export const up = (detail: string): Outcome => ({ ok: true, detail });
@@ -29,8 +29,11 @@ export const down = (detail: string): Outcome => ({ ok: false, detail });
 export const otherRole = (detail: string): Outcome => ({ ...down(detail), code: OTHER_ROLE });
 
 /** A server that refuses a check for lack of connections is alive, but does not report its role. */
-export const full = (detail: string, role: string | undefined): Outcome =>
-  role === undefined ? up(`full: ${detail}`) : { ...down(`full: ${detail}`), code: SERVER_FULL };
+export const full = (detail: string, role: string | undefined): Outcome => ({
+  ok: role === undefined,
+  detail: `full: ${detail}`,
+  code: SERVER_FULL,
+});
 
 /** Starts TLS on a connected socket, and calls `ready` after the handshake. */
 export type StartTls = (ready: (secured: Socket) => void) => void;
@@ -136,7 +139,10 @@ export class Conversation {
       this.hasEnded = true;
       this.#resume();
     });
-    socket.prependListener('error', (error) => this.#attempt.settle(false, this.#failure(networkErrorText(error))));
+    socket.prependListener('error', (error: NodeJS.ErrnoException) => {
+      const isDropped = this.#receivedBytes === 0 && DROPPED_CODES.has(error.code);
+      this.#attempt.settle(false, this.#failure(networkErrorText(error)), isDropped ? error.code : undefined);
+    });
   }
 
   #resume(): void {
@@ -153,7 +159,8 @@ export class Conversation {
       // Uncaught in a socket event, this would crash the control thread on every node.
       return down(networkErrorText(error));
     }
-    if (this.hasEnded) return down(this.#failure('connection closed'));
+    if (this.hasEnded)
+      return { ...down(this.#failure('connection closed')), ...(this.#receivedBytes === 0 && { code: 'ECONNRESET' }) };
     return this.input.length >= MESSAGE_MAX_BYTES ? down(this.#failure('response too large')) : null;
   }
 

@@ -8,8 +8,8 @@ import { probe } from './probe.ts';
 import { Prober } from './prober.ts';
 
 type Reply = 'wanted' | 'other' | 'full' | 'restarting';
-/** With `unreachable`, the check times out. */
-type Step = Reply | 'unreachable';
+/** With `unreachable`, the check times out. With `close` and `reset`, the server drops the connection. */
+type Step = Reply | 'unreachable' | 'close' | 'reset';
 
 const message = (type: string, body: string) => `${type}\0\0\0${String.fromCharCode(body.length + 4)}${body}`;
 const session = (isStandby: string) =>
@@ -41,7 +41,8 @@ async function startChecks(
   const counts = new Map(ids.map((id) => [id, 0]));
   const prober = new Prober({
     hasPassed: () => hasPassed,
-    onOpinion: ({ backend, ok }) => void opinions.get(backend)!.push(ok ? 'up' : 'down'),
+    onOpinion: ({ backend, ok, failure }) =>
+      void opinions.get(backend)!.push(ok ? (failure ? 'full' : 'up') : failure!),
     probe(target, report) {
       const step = stepOf(target.backend);
       steps.set(target.backend, step);
@@ -61,8 +62,14 @@ async function startChecks(
   const transport = { http2: false, proxyProtocol: 'none', tls: null } as const;
   const targets = ids.map(async (backend) => {
     const server = createServer((socket) => {
-      const reply = replies[steps.get(backend) as Reply];
-      socket.on('error', () => undefined).once('data', () => socket.write(reply, 'latin1'));
+      const step = steps.get(backend);
+      socket
+        .on('error', () => undefined)
+        .once('data', () => {
+          if (step === 'close') socket.end();
+          else if (step === 'reset') socket.resetAndDestroy();
+          else socket.write(replies[step as Reply], 'latin1');
+        });
     });
     await once(server.listen(0, '127.0.0.1'), 'listening');
     onTestFinished(() => void server.close());
@@ -72,6 +79,7 @@ async function startChecks(
   prober.setTargets(await Promise.all(targets));
   return {
     checksCount: (id: string) => counts.get(id)!,
+    isStopped: (id: string) => steps.get(id) === undefined,
     // A failure is reported again if its reason changes.
     opinionsOf: (id: string) =>
       opinions
@@ -90,15 +98,19 @@ async function opinionsAfter(steps: Step[], replies: Record<Reply, string>, chec
 }
 
 /** Runs the steps of a second server while the first is full. Returns the opinions of the first. */
-async function opinionsBeside(steps: Step[], replies: Record<Reply, string>, check: object) {
+async function opinionsBeside(steps: Step[], replies: Record<Reply, string>, check: object, rest: Step = 'full') {
   const own: Step[] = ['wanted'];
   const [first = 'wanted', ...left] = steps;
   let isFull = false;
-  const stepOf = (id: string) => (id === 'b1' ? (own.shift() ?? 'full') : isFull ? left.shift() : first);
-  const { checksCount, opinionsOf } = await startChecks(['b1', 'b2'], stepOf, { replies, check, hasPassed: false });
-  await waitFor('a full server', () => checksCount('b1') >= 2 && checksCount('b2') >= 2);
+  const stepOf = (id: string) => (id === 'b1' ? (own.shift() ?? rest) : isFull ? left.shift() : first);
+  const { checksCount, isStopped, opinionsOf } = await startChecks(['b1', 'b2'], stepOf, {
+    replies,
+    check,
+    hasPassed: false,
+  });
+  await waitFor('a full server', () => checksCount('b1') >= 3 && checksCount('b2') >= 2);
   isFull = true;
-  await waitFor('the second server to come up', () => opinionsOf('b2').endsWith('down up'));
+  await waitFor('the steps of the second server', () => isStopped('b2'));
   const count = checksCount('b1');
   await waitFor('further checks', () => checksCount('b1') >= count + 3);
   return opinionsOf('b1');
@@ -110,30 +122,54 @@ describe.each([
   ['Redis', REDIS, { protocol: 'redis', role: 'master' }],
 ])('%s', (_, replies, check) => {
   it.each<[title: string, before: Step[], hasPassed: boolean, opinions: string]>([
-    ['stays up if it had the role', ['wanted'], false, 'up'],
-    ['stays down if it had another role', ['other'], true, 'down'],
-    ['stays up after one timeout', ['wanted', 'unreachable'], false, 'up'],
-    ['stays down after an outage', ['wanted', 'unreachable', 'unreachable'], true, 'up down'],
-    ['goes down if it has just reported another role', ['wanted', 'other'], true, 'up down'],
-    ['goes down if it has just restarted', ['wanted', 'restarting'], true, 'up down'],
-    ['stays up if it has confirmed its role after a restart', ['wanted', 'restarting', 'wanted'], false, 'up'],
-    ['is up on a new node if the cluster has found it up', [], true, 'up'],
-    ['is down if no node has seen its role', [], false, 'down'],
+    ['stays up if it had the role', ['wanted'], false, 'up full'],
+    ['stays down if it had another role', ['other'], true, 'other-role'],
+    ['stays up after one timeout', ['wanted', 'unreachable'], false, 'up full'],
+    ['stays down after an outage', ['wanted', 'unreachable', 'unreachable'], true, 'up dead busy'],
+    ['goes down if it has just reported another role', ['wanted', 'other'], true, 'up other-role'],
+    ['goes down if it has just restarted', ['wanted', 'restarting'], true, 'up other-role'],
+    ['stays up if it has confirmed its role after a restart', ['wanted', 'restarting', 'wanted'], false, 'up full'],
+    ['is up on a new node if the cluster has found it up', [], true, 'full'],
+    ['is down if no node has seen its role', [], false, 'busy'],
   ])('a full server %s', async (_title, before, hasPassed, opinions) => {
     expect(await opinionsAfter([...before, 'full', 'full', 'full'], replies, check, hasPassed)).toBe(opinions);
   });
 
   it.each<[title: string, steps: Step[], opinions: string]>([
-    ['goes down if another is promoted', ['other', 'wanted', 'wanted'], 'up down'],
-    ['goes down if another is promoted by a restart', ['other', 'restarting', 'wanted', 'wanted'], 'up down'],
-    ['stays up if another with the same role returns', ['restarting', 'wanted', 'wanted'], 'up'],
+    ['goes down if another is promoted', ['other', 'wanted', 'wanted'], 'up full other-role'],
+    [
+      'goes down if another is promoted by a restart',
+      ['other', 'restarting', 'wanted', 'wanted'],
+      'up full other-role',
+    ],
+    ['stays up if another with the same role returns', ['restarting', 'wanted', 'wanted'], 'up full'],
+    ['stays up if another claims the role for less than healthyAfter', ['other', 'wanted', 'other'], 'up full'],
   ])('a full server %s', async (_title, steps, opinions) => {
     expect(await opinionsBeside(steps, replies, check)).toBe(opinions);
   });
+
+  it.each<[title: string, steps: Step[], opinions: string]>([
+    ['is busy if it closes them', ['wanted', 'close', 'close'], 'up busy'],
+    ['is busy if it resets them', ['wanted', 'reset', 'reset'], 'up busy'],
+    ['stays busy after one timeout', ['reset', 'unreachable', 'reset', 'unreachable', 'reset'], 'busy'],
+    ['is dead once it times out', ['reset', 'unreachable', 'unreachable'], 'busy dead'],
+    ['is not busy if it had another role', ['other', 'reset', 'reset'], 'other-role'],
+  ])('a server that drops connections %s', async (_title, steps, opinions) => {
+    expect(await opinionsAfter(steps, replies, check, false)).toBe(opinions);
+  });
+
+  it('doubts the role of a server that drops connections once another is promoted', async () => {
+    expect(await opinionsBeside(['other', 'wanted', 'wanted'], replies, check, 'reset')).toBe('up busy other-role');
+  });
+});
+
+it('counts a dropped connection as dead if the check is not that of a database', async () => {
+  const check = { protocol: 'tcp', steps: [{ send: 'INFO', expect: 'role:master' }] };
+  expect(await opinionsAfter(['wanted', 'reset', 'reset'], REDIS, check, false)).toBe('up dead');
 });
 
 it('keeps a full standby up if another server becomes a standby', async () => {
   const replies = { ...POSTGRESQL, wanted: POSTGRESQL.other, other: POSTGRESQL.wanted };
   const check = { protocol: 'postgresql', role: 'standby' };
-  expect(await opinionsBeside(['other', 'wanted', 'wanted'], replies, check)).toBe('up');
+  expect(await opinionsBeside(['other', 'wanted', 'wanted'], replies, check)).toBe('up full');
 });

@@ -22,6 +22,7 @@ import { probe } from './probe.ts';
 import { type Opinion, Prober, type ProberOptions } from './prober.ts';
 import { healthRoutes } from './routes.ts';
 import { isReturningMaster, isStarting } from './state/admission.ts';
+import { hasFailureKinds } from './state/checks.ts';
 import { observes } from './state/observer-sets.ts';
 import { storedReach } from './state/reads.ts';
 import { probeTargets } from './target.ts';
@@ -100,6 +101,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
         observer.repeatAll();
         machines.recheck();
       };
+      const reportKinds = kindReports(host, prober, onOpinion);
       return {
         start: () => observer.start(),
         onRouting({ pools, secrets: changed }, removed) {
@@ -123,6 +125,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
         },
         onNodeRound() {
           if (member.opened) plan.review();
+          reportKinds();
           if (isReportDue(member, plan)) observer.hurry();
           machines.setScope(plan.needsAllResults);
           if (!overlay.isIdle || machines.isDisputed || !canCommitVerdicts(member)) updates.request();
@@ -183,6 +186,16 @@ function newObserver(member: Member, prober: Prober, plan: CheckPlan, log: Logge
       return row?.fresh === true ? (row.heartbeatScale ?? 1) : 1;
     },
   });
+}
+
+/** Returns a function that reports the kinds of failures once the feature level allows it, as earlier reports had none. */
+function kindReports(host: Member['host'], prober: Prober, report: (opinion: Opinion) => void): () => void {
+  let isDone = false;
+  return () => {
+    if (isDone || !hasFailureKinds(host.state)) return;
+    isDone = true;
+    for (const opinion of prober.opinions()) if (opinion.failure !== undefined) report(opinion);
+  };
 }
 
 function isReportDue({ host }: Member, { reach }: CheckPlan): boolean {

@@ -2,7 +2,16 @@
  * Decides which backends this node uses. The cluster's verdict applies while the observers reach a decision and can
  * commit it. Otherwise, and always for a Unix socket, the node's own check applies in both directions.
  */
-import { awaitsCheck, isHealthy, isInService, isSocketAddress, type RoutedVerdict } from '@flotilla/shared';
+import {
+  awaitsCheck,
+  type DownVerdict,
+  downVerdict,
+  type FailureKind,
+  isHealthy,
+  isInService,
+  isSocketAddress,
+  type RoutedVerdict,
+} from '@flotilla/shared';
 import { backendKey, type PoolRow, type ReadonlyState } from '../../state-machine/index.ts';
 import { backendIds } from '../configuration/state/index.ts';
 import { routedVerdict } from './state/backend-facts.ts';
@@ -17,6 +26,8 @@ export interface LocalFacts {
   readonly isAlone: boolean;
   /** The result of this node's own check, if it has one. */
   readonly passes: (pool: string, id: string) => boolean | undefined;
+  /** Why this node's own check fails. */
+  readonly failure: (pool: string, id: string) => FailureKind | undefined;
   /** True if the backend was down before this node started or its check changed. */
   readonly isKnownDown: (pool: string, id: string) => boolean;
   /** How the backend has joined the traffic, if it has not passed this node's check since. */
@@ -39,6 +50,8 @@ export interface LocalVerdict {
 }
 
 export const isUsable = (verdict: LocalVerdict['here']): boolean => verdict !== 'held' && isHealthy(verdict);
+export const isDown = (verdict: LocalVerdict['here']): verdict is DownVerdict =>
+  verdict === 'down' || verdict === 'busy';
 
 export function localVerdicts(facts: LocalFacts, pool: PoolRow): LocalVerdict[] {
   const { state } = facts;
@@ -50,7 +63,7 @@ export function localVerdicts(facts: LocalFacts, pool: PoolRow): LocalVerdict[] 
     const row = state.verdicts.get(key);
     if (config === undefined || row === undefined) continue;
     const isSocket = isSocketAddress(config.address);
-    const own = facts.passes(pool.name, id);
+    const own = ownVerdict(facts, pool.name, id);
     const routed = routedVerdict(row, isSocket);
     const result = isSocket
       ? socketVerdict(facts, pool.name, id)
@@ -68,7 +81,7 @@ export function localVerdicts(facts: LocalFacts, pool: PoolRow): LocalVerdict[] 
   if (verdicts.some(works)) return verdicts;
   // A node that reaches neither its peers nor any backend has probably lost its own network. It keeps the cluster's
   // verdicts, so that it serves as soon as the network returns. A backend that has responded with a failure stays down.
-  if (facts.isAlone && verdicts.every(({ here, isEnabled }) => !isEnabled || here === 'down'))
+  if (facts.isAlone && verdicts.every(({ here, isEnabled }) => !isEnabled || isDown(here)))
     return verdicts.map((item) =>
       isUsable(item.routed) && facts.isUnreachable(pool.name, item.id) ? { ...item, here: item.routed } : item,
     );
@@ -99,11 +112,17 @@ export function isInDeadPool(state: ReadonlyState, pool: string, id: string): bo
   return backendIds(state, row).every((each) => state.verdicts.get(backendKey(pool, each))?.probe !== 'up');
 }
 
-function socketVerdict({ passes, isKnownDown, joining }: LocalFacts, pool: string, id: string): LocalVerdict['here'] {
+type OwnVerdict = 'up' | DownVerdict | undefined;
+
+function ownVerdict({ passes, failure }: LocalFacts, pool: string, id: string): OwnVerdict {
+  const ok = passes(pool, id);
+  if (ok === undefined) return undefined;
+  return ok ? 'up' : downVerdict(failure(pool, id));
+}
+
+function socketVerdict(facts: LocalFacts, pool: string, id: string): LocalVerdict['here'] {
   // A pass on another node makes the verdict `up`, but that node has checked a different server.
-  const unchecked = joining(pool, id);
-  if (passes(pool, id) === undefined && unchecked !== undefined) return unchecked;
-  return (passes(pool, id) ?? !isKnownDown(pool, id)) ? 'up' : 'down';
+  return ownVerdict(facts, pool, id) ?? facts.joining(pool, id) ?? (facts.isKnownDown(pool, id) ? 'down' : 'up');
 }
 
 /** A machine that has never been up does not count as dead, because a firewall may be dropping the probes. */
@@ -120,14 +139,14 @@ function isDead({ state, isAlone, reachesMachine }: LocalFacts, machine: string)
 function checkedVerdict(
   { state, isAlone }: LocalFacts,
   { health }: PoolRow,
-  { key, row, own, isLost }: { key: string; row: VerdictRow; own: boolean | undefined; isLost: boolean },
+  { key, row, own, isLost }: { key: string; row: VerdictRow; own: OwnVerdict; isLost: boolean },
 ): LocalVerdict['here'] {
   if (isLost) return 'down';
-  let result = row.probe;
-  if (own !== undefined && result !== (own ? 'up' : 'down')) {
+  let result = row.probe === 'down' ? downVerdict(row.failure) : row.probe;
+  if (own !== undefined && result !== own) {
     const voters = observersOf(state, key);
     const isDecided = !isAlone && decide(health.observers, tally(state.observations.get(key) ?? [], voters)) !== null;
-    if (!isDecided) result = own ? 'up' : 'down';
+    if (!isDecided) result = own;
   }
   // Log time stands still without a quorum, so the cluster's hold-downs and ejections would never end.
   if (result !== 'up' || isAlone) return result;

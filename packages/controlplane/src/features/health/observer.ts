@@ -12,7 +12,7 @@ import {
 } from '../../limits.ts';
 import { type BackendKey, backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import type { Opinion, Prober } from './prober.ts';
-import { checkId, hasStrictObservations } from './state/checks.ts';
+import { checkId, hasFailureKinds, hasStrictObservations } from './state/checks.ts';
 import type { ObservationInput, Observe } from './state/commands.ts';
 
 /** The fields of an `observe` command for the cluster's feature level, without results of checks that have changed. */
@@ -20,7 +20,8 @@ export function observeFields(
   state: ReadonlyState,
   all: readonly ObservationInput[],
 ): Pick<Observe, 'observations' | 'proposedMs'> {
-  const observations = all.filter(({ pool, backend, check }) => check === checkId(state, backendKey(pool, backend)));
+  const current = all.filter(({ pool, backend, check }) => check === checkId(state, backendKey(pool, backend)));
+  const observations = hasFailureKinds(state) ? current : current.map(({ failure: _failure, ...rest }) => rest);
   if (hasStrictObservations(state)) return { observations, proposedMs: Math.ceil(state.meta.logTimeMs) };
   return { observations: observations.map(({ check: _check, ...rest }) => rest) };
 }
@@ -141,7 +142,7 @@ export class Observer {
       this.#opinions.delete(key);
       return [];
     }
-    const { pool, backend, ok, latencyMs, detail, atMs, check } = opinion;
-    return [{ pool, backend, ok, latencyMs, detail, atMs, check }];
+    const { pool, backend, ok, latencyMs, detail, atMs, check, failure } = opinion;
+    return [{ pool, backend, ok, latencyMs, detail, atMs, check, ...(failure !== undefined && { failure }) }];
   }
 }

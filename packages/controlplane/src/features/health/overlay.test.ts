@@ -71,6 +71,19 @@ it('uses its own checks in both directions without a quorum, and briefly after i
 });
 
 it.each([
+  ['ECONNRESET', 'busy,up'],
+  ['ECONNREFUSED', 'down,up'],
+])('uses the kind of its own failure with %s without a quorum', (code, expected) => {
+  const { edit, finishProbes, agree, verdicts } = startNode();
+  edit({ protocol: 'redis' });
+  agree(true, 'api/b2');
+  agree(false, 'api/b1');
+  finishProbes({ b1: code });
+  verdicts(false, 0);
+  expect(verdicts(false, OVERLAY_AFTER_MS)).toBe(expected);
+});
+
+it.each([
   ['majority', 'down,up'],
   ['any', 'down,down'],
   ['all', 'up,up'],

@@ -7,7 +7,7 @@ import { OVERLAY_AFTER_MS, OVERLAY_LINGER_MS } from '../../limits.ts';
 import type { Publisher } from '../../publish/publisher.ts';
 import { backendKey, type BackendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import { EJECTION_FORGET_MS } from '../../state/limits.ts';
-import { isUsable, type LocalFacts, localVerdicts } from './local-verdicts.ts';
+import { isDown, isUsable, type LocalFacts, localVerdicts } from './local-verdicts.ts';
 import type { Prober } from './prober.ts';
 import { checkId } from './state/checks.ts';
 import { type Ejection, ejectionCap, nextEjection } from './state/observations.ts';
@@ -103,8 +103,9 @@ export class Overlay {
       for (const { id, routed, here } of localVerdicts(facts, row)) {
         const own = facts.passes(pool, id);
         isDisputed ||= isUsable(routed) ? own === false : own === true || !isPlainlyDown(state, pool, id);
-        if (here === 'down') {
-          if (routed !== 'down' || (this.#isActive && own === false)) down.push({ pool, id });
+        if (isDown(here)) {
+          if (routed !== here || (this.#isActive && own === false))
+            down.push({ pool, id, ...(here === 'busy' && { isBusy: true }) });
         } else if (isUsable(here) && !isUsable(routed)) up.push({ pool, id });
         else if (!isUsable(here) && isUsable(routed))
           down.push({ pool, id, ...(here !== 'held' && awaitsCheck(here) ? { joining: here } : { isEjected: true }) });
@@ -141,6 +142,7 @@ export class Overlay {
       state,
       isAlone,
       passes: (pool, id) => this.#prober.opinion(pool, id)?.ok,
+      failure: (pool, id) => this.#prober.opinion(pool, id)?.failure,
       isKnownDown: (pool, id) => this.#prober.isKnownDown(pool, id),
       joining: (pool, id) => this.#prober.joining(pool, id),
       isUnreachable: (pool, id) => this.#prober.opinion(pool, id)?.isUnreachable === true,

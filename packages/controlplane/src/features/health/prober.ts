@@ -18,7 +18,7 @@ import { SERVER_FULL } from './attempt.ts';
 import { type Deadline, Deadlines } from './deadlines.ts';
 import { NO_SOCKET, probe } from './probe.ts';
 import { ProbeQueue } from './probe-queue.ts';
-import { rememberRole, type RoleMemory } from './role-memory.ts';
+import { failureKind, rememberRole, type RoleMemory } from './role-memory.ts';
 import type { ObservationInput } from './state/commands.ts';
 import type { VerdictRow } from './state/tables.ts';
 import type { ProbeResult, ProbeTarget } from './target.ts';
@@ -31,7 +31,7 @@ export interface Opinion extends ObservationInput {
 }
 
 export interface ProberOptions {
-  /** Called when an opinion is first formed, when it changes, and when the reason for a failure changes. */
+  /** Called when an opinion is first formed, when it changes, and when the reason or kind of a failure changes. */
   readonly onOpinion: (opinion: Opinion) => void;
   readonly onProbe?: (pool: string, seconds: number) => void;
   /** Called for each failed probe, even if it changes no opinion. */
@@ -69,6 +69,8 @@ interface TargetState extends RoleMemory {
   reportedDetail: string;
   /** Number of consecutive results that contradict the opinion. */
   streak: number;
+  /** Number of consecutive results that agree with the opinion, but have another kind of failure. */
+  kindStreak: number;
   /** True if the last result was a failure of a backend that is known to be up, and there was no opinion yet. */
   isFalling: boolean;
   /** When the next probe is due; null before the first one has ended. */
@@ -200,6 +202,7 @@ export class Prober {
         isStale: false,
         reportedDetail: '',
         streak: 0,
+        kindStreak: 0,
         isFalling: false,
         role: 'unchanged',
         next: null,
@@ -259,10 +262,10 @@ export class Prober {
       this.#queue.finished(entry.target.pool);
       if (code === NO_SOCKET) return this.#skip(entry, probed);
       if (performance.now() <= lateMs) {
-        const result = code === SERVER_FULL ? { ...probed, ok: this.#hadRole(entry) } : probed;
+        const result = code === SERVER_FULL ? { ...probed, ok: probed.ok || this.#hadRole(entry) } : probed;
+        this.#recordResult(entry, result, code);
         const pool = this.#pools.get(entry.target.pool)?.values() ?? [];
         if (!UNREACHABLE_CODES.has(code ?? '')) rememberRole(entry, pool, probed.ok, code);
-        this.#recordResult(entry, result, code);
         if (!result.ok) this.#options.onFailure?.(entry.target.pool, entry.target.backend);
         return;
       }
@@ -303,6 +306,13 @@ export class Prober {
     if (ok) entry.startingSinceMs = null;
     const isRecovering = before === null && ok && this.isKnownDown(pool, backend);
     if (isRecovering && ++entry.streak < healthyAfter) return this.#schedule(entry, intervalMs);
+    const contradicts = before !== null && before.ok !== result.ok;
+    // One timeout must not close the connections of a busy server, so a new kind needs as many results as a failure.
+    const kind = failureKind(entry, ok, code);
+    entry.kindStreak = before === null || contradicts || kind === before.failure ? 0 : entry.kindStreak + 1;
+    const hasNewKind = entry.kindStreak >= health.unhealthyAfter;
+    if (hasNewKind) entry.kindStreak = 0;
+    const failure = entry.kindStreak > 0 ? before?.failure : kind;
     const opinion: Opinion = {
       pool,
       backend,
@@ -312,9 +322,9 @@ export class Prober {
       intervalMs,
       check,
       atMs: Date.now(),
+      ...(failure !== undefined && { failure }),
       ...(UNREACHABLE_CODES.has(code) && { isUnreachable: true }),
     };
-    const contradicts = before !== null && before.ok !== result.ok;
     entry.streak = contradicts ? entry.streak + 1 : 0;
     const needed = result.ok ? healthyAfter : health.unhealthyAfter;
     const decided = before === null || (contradicts ? entry.streak >= needed : entry.isStale);
@@ -323,10 +333,11 @@ export class Prober {
       entry.streak = 0;
       entry.isStale = false;
     }
-    this.#schedule(entry, contradicts && !decided && !ok ? intervalMs * softIntervalRatio : intervalMs);
+    const isSoft = !ok && (contradicts ? !decided : entry.kindStreak > 0);
+    this.#schedule(entry, isSoft ? intervalMs * softIntervalRatio : intervalMs);
     // Report a new failure reason only after it occurs twice in a row, so that alternating reasons cause no reports.
     const hasNewReason = !result.ok && before?.detail === result.detail && result.detail !== entry.reportedDetail;
-    if (!decided && !hasNewReason) return;
+    if (!decided && !hasNewReason && !hasNewKind) return;
     entry.reportedDetail = result.detail;
     this.#options.onOpinion(opinion);
   }

@@ -295,7 +295,7 @@ export const PoolSchema = closed(
       withDefault(
         Type.Boolean({
           description:
-            'If true, connections of `tcp` and `tls` listeners are closed when their backend goes down, so that clients reconnect.',
+            'If true, connections of `tcp` and `tls` listeners are closed when their backend goes down, so that clients reconnect. A database that is only `busy` keeps them.',
         }),
         false,
       ),

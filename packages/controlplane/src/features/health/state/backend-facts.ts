@@ -1,5 +1,5 @@
 /** Reads from the replicated state what `gradeBackend` needs to know about a backend. */
-import type { BackendFacts, RoutedVerdict } from '@flotilla/shared';
+import { type BackendFacts, downVerdict, type RoutedVerdict } from '@flotilla/shared';
 import type { ReadonlyState } from '../../../state/state.ts';
 import type { VerdictRow } from './tables.ts';
 
@@ -20,9 +20,10 @@ export function shedsSessions({ backends, pools }: ReadonlyState, key: string): 
 }
 
 /** Each node decides for itself whether a Unix socket is down, and passes that to its proxy threads in the overlay. */
-export function routedVerdict({ verdict, joining }: VerdictRow, isSocket = false): RoutedVerdict {
+export function routedVerdict({ verdict, joining, failure, outage }: VerdictRow, isSocket = false): RoutedVerdict {
   if (verdict === 'unknown') return joining ?? verdict;
-  if (verdict !== 'down' || !isSocket) return verdict;
+  if (verdict !== 'down') return verdict;
+  if (!isSocket) return outage === undefined ? downVerdict(failure) : 'down';
   // Another node's failed check can arrive before this node's overlay, and must not admit a socket that is starting.
   return joining ?? 'up';
 }

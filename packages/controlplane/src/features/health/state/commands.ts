@@ -1,4 +1,5 @@
 /** The log commands of health checking. Their schemas and handlers are listed in `index.ts`. */
+import type { FailureKind } from '@flotilla/shared';
 import type { Envelope } from '../../../state/commands.ts';
 import type { Reach } from './tables.ts';
 
@@ -12,6 +13,8 @@ export interface ObservationInput {
   readonly atMs: number;
   /** The `checkId` of the check that gave the result. */
   readonly check?: number;
+  /** Why the check fails. A full server that counts as up has `busy`. */
+  readonly failure?: FailureKind;
 }
 
 /**

@@ -17,7 +17,7 @@ export function readHealthNow(state: ReadonlyState): HealthNow[] {
     const config = state.backends.get(backendKey(item.pool, item.backend))?.config;
     return {
       ...item,
-      reason: currentReason(state, item),
+      reason: currentReason(state, item) + fullNote(item),
       state: config?.state ?? 'enabled',
       weight: config?.weight ?? 0,
     };
@@ -35,6 +35,11 @@ function currentReason(state: ReadonlyState, { pool, backend, reason }: HealthIt
   // If no current vote supports the verdict, for example after a loss of quorum, keep the stored reason.
   const isSupported = isHeld || (row.verdict === 'down' ? votes.down > 0 : row.verdict === 'up' && votes.up > 0);
   return isSupported ? reasonFor(row, votes, Math.min(state.meta.logTimeMs, row.holdUntilMs || Infinity)) : reason;
+}
+
+function fullNote({ verdict, observers }: HealthItem): string {
+  const isFull = verdict === 'up' && observers.some(({ counts, failure }) => counts && failure === 'busy');
+  return isFull ? '; it is full, and refuses further connections' : '';
 }
 
 function machineNote(state: ReadonlyState, key: string): string {

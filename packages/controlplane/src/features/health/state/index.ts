@@ -1,6 +1,6 @@
 /** Registers the tables and commands of health checking with the replicated state machine. */
-import { LEVEL_OF } from '@flotilla/shared';
-import { closed, id, since } from '@flotilla/shared/schema';
+import { FAILURE_KINDS, LEVEL_OF } from '@flotilla/shared';
+import { closed, id, oneOf, since } from '@flotilla/shared/schema';
 import Type from 'typebox';
 import { commandSchema, countField, nodeIdField, textField } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
@@ -53,6 +53,7 @@ export const healthState: StateFeature<HealthFeatureCommand, HealthTables> = {
             detail: textField,
             atMs: countField,
             check: since(LEVEL_OF.strictObservations, Type.Optional(countField)),
+            failure: since(LEVEL_OF.failureKinds, Type.Optional(oneOf(FAILURE_KINDS))),
           }),
           { maxItems: OBSERVATIONS_MAX_COUNT },
         ),

@@ -33,6 +33,7 @@ function readBackendHealth(state: ReadonlyState, pool: string, id: string): Heal
 function verdictItem(row: VerdictRow) {
   return {
     verdict: row.verdict,
+    ...(row.failure !== undefined && { failure: row.failure }),
     since: row.sinceMs,
     reason: row.reason,
     holdUntilMs: row.holdUntilMs,
@@ -43,8 +44,8 @@ function verdictItem(row: VerdictRow) {
 
 function observerItem(state: ReadonlyState, observation: Observation): HealthItem['observers'][number] {
   const why = noVoteReason(state, observation.node);
-  const { node, ok, atMs, latencyMs, detail } = observation;
-  return { node, ok, at: atMs, latencyMs, detail, counts: why === '', why };
+  const { node, ok, atMs, latencyMs, detail, failure } = observation;
+  return { node, ok, at: atMs, latencyMs, detail, ...(failure !== undefined && { failure }), counts: why === '', why };
 }
 
 /** Returns the reason why a node cannot vote on health, or '' if it can. */

@@ -1,5 +1,5 @@
 /** The replicated tables of health checking, and their rows. */
-import type { Verdict } from '@flotilla/shared';
+import type { FailureKind, Verdict } from '@flotilla/shared';
 import type { Table } from '../../../state/table.ts';
 
 /** One node's latest probe result for a backend. */
@@ -14,6 +14,8 @@ export interface Observation {
   readonly sinceMs: number;
   /** Present for a Unix socket, for which the results of the nodes may differ without any node being isolated. */
   readonly isLocal?: true;
+  /** Why the check fails. A full server that counts as up has `busy`. */
+  readonly failure?: FailureKind;
 }
 
 /** All observations of one backend, sorted by node. */
@@ -24,6 +26,8 @@ export interface VerdictRow {
   readonly verdict: Verdict;
   /** The last decision of the observers, before hold-down and ejection are applied. */
   readonly probe: 'up' | 'down' | 'unknown';
+  /** Why the observers have found the backend down. It lasts through a hold-down. */
+  readonly failure?: FailureKind;
   /** Log time of the last change of `verdict`. */
   readonly sinceMs: number;
   readonly reason: string;

@@ -21,6 +21,7 @@ export function reviewBackend(context: Context, key: string): void {
   state.verdicts.set(key, next);
   if (isTimed(next)) state.derived.timed.add(key);
   else state.derived.timed.delete(key);
+  if (next.failure !== previous.failure) changes.backend(key, backend.pool, backend.config.id);
   if (next.verdict !== previous.verdict) {
     const { reason, verdict: to } = next;
     const { pool: poolName, config } = backend;

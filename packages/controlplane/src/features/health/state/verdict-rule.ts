@@ -4,7 +4,7 @@
  * The pool's `observers` policy sets how many votes a decision needs. Without enough votes, the previous verdict
  * (initially `unknown`) stands, so a tie or missing reports change nothing.
  */
-import type { HealthSpec } from '@flotilla/shared';
+import { downVerdict, type FailureKind, type HealthSpec } from '@flotilla/shared';
 import { FLAP_FREE_COUNT, FLAP_WINDOW_MS, HOLD_DOWN_MAX_MS, HOLD_DOWN_STEP_MS } from '../../../state/limits.ts';
 import type { Observation, ObservationsRow, VerdictRow } from './tables.ts';
 
@@ -14,8 +14,8 @@ export interface Tally {
   readonly down: number;
   /** Number of eligible voters, including those without an observation. */
   readonly voters: number;
-  /** The failing observation with the lowest node id. */
-  readonly firstFailure: Observation | null;
+  /** The failing observations, by node id. */
+  readonly failures: readonly Observation[];
 }
 
 export const UNKNOWN_VERDICT: Omit<VerdictRow, 'sinceMs' | 'reason'> = {
@@ -33,18 +33,13 @@ export const UNKNOWN_VERDICT: Omit<VerdictRow, 'sinceMs' | 'reason'> = {
 
 export function tally(observations: ObservationsRow, voters: ReadonlySet<string>): Tally {
   let up = 0;
-  let down = 0;
-  let firstFailure: Observation | null = null;
+  const failures: Observation[] = [];
   for (const observation of observations) {
     if (!voters.has(observation.node)) continue;
-    if (observation.ok) {
-      up++;
-    } else {
-      down++;
-      firstFailure ??= observation;
-    }
+    if (observation.ok) up++;
+    else failures.push(observation);
   }
-  return { up, down, voters: voters.size, firstFailure };
+  return { up, down: failures.length, voters: voters.size, failures };
 }
 
 /** Applies the policy to the votes. Returns null if there are too few for a decision. */
@@ -59,6 +54,14 @@ export function decide(policy: HealthSpec['observers'], votes: Tally): 'up' | 'd
     case 'all':
       return up >= 1 ? 'up' : down >= 1 && down === voters ? 'down' : null;
   }
+}
+
+/** The kind of failure of a backend that is down. It is `busy` if it would be up with the busy votes counted as passes. */
+function decideFailure(policy: HealthSpec['observers'], votes: Tally): FailureKind | undefined {
+  const fatal = votes.failures.filter(({ failure }) => downVerdict(failure) === 'down');
+  const lenient = { ...votes, up: votes.up + votes.down - fatal.length, down: fatal.length };
+  if (fatal.length === 0 || decide(policy, lenient) === 'up') return 'busy';
+  return (fatal.find(({ failure }) => failure === 'other-role') ?? fatal[0])?.failure;
 }
 
 /** Returns the next verdict row, or `previous` itself if nothing changed. */
@@ -76,9 +79,14 @@ export function nextVerdict(
   const row = flap === null ? previous : { ...previous, ...flap };
   const verdict = effectiveVerdict(row, probe, decision, timeMs);
   const stable = row.flapCount > 0 && verdict === 'up' && isStable(row, timeMs);
-  if (verdict === previous.verdict && probe === previous.probe && flap === null && !stable) return previous;
+  const lastFailure = decision === 'down' ? decideFailure(health.observers, votes) : previous.failure;
+  const failure = verdict === 'down' ? lastFailure : undefined;
+  const isSame = verdict === previous.verdict && probe === previous.probe && failure === previous.failure;
+  if (isSame && flap === null && !stable) return previous;
   const next = { ...row, probe, verdict, ...(stable ? { flapCount: 0, holdUntilMs: 0 } : {}) };
   if (probe === 'up') delete next.joining;
+  if (failure === undefined) delete next.failure;
+  else next.failure = failure;
   if (verdict === previous.verdict) return next;
   return {
     ...next,
@@ -124,7 +132,8 @@ function effectiveVerdict(
 }
 
 export function reasonFor(row: VerdictRow, votes: Tally, timeMs: number): string {
-  const { up, down, voters, firstFailure } = votes;
+  const { up, down, voters, failures } = votes;
+  const [firstFailure] = failures;
   switch (row.verdict) {
     case 'up':
       return `${up} of ${voters} observers see it up`;
@@ -136,7 +145,7 @@ export function reasonFor(row: VerdictRow, votes: Tally, timeMs: number): string
       if (row.outage !== undefined) return row.outage;
       if (row.probe === 'up')
         return `held down for ${row.holdUntilMs - timeMs} ms more: ${row.flapCount} falls in a row`;
-      return `${down} of ${voters} observers see it down${firstFailure === null ? '' : `; ${firstFailure.node}: ${firstFailure.detail}`}`;
+      return `${down} of ${voters} observers see it down${firstFailure === undefined ? '' : `; ${firstFailure.node}: ${firstFailure.detail}`}`;
   }
 }
 
