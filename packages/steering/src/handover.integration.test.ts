@@ -93,8 +93,11 @@ describe.skipIf(!isPossible)('a handover', () => {
     expect(await client('list(map(ask, new))')).toBe("['n2', 'n2']");
   });
 
-  it('keeps an old connection that sends data while its address returns to the previous holder', async () => {
-    const { first, second, neighbor, previous, next, client, addresses } = await move();
+  it.each([
+    ['a listener', false],
+    ['DNAT', true],
+  ])('keeps a busy connection to %s while its address returns to the previous holder', async (_, isForwarded) => {
+    const { first, second, neighbor, previous, next, client, addresses } = await move({ isForwarded });
     expect(await client(OPEN_NEW)).toBe("['n2', 'n2']");
     next.want(...addresses.map((address) => ({ ...address, task: 'yield' as const, formerLink: first.mac() })));
     await waitFor('the releases', () => next.released.size === addresses.length);

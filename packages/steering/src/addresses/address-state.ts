@@ -231,7 +231,8 @@ export class AddressState {
     );
     // Neighbors also answer an ARP request from 0.0.0.0, and do not update their caches from it.
     const arpSource = own === undefined || own.linkIndex === LOOPBACK_INDEX ? '0.0.0.0' : own.ip;
-    return { ip: this.cidr.ip, arpSource, wasForwarding: this.#nowMs - this.#forwardedMs < HANDOVER_QUIET_MS };
+    const wasForwarding = this.#nowMs - this.#forwardedMs < HANDOVER_QUIET_MS;
+    return { ip: this.cidr.ip, arpSource, wasForwarding, forwardedPorts: this.#forwardedPorts };
   }
 
   /** The input for the new holder's handover rules, which forward packets to the previous holder, or null. */

@@ -10,9 +10,14 @@ import type { Neighbor } from '../system/machine.ts';
 import type { NftRules } from '../system/nft-table.ts';
 import { CLOSING_S, HANDSHAKE_S, HANDSHAKES_MAX_COUNT, ICMP_MAX_PER_SECOND } from './limits.ts';
 
-/** An address that this node has given back, and whose connections it still serves. */
-export interface Released {
+interface MovedAddress {
   readonly ip: string;
+  /** The TCP ports that another program forwards with DNAT. Their connections have no sockets. */
+  readonly forwardedPorts: readonly number[];
+}
+
+/** An address that this node has given back, and whose connections it still serves. */
+export interface Released extends MovedAddress {
   /** The address to use instead of `ip` as the sender of ARP requests. */
   readonly arpSource: string;
   /**
@@ -23,12 +28,9 @@ export interface Released {
 }
 
 /** An address whose previous holder still has connections. */
-export interface Adopted {
-  readonly ip: string;
+export interface Adopted extends MovedAddress {
   readonly linkName: string;
   readonly previous: Neighbor;
-  /** The TCP ports that another program forwards with DNAT. Their connections have no sockets. */
-  readonly forwardedPorts: readonly number[];
 }
 
 export interface Handovers {
@@ -43,14 +45,17 @@ export interface Handovers {
 }
 
 const SYN = 'tcp flags & (syn | ack) == syn';
+/** The priority of a chain that runs after the port filter, and before DNAT. */
+const BEFORE_DNAT = -130;
 const familyOf = (ip: string): string => (isV6(ip) ? 'ip6' : 'ip');
 
 function baseChain(name: string, hook: string, rules: readonly string[], priority = 0): string[] {
   return rules.length === 0 ? [] : [`chain ${name} {`, `type filter hook ${hook} priority ${priority};`, ...rules, '}'];
 }
 
-function forwardingChains(family: string, { ip, linkName, previous }: Adopted): string[] {
-  const copy = `dup to ${previous.ip} device "${linkName}"`;
+function forwardingChains(family: string, address: Adopted): string[] {
+  const { ip } = address;
+  const copy = copyToPrevious(address);
   const flow = `${family} saddr . tcp sport . ${family} daddr . tcp dport`;
   const icmpErrors = isV6(ip) ? 'icmpv6 type packet-too-big' : 'icmp type destination-unreachable';
   return [
@@ -72,11 +77,15 @@ function forwardingChains(family: string, { ip, linkName, previous }: Adopted): 
   ];
 }
 
-/** DNAT would treat a connection of the previous holder as a new one, and its new target would reset it. */
-function untrackedRules(family: string, { ip, linkName, previous, forwardedPorts }: Adopted): string[] {
+/** DNAT would treat a connection of another node as a new one, and its new target would reset it. */
+function untrackedRules({ ip, forwardedPorts }: MovedAddress, action: string): string[] {
   if (forwardedPorts.length === 0) return [];
   const isUnknown = `tcp dport { ${forwardedPorts.join(', ')} } tcp flags & syn == 0 ct state new`;
-  return [`iif != lo ${family} daddr ${ip} ${isUnknown} dup to ${previous.ip} device "${linkName}" drop`];
+  return [`iif != lo ${familyOf(ip)} daddr ${ip} ${isUnknown} ${action}`];
+}
+
+function copyToPrevious({ linkName, previous }: Adopted): string {
+  return `dup to ${previous.ip} device "${linkName}"`;
 }
 
 function chainOf(ip: string): string {
@@ -103,12 +112,11 @@ function forwarding(family: 'ip' | 'ip6', all: readonly Adopted[]): string[] {
       `${sent} syn update @handshakes ${client}`,
       `${sent} fin update @closing ${client}`,
     ]),
-    // Runs after the port filter, and before DNAT.
     ...baseChain(
       'untracked',
       'prerouting',
-      adopted.flatMap((address) => untrackedRules(family, address)),
-      -130,
+      adopted.flatMap((address) => untrackedRules(address, `${copyToPrevious(address)} drop`)),
+      BEFORE_DNAT,
     ),
     // Runs after DNAT, which may redirect the packet, and before firewalls, which drop packets of unknown connections.
     ...baseChain('handover', 'input', [`iif != lo ${family} daddr vmap { ${targets} }`], -300),
@@ -120,6 +128,7 @@ export function handoverRules({ released, adopted, isClosing, isTakingOverEarly 
   const closing = released.map(({ ip }) => `${familyOf(ip)} daddr ${ip} ${SYN} drop`);
   const quiet = released.filter(({ wasForwarding }) => wasForwarding || isTakingOverEarly);
   const resets = quiet.map(({ ip }) => `${familyOf(ip)} saddr ${ip} tcp flags & rst != 0 drop`);
+  const untracked = quiet.flatMap((address) => untrackedRules(address, 'drop'));
   return {
     arp: [
       ...baseChain(
@@ -133,7 +142,11 @@ export function handoverRules({ released, adopted, isClosing, isTakingOverEarly 
         v4.map(({ ip, arpSource }) => `arp saddr ip ${ip} arp saddr ip set ${arpSource}`),
       ),
     ],
-    inet: [...baseChain('closing', 'input', isClosing ? closing : []), ...baseChain('standing_in', 'output', resets)],
+    inet: [
+      ...baseChain('closing', 'input', isClosing ? closing : []),
+      ...baseChain('standing_in', 'output', resets),
+      ...baseChain('untracked', 'prerouting', untracked, BEFORE_DNAT),
+    ],
     ip: forwarding('ip', adopted),
     ip6: forwarding('ip6', adopted),
   };
