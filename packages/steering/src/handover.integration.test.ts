@@ -108,6 +108,19 @@ describe.skipIf(!isPossible)('a handover', () => {
     expect([await responses, await client('list(map(ask, new))')]).toEqual(["['n1', 'n1']", "['n2', 'n2']"]);
   });
 
+  it('lets the node in between reset its own connections while an address returns', async () => {
+    const { first, second, next, client, addresses } = await move();
+    const onSecond = second.python();
+    await onSecond("(server := socket.create_server(('', 81)))");
+    await client("(idle := dial('10.0.0.100', 81, 10))");
+    // A linger time of zero turns the close into a reset.
+    await onSecond("(peer := server.accept()[0]).setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, b'\\1' + bytes(7))");
+    next.want(...addresses.map((address) => ({ ...address, task: 'yield' as const, formerLink: first.mac() })));
+    await waitFor('the releases', () => next.released.size === addresses.length);
+    await onSecond('peer.close()');
+    expect(await client('idle.recv(1)')).toBe('ConnectionResetError');
+  });
+
   it('keeps an old connection if its client uses the same source port for a new one', async () => {
     const { second, client } = await move({ sourcePort: 20_000 });
     await second.python()("serve('n2', 81)");

@@ -45,6 +45,11 @@ export interface Handovers {
 }
 
 const SYN = 'tcp flags & (syn | ack) == syn';
+/**
+ * The kernel's response to a packet of an unknown connection. A reset from a socket also has ACK. That one must get
+ * through, because it is sent only once, and a client that only receives would wait forever.
+ */
+const NO_SOCKET_RESET = 'tcp flags & (rst | ack) == rst';
 /** The priority of a chain that runs after the port filter, and before DNAT. */
 const BEFORE_DNAT = -130;
 const familyOf = (ip: string): string => (isV6(ip) ? 'ip6' : 'ip');
@@ -127,7 +132,9 @@ export function handoverRules({ released, adopted, isClosing, isTakingOverEarly 
   const v4 = released.filter(({ ip }) => !isV6(ip));
   const closing = released.map(({ ip }) => `${familyOf(ip)} daddr ${ip} ${SYN} drop`);
   const quiet = released.filter(({ wasForwarding }) => wasForwarding || isTakingOverEarly);
-  const resets = quiet.map(({ ip }) => `${familyOf(ip)} saddr ${ip} tcp flags & rst != 0 drop`);
+  // During an early takeover, new clients must not be refused either, and a refusal has ACK.
+  const reset = isTakingOverEarly ? 'tcp flags & rst != 0' : NO_SOCKET_RESET;
+  const resets = quiet.map(({ ip }) => `${familyOf(ip)} saddr ${ip} ${reset} drop`);
   const untracked = quiet.flatMap((address) => untrackedRules(address, 'drop'));
   return {
     arp: [
