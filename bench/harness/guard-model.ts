@@ -1,14 +1,6 @@
 /** Runs the rule of guards on the generated counts of one route, whose errors come at random and in bursts. */
-import {
-  BASELINE_MS,
-  baselineOf,
-  type Bin,
-  findHarm,
-  isRising,
-  limitOf,
-  POLL_MS,
-  RISE_MS,
-} from '@flotilla/controlplane/state';
+import { BASELINE_MS, POLL_MS } from '@flotilla/controlplane/state';
+import { baselineOf, type Bin, findHarm, isRising, limitOf, RISE_MS } from '@flotilla/shared/harm-rule';
 import type { SeededRandom } from '../../test/harness/random.ts';
 
 export const GUARD_MS = 60_000;

@@ -5,7 +5,6 @@ export { readBackend, readConfig } from './features/configuration/state/reads.ts
 export { findUnsupportedFields } from './features/configuration/state/unsupported-fields.ts';
 export { BASELINE_MS, POLL_MS } from './features/guards/state/limits.ts';
 export { GuardSupervisor, joinDetails, type Report } from './features/guards/state/index.ts';
-export { baselineOf, type Bin, findHarm, isRising, limitOf, RISE_MS } from './features/guards/state/rule.ts';
 export { Autopilot } from './features/membership/state/autopilot.ts';
 export { readSession, readSessions } from './features/sessions/state/pin-reads.ts';
 export * from './state-machine/index.ts';

@@ -1,7 +1,7 @@
 /** Keeps the traffic of changes that were undone or taken over out of the baseline of the next attempt. */
+import type { Counts } from '@flotilla/shared/harm-rule';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { BASELINE_MS } from './limits.ts';
-import type { Counts } from './rule.ts';
 import { type Report, seriesKey } from './series.ts';
 import type { GuardRow } from './tables.ts';
 

@@ -1,8 +1,17 @@
 /** Computes what a guard compares with: the traffic that the affected routes and listeners had before the change. */
 import type { GuardSettings } from '@flotilla/shared/schema';
+import {
+  baselineOf,
+  type Bin,
+  type Counts,
+  ERRORS_MIN_COUNT,
+  isAbove,
+  limitOf,
+  NO_COUNTS,
+  sum,
+} from '@flotilla/shared/harm-rule';
 import { BASELINE_MAX_COUNT, BASELINE_MS } from './limits.ts';
 import type { EarlierTraffic } from './attempts.ts';
-import { baselineOf, type Bin, type Counts, ERRORS_MIN_COUNT, isAbove, limitOf, NO_COUNTS, sum } from './rule.ts';
 import type { AffectedRoute, Scope } from './scope.ts';
 import { ALL_ROUTES, listenerCounter, outcomesOf, routeCounts, routeSignals, seriesKey } from './series.ts';
 import type { Baseline } from './tables.ts';

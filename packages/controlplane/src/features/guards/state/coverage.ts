@@ -3,8 +3,8 @@
  * routes, whatever has caused it.
  */
 import type { GuardSettings } from '@flotilla/shared/schema';
+import * as rule from '@flotilla/shared/harm-rule';
 import { isBroken, turnedAwayCounts, turnedAwayKey, wasDown } from './baseline.ts';
-import * as rule from './rule.ts';
 import type { AffectedRoute, Scope } from './scope.ts';
 import { openStallsOf, outcomesOf, type Report, routeCounts, seriesKey } from './series.ts';
 import type { GuardRow } from './tables.ts';

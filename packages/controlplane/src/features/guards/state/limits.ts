@@ -1,4 +1,4 @@
-/** The limits of guards. The thresholds of their decision are in `rule.ts`. */
+/** The limits of guards. The thresholds of their decision are in `shared/harm-rule.ts`. */
 
 /** Each active guard keeps two copies of the rows that its change wrote. */
 export const GUARDS_ACTIVE_MAX_COUNT = 200;

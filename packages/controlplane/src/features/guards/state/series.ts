@@ -1,7 +1,7 @@
 /** Turns the reports of the proxy threads into the series of requests and errors that a guard judges. */
 import { DURATION_BUCKETS_SECONDS, type HarmKind, type NodeReports, STALLED_AFTER_MS } from '@flotilla/shared';
 import type { GuardSettings } from '@flotilla/shared/schema';
-import { type Counts, NO_COUNTS, sum } from './rule.ts';
+import { type Counts, NO_COUNTS, sum } from '@flotilla/shared/harm-rule';
 import type { Scope } from './scope.ts';
 
 /** What one proxy thread has counted in a short period that ended at `atMs`. */

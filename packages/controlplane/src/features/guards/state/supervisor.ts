@@ -1,11 +1,11 @@
 /** The leader's part of all guards: turns the reports of the nodes into commands. Pure: the time is a parameter. */
+import { RISE_MS } from '@flotilla/shared/harm-rule';
 import { isFullMesh } from '../../../state/full-mesh.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { BASELINE_WAIT_MS, LEADER_KEPT_ROWS_COUNT, REPORTS_KEPT_MS } from './limits.ts';
 import { trafficBefore } from './attempts.ts';
 import { computeBaseline } from './baseline.ts';
 import type { GuardBaseline, GuardDecision, GuardVerdict } from './commands.ts';
-import { RISE_MS } from './rule.ts';
 import type { Report } from './series.ts';
 import { sumReports } from './sum-reports.ts';
 import { type BindErrors, Watch } from './watch.ts';

@@ -1,5 +1,6 @@
 /** Watches one change, or one step of a shift: collects its traffic and judges it. Pure: reports and time are parameters. */
 import { type HarmKind, LEVEL_OF, STALLED_AFTER_MS } from '@flotilla/shared';
+import * as rule from '@flotilla/shared/harm-rule';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { readHistory } from '../../configuration/state/index.ts';
@@ -15,7 +16,6 @@ import { closedKey, isBroken, servingKey, wasDown } from './baseline.ts';
 import type { Verdict } from './commands.ts';
 import { Coverage } from './coverage.ts';
 import { netChange } from './later-changes.ts';
-import * as rule from './rule.ts';
 import { type AffectedRoute, type Scope, scopeOf } from './scope.ts';
 import {
   ALL_ROUTES,
