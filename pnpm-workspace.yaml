@@ -22,6 +22,7 @@ catalog:
   '@grpc/proto-loader': 0.8.1
   '@lezer/common': 1.5.7
   '@lezer/highlight': 1.2.5
+  '@modelcontextprotocol/sdk': 1.32.3
   '@noble/hashes': 2.5.1
   '@peculiar/x509': 2.2.0
   '@preact/signals': 2.12.0
