@@ -41,6 +41,7 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ['GET', '/v1/listeners/{web}', 200],
   ['GET', '/v1/pools/{api}', 200],
   ['GET', '/v1/pools/{api}/backends', 200],
+  ['GET', '/v1/pools/{api}/outcomes', 200],
   ['GET', `${BACKEND}/usage`, 200],
   ['GET', `${BACKEND}/usage/own`, 200],
   ['GET', BACKEND, 200],

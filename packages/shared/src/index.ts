@@ -22,6 +22,7 @@ export * from './logins/index.ts';
 export * from './member-condition.ts';
 export * from './merge.ts';
 export * from './net/index.ts';
+export * from './outcomes.ts';
 export * from './pins/index.ts';
 export * from './quotas/index.ts';
 export * from './schema/light.ts';

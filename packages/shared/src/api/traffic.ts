@@ -76,6 +76,23 @@ export const TracedRequestSchema = object({ ...requestFields, number: integer('S
 
 export const peerResults = array(object({ id: string(), error: nodeError }), 'The other nodes that were queried.');
 
+export const PoolOutcomesSchema = object({
+  nodes: array(
+    object({
+      id: string(),
+      error: nodeError,
+      backends: array(
+        object({
+          backend: string(),
+          counts: map(integer(), 'Ended attempts by outcome, since the node started. A count falls only at a restart.'),
+        }),
+        'Backends without attempts are omitted.',
+      ),
+    }),
+    'All members except witnesses.',
+  ),
+});
+
 export const traceFields = {
   id: string(),
   client: nullable(string()),
@@ -94,4 +111,5 @@ export type NodeSeries = Static<typeof NodeSeriesSchema>;
 export type AccessRecord = Static<typeof AccessRecordSchema>;
 export type FailedRequest = Static<typeof FailedRequestSchema>;
 export type TracedRequest = Static<typeof TracedRequestSchema>;
+export type PoolOutcomes = Static<typeof PoolOutcomesSchema>;
 export type Trace = Static<typeof TraceSchema>;

@@ -13,5 +13,6 @@ export * from './snapshot.ts';
 export type * from './steering-needs.ts';
 export * from './steering.ts';
 export * from './health-overlay.ts';
+export * from './stats.ts';
 export * from './threads.ts';
 export * from './ticket-secret.ts';

@@ -5,6 +5,7 @@
 import { SERIES_COLLECT_MS } from '../../limits.ts';
 import type { Feature } from '../../node/feature.ts';
 import { currentTrafficRoutes } from './current-routes.ts';
+import { outcomeRoutes } from './outcome-routes.ts';
 import { RouteMetrics } from './route-metrics.ts';
 import { seriesRoutes } from './routes.ts';
 import { TrafficSampler } from './sampler.ts';
@@ -41,6 +42,10 @@ export const traffic: Feature = ({ api, links, publisher, gate, status, scrape }
     routes: (app) => {
       seriesRoutes(app, { ...api, series });
       currentTrafficRoutes(app, api, measure);
+      outcomeRoutes(app, api, {
+        hasPool: (name) => gate.member?.host.state.pools.has(name) ?? true,
+        collect: () => publisher.collectAll(SERIES_COLLECT_MS),
+      });
     },
     // The first periodic sample may be seconds away, and traffic before it would be missed.
     attach: () => ({ start: () => void measure(), onRouting: () => routeMetrics.invalidate() }),

@@ -1,0 +1,65 @@
+/** The route for the outcomes of a pool's attempts. The counts are collected from all nodes and need no quorum. */
+import { FlotillaError, type PoolOutcomes, type ProxyStats } from '@flotilla/shared';
+import { closed } from '@flotilla/shared/schema';
+import type { FastifyInstance } from 'fastify';
+import Type from 'typebox';
+import type { ApiContext } from '../../api/context.ts';
+import { idParameter } from '../../api/exchange.ts';
+import { fanOut } from '../../api/fan-out.ts';
+import { peerErrors } from '../../api/peer-errors.ts';
+import { addRoute } from '../../api/route.ts';
+import { SERIES_PEER_TIMEOUT_MS } from '../../limits.ts';
+
+type NodeOutcomes = PoolOutcomes['nodes'][number];
+
+interface OutcomeSource {
+  hasPool(name: string): boolean;
+  /** Returns null if a proxy thread does not respond. */
+  collect(): Promise<readonly ProxyStats[] | null>;
+}
+
+const schema = {
+  tags: ['observation'],
+  summary: 'How the attempts at each backend of a pool have ended, on each node',
+  params: closed({ name: idParameter }),
+  querystring: closed({
+    here: Type.Optional(Type.Boolean({ description: 'Only this node; for calls between nodes.' })),
+  }),
+};
+
+export function outcomeRoutes(app: FastifyInstance, context: ApiContext, source: OutcomeSource): void {
+  async function own(pool: string): Promise<NodeOutcomes> {
+    const stats = await source.collect();
+    const error = stats === null ? 'its proxy threads do not report their counters' : null;
+    return { id: context.nodeId, error, backends: countAttempts(stats ?? [], pool) };
+  }
+
+  addRoute(app, 'GET /v1/pools/:name/outcomes', { config: { role: 'viewer' }, schema }, async (request) => {
+    const { name } = request.params as { readonly name: string };
+    // A peer may not have applied the change that created the pool yet.
+    if ((request.query as { readonly here?: boolean }).here === true) return { nodes: [await own(name)] };
+    if (!source.hasPool(name)) throw new FlotillaError('NOT_FOUND', `pool ${name} does not exist`);
+    const path = `/v1/pools/${name}/outcomes?here=true`;
+    const [local, results] = await Promise.all([
+      own(name),
+      fanOut<Partial<PoolOutcomes>>(context, request, { method: 'GET', path, timeoutMs: SERIES_PEER_TIMEOUT_MS }),
+    ]);
+    const peers = peerErrors(context, results).map(({ id, error }) => {
+      const reported = results.find((result) => result.id === id)?.response?.nodes?.[0];
+      return reported?.id === id ? reported : { id, error: error ?? 'unknown response', backends: [] };
+    });
+    const witnesses = new Set(context.views.members().flatMap(({ id, witness }) => (witness ? [id] : [])));
+    return { nodes: [local, ...peers].filter(({ id }) => !witnesses.has(id)) };
+  });
+}
+
+function countAttempts(stats: readonly ProxyStats[], wanted: string): NodeOutcomes['backends'] {
+  const backends = new Map<string, Record<string, number>>();
+  for (const { attempts = [] } of stats)
+    for (const [pool, backend, outcome, count] of attempts) {
+      if (pool !== wanted) continue;
+      const counts = backends.getOrInsertComputed(backend, () => ({}));
+      counts[outcome] = (counts[outcome] ?? 0) + count;
+    }
+  return Array.from(backends, ([backend, counts]) => ({ backend, counts }));
+}
