@@ -1,4 +1,4 @@
-/** Tests which session keys are hidden if a pool has learned cookies below feature level 7. */
+/** Tests which session keys are hidden if a pool has learned them, also below feature level 7. */
 import { expect, it } from 'vitest';
 import { sampleDocument, TestLog } from '../state-machine/testing/log.ts';
 import { HISTORY_MAX_COUNT } from '../state/limits.ts';
@@ -11,6 +11,16 @@ it('hides all keys except client addresses after a pool has had cookie-learn aff
     return ['alice', '10.0.0.1'].filter((key) => sessionName(log.state, 'api', key) === key);
   });
   expect(shown).toEqual([['alice', '10.0.0.1'], [], [], ['10.0.0.1']]);
+});
+
+it('hides the keys of a pool that has or has had header-learn affinity', () => {
+  const log = new TestLog();
+  log.join('n1');
+  const shown = ['header', 'header-learn', 'header'].map((type) => {
+    log.run({ type: 'config.replace', document: sampleDocument(1, { affinity: { type, name: 'user' } }) });
+    return sessionName(log.state, 'api', 'alice') === 'alice';
+  });
+  expect(shown).toEqual([true, false, false]);
 });
 
 it.each([

@@ -1,11 +1,11 @@
 /**
- * Maps session keys to display names. A learned cookie may be a login credential, so its value is never shown. Its
+ * Maps session keys to display names. A learned key may be a login credential, so its value is never shown. Its
  * display name is the pin key encrypted with a cluster secret. The name is the same on every node and reveals nothing,
  * but any node can map it back to look up or delete the pin.
  */
 import { createCipheriv, createDecipheriv, createHash } from 'node:crypto';
 import { isIP } from 'node:net';
-import { encodeDisplayKey, keyText, LITERAL_KEY_MAX_BYTES, newPinKey } from '@flotilla/shared';
+import { encodeDisplayKey, keyText, learnsSessions, LITERAL_KEY_MAX_BYTES, newPinKey } from '@flotilla/shared';
 import type { ReadonlyState } from '../state-machine/index.ts';
 import { callHooks } from '../state/feature.ts';
 
@@ -21,12 +21,12 @@ export type SessionState = Pick<ReadonlyState, 'meta'>;
 
 /**
  * Returns the display name of a session key. The key is hidden unless the pool exists and uses source IP or header
- * affinity. If the pool has learned cookies before, any key other than a client's address may still be a cookie.
+ * affinity. If the pool has learned keys before, any key other than a client's address may still be one of them.
  */
 export function sessionName(state: ReadonlyState, pool: string, key: string): string {
   const type = state.pools.get(pool)?.affinity?.type;
   if (key === '' || (type === 'source-ip' && isIP(key) !== 0)) return key;
-  if ((type === 'source-ip' || type === 'header') && !mayHaveCookies(state, pool)) return key;
+  if ((type === 'source-ip' || type === 'header') && !mayHaveLearnedKeys(state, pool)) return key;
   if (DISPLAY_NAME.test(key)) return key;
   encodeDisplayKey(pool, key, scratch);
   // Long keys are stored only as a hash, which is safe to show.
@@ -34,18 +34,18 @@ export function sessionName(state: ReadonlyState, pool: string, key: string): st
   return `#${encrypted(state, scratch.bytes).toString('hex')}`;
 }
 
-/** Caches the pools that had `cookie-learn` affinity in a stored revision, because a list can have 10,000 keys. */
+/** Caches the pools that learned their sessions in a stored revision, because a list can have 10,000 keys. */
 const previousPools = new WeakMap<object, { readonly revision: number; readonly names: ReadonlySet<string> }>();
 
-/** Until the cluster reaches feature level 7, only the history shows that cookies were learned. */
-function mayHaveCookies(state: ReadonlyState, pool: string): boolean {
+/** Until the cluster reaches feature level 7, only the history shows that keys were learned. */
+function mayHaveLearnedKeys(state: ReadonlyState, pool: string): boolean {
   if (callHooks(state, 'hasSecretSessions', state, pool).includes(true)) return true;
   const { history, meta } = state;
   const cached = previousPools.get(history);
   if (cached?.revision === meta.revision) return cached.names.has(pool);
   const names = new Set<string>();
   for (const [, { undo }] of history.entries())
-    for (const row of Object.values(undo.pools ?? {})) if (row?.affinity?.type === 'cookie-learn') names.add(row.name);
+    for (const row of Object.values(undo.pools ?? {})) if (row && learnsSessions(row.affinity)) names.add(row.name);
   previousPools.set(history, { revision: meta.revision, names });
   return names.has(pool);
 }

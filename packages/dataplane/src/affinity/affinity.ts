@@ -6,7 +6,8 @@
  * backend and the pin is kept, unless the node has no quorum. The other backend comes from a hash of the session, so it
  * is the same for every request and on every node.
  */
-import type { AffinitySpec } from '@flotilla/shared';
+import { type AffinitySpec, learnsSessions, splitSessionTag } from '@flotilla/shared';
+import type { Field } from '../message/field.ts';
 import { cookieKey, findCookieKey } from '../routing/parameters.ts';
 import type { Backend, PickContext, Pool, PoolShare } from '../routing/table.ts';
 import {
@@ -18,7 +19,7 @@ import {
   firstExpiryMs,
   renewed,
 } from './cookie.ts';
-import { hintCookie, hintedBackend } from './pin-hint.ts';
+import { hintCookie, hintedBackend, mapValues, taggedBackend, taggedKey } from './pin-hint.ts';
 import { MemoryPinTable, type PinTable } from './pin-table.ts';
 import { sessionKey } from './session-key.ts';
 import { positionOf, shareAt } from './split.ts';
@@ -52,7 +53,7 @@ export interface SessionRequest {
 /** What identifies a session. */
 type Client = Pick<SessionRequest, 'pick' | 'affinityKey'>;
 
-/** The request to which a backend has responded. `sent` is its Cookie field. */
+/** The request to which a backend has responded. `sent` is its Cookie field, or the header of `header-learn`. */
 interface Login {
   readonly sent?: string | undefined;
   readonly affinityKey?: string;
@@ -78,17 +79,19 @@ export class Affinity {
   choose(pool: Pool, affinity: AffinitySpec, request: SessionRequest): SessionChoice {
     if (affinity.type === 'cookie') return this.#byCookie(pool, affinity, request);
     const { pick } = request;
-    if (affinity.type === 'cookie-learn') {
+    const isLearning = learnsSessions(affinity);
+    if (isLearning) {
       const learned = this.#learnedPin(pool, affinity, request);
       if (learned !== null) return { backend: this.#byPin(pool, affinity, learned, pick), setCookie: '' };
     }
     const key = sessionKey(affinity, pick);
-    // There is no session until the application has set its cookie.
+    // There is no session until the application has issued a key.
     if (key === null) return { backend: pool.pick(pick), setCookie: '' };
-    const isUnknown = affinity.type === 'cookie-learn';
-    // Another pool may have created the session, and its pin may still be on its way. A pin here would compete with it.
-    if (isUnknown && request.isSplit === true) return { backend: pool.pickByKey(key, pick), setCookie: '' };
-    const backendId = isUnknown ? null : this.#pins.get(pool.spec.name, key, this.#clock.logNowMs());
+    // In a split, another pool may have created the session, and a pin here would compete with one that is on its way.
+    // A header without a valid tag is most likely made up, and must not fill the table.
+    if (affinity.type === 'header-learn' || (isLearning && request.isSplit === true))
+      return { backend: pool.pickByKey(key, pick), setCookie: '' };
+    const backendId = isLearning ? null : this.#pins.get(pool.spec.name, key, this.#clock.logNowMs());
     return { backend: this.#byPin(pool, affinity, { key, backendId }, pick), setCookie: '' };
   }
 
@@ -102,7 +105,7 @@ export class Affinity {
     for (const share of shares) {
       const { pool } = share;
       const { affinity } = pool.spec;
-      if (affinity?.type !== 'cookie' && affinity?.type !== 'cookie-learn') continue;
+      if (affinity === null || (affinity.type !== 'cookie' && !learnsSessions(affinity))) continue;
       const backendId = this.sessionIn(pool, affinity, client).backendId;
       if (backendId === null) continue;
       const pinned = pool.backend(backendId);
@@ -129,14 +132,22 @@ export class Affinity {
       return { key: '', backendId: this.#liveCookie(pool, affinity, client)?.backendId ?? null };
     const key = sessionKey(affinity, client.pick);
     if (key === null) return { key: '', backendId: null };
-    if (affinity.type === 'cookie-learn') return this.#learnedPin(pool, affinity, client) ?? { key, backendId: null };
+    if (learnsSessions(affinity)) return this.#learnedPin(pool, affinity, client) ?? { key, backendId: null };
     return { key, backendId: this.#pins.get(pool.spec.name, key, this.#clock.logNowMs()) };
   }
 
-  /** Returns the first application cookie that has a pin in this pool, or a hint for a pin that is on its way. */
-  #learnedPin(pool: Pool, { name }: AffinitySpec, { pick, affinityKey }: Client): Session | null {
+  /** Returns the first key of the request that has a pin in this pool, or a hint for a pin that this node lacks. */
+  #learnedPin(pool: Pool, { type, name }: AffinitySpec, { pick, affinityKey }: Client): Session | null {
     const logNowMs = this.#clock.logNowMs();
     let backendId: string | null = null;
+    if (type === 'header-learn') {
+      const { key, tag } = splitSessionTag(pick.header(name.toLowerCase()) ?? '');
+      if (key === '') return null;
+      backendId =
+        this.#pins.get(pool.spec.name, key, logNowMs) ??
+        taggedBackend({ affinityKey, pool: pool.spec.name, key, logNowMs }, tag);
+      return backendId === null ? null : { key, backendId };
+    }
     const sent = pick.header('cookie');
     const key = findCookieKey(sent, name, (value) => {
       backendId =
@@ -176,14 +187,30 @@ export class Affinity {
       const end = line.indexOf(';');
       const key = cookieKey(end < 0 ? line : line.slice(0, end), affinity.name);
       if (key === null || key === '') continue;
-      // Some applications repeat any cookie that they receive, which does not show where the session was created.
-      const replaces = findCookieKey(sent, affinity.name, (value) => value === key) === null;
-      if (!replaces && this.#pins.get(pool.spec.name, key, logNowMs) !== null) continue;
-      const pin = { pool: pool.spec.name, key, backendId: backend.id, ttlMs: affinity.ttlMs, replaces };
-      this.#pins.set(pin, logNowMs);
-      if (replaces) hint = hintCookie({ affinityKey, pool: pool.spec.name, key, logNowMs }, backend.id, line);
+      const isNew = findCookieKey(sent, affinity.name, (value) => value === key) === null;
+      this.#pinIssued(backend, affinity, key, isNew);
+      if (isNew) hint = hintCookie({ affinityKey, pool: pool.spec.name, key, logNowMs }, backend.id, line);
     }
     return hint;
+  }
+
+  /** For header-learn: pins the session that the backend created, and adds its tag in the response's `fields`. */
+  learnHeader(backend: Backend, affinity: AffinitySpec, fields: Field[], { sent = '', affinityKey = '' }: Login): void {
+    mapValues(fields, affinity.name, (key) => {
+      if (key === '') return key;
+      const isNew = key !== splitSessionTag(sent).key;
+      this.#pinIssued(backend, affinity, key, isNew);
+      // Clients take the value from every response, and some treat a change as an error.
+      if (!isNew) return sent;
+      return taggedKey({ affinityKey, pool: backend.pool, key, logNowMs: this.#clock.logNowMs() }, backend.id);
+    });
+  }
+
+  /** Some applications repeat any key that they receive, so only a new one shows where the session was created. */
+  #pinIssued({ pool, id }: Backend, { ttlMs }: AffinitySpec, key: string, isNew: boolean): void {
+    const logNowMs = this.#clock.logNowMs();
+    if (isNew || this.#pins.get(pool, key, logNowMs) === null)
+      this.#pins.set({ pool, key, backendId: id, ttlMs, replaces: isNew }, logNowMs);
   }
 
   #byCookie(pool: Pool, affinity: AffinitySpec, request: SessionRequest): SessionChoice {

@@ -1,7 +1,13 @@
 /**
- * A short-lived cookie that names the backend of a newly learned session. The request after a login can reach another
- * node or thread before the pin does, and holding the login's response would make traffic wait for the control plane.
+ * A signed hint that names the backend of a learned session, and that the client returns. The request after a login can
+ * reach another node or thread before the pin does, and holding the login's response would make traffic wait for the
+ * control plane.
+ *
+ * For a learned cookie, the hint is a second, short-lived cookie. A client that gets its session in a header returns
+ * nothing else, so there the hint is a tag at the end of the value. It has no expiry, because the value must not change.
  */
+import { joinSessionTag, splitSessionTag } from '@flotilla/shared';
+import { type Field, fieldOf } from '../message/field.ts';
 import { findCookieKey } from '../routing/parameters.ts';
 import { type CookieScope, decodeCookie, encodeCookie } from './cookie.ts';
 
@@ -42,4 +48,27 @@ export function hintedBackend(session: LearnedSession, sent: string | undefined)
     return backendId !== null;
   });
   return backendId;
+}
+
+/** Returns the session's key with a tag that names the backend, or without one if there is no signing key. */
+export function taggedKey(session: LearnedSession, backendId: string): string {
+  if (session.affinityKey === '') return session.key;
+  return joinSessionTag(session.key, encodeCookie(scopeOf(session), { backendId, expiresMs: 0 }));
+}
+
+/** Returns the backend ID from a valid tag. */
+export function taggedBackend(session: LearnedSession, tag: string): string | null {
+  return session.affinityKey === '' ? null : (decodeCookie(scopeOf(session), tag)?.backendId ?? null);
+}
+
+/** Replaces the value of each field with this name, in place. */
+export function mapValues(fields: Field[], name: string, map: (value: string) => string): void {
+  const lowerName = name.toLowerCase();
+  for (const [at, field] of fields.entries())
+    if (field.isNamed(lowerName)) fields[at] = fieldOf(field.name, map(field.value));
+}
+
+/** Gives a backend the key that it has issued. Invalid tags are removed too, so that a pin outlives the signing key. */
+export function removeTags(fields: Field[], name: string): void {
+  mapValues(fields, name, (value) => splitSessionTag(value).key);
 }

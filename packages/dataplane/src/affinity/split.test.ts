@@ -34,6 +34,7 @@ async function addApps(affinity: AffinitySpec | null): Promise<void> {
     const { port } = await startApp(({ headers }, response) => {
       if (affinity?.type === 'cookie-learn' && headers.cookie === undefined)
         response.setHeader('set-cookie', `LB=${name}`);
+      if (affinity?.type === 'header-learn' && headers['lb'] === undefined) response.setHeader('lb', `of-${name}`);
       response.end(name);
     });
     proxy.addPool(name, port, { affinity });
@@ -84,6 +85,14 @@ test.each(['cookie', 'cookie-learn'] as const)(
     expect(await reached(newCookie)).toEqual(new Set(['old']));
   },
 );
+
+test('keeps a header-learn session in its pool while that has a share', async () => {
+  await addApps(affinitySpec({ type: 'header-learn' }));
+  await applyHttp(100);
+  const headers = { lb: (await visit()).headers['lb'] as string };
+  await applyHttp(1);
+  for (let count = 0; count < 12; count++) expect((await send(proxy.port, '/', { headers })).text).toBe('new');
+});
 
 test('does not pin an unknown application cookie, which another pool of the split may have set', async () => {
   await addApps(affinitySpec({ type: 'cookie-learn' }));

@@ -132,7 +132,8 @@ function decideByProxy(pool: BackendPool, input: DecisionInput): Decision {
     return { ...session, choice: null, deterministic: true, why: 'no backend is available' };
   if (session.key !== '' && spec.affinity?.type !== 'cookie') {
     const choice = pool.pickByKey(session.key, input.context)?.id ?? null;
-    return { ...session, choice, deterministic: true, why: 'new session, assigned by rendezvous hash' };
+    const kind = spec.affinity?.type === 'header-learn' && session.pin === null ? 'unknown' : 'new';
+    return { ...session, choice, deterministic: true, why: `${kind} session, assigned by rendezvous hash` };
   }
   if (session.pin !== null && spec.affinity !== null) {
     const request = { pick: input.context, isSecure: false, affinityKey: input.snapshot.settings.affinityKey };

@@ -1,5 +1,6 @@
 /** Phase 4, forward: builds the request for the backend from the client's fields and our own. */
 import { backendAuthority } from '@flotilla/shared';
+import { removeTags } from '../affinity/pin-hint.ts';
 import { CHUNKED, LAST_CHUNK, writeChunk } from '../http1/chunked-encoder.ts';
 import type { Span } from '../http2/stream.ts';
 import { CONTENT_LENGTH, type Field, fieldOf, HOST_NAME } from '../message/field.ts';
@@ -52,7 +53,10 @@ export function backendHead(exchange: Exchange, route: RouteTable, addsLength: b
     fields.push(head.version === '2.0' ? engine.via2 : head.minorVersion === 0 ? engine.via10 : engine.via11);
   // A filter that hides its own cookie writes the others back, which must not undo the route's removal.
   if (view !== null && edits.request.drop.includes('cookie')) view.headers.drop('cookie');
-  return { method: head.method, target, fields: view === null ? fields : view.headers.edited(fields, add) };
+  const edited = view === null ? fields : view.headers.edited(fields, add);
+  const affinity = exchange.pool?.spec.affinity;
+  if (affinity?.type === 'header-learn') removeTags(edited, affinity.name);
+  return { method: head.method, target, fields: edited };
 }
 
 /** Writes a part of the body, as a chunk if the backend needs that. */

@@ -27,15 +27,20 @@ export function responseFields(exchange: Exchange, head: ResponseHead): Field[] 
   const names = droppedNames(head, edits === null ? NO_EDITS : edits.drop);
   const fields = withoutFields(head.fields, names, head.status === 204 ? NO_LENGTH_MASK : MASK);
   if (edits !== null) for (const field of edits.add) fields.push(field);
-  addAffinityCookie(exchange, head, fields);
+  addSession(exchange, head, fields);
   if (!head.has(FIELD.date)) fields.push(engine.dateField());
   if (edits?.hidesRequestId !== true) addRequestId(exchange, head, fields);
   return fields;
 }
 
-function addAffinityCookie(exchange: Exchange, head: ResponseHead, fields: Field[]): void {
-  const isLearning = exchange.pool?.spec.affinity?.type === 'cookie-learn';
-  const cookie = isLearning ? learnSession(exchange, head) : exchange.setCookie;
+function addSession(exchange: Exchange, head: ResponseHead, fields: Field[]): void {
+  const { pool, backend, engine } = exchange;
+  const affinity = pool?.spec.affinity;
+  if (affinity?.type === 'header-learn' && backend !== null) {
+    const login = { sent: exchange.header(affinity.name.toLowerCase()), affinityKey: engine.context.affinityKey() };
+    return engine.affinity.learnHeader(backend, affinity, fields, login);
+  }
+  const cookie = affinity?.type === 'cookie-learn' ? learnCookie(exchange, head) : exchange.setCookie;
   if (cookie !== '') fields.push(SET_COOKIE.with(cookie));
 }
 
@@ -65,7 +70,7 @@ export function finishHead(exchange: Exchange, status: number, framing: BodyFram
   return fields;
 }
 
-function learnSession(exchange: Exchange, head: ResponseHead): string {
+function learnCookie(exchange: Exchange, head: ResponseHead): string {
   const { pool, backend, engine } = exchange;
   if (pool === null || backend === null) return '';
   const values = head.fields.filter((field) => field.isNamed('set-cookie')).map(({ value }) => value);
@@ -99,7 +104,7 @@ export function switchingFields(exchange: Exchange, head: ResponseHead): Field[]
   const edits = exchange.route === null ? null : routeEdits(exchange.route.spec).response;
   const fields = withoutFields(head.fields, droppedNames(head, edits?.drop ?? NO_EDITS), NO_LENGTH_MASK);
   fields.push(...withoutFields(edits?.add ?? NO_FIELDS, ['connection', 'upgrade']));
-  addAffinityCookie(exchange, head, fields);
+  addSession(exchange, head, fields);
   if (edits?.hidesRequestId !== true) addRequestId(exchange, head, fields);
   return [...fields, ...upgradeFields(head)];
 }

@@ -160,7 +160,25 @@ function stickAffinity(scope: Scope, statement: Statement): Affinity | null {
     'ms',
   );
   if (kind === 'source-ip') return { type: kind, ttlMs };
-  return { type: kind === 'cookie' ? 'cookie-learn' : 'header', name, ttlMs };
+  if (kind === 'cookie') return { type: 'cookie-learn', name, ttlMs };
+  if (!learnsHeader(scope, name)) return { type: 'header', name, ttlMs };
+  if (statement.words[1] === 'store-response')
+    scope.report.different(statement, 'Clients get the value with a tag of the server appended, and must return both.');
+  return { type: 'header-learn', name, ttlMs };
+}
+
+/** A `stick store-response` for a header also decides the meaning of the `stick match` or `stick on` for it. */
+function learnsHeader(scope: Scope, name: string): boolean {
+  const key = `header:${name}`.toLowerCase();
+  return scope
+    .all('stick')
+    .some(({ words: [, rule, sample = ''] }) => rule === 'store-response' && keyOf(sample)?.toLowerCase() === key);
+}
+
+/** Header names are case-insensitive, unlike those of cookies. */
+function identityOf(affinity: Affinity | null): string {
+  const { type = '', name = '' } = affinity ?? {};
+  return `${type} ${type.startsWith('header') ? name.toLowerCase() : name}`;
 }
 
 export function selectionOf(scope: Scope, servers: readonly Server[]): Selection {
@@ -179,7 +197,7 @@ export function selectionOf(scope: Scope, servers: readonly Server[]): Selection
     }
     const found = stickAffinity(scope, statement);
     affinity ??= found;
-    if (found !== null && (found.type !== affinity?.type || found.name !== affinity.name)) {
+    if (found !== null && identityOf(found) !== identityOf(affinity)) {
       scope.report.different(statement, `A pool has one kind of affinity, which is ${affinity?.type} here.`);
     }
   }

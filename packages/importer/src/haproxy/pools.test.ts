@@ -112,6 +112,11 @@ it.each<[string, object]>([
     `stick-table type ip size 1m expire 30m | stick on src | ${A}`,
     { affinity: { type: 'source-ip', ttlMs: 1_800_000 } },
   ],
+  [
+    `stick-table type string size 1m expire 30m | stick on req.hdr(Sid) | stick store-response res.hdr(sid) | ${A}`,
+    { affinity: { type: 'header-learn', name: 'Sid', ttlMs: 1_800_000 } },
+  ],
+  [`stick-table type string size 1m | stick on req.hdr(Sid) | ${A}`, { affinity: { type: 'header', name: 'Sid' } }],
   [`retries 5 | retry-on conn-failure 503 | ${A}`, { retry: { attempts: 5, on: ['connect-failure', 503] } }],
   [
     `contimeout 4000 | ${A} maxconn 9`,

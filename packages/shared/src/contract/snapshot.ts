@@ -143,7 +143,7 @@ export interface PoolSpec {
 }
 
 export interface AffinitySpec {
-  readonly type: 'cookie' | 'source-ip' | 'header' | 'cookie-learn';
+  readonly type: 'cookie' | 'source-ip' | 'header' | 'cookie-learn' | 'header-learn';
   /** Cookie or header name; '' for source-ip. */
   readonly name: string;
   readonly ttlMs: number;

@@ -5,6 +5,7 @@ import {
   type Explanation,
   FlotillaError,
   type HealthOverlay,
+  learnsSessions,
   overlayVerdicts,
   type RoutingSnapshot,
 } from '@flotilla/shared';
@@ -31,8 +32,8 @@ export function explainLocally(
   const { state } = member.host;
   // The index is omitted because it advances by itself, and all nodes must give the same response.
   const { index: _index, pools, ...route } = result;
-  // Only learned cookies are secret. Other hash keys come from the caller's own query.
-  const isLearned = (pool: string): boolean => state.pools.get(pool)?.affinity?.type === 'cookie-learn';
+  // Only learned keys are secret. Other hash keys come from the caller's own query.
+  const isLearned = (pool: string): boolean => learnsSessions(state.pools.get(pool)?.affinity);
   const shown = pools.map((item) => ({
     ...item,
     key: isLearned(item.pool) ? sessionName(state, item.pool, item.key) : item.key,

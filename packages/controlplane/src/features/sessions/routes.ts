@@ -1,5 +1,5 @@
 /** API routes that list, get and delete sticky sessions. A deleted session is pinned again by its next request. */
-import { type ApiResponse, FlotillaError } from '@flotilla/shared';
+import { type ApiResponse, FlotillaError, splitSessionTag } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import Type from 'typebox';
@@ -8,7 +8,7 @@ import { commit, fresh, idParameter, list, NoQuery, originOf, ReadQuery } from '
 import { addRoute } from '../../api/route.ts';
 import { SESSION_CLEARS_CONCURRENT } from '../../limits.ts';
 import { sessionKeyOf, sessionName } from '../../secrets/session-names.ts';
-import { PIN_PARTITIONS_COUNT, SESSION_KEY_MAX_CHARS } from '../../state-machine/index.ts';
+import { PIN_PARTITIONS_COUNT, type ReadonlyState, SESSION_KEY_MAX_CHARS } from '../../state-machine/index.ts';
 import { openCursor, sealCursor } from './cursors.ts';
 import { readSession, readSessions, type SessionPage } from './state/pin-reads.ts';
 
@@ -64,7 +64,7 @@ export function sessionRoutes(app: FastifyInstance, context: ApiContext): void {
     async (request, reply) => {
       const { state } = await fresh(context, request, reply);
       const { pool, key } = request.params as SessionRef;
-      const found = readSession(state, pool, sessionKeyOf(state, key));
+      const found = readSession(state, pool, storedKey(state, { pool, key }));
       if (found === null) throw new FlotillaError('NOT_FOUND', `pool ${pool} has no session ${key}`);
       return { ...found, key: sessionName(state, pool, found.key) };
     },
@@ -78,7 +78,7 @@ export function sessionRoutes(app: FastifyInstance, context: ApiContext): void {
     },
     async (request, reply) => {
       const { pool, key } = request.params as SessionRef;
-      const session = sessionKeyOf(context.host().state, key);
+      const session = storedKey(context.host().state, { pool, key });
       try {
         return await commit(context, request, reply, { type: 'pins.delete', pool, session, ...originOf(request) });
       } catch (error) {
@@ -88,6 +88,12 @@ export function sessionRoutes(app: FastifyInstance, context: ApiContext): void {
       }
     },
   );
+}
+
+/** Accepts a display name, the key that the backend has issued, or the value that the client sends. */
+function storedKey(state: ReadonlyState, { pool, key }: SessionRef): string {
+  const isTagged = state.pools.get(pool)?.affinity?.type === 'header-learn';
+  return sessionKeyOf(state, isTagged ? splitSessionTag(key).key : key);
 }
 
 async function page(

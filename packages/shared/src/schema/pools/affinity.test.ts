@@ -42,3 +42,10 @@ it.each(['a.test; Path=/x', 'a.test\r\nX: y', 'a test', '-', ''])('rejects the c
 it.each(['', 'a', '/a;b', '/a b', '/a\r\nX: y', '/ä'])('rejects the cookie path %j', (path) => {
   expect(errorsOf({ cookie: { path } })).toHaveLength(1);
 });
+
+it('requires a header for header-learn, and rejects those whose value must not change', () => {
+  const errors = (name: string): string => errorsOf({ type: 'header-learn', name }).join();
+  expect(errors('Mcp-Session-Id')).toBe('');
+  expect(errors('')).toContain('is required for header-learn');
+  for (const name of ['Content-Length', 'Set-Cookie', 'host']) expect(errors(name)).toContain(`must not be ${name}`);
+});

@@ -50,14 +50,15 @@ const AffinityCookieSchema = closed(
 export const AffinitySchema = closed(
   {
     type: oneOf(
-      ['cookie', 'source-ip', 'header', 'cookie-learn'],
-      'How sessions are identified. `cookie` uses a signed cookie that Flotilla sets. The other types store sessions in the cluster; `cookie-learn` uses a cookie that the application sets.',
+      ['cookie', 'source-ip', 'header', 'cookie-learn', 'header-learn'],
+      'How sessions are identified. `cookie` uses a signed cookie that Flotilla sets. The other types store sessions in the cluster; `cookie-learn` uses a cookie that the application sets, and `header-learn` a response header that clients return.',
+      { 'header-learn': 9 },
     ),
     name: withDefault(
       Type.String({
         maxLength: 128,
         description:
-          'The name of the cookie or header. It is required for `header` and `cookie-learn`, and defaults to FLOTILLA for `cookie`.',
+          'The name of the cookie or header. It is required for `header`, `cookie-learn` and `header-learn`, and defaults to FLOTILLA for `cookie`.',
       }),
       '',
     ),

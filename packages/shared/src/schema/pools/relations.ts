@@ -1,5 +1,6 @@
 /** Cross-field validation of a pool: backends, affinity, health checks and upstream settings. */
 import { LEVEL_OF } from '../../feature-levels.ts';
+import { RESERVED_HEADERS } from '../../http/index.ts';
 import { isSocketAddress, parseAddress, socketAddressError } from '../../net/index.ts';
 import { type ErrorCollector, fieldPath } from '../language/check.ts';
 import { checkDiscover } from './discover.ts';
@@ -8,6 +9,8 @@ import { checkCertificateName, type RelationContext } from '../language/relation
 import { checkHealthContent } from './relations-health.ts';
 
 const FIELD_NAME = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;
+/** `header-learn` changes the value of its header, which would break the framing of messages or their cookies. */
+const UNTAGGABLE_HEADERS = new Set([...RESERVED_HEADERS, 'host', 'cookie', 'set-cookie']);
 
 export function checkPool(pool: PoolConfig, path: string, context: RelationContext): void {
   const { errors } = context;
@@ -65,10 +68,12 @@ function checkBackends(pool: PoolConfig, path: string, { errors, warnings, level
 function checkAffinity({ affinity }: PoolConfig, path: string, errors: ErrorCollector): void {
   if (affinity === null) return;
   const at = `${path}.affinity.name`;
-  if (affinity.name === '' && (affinity.type === 'header' || affinity.type === 'cookie-learn')) {
+  if (affinity.name === '' && affinity.type !== 'cookie' && affinity.type !== 'source-ip') {
     errors.add(at, `is required for ${affinity.type}`);
   } else if (affinity.name !== '' && !FIELD_NAME.test(affinity.name)) {
     errors.add(at, `must be a name without spaces and separators, is ${JSON.stringify(affinity.name)}`);
+  } else if (affinity.type === 'header-learn' && UNTAGGABLE_HEADERS.has(affinity.name.toLowerCase())) {
+    errors.add(at, `must not be ${affinity.name}: name the header that has the session's ID, or use cookie-learn`);
   }
   checkCookie(affinity, `${path}.affinity.cookie`, errors);
 }

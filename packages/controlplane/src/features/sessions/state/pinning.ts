@@ -12,6 +12,7 @@ import {
   encodeDisplayKey,
   gradeBackend,
   hashWords,
+  learnsSessions,
   LEVEL_OF,
   newPinKey,
   PIN_MERGE_FLAGS,
@@ -69,7 +70,7 @@ function pin({ state, timeMs, index }: Context, word: number, isMerging: boolean
   const pool = owner === null ? undefined : state.pools.get(owner.pool);
   const ttlMs = pool === undefined ? 0 : pinTtlMs(pool);
   if (pool === undefined || ttlMs === 0) return false;
-  if (isMerging && pool.affinity?.type === 'cookie-learn') recordCookiePool(state, pool.name, index);
+  if (isMerging && learnsSessions(pool.affinity)) recordCookiePool(state, pool.name, index);
   const nowS = pinSeconds(timeMs);
   const fresh = { backend: slot, expiresS: pinSeconds(timeMs + ttlMs + SECOND_MS - 1), revision: index };
   const before = state.pins.get(key);

@@ -21,8 +21,8 @@ export interface SessionsTables {
   /** Has a single row while there are pins, and none otherwise. */
   readonly pinSweeps: Table<PinSweepRow>;
   /**
-   * The pools that may have learned a cookie, by name, with the log index that recorded it. A row outlives the
-   * affinity and the pool, as do the cookies in pins and audit entries. Since level 7.
+   * The pools that may have learned a cookie or header, by name, with the log index that recorded it. A row outlives the
+   * affinity and the pool, as do the keys in pins and audit entries. Since level 7.
    */
   readonly cookiePools: Table<{ readonly index: number }>;
 }

@@ -94,8 +94,8 @@ function SessionList({ pool }: { pool: string }) {
       <LoadState data={data} error={error} />
       {data?.items.length === 0 && (
         <Empty title={isFirst ? 'No sessions' : 'No more sessions'}>
-          Only pools with source-ip, header or cookie-learn affinity store sessions. With cookie affinity, the clients
-          store them.
+          Only pools with source-ip, header, cookie-learn or header-learn affinity store sessions. With cookie affinity,
+          the clients store them.
         </Empty>
       )}
       {data !== undefined && data.items.length > 0 && <SessionTable rows={data.items} isSortable={isComplete} />}
