@@ -9,5 +9,6 @@ describe('the contract of the API', async () => void (await import('./serving/co
 describe('discovery', async () => void (await import('./serving/discovery.suite.ts')));
 describe('shares of a limit', async () => void (await import('./serving/limit-takeover.suite.ts')));
 describe('shared load', async () => void (await import('./serving/cluster-load.suite.ts')));
+describe('a new address of a backend', async () => void (await import('./serving/moved-backend.suite.ts')));
 describe('formation and crashes', async () => void (await import('./serving/formation.suite.ts')));
 describe('a shared queue', async () => void (await import('./serving/cluster-queue.suite.ts')));

@@ -1,4 +1,4 @@
-/** Tests that proxy threads cannot both take the last connection of a backend. */
+/** Tests that proxy threads cannot both take the last connection of a backend, and which connections count for it. */
 import { allocateQuotas, openQuotas } from '@flotilla/shared';
 import { expect, it } from 'vitest';
 import { privateCounts, RuntimeRegistry } from './runtime-registry.ts';
@@ -32,4 +32,30 @@ it('refuses a connection if the control thread gives the permit away during the 
   };
   const runtime = new RuntimeRegistry({ ...counts, quotas }).get('app', backendSpec('b1', { slot: 0 }));
   expect([runtime.hasRoom(upstream), runtime.tryBegin(upstream), runtime.inFlight()]).toEqual([true, false, 0]);
+});
+
+it.each([
+  ['in the same update', true],
+  ['after the backend was absent from the table', false],
+])('counts only the connections to the current address if it changes %s', (_, isAtOnce) => {
+  const upstream = { ...poolSpec('app').upstream, maxConnections: 2 };
+  const counts = privateCounts(1);
+  const registry = new RuntimeRegistry(counts);
+  const at = (port: number) => registry.get('app', backendSpec('b1', { slot: 0, port }));
+  const first = at(1);
+  expect([1, 2, 3].map(() => first.tryBegin(upstream))).toEqual([true, true, false]);
+  if (isAtOnce) at(2);
+  registry.remove(first);
+  // A backend that is only absent may be draining, so its connections must stay visible.
+  expect(counts.inFlight[0]).toBe(isAtOnce ? 0 : 2);
+  const second = at(2);
+  expect(second.tryBegin(upstream)).toBe(true);
+  first.end();
+  expect(second.inFlight()).toBe(1);
+
+  const returned = at(1);
+  registry.remove(second);
+  expect([1, 2].map(() => returned.tryBegin(upstream))).toEqual([true, false]);
+  for (const runtime of [first, second, returned]) runtime.end();
+  expect([counts.inFlight[0], counts.own[0]]).toEqual([0, 0]);
 });

@@ -3,6 +3,9 @@
  *
  * Each proxy thread has its own registry. In-flight counts are in memory shared by all proxy threads, so that
  * least-connections and limits apply to the whole node.
+ *
+ * A backend keeps its slot when its address changes, because pins refer to the slot. The slot's count describes the
+ * server at the current address, so the connections that remain at a previous one are taken out of it.
  */
 import { BACKEND_SLOTS_MAX, sharedClockMs } from '@flotilla/shared';
 import type { BackendSpec, Quotas, SharedMemory, UpstreamSpec } from '@flotilla/shared';
@@ -55,6 +58,10 @@ export class RuntimeRegistry {
   readonly #quotas: InFlightCounts['quotas'];
   readonly #load: InFlightCounts['load'];
   readonly #runtimes = new Map<string, SharedRuntime>();
+  /** The newest runtime of each slot that is in the table. */
+  readonly #holders = new Map<number, SharedRuntime>();
+  /** The retired runtimes that still have requests in flight, by slot. */
+  readonly #lingering = new Map<number, Set<SharedRuntime>>();
   readonly #marks = new Map<string, PoolMark>();
   readonly #retire: (runtime: BackendRuntime) => void;
 
@@ -80,6 +87,8 @@ export class RuntimeRegistry {
         mark: this.mark(pool),
       });
       this.#runtimes.set(key, runtime);
+      this.#holders.set(spec.slot, runtime);
+      for (const retired of this.#lingering.get(spec.slot) ?? []) retired.setCounted(retired.key === key);
     }
     return runtime;
   }
@@ -97,9 +106,26 @@ export class RuntimeRegistry {
   }
 
   remove(runtime: BackendRuntime): void {
-    if (!this.#runtimes.delete(runtime.key)) return;
+    const retired = this.#runtimes.get(runtime.key);
+    if (retired === undefined) return;
+    this.#runtimes.delete(runtime.key);
     runtime.locallyDown = false;
     this.#retire(runtime);
+    const holder = this.#holders.get(retired.slot);
+    if (holder === retired) this.#holders.delete(retired.slot);
+    else if (holder !== undefined) retired.setCounted(false);
+    if (!retired.isIdle) this.#linger(retired);
+  }
+
+  /** Remembers a runtime until its last request ends, because its slot may get another address, or its own again. */
+  #linger(runtime: SharedRuntime): void {
+    const { slot } = runtime;
+    const others = this.#lingering.getOrInsert(slot, new Set()).add(runtime);
+    runtime.onIdle = () => {
+      runtime.onIdle = null;
+      others.delete(runtime);
+      if (others.size === 0) this.#lingering.delete(slot);
+    };
   }
 
   removeMark(pool: string): void {
@@ -118,6 +144,9 @@ interface RuntimeOptions {
 
 class SharedRuntime implements BackendRuntime {
   readonly key: string;
+  readonly slot: number;
+  /** Is called when the last request of this thread has ended. */
+  onIdle: (() => void) | null = null;
   upstream: unknown = null;
   consecutiveErrors = 0;
   readonly penalty = new FailurePenalty();
@@ -125,10 +154,12 @@ class SharedRuntime implements BackendRuntime {
   readonly #own: Int32Array;
   readonly #quotas: InFlightCounts['quotas'];
   readonly #load: InFlightCounts['load'];
-  readonly #slot: number;
   readonly #mark: PoolMark;
   /** Null until the backend has a connection limit. */
   #reservation: Reservation | null = null;
+  /** This thread's requests in flight at this address. They are part of the slot's count if `#isCounted` is true. */
+  #openCount = 0;
+  #isCounted = true;
   #errorsBeforeSuccess = 0;
   #suspectUntilMs = 0;
   #locallyDown = false;
@@ -141,7 +172,7 @@ class SharedRuntime implements BackendRuntime {
     this.#own = options.own;
     this.#quotas = options.quotas;
     this.#load = options.load;
-    this.#slot = options.slot;
+    this.slot = options.slot;
     this.#mark = options.mark;
   }
 
@@ -183,15 +214,27 @@ class SharedRuntime implements BackendRuntime {
     this.penalty.reset();
   }
 
+  get isIdle(): boolean {
+    return this.#openCount === 0;
+  }
+
+  /** Adds the open requests to the slot's count, or takes them out of it. */
+  setCounted(isCounted: boolean): void {
+    if (isCounted === this.#isCounted) return;
+    this.#isCounted = isCounted;
+    if (isCounted) this.#add(this.#openCount);
+    else this.#subtract(this.#openCount);
+  }
+
   inFlight(): number {
-    return this.#counts[this.#slot] as number;
+    return this.#counts[this.slot] as number;
   }
 
   hasRoom(upstream: UpstreamSpec, inFlight = this.inFlight()): boolean {
     if (upstream.maxConnections === 0) return true;
     const free = this.#allowed(upstream) - inFlight;
     if (this.#quotas === undefined) return free > 0;
-    const reservation = (this.#reservation ??= new Reservation(this.#quotas, this.#slot));
+    const reservation = (this.#reservation ??= new Reservation(this.#quotas, this.slot));
     if (free > 1 || (free === 1 && !reservation.isForAnother)) return true;
     reservation.refused(free <= 0, upstream.maxConnectionsScope === 'cluster');
     return false;
@@ -204,7 +247,7 @@ class SharedRuntime implements BackendRuntime {
 
   #allowed({ maxConnections, maxConnectionsScope }: UpstreamSpec): number {
     if (maxConnectionsScope !== 'cluster' || this.#quotas === undefined) return maxConnections;
-    return this.#quotas().connections.allowed(this.#slot, maxConnections, sharedClockMs(performance.now()));
+    return this.#quotas().connections.allowed(this.slot, maxConnections, sharedClockMs(performance.now()));
   }
 
   /** The control thread may have given the permit to another node just before the request was counted. */
@@ -212,42 +255,54 @@ class SharedRuntime implements BackendRuntime {
     if (maxConnectionsScope !== 'cluster' || this.#quotas === undefined) return true;
     const { connections } = this.#quotas();
     const nowMs = sharedClockMs(performance.now());
-    connections.noteUse(this.#slot, nowMs);
-    if (othersCount < connections.allowed(this.#slot, maxConnections, nowMs)) return true;
+    connections.noteUse(this.slot, nowMs);
+    if (othersCount < connections.allowed(this.slot, maxConnections, nowMs)) return true;
     this.end();
     return false;
   }
 
   tryBegin(upstream: UpstreamSpec): boolean {
-    if (upstream.maxConnections === 0) {
+    if (upstream.maxConnections === 0 || !this.#isCounted) {
       this.begin();
       return true;
     }
     for (;;) {
-      const count = Atomics.load(this.#counts, this.#slot);
+      const count = Atomics.load(this.#counts, this.slot);
       if (!this.hasRoom(upstream, count)) return false;
-      this.#own[this.#slot] = (this.#own[this.#slot] as number) + 1;
-      if (Atomics.compareExchange(this.#counts, this.#slot, count, count + 1) === count) {
-        this.#load?.changed(this.#slot);
+      this.#own[this.slot] = (this.#own[this.slot] as number) + 1;
+      if (Atomics.compareExchange(this.#counts, this.slot, count, count + 1) === count) {
+        this.#openCount++;
+        this.#load?.changed(this.slot);
         this.#reservation?.onTaken();
         return this.#confirmPermit(upstream, count);
       }
-      this.#own[this.#slot] = (this.#own[this.#slot] as number) - 1;
+      this.#own[this.slot] = (this.#own[this.slot] as number) - 1;
     }
+  }
+
+  begin(): void {
+    this.#openCount++;
+    if (this.#isCounted) this.#add(1);
+  }
+
+  end(): void {
+    this.#openCount--;
+    if (this.#isCounted) this.#subtract(1);
+    if (this.#openCount === 0) this.onIdle?.();
   }
 
   // Increment the thread's own count first and decrement it last. If the thread dies in between, the cleanup then
   // leaves the shared count too low rather than stuck too high.
-  begin(): void {
-    this.#own[this.#slot] = (this.#own[this.#slot] as number) + 1;
-    Atomics.add(this.#counts, this.#slot, 1);
-    this.#load?.changed(this.#slot);
+  #add(count: number): void {
+    this.#own[this.slot] = (this.#own[this.slot] as number) + count;
+    Atomics.add(this.#counts, this.slot, count);
+    this.#load?.changed(this.slot);
   }
 
-  end(): void {
-    Atomics.sub(this.#counts, this.#slot, 1);
-    this.#own[this.#slot] = (this.#own[this.#slot] as number) - 1;
-    this.#load?.changed(this.#slot);
+  #subtract(count: number): void {
+    Atomics.sub(this.#counts, this.slot, count);
+    this.#own[this.slot] = (this.#own[this.slot] as number) - count;
+    this.#load?.changed(this.slot);
     this.#reservation?.notifyRelease();
   }
 
