@@ -10,5 +10,6 @@ describe('discovery', async () => void (await import('./serving/discovery.suite.
 describe('shares of a limit', async () => void (await import('./serving/limit-takeover.suite.ts')));
 describe('shared load', async () => void (await import('./serving/cluster-load.suite.ts')));
 describe('a new address of a backend', async () => void (await import('./serving/moved-backend.suite.ts')));
+describe('MCP sessions', async () => void (await import('./serving/mcp.suite.ts')));
 describe('formation and crashes', async () => void (await import('./serving/formation.suite.ts')));
 describe('a shared queue', async () => void (await import('./serving/cluster-queue.suite.ts')));

@@ -8,6 +8,7 @@ import { appendFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } f
 import { createServer, type ServerResponse } from 'node:http';
 import { Agent } from 'node:https';
 import { connect } from 'node:net';
+import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import type { TLSSocket } from 'node:tls';
 import { promisify } from 'node:util';
@@ -17,6 +18,7 @@ import { WebSocket, WebSocketServer } from 'ws';
 import { TestAuthority } from '@flotilla/dataplane/testing';
 import { waitFor } from '@flotilla/shared/testing';
 import { REPOSITORY } from '../../harness/process.ts';
+import { McpBackend, McpSession } from '../mcp.ts';
 import { createPostgres, startPostgres } from '../postgres.ts';
 import { has, postgresPrograms, run } from '../tools.ts';
 import { CDN, HOST, OFFICE, Site } from './site.ts';
@@ -239,6 +241,26 @@ const CHECKS: Readonly<Record<string, (recipe: string) => Promise<void>>> = {
         client.makeUnaryRequest('/Demo/Id', same, same, Buffer.of(), (error, id) => resolve(String(error ?? id)));
       });
     expect(new Set(await Promise.all(Array.from({ length: 20 }, call)))).toEqual(new Set(['31', '32']));
+  },
+
+  async mcp(recipe) {
+    await using first = await McpBackend.start('31', site.port(31));
+    await using second = await McpBackend.start('32', site.port(32));
+    // The SDK uses `fetch`, which cannot be given the test's CA or server name.
+    const viaNode: typeof fetch = async (_url, { method, headers, body, signal } = {}) => {
+      const sent = { method, headers: Object.fromEntries(new Headers(headers)), signal: signal ?? undefined };
+      const response = await site.open('/mcp', { ...sent, body: Buffer.from((body as string | undefined) ?? '') });
+      const head = { status: response.statusCode ?? 0, headers: response.headers as Record<string, string> };
+      return new Response(Readable.toWeb(response) as ReadableStream, head);
+    };
+    await site.apply(recipe);
+    await site.waitForHealth(/("verdict":"up".*){2}/);
+    const servers = new Set<string>();
+    for (let count = 0; count < 8; count++) {
+      await using session = await McpSession.open(viaNode);
+      servers.add(await session.server());
+    }
+    expect([servers, first.unknownCount + second.unknownCount]).toEqual([new Set(['31', '32']), 0]);
   },
 
   async 'slow-workers'(recipe) {
