@@ -287,10 +287,12 @@ groups:
           summary: The disk of node {{ $labels.instance }} has less than 1 GiB left
           description: Free up disk space. Below 128 MiB the node cannot be the leader, and with a full disk it cannot apply changes.
 
+      # A sound standby fails the check for the primary. If no server is the primary, FlotillaPoolDown fires.
       - alert: FlotillaBackendDown
         expr: |
           max by (job, pool, backend) (
             flotilla_backend_up == 0 and flotilla_backend_weight > 0
+            unless on (job, instance, pool, backend) flotilla_backend_failure{kind="other-role"}
             unless on (job, instance) max_over_time(flotilla_raft_has_leader[1m]) == 0
             unless on (job, instance) flotilla_node_draining == 1
           )

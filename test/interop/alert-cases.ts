@@ -44,6 +44,11 @@ const anycast = (step: number): Case['series'] => ({
 });
 const session = (neighbor: string): string => `flotilla_bgp_session_up{instance="n1",neighbor="${neighbor}"}`;
 const enabled = { 'flotilla_backend_weight{instance="n1",pool="api",backend="b1"}': always(100) };
+const failing = (kind: string): Case['series'] => ({
+  ...enabled,
+  'flotilla_backend_up{instance="n1",pool="api",backend="b1"}': always(0),
+  [`flotilla_backend_failure{instance="n1",pool="api",backend="b1",kind="${kind}"}`]: always(1),
+});
 const guards = (status: string, cause: string, instance = 'n1'): string =>
   `flotilla_guards_total{instance="${instance}",status="${status}",cause="${cause}"}`;
 const ofSite = (metric: string, instance = 'n1'): string =>
@@ -90,6 +95,8 @@ export const CASES: Readonly<Record<string, readonly Case[]>> = {
       at: '2m',
       fires: [{ pool: 'api' }],
     },
+    // The only server is a standby.
+    { series: { ...failing('other-role'), [available('n1')]: always(0) }, at: '2m', fires: [{ pool: 'api' }] },
     silent('1m', { [available('n1')]: '1 1 0 0 0 1' }),
   ],
   FlotillaPoolDownOnNode: [
@@ -287,6 +294,9 @@ export const CASES: Readonly<Record<string, readonly Case[]>> = {
       at: '16m',
       fires: [{ pool: 'api', backend: 'b1' }],
     },
+    { series: failing('dead'), at: '16m', fires: [{ pool: 'api', backend: 'b1' }] },
+    { series: failing('busy'), at: '16m', fires: [{ pool: 'api', backend: 'b1' }] },
+    silent('30m', failing('other-role')),
     // The backend is down briefly for a deployment.
     silent('30m', { ...enabled, 'flotilla_backend_up{instance="n1",pool="api",backend="b1"}': '1 0+0x40 1+0x200' }),
   ],
