@@ -44,6 +44,7 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ['GET', '/v1/pools/{api}/outcomes', 200],
   ['GET', `${BACKEND}/usage`, 200],
   ['GET', `${BACKEND}/usage/own`, 200],
+  ['POST', `${BACKEND}/probe`, 200, { body: {} }],
   ['GET', BACKEND, 200],
   ['GET', '/v1/certificates/{site}', 200],
   ['GET', '/v1/certificate-status', 200],

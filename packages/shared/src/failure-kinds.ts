@@ -4,7 +4,7 @@
  * | kind | cause | new connections | open connections with `closeWhenDown` |
  * |---|---|---|---|
  * | `dead` | a timeout, a refused connection or a wrong response | none | closed |
- * | `busy` | the server has no room for the check's connection | none | kept |
+ * | `busy` | the server has no room for the check's connection or request | none | kept |
  * | `other-role` | the server has another role than the required one, or may have | none | closed |
  */
 export const FAILURE_KINDS = ['dead', 'busy', 'other-role'] as const;

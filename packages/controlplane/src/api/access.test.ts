@@ -16,6 +16,7 @@ const OPERATORS = new Set([
   'delete /v1/members/{id}/drain',
   'post /v1/leader/transfer',
   'patch /v1/pools/{pool}/backends/{name}',
+  'post /v1/pools/{pool}/backends/{name}/probe',
   'delete /v1/sessions',
   'post /v1/members/{id}/restart',
   'post /v1/members/{id}/stop',

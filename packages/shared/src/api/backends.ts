@@ -39,6 +39,15 @@ export const BackendHealthSchema = object({
   ),
 });
 
+export const BackendProbeSchema = object({
+  ok: boolean('The check has passed, or the page is complete and has a status below 500.'),
+  status: nullable(integer(), 'The HTTP status, if one was received.'),
+  failure: nullable(oneOf(FAILURE_KINDS), 'Null if `ok`.'),
+  detail: string(),
+  latencyMs: number(),
+  location: Type.Optional(string('The Location header of a page, without its query.')),
+});
+
 export const DiscoverySchema = object({
   pool: string(),
   name: string('The DNS name.'),
@@ -91,6 +100,7 @@ export const SessionSchema = object({
 });
 
 export type BackendHealth = Static<typeof BackendHealthSchema>;
+export type BackendProbe = Static<typeof BackendProbeSchema>;
 export type DiscoveryStatus = Static<typeof DiscoverySchema>;
 export type BackendLoad = Static<typeof BackendLoadSchema>;
 export type NodeUsage = Static<typeof NodeUsageSchema>;

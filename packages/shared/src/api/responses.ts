@@ -9,6 +9,7 @@ import { ACME_RESPONSES } from './acme.ts';
 import {
   BackendHealthSchema,
   BackendLoadSchema,
+  BackendProbeSchema,
   BackendUsageSchema,
   DiscoverySchema,
   NodeUsageSchema,
@@ -118,6 +119,7 @@ export const RESPONSES = {
 
   'GET /v1/pools/:pool/backends/:name/usage': BackendUsageSchema,
   'GET /v1/pools/:pool/backends/:name/usage/own': NodeUsageSchema,
+  'POST /v1/pools/:pool/backends/:name/probe': BackendProbeSchema,
   'GET /v1/health': listOf(BackendHealthSchema),
   'GET /v1/discoveries': listOf(DiscoverySchema),
   'GET /v1/explain': ExplanationSchema,

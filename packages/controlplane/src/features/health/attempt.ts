@@ -1,14 +1,21 @@
-/** Shared by all probe protocols: reporting the result, and choosing the Host header. */
-import { backendAuthority } from '@flotilla/shared';
-import type { ProbeTarget } from './target.ts';
+/** Shared by all probe protocols: reporting the result. */
+import type { ProbeResult } from './target.ts';
 
 /** The code of a probe to which a server has reported that it has no room for another connection. */
 export const SERVER_FULL = 'SERVER_FULL';
+/** The code of a probe that a server has refused because it is overloaded. Unlike a full server, it is down. */
+export const SERVER_BUSY = 'SERVER_BUSY';
 /** The code of a probe to which a server has reported another role than the required one. */
 export const OTHER_ROLE = 'OTHER_ROLE';
 
 /** The codes of a probe whose connection was accepted, and then closed or reset without a response. */
 export const DROPPED_CODES: ReadonlySet<string | undefined> = new Set(['ECONNRESET', 'EPIPE']);
+
+export interface Outcome {
+  readonly ok: boolean;
+  readonly detail: string;
+  readonly code?: typeof SERVER_FULL | typeof SERVER_BUSY | typeof OTHER_ROLE | 'ECONNRESET';
+}
 
 export interface Attempt {
   /** Ends the probe with a result; `ok` means healthy. Only the first call has an effect. */
@@ -17,10 +24,11 @@ export interface Attempt {
   fail(error: unknown): void;
   /** If set, it provides the failure reason for a timeout. */
   describeTimeout: ((timeoutMs: number) => string) | null;
-}
-
-/** The value of the Host header or `:authority` in a probe request. */
-export function hostField(target: ProbeTarget): string {
-  if (target.health.host !== null) return target.health.host;
-  return backendAuthority(target);
+  /**
+   * If set, this is the result, however the probe ends. A probe that only reads on to explain its result sets it, so
+   * that a timeout or reset in the rest of the response changes nothing.
+   */
+  decided: Outcome | null;
+  /** The head of an HTTP response, once it is known. */
+  response: ProbeResult['response'];
 }

@@ -6,7 +6,7 @@
  */
 import type { Socket } from 'node:net';
 import { networkErrorText } from '../../rpc/network-error.ts';
-import { type Attempt, DROPPED_CODES, OTHER_ROLE, SERVER_FULL } from './attempt.ts';
+import { type Attempt, DROPPED_CODES, OTHER_ROLE, type Outcome, SERVER_FULL } from './attempt.ts';
 import { quote } from './bytes.ts';
 
 /** The most input that a script may search or buffer while it waits for one message. */
@@ -18,11 +18,7 @@ const LINGER_MS = 1_000;
 
 export type Reading<T> = Generator<void, T, void>;
 
-export interface Outcome {
-  readonly ok: boolean;
-  readonly detail: string;
-  readonly code?: typeof SERVER_FULL | typeof OTHER_ROLE | 'ECONNRESET';
-}
+export type { Outcome };
 
 export const up = (detail: string): Outcome => ({ ok: true, detail });
 export const down = (detail: string): Outcome => ({ ok: false, detail });
@@ -49,23 +45,23 @@ export class Conversation {
   isConfidential = false;
   /** Sent when the check ends for any reason, including a timeout. It should make the backend close the connection. */
   closingMessage = '';
+  readonly attempt: Attempt;
   /** Null during a TLS handshake. */
   #socket: Socket | null = null;
   #script: Reading<Outcome> | null = null;
   #receivedBytes = 0;
-  readonly #attempt: Attempt;
   readonly #startTls: StartTls | null;
 
   /** `startTls` is null unless the script must negotiate TLS within its protocol. */
   constructor(socket: Socket, attempt: Attempt, startTls: StartTls | null) {
-    this.#attempt = attempt;
+    this.attempt = attempt;
     this.#startTls = startTls;
     this.#listen(socket);
   }
 
   run(script: Reading<Outcome>): void {
     this.#script = script;
-    this.#attempt.describeTimeout = (timeoutMs) => this.#failure(`timeout after ${timeoutMs} ms`);
+    this.attempt.describeTimeout = (timeoutMs) => this.#failure(`timeout after ${timeoutMs} ms`);
     this.#resume();
   }
 
@@ -131,7 +127,7 @@ export class Conversation {
         this.#resume();
       }
       if (this.#receivedBytes <= RECEIVED_MAX_BYTES) return;
-      this.#attempt.settle(false, 'response too large');
+      this.attempt.settle(false, 'response too large');
       socket.destroy();
     });
     socket.on('end', () => {
@@ -141,13 +137,13 @@ export class Conversation {
     });
     socket.prependListener('error', (error: NodeJS.ErrnoException) => {
       const isDropped = this.#receivedBytes === 0 && DROPPED_CODES.has(error.code);
-      this.#attempt.settle(false, this.#failure(networkErrorText(error)), isDropped ? error.code : undefined);
+      this.attempt.settle(false, this.#failure(networkErrorText(error)), isDropped ? error.code : undefined);
     });
   }
 
   #resume(): void {
     const outcome = this.#advance();
-    if (outcome !== null) this.#attempt.settle(outcome.ok, outcome.detail, outcome.code);
+    if (outcome !== null) this.attempt.settle(outcome.ok, outcome.detail, outcome.code);
   }
 
   #advance(): Outcome | null {

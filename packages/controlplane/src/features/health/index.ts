@@ -13,12 +13,14 @@ import type { Feature, NodeServices } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
 import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import { CheckPlan } from './check-plan.ts';
+import { failureFamily } from './failure-family.ts';
 import { isInDeadPool, wasDown, wasUp } from './local-verdicts.ts';
 import { MachineWatch } from './machine-watch.ts';
 import { observeFields, Observer } from './observer.ts';
 import { shareEjection } from './outliers.ts';
 import { Overlay } from './overlay.ts';
 import { probe } from './probe.ts';
+import { probeRoute } from './probe-route.ts';
 import { type Opinion, Prober, type ProberOptions } from './prober.ts';
 import { healthRoutes } from './routes.ts';
 import { isReturningMaster, isStarting } from './state/admission.ts';
@@ -65,7 +67,11 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
     onPoolRemoved: (pool) => metrics.forgetProbes(pool),
   });
   return {
-    routes: (app) => healthRoutes(app, { ...api, overlay: () => publisher.overlay }),
+    routes(app) {
+      healthRoutes(app, { ...api, overlay: () => publisher.overlay });
+      probeRoute(app, node, { probe: probeHere, secret });
+    },
+    metrics: (member) => [failureFamily(member?.host.state)],
     clusterWarnings: machineWarnings,
     attach(member) {
       const { host } = member;

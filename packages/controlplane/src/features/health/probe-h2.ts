@@ -4,46 +4,64 @@
  */
 import { connect as connectHttp2, constants, type ClientHttp2Session, type ClientHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
-import { errorText, type HealthSpec, targetText } from '@flotilla/shared';
+import { errorText, targetText } from '@flotilla/shared';
 import { examinesBody } from '@flotilla/shared/schema';
 import { PROBE_BODY_MAX_BYTES } from '../../limits.ts';
-import { type Attempt, hostField } from './attempt.ts';
-import { evaluateBody, evaluateHead } from './scripts/http-body.ts';
+import type { Attempt, Outcome } from './attempt.ts';
+import { down } from './conversation.ts';
+import { hostField, httpFields, requestFields } from './http-request.ts';
+import { busy, evaluatePage, evaluateRole, evaluateStatus, mayReportRole } from './http-response.ts';
+import { evaluateBody, evaluateEncoding } from './scripts/http-body.ts';
 import type { ProbeTarget } from './target.ts';
 
 /** grpc.health.v1.HealthCheckResponse.ServingStatus */
 const SERVING = 1;
 const STATUS_NAMES = ['UNKNOWN', 'SERVING', 'NOT_SERVING', 'SERVICE_UNKNOWN'];
+/** The gRPC status of a server that sheds load. */
+const RESOURCE_EXHAUSTED = '8';
+const RESET = 'stream reset before the end of the body';
 
 export function probeHttp2(target: ProbeTarget, socket: Socket, attempt: Attempt): void {
   const { health } = target;
   const session = open(target, socket, attempt);
-  const path = targetText(health.path);
-  const needsBody = examinesBody(health);
   const request = session.request({
     ':method': health.method,
-    ':path': path,
-    'user-agent': 'flotilla-probe',
-    ...(needsBody ? { 'accept-encoding': 'identity' } : {}),
+    ':path': targetText(health.path),
+    // Node.js would append the default port, which clients leave out.
+    ...(target.isPage && { ':authority': hostField(target) }),
+    ...Object.fromEntries(httpFields(target)),
   });
-  request.on('response', (headers) => {
-    const status = Number(headers[':status']);
-    if (!needsBody) return attempt.settle(health.expectStatus.includes(status), `status ${status}`);
-    const failure = evaluateHead(health, status, headers['content-encoding']);
-    if (failure === null) examineBody(request, health, status, attempt);
-    else attempt.settle(false, failure.detail);
+  request.on('response', (fields) => {
+    const status = Number(fields[':status']);
+    if (target.isPage) {
+      attempt.response = { status, location: fields.location };
+      // Node.js reports a reset with NO_ERROR as the end of the body.
+      const length = status === 304 ? 0 : Math.min(Number(fields['content-length'] ?? 0), PROBE_BODY_MAX_BYTES);
+      return examineBody(request, attempt, (body) => (body.length < length ? down(RESET) : evaluatePage(status)));
+    }
+    attempt.response = { status };
+    const outcome = evaluateStatus(target, status, { get: (name) => fields[name]?.toString() });
+    if (outcome.ok && examinesBody(health)) {
+      const failure = evaluateEncoding(fields['content-encoding']);
+      if (failure !== null) return settle(attempt, failure);
+      return examineBody(request, attempt, (body) => evaluateBody(health, status, body));
+    }
+    if (!mayReportRole(health, status)) return settle(attempt, outcome);
+    attempt.decided = outcome;
+    examineBody(request, attempt, (body) => (attempt.decided = evaluateRole(health, body) ?? outcome));
   });
   request.on('error', (error) => attempt.settle(false, error.message));
   request.end();
 }
 
-function examineBody(stream: ClientHttp2Stream, health: HealthSpec, status: number, attempt: Attempt): void {
+const settle = (attempt: Attempt, { ok, detail, code }: Outcome): void => attempt.settle(ok, detail, code);
+
+function examineBody(stream: ClientHttp2Stream, attempt: Attempt, evaluate: (body: string) => Outcome): void {
   let body = '';
   const finish = (): void => {
     stream.removeAllListeners('data').removeAllListeners('end');
     try {
-      const { ok, detail } = evaluateBody(health, status, body);
-      attempt.settle(ok, detail);
+      settle(attempt, evaluate(body));
     } catch (error) {
       attempt.settle(false, errorText(error));
     }
@@ -54,9 +72,7 @@ function examineBody(stream: ClientHttp2Stream, health: HealthSpec, status: numb
     if (body.length >= PROBE_BODY_MAX_BYTES) finish();
   });
   // Node.js also emits `end` for a stream that was cancelled or lost its connection.
-  stream.on('end', () =>
-    stream.rstCode ? attempt.settle(false, 'stream reset before the end of the body') : finish(),
-  );
+  stream.on('end', () => (stream.rstCode ? attempt.settle(false, RESET) : finish()));
 }
 
 export function probeGrpc(target: ProbeTarget, socket: Socket, attempt: Attempt): void {
@@ -66,6 +82,7 @@ export function probeGrpc(target: ProbeTarget, socket: Socket, attempt: Attempt)
     ':path': '/grpc.health.v1.Health/Check',
     'content-type': 'application/grpc',
     te: 'trailers',
+    ...Object.fromEntries(requestFields(target, [])),
   });
   const chunks: Buffer[] = [];
   let sizeBytes = 0;
@@ -78,7 +95,8 @@ export function probeGrpc(target: ProbeTarget, socket: Socket, attempt: Attempt)
   request.on('response', (headers) => (status = String(headers['grpc-status'] ?? status)));
   request.on('trailers', (headers) => (status = String(headers['grpc-status'] ?? status)));
   request.on('end', () => {
-    if (status !== '0') attempt.settle(false, `grpc status ${status === '' ? 'missing' : status}`);
+    if (status === RESOURCE_EXHAUSTED) settle(attempt, busy(target, `grpc status ${status}`));
+    else if (status !== '0') attempt.settle(false, `grpc status ${status === '' ? 'missing' : status}`);
     else settleServing(Buffer.concat(chunks), attempt);
   });
   request.on('error', (error) => attempt.settle(false, error.message));

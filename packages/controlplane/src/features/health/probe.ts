@@ -8,7 +8,7 @@ import { connect as connectTcp, isIP, isIPv4, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { hasNativeIo } from '@flotilla/native';
 import { altNamesError } from '@flotilla/native';
-import { backendTlsName, hostText, isSocketPath, targetText } from '@flotilla/shared';
+import { backendTlsName, isSocketPath, patroniRoles } from '@flotilla/shared';
 import {
   exchangeOverTcp,
   isLocalShortage,
@@ -18,12 +18,14 @@ import {
 } from '@flotilla/shared/runtime';
 import { examinesBody } from '@flotilla/shared/schema';
 import { networkErrorText } from '../../rpc/network-error.ts';
-import { PROBE_BODY_MAX_BYTES, PROBE_DETAIL_MAX_BYTES } from '../../limits.ts';
-import { type Attempt, hostField } from './attempt.ts';
+import { PROBE_DETAIL_MAX_BYTES } from '../../limits.ts';
+import type { Attempt } from './attempt.ts';
 import { Conversation, type Outcome, type Reading, type StartTls } from './conversation.ts';
 import { type Deadline, Deadlines } from './deadlines.ts';
+import { http1Request, withClientAddress } from './http-request.ts';
+import { http1Reader } from './http1-head.ts';
 import { probeGrpc, probeHttp2 } from './probe-h2.ts';
-import { checkHttpBody } from './scripts/http-body.ts';
+import { checkHttpBody, fetchPage } from './scripts/http-body.ts';
 import { checkMysql } from './scripts/mysql.ts';
 import { checkPostgresql } from './scripts/postgresql.ts';
 import { checkRedis } from './scripts/redis.ts';
@@ -60,6 +62,8 @@ export function probe(target: ProbeTarget, done: Done, access?: SocketAccess): (
  */
 class Probe implements Attempt {
   describeTimeout: Attempt['describeTimeout'] = null;
+  decided: Attempt['decided'] = null;
+  response: Attempt['response'];
   readonly #startedMs = performance.now();
   readonly #host: string;
   readonly #timeoutMs: number;
@@ -85,7 +89,10 @@ class Probe implements Attempt {
     const done = this.#done;
     this.cancel();
     const latencyMs = round(performance.now() - this.#startedMs);
-    done?.({ ok, latencyMs, detail: detail.slice(0, PROBE_DETAIL_MAX_BYTES) }, code);
+    const { decided, response } = this;
+    const text = (decided?.detail ?? detail).slice(0, PROBE_DETAIL_MAX_BYTES);
+    const result = { ok: decided?.ok ?? ok, latencyMs, detail: text, ...(response && { response }) };
+    done?.(result, decided === null ? code : decided.code);
   }
 
   fail(error: unknown): void {
@@ -109,10 +116,15 @@ class Probe implements Attempt {
   }
 }
 
-function isPlain({ host, tls, proxyProtocol, http2, health }: ProbeTarget): boolean {
+function mayReadBody({ health, isPage }: ProbeTarget): boolean {
+  return isPage === true || examinesBody(health) || patroniRoles(health) !== undefined;
+}
+
+function isPlain(target: ProbeTarget): boolean {
+  const { host, tls, proxyProtocol, http2, health } = target;
   const { protocol } = health;
   const isSimple =
-    protocol === 'tcp' ? health.steps === undefined : protocol === 'http' && !http2 && !examinesBody(health);
+    protocol === 'tcp' ? health.steps === undefined : protocol === 'http' && !http2 && !mayReadBody(target);
   return (
     canUseNativeIo && isSimple && tls === null && proxyProtocol === 'none' && isIP(host) !== 0 && !host.includes('%')
   );
@@ -229,17 +241,19 @@ function secure(target: ProbeTarget, tls: ProbeTls, tcp: Socket, ready: (socket:
 type Script = (peer: Conversation, target: ProbeTarget) => Reading<Outcome>;
 
 function start(target: ProbeTarget, socket: Socket, attempt: Attempt, converse: (script: Script) => void): void {
-  const { health } = target;
-  const { protocol, steps } = health;
+  const { protocol, steps } = target.health;
   switch (protocol) {
     case 'tcp':
       return steps === undefined ? attempt.settle(true, 'connected') : converse((peer) => runSteps(peer, steps));
     case 'grpc':
       return probeGrpc(target, socket, attempt);
     case 'http':
+      if (target.isPage) {
+        const page = withClientAddress(target, socket.localAddress);
+        return page.http2 ? probeHttp2(page, socket, attempt) : converse((peer) => fetchPage(peer, page));
+      }
       if (target.http2) return probeHttp2(target, socket, attempt);
-      if (!examinesBody(health)) return probeHttp1(target, socket, attempt);
-      return converse((peer) => checkHttpBody(peer, health, http1Request(target)));
+      return mayReadBody(target) ? converse(checkHttpBody) : probeHttp1(target, socket, attempt);
     case 'redis':
       return converse(checkRedis);
     case 'postgresql':
@@ -259,50 +273,6 @@ function start(target: ProbeTarget, socket: Socket, attempt: Attempt, converse: 
 function probeHttp1(target: ProbeTarget, socket: Socket, attempt: Attempt): void {
   socket.setEncoding('latin1').on('data', http1Reader(target, attempt));
   socket.write(http1Request(target), 'latin1');
-}
-
-const requests = new WeakMap<ProbeTarget, string>();
-
-function http1Request(target: ProbeTarget): string {
-  let request = requests.get(target);
-  if (request === undefined) {
-    const { method, path } = target.health;
-    const line = `${method} ${targetText(path.startsWith('/') ? path : `/${path}`)} HTTP/1.1`;
-    const encoding = examinesBody(target.health) ? 'Accept-Encoding: identity\r\n' : '';
-    const text = `${line}\r\nHost: ${hostText(hostField(target))}\r\nUser-Agent: flotilla-probe\r\nAccept: */*\r\n${encoding}Connection: close\r\n\r\n`;
-    requests.set(target, (request = Buffer.from(text).toString('latin1')));
-  }
-  return request;
-}
-
-function http1Reader({ health }: ProbeTarget, attempt: Attempt): (latin1: string) => void {
-  let head = '';
-  return (latin1) => {
-    head += latin1;
-    const status = finalStatus(head);
-    if (status === 'garbage') attempt.settle(false, 'not an HTTP response');
-    else if (status !== null) attempt.settle(health.expectStatus.includes(status), `status ${status}`);
-    else if (head.length > PROBE_BODY_MAX_BYTES) attempt.settle(false, 'response headers too large');
-  };
-}
-
-/**
- * Returns the status of the first non-interim response, or null if more bytes are needed. Lines may end with a bare line
- * feed (RFC 9112 §2.2), as those of shell scripts often do.
- */
-function finalStatus(head: string): number | 'garbage' | null {
-  let rest = head;
-  for (;;) {
-    const end = rest.search(/\r?\n/);
-    if (end < 0) return rest.length >= 5 && !rest.startsWith('HTTP/') ? 'garbage' : null;
-    const match = /^HTTP\/1\.[01] (\d{3})(?: |$)/.exec(rest.slice(0, end));
-    if (match === null) return 'garbage';
-    const status = Number(match[1]);
-    if (status >= 200 || status === 101) return status;
-    const next = /\n\r?\n/.exec(rest);
-    if (next === null) return null;
-    rest = rest.slice(next.index + next[0].length);
-  }
 }
 
 function round(ms: number): number {

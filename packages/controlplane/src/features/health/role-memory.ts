@@ -11,7 +11,7 @@
  * | another server of its pool is promoted to primary or master | `doubtful`, unless it is `other` |
  */
 import { checksForMaster, type FailureKind } from '@flotilla/shared';
-import { DROPPED_CODES, OTHER_ROLE, SERVER_FULL } from './attempt.ts';
+import { DROPPED_CODES, OTHER_ROLE, SERVER_BUSY, SERVER_FULL } from './attempt.ts';
 import type { ProbeTarget } from './target.ts';
 
 export interface RoleMemory {
@@ -31,6 +31,7 @@ function hasNoRoom({ target }: RoleMemory, code?: string): boolean {
 /** Classifies a result. A full server is `busy` even if it counts as up. */
 export function failureKind(server: RoleMemory, ok: boolean, code?: string): FailureKind | undefined {
   if (code === OTHER_ROLE) return 'other-role';
+  if (code === SERVER_BUSY) return server.role === 'other' ? 'other-role' : 'busy';
   if (!hasNoRoom(server, code)) return ok ? undefined : 'dead';
   // Closing the connections of a server whose role is in doubt also makes room for the check that settles it.
   return server.target.health.role === undefined || server.role === 'unchanged' ? 'busy' : 'other-role';

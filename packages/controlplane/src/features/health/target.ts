@@ -16,6 +16,10 @@ export interface ProbeTarget {
   readonly health: HealthSpec;
   /** The backend's `checkId`. Machines have none. */
   readonly check?: number;
+  /** True if the check goes to the port that gets the traffic. */
+  readonly isTrafficPort?: boolean;
+  /** Set for a request that stands in for a client's. It passes if it gets a complete response below 500. */
+  readonly isPage?: true;
   readonly http2: boolean;
   readonly proxyProtocol: UpstreamSpec['proxyProtocol'];
   readonly tls: ProbeTls | null;
@@ -38,6 +42,8 @@ export interface ProbeResult {
   readonly latencyMs: number;
   /** A short description, such as `status 200`, `connection refused` or `no response within 2000 ms`. */
   readonly detail: string;
+  /** Only a page has a `location`. */
+  readonly response?: { readonly status: number; readonly location?: string | undefined } | undefined;
 }
 
 export interface CertificateSource {
@@ -56,7 +62,7 @@ export function probeTargets(
   );
 }
 
-function poolTargets(
+export function poolTargets(
   pool: PoolSpec,
   certificates: CertificateSource,
   secret: SecretSource,
@@ -76,6 +82,7 @@ function poolTargets(
     backend: backend.id,
     host: backend.host,
     port: backend.healthPort ?? health.port ?? backend.port,
+    isTrafficPort: (backend.healthPort ?? health.port ?? backend.port) === backend.port,
     health,
     check: checkId(state, backendKey(pool.name, backend.id)),
     http2,

@@ -1,7 +1,8 @@
-/** Schema of the health check fields that examine what a backend sends. Their rules are in `relations-health.ts`. */
+/** Schema of the health check fields that only some protocols have. Their rules are in `relations-health.ts`. */
 import Type from 'typebox';
-import { closed, type CompleteStatic, id, oneOf, sparse } from '../language/build.ts';
+import { closed, type CompleteStatic, headerMap, id, oneOf, sparse } from '../language/build.ts';
 import { text } from '../language/fields.ts';
+import { HEADER_EDITS_MAX_COUNT, HEADER_VALUE_MAX_CHARS } from '../limits.ts';
 
 const STEPS_MAX_COUNT = 32;
 
@@ -17,6 +18,22 @@ const StepSchema = closed(
 );
 
 export const HEALTH_CONTENT_FIELDS = {
+  headers: sparse(
+    9,
+    headerMap(
+      HEADER_VALUE_MAX_CHARS,
+      HEADER_EDITS_MAX_COUNT,
+      'For `http` and `grpc`: headers to send, such as `X-Forwarded-Proto: https`. Every viewer can read them.',
+    ),
+  ),
+  otherRoleStatus: sparse(
+    9,
+    Type.Array(Type.Integer({ minimum: 200, maximum: 599 }), {
+      minItems: 1,
+      maxItems: 100,
+      description: 'For `http`: the status codes with which a sound server reports another role, such as standby.',
+    }),
+  ),
   expectBody: sparse(5, text('For `http`: text that the first 64 KiB of the body must contain.')),
   expectBodyRegex: sparse(5, text('For `http`: a regular expression that the first 64 KiB of the body must match.')),
   rejectBody: sparse(5, text('For `http`: text that the first 64 KiB of the body must not contain.')),

@@ -31,6 +31,16 @@ it.each([
   [step({ expect: 'a\\\\\\' }), 'steps[0].expect: has an unknown escape sequence'],
   [step({ sendHex: '0d 0' }), 'steps[0].sendHex: must be pairs of hexadecimal digits'],
   [step({ expectHex: ' ' }), 'steps[0].expectHex: must be pairs of hexadecimal digits'],
+  [{ protocol: 'tcp', headers: { A: 'b' } }, 'headers: needs protocol http or grpc, but it is tcp'],
+  [{ headers: { host: 'a.test' } }, 'use health.host'],
+  [{ headers: { Content_Length: '5' } }, 'the check manages it'],
+  [{ headers: { 'Transfer-Encoding': 'chunked' } }, 'the check manages it'],
+  [{ protocol: 'grpc', headers: { 'Content-Type': 'text/plain' } }, 'the check manages it'],
+  [{ headers: { A: 'b\r\nC: d' } }, 'must not have control characters'],
+  [{ headers: { 'A: b': 'c' } }, 'headers'],
+  [{ headers: { A: 'b', a: 'c' } }, 'is set twice'],
+  [{ headers: { A: '%{scheme}' } }, 'cannot have variables'],
+  [{ otherRoleStatus: [200] }, 'otherRoleStatus: must not have 200'],
 ])('rejects the health check %j', (health, error) => {
   expect(errorsOf(health)).toEqual([expect.stringContaining(error)]);
 });
@@ -49,6 +59,16 @@ it('accepts the roles of PostgreSQL from feature level 8, and keeps the messages
   expect(errorsOf({ protocol: 'postgresql', role: 'master' }, 7)).toEqual([
     'role: needs protocol redis, but it is postgresql',
   ]);
+});
+
+it('accepts headers and the statuses of other roles from feature level 9, and warns of credentials', () => {
+  for (const health of [{ headers: { 'X-Forwarded-Proto': 'https' } }, { otherRoleStatus: [429] }]) {
+    expect(errorsOf(health, 9)).toEqual([]);
+    expect(errorsOf(health, 8)).toHaveLength(1);
+  }
+  const warnings = (headers: object): string => JSON.stringify(validateConfig(documentOf({ headers })));
+  expect(warnings({ Authorization: 'Bearer a' })).toContain('every viewer can read it');
+  expect(warnings({ Accept: 'text/html' })).not.toContain('every viewer can read it');
 });
 
 it('lists the secret of a health check, and rejects an unknown one', () => {

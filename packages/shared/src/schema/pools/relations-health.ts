@@ -1,5 +1,6 @@
 /** Validates the fields of `health.ts`, decodes their escape sequences, and finds the secrets that a pool uses. */
 import { LEVEL_OF } from '../../feature-levels.ts';
+import { RESERVED_HEADERS } from '../../http/index.ts';
 import type { ErrorCollector } from '../language/check.ts';
 import type { HealthConfig } from './pool.ts';
 import type { HEALTH_CONTENT_FIELDS, HealthStep } from './health.ts';
@@ -8,6 +9,8 @@ import type { RelationContext } from '../language/relation-context.ts';
 type ContentField = keyof typeof HEALTH_CONTENT_FIELDS;
 
 const PROTOCOLS: Readonly<Record<ContentField, readonly HealthConfig['protocol'][]>> = {
+  headers: ['http', 'grpc'],
+  otherRoleStatus: ['http'],
   expectBody: ['http'],
   expectBodyRegex: ['http'],
   rejectBody: ['http'],
@@ -25,14 +28,14 @@ const WITH_POSTGRESQL_ROLE: typeof PROTOCOLS = {
   passwordSecret: ['redis', 'postgresql'],
 };
 const FIELDS = Object.keys(PROTOCOLS) as ContentField[];
+/** The headers that frame a message or control its connection, in any HTTP version. */
+const CONNECTION_HEADERS = new Set([...RESERVED_HEADERS, 'proxy-connection', 'http2-settings', 'trailer']);
+const CREDENTIAL_HEADER = /authorization|cookie|token|secret|password|api-?key/;
 const ESCAPE = /\\(x[0-9A-Fa-f]{2}|[rnt\\])/g;
 const ESCAPED: Readonly<Record<string, string>> = { r: '\r', n: '\n', t: '\t', '\\': '\\' };
 
-export function checkHealthContent(
-  health: HealthConfig,
-  path: string,
-  { errors, secrets, level }: RelationContext,
-): void {
+export function checkHealthContent(health: HealthConfig, path: string, context: RelationContext): void {
+  const { errors, secrets, level } = context;
   const { protocol, passwordSecret, role } = health;
   const hasRoles = level >= LEVEL_OF.postgresqlRoles;
   const protocols = hasRoles && (role === 'primary' || role === 'standby') ? WITH_POSTGRESQL_ROLE : PROTOCOLS;
@@ -52,6 +55,28 @@ export function checkHealthContent(
   if (passwordSecret !== undefined && secrets?.has(passwordSecret) === false)
     errors.add(`${path}.passwordSecret`, `there is no secret "${passwordSecret}"`);
   for (const [at, step] of health.steps?.entries() ?? []) checkStep(step, `${path}.steps[${at}]`, errors);
+  const both = health.otherRoleStatus?.find((status) => health.expectStatus.includes(status));
+  if (both !== undefined) errors.add(`${path}.otherRoleStatus`, `must not have ${both}, which is in expectStatus`);
+  checkHeaders(health, `${path}.headers`, context);
+}
+
+function checkHeaders({ headers = {}, protocol }: HealthConfig, path: string, context: RelationContext): void {
+  const { errors, warnings } = context;
+  const seen = new Set<string>();
+  for (const [given, value] of Object.entries(headers)) {
+    const at = `${path}[${JSON.stringify(given)}]`;
+    // Many servers treat other separators like hyphens.
+    const name = given.toLowerCase().replace(/[^0-9a-z]/g, '-');
+    if (name === 'host') errors.add(at, 'cannot be set here; use health.host');
+    else if (CONNECTION_HEADERS.has(name) || (protocol === 'grpc' && name === 'content-type'))
+      errors.add(at, 'cannot be set, because the check manages it');
+    else if (seen.has(name)) errors.add(at, 'is set twice');
+    else if (/[^\t -~\u0080-\uffff]/.test(value)) errors.add(at, 'must not have control characters');
+    else if (value.includes('%{')) errors.add(at, 'cannot have variables, because a check has no client');
+    else if (CREDENTIAL_HEADER.test(name))
+      warnings.add(at, 'is not secret: every viewer can read it; use a value that permits only the check');
+    seen.add(name);
+  }
 }
 
 function checkStep(step: HealthStep, path: string, errors: ErrorCollector): void {

@@ -1,13 +1,25 @@
-/** HTTP checks that examine the body: the rules for all HTTP versions, and the script for HTTP/1.1. */
+/** HTTP checks that read the body: the rules for all HTTP versions, and the scripts for HTTP/1.1. */
 import type { HealthSpec } from '@flotilla/shared';
+import { examinesBody } from '@flotilla/shared/schema';
 import { PROBE_BODY_MAX_BYTES } from '../../../limits.ts';
 import { quote, quoteExpected, regexOf, utf8 } from '../bytes.ts';
 import { type Conversation, down, type Outcome, type Reading, up } from '../conversation.ts';
+import { http1Request } from '../http-request.ts';
+import {
+  dependsOnHeaders,
+  evaluatePage,
+  evaluateRole,
+  evaluateStatus,
+  mayReportRole,
+  type ResponseHeaders,
+} from '../http-response.ts';
+import { fieldOf, isInterim, statusOf } from '../http1-head.ts';
+import type { ProbeTarget } from '../target.ts';
 
-/** Returns a failure if the head of the response already decides the check. */
-export function evaluateHead(health: HealthSpec, status: number, contentEncoding = 'identity'): Outcome | null {
-  if (!health.expectStatus.includes(status)) return down(`status ${status}`);
-  // A compressed body would never contain the text of `rejectBody`.
+const INVALID_FRAMING = 'invalid Content-Length or chunked encoding';
+
+/** A compressed body would never contain the text of `rejectBody`. */
+export function evaluateEncoding(contentEncoding = 'identity'): Outcome | null {
   return /^(identity)?$/i.test(contentEncoding) ? null : down(`body is encoded with ${quote(contentEncoding)}`);
 }
 
@@ -26,34 +38,64 @@ export function evaluateBody(health: HealthSpec, status: number, received: strin
   return up(`status ${status}`);
 }
 
-export function* checkHttpBody(peer: Conversation, health: HealthSpec, request: string): Reading<Outcome> {
-  peer.send(request);
+export function* checkHttpBody(peer: Conversation, target: ProbeTarget): Reading<Outcome> {
+  const { health } = target;
+  const { attempt } = peer;
+  const status = yield* request(peer, target);
+  if (typeof status !== 'number') return down(`not an HTTP response: ${quote(status.line)}`);
+  const byStatus = evaluateStatus(target, status);
+  if (byStatus.ok && examinesBody(health)) {
+    const headers = yield* readHeaders(peer);
+    const failure = evaluateEncoding(headers.get('content-encoding'));
+    if (failure !== null) return failure;
+    const body = yield* readBody(peer, status, headers);
+    return body === null ? down(INVALID_FRAMING) : evaluateBody(health, status, body);
+  }
+  attempt.decided = byStatus;
+  const hasRole = mayReportRole(health, status) && health.method !== 'HEAD';
+  if (!hasRole && !dependsOnHeaders(status)) return byStatus;
+  const headers = yield* readHeaders(peer);
+  const role = hasRole ? evaluateRole(health, (yield* readBody(peer, status, headers)) ?? '') : null;
+  attempt.decided = role ?? evaluateStatus(target, status, headers);
+  return attempt.decided;
+}
+
+/** Reads a page to its end or to `PROBE_BODY_MAX_BYTES`. The result quotes nothing of it. */
+export function* fetchPage(peer: Conversation, target: ProbeTarget): Reading<Outcome> {
+  peer.isConfidential = true;
+  const status = yield* request(peer, target);
+  if (typeof status !== 'number') return down('not an HTTP response');
+  const headers = yield* readHeaders(peer);
+  peer.attempt.response = { status, location: headers.get('location') };
+  return (yield* readBody(peer, status, headers)) === null ? down(INVALID_FRAMING) : evaluatePage(status);
+}
+
+/** Sends the request, and returns the status of the final response, or the line that came in place of a status line. */
+function* request(peer: Conversation, target: ProbeTarget): Reading<number | { readonly line: string }> {
+  peer.send(http1Request(target));
   peer.expected = 'an HTTP response';
   for (;;) {
     const line = yield* peer.line();
-    const status = Number(/^HTTP\/1\.[01] (\d{3})(?: |$)/.exec(line)?.[1]);
-    if (Number.isNaN(status)) return down(`not an HTTP response: ${quote(line)}`);
-    const headers = yield* readHeaders(peer);
-    if (status < 200 && status !== 101) continue;
-    const failure = evaluateHead(health, status, headers.get('content-encoding'));
-    if (failure !== null) return failure;
-    peer.expected = 'the rest of the body';
-    const body = status === 101 || status === 204 || status === 304 ? '' : yield* readBody(peer, headers);
-    return body === null ? down('invalid Content-Length or chunked encoding') : evaluateBody(health, status, body);
+    const status = statusOf(line);
+    if (Number.isNaN(status)) return { line };
+    if (!isInterim(status)) {
+      peer.attempt.response = { status };
+      return status;
+    }
+    yield* readHeaders(peer);
   }
 }
 
 function* readHeaders(peer: Conversation): Reading<Map<string, string>> {
   const headers = new Map<string, string>();
-  for (let line = yield* peer.line(); line !== ''; line = yield* peer.line()) {
-    const colon = line.indexOf(':');
-    headers.set(line.slice(0, colon).toLowerCase(), line.slice(colon + 1).trim());
-  }
+  for (let line = yield* peer.line(); line !== ''; line = yield* peer.line()) headers.set(...fieldOf(line));
   return headers;
 }
 
 /** Returns null if the framing is invalid. */
-function* readBody(peer: Conversation, headers: ReadonlyMap<string, string>): Reading<string | null> {
+function* readBody(peer: Conversation, status: number, headers: ResponseHeaders): Reading<string | null> {
+  if (status === 101 || status === 204 || status === 304) return '';
+  peer.expected = 'the rest of the body';
   const coding = headers.get('transfer-encoding');
   if (coding !== undefined) return coding.toLowerCase() === 'chunked' ? yield* readChunks(peer) : null;
   const length = headers.get('content-length');

@@ -11,13 +11,16 @@ import { reasonFor, tally } from './verdict-rule.ts';
 
 export type HealthNow = Omit<BackendHealth, 'avoidedHere' | 'usedHere'>;
 
+/** Marks the result of a check that was redirected to HTTPS. */
+export const HTTPS_REDIRECT = 'a redirect to HTTPS';
+
 /** Returns the health of all backends, in configuration order. */
 export function readHealthNow(state: ReadonlyState): HealthNow[] {
   return readHealth(state).map((item) => {
     const config = state.backends.get(backendKey(item.pool, item.backend))?.config;
     return {
       ...item,
-      reason: currentReason(state, item) + fullNote(item),
+      reason: currentReason(state, item) + fullNote(item) + redirectNote(item),
       state: config?.state ?? 'enabled',
       weight: config?.weight ?? 0,
     };
@@ -40,6 +43,12 @@ function currentReason(state: ReadonlyState, { pool, backend, reason }: HealthIt
 function fullNote({ verdict, observers }: HealthItem): string {
   const isFull = verdict === 'up' && observers.some(({ counts, failure }) => counts && failure === 'busy');
   return isFull ? '; it is full, and refuses further connections' : '';
+}
+
+/** Such a check passes without reaching the application, however broken that is. */
+function redirectNote({ verdict, observers }: HealthItem): string {
+  const redirected = observers.find(({ ok, counts, detail }) => ok && counts && detail.includes(HTTPS_REDIRECT));
+  return verdict === 'up' && redirected !== undefined ? `; but only by ${redirected.detail}` : '';
 }
 
 function machineNote(state: ReadonlyState, key: string): string {
