@@ -1,4 +1,5 @@
 /** Translates `option httpchk` and the `http-check` rules. */
+import { validatePool } from '@flotilla/shared/schema';
 import { escapeRegex } from '../regex/pcre.ts';
 import { type Health, readExpect, responseRegex, sendStep } from './check-tcp.ts';
 import type { Statement } from './parse.ts';
@@ -89,16 +90,12 @@ function readExpectations(scope: Scope, rules: readonly Statement[]): Health {
   return listed.length === 0 ? health : { ...health, expectStatus: listed.slice(0, STATUSES_MAX_COUNT) };
 }
 
-/** HTTP checks have no fields for headers and a body, so such a request is sent as text. */
+/** A request that an HTTP check cannot send, such as one with a body, is sent as text. */
 function rawCheck(scope: Scope, source: Statement, request: Request, expected: Health): Health {
   const { expectStatus = [200], expectBody, ...others } = expected;
   const { method, path, headers, body } = request;
-  if (headers.some(([name]) => /auth|token|key|cookie/i.test(name))) {
-    scope.close(source, 'Health checks cannot send credentials. Check a path that needs none.');
-    return {};
-  }
   if (Object.keys(others).length > 0)
-    scope.close(source, 'With headers, only the status and a string in the body can be checked.');
+    scope.close(source, 'With this request, only the status and a string in the body can be checked.');
   const hasLength = headers.some(([name]) => /^content-length$/i.test(name));
   const length = body === '' || hasLength ? [] : [`Content-Length: ${Buffer.byteLength(body)}`];
   const lines = [`${method} ${path} HTTP/1.0`, ...headers.map(([name, value]) => `${name}: ${value}`), ...length];
@@ -129,8 +126,16 @@ export function httpCheck(scope: Scope, option: Statement, rules: readonly State
     scope.report.different(send, 'Flotilla sets the Connection and User-Agent headers of checks itself.');
   }
   const isPlain = /^\/[^\s#]*$/.test(request.path) && /^[A-Z]+$/.test(request.method) && request.body === '';
-  if (!isPlain || headers.some(([name]) => !/^host$/i.test(name))) return rawCheck(scope, send, request, expected);
-  const host = headers.at(-1)?.[1] || null;
+  if (headers.some(([name]) => /auth|token|key|cookie|secret|password/i.test(name))) {
+    scope.close(send, 'Every viewer could read the credentials of a health check. Check a path that needs none.');
+    return {};
+  }
+  const others = headers.filter(([name]) => !/^host$/i.test(name));
+  const extra = others.length === 0 ? {} : { headers: Object.fromEntries(others) };
+  const hasRepeats = new Set(others.map(([name]) => name.toLowerCase())).size < others.length;
+  const isValid = others.length === 0 || (!hasRepeats && validatePool({ name: 'check', health: extra }).ok);
+  if (!isPlain || !isValid) return rawCheck(scope, send, request, expected);
+  const host = headers.findLast(([name]) => /^host$/i.test(name))?.[1] || null;
   if (host === null) {
     scope.report.different(
       send,
@@ -141,5 +146,5 @@ export function httpCheck(scope: Scope, option: Statement, rules: readonly State
     scope.report.different(send, 'The check uses GET, because it examines the body.');
     request.method = 'GET';
   }
-  return { path: request.path, method: request.method, host, ...expected };
+  return { path: request.path, method: request.method, host, ...extra, ...expected };
 }

@@ -32,10 +32,14 @@ it.each<[string, object]>([
   ],
   [`option httpchk GET / | http-check expect ! string down | ${A} check`, { health: { rejectBody: 'down' } }],
   [
-    `option httpchk | http-check send meth GET hdr X-Role primary | http-check expect status 200 | ${A} check`,
+    `option httpchk | http-check send meth GET hdr X-Role primary hdr Host a.test | ${A} check`,
+    { health: { host: 'a.test', headers: { 'X-Role': 'primary' } } },
+  ],
+  [
+    `option httpchk | http-check send meth GET hdr X-Role a hdr X-Role b | http-check expect status 200 | ${A} check`,
     {
       health: {
-        steps: [{ send: R`GET / HTTP/1.0\r\nX-Role: primary\r\n\r\n`, expectRegex: R`^HTTP/1\.[01] (?:200)` }],
+        steps: [{ send: R`GET / HTTP/1.0\r\nX-Role: a\r\nX-Role: b\r\n\r\n`, expectRegex: R`^HTTP/1\.[01] (?:200)` }],
       },
     },
   ],
