@@ -29,6 +29,8 @@ export interface Pool {
     readonly protocol?: string;
     readonly path?: string;
     readonly host?: string | null;
+    readonly port?: number | null;
+    readonly headers?: Readonly<Record<string, string>>;
     readonly expectStatus?: readonly number[];
   };
   readonly failOpen?: boolean;

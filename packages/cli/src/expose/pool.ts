@@ -59,5 +59,5 @@ function strictPathOf({ health }: Pool): string | undefined {
   return health?.protocol === 'http' && health.expectStatus?.includes(404) !== true ? health.path : undefined;
 }
 
-const exactName = (site: string | null): string | null =>
+export const exactName = (site: string | null): string | null =>
   site === null || site.startsWith('*.') || isAddress(site) ? null : site;

@@ -1,6 +1,6 @@
 /** Applies the edit of `flotilla expose`, and reports on the backends, the address and the certificate. */
 import { isLoopback } from '@flotilla/node';
-import { type DryRunResponse, EXIT, FlotillaError, type Guard, oneLine } from '@flotilla/shared';
+import { type DryRunResponse, EXIT, FlotillaError, type Guard, LEVEL_OF, oneLine } from '@flotilla/shared';
 import { certificatesOf } from '@flotilla/shared/runtime';
 import { CliError } from '../cli-error.ts';
 import { type ApiClient, ApiError, LOCAL_READ } from '../client/index.ts';
@@ -33,7 +33,9 @@ const ADDRESS_WAIT_MS = 20_000;
 const BACKEND_WAIT_MS = 15_000;
 const SERVED_WAIT_MS = 5_000;
 
-export interface ExposeOptions extends Omit<Site, 'host' | 'acmeCaPem' | 'issued' | 'redirectPort'>, GuardOptions {
+export interface ExposeOptions
+  extends Omit<Site, 'host' | 'acmeCaPem' | 'issued' | 'redirectPort' | 'hasCheckHeaders'>,
+    GuardOptions {
   /** False if `httpPort` is only the default. */
   readonly hasHttpPort: boolean;
   readonly acmeCa?: string;
@@ -50,6 +52,8 @@ export async function runExpose(context: ApiContext, host: string, options: Expo
   const { client, format } = context;
   let site = siteOf(host, options);
   const { node } = await client.get('GET /v1/status');
+  const { items: members } = await client.get('GET /v1/members', { query: LOCAL_READ });
+  site = { ...site, hasCheckHeaders: members.every(({ featureLevel }) => featureLevel >= LEVEL_OF.checkHeaders) };
   const guarding = await guardQuery(client, options);
   // Keep standard output clean for JSON and YAML.
   const print = format === 'table' ? show : remark;
@@ -99,7 +103,8 @@ export async function runExpose(context: ApiContext, host: string, options: Expo
   }
   const poolProblems = await reportBackends(client, edit, revision, print);
   const hasBackend = poolProblems.length === 0;
-  if (site.to.some((target) => isLoopback(target.host))) await warnOfLoopback(client);
+  if (members.length > 1 && site.to.some((target) => isLoopback(target.host)))
+    warn('a backend has a loopback address, so each node sends requests to its own machine');
   const problems = [await waitForAddress(client, edit.address, print)];
   if (certificate === null && site.plainHttp !== true)
     print(`${host} is not a public name, so it uses plain HTTP. For HTTPS, add --certificate or --acme.`);
@@ -203,11 +208,6 @@ async function reportBackends(
   for (const state of states)
     print(backendLine(backends.find(({ id }) => id === state.id)?.address ?? state.id, state));
   return problems;
-}
-
-async function warnOfLoopback(client: ApiClient): Promise<void> {
-  const { items } = await client.get('GET /v1/members', { query: LOCAL_READ });
-  if (items.length > 1) warn('a backend has a loopback address, so each node sends requests to its own machine');
 }
 
 /** An unchanged configuration may not work either, for example if a private key cannot be decrypted. */

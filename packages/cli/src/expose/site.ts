@@ -24,6 +24,7 @@ import {
   withRulesFollowing,
   withSiteRoutes,
 } from './routes.ts';
+import { withSiteCheck } from './site-check.ts';
 
 export interface Site extends Backends, TlsRequest {
   readonly host: string;
@@ -35,6 +36,8 @@ export interface Site extends Backends, TlsRequest {
   readonly redirectPort?: number;
   /** The names of the ACME certificates that are valid already. */
   readonly issued?: readonly string[];
+  /** True if the cluster supports `health.headers`. */
+  readonly hasCheckHeaders?: boolean;
 }
 
 export interface Edit {
@@ -60,6 +63,12 @@ export const DEFAULT_PORTS = { http: 80, https: 443 };
 
 /** The edit of `flotilla expose`. */
 export function exposeSite(current: Document, site: Site, nowMs: number): SiteEdit {
+  const edit = routeSite(current, site, nowMs);
+  if (site.hasCheckHeaders !== true) return edit;
+  return { ...edit, document: withSiteCheck(current, edit.document, edit.pool, site.host) };
+}
+
+function routeSite(current: Document, site: Site, nowMs: number): SiteEdit {
   const { host, httpPort, httpsPort } = site;
   const { document: addressed, address } = withAddress(current, site.address);
   const { certificates, chosen } = chooseCertificate(current, host, site, nowMs);

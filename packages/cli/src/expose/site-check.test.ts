@@ -1,0 +1,76 @@
+/** Tests the headers that `expose` gives to the health check of a site. */
+import { validateConfig } from '@flotilla/shared/schema';
+import { CERTIFICATE_ONE } from '@flotilla/shared/testing';
+import { expect, it } from 'vitest';
+import { collectTargets } from './arguments.ts';
+import type { Document } from './document.ts';
+import { exposeSite, type Site } from './site.ts';
+
+const EMPTY: Document = { listeners: [], pools: [], certificates: [{ name: 'one', ...CERTIFICATE_ONE }] };
+const HTTPS = { certificate: 'one' };
+const OLD_CLUSTER = { hasCheckHeaders: false };
+
+function stored(document: object): Document {
+  const result = validateConfig(document);
+  if (!result.ok) throw new Error(JSON.stringify(result.errors));
+  return result.config;
+}
+
+/** Also checks that repeating the edit changes nothing. */
+function expose(document: Document, host: string, options: Partial<Site> = {}): Document {
+  const site = { host, to: collectTargets(':3000'), httpPort: 80, httpsPort: 443, hasCheckHeaders: true, ...options };
+  const edit = (current: Document): Document => stored(exposeSite(current, site, Date.UTC(2027, 0, 1)).document);
+  const edited = edit(document);
+  expect(edit(edited)).toEqual(edited);
+  return edited;
+}
+
+const checksOf = ({ pools }: Document): string[] =>
+  pools.map(({ health }) => [health?.host, ...Object.values(health?.headers ?? {}).toSorted()].join(' '));
+
+function withHealth(document: Document, fields: object): Document {
+  return stored({
+    ...document,
+    pools: document.pools.map((pool) => ({ ...pool, health: { ...pool.health, ...fields } })),
+  });
+}
+
+it('sends the name and scheme of each site, also once it has HTTPS', () => {
+  const both = expose(expose(EMPTY, 'a.test'), 'b.test', HTTPS);
+  expect(checksOf(both)).toEqual(['a.test a.test http', 'b.test b.test https']);
+  expect(checksOf(expose(both, 'a.test', HTTPS))).toEqual(['a.test a.test https', 'b.test b.test https']);
+  expect(checksOf(expose(EMPTY, '*.a.test', HTTPS))).toEqual([' https']);
+});
+
+it('sets no headers in a cluster that does not support them', () => {
+  expect(expose(EMPTY, 'a.test', { ...HTTPS, ...OLD_CLUSTER }).pools[0]!.health).not.toHaveProperty('headers');
+});
+
+it('adds headers to an earlier check only if the check or the scheme changes', () => {
+  const plain = expose(EMPTY, 'a.test', OLD_CLUSTER);
+  const secure = expose(plain, 'a.test', { ...HTTPS, ...OLD_CLUSTER });
+  expect(expose(secure, 'a.test', HTTPS)).toEqual(secure);
+  expect(checksOf(expose(secure, 'a.test', { ...HTTPS, to: collectTargets(':3001') }))).toEqual(['a.test']);
+  expect(checksOf(expose(secure, 'a.test', { ...HTTPS, healthPath: '/up' }))).toEqual(['a.test a.test https']);
+  expect(checksOf(expose(plain, 'a.test', HTTPS))).toEqual(['a.test https']);
+});
+
+it.each([{ host: 'status.internal' }, { port: 8008 }, { protocol: 'tcp' }])('keeps the check %j', (fields) => {
+  const document = withHealth(expose(EMPTY, 'a.test', OLD_CLUSTER), fields);
+  expect(expose(document, 'a.test', HTTPS).pools).toEqual(document.pools);
+});
+
+it('keeps headers that were set by hand', () => {
+  const document = withHealth(expose(EMPTY, 'a.test'), { headers: { 'x-forwarded-proto': 'https', 'X-A': 'b' } });
+  expect(checksOf(expose(document, 'a.test', { healthPath: '/up' }))).toEqual(['a.test a.test b https']);
+});
+
+it('gives the copy of a shared pool the check of its own site', () => {
+  const first = expose(EMPTY, 'a.test');
+  const [listener] = first.listeners;
+  const routes = [...listener!.routes, { match: { host: 'b.test' }, pool: 'a-test' }];
+  const shared = stored({ ...first, listeners: [{ ...listener, routes }] });
+  expect(expose(shared, 'b.test', HTTPS).pools).toEqual(shared.pools);
+  const copied = expose(shared, 'b.test', { ...HTTPS, to: collectTargets(':3001') });
+  expect(checksOf(copied)).toEqual(['a.test a.test http', 'b.test b.test https']);
+});
