@@ -59,6 +59,7 @@ const HEALTH_COLUMNS: readonly Column<MayLack<BackendHealth, 'state'>>[] = [
   field('pool'),
   field('backend'),
   field('verdict'),
+  { title: 'failure', get: ({ failure }) => failure ?? null, isOptional: true },
   // Version 0.1.0 does not send `state`.
   { title: 'state', get: ({ state = 'enabled' }) => (state === 'enabled' ? null : state), isOptional: true },
   { title: 'since', get: ({ since }) => new Date(since).toISOString() },

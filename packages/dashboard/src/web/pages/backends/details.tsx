@@ -11,7 +11,7 @@ import { Badge, Owner, Time } from '../../ui/labels.tsx';
 import { LoadState, Notice } from '../../ui/page.tsx';
 import { type Column, Table } from '../../ui/table.tsx';
 import { EventList } from '../events/event-list.tsx';
-import { type BackendRow, mentions, problemsFirst } from './rows.ts';
+import { type BackendRow, failurePrefix, mentions, problemsFirst } from './rows.ts';
 
 const EVENTS_SHOWN_COUNT = 8;
 const OBSERVER_ROWS_COUNT = 10;
@@ -67,7 +67,8 @@ function Facts({ row: { address, weight, owner, health } }: { row: BackendRow })
     <dl class="facts">
       <dt>Health</dt>
       <dd>
-        <Badge tone={tone}>{word}</Badge> <bdi class="quiet">({health?.reason || 'not checked yet'})</bdi>
+        <Badge tone={tone}>{word}</Badge>{' '}
+        <bdi class="quiet">({failurePrefix(health) + (health?.reason || 'not checked yet')})</bdi>
       </dd>
       <dt>Address</dt>
       <dd>{address}</dd>

@@ -51,6 +51,7 @@ it.each<[Backend, string, string[]]>([
   [{ observers: [seen('n2', false)] }, 'fails on n2', ['differing']],
   [{ observers: [seen('n2', false, false)] }, '', []],
   [{ verdict: 'down', observers: [seen('n1', false)] }, 'refused', ['down']],
+  [{ verdict: 'down', failure: 'other-role', observers: [seen('n1', false)] }, 'in another role: refused', ['down']],
   [{ verdict: 'ejected', observers: [seen('n1', true)] }, 'why', ['down']],
   [{ verdict: 'down', observers: [seen('n1', false), seen('n2', true)] }, 'refused', ['down', 'differing']],
   [{ avoidedHere: true }, 'by this node; last verdict: up', ['down']],

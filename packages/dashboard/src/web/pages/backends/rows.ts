@@ -60,6 +60,13 @@ function dissenters({ health }: BackendRow): string[] {
   return passes ? counted.filter(({ ok }) => !ok).map(({ node }) => node) : [];
 }
 
+const FAILURE_WORDS = { dead: 'dead', busy: 'busy', 'other-role': 'in another role' };
+
+/** Returns the kind of a backend's failure as the start of a reason, or '' if it has none. */
+export function failurePrefix(health: BackendHealth | undefined): string {
+  return health?.failure === undefined ? '' : `${FAILURE_WORDS[health.failure]}: `;
+}
+
 /** Returns a short reason for the health of a backend, or '' if all nodes see it up. */
 export function healthReason(row: BackendRow): string {
   const { health } = row;
@@ -67,7 +74,7 @@ export function healthReason(row: BackendRow): string {
   if (health.avoidedHere || health.usedHere) return `by this node; last verdict: ${health.verdict}`;
   // The reason of a verdict begins with the count of the votes, which would leave no room for the error.
   const error = health.verdict === 'down' ? health.observers.find(({ ok, counts }) => counts && !ok) : undefined;
-  if (health.verdict !== 'up') return error?.detail ?? health.reason;
+  if (health.verdict !== 'up') return failurePrefix(health) + (error?.detail ?? health.reason);
   const nodes = dissenters(row);
   return nodes.length === 0 ? '' : `fails on ${abbreviated(nodes, 2)}`;
 }
