@@ -147,7 +147,13 @@ describe.skipIf(!has('prometheus'))('Prometheus', () => {
     const rises = async () => {
       await Promise.all([get('/'), get('/down')]);
       time = (await callApi<{ result: Sample[] }>('query', { query: 'timestamp(up)' })).result[0]?.value[1] ?? '';
-      const counters = ['requests_total{code_class="5xx"}', 'errors_total', 'retries_total', 'route_errors_total'];
+      const counters = [
+        'requests_total{code_class="5xx"}',
+        'failures_total{retried="false"}',
+        'errors_total',
+        'retries_total',
+        'route_errors_total',
+      ];
       const found = await Promise.all(
         ['up == 1', ...counters.map((name) => `rate(flotilla_${name}[1m]) > 0`)].map(query),
       );

@@ -74,7 +74,9 @@ export const HTTP10_REMEMBERED_MS = 60_000;
 export const NO_WEBSOCKETS_REMEMBERED_MS = 10_000;
 /** For this long, no TLS session is offered to a backend that has failed a handshake with one. */
 export const RESUMPTION_PAUSE_MS = 60_000;
-/** Rate limit for logging proxy errors to the access log on listeners that have access logging off. */
+/** A client that leaves after it has waited this long for a response has given up, rather than changed its mind. */
+export const GAVE_UP_AFTER_MS = 1_000;
+/** Rate limit for logging failures to the access log on listeners that have access logging off. */
 export const ERRORS_LOGGED_PER_SECOND_COUNT = 10;
 /** Rate limit per thread for reporting failed requests to `flotilla failures`. */
 export const FAILURES_REPORTED_PER_SECOND_COUNT = 100;

@@ -209,7 +209,7 @@ export const FEATURE_LEVELS = [
       sharedZoneWarnings: 'Warnings consider that names in a shared zone are validated with dns-01.',
     },
     shims: [],
-    fallbacks: ['cli/src/output/addresses.ts'],
+    fallbacks: ['cli/src/output/addresses.ts', 'cli/src/top/rates.ts'],
   },
   {
     level: 9,

@@ -155,7 +155,7 @@ export const OUTCOMES = {
   ),
   'upstream-protocol-unsupported': failure(
     'connect',
-    'proxy',
+    'backend',
     "The request cannot be sent over the pool's protocol.",
     "Check the pool's `upstream.protocol`.",
   ),

@@ -88,7 +88,9 @@ async function findFailedRequest(): Promise<void> {
   await send('/reset');
   await page.getByRole('searchbox').fill(`  X-Request-Id: ${MARKUP} `);
   const found = page.getByRole('region', { name: 'The failed request' });
-  expect(await found.textContent()).toMatch(/The backend itself responded with 500.*\/pay.*Wait for the response\d/);
+  expect(await found.textContent()).toMatch(
+    /The backend itself responded with a 5xx status.*\/pay.*Wait for the response\d/,
+  );
   expect(await found.textContent()).toContain(MARKUP);
   expect(await found.getByRole('link', { name: 'b1' }).getAttribute('href')).toContain('backend=app%2Fb1');
 

@@ -13,7 +13,7 @@ interface Reading {
 
 export interface Rate {
   readonly perSecond: number;
-  /** Rate of 5xx responses. */
+  /** Rate of the failures that clients saw. */
   readonly errorsPerSecond: number;
 }
 
@@ -32,7 +32,7 @@ export class Rates {
       const now: Reading = {
         atMs,
         requests: sumOf(counted, 'flotilla_requests_total', () => true),
-        errors: sumOf(counted, 'flotilla_requests_total', ({ code_class }) => code_class === '5xx'),
+        errors: failuresOf(counted),
       };
       this.#before.set(node, now);
       const earlier = before.get(node);
@@ -50,12 +50,19 @@ export class Rates {
     const rate = (counter: 'requests' | 'errors', key: string): number =>
       Math.max(0, (now[counter].get(key) ?? 0) - (before[counter].get(key) ?? 0)) / seconds;
     add(this.byNode, node, { perSecond: 0, errorsPerSecond: 0 });
-    for (const key of now.requests.keys()) {
+    for (const key of new Set([...now.requests.keys(), ...now.errors.keys()])) {
       const backendRate = { perSecond: rate('requests', key), errorsPerSecond: rate('errors', key) };
       add(this.byNode, node, backendRate);
       add(this.byBackend, key, backendRate);
     }
   }
+}
+
+function failuresOf(samples: readonly Sample[]): Map<string, number> {
+  // Versions up to 0.6.0 do not have this metric, and show failures only as statuses.
+  return samples.some(({ name }) => name === 'flotilla_failures_total')
+    ? sumOf(samples, 'flotilla_failures_total', ({ retried }) => retried === 'false')
+    : sumOf(samples, 'flotilla_requests_total', ({ code_class }) => code_class === '5xx');
 }
 
 function add(rates: Map<string, Rate>, key: string, { perSecond, errorsPerSecond }: Rate): void {

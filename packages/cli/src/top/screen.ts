@@ -91,7 +91,7 @@ const BACKEND_COLUMNS = [
   { title: 'verdict', get: (row: TopBackend) => row.verdict },
   { title: 'weight', get: (row: TopBackend) => row.weight },
   { title: 'req/s', get: (row: TopBackend) => rate(row.perSecond) },
-  { title: '5xx/s', get: (row: TopBackend) => rate(row.errorsPerSecond) },
+  { title: 'fail/s', get: (row: TopBackend) => rate(row.errorsPerSecond) },
   ...LOAD_COLUMNS,
   { title: 'p50', get: (row: TopBackend) => latency(row.p50Ms) },
   { title: 'p99', get: (row: TopBackend) => latency(row.p99Ms) },

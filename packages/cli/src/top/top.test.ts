@@ -109,6 +109,19 @@ describe('top', () => {
     expect(rates.byBackend.get('api/b1')).toEqual({ perSecond: 10, errorsPerSecond: 0 });
   });
 
+  it('takes errors from the failures that clients saw, even for a backend that has completed no request', () => {
+    const counts = (count: number) => {
+      const text = ['false', 'true'].map(
+        (retried) => `flotilla_failures_total{pool="db",backend="b1",retried="${retried}"} ${count}`,
+      );
+      return new Map([['n1', parseSamples(text.join('\n'))]]);
+    };
+    const rates = new Rates();
+    rates.update(counts(1), 0);
+    rates.update(counts(7), 2_000);
+    expect(rates.ofBackend('db/b1')).toEqual({ perSecond: 0, errorsPerSecond: 3 });
+  });
+
   it('clips a line to the terminal width and keeps its colors', () => {
     expect(clippedLine('\u001b[1mname\u001b[22m and more', 6)).toBe('\u001b[1mname\u001b[22m a');
     expect(clippedLine('short', 80)).toBe('short');

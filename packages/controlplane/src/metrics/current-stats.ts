@@ -16,6 +16,7 @@ export function currentStats(stats: ProxyStats, { listeners, pools, backends }: 
     // The connections of a removed listener may still be draining.
     connections: stats.connections.filter(([listener, open]) => open > 0 || listeners.has(listener)),
     requests: stats.requests.filter(hasListener).filter(([, pool, id]) => hasBackend(pool, id)),
+    failures: stats.failures?.filter(hasListener).filter(([, pool, id]) => hasBackend(pool, id)) ?? [],
     durations: stats.durations.filter(hasListener).filter(([, pool]) => hasPool(pool)),
     retries: stats.retries.filter(([pool]) => hasPool(pool)),
     errors: stats.errors.filter(hasListener),

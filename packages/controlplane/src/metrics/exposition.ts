@@ -2,7 +2,7 @@
  * Sums the counters of the proxy threads and renders them in the Prometheus text format. prom-client is not used
  * because it cannot import histograms that were counted elsewhere.
  */
-import { DURATION_BUCKETS_SECONDS, type ProxyStats } from '@flotilla/shared';
+import { DURATION_BUCKETS_SECONDS, OUTCOMES, type ProxyStats } from '@flotilla/shared';
 
 export type Labels = Readonly<Record<string, string>>;
 
@@ -48,6 +48,7 @@ export function render(families: readonly Family[]): string {
 /** Builds the metric families from the counters of the proxy threads. */
 export function trafficFamilies(stats: readonly ProxyStats[]): Family[] {
   const requests = new Sums();
+  const failures = new Sums();
   const connections = new Sums();
   const retries = new Sums();
   const errors = new Sums();
@@ -57,6 +58,10 @@ export function trafficFamilies(stats: readonly ProxyStats[]): Family[] {
   for (const thread of stats) {
     for (const [listener, pool, backend, codeClass, count] of thread.requests)
       requests.add({ listener, pool, backend, code_class: codeClass }, count);
+    for (const [listener, pool, backend, outcome, isRetried, count] of thread.failures ?? []) {
+      const { fault } = OUTCOMES[outcome];
+      failures.add({ listener, pool, backend, outcome, fault, retried: String(isRetried) }, count);
+    }
     for (const [listener, open] of thread.connections) connections.add({ listener }, open);
     for (const [listener, reason, count] of thread.drops ?? []) drops.add({ listener, reason }, count);
     for (const [pool, reason, count] of thread.retries) retries.add({ pool, reason }, count);
@@ -67,6 +72,11 @@ export function trafficFamilies(stats: readonly ProxyStats[]): Family[] {
   }
   return [
     requests.family('flotilla_requests_total', 'counter', 'Completed requests, by status class.'),
+    failures.family(
+      'flotilla_failures_total',
+      'counter',
+      'Failures that clients saw (retried="false"), and failed attempts that were retried, by outcome.',
+    ),
     durations(stats),
     connections.family('flotilla_connections', 'gauge', 'Open client connections.'),
     retries.family('flotilla_retries_total', 'counter', 'Retried requests.'),

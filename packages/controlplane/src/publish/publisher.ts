@@ -42,7 +42,7 @@ export interface DeltaBatch {
 export interface PublisherEvents {
   /** A proxy thread saw consecutive failures of a backend. */
   readonly onOutlier?: (pool: string, backend: string, consecutiveErrors: number) => void;
-  /** A request ended with a status of 500 or more. */
+  /** A request, a stream or a retried attempt has failed. */
   readonly onFailure?: (line: AccessRecord) => void;
   /** A thread reports the limits that were used in the last `periodMs`. */
   readonly onLimitUsage?: (limits: readonly LimitUsage[], periodMs: number) => void;

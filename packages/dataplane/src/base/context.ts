@@ -63,7 +63,7 @@ export interface DataplaneContext {
   accessLog(access: object): void;
   /** Writes one line of the access log in the format `combined`, including its newline. */
   combinedLog?(line: string): void;
-  /** Reports the access log entry of a 5xx response. The node retains recent ones. */
+  /** Reports the access log entry of a failure. The node retains recent ones. */
   reportFailure(access: AccessRecord): void;
   readonly traces: Traces;
   /** Absent if buffered bodies use the default directory and limit. */

@@ -60,7 +60,7 @@ class UndecidedConnection implements ClientConnection {
   }
 
   destroy(reason?: string): void {
-    if (this.#http2 === null) this.#http1.destroy();
+    if (this.#http2 === null) this.#http1.destroy(reason);
     else this.#http2.destroy(reason);
   }
 

@@ -12,6 +12,7 @@ export class HttpConnection {
   readonly certificateField: Field | null;
   readonly stats: ListenerStats;
   readonly engine: HttpEngine;
+  cutReason = '';
   protected readonly accepted: Accepted;
 
   constructor(accepted: Accepted) {
@@ -39,7 +40,8 @@ export class HttpConnection {
     return proxiedAddresses(this.accepted.endpoints);
   }
 
-  destroy(): void {
+  destroy(reason = ''): void {
+    this.cutReason ||= reason;
     this.accepted.socket.destroy();
   }
 }

@@ -103,7 +103,8 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     this.#pipeline?.countStalled(afterMs, untilMs);
   }
 
-  override destroy(): void {
+  override destroy(reason = ''): void {
+    this.cutReason ||= reason;
     const isResponding = this.#state < STATE.tunnel && this.#pipeline?.isActive && this.#pipeline.exchange.responseSent;
     if (isResponding || !this.out.isDelivered) resetNow(this.#socket);
     else this.#socket.destroy();
@@ -375,7 +376,8 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
         if (this.#pipeline?.isUploading === false) this.#checkExchange(this.#pipeline, nowMs);
         break;
       case STATE.tunnel:
-        if (nowMs - Math.max(this.#sinceMs, this.#pipeline?.pollBackendActivityMs() ?? 0) >= tunnelMs) this.destroy();
+        if (nowMs - Math.max(this.#sinceMs, this.#pipeline?.pollBackendActivityMs() ?? 0) >= tunnelMs)
+          this.destroy('stream-idle-timeout');
         break;
       default:
         // The linger period starts only after the whole response has left the kernel.

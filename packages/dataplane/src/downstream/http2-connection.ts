@@ -89,7 +89,7 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
   }
 
   override destroy(reason?: string): void {
-    super.destroy();
+    super.destroy(reason);
     // Until `close` at the end of the turn, the streams would keep their data and read more from their backends.
     if (reason === 'overload') this.#session.lost();
   }

@@ -30,6 +30,8 @@ export interface RequestTraits {
 
 export class ResponseWriter extends StreamWriter<ResponseHead> implements ResponseOutput {
   declare protected stream: Http2Stream;
+  /** True if the client got a 502 instead of a response that HTTP/2 cannot carry. */
+  isRejected = false;
   readonly #request: RequestTraits;
   #state: number = STATE.head;
   /** Remaining body bytes, or UNKNOWN if the body runs until the trailers. */
@@ -96,6 +98,7 @@ export class ResponseWriter extends StreamWriter<ResponseHead> implements Respon
 
   /** Replaces an invalid backend response with a 502, and discards everything that follows. */
   #rejectResponse(): void {
+    this.isRejected = true;
     this.stream.headers(responseList(502, INVALID_RESPONSE), true);
     this.stream.abort(CODE.protocolError);
     this.#state = STATE.ended;

@@ -30,6 +30,7 @@ export interface StreamClient {
   readonly stats: ListenerStats;
   readonly engine: HttpEngine;
   readonly history: ClientHistory;
+  readonly cutReason: string;
   listener(): ListenerTable;
   addresses(): ProxiedAddresses;
   readonly tls: TlsIdentity | null;
@@ -66,6 +67,7 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
   /** Coarse time at which the client last sent or read data. */
   #sinceMs: number;
   #linger: Linger | null = null;
+  #cutReason = '';
 
   constructor(stream: Http2Stream, client: StreamClient) {
     this.#stream = stream;
@@ -92,6 +94,10 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
 
   get history(): ClientHistory {
     return this.#client.history;
+  }
+
+  get cutReason(): string {
+    return this.out.isRejected ? ERROR.upstreamInvalid.reason : this.#cutReason || this.#client.cutReason;
   }
 
   get tls(): TlsIdentity | null {
@@ -275,6 +281,7 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
       // Like tunnels, gRPC streams may be idle for a long time, and calls without a deadline have no request timeout.
       const inactiveMs = nowMs - Math.max(this.#sinceMs, pipeline.pollBackendActivityMs());
       if (inactiveMs < (exchange.route?.spec.timeouts?.tunnelMs ?? tunnelMs)) return;
+      this.#cutReason = exchange.responseSent ? 'stream-idle-timeout' : ERROR.upstreamTimeout.reason;
       pipeline.cancel();
       this.#stream.reset(CODE.cancel);
       return;

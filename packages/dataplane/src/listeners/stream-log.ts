@@ -1,7 +1,8 @@
-/** Writes the access log entry for a TCP stream or UDP session when it ends. */
-import type { ListenerSpec } from '@flotilla/shared';
+/** Counts and logs the outcome of a TCP stream, a UDP session, or a connection that a listener has refused. */
+import { type AccessRecord, type ListenerSpec, type OutcomeName, OUTCOMES } from '@flotilla/shared';
 import type { DataplaneContext } from '../base/context.ts';
-import type { Backend } from '../routing/table.ts';
+import { engineOf } from '../request/engine.ts';
+import { outcomeOf } from '../upstream/ending.ts';
 
 export interface EndedStream {
   readonly client: string;
@@ -9,28 +10,62 @@ export interface EndedStream {
   readonly serverName: string;
   /** The reason why the proxy ended the stream, or '' if the client or backend did. */
   readonly reason: string;
-  readonly backend: Backend | null;
+  readonly outcome: OutcomeName;
+  /** These are '' if none was chosen. */
+  readonly pool: string;
+  readonly backend: string;
   readonly startedMs: number;
   readonly bytesIn: number;
   readonly bytesOut: number;
 }
 
-/** Streams have no HTTP status, so the entry has status 0, as in the metrics. */
 export function logStream(context: DataplaneContext, spec: ListenerSpec, stream: EndedStream): void {
   const { sampleRatio } = spec.accessLog;
-  if (sampleRatio === 0 || (sampleRatio < 1 && context.random() >= sampleRatio)) return;
-  const { client, serverName, reason, backend, startedMs, bytesIn, bytesOut } = stream;
-  context.accessLog({
+  const isLogged = sampleRatio >= 1 || (sampleRatio > 0 && context.random() < sampleRatio);
+  if (isLogged) context.accessLog(lineOf(context, spec, stream));
+  if (OUTCOMES[stream.outcome].isFailure) reportFailure(context, spec, stream, isLogged);
+}
+
+/** Handles a connection or datagram that never became a stream. Only a failure is logged. */
+export function logRefusal(context: DataplaneContext, spec: ListenerSpec, client: string, reason: string): void {
+  const outcome = outcomeOf({ phase: 'stream', reason });
+  if (!OUTCOMES[outcome].isFailure) return;
+  const empty = { serverName: '', pool: '', backend: '', startedMs: context.nowMs(), bytesIn: 0, bytesOut: 0 };
+  reportFailure(context, spec, { ...empty, client, reason, outcome }, false);
+}
+
+/** Counts and reports a failed attempt to connect that is followed by another. */
+export function logRetriedStream(context: DataplaneContext, spec: ListenerSpec, attempt: EndedStream): void {
+  const stats = context.stats.listener(spec.name).backend(attempt.pool, attempt.backend);
+  stats.attempt(attempt.outcome);
+  stats.retried(attempt.outcome);
+  engineOf(context).retriedAttempts.report(() => ({ ...lineOf(context, spec, attempt), requestId: '', retried: true }));
+}
+
+function reportFailure(context: DataplaneContext, spec: ListenerSpec, stream: EndedStream, isLogged: boolean): void {
+  const { pool, backend, outcome } = stream;
+  const { failedStreams } = engineOf(context);
+  const line = (): AccessRecord => ({ ...lineOf(context, spec, stream), requestId: '' });
+  context.stats.listener(spec.name).backend(pool, backend).failed(outcome);
+  if (!isLogged) failedStreams.log(outcome, line);
+  failedStreams.report(line);
+}
+
+/** Streams have no HTTP status, so the entry has status 0, as in the metrics. */
+function lineOf(context: DataplaneContext, spec: ListenerSpec, stream: EndedStream): Omit<AccessRecord, 'requestId'> {
+  const { client, serverName, reason, outcome, pool, backend, startedMs, bytesIn, bytesOut } = stream;
+  return {
     listener: spec.name,
     client,
     protocol: spec.protocol,
     serverName,
     status: 0,
     reason,
-    pool: backend?.pool ?? '',
-    backend: backend?.id ?? '',
+    outcome,
+    pool,
+    backend,
     durationMs: Math.round((context.nowMs() - startedMs) * 1000) / 1000,
     bytesIn,
     bytesOut,
-  });
+  };
 }

@@ -5,6 +5,8 @@
  * compiled again can start from zero, and the control thread sums old and new counts under the same ID.
  */
 import {
+  type OutcomeName,
+  OUTCOMES,
   ROUTE_COUNT,
   ROUTE_COUNTS_LENGTH,
   type RouteCounts,
@@ -19,14 +21,6 @@ const REDIRECT_STATUS_MIN = 300;
 const NOT_MODIFIED = 304;
 const CLIENT_ERROR_STATUS_MIN = 400;
 const ERROR_STATUS_MIN = 500;
-/** The errors of streams that say nothing about their backend. */
-const ROUTINE_ENDINGS = new Set([
-  'stream-idle-timeout',
-  'connection-age',
-  'drain-deadline',
-  'session-evicted',
-  'client-denied',
-]);
 const SUM_UNITS_PER_MS = 10;
 const COUNT_MAX = 2 ** 32 - 1;
 
@@ -77,7 +71,7 @@ export class RouteCounters {
   }
 
   /** Records one of the events that `ROUTE_COUNT` describes. */
-  note(event: 'filtered' | 'unanswered' | 'broken' | 'stalled' | 'failed' | 'rejected' | 'late'): void {
+  note(event: 'filtered' | 'unanswered' | 'broken' | 'stalled' | 'failed' | 'rejected' | 'late' | 'failures'): void {
     this.#count(ROUTE_COUNT[event]);
   }
 
@@ -89,14 +83,16 @@ export class RouteCounters {
   /** Records connections or datagrams that a backend has failed, although the proxy has forwarded them. */
   backendFailed(pool: string, count = 1): void {
     this.#count(ROUTE_COUNT.failed, count);
+    this.#count(ROUTE_COUNT.failures, count);
     this.blame(pool, count);
   }
 
-  /** Records a failed connection or flow. */
-  streamError(reason: string, pool = ''): void {
+  /** Records a connection or flow that the proxy has ended or refused. */
+  streamError(outcome: OutcomeName, pool = ''): void {
     this.#count(ERRORS);
-    if (ROUTINE_ENDINGS.has(reason)) this.#count(ROUTE_COUNT.clientErrors);
-    else if (reason !== 'no-socket') this.blame(pool);
+    if (!OUTCOMES[outcome].isFailure) return this.#count(ROUTE_COUNT.clientErrors);
+    this.#count(ROUTE_COUNT.failures);
+    if (outcome !== 'no-socket') this.blame(pool);
   }
 
   moveTo(target: Uint32Array, offset: number): void {

@@ -50,7 +50,7 @@ test('frees the counters of removed backends and pools without lowering the tota
   web.request('app', 'kept', 200, 1);
   web.request('app', 'gone', 200, 30);
   web.request('gone', 'b1', 200, 1);
-  web.request('gone', '', 503, 1);
+  web.request('gone', '', 503, 1).failed('no-backend');
   const before = stats.snapshot();
   const prune = () => stats.prune((pool, backend) => pool === 'app' && backend !== 'gone');
   prune();
@@ -60,9 +60,7 @@ test('frees the counters of removed backends and pools without lowering the tota
     requests: before.requests.slice(0, 2),
     durations: before.durations.slice(0, 2),
     latencies: before.latencies.slice(0, 1),
-    pruned: [
-      ['web', '2xx', 2],
-      ['web', '5xx', 1],
-    ],
+    failures: [],
+    pruned: [['web', 3, 1]],
   });
 });

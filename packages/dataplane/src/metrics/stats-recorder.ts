@@ -4,24 +4,11 @@
  * A connection holds on to its {@link ListenerStats}, and nothing is formatted until `snapshot`. The control thread
  * produces the Prometheus output. The counters of removed pools and backends are added to totals and then freed.
  */
-import {
-  DURATION_BUCKETS_SECONDS,
-  joinStats,
-  type ListenerCounts,
-  type ProxyStats,
-  type RouteCounts,
-} from '@flotilla/shared';
+import { joinStats, type ListenerCounts, type ProxyStats, type RouteCounts } from '@flotilla/shared';
 import { STATS_PART_BACKENDS_COUNT, STATS_PART_ROUTES_COUNT } from '../limits.ts';
+import { BackendStats, CODE_CLASSES, DURATION_SUM, FIRST_BUCKET, newCounts } from './backend-stats.ts';
 import { bucketOf, FINAL_STATUS_MIN } from './duration-buckets.ts';
 import { type CountedRoute, countersOf, type RouteCounters, takeCounts } from './route-counters.ts';
-
-const CODE_CLASSES = ['none', '1xx', '2xx', '3xx', '4xx', '5xx'] as const;
-/** The index of the first duration bucket in a backend's counts, which start with the status classes. */
-const FIRST_BUCKET = CODE_CLASSES.length;
-/** The index of the total duration in milliseconds, which follows the buckets. */
-const DURATION_SUM = FIRST_BUCKET + DURATION_BUCKETS_SECONDS.length + 1;
-
-const newCounts = (): number[] => Array.from({ length: DURATION_SUM + 1 }, () => 0);
 
 /** The errors of connections that a wrong certificate, protocol or limit causes. Denying a client is not one of them. */
 const CONNECTION_FAILURE = /^(tls-|client-hello-|proxy-header-|max-connections$|bad-method$|bad-request-line$)/;
@@ -50,9 +37,13 @@ export type DropReason =
 export type IsRouted = (pool: string, backend: string) => boolean;
 
 class PoolStats {
-  readonly backends = new Map<string, number[]>();
+  readonly backends = new Map<string, BackendStats>();
   /** Duration buckets for upgrades, streams and pruned backends. They count only toward the pool. */
   readonly streams = newCounts();
+
+  backend(id: string): BackendStats {
+    return this.backends.get(id) ?? this.backends.getOrInsert(id, new BackendStats());
+  }
 }
 
 export class ListenerStats {
@@ -68,27 +59,20 @@ export class ListenerStats {
   readonly filters = new Map<string, Map<string, number>>();
   /** The routes with traffic since the previous report. */
   readonly activeRoutes: RouteCounters[] = [];
-  /** The requests of pruned backends, by status class. */
-  readonly pruned = CODE_CLASSES.map(() => 0);
+  /** The totals of pruned backends. */
+  readonly pruned = { requests: 0, failures: 0 };
   /** The counts of the backends that the previous `prune` did not find. */
-  #missing = new Set<number[]>();
+  #missing = new Set<BackendStats>();
   #reported: ListenerCounts = [0, 0, 0];
 
   /**
    * Records a finished request or stream. `pool` and `backend` are '' if none was chosen. `status` is 0 for TCP, TLS
-   * and UDP.
+   * and UDP. Returns the counters to which the caller adds the outcome.
    */
-  request(pool: string, backend: string, status: number, durationMs: number): void {
-    let stats = this.pools.get(pool);
-    if (stats === undefined) {
-      stats = new PoolStats();
-      this.pools.set(pool, stats);
-    }
-    let counts = stats.backends.get(backend);
-    if (counts === undefined) {
-      counts = newCounts();
-      stats.backends.set(backend, counts);
-    }
+  request(pool: string, backend: string, status: number, durationMs: number): BackendStats {
+    const stats = this.#pool(pool);
+    const backendStats = stats.backend(backend);
+    const { counts } = backendStats;
     // A status above 599 counts as 5xx (RFC 9110 §15).
     const at = Math.min((status / 100) | 0, CODE_CLASSES.length - 1);
     counts[at] = (counts[at] as number) + 1;
@@ -96,6 +80,15 @@ export class ListenerStats {
     const timed = status < FINAL_STATUS_MIN ? stats.streams : counts;
     timed[FIRST_BUCKET + bucket] = (timed[FIRST_BUCKET + bucket] as number) + 1;
     timed[DURATION_SUM] = (timed[DURATION_SUM] as number) + durationMs;
+    return backendStats;
+  }
+
+  backend(pool: string, backend: string): BackendStats {
+    return this.#pool(pool).backend(backend);
+  }
+
+  #pool(name: string): PoolStats {
+    return this.pools.get(name) ?? this.pools.getOrInsert(name, new PoolStats());
   }
 
   /** Returns the counters of one of the listener's routes, and includes them in the next report. */
@@ -109,18 +102,18 @@ export class ListenerStats {
   }
 
   prune(isRouted: IsRouted): void {
-    const missing = new Set<number[]>();
+    const missing = new Set<BackendStats>();
     for (const [pool, { backends, streams }] of this.pools) {
       if (pool === '') continue;
-      for (const [backend, counts] of backends) {
+      for (const [backend, stats] of backends) {
         if (isRouted(pool, backend)) continue;
-        missing.add(counts);
-        if (!this.#missing.has(counts)) continue;
+        missing.add(stats);
+        if (!this.#missing.has(stats)) continue;
         backends.delete(backend);
-        for (const [at, count] of counts.entries()) {
-          const totals = at < FIRST_BUCKET ? this.pruned : streams;
-          totals[at] = (totals[at] as number) + count;
-        }
+        for (const [at, count] of stats.counts.entries())
+          if (at < FIRST_BUCKET) this.pruned.requests += count;
+          else streams[at] = (streams[at] as number) + count;
+        for (const { failed } of stats.outcomes?.values() ?? []) this.pruned.failures += failed;
       }
       if (backends.size === 0 && !isRouted(pool, '')) this.pools.delete(pool);
     }
@@ -197,7 +190,8 @@ export class StatsRecorder {
       for (const [pool, stats] of listener.pools) {
         const all = stats.streams.slice(FIRST_BUCKET, DURATION_SUM);
         let allMs = stats.streams[DURATION_SUM] as number;
-        for (const [backend, counts] of stats.backends) {
+        for (const [backend, backendStats] of stats.backends) {
+          const { counts } = backendStats;
           if (part.requests.length >= STATS_PART_BACKENDS_COUNT) {
             yield { stats: part, hasMore: true };
             part = new StatsPart();
@@ -206,6 +200,7 @@ export class StatsRecorder {
             const count = counts[at] as number;
             if (count > 0) part.requests.push([name, pool, backend, codeClass, count]);
           }
+          part.addOutcomes(name, pool, backend, backendStats);
           const buckets = counts.slice(FIRST_BUCKET, DURATION_SUM);
           const sumMs = counts[DURATION_SUM] as number;
           allMs += sumMs;
@@ -241,12 +236,22 @@ class StatsPart implements ProxyStats {
   readonly bytes: Rows<'bytes'> = [];
   readonly filters: Rows<'filters'> = [];
   readonly gauges: Rows<'gauges'> = [];
+  readonly attempts: Rows<'attempts'> = [];
+  readonly failures: Rows<'failures'> = [];
   readonly pruned: Rows<'pruned'> = [];
 
   addTotals(name: string, { open, bytesIn, bytesOut, pruned }: ListenerStats): void {
     this.connections.push([name, open]);
     this.bytes.push([name, 'in', bytesIn], [name, 'out', bytesOut]);
-    for (const [at, count] of pruned.entries())
-      if (count > 0) this.pruned.push([name, CODE_CLASSES[at] as string, count]);
+    if (pruned.requests + pruned.failures > 0) this.pruned.push([name, pruned.requests, pruned.failures]);
+  }
+
+  addOutcomes(listener: string, pool: string, backend: string, { successCount, outcomes }: BackendStats): void {
+    if (successCount > 0) this.attempts.push([pool, backend, 'success', successCount]);
+    for (const [outcome, { attempts, retried, failed }] of outcomes ?? []) {
+      if (attempts > 0) this.attempts.push([pool, backend, outcome, attempts]);
+      if (failed > 0) this.failures.push([listener, pool, backend, outcome, false, failed]);
+      if (retried > 0) this.failures.push([listener, pool, backend, outcome, true, retried]);
+    }
   }
 }

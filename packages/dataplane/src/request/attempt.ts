@@ -8,18 +8,18 @@ import { ERROR, type HttpError } from '../message/errors.ts';
 import type { Field } from '../message/field.ts';
 import type { ResponseHead } from '../message/head.ts';
 import { errorReply, isRefusal } from '../message/reply.ts';
-import { OUTCOME, type Outcome, recordOutcome } from '../upstream/outcome.ts';
+import { recordOutcome } from '../upstream/outcome.ts';
 import { poolQueueOf, upstreamPoolOf } from '../upstream/pool-factory.ts';
 import type { QueuedRequest } from '../upstream/pool-queue.ts';
 import type { BodyFraming, Refusal, ReuseCheck, UpstreamHandle, Upstreams, UpstreamUser } from '../upstream/user.ts';
 import type { Wire } from '../wire/wire.ts';
-import { recordBrokenResponse } from './attempt-outcomes.ts';
 import { BufferedRequest } from './buffered-request.ts';
 import { noteConnectionAuth, releaseConnection } from './connection-auth.ts';
 import type { Exchange } from './exchange.ts';
 import { backendHead, writeRequestEnd } from './forward.ts';
 import { adaptToHttp10, missedBody } from './http10.ts';
-import { noteAssigned, noteResponseHead, noteSent, observeLatency } from './log.ts';
+import { logRetried, noteAssigned, noteResponseHead, noteSent, observeLatency } from './log.ts';
+import { beginAttempt, interruptAttempt, noteConnectFailure, recordBrokenResponse, recordHead } from './outcomes.ts';
 import { ReplayBuffer } from './replay-buffer.ts';
 import { discardUnflushed, writeInterim } from './respond.ts';
 import type { BackendSource, ResponseSender, SenderHost } from './response-sender.ts';
@@ -129,6 +129,7 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
   #assign(connection: UpstreamHandle): void {
     this.#queue = null;
     this.#connection = connection;
+    beginAttempt(this.exchange);
     noteAssigned(this.exchange);
   }
 
@@ -185,9 +186,8 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
       this.refuseResponse(ERROR.lengthRequired);
       return true;
     }
-    const failed = head.status >= 500;
-    this.#record(failed ? OUTCOME.failed : OUTCOME.responded);
-    if (failed && afterStatus(exchange, head.status, this.#canReplay)) {
+    recordHead(exchange, head.status);
+    if (afterStatus(exchange, head.status, this.#canReplay)) {
       this.cancel();
       this.#retry(false);
       return true;
@@ -230,7 +230,7 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
     const { exchange } = this;
     const { sender } = this.#host;
     this.cancelTimer();
-    this.#record(OUTCOME.responded);
+    recordHead(exchange, head.status);
     if (!sender.switchingHead(head) || !exchange.enter(STATE.tunneling)) return;
     this.#tunnel = new Tunnel(exchange, this, sender);
     exchange.client.startTunnel();
@@ -288,13 +288,16 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
 
   connectFailed(error: HttpError): void {
     this.#connection = this.#queue = null;
+    noteConnectFailure(this.exchange, error);
     if (this.exchange.selector.afterConnectFailure(error)) this.#retry(false);
     else this.#giveUp(error);
   }
 
   requestRefused(error: HttpError, refusal: Refusal): void {
     this.#connection = null;
-    if (afterRefusal(this.exchange, refusal, this.#canReplay)) this.#retry(true);
+    const isRetried = afterRefusal(this.exchange, refusal, this.#canReplay);
+    interruptAttempt(this.exchange, isRetried && refusal !== 'rejected' ? 'stale-connection' : error.reason);
+    if (isRetried) this.#retry(true);
     else this.#giveUp(error);
   }
 
@@ -311,8 +314,8 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
     if (this.upload !== null) return this.upload.stop(null);
     if (this.#tunnel !== null) return host.tunnelClosed(this.#tunnel.hasBackendEnded);
     const isStale = connection !== null && !headSeen && afterStale(exchange, connection, this.#canReplay);
-    // Any client can request a response that exceeds the limit, so that must not eject the backend.
-    if (!isStale && error !== ERROR.responseTooLarge) recordBrokenResponse(exchange, host.sender.wasCongested);
+    interruptAttempt(exchange, isStale ? 'stale-connection' : error.reason);
+    recordBrokenResponse(exchange, host.sender.wasCongested);
     if (exchange.state === STATE.streaming) {
       if (error === ERROR.responseTooLarge) host.abort(error.reason);
       else host.sender.afterBacklog(() => host.abort(error.reason));
@@ -328,7 +331,8 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
     if (this.exchange.state !== STATE.forwarding) return;
     if (this.#routeTimeLeftMs() <= 0) return this.fail(ERROR.upstreamTimeout);
     this.cancel();
-    this.#record(OUTCOME.failed);
+    interruptAttempt(this.exchange, ERROR.upstreamTimeout.reason);
+    recordOutcome(this.exchange.engine.context, this.exchange.backend, 'upstream-timeout');
     this.#tryAnother('timeout', ERROR.upstreamTimeout);
   }
 
@@ -345,16 +349,13 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
 
   /** Starts again and flushes, since no client event will do so. */
   #retry(fresh: boolean): void {
+    logRetried(this.exchange);
     this.start(fresh);
     this.flush();
   }
 
   #giveUp(error: HttpError): void {
     this.#host.sender.reply(errorReply(error));
-  }
-
-  #record(outcome: Outcome): void {
-    recordOutcome(this.exchange.engine.context, this.exchange.backend, outcome);
   }
 
   // ---- the response timer ----

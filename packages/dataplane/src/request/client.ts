@@ -21,6 +21,8 @@ export interface ClientSide {
   endKeepAlive(): void;
   /** True if the connection will close after the current request because of a drain, its age or a half-close. */
   readonly isEnding: boolean;
+  /** Why the proxy has closed the connection or stream under its request, or ''. The request sees a client that left. */
+  readonly cutReason: string;
   pauseReading(): void;
   resumeReading(): void;
   /** Called with 1 when a request body outlasts its response, and with -1 when that upload ends. */

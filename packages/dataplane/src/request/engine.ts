@@ -6,8 +6,9 @@ import type { DataplaneContext } from '../base/context.ts';
 import { PerSecond } from '../base/per-second.ts';
 import { SpoolDisk } from '../base/spool-disk.ts';
 import { FilterInstances } from '../filter/instances.ts';
-import { ERRORS_LOGGED_PER_SECOND_COUNT, FAILURES_REPORTED_PER_SECOND_COUNT } from '../limits.ts';
+import { ERRORS_LOGGED_PER_SECOND_COUNT } from '../limits.ts';
 import { type Field, fieldOf, retained } from '../message/field.ts';
+import { FailureReports } from './failure-reports.ts';
 import { sendSubrequest } from './subrequest.ts';
 
 const SECOND_MS = 1000;
@@ -34,9 +35,11 @@ export class HttpEngine {
   #idHigh = '';
   #date = fieldOf('Date', '');
   #dateUntilMs = 0;
-  /** Limits the logging of unsampled requests that the proxy failed. A few per second are enough during an outage. */
+  /** Limits the warnings about failed requests. A few per second are enough during an outage. */
   readonly errorLines: PerSecond;
-  readonly failureReports: PerSecond;
+  readonly failedRequests: FailureReports;
+  readonly failedStreams: FailureReports;
+  readonly retriedAttempts: FailureReports;
   /** Request bodies that outlast their responses. A drain waits for them, even if their clients have left. */
   uploadsCount = 0;
   /** Set by tests. In production, an exception would end all other requests of the thread too. */
@@ -49,7 +52,9 @@ export class HttpEngine {
     this.affinity = new Affinity(clock, context.pins);
     this.filters = new FilterInstances(context, FILTERS, (pool, request) => sendSubrequest(context, pool, request));
     this.errorLines = new PerSecond(ERRORS_LOGGED_PER_SECOND_COUNT, clock.nowMs);
-    this.failureReports = new PerSecond(FAILURES_REPORTED_PER_SECOND_COUNT, clock.nowMs);
+    this.failedRequests = new FailureReports(context);
+    this.failedStreams = new FailureReports(context);
+    this.retriedAttempts = new FailureReports(context);
   }
 
   get viaName(): string {

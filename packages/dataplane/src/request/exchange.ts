@@ -3,7 +3,7 @@
  *
  * Any file may read a field, but only the one named above its group may write it. `states.test.ts` checks that.
  */
-import { type HeaderField, isIdentityHeader } from '@flotilla/shared';
+import { type HeaderField, isIdentityHeader, type OutcomePhase } from '@flotilla/shared';
 import type { SpanIds } from '../base/context.ts';
 import type { FilterChain } from '../filter/chain.ts';
 import { EditableHeaders } from '../filter/headers.ts';
@@ -125,11 +125,25 @@ export class Exchange implements RouteQuery {
   /** The size of the head of a 101 response. */
   switchingHeadBytes = 0;
 
-  // ---- request/response-sender.ts: the outcome ----
+  // ---- request/response-sender.ts: how the response ended ----
   /** The error reason, or '' if there was no error. */
   reason = '';
   /** The `grpc-status` of the backend's response, or 0 (OK) if it has none. */
   grpcStatus = 0;
+  /** True if `reason` ended a response that had begun, rather than being the subject of an error response. */
+  isCut = false;
+  /** The fields of the final response. */
+  sentFields = NO_FIELDS;
+
+  // ---- request/outcomes.ts: the current attempt ----
+  /** Null while the request has no attempt, for example in a queue. */
+  attemptBackend: Backend | null = null;
+  /** By the coarse clock. */
+  attemptStartedMs = 0;
+  /** The status that the backend sent, or 0. Filters may give the client another. */
+  attemptStatus = 0;
+  /** Why the attempt, or the wait for one, ended early. */
+  interruption: { readonly reason: string; readonly phase: OutcomePhase } | null = null;
 
   // ---- request/log.ts: sampling and phase times ----
   /** Null unless the request is sampled or traced. */

@@ -1,11 +1,14 @@
 /** Phase 6, log: updates the counters, and writes the access log for sampled requests. */
-import type { AccessRecord } from '@flotilla/shared';
+import { type AccessRecord, type OutcomeName, OUTCOMES } from '@flotilla/shared';
 import type { DataplaneContext } from '../base/context.ts';
 import type { RequestHead } from '../message/head.ts';
+import type { Backend } from '../routing/table.ts';
+import { outcomeOf, outcomeOfStatus } from '../upstream/ending.ts';
 import type { ClientSide } from './client.ts';
 import { combinedLine } from './combined-line.ts';
 import type { Exchange } from './exchange.ts';
-import { identify } from './request-id.ts';
+import { attemptOutcome, forgetAttempt, isPlain, requestOutcome } from './outcomes.ts';
+import { identify, responseRequestId } from './request-id.ts';
 import { countRequest } from './route-counts.ts';
 import { spanOf } from './span.ts';
 import { traceId } from './trace-context.ts';
@@ -32,35 +35,68 @@ export function noteResponseHead({ timing, engine }: Exchange): void {
 }
 
 export function log(exchange: Exchange, bytesOut: number): void {
-  const { client, engine, route, pool, backend, status, reason } = exchange;
+  const { client, engine, route, pool, backend, attemptBackend, status, reason } = exchange;
   const { context } = engine;
   const durationMs = context.nowMs() - exchange.startedMs;
   const { stats } = client;
   const poolName = pool === null ? '' : pool.spec.name;
-  stats.request(poolName, backend === null || reason === 'no-socket' ? '' : backend.id, status, durationMs);
-  if (route !== null) countRequest(exchange, stats.route(route), poolName, durationMs);
+  const counts = stats.request(
+    poolName,
+    backend === null || reason === 'no-socket' ? '' : backend.id,
+    status,
+    durationMs,
+  );
+  const isShared = isPlain(exchange);
+  const outcome = isShared ? outcomeOfStatus(status) : requestOutcome(exchange);
+  if (isShared) counts.attempt(outcome);
+  else if (attemptBackend !== null)
+    stats.backend(attemptBackend.pool, attemptBackend.id).attempt(attemptOutcome(exchange));
+  const isFailure = outcome !== 'success' && OUTCOMES[outcome].isFailure;
+  if (isFailure) counts.failed(outcome);
+  if (route !== null) countRequest(exchange, stats.route(route), outcome, durationMs);
   stats.bytesIn += exchange.bytesIn;
   stats.bytesOut += bytesOut;
   if (reason !== '') stats.error(reason);
-  if (exchange.timing?.isLogged === true || status >= 500 || context.traces.isActive)
-    writeLine(exchange, durationMs, bytesOut);
-  if (exchange.span !== null) context.spans?.add(spanOf(exchange, exchange.span, durationMs));
+  if (exchange.timing?.isLogged === true || isFailure || context.traces.isActive)
+    writeLine(exchange, outcome, durationMs, bytesOut);
+  if (exchange.span !== null) context.spans?.add(spanOf(exchange, exchange.span, durationMs, isFailure));
 }
 
-function writeLine(exchange: Exchange, durationMs: number, bytesOut: number): void {
-  const { engine, path, status, reason } = exchange;
+/** Ends the current attempt, if there is one, because another follows. The access log has lines only for requests. */
+export function logRetried(exchange: Exchange): void {
+  if (exchange.attemptBackend !== null) countRetried(exchange, exchange.attemptBackend);
+  forgetAttempt(exchange);
+}
+
+function countRetried(exchange: Exchange, { pool, id: backend }: Backend): void {
+  const { client, engine, attemptStatus: status, interruption, startedMs } = exchange;
+  const outcome = attemptOutcome(exchange);
+  const counts = client.stats.backend(pool, backend);
+  counts.attempt(outcome);
+  if (!OUTCOMES[outcome].isFailure) return;
+  counts.retried(outcome);
+  engine.retriedAttempts.report(() => {
+    identify(exchange);
+    const line = accessLine(exchange, outcome, engine.context.nowMs() - startedMs, 0);
+    return { ...line, pool, backend, status, reason: interruption?.reason ?? '', retried: true };
+  });
+}
+
+function writeLine(exchange: Exchange, outcome: OutcomeName, durationMs: number, bytesOut: number): void {
+  const { engine, path } = exchange;
   const { context } = engine;
+  const { isFailure } = OUTCOMES[outcome];
   const isCombined = exchange.listener.spec.accessLog.format === 'combined';
   if (isCombined && exchange.timing?.isLogged === true) writeCombined(exchange, bytesOut);
   const isLogged = exchange.timing?.isLogged === true && !isCombined;
-  if (!isLogged && status < 500 && !context.traces.isActive) return;
+  if (!isLogged && !isFailure && !context.traces.isActive) return;
   identify(exchange);
-  const ids = [exchange.requestId, exchange.clientRequestId];
-  const line = (): AccessRecord => accessLine(exchange, durationMs, bytesOut);
+  const line = (): AccessRecord => accessLine(exchange, outcome, durationMs, bytesOut);
+  const ids = [exchange.requestId, exchange.clientRequestId, responseRequestId(exchange)];
   const isTraced = context.traces.isActive && context.traces.report({ client: clientOf(exchange), path, ids }, line);
-  const isProxyError = status >= 500 && reason !== '';
-  if (isLogged || isTraced || (isProxyError && engine.errorLines.take())) context.accessLog(line());
-  if (status >= 500 && engine.failureReports.take()) context.reportFailure(line());
+  if (isLogged || isTraced) context.accessLog(line());
+  else if (isFailure) engine.failedRequests.log(outcome, line);
+  if (isFailure) engine.failedRequests.report(line);
 }
 
 function writeCombined(exchange: Exchange, bytesOut: number): void {
@@ -79,7 +115,8 @@ export function logRefused(
   const { spec } = client.listener();
   const { sampleRatio, format } = spec.accessLog;
   const { traces } = context;
-  const line = (): AccessRecord => ({ listener: spec.name, client: client.remoteAddress, ...refusal });
+  const outcome = outcomeOf({ phase: 'request', ...refusal });
+  const line = (): AccessRecord => ({ listener: spec.name, client: client.remoteAddress, ...refusal, outcome });
   const request = { client: client.remoteAddress, path: '', ids: [refusal.requestId] };
   const isTraced = traces.isActive && traces.report(request, line);
   const isCombined = format === 'combined';
@@ -107,9 +144,10 @@ export function observeLatency(exchange: Exchange): void {
 
 const UNTIMED = { assignedMs: 0, sentMs: 0, responseHeadMs: 0 };
 
-function accessLine(exchange: Exchange, durationMs: number, bytesOut: number): AccessRecord {
+function accessLine(exchange: Exchange, outcome: OutcomeName, durationMs: number, bytesOut: number): AccessRecord {
   const { head, client, listener, pool, backend, startedMs, timing } = exchange;
   const { assignedMs, sentMs, responseHeadMs } = timing ?? UNTIMED;
+  const responseId = responseRequestId(exchange);
   return {
     listener: listener.spec.name,
     client: clientOf(exchange),
@@ -119,11 +157,13 @@ function accessLine(exchange: Exchange, durationMs: number, bytesOut: number): A
     protocol: client.out.framesBodies ? 'HTTP/2' : `HTTP/1.${head.minorVersion}`,
     status: exchange.status,
     reason: exchange.reason,
+    outcome,
     pool: pool?.spec.name ?? '',
     backend: backend?.id ?? '',
     attempts: exchange.selector.retriesCount,
     requestId: exchange.requestId,
     ...(exchange.clientRequestId === '' ? {} : { clientRequestId: exchange.clientRequestId }),
+    ...(responseId === '' ? {} : { responseRequestId: responseId }),
     traceId: traceId(exchange),
     durationMs: rounded(durationMs),
     queueMs: phase(startedMs, assignedMs),

@@ -14,7 +14,6 @@ import type { RequestHead } from '../message/head.ts';
 import { errorReply, type Reply } from '../message/reply.ts';
 import { areValidTrailers } from '../message/trailers.ts';
 import { accept } from './accept.ts';
-import { recordNoResponse } from './attempt-outcomes.ts';
 import { Attempt, type AttemptHost } from './attempt.ts';
 import { BufferedRequest, shouldBuffer } from './buffered-request.ts';
 import { RequestSelector } from './choose-backend.ts';
@@ -26,6 +25,7 @@ import { writeRequestEnd } from './forward.ts';
 import { challengeReply } from './http-challenge.ts';
 import { log, sample, warn } from './log.ts';
 import { matchRoute } from './match-route.ts';
+import { interruptAttempt, recordNoResponse } from './outcomes.ts';
 import { ReplayBuffer } from './replay-buffer.ts';
 import { sendContinue } from './respond.ts';
 import { ResponseSender } from './response-sender.ts';
@@ -190,11 +190,18 @@ export class RequestPipeline implements AttemptHost {
     const { exchange, attempt } = this;
     if (this.isUploading) return attempt.upload?.stop(error);
     const isTimeout = error === ERROR.upstreamTimeout;
-    if (isTimeout && attempt.connection !== null) recordNoResponse(exchange, true);
+    if (isTimeout && attempt.connection !== null) recordNoResponse(exchange, 'upstream-timeout');
+    this.#interruptAttempt(error.reason);
     attempt.cancel();
     if (exchange.responseSent) return this.abort(error.reason);
     const cause = isTimeout && exchange.state === STATE.filtering ? ERROR.filterTimeout : error;
     this.sender.reply(errorReply(cause), exchange.requestDone);
+  }
+
+  /** An attempt that has already delivered its whole response is not affected. */
+  #interruptAttempt(reason: string): void {
+    const { exchange, attempt } = this;
+    if (attempt.connection !== null || exchange.state === STATE.connecting) interruptAttempt(exchange, reason);
   }
 
   abort(reason: string): void {
@@ -211,7 +218,8 @@ export class RequestPipeline implements AttemptHost {
       if (exchange.requestDone) return attempt.upload?.clientLeft();
       this.#noteLostBody('client-abort');
     } else if (exchange.state !== STATE.tunneling) {
-      if (attempt.connection !== null) recordNoResponse(exchange, false);
+      if (attempt.connection !== null) recordNoResponse(exchange, 'client-abort');
+      this.#interruptAttempt('client-abort');
       this.sender.interrupt('client-abort');
     } else if (isOrderly) attempt.connection?.finish();
     attempt.cancel();
@@ -219,6 +227,8 @@ export class RequestPipeline implements AttemptHost {
   }
 
   tunnelClosed(isOrderly: boolean): void {
+    // Some servers use a reset to close a connection that the client has ended.
+    if (!isOrderly && this.tunnel?.hasClientEnded !== true) interruptAttempt(this.exchange, 'stream-reset');
     this.#finish();
     if (isOrderly) this.exchange.client.tunnelDone();
     else this.exchange.client.abort();

@@ -25,3 +25,9 @@ export function identify(exchange: Exchange): Field | null {
   const shown = exchange.clientRequestId || exchange.requestId;
   return shown === '' ? null : (exchange.idField = REQUEST_ID.with(shown));
 }
+
+/** Returns the ID that the client got if the backend, a route or a filter has set its own, and '' otherwise. */
+export function responseRequestId({ sentFields, idField }: Exchange): string {
+  const sent = sentFields.find(({ id }) => id === FIELD.requestId)?.value ?? '';
+  return sent !== idField?.value && SANE_ID.test(sent) ? sent : '';
+}

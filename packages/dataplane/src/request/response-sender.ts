@@ -83,6 +83,7 @@ export class ResponseSender {
     if (fields === null) return true;
     endWait(exchange);
     exchange.grpcStatus = grpcStatusIn(head.fields);
+    exchange.sentFields = fields;
     this.#mayBuffer = exchange.route?.spec.buffering?.response === true && !isStreaming(head);
     // The length of a transformed body is unknown, like that of a body that ends with its connection.
     const used = this.#body === null ? framing : 'close';
@@ -171,6 +172,7 @@ export class ResponseSender {
   /** Records why the client will not get a complete response. */
   interrupt(reason: string): void {
     this.#exchange.reason = reason;
+    this.#exchange.isCut = this.#exchange.status !== 0;
   }
 
   /** Discards the local source and the transforms of a response that will not be completed. */
@@ -341,6 +343,7 @@ export class ResponseSender {
 
   #send(reply: Reply): void {
     this.#exchange.reason = reply.reason;
+    this.#exchange.sentFields = reply.fields;
     sendWhole(this.#exchange, reply);
     this.#host.responseDone();
   }
@@ -361,6 +364,7 @@ export class ResponseSender {
       return;
     }
     exchange.reason = reason;
+    exchange.sentFields = fields;
     writeLocalHead(exchange, status, framing, fields.concat(length));
     if (!hasBody) return this.#endBody(NO_FIELDS);
     if (transforms.length > 0) this.#transform(transforms);

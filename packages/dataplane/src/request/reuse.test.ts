@@ -29,7 +29,7 @@ const INSPECTED = [
 /** The fields that may differ between two equal requests. Any other field must be reset. */
 const MAY_DIFFER = [
   // The times and the ID of the request itself.
-  /^Exchange\.((started|startedCoarse|requestDone)Ms|requestId|idField)$/,
+  /^Exchange\.((started|startedCoarse|attemptStarted|requestDone)Ms|requestId|idField)$/,
   // The history of a connection.
   /\.(requestCount|#sinceMs|idleSinceMs|openedMs|#bytesBefore|#wireBytesBefore)$/,
   /^UpstreamConnection\/SocketWriter\.#bytes$/,

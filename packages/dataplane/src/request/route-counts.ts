@@ -1,29 +1,31 @@
 /** Decides what a request adds to the counts of its route, by which guards judge a change. */
-import { STALLED_AFTER_MS } from '@flotilla/shared';
-import { isGrpcServerError } from '../http2/grpc.ts';
+import { type OutcomeName, OUTCOMES, STALLED_AFTER_MS } from '@flotilla/shared';
 import type { RouteCounters } from '../metrics/route-counters.ts';
 import type { Exchange } from './exchange.ts';
 
-export function countRequest(exchange: Exchange, counters: RouteCounters, pool: string, durationMs: number): void {
-  const { status, grpcStatus } = exchange;
+export function countRequest(
+  exchange: Exchange,
+  counters: RouteCounters,
+  outcome: OutcomeName,
+  durationMs: number,
+): void {
+  const pool = exchange.pool?.spec.name ?? '';
   endWait(exchange);
-  counters.request(pool, status, durationMs);
-  const failure = failureOf(exchange);
-  if (failure !== null) counters.note(failure);
-  else if (grpcStatus > 0 && status === 200) counters.note('rejected');
-  if (failure !== null || (status >= 500 && exchange.reason !== 'no-socket')) counters.blame(pool);
+  counters.request(pool, exchange.status, durationMs);
   if (exchange.filters?.hasReplied === true) counters.note('filtered');
+  if (outcome === 'grpc-client-error') counters.note('rejected');
+  else if (outcome !== 'success' && OUTCOMES[outcome].isFailure) countFailure(exchange, counters, outcome, pool);
 }
 
-/** Returns the kind of a failure that the HTTP status does not show. */
-function failureOf({ status, grpcStatus, reason, requestDone }: Exchange): 'unanswered' | 'broken' | 'failed' | null {
-  // A canceled upload is no evidence of a backend that hangs.
-  if (status === 0 && requestDone) return 'unanswered';
-  if (reason !== '' && status >= 200 && status < 500 && isBackendFailure(reason)) return 'broken';
-  return grpcStatus > 0 && status === 200 && isGrpcServerError(grpcStatus) ? 'failed' : null;
+function countFailure({ status, reason }: Exchange, counters: RouteCounters, outcome: OutcomeName, pool: string): void {
+  counters.note('failures');
+  // The drain of a node says nothing about a change of the route.
+  if (outcome === 'drain-deadline') return;
+  if (outcome !== 'no-socket') counters.blame(pool);
+  // A 5xx status has already been counted as an error.
+  if (status === 0) counters.note('unanswered');
+  else if (status < 500) counters.note(reason === '' ? 'failed' : 'broken');
 }
-
-const isBackendFailure = (reason: string): boolean => reason.startsWith('upstream-') || reason === 'response-too-large';
 
 /** Counts an open request as stalled if it began in the given period and still waits for a response head. */
 export function countIfStalled(exchange: Exchange, afterMs: number, untilMs: number): void {
@@ -47,6 +49,6 @@ export function endWait(exchange: Exchange): void {
 }
 
 /** Many servers send the head of an event stream only with its first event. */
-function isResponseDue({ requestDone, head }: Exchange): boolean {
+export function isResponseDue({ requestDone, head }: Exchange): boolean {
   return requestDone && head.field('accept')?.toLowerCase() !== 'text/event-stream';
 }

@@ -16,7 +16,7 @@ const METHODS = new Set(['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIO
 
 type Attribute = { readonly key: string; readonly value: object };
 
-export function spanOf(exchange: Exchange, ids: SpanIds, durationMs: number): object {
+export function spanOf(exchange: Exchange, ids: SpanIds, durationMs: number, isFailure: boolean): object {
   const { head, route, status, reason, startedMs, timing } = exchange;
   const method = METHODS.has(head.method) ? head.method : '_OTHER';
   const match = route?.spec.match;
@@ -39,7 +39,7 @@ export function spanOf(exchange: Exchange, ids: SpanIds, durationMs: number): ob
       ...event('request sent', timing?.sentMs),
       ...event('response begins', timing?.responseHeadMs),
     ],
-    ...(status >= FAILURE_STATUS ? { status: { code: FAILED, message: reason } } : {}),
+    ...(isFailure || status >= FAILURE_STATUS ? { status: { code: FAILED, message: reason } } : {}),
   };
 }
 

@@ -15,7 +15,8 @@ import type { ResponseHead } from '../message/head.ts';
 import { FIELD } from '../message/known-fields.ts';
 import { isRefusal } from '../message/reply.ts';
 import type { Backend, Pool } from '../routing/table.ts';
-import { OUTCOME, type Outcome, recordOutcome } from '../upstream/outcome.ts';
+import { outcomeOf, outcomeOfStatus } from '../upstream/ending.ts';
+import { type Outcome, recordOutcome } from '../upstream/outcome.ts';
 import { poolQueueOf, upstreamPoolOf } from '../upstream/pool-factory.ts';
 import type { QueuedRequest } from '../upstream/pool-queue.ts';
 import { Selector } from '../upstream/selector.ts';
@@ -155,12 +156,11 @@ class PendingSubrequest implements UpstreamUser, QueuedRequest {
     const wasStale = connection?.isReused === true && !connection.hasResponse;
     if (wasStale && (connection.isUnread || SAFE_METHODS.has(this.method))) this.#reconnect(error);
     // A healthy backend also closes the connection if a client's body is too large for it.
-    else if ((this.#request.body?.length ?? 0) > 0) this.#fail(error, OUTCOME.possiblyFailed);
-    else this.#fail(error, OUTCOME.failed);
+    else this.#failResponse(error, (this.#request.body?.length ?? 0) > 0);
   }
 
   responseHead(head: ResponseHead): boolean {
-    this.#record(head.status >= 500 ? OUTCOME.failed : OUTCOME.responded);
+    this.#record(outcomeOfStatus(head.status));
     this.#status = head.status;
     this.#headers = toPairs(head.fields).filter(([name]) => !isReservedHeader(name));
     return false;
@@ -201,7 +201,7 @@ class PendingSubrequest implements UpstreamUser, QueuedRequest {
   switchedProtocols(): void {}
 
   #reconnect(error: HttpError): void {
-    if (this.#hasReconnected) return this.#fail(error, OUTCOME.failed);
+    if (this.#hasReconnected) return this.#failResponse(error, false);
     this.#hasReconnected = true;
     this.#acquireAgain();
   }
@@ -224,8 +224,8 @@ class PendingSubrequest implements UpstreamUser, QueuedRequest {
     if (connection !== null) this.assigned(connection);
   }
 
-  #record(outcome: Outcome): void {
-    recordOutcome(this.#context, this.#selector.backend, outcome, { afterStatus: this.#status });
+  #record(outcome: Outcome, mayBeProvoked = false): void {
+    recordOutcome(this.#context, this.#selector.backend, outcome, { afterStatus: this.#status, mayBeProvoked });
   }
 
   /** A filter's timeout includes the time in the queue, which clients control, so only the pool's may eject a backend. */
@@ -233,13 +233,16 @@ class PendingSubrequest implements UpstreamUser, QueuedRequest {
     if (this.#isUploading) return this.#resolve();
     const responseTimeoutMs = this.#selector.pool?.spec.upstream.responseTimeoutMs ?? 0;
     const isOverdue = responseTimeoutMs > 0 && this.#context.nowMs() - this.#sentMs >= responseTimeoutMs;
-    if (isOverdue) this.#record(OUTCOME.failed);
-    else if (this.#connection !== null) this.#record(OUTCOME.possiblyFailed);
+    if (isOverdue || this.#connection !== null) this.#record('upstream-timeout', !isOverdue);
     this.#fail(ERROR.upstreamTimeout);
   }
 
-  #fail({ reason }: HttpError, outcome?: Outcome): void {
-    if (outcome !== undefined) this.#record(outcome);
+  #failResponse(error: HttpError, mayBeProvoked: boolean): void {
+    this.#record(outcomeOf({ phase: this.#status === 0 ? 'head' : 'body', reason: error.reason }), mayBeProvoked);
+    this.#fail(error);
+  }
+
+  #fail({ reason }: HttpError): void {
     this.#reject(new Error(`the request to pool ${this.#selector.pool?.spec.name} failed: ${reason}`));
   }
 

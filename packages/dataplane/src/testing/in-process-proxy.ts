@@ -3,7 +3,7 @@
  * profiles show only the engine.
  */
 import { allocateQuotas, BACKEND_SLOTS_MAX, ClientCounts, openQuotas } from '@flotilla/shared';
-import type { LimitUsage, Quotas, RoutingSnapshot } from '@flotilla/shared';
+import type { AccessRecord, LimitUsage, Quotas, RoutingSnapshot } from '@flotilla/shared';
 import { createLogger } from '@flotilla/shared/runtime';
 import { waitFor } from '@flotilla/shared/testing';
 import { NO_EXTENSIONS } from '../base/connection.ts';
@@ -36,6 +36,7 @@ export class InProcessProxy {
   readonly timers = new Timers(() => this.nowMs() + this.aheadMs);
   readonly stats = new StatsRecorder();
   readonly accessLines: Record<string, unknown>[] = [];
+  readonly failures: AccessRecord[] = [];
   readonly traced: { readonly trace: string; readonly line: object; readonly skipped: number }[] = [];
   readonly traces = new Traces(
     () => this.nowMs() + this.aheadMs,
@@ -164,7 +165,7 @@ export class InProcessProxy {
       traces: this.traces,
       ...(this.spans === null ? {} : { spans: { mayBegin: () => true, add: (span) => this.spans?.push({ ...span }) } }),
       accessLog: (access) => this.accessLines.push({ ...access }),
-      reportFailure: () => undefined,
+      reportFailure: (line) => this.failures.push(line),
       reportOutlier: (backend) => this.outliers.push(backend),
     };
   }

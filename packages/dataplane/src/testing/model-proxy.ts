@@ -6,7 +6,7 @@ import { CurrentTable } from '../routing/current-table.ts';
 import { LogClock } from '../routing/log-clock.ts';
 import { privateCounts, RuntimeRegistry } from '../routing/runtime-registry.ts';
 import type { Backend } from '../routing/table.ts';
-import { OUTCOME, type Outcome, recordOutcome } from '../upstream/outcome.ts';
+import { type Outcome, recordOutcome } from '../upstream/outcome.ts';
 
 const SLOTS_COUNT = 1_024;
 
@@ -68,9 +68,9 @@ export class ModelProxy {
       const { id } = backend;
       attempts.push(id);
       const response = send(backend.spec);
-      this.#record(backend, response === null ? OUTCOME.connectFailed : OUTCOME.connected);
+      this.#record(backend, response === null ? 'upstream-connect-failure' : 'connected');
       if (response !== null) {
-        this.#record(backend, response.status === 200 ? OUTCOME.responded : OUTCOME.failed);
+        this.#record(backend, response.status === 200 ? 'success' : 'server-error');
         if (response.setCookie !== '') this.#affinity.learn(pool, backend, [response.setCookie]);
         return { backend: id, attempts, cookie: /^([^;]+)/.exec(setCookie)?.[1] ?? response.setCookie };
       }

@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest';
 import type { BackendSpec } from '@flotilla/shared';
 import { InProcessProxy } from '../testing/in-process-proxy.ts';
 import { backendSpec, poolSpec, routingSnapshot } from '../testing/snapshots.ts';
-import { OUTCOME, recordOutcome } from './outcome.ts';
+import { recordOutcome } from './outcome.ts';
 
 const outlier = { consecutiveErrors: 2, baseEjectionMs: 1, maxEjectedRatio: 1 };
 const snapshotOf = (spec: Partial<BackendSpec>) =>
@@ -15,7 +15,7 @@ const snapshotOf = (spec: Partial<BackendSpec>) =>
 function failTwice(proxy: InProcessProxy, backend = proxy.backend('app', 'b1')): number {
   let count = 0;
   const context = { nowMs: () => 1, table: () => proxy.table, reportOutlier: () => count++ };
-  for (const outcome of [OUTCOME.connectFailed, OUTCOME.failed]) recordOutcome(context, backend, outcome);
+  for (const outcome of ['upstream-connect-failure', 'server-error'] as const) recordOutcome(context, backend, outcome);
   return count;
 }
 

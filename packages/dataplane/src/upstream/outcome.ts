@@ -1,16 +1,20 @@
 /**
- * Decides what the result of an attempt means for its backend. No other code records suspicion, penalties or errors.
+ * Decides what the outcome of an attempt means for its backend. No other code records suspicion, penalties or errors.
  * `docs/load-balancing.md` shows the same table to users.
  *
  * A failure that any client can cause must never count toward an ejection.
  */
+import { type OutcomeName, OUTCOMES } from '@flotilla/shared';
 import type { DataplaneContext } from '../base/context.ts';
 import { SUSPECT_MS } from '../limits.ts';
 import type { Backend } from '../routing/table.ts';
 
+/** An outcome, or a step that shows a backend to be alive long before its attempt ends. */
+export type Outcome = OutcomeName | 'connected' | 'stream-connected' | 'stream-responded';
+
 type Effect = 'add' | 'clear' | 'keep';
 
-export interface Outcome {
+interface Effects {
   /** All algorithms skip a suspect backend if another one is available. */
   readonly suspicion: Effect;
   /** Only load-aware algorithms avoid a backend that has a penalty. */
@@ -19,15 +23,13 @@ export interface Outcome {
   readonly errors: Effect;
 }
 
-export const OUTCOME = {
+const EFFECTS = {
+  none: { suspicion: 'keep', penalty: 'keep', errors: 'keep' },
   /** An HTTP connection was established. */
   connected: { suspicion: 'clear', penalty: 'keep', errors: 'keep' },
   connectFailed: { suspicion: 'add', penalty: 'add', errors: 'add' },
-  /** A response head with a status below 500 arrived. */
   responded: { suspicion: 'keep', penalty: 'clear', errors: 'clear' },
-  /** A 5xx status, a reset, a broken body, or a timeout of the pool or the listener. */
   failed: { suspicion: 'keep', penalty: 'add', errors: 'add' },
-  /** A failure that the client, or the timeout of a single route or filter, may have caused. */
   possiblyFailed: { suspicion: 'keep', penalty: 'add', errors: 'keep' },
   /** The suspicion stays, because it may concern the UDP port of the same backend. */
   streamConnected: { suspicion: 'keep', penalty: 'keep', errors: 'clear' },
@@ -36,24 +38,42 @@ export const OUTCOME = {
   streamResponded: { suspicion: 'keep', penalty: 'clear', errors: 'keep' },
   /** A datagram was refused, or a backend for whose restart clients are waiting still refuses connections. */
   unreachable: { suspicion: 'add', penalty: 'keep', errors: 'keep' },
-} as const satisfies Record<string, Outcome>;
+} as const satisfies Record<string, Effects>;
 
 interface Details {
   /** The status of the response head, if that has been recorded and the body has failed afterwards. */
   readonly afterStatus?: number;
+  /** True if the client, or the timeout of a single route or filter, may have caused the failure. */
+  readonly mayBeProvoked?: boolean;
+  readonly isStream?: boolean;
   readonly suspectMs?: number;
+}
+
+function effectsOf(outcome: Outcome, details?: Details): Effects {
+  if (outcome === 'success') return EFFECTS.responded;
+  if (outcome === 'connected') return EFFECTS.connected;
+  if (outcome === 'stream-connected') return EFFECTS.streamConnected;
+  if (outcome === 'stream-responded') return EFFECTS.streamResponded;
+  if (outcome === 'backend-unreachable') return EFFECTS.unreachable;
+  const { phase, fault, isFailure } = OUTCOMES[outcome];
+  if (phase === 'done' && !isFailure) return EFFECTS.responded;
+  if (fault === 'none' || fault === 'proxy') return EFFECTS.none;
+  if (phase === 'connect') return details?.isStream === true ? EFFECTS.streamConnectFailed : EFFECTS.connectFailed;
+  const mayBeProvoked = fault === 'client' || outcome === 'client-gave-up' || details?.mayBeProvoked === true;
+  return mayBeProvoked ? EFFECTS.possiblyFailed : EFFECTS.failed;
 }
 
 export function recordOutcome(
   context: Pick<DataplaneContext, 'nowMs' | 'table' | 'reportOutlier'>,
   backend: Backend | null,
-  { suspicion, penalty, errors }: Outcome,
+  outcome: Outcome,
   details?: Details,
 ): void {
   const status = details?.afterStatus ?? 0;
   // The head of a 5xx response has already been counted as a failure.
   if (backend === null || status >= 500) return;
   const { runtime } = backend;
+  const { suspicion, penalty, errors } = effectsOf(outcome, details);
   if (suspicion === 'clear') runtime.suspectUntilMs = 0;
   else if (suspicion === 'add') runtime.suspectUntilMs = context.nowMs() + (details?.suspectMs ?? SUSPECT_MS);
   if (penalty === 'clear') runtime.penalty.responded();

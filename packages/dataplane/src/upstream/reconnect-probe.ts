@@ -9,7 +9,7 @@ import { UnixSocket } from '@flotilla/shared/runtime';
 import type { Timers } from '../base/timers.ts';
 import { RECONNECT_PROBE_MS } from '../limits.ts';
 import type { DialTarget } from '../wire/dial-lookup.ts';
-import { OUTCOME, type Outcome } from './outcome.ts';
+import type { Outcome } from './outcome.ts';
 
 interface Target extends DialTarget {
   readonly record: (outcome: Outcome) => void;
@@ -41,7 +41,7 @@ export class ReconnectProbe {
 
   reached(): void {
     this.#untilMs = 0;
-    this.#target.record(OUTCOME.connected);
+    this.#target.record('connected');
   }
 
   #scheduleProbe(): void {
@@ -54,7 +54,7 @@ export class ReconnectProbe {
   #probe(): void {
     const { host, port, record } = this.#target;
     // Requests that can use another backend must not choose this one and wait.
-    record(OUTCOME.unreachable);
+    record('backend-unreachable');
     const socket = isSocketPath(host) ? new UnixSocket(this.#target) : connect({ host, port });
     const timeout = this.#timers.after(this.#untilMs - this.#timers.nowMs, () => socket.destroy());
     // Errors are handled by the `close` event that follows.

@@ -7,7 +7,8 @@ import type { DataplaneContext } from '../base/context.ts';
 import { ERROR, type HttpError } from '../message/errors.ts';
 import { idlePermitWaitMs } from '../routing/permit-wait.ts';
 import type { AwaitedBackends, Backend, PickContext, Pool, PoolWaiting, RouteTable } from '../routing/table.ts';
-import { OUTCOME, recordOutcome } from './outcome.ts';
+import { outcomeOf } from './ending.ts';
+import { recordOutcome } from './outcome.ts';
 import { RetryBudget } from './retry-budget.ts';
 
 export type Failure = RetrySpec['on'][number];
@@ -170,9 +171,8 @@ export abstract class Selector implements PickContext {
         'connect-failure',
         (other, pool) => other.runtime !== failed?.runtime && (!pool.isFull(other) || this.mayAwaitPermit(other, pool)),
       );
+    recordOutcome(this.context, failed, outcomeOf({ phase: 'connect', reason: error.reason }));
     // Each destination has its own supply of ports, so a retry can succeed even if this node had no socket.
-    if (error !== ERROR.queueFull && error !== ERROR.noSocket)
-      recordOutcome(this.context, failed, OUTCOME.connectFailed);
     return this.retry('connect-failure');
   }
 

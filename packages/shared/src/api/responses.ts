@@ -22,7 +22,7 @@ import { CREDENTIAL_RESPONSES } from './credentials.ts';
 import { ENROLLMENT_RESPONSES } from './enrollment.ts';
 import { AuditEntrySchema, ClusterEventSchema } from './events.ts';
 import { ExplanationSchema } from './explain.ts';
-import { array, boolean, integer, listFields, listOf, map, nullable, object, string } from './fields.ts';
+import { array, boolean, integer, listFields, listOf, map, nullable, object, optional, string } from './fields.ts';
 import { GUARD_RESPONSES } from './guards.ts';
 import { LOCAL_PATH_RESPONSES } from './local-paths.ts';
 import { PROVIDER_RESPONSES } from './providers.ts';
@@ -155,7 +155,11 @@ export const RESPONSES = {
   'GET /v1/series/ranking': object({ items: array(traffic.RankingSchema) }),
   'GET /v1/rate-limits': RateLimitsSchema,
   'GET /v1/failures': object({
-    items: array(traffic.FailedRequestSchema),
+    items: array(traffic.FailedRequestSchema, 'HTTP requests.'),
+    connections: optional(
+      array(traffic.FailedRequestSchema, 'TCP connections, UDP sessions, and refused connections.'),
+    ),
+    retried: optional(array(traffic.FailedRequestSchema, 'Failed attempts that were followed by another.')),
     keptCount: integer('The number of failed requests that each node keeps.'),
     since: string('ISO 8601. Earlier requests may be missing, because a node has restarted or replaced them.'),
     nodes: traffic.peerResults,

@@ -63,7 +63,7 @@ export const TopologySchema = object({
 const usageFields = {
   requests: number('Finished requests per second. For TCP, TLS and UDP: connections and flows that reached a backend.'),
   errors: number(
-    'Responses with a status of 500 or more, per second. For the listeners and routes of TCP, TLS and UDP: errors of any reason, which can exceed `requests`.',
+    'Failures that clients saw, per second. They can exceed `requests`, which omits connections that reached no backend.',
   ),
   p50Ms: nullable(number(), 'Median latency, or null without responses.'),
   p99Ms: nullable(number(), '99th percentile of the latency, or null without responses.'),

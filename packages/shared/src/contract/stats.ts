@@ -35,8 +35,17 @@ export interface ProxyStats {
   readonly errors: readonly (readonly [listener: string, reason: string, count: number])[];
   /** Ended attempts. A backend can have several rows for one outcome. */
   readonly attempts?: readonly (readonly [pool: string, backend: string, outcome: OutcomeName, count: number])[];
-  /** The sum of the rows that have left `requests` because their backend or pool is gone. */
-  readonly pruned?: readonly (readonly [listener: string, codeClass: string, count: number])[];
+  /** The failures that clients saw, and the failed attempts that were retried. */
+  readonly failures?: readonly (readonly [
+    listener: string,
+    pool: string,
+    backend: string,
+    outcome: OutcomeName,
+    isRetried: boolean,
+    count: number,
+  ])[];
+  /** The sums of the requests and of the clients' failures whose rows have left because their backend or pool is gone. */
+  readonly pruned?: readonly (readonly [listener: string, requests: number, failures: number])[];
   /** Dropped UDP datagrams. */
   readonly drops?: readonly (readonly [listener: string, reason: string, count: number])[];
   readonly bytes: readonly (readonly [listener: string, direction: 'in' | 'out', count: number])[];
@@ -62,6 +71,7 @@ export function joinStats(parts: readonly ProxyStats[]): ProxyStats {
     retries: parts.flatMap((part) => part.retries),
     errors: parts.flatMap((part) => part.errors),
     attempts: parts.flatMap((part) => part.attempts ?? []),
+    failures: parts.flatMap((part) => part.failures ?? []),
     pruned: parts.flatMap((part) => part.pruned ?? []),
     drops: parts.flatMap((part) => part.drops ?? []),
     bytes: parts.flatMap((part) => part.bytes),
@@ -81,14 +91,15 @@ export const STALLED_AFTER_MS = 10_000;
 /** The positions in the counts of a route. */
 export const ROUTE_COUNT = {
   requests: 0,
+  /** Responses with a status of 500 or more, and streams that the proxy ended for any reason. */
   errors: 1,
   /** Responses of filters. */
   filtered: 2,
   /** 4xx responses, and those errors of streams that are routine, such as an idle timeout. */
   clientErrors: 3,
-  /** Complete HTTP requests that ended before their response began, and TCP connections that reached no backend. */
+  /** Failed HTTP requests that ended before their response began, and TCP connections that reached no backend. */
   unanswered: 4,
-  /** Responses that the backend broke off after a status below 500. */
+  /** Responses that broke off after a status below 500. */
   broken: 5,
   /** Requests and streams that went to the last pool of a split, which is the target of a shift. */
   shifted: 6,
@@ -106,8 +117,10 @@ export const ROUTE_COUNT = {
   rejected: 12,
   /** Requests whose wait for a response has ended, in any way, after {@link STALLED_AFTER_MS} or more. */
   late: 13,
+  /** All requests and streams whose outcome is a failure. The counts above divide them for guards. */
+  failures: 14,
   /** A histogram like those in `ProxyStats.latencies`. */
-  firstBucket: 14,
+  firstBucket: 15,
 } as const;
 export const ROUTE_COUNTS_LENGTH = ROUTE_COUNT.firstBucket + DURATION_BUCKETS_SECONDS.length + 1;
 

@@ -208,7 +208,7 @@ export type ProxyToControl =
   | { readonly type: 'pin-proposals'; readonly words: Int32Array; readonly skipped: number }
   /** The access log entry of a traced request. `skipped` counts earlier entries dropped because there were too many. */
   | { readonly type: 'traced'; readonly trace: string; readonly line: AccessRecord; readonly skipped: number }
-  /** The access log entry of a request that ended with a status of 500 or higher. */
+  /** The access log entry of a request, a stream or a retried attempt whose outcome is a failure. */
   | { readonly type: 'failed'; readonly line: AccessRecord }
   /** The limits that were used in the last `periodMs`. */
   | { readonly type: 'limit-usage'; readonly limits: readonly LimitUsage[]; readonly periodMs: number }

@@ -1,4 +1,4 @@
-/** `flotilla failures`: recent requests that ended with a status of 500 or more, on all nodes. */
+/** `flotilla failures`: recent failed requests, connections and attempts, on all nodes. */
 import type { Command } from 'commander';
 import { apiCommand, apiContext, numberBetween } from '../../command-base/index.ts';
 import { examples } from '../../invocation.ts';
@@ -8,7 +8,7 @@ const FILTERS = ['client', 'host', 'path', 'pool', 'backend', 'status', 'limit']
 
 export function registerFailures(program: Command): void {
   program.addCommand(
-    apiCommand('failures', 'Search recent requests that ended with a 5xx status, on all nodes')
+    apiCommand('failures', 'Search recent failed requests and connections, on all nodes')
       .argument('[request-id]', 'X-Request-Id of the request or its response')
       .option('--client <address>', 'filter by client IP address')
       .option('--host <host>', 'filter by Host header')
@@ -16,7 +16,7 @@ export function registerFailures(program: Command): void {
       .option('--pool <name>', 'filter by pool')
       .option('--backend <id>', 'filter by backend')
       .option('--status <code>', 'filter by status code', numberBetween(500, 999))
-      .option('--limit <n>', 'maximum number of results (default: 100)', numberBetween(1, 1_000))
+      .option('--limit <n>', 'maximum number of results of each kind (default: 100)', numberBetween(1, 1_000))
       .action(async (requestId: string | undefined, options: Record<string, unknown>, command: Command) => {
         const { client, format } = apiContext(command);
         const query = new URLSearchParams(requestId === undefined ? {} : { requestId });
@@ -25,9 +25,11 @@ export function registerFailures(program: Command): void {
         for (const { id, error } of found.nodes)
           if (error !== null) remark(colors.yellow(`${id} was not searched: ${error}`));
         if (format !== 'table') return show(renderValue(format, found));
-        if (found.items.length === 0)
-          return remark('none found; each node keeps its last 10,000 failures until it restarts');
-        return show(found.items.toReversed().map(describeRequest).join('\n'));
+        const { items, connections = [], retried = [] } = found;
+        // What clients saw comes last, so that it stays on the screen.
+        const lists = [retried, connections, items].filter((list) => list.length > 0);
+        if (lists.length === 0) return remark('none found; each node keeps its last 10,000 failures until it restarts');
+        return show(lists.map((list) => list.toReversed().map(describeRequest).join('\n')).join('\n\n'));
       })
       .addHelpText(
         'after',

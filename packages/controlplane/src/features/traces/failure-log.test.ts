@@ -2,7 +2,7 @@
 import { waitFor } from '@flotilla/shared/testing';
 import { expect, it } from 'vitest';
 import { FAILURES_KEPT_COUNT } from '../../limits.ts';
-import { FailureLog } from './failure-log.ts';
+import { FailureLog, FailureLogs } from './failure-log.ts';
 
 const LINE = { listener: 'web', client: '10.0.0.1', requestId: 'a', status: 502, reason: '' };
 
@@ -27,4 +27,17 @@ it('reports its start, and the time of its oldest request once it has replaced o
   expect(log.since).toBe(started);
   log.add(LINE);
   expect(log.since).toBe(log.find({}, FAILURES_KEPT_COUNT).at(-1)?.time);
+});
+
+it('finds a request by the ID of its response, even after a flood of failed connections and retried attempts', () => {
+  const logs = new FailureLogs('n1');
+  logs.add({ ...LINE, method: 'GET', responseRequestId: 'theirs' });
+  for (let at = 0; at <= FAILURES_KEPT_COUNT; at++) {
+    logs.add({ ...LINE, status: 0 });
+    logs.add({ ...LINE, method: 'GET', retried: true });
+  }
+  expect(logs.requests.find({ requestId: 'theirs' }, 9)).toHaveLength(1);
+  expect([logs.requests, logs.connections, logs.retried].map((log) => log.find({}, Infinity).length)).toEqual([
+    1, 2_000, 2_000,
+  ]);
 });

@@ -1,28 +1,48 @@
-/** The latest requests of this node that ended with a status of 500 or more. They are in memory only, and bounded. */
+/** The latest failures of this node. They are in memory only, and bounded. */
 import type { AccessRecord, FailedRequest } from '@flotilla/shared';
-import { FAILURES_KEPT_COUNT, FAILURE_TEXT_MAX_CHARS } from '../../limits.ts';
+import { FAILURES_KEPT_COUNT, FAILURE_TEXT_MAX_CHARS, OTHER_FAILURES_KEPT_COUNT } from '../../limits.ts';
 import { shortened } from './trace-store.ts';
 import type { FailureFilter } from './types.ts';
 
+/** Each kind has its own log, so that a flood of one does not replace the others. */
+export class FailureLogs {
+  readonly requests: FailureLog;
+  readonly connections: FailureLog;
+  readonly retried: FailureLog;
+
+  constructor(nodeId: string) {
+    this.requests = new FailureLog(nodeId);
+    this.connections = new FailureLog(nodeId, OTHER_FAILURES_KEPT_COUNT);
+    this.retried = new FailureLog(nodeId, OTHER_FAILURES_KEPT_COUNT);
+  }
+
+  add(line: AccessRecord): void {
+    if (line.retried === true) this.retried.add(line);
+    else (line.method === undefined ? this.connections : this.requests).add(line);
+  }
+}
+
 export class FailureLog {
   readonly #nodeId: string;
+  readonly #keptCount: number;
   /** A ring buffer. */
   readonly #lines: FailedRequest[] = [];
   readonly #started = new Date().toISOString();
   #count = 0;
 
-  constructor(nodeId: string) {
+  constructor(nodeId: string, keptCount = FAILURES_KEPT_COUNT) {
     this.#nodeId = nodeId;
+    this.#keptCount = keptCount;
   }
 
   add(line: AccessRecord): void {
     const access = shortened(line, FAILURE_TEXT_MAX_CHARS);
-    this.#lines[this.#count++ % FAILURES_KEPT_COUNT] = { node: this.#nodeId, time: new Date().toISOString(), access };
+    this.#lines[this.#count++ % this.#keptCount] = { node: this.#nodeId, time: new Date().toISOString(), access };
   }
 
   /** The log has no requests from before this time, because it had not started or has replaced them. */
   get since(): string {
-    const oldest = this.#count > FAILURES_KEPT_COUNT ? this.#lines[this.#count % FAILURES_KEPT_COUNT] : undefined;
+    const oldest = this.#count > this.#keptCount ? this.#lines[this.#count % this.#keptCount] : undefined;
     return oldest?.time ?? this.#started;
   }
 
@@ -30,7 +50,7 @@ export class FailureLog {
   find(filter: FailureFilter, limit: number): FailedRequest[] {
     const found: FailedRequest[] = [];
     for (let back = 1; back <= this.#lines.length && found.length < limit; back++) {
-      const line = this.#lines[(this.#count - back) % FAILURES_KEPT_COUNT] as FailedRequest;
+      const line = this.#lines[(this.#count - back) % this.#keptCount] as FailedRequest;
       if (matches(line.access as Readonly<Record<string, unknown>>, filter)) found.push(line);
     }
     return found;
@@ -39,10 +59,10 @@ export class FailureLog {
 
 function matches(access: Readonly<Record<string, unknown>>, filter: FailureFilter): boolean {
   const { requestId, path, host, ...exact } = filter;
-  const ids = [access['requestId'], access['clientRequestId'], access['traceId']];
+  const ids = [access['requestId'], access['clientRequestId'], access['responseRequestId'], access['traceId']];
   if (requestId !== undefined && !ids.includes(requestId)) return false;
-  if (path !== undefined && !String(access['target']).startsWith(path)) return false;
-  if (host !== undefined && !isSameHost(String(access['host'] ?? ''), host)) return false;
+  if (path !== undefined && !String(access['target'] ?? '').startsWith(path)) return false;
+  if (host !== undefined && !isSameHost(String(access['host'] ?? access['serverName'] ?? ''), host)) return false;
   return Object.entries(exact).every(([field, value]) => access[field] === value);
 }
 

@@ -1,4 +1,4 @@
-/** Lists recent failed requests of all nodes. They are not replicated, so the receiving node queries its peers. */
+/** Lists recent failures of all nodes. They are not replicated, so the receiving node queries its peers. */
 import type { ApiResponse } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
@@ -7,12 +7,12 @@ import type { ApiContext } from '../../api/context.ts';
 import { fanOut } from '../../api/fan-out.ts';
 import { addRoute } from '../../api/route.ts';
 import { FAILURES_KEPT_COUNT, FAILURES_SHOWN_COUNT, FAILURES_SHOWN_MAX_COUNT } from '../../limits.ts';
-import type { FailureLog } from './failure-log.ts';
+import type { FailureLog, FailureLogs } from './failure-log.ts';
 import { peerErrors } from '../../api/peer-errors.ts';
 import type { FailureFilter } from './types.ts';
 
 export interface FailureContext extends ApiContext {
-  readonly failures: FailureLog;
+  readonly failures: FailureLogs;
 }
 
 const text = (description: string) => Type.Optional(Type.String({ minLength: 1, maxLength: 256, description }));
@@ -25,7 +25,11 @@ const FailuresQuery = closed({
   backend: text('Id of the backend.'),
   status: Type.Optional(Type.Integer({ minimum: 500, maximum: 999 })),
   limit: Type.Optional(
-    Type.Integer({ minimum: 1, maximum: FAILURES_SHOWN_MAX_COUNT, description: `Default: ${FAILURES_SHOWN_COUNT}.` }),
+    Type.Integer({
+      minimum: 1,
+      maximum: FAILURES_SHOWN_MAX_COUNT,
+      description: `For each list. Default: ${FAILURES_SHOWN_COUNT}.`,
+    }),
   ),
   here: Type.Optional(Type.Boolean({ description: 'Only this node; for calls between nodes.' })),
 });
@@ -39,7 +43,7 @@ export function failureRoutes(app: FastifyInstance, context: FailureContext): vo
       config: { role: 'operator' },
       schema: {
         tags: ['observation'],
-        summary: 'Search recent requests with a status of 500 or more on all nodes, newest first',
+        summary: 'Search recent failures on all nodes, newest first',
         querystring: FailuresQuery,
       },
     },
@@ -49,11 +53,20 @@ export function failureRoutes(app: FastifyInstance, context: FailureContext): vo
       const query = new URLSearchParams(entries.map(([name, value]): [string, string] => [name, String(value)]));
       const call = { method: 'GET', path: `/v1/failures?${query}` } as const;
       const others = here ? [] : await fanOut<ApiResponse<'GET /v1/failures'>>(context, request, call);
-      const all = [...context.failures.find(filter, limit), ...others.flatMap(({ response }) => response?.items ?? [])];
-      const items = all.sort((a, b) => b.time.localeCompare(a.time)).slice(0, limit);
-      const starts = [context.failures.since, ...others.flatMap(({ response }) => response?.since ?? [])];
-      const since = starts.reduce((latest, start) => (start > latest ? start : latest));
-      return { items, keptCount: FAILURES_KEPT_COUNT, since, nodes: here ? [] : peerErrors(context, others) };
+      const newest = (log: FailureLog, list: 'items' | 'connections' | 'retried') =>
+        [...log.find(filter, limit), ...others.flatMap(({ response }) => response?.[list] ?? [])]
+          .sort((a, b) => b.time.localeCompare(a.time))
+          .slice(0, limit);
+      const { requests, connections, retried } = context.failures;
+      const starts = [requests.since, ...others.flatMap(({ response }) => response?.since ?? [])];
+      return {
+        items: newest(requests, 'items'),
+        connections: newest(connections, 'connections'),
+        retried: newest(retried, 'retried'),
+        keptCount: FAILURES_KEPT_COUNT,
+        since: starts.reduce((latest, start) => (start > latest ? start : latest)),
+        nodes: here ? [] : peerErrors(context, others),
+      };
     },
   );
 }

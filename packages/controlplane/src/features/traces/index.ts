@@ -2,14 +2,14 @@
  * Request traces and the log of recent failed requests. Both are kept in memory on each node and are not replicated.
  */
 import type { Feature } from '../../node/feature.ts';
-import { FailureLog } from './failure-log.ts';
+import { FailureLogs } from './failure-log.ts';
 import { failureRoutes } from './failure-routes.ts';
 import { traceRoutes } from './trace-routes.ts';
 import { TraceStore } from './trace-store.ts';
 
 export const traces: Feature = ({ api, publisher }) => {
   const store = new TraceStore(api.nodeId, publisher);
-  const failures = new FailureLog(api.nodeId);
+  const failures = new FailureLogs(api.nodeId);
   publisher.subscribe({ onFailure: (line) => failures.add(line) });
   return {
     routes(app) {

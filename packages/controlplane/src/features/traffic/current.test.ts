@@ -9,7 +9,7 @@ import type { Totals } from './traffic-counts.ts';
 import { TrafficWindow } from './traffic-window.ts';
 
 const ROUTE = (validateItem(RouteSchema, NEWEST_LEVEL, { pool: 'api' }) as { value: RouteConfig }).value;
-const newWindow = () => new TrafficWindow((name) => ({ protocol: name === 'web' ? 'http' : 'tcp', routes: [ROUTE] }));
+const newWindow = () => new TrafficWindow(() => ({ routes: [ROUTE] }));
 
 /** A histogram whose responses are all in the bucket that ends at `seconds`. */
 const histogram = (seconds: number, count: number): number[] =>
@@ -92,7 +92,7 @@ it('attributes the connections of the kernel engine to its route, without spikes
     expect(await viewOf(first, kernel(80))).toMatchObject({ listeners: [], routes: [], pools: [] });
 });
 
-it('counts 5xx responses and the errors of streams, and sums queues and filter events', async () => {
+it('counts the failures that clients saw as errors, and sums queues and filter events', async () => {
   const view = await merged([
     nodeTraffic({
       requests: [
@@ -101,9 +101,11 @@ it('counts 5xx responses and the errors of streams, and sums queues and filter e
         ['web', 'api', '', '5xx', 30],
         ['web', '', '', '4xx', 40],
       ],
-      errors: [
-        ['web', 'no-backend', 30],
-        ['db', 'no-backend', 50],
+      failures: [
+        ['web', 'api', 'b1', 'server-error', false, 20],
+        ['web', 'api', 'b1', 'upstream-reset', true, 70],
+        ['web', 'api', '', 'no-backend', false, 30],
+        ['db', '', '', 'max-connections', false, 50],
       ],
       queued: [
         ['web', 'r', 'api', 'b1', 2],

@@ -1,8 +1,7 @@
 /** The Prometheus series of named routes. */
-import { ROUTE_COUNT, ROUTE_COUNTS_LENGTH, type RouteCounts } from '@flotilla/shared';
+import { ROUTE_COUNT, ROUTE_COUNTS_LENGTH, type RouteCounts, type StoredListener } from '@flotilla/shared';
 import { type Family, histogramLines, sample } from '../../metrics/exposition.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
-import { isStreamListener } from './series-intake.ts';
 
 /** Each name has 21 series. The routes of further names are counted together. */
 const NAMES_MAX_COUNT = 1_000;
@@ -97,6 +96,10 @@ export class RouteMetrics {
     }
     return this.#totals;
   }
+}
+
+function isStreamListener(listener: StoredListener | undefined): boolean {
+  return listener !== undefined && listener.protocol !== 'http' && listener.protocol !== 'https';
 }
 
 type RouteLabels = Readonly<Record<'listener' | 'route', string>>;

@@ -7,7 +7,7 @@ import { SERIES_COLLECT_MS, SERIES_STEP_MS } from '../../limits.ts';
 import type { Member } from '../../node/member.ts';
 import type { Publisher } from '../../publish/publisher.ts';
 import type { RecentLoad } from '../../rpc/peers.ts';
-import { isStreamListener, type NodeGauges, SeriesIntake } from './series-intake.ts';
+import { type NodeGauges, SeriesIntake } from './series-intake.ts';
 import { type SeriesSelection, type SeriesScope, SeriesStore } from './series-store.ts';
 import { WallTicker } from './wall-ticker.ts';
 
@@ -109,7 +109,6 @@ export class TrafficSampler {
       connections: this.#options.connections(),
       backends: this.openByBackend(),
       isDown: (key) => !['up', 'unknown', undefined].includes(state?.verdicts.get(key)?.verdict),
-      isStream: (listener) => isStreamListener(state?.listeners.get(listener)),
     };
   }
 

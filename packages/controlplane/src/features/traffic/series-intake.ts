@@ -2,7 +2,7 @@
  * Converts the cumulative counters of the proxy threads to per-step deltas. The first reading after the control thread
  * starts is only a baseline, because the counters may include older traffic.
  */
-import type { ProxyStats, StoredListener } from '@flotilla/shared';
+import type { ProxyStats } from '@flotilla/shared';
 import { SERIES_BACKENDS_MAX } from '../../limits.ts';
 import { BUCKETS_COUNT, Load, packedTraffic } from '../../metrics/load.ts';
 
@@ -13,12 +13,6 @@ export interface NodeGauges {
   /** Open connections by `pool/backend`. Backends without any are omitted. */
   readonly backends: readonly (readonly [key: string, connections: number])[];
   readonly isDown: (key: string) => boolean;
-  /** Returns true for non-HTTP listeners, whose failures have a reason but no status code. */
-  readonly isStream: (listener: string) => boolean;
-}
-
-export function isStreamListener(listener: Pick<StoredListener, 'protocol'> | undefined): boolean {
-  return listener !== undefined && listener.protocol !== 'http' && listener.protocol !== 'https';
 }
 
 /** The traffic of this node in one step. */
@@ -73,7 +67,7 @@ export class SeriesIntake {
 
   /** Returns the next frame, or null on the first call. `steps` is the number of steps since the last call. */
   take(stats: readonly ProxyStats[], now: NodeGauges, steps: number): Frame | null {
-    for (const threadStats of stats) this.#count(threadStats, now.isStream);
+    for (const threadStats of stats) this.#count(threadStats);
     const total = new Load();
     const rows = new Map<string, Load>();
     for (const counter of this.#counters.values()) {
@@ -98,17 +92,14 @@ export class SeriesIntake {
     return this.#counters.getOrInsertComputed(key, () => new Counter(key));
   }
 
-  #count({ requests, latencies, errors }: ProxyStats, isStream: NodeGauges['isStream']): void {
-    for (const [, pool, backend, codeClass, count] of requests) {
-      const counter = this.#counter(`${pool}/${backend}`);
-      counter.add(REQUESTS, count);
-      if (codeClass === '5xx') counter.add(ERRORS, count);
-    }
+  #count({ requests, latencies, failures = [] }: ProxyStats): void {
+    for (const [, pool, backend, , count] of requests) this.#counter(`${pool}/${backend}`).add(REQUESTS, count);
+    for (const [, pool, backend, , isRetried, count] of failures)
+      if (!isRetried) this.#counter(`${pool}/${backend}`).add(ERRORS, count);
     for (const [pool, backend, buckets] of latencies) {
       const counter = this.#counter(`${pool}/${backend}`);
       for (const [bucket, count] of buckets.entries()) counter.add(FIRST_BUCKET + bucket, count);
     }
-    for (const [listener, , count] of errors) if (isStream(listener)) this.#counter('/').add(ERRORS, count);
   }
 }
 

@@ -8,7 +8,7 @@ import { type NodeGauges, SeriesIntake } from './series-intake.ts';
 import { SeriesStore } from './series-store.ts';
 import { seriesView, type Source } from './series-view.ts';
 
-const NOW: NodeGauges = { connections: 0, backends: [], isDown: () => false, isStream: () => false };
+const NOW: NodeGauges = { connections: 0, backends: [], isDown: () => false };
 const FAST = [0, 1];
 
 /**
@@ -21,6 +21,10 @@ function counted(requests: Readonly<Record<string, number>>, errors = 0): ProxyS
     requests: [
       ...Object.entries(requests).map(([id, count]) => ['web', 'api', id, '2xx', count] as const),
       ['web', 'api', '', '5xx', errors],
+    ],
+    failures: [
+      ['web', 'api', '', 'no-backend', false, errors],
+      ['web', 'api', '', 'upstream-reset', true, errors],
     ],
     latencies: Object.entries(requests).map(([id, count]) => [
       'api',

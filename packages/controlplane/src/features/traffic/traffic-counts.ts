@@ -1,7 +1,4 @@
-/**
- * Computes the traffic of each listener, route and backend between two samples. As in the series, an error is an HTTP
- * response with a status of 500 or more, or any error of a TCP, TLS or UDP listener.
- */
+/** Computes the traffic of each listener, route and backend between two samples. Errors are the failures that clients saw. */
 import {
   type NodeTraffic,
   type ProxyStats,
@@ -14,9 +11,8 @@ import {
 import { routeSpec } from '@flotilla/shared/schema';
 import { BUCKETS_COUNT, Load } from '../../metrics/load.ts';
 import { forEachInSteps, mapInSteps } from './in-steps.ts';
-import { isStreamListener } from './series-intake.ts';
 
-export type ListenerLookup = (name: string) => Pick<StoredListener, 'protocol' | 'routes'> | undefined;
+export type ListenerLookup = (name: string) => Pick<StoredListener, 'routes'> | undefined;
 
 /** Cumulative counters. */
 export interface Totals {
@@ -66,12 +62,20 @@ class Counts {
   readonly filters = new Map<string, number>();
   readonly filtered = new Map<string, number>();
 
-  async addTotals({ requests, latencies, filters = [], pruned = [] }: ProxyStats, sign: number): Promise<void> {
-    for (const [listener, codeClass, count] of pruned)
-      addRequests(this.listeners.of(listener), sign * count, codeClass === '5xx');
-    await forEachInSteps(requests, ([listener, pool, backend, codeClass, count]) => {
-      addRequests(this.listeners.of(listener), sign * count, codeClass === '5xx');
-      if (pool !== '') addRequests(this.backends.of(`${pool}/${backend}`), sign * count, codeClass === '5xx');
+  async addTotals(stats: ProxyStats, sign: number): Promise<void> {
+    const { requests, failures = [], latencies, filters = [], pruned = [] } = stats;
+    for (const [listener, requestsCount, failuresCount] of pruned) {
+      this.listeners.of(listener).requests += sign * requestsCount;
+      this.listeners.of(listener).errors += sign * failuresCount;
+    }
+    await forEachInSteps(requests, ([listener, pool, backend, , count]) => {
+      this.listeners.of(listener).requests += sign * count;
+      if (pool !== '') this.backends.of(`${pool}/${backend}`).requests += sign * count;
+    });
+    await forEachInSteps(failures, ([listener, pool, backend, , isRetried, count]) => {
+      if (isRetried) return;
+      this.listeners.of(listener).errors += sign * count;
+      if (pool !== '') this.backends.of(`${pool}/${backend}`).errors += sign * count;
     });
     await forEachInSteps(latencies, ([pool, backend, buckets]) =>
       addBuckets(this.backends.of(`${pool}/${backend}`), buckets, 0, sign),
@@ -85,7 +89,7 @@ class Counts {
   addRoute({ key, counts, at }: RouteRow): void {
     const load = this.routes.of(key);
     load.requests += counts[at + ROUTE_COUNT.requests] ?? 0;
-    load.errors += counts[at + ROUTE_COUNT.errors] ?? 0;
+    load.errors += counts[at + ROUTE_COUNT.failures] ?? 0;
     const filtered = counts[at + ROUTE_COUNT.filtered] ?? 0;
     if (filtered > 0) this.filtered.set(key, (this.filtered.get(key) ?? 0) + filtered);
     addBuckets(load, counts, at + ROUTE_COUNT.firstBucket, 1);
@@ -106,11 +110,7 @@ export async function countTraffic(period: Period, listenerOf: ListenerLookup): 
   // Without a baseline, everything that the kernel has ever counted would appear as a spike.
   const hasKernel = first.kernel.length > 0;
   for (const [{ proxied, kernel }, sign] of [[last, 1] as const, [first, -1] as const]) {
-    for (const stats of proxied) {
-      await counts.addTotals(stats, sign);
-      for (const [listener, , count] of stats.errors)
-        if (isStreamListener(listenerOf(listener))) counts.listeners.of(listener).errors += sign * count;
-    }
+    for (const stats of proxied) await counts.addTotals(stats, sign);
     for (const stats of hasKernel ? kernel : []) {
       await counts.addTotals(stats, sign);
       for (const [listener, , , , count] of stats.requests) {
@@ -137,11 +137,6 @@ export async function countTraffic(period: Period, listenerOf: ListenerLookup): 
 
 /** Returns the part of a key before its first slash. */
 export const parentOf = (key: string): string => key.slice(0, key.indexOf('/'));
-
-function addRequests(load: Load, count: number, areErrors: boolean): void {
-  load.requests += count;
-  if (areErrors) load.errors += count;
-}
 
 function addBuckets({ buckets }: Load, from: ArrayLike<number>, at: number, sign: number): void {
   for (let bucket = 0; bucket < BUCKETS_COUNT; bucket++)

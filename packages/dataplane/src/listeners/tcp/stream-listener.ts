@@ -27,6 +27,7 @@ import { portMapping } from '../backend-port.ts';
 import { ClientQueue } from './client-queue.ts';
 import { blockedBytes, type BlockedConnection } from './eviction.ts';
 import { CONNECTION_AGE_JITTER_RATIO } from '../limits.ts';
+import { logRefusal } from '../stream-log.ts';
 import { peekServerName } from '../tls/peek-server-name.ts';
 import type { Protocols } from './protocols.ts';
 import { readProxyHeader } from './proxy-header-reader.ts';
@@ -255,7 +256,7 @@ export class StreamListener implements ListenerHandle {
   }
 
   #refuse(socket: Wire, reason = 'max-connections'): void {
-    this.stats.error(reason);
+    this.#countRefusal(socket, reason);
     socket.resetAndDestroy();
   }
 
@@ -385,7 +386,12 @@ export class StreamListener implements ListenerHandle {
   }
 
   #reject(socket: Wire, reason: string): void {
-    this.stats.error(reason);
+    this.#countRefusal(socket, reason);
     socket.destroy();
+  }
+
+  #countRefusal({ remoteAddress = '' }: Wire, reason: string): void {
+    this.stats.error(reason);
+    logRefusal(this.#environment.context, this.#table.spec, canonicalAddress(remoteAddress), reason);
   }
 }

@@ -4,18 +4,21 @@
  *
  * The payload is not inspected, except for the ClientHello of a connection that is passed through, which is forwarded unchanged.
  */
+import { type OutcomeName, OUTCOMES } from '@flotilla/shared';
 import type { Accepted, ClientConnection } from '../../base/connection.ts';
 import type { Timer } from '../../base/timers.ts';
 import { SocketWriter } from '../../http1/socket-writer.ts';
-import type { RouteTable } from '../../routing/table.ts';
-import { OUTCOME, recordOutcome } from '../../upstream/outcome.ts';
+import { GAVE_UP_AFTER_MS } from '../../limits.ts';
+import type { Backend, RouteTable } from '../../routing/table.ts';
+import { outcomeOf } from '../../upstream/ending.ts';
+import { recordOutcome } from '../../upstream/outcome.ts';
 import { keepReadingOnWriteError } from '../../wire/keep-reading.ts';
 import { receive } from '../../wire/receive.ts';
 import type { DialedWire, Receiver, Wire } from '../../wire/wire.ts';
 import { StreamSelector } from '../choose-by-address.ts';
 import { parseClientHello } from '../tls/client-hello.ts';
 import { BACKEND_POLL_MS } from '../limits.ts';
-import { logStream } from '../stream-log.ts';
+import { type EndedStream, logRetriedStream, logStream } from '../stream-log.ts';
 import { connectUpstream, streamProxyHeader, type Upstream } from './stream-upstream.ts';
 
 /** How often per idle timeout the sockets are checked for a peer that is still reading buffered data. */
@@ -40,6 +43,8 @@ export class StreamProxy implements ClientConnection {
   #clientEnded = false;
   #isWatching = false;
   #poolName = '';
+  /** The latest attempt, with the outcome of a failure to connect. */
+  #attempt: { readonly backend: Backend; failure: OutcomeName | null } | null = null;
   #hasBackendFailed = false;
   #reason = '';
   #bytesIn = 0;
@@ -127,12 +132,25 @@ export class StreamProxy implements ClientConnection {
     }
     this.#poolName = pool.spec.name;
     selector.start(pool);
-    const onQueued = (): void => this.#watchClient();
-    this.#cancelConnect = connectUpstream(this.#accepted, selector, onQueued, (upstream, reason = 'no-backend') => {
-      this.#poolName = (selector.pool ?? pool).spec.name;
-      if (upstream === null) this.#fail(reason);
-      else this.#established(upstream);
+    this.#cancelConnect = connectUpstream(this.#accepted, selector, {
+      queued: () => this.#watchClient(),
+      attemptBegan: (backend) => this.#beginAttempt(backend),
+      attemptFailed: (outcome) => {
+        if (this.#attempt !== null) this.#attempt.failure = outcome;
+      },
+      done: (upstream, reason = 'no-backend') => {
+        this.#poolName = (selector.pool ?? pool).spec.name;
+        if (upstream === null) this.#fail(reason);
+        else this.#established(upstream);
+      },
     });
+  }
+
+  #beginAttempt(backend: Backend): void {
+    const { context, listener } = this.#accepted;
+    const failure = this.#attempt?.failure ?? null;
+    if (failure !== null) logRetriedStream(context, listener.table().spec, this.#ended(failure));
+    this.#attempt = { backend, failure: null };
   }
 
   /** Reads from a queued client, because a paused socket does not report that the client has left. */
@@ -181,7 +199,7 @@ export class StreamProxy implements ClientConnection {
     toUpstream.flush();
     receive(client, fromClient);
     upstream.receiver = this.#forwarder(upstream.socket, toClient, (length) => {
-      if (this.#bytesOut === 0) recordOutcome(context, upstream.backend, OUTCOME.streamResponded);
+      if (this.#bytesOut === 0) recordOutcome(context, upstream.backend, 'stream-responded');
       stats.bytesOut += length;
       this.#bytesOut += length;
     });
@@ -209,7 +227,7 @@ export class StreamProxy implements ClientConnection {
   #onBackendEnded({ backend }: Upstream): void {
     if (this.#bytesOut > 0 || this.#clientEnded) return;
     this.#hasBackendFailed = true;
-    recordOutcome(this.#accepted.context, backend, OUTCOME.possiblyFailed);
+    recordOutcome(this.#accepted.context, backend, 'stream-reset', { mayBeProvoked: true });
   }
 
   #forwarder(from: Wire, to: SocketWriter, count: (length: number) => void): Receiver {
@@ -269,27 +287,52 @@ export class StreamProxy implements ClientConnection {
     this.#idle?.cancel();
     this.#backendCheck?.cancel();
     this.#cancelConnect();
-    const { context, listener, endpoints } = this.#accepted;
-    const { backend, socket } = this.#upstream ?? { backend: null, socket: null };
+    const socket = this.#upstream?.socket ?? null;
     // Delivering the client's last data must not keep the thread alive.
     socket?.unref();
     if (hadError) this.#toUpstream?.abort();
     else if (!this.#clientEnded || this.#reason !== '') socket?.destroy();
     else if (socket !== null) this.#flushAndClose(socket);
-    if (backend !== null) listener.stats.request(backend.pool, backend.id, 0, context.nowMs() - this.#startedMs);
-    const route = this.#matchedRoute;
-    if (route !== null && backend !== null) listener.stats.route(route).request(backend.pool, 0, 0);
-    if (route !== null && this.#reason !== '') listener.stats.route(route).streamError(this.#reason, this.#poolName);
-    else if (route !== null && this.#hasBackendFailed) listener.stats.route(route).backendFailed(this.#poolName);
-    if (route !== null && this.#reason !== '' && backend === null) listener.stats.route(route).note('unanswered');
-    logStream(context, listener.table().spec, {
-      client: endpoints.clientIp,
+    this.#record(this.#outcome());
+  }
+
+  #outcome(): OutcomeName {
+    if (this.#upstream !== null)
+      return outcomeOf({ phase: 'stream', reason: this.#reason || (this.#hasBackendFailed ? 'stream-reset' : '') });
+    // Streams have the same reason whether the pool had no backend or its backends could not be reached.
+    const failure = this.#attempt?.failure ?? null;
+    if (this.#reason === 'no-backend' && failure !== null) return failure;
+    const hasWaitedLong = this.#poolName !== '' && this.#accepted.context.nowMs() - this.#startedMs >= GAVE_UP_AFTER_MS;
+    return outcomeOf({ phase: 'stream', reason: this.#reason || 'client-abort', hasWaitedLong });
+  }
+
+  #record(outcome: OutcomeName): void {
+    const { context, listener } = this.#accepted;
+    const { stats } = listener;
+    const [attempt, route, backend] = [this.#attempt, this.#matchedRoute, this.#upstream?.backend ?? null];
+    if (backend !== null) stats.request(backend.pool, backend.id, 0, context.nowMs() - this.#startedMs);
+    if (attempt !== null) stats.backend(attempt.backend.pool, attempt.backend.id).attempt(attempt.failure ?? outcome);
+    logStream(context, listener.table().spec, this.#ended(outcome));
+    if (route === null) return;
+    if (backend !== null) stats.route(route).request(backend.pool, 0, 0);
+    if (this.#reason !== '') stats.route(route).streamError(outcome, this.#poolName);
+    else if (this.#hasBackendFailed) stats.route(route).backendFailed(this.#poolName);
+    else if (OUTCOMES[outcome].isFailure) stats.route(route).note('failures');
+    if (this.#reason !== '' && backend === null) stats.route(route).note('unanswered');
+  }
+
+  #ended(outcome: OutcomeName): EndedStream {
+    const backend = this.#attempt?.backend;
+    return {
+      client: this.#accepted.endpoints.clientIp,
       serverName: this.#serverName,
       reason: this.#reason,
-      backend,
+      outcome,
+      pool: backend?.pool ?? this.#poolName,
+      backend: backend?.id ?? '',
       startedMs: this.#startedMs,
       bytesIn: this.#bytesIn,
       bytesOut: this.#bytesOut,
-    });
+    };
   }
 }

@@ -3,14 +3,14 @@
  * client data is sent before the connection is established, so a retry is always safe.
  */
 import type { LookupFunction } from 'node:net';
-import { backendTlsName, type PoolSpec } from '@flotilla/shared';
-import { isLocalShortage } from '@flotilla/shared/runtime';
+import { backendTlsName, type OutcomeName, type PoolSpec } from '@flotilla/shared';
 import { type Accepted, proxiedAddresses } from '../../base/connection.ts';
 import type { Timer } from '../../base/timers.ts';
 import { ERROR, type HttpError } from '../../message/errors.ts';
 import type { Backend, BackendRuntime, Pool } from '../../routing/table.ts';
-import { credentialsOf } from '../../upstream/dial.ts';
-import { OUTCOME, recordOutcome } from '../../upstream/outcome.ts';
+import { connectError, credentialsOf } from '../../upstream/dial.ts';
+import { outcomeOf } from '../../upstream/ending.ts';
+import { recordOutcome } from '../../upstream/outcome.ts';
 import { poolQueueOf } from '../../upstream/pool-factory.ts';
 import { PoolQueue, type QueuedRequest } from '../../upstream/pool-queue.ts';
 import { proxyHeader } from '../../upstream/proxy-header-out.ts';
@@ -31,8 +31,13 @@ export interface Upstream {
   receiver: Receiver | null;
 }
 
-/** `reason` is set if a queue has refused the stream, or this node had no socket for it. */
-type Done = (upstream: Upstream | null, reason?: string) => void;
+export interface ConnectEvents {
+  queued(): void;
+  attemptBegan(backend: Backend): void;
+  attemptFailed(outcome: OutcomeName): void;
+  /** `reason` is set if a queue has refused the stream, or this node had no socket for it. */
+  done(upstream: Upstream | null, reason?: string): void;
+}
 
 const RECONNECT_PAUSE_MS = 200;
 
@@ -44,8 +49,8 @@ const lookups = new WeakMap<BackendRuntime, LookupFunction>();
  * Calls `done` once, with a connected upstream that counts as in flight on its backend, or with null. Returns a
  * function that cancels the attempt. The selector must have made its first choice.
  */
-export function connectUpstream(accepted: Accepted, selector: Selector, onQueued: () => void, done: Done): () => void {
-  const connector = new Connector(accepted, selector, onQueued, done);
+export function connectUpstream(accepted: Accepted, selector: Selector, events: ConnectEvents): () => void {
+  const connector = new Connector(accepted, selector, events);
   connector.attempt();
   return () => connector.cancel();
 }
@@ -54,22 +59,20 @@ class Connector implements QueuedRequest {
   readonly exchange = {};
   readonly #accepted: Accepted;
   readonly #selector: Selector;
-  readonly #onQueued: () => void;
-  readonly #done: Done;
+  readonly #events: ConnectEvents;
   #queue: PoolQueue | null = null;
   #socket: DialedWire | null = null;
   #pause: Timer | null = null;
   /** Null until the first round of attempts has failed. */
   #reconnectUntilMs: number | null = null;
   #isCanceled = false;
-  /** True if the last attempt failed because of a shortage on this node. */
-  #hadNoSocket = false;
+  /** Why the last attempt failed. */
+  #error: HttpError | null = null;
 
-  constructor(accepted: Accepted, selector: Selector, onQueued: () => void, done: Done) {
+  constructor(accepted: Accepted, selector: Selector, events: ConnectEvents) {
     this.#accepted = accepted;
     this.#selector = selector;
-    this.#onQueued = onQueued;
-    this.#done = done;
+    this.#events = events;
   }
 
   attempt(): void {
@@ -82,7 +85,7 @@ class Connector implements QueuedRequest {
     this.#queue = takesAny
       ? poolQueueOf(pool, context)
       : backendQueues.getOrInsertComputed(backend.runtime, () => new PoolQueue(context.timers, true));
-    this.#onQueued();
+    this.#events.queued();
     const { maxPending, queueTimeoutMs } = pool.spec.upstream;
     const limits = { maxPending, queueTimeoutMs: Math.min(queueTimeoutMs, this.#selector.queueLimitMs) };
     this.#queue.add(this, limits, takesAny ? pool.backends.length : 1);
@@ -117,7 +120,7 @@ class Connector implements QueuedRequest {
     const priority = this.#selector.backend?.spec.priority;
     const accepts = (other: Backend, pool: Pool): boolean =>
       other.spec.priority === priority && (reserve(other, pool) || this.#selector.mayAwaitPermit(other, pool));
-    if (!this.#selector.retry('connect-failure', accepts)) this.#done(null, error.reason);
+    if (!this.#selector.retry('connect-failure', accepts)) this.#events.done(null, error.reason);
     else if (this.#selector.queueLimitMs < Infinity) this.attempt();
     else this.leaveQueue();
   }
@@ -129,38 +132,44 @@ class Connector implements QueuedRequest {
       backend.runtime.end();
       return this.#retry();
     }
+    this.#events.attemptBegan(backend);
     const upstream = dial(this.#accepted, backend, port, spec);
     const { socket } = upstream;
     this.#socket = socket;
-    const timer = context.timers.after(spec.upstream.connectTimeoutMs, () => socket.destroy());
+    const timer = context.timers.after(spec.upstream.connectTimeoutMs, () => {
+      this.#error ??= ERROR.connectTimeout;
+      socket.destroy();
+    });
     const failed = (): void => {
       timer.cancel();
       backend.runtime.end();
       if (!this.#isCanceled) this.#onConnectFailed(upstream, port);
     };
-    this.#hadNoSocket = false;
+    this.#error = null;
     socket.on('error', (error) => {
-      this.#hadNoSocket ||= isLocalShortage(error);
+      this.#error ??= connectError(error, spec.upstream);
       socket.destroy();
     });
     socket.once('close', failed);
     socket.once(spec.upstream.tls === null ? 'connect' : 'secureConnect', () => {
       timer.cancel();
       socket.off('close', failed);
-      recordOutcome(context, backend, OUTCOME.streamConnected);
+      recordOutcome(context, backend, 'stream-connected');
       socket.once('close', () => release(backend.runtime));
-      this.#done(upstream);
+      this.#events.done(upstream);
     });
   }
 
   #onConnectFailed({ backend, spec }: Upstream, port: number): void {
+    const outcome = outcomeOf({ phase: 'connect', reason: (this.#error ?? ERROR.connectFailure).reason });
+    this.#events.attemptFailed(outcome);
     // Any client can connect to a port of a range that the backend does not use at the moment. That must not eject the
     // backend, or move the client's session to one where the port belongs to another client.
     if (port === backend.port) {
       // The repeated attempts of one stream must not eject the backend that it is waiting for.
-      const outcome = this.#reconnectUntilMs === null ? OUTCOME.streamConnectFailed : OUTCOME.unreachable;
-      if (!this.#hadNoSocket) recordOutcome(this.#accepted.context, backend, outcome);
-    } else if (spec.affinity !== null) return this.#done(null);
+      const isRepeated = this.#reconnectUntilMs !== null && outcome !== 'no-socket';
+      recordOutcome(this.#accepted.context, backend, isRepeated ? 'backend-unreachable' : outcome, { isStream: true });
+    } else if (spec.affinity !== null) return this.#events.done(null);
     this.#retry();
   }
 
@@ -172,13 +181,13 @@ class Connector implements QueuedRequest {
   #reconnectOrGiveUp(): void {
     const { timers } = this.#accepted.context;
     const { pool, tried } = this.#selector;
-    const reason = this.#hadNoSocket ? ERROR.noSocket.reason : undefined;
+    const reason = this.#error === ERROR.noSocket ? ERROR.noSocket.reason : undefined;
     // No backend counts as tried if none was available, or if the pool allows no retries.
-    if (pool === null || tried.length === 0) return this.#done(null, reason);
+    if (pool === null || tried.length === 0) return this.#events.done(null, reason);
     const { reconnectMs, queueTimeoutMs } = pool.latest.spec.upstream;
     this.#reconnectUntilMs ??= timers.nowMs + Math.min(reconnectMs, queueTimeoutMs);
     const leftMs = this.#reconnectUntilMs - timers.nowMs;
-    if (leftMs <= 0) return this.#done(null, reason);
+    if (leftMs <= 0) return this.#events.done(null, reason);
     this.#pause = timers.after(Math.min(leftMs, RECONNECT_PAUSE_MS), () => {
       this.#selector.startOver();
       this.attempt();

@@ -12,12 +12,13 @@ import type { Timer } from '../../base/timers.ts';
 import type { DropReason, ListenerStats } from '../../metrics/stats-recorder.ts';
 import { canonicalAddress, clientNetwork } from '../../routing/address.ts';
 import type { ListenerTable, RouteTable } from '../../routing/table.ts';
-import { OUTCOME, recordOutcome } from '../../upstream/outcome.ts';
+import { outcomeOf } from '../../upstream/ending.ts';
+import { recordOutcome } from '../../upstream/outcome.ts';
 import type { DatagramPeer } from '../../wire/datagram-socket.ts';
 import type { Admission } from '../admission.ts';
 import { UDP_ESTABLISHED_MS, UDP_LINGER_MS, UDP_REPLY_DUE_MS, UDP_SHARED_SOCKET_MS } from '../limits.ts';
 import type { ListenerEnvironment } from '../tcp/stream-listener.ts';
-import { logStream } from '../stream-log.ts';
+import { logRefusal, logStream } from '../stream-log.ts';
 import { budgetOf, type UdpBudget } from './udp-budget.ts';
 import { chooseTarget, FITNESS, fitnessOf, type UdpClient, type UdpTarget } from './udp-target.ts';
 import { UdpUpstream, type UpstreamFailure } from './udp-upstream.ts';
@@ -28,6 +29,8 @@ interface Traffic {
   readonly startedMs: number;
   bytesIn: number;
   bytesOut: number;
+  /** True if the backend has refused a datagram, or its reply is overdue. */
+  hasFailed?: boolean;
 }
 
 interface Flow extends Traffic {
@@ -127,23 +130,24 @@ export class UdpListener {
   accept(datagram: Buffer, peer: DatagramPeer, port: number, onEnd: () => void): UdpSession | null {
     if (this.#removed) return this.#drop('no-listener');
     const client = canonicalAddress(peer.ip);
-    if (!this.#access.admits(client)) return this.#refuse(CLIENT_DENIED, null);
+    if (!this.#access.admits(client)) return this.#refuse(client, CLIENT_DENIED, null);
     const { maxConnections, timeouts, udp } = this.#table.spec;
     if (udp?.responses === 0) return this.#forwardOneWay(datagram, { client, port });
     // RFC 768 allows source port 0, but no reply can be sent to it.
     if (peer.port === 0) return this.#drop('source-port-zero');
-    if (this.#context.memory.pressure === 'refusing') return this.#refuse('overload', null);
-    if (this.#sessions.size >= this.#admission.share(maxConnections)) return this.#refuse('max-connections', null);
+    if (this.#context.memory.pressure === 'refusing') return this.#refuse(client, 'overload', null);
+    if (this.#sessions.size >= this.#admission.share(maxConnections))
+      return this.#refuse(client, 'max-connections', null);
     const target = this.#choose({ client, port });
     if (target === null) return null;
     const network = clientNetwork(client);
     if (!this.#admission.enterClient(this.#table.spec, network)) {
       this.#context.limitCounters.connectionRefused(this.name, network);
-      return this.#refuse('max-connections-per-client', target.route);
+      return this.#refuse(client, 'max-connections-per-client', target.route);
     }
     if (!this.#budget.makeRoom()) {
       this.#admission.leaveClient(this.name, network);
-      return this.#refuse('no-socket', target.route);
+      return this.#refuse(client, 'no-socket', target.route);
     }
     const idle = this.#context.timers.after(timeouts.udpIdleMs, () => {
       this.#checkReplied(session.flow);
@@ -176,7 +180,7 @@ export class UdpListener {
         )
           this.#move(session, next);
       } else if (fitness === FITNESS.gone) {
-        this.#refuse(next, target.route);
+        this.#refuse(session.client, next, target.route);
         return this.#end(session, 'backend-down');
       }
     }
@@ -185,7 +189,7 @@ export class UdpListener {
 
   #choose(client: UdpClient): UdpTarget | null {
     const target = chooseTarget(this.#context, this.#table, client, this.#blame);
-    return typeof target === 'string' ? this.#refuse(target, this.#table.matchSni('')) : target;
+    return typeof target === 'string' ? this.#refuse(client.client, target, this.#table.matchSni('')) : target;
   }
 
   #forwardOneWay(datagram: Buffer, from: UdpClient): null {
@@ -193,7 +197,7 @@ export class UdpListener {
     if (target === null) return null;
     const key = `${target.backend.runtime.key}|${target.port}`;
     const shared = this.#shared.get(key) ?? this.#openShared(key, target);
-    if (shared === null) return this.#refuse('no-socket', target.route);
+    if (shared === null) return this.#refuse(from.client, 'no-socket', target.route);
     shared.target = target;
     shared.sentCount++;
     shared.upstream.send(datagram);
@@ -221,6 +225,7 @@ export class UdpListener {
         // Hosts send only about one ICMP error per second, so on a new socket it stands for all datagrams so far.
         const lostCount = this.#context.nowMs() - openedMs < UDP_ESTABLISHED_MS ? shared.sentCount : 1;
         this.stats.route(shared.target.route).backendFailed(target.backend.pool, lostCount);
+        this.stats.backend(target.backend.pool, target.backend.id).failed(reason, lostCount);
       },
     });
     const shared: SharedSocket = { upstream, target, sentCount: 0 };
@@ -324,7 +329,7 @@ export class UdpListener {
   #suspect({ backend, port }: UdpTarget, reason: UpstreamFailure): void {
     // Any client can send to a port of a range that the backend does not use at the moment.
     if (reason === 'backend-unreachable' && port === backend.port)
-      recordOutcome(this.#context, backend, OUTCOME.unreachable, { suspectMs: this.#table.spec.timeouts.udpIdleMs });
+      recordOutcome(this.#context, backend, reason, { suspectMs: this.#table.spec.timeouts.udpIdleMs });
   }
 
   readonly #drop = (reason: DropReason, count = 1): null => {
@@ -332,21 +337,34 @@ export class UdpListener {
     return null;
   };
 
-  #refuse(reason: DropReason, route: RouteTable | null): null {
+  #refuse(client: string, reason: DropReason, route: RouteTable | null): null {
+    logRefusal(this.#context, this.#table.spec, client, reason);
     this.#countError(reason, route);
     return this.#drop(reason);
   }
 
   #countError(reason: string, route: RouteTable | null): void {
     this.stats.error(reason);
-    if (route !== null) this.stats.route(route).streamError(reason);
+    if (route !== null) this.stats.route(route).streamError(outcomeOf({ phase: 'stream', reason }));
   }
 
-  #record(client: string, { target, startedMs, bytesIn, bytesOut }: Traffic, reason: string): void {
+  #record(client: string, { target, startedMs, bytesIn, bytesOut, hasFailed }: Traffic, reason: string): void {
     const { backend, route } = target;
-    this.stats.request(backend.pool, backend.id, 0, this.#context.nowMs() - startedMs);
+    const isUnanswered = reason === '' && hasFailed === true && bytesOut === 0;
+    const outcome = outcomeOf({ phase: 'stream', reason: isUnanswered ? 'upstream-timeout' : reason });
+    this.stats.request(backend.pool, backend.id, 0, this.#context.nowMs() - startedMs).attempt(outcome);
     this.stats.route(route).request(backend.pool, 0, 0);
-    const ended = { client, serverName: '', reason, backend, startedMs, bytesIn, bytesOut };
+    const ended = {
+      client,
+      serverName: '',
+      reason,
+      outcome,
+      pool: backend.pool,
+      backend: backend.id,
+      startedMs,
+      bytesIn,
+      bytesOut,
+    };
     logStream(this.#context, this.#table.spec, ended);
   }
 

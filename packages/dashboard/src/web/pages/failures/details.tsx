@@ -5,7 +5,7 @@ import { backendKey } from '../../cluster/health.ts';
 import { href } from '../../shell/location.ts';
 import { count, latency } from '../../ui/format.ts';
 import { Time } from '../../ui/labels.tsx';
-import { explanationOf } from './reasons.ts';
+import { explanationOf, outcomeNameOf } from './reasons.ts';
 
 const PHASES = [
   ['queueMs', 'Filters and queue'],
@@ -14,8 +14,8 @@ const PHASES = [
   ['bodyMs', 'Response body'],
 ] as const;
 
-export const requestText = ({ method = '', host = '', target = '' }: AccessRecord): string =>
-  `${method} ${host}${target}`.trim();
+export const requestText = ({ method, host = '', target = '', protocol = '', listener }: AccessRecord): string =>
+  method === undefined ? `${protocol.toUpperCase()} connection to ${listener}`.trim() : `${method} ${host}${target}`;
 
 const withCode = (text: string) => text.split('`').map((part, at) => (at % 2 === 1 ? <code>{part}</code> : part));
 
@@ -53,6 +53,7 @@ function Timing({ access }: { access: AccessRecord }) {
   );
   if (!isTimed)
     return (
+      access.method !== undefined &&
       (access.backend ?? '') !== '' && (
         <p class="hint">
           The phases were not timed. They are for requests in the access log (the listener's{' '}
@@ -70,19 +71,24 @@ function Timing({ access }: { access: AccessRecord }) {
 
 export function Details({ failure: { node, time, access } }: { failure: FailedRequest }) {
   const { listener, status, reason, pool = '', backend = '', attempts = 0, durationMs, bytesIn, bytesOut } = access;
-  const [meaning, advice] = explanationOf(access);
+  const { meaning, advice } = explanationOf(access);
+  const outcome = outcomeNameOf(access);
   return (
     <div class="failures-details">
       <div class="panel bad-edge failures-cause">
         <strong>{withCode(meaning)}</strong> {withCode(advice)}
+        {access.retried === true && ' This attempt was retried, so the client may have seen no error.'}
       </div>
       <dl class="facts">
         <TextFact name="Request" text={requestText(access)} />
         <Fact name="Status">
-          {status} {reason !== '' && <code class="tag">{reason}</code>}
+          {status === 0 ? 'None' : status} <code class="tag">{outcome}</code>{' '}
+          {reason !== '' && reason !== outcome && <code class="tag">{reason}</code>}
         </Fact>
         <TextFact name="Request ID" text={access.requestId} />
         <TextFact name="Client's ID" text={access.clientRequestId} />
+        <TextFact name="Response's ID" text={access.responseRequestId} />
+        <TextFact name="Server name" text={access.serverName} />
         <TextFact name="Trace ID" text={access.traceId} />
         <Fact name="Time">
           <Time ms={Date.parse(time)} /> <small>{time}</small>
@@ -102,7 +108,7 @@ export function Details({ failure: { node, time, access } }: { failure: FailedRe
             <a href={href('backends', { pool, backend: backendKey(pool, backend) })}>{backend}</a>
           </Fact>
         )}
-        <Fact name="Retries">{attempts === 0 ? 'None' : attempts}</Fact>
+        {access.method !== undefined && <Fact name="Retries">{attempts === 0 ? 'None' : attempts}</Fact>}
         {durationMs !== undefined && <Fact name="Duration">{latency(durationMs)}</Fact>}
         {bytesIn !== undefined && bytesOut !== undefined && (
           <Fact name="Size">{`${count(bytesIn, 'byte')} received, ${count(bytesOut, 'byte')} sent`}</Fact>

@@ -5,6 +5,7 @@ import { latency } from '../../ui/format.ts';
 import { Time } from '../../ui/labels.tsx';
 import { type Column, Table } from '../../ui/table.tsx';
 import { requestText } from './details.tsx';
+import { outcomeNameOf } from './reasons.ts';
 
 export interface Row extends FailedRequest {
   readonly id: string;
@@ -25,14 +26,10 @@ const COLUMNS: readonly Column<Row>[] = [
   {
     id: 'status',
     title: 'Status',
-    cell: ({ access: { status, reason, backend = '' } }) => (
+    cell: ({ access }) => (
       <>
-        <strong class="bad num">{status}</strong>{' '}
-        {reason === '' ? (
-          <span class="quiet">{backend === '' ? 'configured response' : 'from the backend'}</span>
-        ) : (
-          reason
-        )}
+        {access.status !== 0 && <strong class="bad num">{access.status}</strong>} {outcomeNameOf(access)}
+        {access.retried === true && <span class="quiet"> (retried)</span>}
       </>
     ),
   },
@@ -78,7 +75,7 @@ export function List({ rows, filter, onOpen }: ListProps) {
         title={requestText(row.access)}
         onClick={() => onOpen(row)}
       >
-        <bdi>{requestText(row.access) || 'Invalid request'}</bdi>
+        <bdi>{requestText(row.access)}</bdi>
       </button>
     ),
   };

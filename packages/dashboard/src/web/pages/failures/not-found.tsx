@@ -15,7 +15,7 @@ export function NotFound({ data, query }: { data: ApiResponse<'GET /v1/failures'
       </Empty>
     ) : (
       <Empty title={`No failed requests since ${since}`}>
-        Requests that end with a status of 500 or more appear here.
+        Requests appear here if they get a 5xx status, a broken response or none at all.
       </Empty>
     );
   return (
@@ -38,8 +38,8 @@ export function NotFound({ data, query }: { data: ApiResponse<'GET /v1/failures'
         )}
         <li>The ID must be complete. It can be an X-Request-Id of the request or the response, or a trace ID.</li>
         <li>
-          Only requests that ended with a status of 500 or more are kept. For others, such as 404 or 429, use the access
-          log or <code>flotilla trace</code>.
+          Only failures are kept. For other requests, such as 404 or 429, use the access log or{' '}
+          <code>flotilla trace</code>.
         </li>
         <li>
           Each node keeps its last {figure(data.keptCount)} failures until it restarts. Requests before {since} may be

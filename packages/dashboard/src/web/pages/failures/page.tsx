@@ -1,4 +1,5 @@
-/** The Failed requests page: a live search in the recent requests of all nodes that had a status of 500 or more. */
+/** The Failed requests page: a live search in the recent failures of all nodes. */
+import type { ApiResponse } from '@flotilla/shared/api';
 import { useMemo, useRef, useState } from 'preact/hooks';
 import { usePoll } from '../../api/poll.ts';
 import { parameter, setParameters } from '../../shell/location.ts';
@@ -15,6 +16,39 @@ import { FILTERS, searchOf } from './query.ts';
 const SHOWN_COUNT = 100;
 /** The most that the API returns. */
 const SHOWN_MAX_COUNT = 1000;
+
+const LISTS = [
+  { name: 'items', label: 'Requests' },
+  { name: 'connections', label: 'Connections' },
+  { name: 'retried', label: 'Retried attempts' },
+] as const;
+
+type Failures = ApiResponse<'GET /v1/failures'>;
+type ListName = (typeof LISTS)[number]['name'];
+
+/** Without a choice, the page shows the first list that has anything. */
+function shownList(data: Failures | undefined): ListName {
+  const filled = LISTS.filter(({ name }) => (data?.[name]?.length ?? 0) > 0);
+  return (filled.find(({ name }) => name === parameter('list')) ?? filled[0])?.name ?? 'items';
+}
+
+/** Appears only if something other than requests has failed. */
+function Lists({ data, shown, limit }: { data: Failures; shown: ListName; limit: number }) {
+  const lists = LISTS.map((list) => ({ ...list, length: data[list.name]?.length ?? 0 })).filter(
+    ({ length }) => length > 0,
+  );
+  if (lists.every(({ name }) => name === 'items')) return null;
+  return (
+    <div class="bar failures-lists" role="group" aria-label="Kind of failure">
+      {lists.map(({ name, label, length }) => (
+        <button key={name} type="button" aria-pressed={name === shown} onClick={() => setParameters({ list: name })}>
+          {label} ({figure(length)}
+          {length === limit && '+'})
+        </button>
+      ))}
+    </div>
+  );
+}
 
 function Filters({ isStatusInvalid }: { isStatusInvalid: boolean }) {
   const isAnySet = FILTERS.some(({ name }) => parameter(name) !== '');
@@ -93,11 +127,12 @@ export function FailuresPage() {
   // The results of the previous query bridge the time until the response, but must not stand in for an error.
   const isCurrent = held.query === queryText;
   const data = isCurrent || polled.error === null ? held.data : undefined;
-  const rows = useMemo(() => rowsOf(data?.items ?? []), [data]);
+  const list = shownList(data);
+  const rows = useMemo(() => rowsOf(data?.[list] ?? []), [data, list]);
   const newCount = useMemo(() => {
     const shown = new Set(rows.map(({ id }) => id));
-    return rowsOf(polled.data?.items ?? []).filter(({ id }) => !shown.has(id)).length;
-  }, [rows, polled.data]);
+    return rowsOf(polled.data?.[list] ?? []).filter(({ id }) => !shown.has(id)).length;
+  }, [rows, polled.data, list]);
   const waiting = newCount === 0 ? '' : `${figure(newCount)}${newCount === limit ? '+' : ''}`;
 
   function pause(shouldPause: boolean): void {
@@ -126,6 +161,7 @@ export function FailuresPage() {
       <Filters isStatusInvalid={isStatusInvalid} />
       <LoadState data={data} error={polled.error} />
       <MissingNodes nodes={data?.nodes} />
+      {data !== undefined && <Lists data={data} shown={list} limit={limit} />}
       {data !== undefined && rows.length === 0 && (
         <div class={isCurrent ? '' : 'loading'}>
           <NotFound data={data} query={query} />
