@@ -47,7 +47,7 @@ export const health: Feature = (node) => healthWith(node, probe);
 
 /** Creates the feature with another implementation of the probes, such as a simulated one. */
 export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnType<Feature> {
-  const { api, settings, publisher, metrics, log } = node;
+  const { api, settings, publisher, log } = node;
   const isProbing = settings.witness !== true;
   let onOpinion: ((opinion: Opinion) => void) | undefined;
   let attached: Member['host'] | undefined;
@@ -61,10 +61,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
     onOpinion: (opinion) => onOpinion?.(opinion),
     ...previousHealth(() => attached),
     onFailure: (pool, id) => failedChecks?.emit('failure', pool, id),
-    onShortage: (detail) =>
-      log.warn({ detail }, 'skipping health checks, because this node lacks ports, file descriptors or memory'),
-    onProbe: (pool, seconds) => metrics.probed(pool, seconds),
-    onPoolRemoved: (pool) => metrics.forgetProbes(pool),
+    ...probeReports(node),
   });
   return {
     routes(app) {
@@ -147,6 +144,15 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
       };
     },
     close: () => prober.close(),
+  };
+}
+
+function probeReports({ log, metrics }: NodeServices): Pick<ProberOptions, 'onShortage' | 'onProbe' | 'onPoolRemoved'> {
+  return {
+    onShortage: (detail) =>
+      log.warn({ detail }, 'skipping health checks, because this node lacks ports, file descriptors or memory'),
+    onProbe: (pool, seconds) => metrics.probed(pool, seconds),
+    onPoolRemoved: (pool) => metrics.forgetProbes(pool),
   };
 }
 

@@ -130,14 +130,14 @@ function isConfiguredPage({ host, path = '/' }: Page, pool: PoolSpec, listeners:
 }
 
 /** Returns a pool with one backend, whose check is a request to the traffic port. It has none of the check's headers. */
-function pagePool(pool: PoolSpec, { healthPort: _, ...backend }: BackendSpec, page: Page): PoolSpec {
+function pagePool(pool: PoolSpec, backend: BackendSpec, page: Page): PoolSpec {
   const { path = '/', host = pool.health.host, scheme = 'http', timeoutMs = TIMEOUT_DEFAULT_MS } = page;
   const { intervalMs, healthyAfter, unhealthyAfter, observers } = pool.health;
   const headers = { 'X-Forwarded-Proto': scheme, ...(host !== null && { 'X-Forwarded-Host': host }) };
   const request = { protocol: 'http', method: 'GET', path, host, headers, expectStatus: [], timeoutMs } as const;
   const transport = { port: null, tls: true, tlsOptions: null, proxyProtocol: true };
   const health = { intervalMs, healthyAfter, unhealthyAfter, observers, ...request, ...transport };
-  return { ...pool, health, backends: [backend] };
+  return { ...pool, health, backends: [{ ...backend, healthPort: backend.port }] };
 }
 
 async function runOnce(target: ProbeTarget, probing: Probing): Promise<BackendProbe> {
