@@ -10,6 +10,7 @@ export * from './contract/index.ts';
 export * from './control-characters.ts';
 export * from './credentials.ts';
 export * from './data-files.ts';
+export * from './deploy-leases.ts';
 export * from './dns/index.ts';
 export * from './durations.ts';
 export * from './errors.ts';
