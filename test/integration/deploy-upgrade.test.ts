@@ -44,7 +44,10 @@ it('waits for the requests of an older node, ignores a witness, and trusts no ve
     `fetch('http://' + process.env.FLOTILLA_BACKEND_ADDRESS + '${path}', { method: 'POST' })`,
   ];
   expect((await run('deploy api --only b1 --timeout 2s --', ...post('/fail'))).stderr).toContain(
-    'is not healthy, and stays in maintenance',
+    'In maintenance: api/b1',
   );
-  expect((await run('deploy api --', ...post('/recover'))).stdout).toContain('api/b1 is in service on n1, n2\n');
+  expect(await run('deploy api --', ...post('/recover'))).toMatchObject({
+    stdout: expect.stringContaining('api/b1 is in service on n1, n2\n'),
+    stderr: expect.stringContaining('unproven: n1 has not reported all its requests'),
+  });
 });

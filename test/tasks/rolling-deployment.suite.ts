@@ -56,7 +56,8 @@ it.each(['stays', 'dies'])('runs `flotilla deploy` on idle backends while the le
       deployed.push(env['FLOTILLA_BACKEND']);
     });
     task.allowLeaving(b1);
-    await task.cli('deploy', 'shop', '--', ...script);
+    // The sessions never end, so each drain takes its whole time.
+    await task.cli('deploy', 'shop', '--drain-timeout', '3s', '--', ...script);
     await task.expectServedBy(b1, b2);
     expect(deployed).toEqual(['b1', 'b2']);
   }),

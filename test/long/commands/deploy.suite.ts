@@ -64,6 +64,21 @@ it('waits for a request on another node, and warns of the last backend and of st
   expect((await waiting).stderr).toContain('sticky sessions still reach api/b1');
 });
 
+it('gives a sticky session the time of the drain, although it has nothing open between its requests', async () => {
+  await call('PATCH', '/v1/pools/api', { affinity: { type: 'cookie' } });
+  await call('PATCH', `${path('b2')}?wait=all`, { state: 'maintenance' });
+  const url = `http://127.0.0.1:${cluster.node('n3').webPort}/`;
+  const first = await fetch(url);
+  const [cookie = ''] = first.headers.getSetCookie().map((text) => text.split(';')[0]);
+  await enable('b2');
+  const child = startDeploy('true');
+  await child.waitForOutput('for its sticky sessions');
+  const next = await fetch(url, { headers: { cookie } });
+  for (const response of [first, next]) expect(await response.text()).toContain('b1');
+  expect((await child.end('SIGINT')).code).toBe(130);
+  expect(await states()).toEqual(['enabled', 'enabled']);
+});
+
 it('stops at endless work with --strict, and otherwise warns and continues', async () => {
   const request = await openAtB1();
   await enable('b2');
@@ -91,13 +106,15 @@ it('skips an unfinished backend once an operator has confirmed its maintenance',
   expect(await run('deploy api --min-in-service 0 -- true')).toMatchObject(printed('deployed b2; skipped b1'));
 });
 
-it('warns of a return without a check, and refuses to deploy a pool that selects a master', async () => {
+it('warns of a return without a check, and deploys a server in both of its pools', async () => {
   const backends = await Promise.all(['b1', 'b2'].map(async (id) => ({ id, address: (await usage(id)).address })));
   onTestFinished(async () => void (await call('DELETE', '/v1/pools/other')));
   await call('PUT', '/v1/pools/other?wait=all', { backends, health: { protocol: 'none' } });
   expect((await run('undrain other/b1 --wait')).stderr).toContain('without a new health check');
-  await call('PUT', '/v1/pools/other?wait=all', { backends, health: { protocol: 'redis', role: 'master' } });
-  expect(await run('deploy other --timeout 1s -- true')).toMatchObject(failed('only the master passes'));
+  expect(await run('deploy other -- false')).toMatchObject(failed('undrain api/b1 --wait'));
+  expect(await states()).toEqual(['maintenance', 'enabled']);
+  expect(await run('deploy api -- true')).toMatchObject(printed('api/b2 is draining, and so is other/b2'));
+  expect((await call('GET', '/v1/pools/other/backends/b1')).body.state).toBe('enabled');
 });
 
 it('stops at an unhealthy backend, and deploys that one first when repeated', async () => {

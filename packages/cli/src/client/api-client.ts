@@ -136,6 +136,11 @@ export class ApiClient {
     this.#servers = [...this.#servers, server];
   }
 
+  /** Returns a client with the same credentials that tries only `server`, once. */
+  withServer(server: URL): ApiClient {
+    return new ApiClient({ ...this.#options, servers: [server], retryForMs: 0 });
+  }
+
   /** Returns a client that uses `token`, and that also trusts `caPem` if this one has its own list of CAs. */
   withCredentials(token: Required<ApiClientOptions>['token'], caPem: string | null): ApiClient {
     return new ApiClient({ ...this.#options, token, ca: () => this.#ca?.concat('\n', caPem ?? '') ?? null });

@@ -60,7 +60,7 @@ export function apiCommand(name: string, description: string): Command {
 
 /**
  * Creates the API client and output settings from the command's options. If they name no server, the node of this
- * machine or container is used, with its CA and token as defaults. Its token is never sent to any other address.
+ * machine or container is used, with its CA and token as defaults. `clientOf` never sends its token to any other address.
  */
 export function apiContext(command: Command, findNode = () => findContainerNode()): ApiContext {
   const options = command.opts<ApiOptions>();

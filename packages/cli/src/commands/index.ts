@@ -24,7 +24,7 @@ import { registerTrace } from './inspect/trace.ts';
 import { registerWatch } from './inspect/watch.ts';
 import { addOldSpellings } from './old-spellings.ts';
 import { registerBackendSetup } from './operations/backend-setup.ts';
-import { registerDeploy } from './operations/deploy.ts';
+import { registerDeploy } from './operations/deploy/command.ts';
 import { registerLock } from './operations/lock.ts';
 import { registerMayStop } from './operations/may-stop.ts';
 import { registerMembers } from './operations/members.ts';

@@ -10,7 +10,7 @@ import { DRAIN_POLL_MS, FAILOVER } from '../../limits.ts';
 import { colors, remark, showDone, showStep } from '../../output/index.ts';
 import { Deadline, poll } from '../../wait.ts';
 import { backendParams } from '../configuration/config.ts';
-import { Marker } from './deploy-leases.ts';
+import { Marker } from './deploy/leases.ts';
 
 const PROGRESS_EVERY_MS = 1_000;
 
@@ -28,19 +28,24 @@ export interface UsageWait {
   readonly timeoutMs: number;
   /** The wait fails if the backend contradicts this, because then another operator has changed it. */
   readonly isEnabled: boolean;
-  /** Describes what the wait is for, if that is not the effect of the backend's state. */
-  readonly progress?: string;
 }
 
 export class BackendControl {
   readonly #client: ApiClient;
   readonly #checkpoint: () => void;
-  readonly #reportedDead = new Set<string>();
+  #reportedDead = new Set<string>();
 
   /** `checkpoint` runs before each request, and throws to cancel the work. */
   constructor(client: ApiClient, checkpoint: () => void = () => undefined) {
     this.#client = client;
     this.#checkpoint = checkpoint;
+  }
+
+  /** Returns a control with another checkpoint, which does not repeat the warnings of this one. */
+  withCheckpoint(checkpoint: () => void): BackendControl {
+    const control = new BackendControl(this.#client, checkpoint);
+    control.#reportedDead = this.#reportedDead;
+    return control;
   }
 
   async setState(target: string, state: BackendState) {
@@ -72,7 +77,7 @@ export class BackendControl {
   }
 
   /** Returns the last report, which does not meet the condition if the time ran out. */
-  wait(target: string, { until, timeoutMs, isEnabled, progress }: UsageWait): Promise<BackendUsage> {
+  wait(target: string, { until, timeoutMs, isEnabled }: UsageWait): Promise<BackendUsage> {
     const read = async (): Promise<BackendUsage> => {
       const usage = await this.usage(target);
       if ((usage.state === 'enabled') !== isEnabled)
@@ -83,7 +88,7 @@ export class BackendControl {
       until,
       everyMs: DRAIN_POLL_MS,
       deadline: new Deadline(timeoutMs),
-      describe: (usage) => progress ?? usage.waitsFor,
+      describe: (usage) => usage.waitsFor,
       onProgress({ reason }) {
         if (reason !== '') remark(`  ${reason}`);
       },

@@ -68,7 +68,7 @@ export class HeldLock {
   readonly #renewing: NodeJS.Timeout;
   #heldMs: number;
   #isRevoked = false;
-  #watchdog: Watchdog | undefined;
+  readonly #watchdogs = new Set<Watchdog>();
 
   constructor(client: ApiClient, lease: Lease, renewEveryMs = lease.ttlMs * RENEW_AT) {
     this.#client = client;
@@ -81,16 +81,16 @@ export class HeldLock {
     return this.#isRevoked || monotonicMs() >= this.#deadlines().terminateAtMs;
   }
 
-  /** Runs one command. Its `env` is added to the environment of this process. */
+  /** Runs a command, which may be one of several at a time. Its `env` is added to the environment of this process. */
   run(watchdog: Watchdog, job: JobSpec): Promise<Outcome> {
     const { name, token } = this.#lease;
     const env = { ...process.env, ...job.env, FLOTILLA_LOCK: name, FLOTILLA_LOCK_TOKEN: String(token) };
-    this.#watchdog = watchdog;
-    this.#send({ type: 'start', ...job, env, ...this.#deadlines() });
-    return watchdog.outcome;
+    this.#watchdogs.add(watchdog);
+    this.#send({ type: 'start', ...job, env, ...this.#deadlines() }, [watchdog]);
+    return watchdog.outcome.finally(() => this.#watchdogs.delete(watchdog));
   }
 
-  /** Forwards a signal to the running command, if there is one. */
+  /** Forwards a signal to the running commands. */
   signal(signal: NodeJS.Signals): void {
     this.#send({ type: 'signal', signal });
   }
@@ -129,8 +129,8 @@ export class HeldLock {
   }
 
   /** Sending fails only if the watchdog has exited, which its `outcome` reports. */
-  #send(request: WatchdogRequest): void {
-    this.#watchdog?.child.send(request, () => undefined);
+  #send(request: WatchdogRequest, watchdogs: Iterable<Watchdog> = this.#watchdogs): void {
+    for (const { child } of watchdogs) child.send(request, () => undefined);
   }
 }
 

@@ -1,0 +1,150 @@
+/** `flotilla deploy`: its options, locks and signals. The steps are in `deployment.ts`. */
+import { constants } from 'node:os';
+import { type Command, InvalidArgumentError } from 'commander';
+import { EXIT } from '@flotilla/shared';
+import { CliError } from '../../../cli-error.ts';
+import {
+  apiCommand,
+  type ApiContext,
+  apiContext,
+  duration,
+  numberBetween,
+  wholeNumber,
+} from '../../../command-base/index.ts';
+import { examples } from '../../../invocation.ts';
+import { FAILOVER } from '../../../limits.ts';
+import { report } from '../../../report.ts';
+import { timeoutOption } from '../backend-state.ts';
+import { lockPool } from './leases.ts';
+import type { DeployOptions } from './context.ts';
+import { Deployment } from './deployment.ts';
+import { SIGNALS } from './traffic-verdict.ts';
+import { type HeldLock, startWatchdog } from '../held-lock.ts';
+import { FORWARDED_SIGNALS, SIGNALLED } from '../lock-job.ts';
+
+const SPARE_SERVERS_MAX_COUNT = 5;
+const PARALLEL_MAX_COUNT = 64;
+const ACCEPTABLE: readonly string[] = [...SIGNALS, 'all'];
+
+const isPage = (text: string): boolean => text.startsWith('/') || (/^https?:\/\//.test(text) && URL.canParse(text));
+
+function addPage(text: string, earlier: readonly string[] | boolean | undefined): string[] {
+  if (!isPage(text)) throw new InvalidArgumentError('must be a path that starts with /, or an HTTP or HTTPS URL');
+  return [...(typeof earlier === 'object' ? earlier : []), text];
+}
+
+function addAccepted(text: string, earlier: readonly string[] = []): string[] {
+  if (!isPage(text) && !ACCEPTABLE.includes(text))
+    throw new InvalidArgumentError(`must be a path, a URL, or one of ${ACCEPTABLE.join(', ')}`);
+  return [...earlier, text];
+}
+
+export function registerDeploy(program: Command): void {
+  program.addCommand(
+    apiCommand('deploy', 'Run a command for each server of a pool in turn, and stop if the new release is worse')
+      .argument('<pool>', 'name of the pool')
+      .argument('<command...>', 'command that updates and restarts one backend, after --')
+      .option('--min-in-service <count>', 'backends that must stay in service in each pool', wholeNumber, 1)
+      .option(
+        '--parallel <count>',
+        'servers to deploy at a time, after the first',
+        numberBetween(1, PARALLEL_MAX_COUNT),
+        1,
+      )
+      .option(
+        '--drain-timeout <time>',
+        'how long to wait for open requests, connections and sticky sessions (default: drainDeadlineMs of the pool, or 30s)',
+        duration({ plausibleMinMs: 1_000 }),
+      )
+      .option('--strict', 'stop if any are still open then, instead of running the command')
+      .addOption(timeoutOption('how long to wait for a backend to become healthy, or for a node to respond'))
+      .option(
+        '--only <ids>',
+        'comma-separated backends to deploy and enable, even if they are out of service',
+        (text) => text.split(','),
+      )
+      .option('--probe <page>', 'another path or URL to request before and after the command; repeatable', addPage)
+      .option('--no-probe', 'request no pages')
+      .option(
+        '--accept <change>',
+        `an intended change: a path or URL, or one of ${ACCEPTABLE.join(', ')}; repeatable`,
+        addAccepted,
+      )
+      .action(async (pool: string, args: string[], options: DeployOptions, command: Command) => {
+        // Exit immediately, so that a pending request to an unresponsive node does not delay the caller.
+        process.exit(await deploy(apiContext(command), pool, args, options).then(() => EXIT.clean, report));
+      })
+      .addHelpText(
+        'after',
+        `${examples('deploy api -- ./update.sh', 'deploy api --parallel 3 --probe /cart -- ./update.sh', `deploy api -- sh -c 'ssh $FLOTILLA_BACKEND_HOST systemctl restart app'`)}
+The command gets FLOTILLA_POOL, FLOTILLA_BACKEND, FLOTILLA_BACKEND_ADDRESS, FLOTILLA_BACKEND_HOST and FLOTILLA_BACKEND_PORT.
+`,
+      ),
+  );
+}
+
+async function deploy(
+  context: ApiContext,
+  name: string,
+  args: readonly string[],
+  options: DeployOptions,
+): Promise<void> {
+  const { client, format } = context;
+  await client.get('GET /v1/pools/:name', { params: { name }, ...FAILOVER });
+  await addSpareServers(context);
+  const locks = new Map<string, HeldLock>();
+  let interruption: CliError | undefined;
+  const onSignal = (signal: NodeJS.Signals): void => {
+    if (interruption !== undefined) process.exit(interruption.exitCode);
+    interruption = new CliError(SIGNALLED + constants.signals[signal], `interrupted by ${signal}`);
+    locks.get(name)?.signal(signal);
+  };
+  const lost = (pool: string): CliError => new CliError(EXIT.unavailable, `lost the lock of pool ${pool}`);
+  const checkpoint = (): void => {
+    if (interruption !== undefined) throw interruption;
+    for (const [pool, { isLost }] of locks) if (isLost) throw lost(pool);
+  };
+  const lock = async (pools: readonly string[]): Promise<void> => {
+    for (const pool of pools) {
+      if (locks.has(pool)) continue;
+      checkpoint();
+      locks.set(pool, await lockPool(client, pool, pool === name));
+      // Until there is something to clean up, a signal may end the process at once.
+      if (locks.size === 1) for (const signal of FORWARDED_SIGNALS) process.on(signal, () => onSignal(signal));
+    }
+  };
+  const runCommand = async (env: NodeJS.ProcessEnv, onRun: () => void): Promise<number> => {
+    // The output of the command must not mix with JSON or YAML.
+    const watchdog = await startWatchdog(format === 'table' ? 'inherit' : process.stderr);
+    checkpoint();
+    const outcome = await (locks.get(name) as HeldLock).run(watchdog, { args, env, leavesBackground: true });
+    if (outcome.type === 'failed') throw new CliError(EXIT.usage, `cannot run the command: ${outcome.reason}`);
+    onRun();
+    if (outcome.type === 'lost') throw lost(name);
+    // A command that a signal has ended may exit with 0 although it is incomplete.
+    if (interruption !== undefined) throw interruption;
+    return outcome.code;
+  };
+  try {
+    await new Deployment({ client, format, pool: name, options, checkpoint, lock, runCommand }).run();
+  } finally {
+    await Promise.all([...locks.values()].filter(({ isLost }) => !isLost).map((held) => held.release()));
+  }
+}
+
+/**
+ * Lets the deployment outlive the node that it was started with. From this machine, an advertised address may lead
+ * nowhere or to another cluster, so each is verified in the background. The token of a local node is used too, because
+ * on its machine, these addresses are those of its peers.
+ */
+async function addSpareServers({ client, servers }: ApiContext): Promise<void> {
+  const { items } = await client.get('GET /v1/members', FAILOVER);
+  const spares = items.filter(({ alive, witness }) => alive && !witness).slice(0, SPARE_SERVERS_MAX_COUNT);
+  void Promise.allSettled(
+    spares.map(async ({ api, incarnation }) => {
+      const server = new URL(`${servers[0]?.protocol}//${api}`);
+      const { node } = await client.withServer(server).once('GET /v1/status');
+      if (node.incarnation === incarnation) client.addServer(server);
+    }),
+  );
+}

@@ -1,0 +1,38 @@
+/** What the parts of a deployment share. */
+import { EXIT } from '@flotilla/shared';
+import { CliError } from '../../../cli-error.ts';
+import type { ApiClient } from '../../../client/index.ts';
+import type { OutputFormat } from '../../../output/index.ts';
+
+export interface DeployOptions {
+  readonly minInService: number;
+  readonly parallel: number;
+  readonly drainTimeout?: number;
+  readonly strict?: boolean;
+  readonly timeout: number;
+  readonly only?: readonly string[];
+  /** Further pages to request, or false to request none. */
+  readonly probe?: readonly string[] | false;
+  readonly accept?: readonly string[];
+}
+
+export interface DeployContext {
+  readonly client: ApiClient;
+  readonly format: OutputFormat;
+  readonly pool: string;
+  readonly options: DeployOptions;
+  /** Throws after a signal or the loss of a lock. */
+  readonly checkpoint: () => void;
+  /** Locks those of the pools that are not locked yet, in this order. */
+  readonly lock: (pools: readonly string[]) => Promise<void>;
+  /** Resolves to the exit code of the user's command. Unless `onRun` is called, the server is untouched. */
+  readonly runCommand: (env: NodeJS.ProcessEnv, onRun: () => void) => Promise<number>;
+}
+
+export const failure = (message: string): CliError => new CliError(EXIT.failure, message);
+
+/** Unlike `Promise.all`, this lets all work end before it throws, so that the caller can clean up. */
+export async function settleAll<T>(work: readonly Promise<T>[]): Promise<T[]> {
+  await Promise.allSettled(work);
+  return Promise.all(work);
+}

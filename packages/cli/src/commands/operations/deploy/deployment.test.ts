@@ -1,0 +1,177 @@
+/** Tests the states in which a deployment leaves the backends of several pools, against a model of the API. */
+import { expect, it } from 'vitest';
+import { type ModelBackend, PoolModel } from '../../../testing/pool-model.ts';
+import type { DeployOptions } from './context.ts';
+import { Deployment } from './deployment.ts';
+
+interface Scenario extends Partial<DeployOptions> {
+  /** Returns the exit code, by default 0. */
+  readonly command?: (server: ModelBackend) => number | undefined | void;
+  readonly checkpoint?: () => void;
+}
+
+async function deploy(model: PoolModel, { command, checkpoint = () => undefined, ...options }: Scenario = {}) {
+  /** The states of all backends during each command. */
+  const during: string[] = [];
+  const locked = new Set<string>();
+  const deployment = new Deployment({
+    client: model.client,
+    format: 'table',
+    pool: 'web',
+    options: { minInService: 1, parallel: 1, timeout: 0, ...options },
+    checkpoint,
+    lock: (pools) => Promise.resolve(pools.forEach((pool) => locked.add(pool))),
+    runCommand: ({ FLOTILLA_BACKEND = '' }, onRun) => {
+      onRun();
+      during.push(`${FLOTILLA_BACKEND}: ${model.outOfService}`);
+      return Promise.resolve(command?.(model.get(`web/${FLOTILLA_BACKEND}`)) ?? 0);
+    },
+  });
+  const error = await deployment.run().then(
+    () => null,
+    ({ message }: Error) => message,
+  );
+  return { error, during, after: model.outOfService, locked: [...locked] };
+}
+
+it('takes a server out of all its pools, and keeps the states that an operator has set there', async () => {
+  const model = await PoolModel.start('web/a web/b web/c api/a api/b api/c api/d');
+  model.get('api/b').state = 'draining';
+  model.get('api/c').state = 'maintenance';
+  expect(await deploy(model)).toEqual({
+    error: null,
+    during: ['a: web/a api/a api/b(draining) api/c', 'b: web/b api/b api/c', 'c: web/c api/b(draining) api/c'],
+    after: 'api/b(draining) api/c',
+    locked: ['api', 'web'],
+  });
+});
+
+it('refuses a server that another pool cannot spare', async () => {
+  const result = await deploy(await PoolModel.start('web/a web/b api/a'));
+  expect(result).toMatchObject({ error: expect.stringContaining('pool api has 0 in service'), during: [], after: '' });
+});
+
+it('restores a server in all pools if it is interrupted before the command', async () => {
+  const model = await PoolModel.start('web/a web/b api/a api/b');
+  const checkpoint = (): void => {
+    if (model.get('api/a').state === 'maintenance') throw new Error('interrupted');
+  };
+  expect(await deploy(model, { checkpoint })).toMatchObject({ error: 'interrupted', during: [], after: '' });
+  expect(model.leases.size).toBe(0);
+});
+
+it.each([
+  [200, ''],
+  [500, 'web/a'],
+])('after an interruption, restores a finished server only if it is sound (status %d)', async (status, after) => {
+  let isInterrupted = false;
+  const command = (server: ModelBackend): void => {
+    server.status = status;
+    isInterrupted = true;
+  };
+  const checkpoint = (): void => {
+    if (isInterrupted) throw new Error('interrupted');
+  };
+  const result = await deploy(await PoolModel.start('web/a web/b'), { command, checkpoint });
+  expect(result).toMatchObject({ error: 'interrupted', after });
+});
+
+it('deploys one server alone and then several, and restores the sound ones of a batch that fails', async () => {
+  const model = await PoolModel.start('web/a web/b web/c web/d web/e');
+  const result = await deploy(model, { parallel: 3, command: ({ id }) => Number(id === 'c') });
+  expect(result).toMatchObject({ error: expect.stringContaining('exited with 1 for web/c'), after: 'web/c' });
+  expect(result.during.slice(0, 2)).toEqual(['a: web/a', 'b: web/b web/c web/d']);
+});
+
+it('never takes out a second server for a broken release, and continues with an accepted change', async () => {
+  const model = await PoolModel.start('web/a web/b');
+  const command = (server: ModelBackend): void => void (server.status = 404);
+  const rejected = { error: expect.stringContaining('--accept /'), during: ['a: web/a'], after: 'web/a' };
+  expect(await deploy(model, { command })).toMatchObject(rejected);
+  expect(await deploy(model, { command })).toMatchObject(rejected);
+  expect(await deploy(model, { command, accept: ['/'] })).toMatchObject({ error: null, after: '' });
+});
+
+it("keeps a pool's only server enabled, and does not take its broken release as the next baseline", async () => {
+  const model = await PoolModel.start('web/a');
+  const broken = { minInService: 0, command: (server: ModelBackend): void => void (server.status = 404) };
+  const rejected = { error: expect.stringContaining('web/a stays enabled'), after: '' };
+  expect(await deploy(model, broken)).toMatchObject(rejected);
+  expect(await deploy(model, broken)).toMatchObject(rejected);
+});
+
+it('continues if the old servers now fail a page too, and deploys a fix to a pool that is down', async () => {
+  const model = await PoolModel.start('web/a web/b');
+  const failAll = (): void => model.backends.forEach((backend) => (backend.status = 500));
+  expect(await deploy(model, { command: failAll, timeout: 10_000 })).toMatchObject({ error: null, after: '' });
+  for (const backend of model.backends) backend.verdict = 'down';
+  const command = (server: ModelBackend): void => void Object.assign(server, { verdict: 'up', status: 200 });
+  expect(await deploy(model, { command })).toMatchObject({ error: null, during: ['a: web/a', 'b: web/b'], after: '' });
+});
+
+it('enables a replica again, and leaves the primary until after a switchover', async () => {
+  const model = await PoolModel.start('web/a web/b', { protocol: 'http', path: '/primary' });
+  Object.assign(model.get('web/b'), { verdict: 'down', failure: 'other-role' });
+  const error = expect.stringContaining('Switch over to another server, and repeat with --only a');
+  expect(await deploy(model)).toMatchObject({ error, during: ['b: web/b'], after: '' });
+});
+
+it('deploys without probes on older nodes, but not a pool whose replicas would look dead', async () => {
+  const web = await PoolModel.start('web/a web/b');
+  const database = await PoolModel.start('web/a web/b', { protocol: 'redis', role: 'master' });
+  for (const model of [web, database]) model.hasProbes = false;
+  expect(await deploy(web)).toMatchObject({ error: null, during: ['a: web/a', 'b: web/b'], after: '' });
+  expect(await deploy(database)).toMatchObject({
+    error: expect.stringContaining('only the master passes'),
+    during: [],
+  });
+});
+
+it.each(['down', 'ejected'] as const)('stops if a server that it has deployed is %s', async (verdict) => {
+  const model = await PoolModel.start('web/a web/b web/c');
+  const command = ({ id }: ModelBackend): void => void (id === 'b' && (model.get('web/a').verdict = verdict));
+  expect(await deploy(model, { command })).toMatchObject({
+    error: expect.stringContaining('web/a has failed since its deployment'),
+    during: ['a: web/a', 'b: web/b'],
+    after: 'web/a',
+  });
+});
+
+it('continues if a server fails that it has not deployed yet', async () => {
+  const model = await PoolModel.start('web/a web/b web/c');
+  const command = ({ id }: ModelBackend): void => void (model.get('web/c').verdict = id === 'b' ? 'down' : 'up');
+  expect(await deploy(model, { command })).toMatchObject({ error: null, during: { length: 3 }, after: '' });
+});
+
+it('follows a replaced server, skips one that vanishes in its drain, and deploys one that is added', async () => {
+  const model = await PoolModel.start('web/a web/b web/c api/b api/z');
+  const command = ({ id }: ModelBackend): void => {
+    if (id === 'a') model.replace('web/a', 'web/x');
+    if (id === 'c') model.add('web/y');
+  };
+  const checkpoint = (): void => void (model.outOfService.includes('web/b') && model.remove('web/b'));
+  expect(await deploy(model, { command, checkpoint })).toMatchObject({
+    error: null,
+    during: ['a: web/a', 'c: web/c', 'y: web/y'],
+    after: '',
+  });
+});
+
+it('takes out a replacement that is worse, and restores the other pools of a server that has none', async () => {
+  const model = await PoolModel.start('web/a web/b');
+  const replace = (): void => void (model.replace('web/a', 'web/x').status = 500);
+  expect(await deploy(model, { command: replace })).toMatchObject({ during: ['a: web/a'], after: 'web/x' });
+  const shared = await PoolModel.start('web/a web/b api/a api/b');
+  const result = await deploy(shared, { command: () => shared.remove('web/a') });
+  expect(result).toMatchObject({ error: expect.stringContaining('has left the pool'), after: '' });
+});
+
+it('demands real requests from a server whose release they have failed before', async () => {
+  const model = await PoolModel.start('web/a web/b web/c');
+  const eject = ({ id }: ModelBackend): void => void (id === 'b' && (model.get('web/a').verdict = 'ejected'));
+  await deploy(model, { command: eject });
+  model.get('web/a').verdict = 'up';
+  const error = expect.stringContaining('too few have arrived');
+  expect(await deploy(model)).toMatchObject({ error, during: ['a: web/a'] });
+  expect(await deploy(model, { accept: ['errors'] })).toMatchObject({ error: null, after: '' });
+});

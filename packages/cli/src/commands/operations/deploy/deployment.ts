@@ -1,0 +1,275 @@
+/** The steps of a rolling deployment: take servers out of service, run the command, and continue only if they are no worse. */
+import { errorText, onlyOnePasses } from '@flotilla/shared';
+import { FLOTILLA } from '../../../invocation.ts';
+import { remark, showStep } from '../../../output/index.ts';
+import { Deadline } from '../../../wait.ts';
+import { BackendControl, warn } from '../backend-state.ts';
+import { type DeployContext, failure, settleAll } from './context.ts';
+import { drain, shortageText } from './drain.ts';
+import { Examiner } from './examiner.ts';
+import { Inventory } from './inventory.ts';
+import { markedTargets } from './leases.ts';
+import { rejectForTraffic } from './rejection.ts';
+import * as servers from './servers.ts';
+import { addressOf, type Backend, targetOf } from './servers.ts';
+import { describeMoves } from './standby.ts';
+import { SIGNALS } from './traffic-verdict.ts';
+import { TrafficWatch } from './traffic-watch.ts';
+import { Turn, unlessGone } from './turn.ts';
+import { type Run, showServerStep, update } from './update.ts';
+
+export class Deployment {
+  readonly #run: Run;
+  /** It has no checkpoint, so that a turn can restore states after a signal. */
+  readonly #cleanup: BackendControl;
+  readonly #turns: Turn[] = [];
+  /** The turns whose servers have returned to service. */
+  readonly #deployed: Turn[] = [];
+  /** The IDs of the skipped servers, by their address. */
+  readonly #skipped = new Map<string, string>();
+  readonly #unproven = new Set<string>();
+  readonly #warnings = new Set<string>();
+
+  constructor(context: DeployContext) {
+    const inventory = new Inventory(context);
+    const touched = new Set<string>();
+    this.#cleanup = new BackendControl(context.client);
+    this.#run = {
+      ...context,
+      inventory,
+      touched,
+      known: [],
+      control: this.#cleanup.withCheckpoint(context.checkpoint),
+      watch: new TrafficWatch(context, inventory, this.#unproven),
+      examiner: new Examiner(context, inventory, touched, this.#unproven),
+    };
+  }
+
+  async run(): Promise<void> {
+    const { pool, format, options, watch } = this.#run;
+    try {
+      await this.#deployAll(await this.#plan());
+      // There is only one further round, because a command that replaces servers may add some each time.
+      if (options.only === undefined) await this.#deployAll(await this.#added());
+    } finally {
+      this.#reportUnfinished();
+    }
+    if (this.#deployed.length === 0) throw failure(`pool ${pool} has no backend to deploy`);
+    if (options.only === undefined)
+      for (const late of await this.#added())
+        this.#unproven.add(`${targetOf(late)} was added late, and is not deployed`);
+    watch.summarize();
+    const [deployed, skipped] = [this.#deployed.map(({ server }) => server.id), [...this.#skipped.values()]];
+    const unproven = [...this.#unproven];
+    for (const text of unproven) remark(`unproven: ${text}`);
+    const sentence = `deployed ${deployed.join(', ')}${skipped.length === 0 ? '' : `; skipped ${skipped.join(', ')}`}`;
+    showStep(format, sentence, { pool, step: 'done', deployed, skipped, unproven });
+  }
+
+  async #plan(): Promise<Backend[]> {
+    const { pool, options, inventory, examiner, watch, touched, lock } = this.#run;
+    const { only } = options;
+    const select = (): Backend[] => inventory.of(pool).filter(({ id }) => only?.includes(id) ?? true);
+    await inventory.read();
+    const unknown = only?.find((id) => !select().some((backend) => backend.id === id));
+    if (unknown !== undefined) throw failure(`there is no backend ${pool}/${unknown}`);
+    const pools = [...new Set([...servers.poolsOf(select(), inventory.backends), pool])].sort();
+    await lock(pools);
+    // The wait for a lock may have been long.
+    const all = await inventory.read();
+    const { health } = inventory.pool(pool);
+    if (health.protocol === 'none')
+      warn(`pool ${pool} has no health check, so the command must not return before the backend is ready`);
+    const [first, second] = inventory.of(pool);
+    // Without probes, a replica would look dead and stay in maintenance.
+    if (onlyOnePasses(health) && first !== undefined && second !== undefined && !(await examiner.canCheck(first)))
+      throw failure(`only the master passes the check of pool ${pool}; use maintenance and undrain for each server`);
+    const unfinished = await markedTargets(this.#run.client, all.map(targetOf), (target) =>
+      unlessGone(this.#run.control.usage(target)),
+    );
+    for (const backend of all.filter((each) => unfinished.has(targetOf(each)))) touched.add(addressOf(backend));
+    for (const name of pools) watch.of(name);
+    for (const backend of all) if (touched.has(addressOf(backend))) watch.of(backend.pool).exclude(backend.id);
+    await watch.start(inventory.of(pool).filter(servers.isServing).length === 1 && touched.size === 0);
+    return servers.inOrder(select(), unfinished);
+  }
+
+  /** Returns the servers that have joined the pool during the deployment, or have returned to it. */
+  async #added(): Promise<Backend[]> {
+    const { pool, inventory } = this.#run;
+    await inventory.read();
+    const done = new Set(this.#deployed.map(({ server }) => addressOf(server)));
+    const added = inventory.of(pool).filter((each) => !done.has(addressOf(each)) && each.state === 'enabled');
+    return servers.inOrder(
+      added.filter(({ weight }) => weight > 0),
+      new Set(),
+    );
+  }
+
+  async #deployAll(planned: readonly Backend[]): Promise<void> {
+    const { inventory, options, checkpoint } = this.#run;
+    let queue = planned;
+    while (queue.length > 0) {
+      checkpoint();
+      await this.#stopIfWorse();
+      const all = inventory.backends;
+      queue = queue.flatMap((server) => this.#stillWanted(server, all));
+      const maxCount = this.#deployed.length === 0 ? 1 : options.parallel;
+      const batch = servers.nextBatch(queue, all, { ...inventory.reserve, maxCount });
+      queue = queue.filter((server) => !batch.includes(server));
+      const turns = await this.#prepare(batch);
+      if (turns.length > 0) await this.#step(turns, queue.length);
+    }
+  }
+
+  #stillWanted(planned: Backend, all: readonly Backend[]): Backend[] {
+    const server = servers.findAgain(planned, all);
+    if (server === undefined) return this.#skip(planned, 'it has left the pool');
+    if (this.#deployed.some((turn) => addressOf(turn.server) === addressOf(server))) return [];
+    return server.weight === 0 ? this.#skip(server, 'its weight is 0') : [server];
+  }
+
+  #skip(server: Backend, reason: string): [] {
+    this.#skipped.set(addressOf(server), server.id);
+    showServerStep(this.#run, server, 'skipped', `${targetOf(server)} is skipped: ${reason}`);
+    return [];
+  }
+
+  async #prepare(batch: readonly Backend[]): Promise<Turn[]> {
+    const { inventory, options, lock } = this.#run;
+    await lock(servers.poolsOf(batch, inventory.backends));
+    const turns: Turn[] = [];
+    for (const server of batch) {
+      const turn = await Turn.prepare(this.#run, this.#cleanup, server);
+      const state = turn?.members[0].before.state;
+      if (turn === null) this.#skip(server, 'it has left the pool');
+      else if (state === 'enabled' || turn.isUnfinished || options.only !== undefined) turns.push(turn);
+      else this.#skip(server, `its state is ${state}; to deploy and enable it, use --only ${server.id}`);
+    }
+    return turns;
+  }
+
+  /** Throws if a pool cannot spare these servers, and warns if a name will move to another site. */
+  async #checkReserve(leaving: readonly Backend[]): Promise<void> {
+    const { pool, inventory, options } = this.#run;
+    const { backends, reserve } = inventory;
+    const shortage = servers.findShortage(leaving, backends, reserve);
+    if (shortage !== undefined) {
+      const other = shortage.pool === pool ? null : shortage.pool;
+      const text = shortageText(leaving.map(targetOf).join(', '), other, shortage.after, options.minInService);
+      const ids = leaving.map(({ id }) => id).join(',');
+      const isPrimary = onlyOnePasses(inventory.pool(shortage.pool).health);
+      throw failure(isPrimary ? `${text}. Switch over to another server, and repeat with --only ${ids}` : text);
+    }
+    const needs = (await unlessGone(inventory.siteNeeds())) ?? [];
+    for (const text of describeMoves(needs, servers.remainders(leaving, backends, reserve))) {
+      if (!this.#warnings.has(text)) warn(text);
+      this.#warnings.add(text);
+    }
+  }
+
+  async #step(turns: readonly Turn[], leftCount: number): Promise<void> {
+    const run = this.#run;
+    await this.#checkReserve(turns.map(({ server }) => server));
+    this.#turns.push(...turns);
+    const returned: Turn[] = [];
+    const errors: unknown[] = [];
+    const finish = (turn: Turn) =>
+      update(run, turn).then(
+        () => returned.push(turn),
+        (error: unknown) => errors.push(error),
+      );
+    try {
+      await Promise.all((await this.#takeOut(turns)).map(finish));
+    } finally {
+      await this.#undo(turns.filter(({ hasRun }) => !hasRun));
+    }
+    this.#deployed.push(...turns.filter((turn) => returned.includes(turn)));
+    for (const { server } of returned) this.#skipped.delete(addressOf(server));
+    if (returned.length > 0) await this.#judge(returned, leftCount).catch((error: unknown) => errors.push(error));
+    const [first, ...others] = new Set(errors);
+    for (const error of others) remark(errorText(error));
+    if (errors.length > 0) throw first;
+  }
+
+  /** Returns the turns whose command may run. */
+  async #takeOut(turns: readonly Turn[]): Promise<Turn[]> {
+    const run = this.#run;
+    const { watch, examiner, inventory, known, touched } = run;
+    const takeOut = async (turn: Turn): Promise<void> => {
+      const { server, members } = turn;
+      const others = members.slice(1).map(({ backend }) => targetOf(backend));
+      const also = others.length === 0 ? '' : `, and so ${others.length === 1 ? 'is' : 'are'} ${others.join(', ')}`;
+      for (const { backend } of members) watch.of(backend.pool);
+      await drain(run, turn, () => showServerStep(run, server, 'draining', `${targetOf(server)} is draining${also}`));
+      await examiner.recordBaseline(turn);
+    };
+    await settleAll(turns.map(takeOut));
+    // The deployed servers have had more requests during the drain.
+    const findings = await watch.recheck();
+    if (findings.length > 0) {
+      await this.#undo(turns);
+      throw await rejectForTraffic(run, this.#deployed, findings);
+    }
+    known.push(...inventory.backends);
+    const ready: Turn[] = [];
+    for (const turn of turns) {
+      const { server, members } = turn;
+      const now = servers.findAgain(server, inventory.backends);
+      // One that discovery has listed again is enabled. It gets another turn at the end.
+      if (now?.state !== 'maintenance' || addressOf(now) !== addressOf(server)) {
+        this.#skip(server, 'it has left the pool');
+        await this.#undo([turn]);
+        continue;
+      }
+      ready.push(turn);
+      touched.add(addressOf(server));
+      for (const { backend } of members) watch.of(backend.pool).exclude(backend.id);
+    }
+    return ready;
+  }
+
+  /** A failure here must not hide the error that has caused the undo. The backends are then reported as unfinished. */
+  async #undo(turns: readonly Turn[]): Promise<void> {
+    const undo = (turn: Turn) =>
+      turn.undo().catch((error: unknown) => warn(`cannot restore ${targetOf(turn.server)}: ${errorText(error)}`));
+    await Promise.all(turns.map(undo));
+  }
+
+  async #stopIfWorse(): Promise<void> {
+    const findings = await this.#run.watch.recheck();
+    if (findings.length > 0) throw await rejectForTraffic(this.#run, this.#deployed, findings);
+  }
+
+  async #judge(turns: readonly Turn[], leftCount: number): Promise<void> {
+    const { watch, options } = this.#run;
+    const { accept = [], timeout } = options;
+    const latest = turns
+      .flatMap(({ present }) => present.map(({ backend }) => backend))
+      .filter(({ pool, id }) => watch.of(pool).renewed.has(id));
+    // If real requests have failed on this server before, a lack of them must not let the release reach another one.
+    const failed = turns.map(({ members }) => members[0].note?.failed ?? '');
+    const suspicion = SIGNALS.find((signal) => failed.includes(signal) && !accept.includes(signal));
+    const needsProof = suspicion !== undefined && leftCount > 0 && !accept.includes('all');
+    const proofDeadline = needsProof ? new Deadline(timeout) : null;
+    const findings = await watch.judge({ latest, isBeforeLast: leftCount === 1, proofDeadline });
+    if (findings.length > 0) throw await rejectForTraffic(this.#run, this.#deployed, findings);
+    if (!needsProof || watch.isProven(latest)) return;
+    for (const turn of turns) await turn.reject(suspicion, false);
+    throw failure(
+      `real requests failed in the previous deployment, and too few have arrived to prove this one. Repeat it when the site has traffic, or with --accept ${suspicion}`,
+    );
+  }
+
+  #reportUnfinished(): void {
+    for (const { held } of this.#turns) {
+      const [first] = held;
+      if (first === undefined) continue;
+      const undrain = held.map((target) => `${FLOTILLA} undrain ${target} --wait`).join(' && ');
+      remark(
+        `${first} is unfinished. Repeat the deployment, or run: ${undrain}\n` +
+          `To deploy the others without it, first run: ${FLOTILLA} maintenance ${first}`,
+      );
+    }
+  }
+}

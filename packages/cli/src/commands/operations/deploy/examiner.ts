@@ -1,0 +1,205 @@
+/** Probes a server before and after its command, while it gets no clients. */
+import { isHealthy } from '@flotilla/shared';
+import { remark } from '../../../output/index.ts';
+import { Deadline, NotYet, waitFor } from '../../../wait.ts';
+import type { DeployContext } from './context.ts';
+import type { Inventory } from './inventory.ts';
+import * as pages from './pages.ts';
+import { Prober } from './prober.ts';
+import { addressOf, type Backend, hasFailed, isServing, targetOf } from './servers.ts';
+import type { Member, Turn } from './turn.ts';
+
+const POLL_MS = 500;
+const SERVER_PAGES_MAX_COUNT = 24;
+const PAGES_AT_ONCE_COUNT = 4;
+const OLD_SERVERS_COUNT = 2;
+/** A wrong response counts only after this many in a row and this time, because some servers send 404 while they load. */
+const WRONG_MIN_COUNT = 3;
+const WRONG_MIN_MS = 4_000;
+
+/** Why a server must not get clients. */
+export interface Objection {
+  readonly isTimeout: boolean;
+  readonly evidence: readonly string[];
+  /** The values of `--accept` that would allow it. */
+  readonly acceptable: readonly string[];
+}
+
+interface Question {
+  readonly member: Member;
+  readonly page: pages.Page;
+  isSettled: boolean;
+  /** The old servers have failed the page as well in the previous round. */
+  wasShared: boolean;
+  worse?: { readonly text: string; readonly mayBeLoading: boolean };
+}
+
+export class Examiner {
+  readonly #context: DeployContext;
+  readonly #inventory: Inventory;
+  readonly #prober: Prober;
+  readonly #unproven: Set<string>;
+  /** The addresses of the servers that may have another release than the previous one. */
+  readonly #touched: ReadonlySet<string>;
+  readonly #pages = new Map<string, pages.Page[]>();
+  #routing: Promise<pages.Routing> | undefined;
+  #hasProbed = false;
+
+  constructor(context: DeployContext, inventory: Inventory, touched: ReadonlySet<string>, unproven: Set<string>) {
+    this.#context = context;
+    this.#inventory = inventory;
+    this.#prober = new Prober(context.client);
+    this.#touched = touched;
+    this.#unproven = unproven;
+  }
+
+  /** Whether a node can tell why this backend fails its check. */
+  async canCheck(backend: Backend): Promise<boolean> {
+    return (await this.#prober.check(backend, this.#inventory.pool(backend.pool))) !== null;
+  }
+
+  /** Records the pages of the previous release. Those of an unfinished server come from its marker instead. */
+  async recordBaseline(turn: Turn): Promise<void> {
+    if (turn.isUnfinished) return;
+    await inChunks(await this.#questions(turn), async ({ member, page }) => {
+      this.#context.checkpoint();
+      const isDown = member.before.verdict === 'down';
+      const result = isDown ? { grade: pages.GRADES.error } : await this.#prober.page(member.backend, page);
+      if (result !== null) member.grades.set(pages.fingerprint(page), result.grade);
+    });
+  }
+
+  /** Waits until the server passes its checks, and no page is worse. Returns null then. */
+  async examine(turn: Turn, deadline: Deadline, checkpoint: () => void): Promise<Objection | null> {
+    const startMs = performance.now();
+    let questions: Question[] = [];
+    let address = '';
+    let wrong: { count: number; readonly grace: Deadline } | undefined;
+    const objection = (isTimeout: boolean, reason: string): Objection => {
+      const worse = questions.filter((question) => question.worse !== undefined);
+      const evidence = worse.flatMap((question) => question.worse?.text ?? []);
+      const acceptable = worse.flatMap(({ page, worse: how }) => (how?.mayBeLoading ? [] : page.path));
+      return { isTimeout, evidence: worse.length > 0 ? evidence : [reason], acceptable: [...new Set(acceptable)] };
+    };
+    const round = async (): Promise<Objection | null | NotYet> => {
+      checkpoint();
+      for (const question of questions) delete question.worse;
+      if (!(await turn.follow())) return new NotYet('it has left the pool; waiting for its replacement');
+      if (address !== addressOf(turn.server)) questions = await this.#questions(turn);
+      address = addressOf(turn.server);
+      const failed = await Promise.all(turn.present.map((member) => this.#check(member, turn, startMs)));
+      const reason = failed.find((text) => text !== '');
+      if (reason !== undefined) return new NotYet(reason);
+      const open = questions.filter(
+        ({ member, isSettled }) => !isSettled && member.passesCheck && turn.present.includes(member),
+      );
+      await inChunks(open, (question) => this.#ask(question));
+      const [pending] = open.filter(({ isSettled }) => !isSettled);
+      if (pending === undefined) return null;
+      if (open.some(({ worse }) => worse?.mayBeLoading === false)) {
+        wrong ??= { count: 0, grace: new Deadline(WRONG_MIN_MS) };
+        if (++wrong.count >= WRONG_MIN_COUNT && wrong.grace.hasPassed) return objection(false, '');
+      } else wrong = undefined;
+      return new NotYet(pending.worse?.text ?? `repeating GET ${pages.pageText(pending.page)}`);
+    };
+    return waitFor<Objection | null>(round, {
+      everyMs: POLL_MS,
+      deadline,
+      onProgress: ({ reason }) => remark(`  ${targetOf(turn.server)}: ${reason}`),
+      onTimeout: ({ reason }) => objection(true, reason),
+    });
+  }
+
+  async #questions(turn: Turn): Promise<Question[]> {
+    const { pool: own, options } = this.#context;
+    if (options.probe === false) {
+      this.#unproven.add('no page was requested, because of --no-probe');
+      return [];
+    }
+    const routing = await (this.#routing ??= this.#inventory.routing());
+    const named = options.probe ?? [];
+    const all = turn.present.flatMap((member) => {
+      const { pool } = member.backend;
+      const list = this.#pages.getOrInsertComputed(pool, () => {
+        const found = pages.pagesOf(pool, routing, pool === own ? named : []);
+        if (found.length === 0) this.#unproven.add(`pool ${pool} has no route with a page to request; see --probe`);
+        return found;
+      });
+      return list.map((page) => ({ member, page, isSettled: false, wasShared: false }));
+    });
+    if (all.length > SERVER_PAGES_MAX_COUNT)
+      this.#unproven.add(`only ${SERVER_PAGES_MAX_COUNT} of ${all.length} pages were requested`);
+    return all.slice(0, SERVER_PAGES_MAX_COUNT);
+  }
+
+  /** Returns why the server has to wait for a check, or ''. */
+  async #check(member: Member, turn: Turn, startMs: number): Promise<string> {
+    const { backend, before } = member;
+    const pool = this.#inventory.pool(backend.pool);
+    const { health } = pool;
+    member.passesCheck = true;
+    if (health.protocol === 'none') return '';
+    const others = this.#inventory.of(pool.name).filter((each) => each.state === 'enabled' && each.id !== backend.id);
+    const isDownEverywhere = others.length > 0 && others.every(hasFailed);
+    const isRequired = backend === turn.server || (isHealthy(before.verdict) && !isDownEverywhere);
+    const probe = await this.#prober.check(backend, pool);
+    if (probe !== null) {
+      this.#hasProbed = true;
+      member.passesCheck = probe.ok;
+      if (probe.ok || probe.failure === 'other-role' || !isRequired) return '';
+      return `the check of pool ${pool.name} fails (${probe.detail})`;
+    }
+    if (this.#hasProbed) return 'its address is not confirmed yet';
+    member.passesCheck = isRequired;
+    // Such a cluster uses an enabled backend at once, even if its verdict dates from before the restart.
+    if (before.checkedOnReturn || !isRequired || backend.state === 'enabled') return '';
+    const isFresh = performance.now() - startMs >= (health.intervalMs + health.timeoutMs) * health.unhealthyAfter;
+    return isFresh && backend.verdict === 'up' ? '' : 'waiting for its health check';
+  }
+
+  async #ask(question: Question): Promise<void> {
+    const { member, page } = question;
+    const { pool } = member.backend;
+    const request = `GET ${pages.pageText(page)} in pool ${pool}`;
+    const now = await this.#prober.page(member.backend, page);
+    if (now === null) this.#unproven.add(`${request} was not sent: ${this.#prober.refusal}`);
+    question.isSettled = now === null || now.grade === pages.GRADES.good;
+    if (now === null || question.isSettled) return;
+    const old = await this.#askOldServers(pool, page);
+    // Without any record, only a server error or no response is known to be wrong.
+    const before = member.grades.get(pages.fingerprint(page)) ?? pages.GRADES.refused;
+    const verdict = pages.comparePage(
+      now.grade,
+      before,
+      old.map(({ grade }) => grade),
+    );
+    const isAccepted = pages.isAccepted(page, this.#context.options.accept ?? []);
+    question.isSettled = isAccepted || verdict === 'no-worse' || (verdict === 'shared' && question.wasShared);
+    question.wasShared = verdict === 'shared';
+    if (question.isSettled) {
+      if (!isAccepted) this.#unproven.add(`${request} gets ${now.text}, but the previous release was no better`);
+      // A page that never responds, such as an event stream, would delay every further server.
+      const rest = this.#pages.get(pool)?.filter((each) => each !== page) ?? [];
+      if (now.grade === pages.GRADES.none && before === now.grade) this.#pages.set(pool, rest);
+    } else if (verdict === 'worse') {
+      const best = old.toSorted((a, b) => b.grade - a.grade)[0];
+      const reference =
+        best === undefined ? 'the previous release did better' : `${best.id} responds with ${best.text}`;
+      question.worse = { text: `${request} gets ${now.text}; ${reference}`, mayBeLoading: now.mayBeLoading === true };
+    }
+  }
+
+  async #askOldServers(pool: string, page: pages.Page) {
+    const old = this.#inventory.of(pool).filter((each) => isServing(each) && !this.#touched.has(addressOf(each)));
+    const results = old.slice(0, OLD_SERVERS_COUNT).map(async (backend) => {
+      const result = await this.#prober.page(backend, page);
+      return result === null ? [] : [{ ...result, id: backend.id }];
+    });
+    return (await Promise.all(results)).flat();
+  }
+}
+
+async function inChunks<T>(items: readonly T[], work: (item: T) => Promise<void>): Promise<void> {
+  for (let at = 0; at < items.length; at += PAGES_AT_ONCE_COUNT)
+    await Promise.all(items.slice(at, at + PAGES_AT_ONCE_COUNT).map(work));
+}

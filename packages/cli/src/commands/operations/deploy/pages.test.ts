@@ -1,0 +1,77 @@
+/** Tests which pages a deployment requests, and how it grades and compares the responses. */
+import type { BackendProbe } from '@flotilla/shared';
+import { expect, it } from 'vitest';
+import * as pages from './pages.ts';
+
+const { none, error, refused, good } = pages.GRADES;
+const route = (host: string | null, path: string | null, conditions: string[] = [], pool = 'web') => ({
+  host,
+  path,
+  conditions,
+  pools: [{ pool }],
+});
+const list = (listeners: object[], named: string[] = [], configured: object[] = []): string[] =>
+  pages.pagesOf('web', { listeners, configured } as unknown as pages.Routing, named).map(pages.pageText);
+const probe = (status: number | null, more: Partial<BackendProbe> = {}): BackendProbe => ({
+  ok: status !== null && status < 500,
+  status,
+  failure: null,
+  detail: '',
+  latencyMs: 1,
+  ...more,
+});
+
+it('requests hosts and prefixes, preferably with TLS, but no exact paths and no routes for other methods', () => {
+  const routes = [
+    route('a.test', '/cron.php'),
+    route('a.test', '/upload*', ['method POST']),
+    route('a.test', '~ ^/x.*'),
+    route('a.test', '/api*', ['method GET, POST']),
+    route('a.test', null),
+    route('*.b.test', null),
+    route('c.test', null, [], 'other'),
+  ];
+  const listeners = [
+    { protocol: 'http', routes: [route('a.test', null)] },
+    { protocol: 'tcp', routes: [route(null, null)] },
+    { protocol: 'https', routes },
+  ];
+  expect(list(listeners)).toEqual(['https://a.test/api', 'https://www.b.test/', 'https://a.test/']);
+});
+
+it('bounds the routed pages, adds the named ones with the host of their route, and applies rewrites', () => {
+  const many = Array.from({ length: 30 }, (_, at) => route(`${at}.test`, null));
+  const listeners = [{ name: 'l', protocol: 'https', routes: [route('x.test', '/v1*'), ...many] }];
+  const rewritten = { match: { host: 'x.test', pathPrefix: '/v1' }, rewrite: { pathPrefix: '/inner', host: null } };
+  const found = list(listeners, ['/inner/a b', 'http://y.test/z?q=1'], [{ name: 'l', routes: [rewritten] }]);
+  expect(found.slice(0, 3)).toEqual(['https://x.test/inner/a%20b', 'http://y.test/z?q=1', 'https://x.test/inner']);
+  expect(found).toHaveLength(10);
+});
+
+it('follows only redirects within the host', () => {
+  const page = { scheme: 'http', host: 'a.test', path: '/x/y' } as const;
+  const next = (location: string, status = 302) => pages.redirectOf(page, probe(status, { location }));
+  expect(next('z')).toEqual({ ...page, path: '/x/z' });
+  expect(next('https://a.test/x/y')).toEqual({ ...page, scheme: 'https' });
+  expect([next('https://login.test/'), next('ftp://a.test/'), next('/z', 201)]).toEqual([null, null, null]);
+});
+
+it('grades responses, and expects only some failures from a server that is loading', () => {
+  const results = [probe(200), probe(302), probe(404), probe(500), probe(200, { ok: false }), probe(503), probe(null)];
+  const graded = results.map(pages.resultOf);
+  expect(graded.map(({ grade }) => grade)).toEqual([good, good, refused, error, error, error, none]);
+  expect(graded.flatMap(({ mayBeLoading }, at) => (mayBeLoading === true ? at : []))).toEqual([5, 6]);
+});
+
+it.each([
+  ['fails only on the new release', error, good, [good, error], 'worse'],
+  ['is refused, and no old server is left', refused, good, [], 'worse'],
+  ['failed before on this server alone', error, error, [good], 'worse'],
+  ['hangs while the old servers send errors', none, error, [error], 'worse'],
+  ['has begun to fail on the old servers too', error, good, [error, error], 'shared'],
+  ['has always been refused', refused, refused, [refused], 'no-worse'],
+  ['failed before, and no old server is left', error, error, [], 'no-worse'],
+] as const)('compares a page that %s', (...row) => {
+  const [, now, before, old, verdict] = row;
+  expect(pages.comparePage(now, before, old)).toBe(verdict);
+});

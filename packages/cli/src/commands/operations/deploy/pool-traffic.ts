@@ -1,0 +1,179 @@
+/** Adds up the real attempts at the backends of one pool, apart for the previous and the new release. Time is a parameter. */
+import { isOutcomeName, OUTCOMES, type PoolOutcomes } from '@flotilla/shared';
+import { RISE_MS } from '@flotilla/shared/harm-rule';
+
+/** Over this time, the requests that stay open at old servers show what is normal, as with WebSockets and long polls. */
+const USUAL_OPEN_MS = 2_000;
+const SAMPLE_GAP_MAX_MS = 2_000;
+
+export interface Tally {
+  readonly requests: number;
+  readonly errors: number;
+  readonly '4xx': number;
+  readonly redirects: number;
+}
+
+export interface TallyBin extends Tally {
+  readonly atMs: number;
+}
+
+export const NO_TALLY: Tally = { requests: 0, errors: 0, '4xx': 0, redirects: 0 };
+
+export const addTallies = (a: Tally, b: Tally): Tally => ({
+  requests: a.requests + b.requests,
+  errors: a.errors + b.errors,
+  '4xx': a['4xx'] + b['4xx'],
+  redirects: a.redirects + b.redirects,
+});
+
+/** An attempt that the client or the proxy has ended shows nothing about the backend. */
+function tallyOf(name: string, count: number): Tally {
+  if (!isOutcomeName(name)) return NO_TALLY;
+  const { fault, phase } = OUTCOMES[name];
+  if (fault === 'backend') return { ...NO_TALLY, requests: count, errors: count };
+  if (phase !== 'done' && phase !== 'stream') return NO_TALLY;
+  return {
+    requests: count,
+    errors: 0,
+    '4xx': fault === 'client' ? count : 0,
+    redirects: name === 'redirect' ? count : 0,
+  };
+}
+
+/** The requests that have stayed open through a period. */
+export interface Backlog {
+  /** The lowest number of open requests. They need not be the same ones throughout. */
+  readonly standing: number;
+  /** The same number if no request at all has ended meanwhile, and otherwise 0. */
+  readonly stuck: number;
+}
+
+interface Sample {
+  readonly atMs: number;
+  readonly open: ReadonlyMap<string, number>;
+  readonly ended: ReadonlyMap<string, Tally>;
+}
+
+export interface Renewed {
+  readonly sinceMs: number;
+  readonly bins: TallyBin[];
+}
+
+interface Old {
+  readonly total: Tally;
+  readonly backlog: Backlog;
+  /** The last `RISE_MS` for which the backend had the previous release. */
+  readonly bins: readonly TallyBin[];
+}
+
+type CountsByBackend = ReadonlyMap<string, Readonly<Record<string, number>>>;
+
+export class PoolTraffic {
+  /** The backends that have returned with the new release, in that order. */
+  readonly renewed = new Map<string, Renewed>();
+  /** The backends that do not count as old, because they are being deployed or may have a broken release. */
+  readonly #excluded = new Set<string>();
+  readonly #byNode = new Map<string, CountsByBackend>();
+  readonly #old = new Map<string, Old>();
+  /** What the nodes had counted before the first sample. */
+  readonly #earlier = new Map<string, Tally>();
+  #samples: Sample[] = [];
+  #hasTraffic = false;
+
+  /** Whether any request has been seen since the first sample. */
+  get hasTraffic(): boolean {
+    return this.#hasTraffic;
+  }
+
+  /** Stops counting for a backend. What it has done so far remains part of the baseline. */
+  exclude(id: string): void {
+    this.#excluded.add(id);
+  }
+
+  /** Starts counting for the new release. A replacement has had that release since it appeared. */
+  renew(id: string, nowMs: number): void {
+    if (!this.#excluded.has(id)) {
+      this.#old.delete(id);
+      this.#earlier.delete(id);
+    }
+    this.#excluded.add(id);
+    this.renewed.set(id, { sinceMs: nowMs, bins: [] });
+  }
+
+  add({ nodes }: PoolOutcomes, open: ReadonlyMap<string, number>, atMs: number): void {
+    const ended = new Map<string, Tally>();
+    for (const { id: node, error, backends } of nodes) {
+      if (error !== null) continue;
+      const previous = this.#byNode.get(node);
+      this.#byNode.set(node, new Map(backends.map(({ backend, counts }) => [backend, counts])));
+      for (const { backend, counts } of backends) {
+        if (previous === undefined && this.#excluded.has(backend)) continue;
+        const into = previous === undefined ? this.#earlier : ended;
+        into.set(backend, addTallies(into.get(backend) ?? NO_TALLY, growthOf(previous?.get(backend) ?? {}, counts)));
+      }
+    }
+    const firstKept = this.#samples.findLastIndex((sample) => sample.atMs <= atMs - RISE_MS);
+    this.#samples = [...this.#samples.slice(Math.max(0, firstKept)), { atMs, open, ended }];
+    for (const id of new Set([...ended.keys(), ...open.keys()])) {
+      const tally = ended.get(id) ?? NO_TALLY;
+      this.#hasTraffic ||= tally.requests > 0 || (open.get(id) ?? 0) > 0;
+      if (tally.requests > 0) this.renewed.get(id)?.bins.push({ ...tally, atMs });
+      if (this.#excluded.has(id)) continue;
+      const old = this.#old.get(id);
+      const backlog = larger(old?.backlog ?? NO_BACKLOG, this.backlog(id, USUAL_OPEN_MS));
+      const bins = [...(old?.bins.filter((bin) => bin.atMs > atMs - RISE_MS) ?? []), { ...tally, atMs }];
+      this.#old.set(id, { total: addTallies(old?.total ?? NO_TALLY, tally), backlog, bins });
+    }
+  }
+
+  /** All attempts that the nodes have counted for a backend. */
+  attempts(id: string): number {
+    const counts = this.#byNode.values().flatMap((backends) => Object.values(backends.get(id) ?? {}));
+    return counts.reduce((a, b) => a + b, 0);
+  }
+
+  /** What the previous release has done since the first sample. */
+  get oldTotal(): Tally {
+    return this.#old.values().reduce((total, old) => addTallies(total, old.total), NO_TALLY);
+  }
+
+  get earlierTotal(): Tally {
+    return this.#earlier.values().reduce(addTallies, NO_TALLY);
+  }
+
+  /** What the previous release has done lately, in order. These bins remain when its last server has gone. */
+  get oldBins(): TallyBin[] {
+    return [...this.#old.values()].flatMap(({ bins }) => bins).sort((a, b) => a.atMs - b.atMs);
+  }
+
+  /** The largest backlog that a backend has had with the previous release. */
+  get oldBacklog(): Backlog {
+    return this.#old.values().reduce((largest, { backlog }) => larger(largest, backlog), NO_BACKLOG);
+  }
+
+  /** Returns the backlog of the last `forMs`, or none if the samples do not cover that time. */
+  backlog(id: string, forMs: number): Backlog {
+    const fromMs = (this.#samples.at(-1)?.atMs ?? 0) - forMs;
+    const first = this.#samples.findLastIndex(({ atMs }) => atMs <= fromMs);
+    const samples = this.#samples.slice(first);
+    if (first < 0 || samples.length <= forMs / SAMPLE_GAP_MAX_MS) return NO_BACKLOG;
+    const standing = Math.min(...samples.map(({ open }) => open.get(id) ?? 0));
+    const hasProgress = samples.slice(1).some(({ ended }) => (ended.get(id)?.requests ?? 0) > 0);
+    return { standing, stuck: hasProgress ? 0 : standing };
+  }
+}
+
+const NO_BACKLOG: Backlog = { standing: 0, stuck: 0 };
+
+const larger = (a: Backlog, b: Backlog): Backlog => ({
+  standing: Math.max(a.standing, b.standing),
+  stuck: Math.max(a.stuck, b.stuck),
+});
+
+/** A count that has fallen means that the node has restarted, so that all its counts are new. */
+function growthOf(before: Readonly<Record<string, number>>, now: Readonly<Record<string, number>>): Tally {
+  const hasRestarted = Object.entries(before).some(([name, count]) => (now[name] ?? 0) < count);
+  return Object.entries(now)
+    .map(([name, count]) => tallyOf(name, count - (hasRestarted ? 0 : (before[name] ?? 0))))
+    .reduce(addTallies, NO_TALLY);
+}

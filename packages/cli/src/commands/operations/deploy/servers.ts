@@ -1,0 +1,133 @@
+/**
+ * Decides which servers a deployment has, in which order it takes them, and how many it can spare. A server is an address,
+ * and may be a backend of several pools.
+ */
+import { type BackendHealth, type BackendState, isHealthy } from '@flotilla/shared';
+
+export interface Backend extends Pick<BackendHealth, 'verdict' | 'failure' | 'reason'> {
+  readonly pool: string;
+  readonly id: string;
+  readonly address: string;
+  readonly state: BackendState;
+  readonly weight: number;
+}
+
+export const targetOf = ({ pool, id }: Pick<Backend, 'pool' | 'id'>): string => `${pool}/${id}`;
+export const addressOf = ({ address }: Pick<Backend, 'address'>): string =>
+  address.includes('/') ? address : address.toLowerCase();
+
+const isOffered = ({ state, weight }: Backend): boolean => state === 'enabled' && weight > 0;
+export const isServing = (backend: Backend): boolean => isOffered(backend) && isHealthy(backend.verdict);
+/** A server that is busy, or sound in another role, has not failed. */
+export const hasFailed = ({ verdict, failure = 'dead' }: Backend): boolean => !isHealthy(verdict) && failure === 'dead';
+
+/** Returns the backends of all pools that are this server, beginning with itself. */
+export function backendsOf(server: Backend, all: readonly Backend[]): Backend[] {
+  const others = all.filter((each) => addressOf(each) === addressOf(server) && targetOf(each) !== targetOf(server));
+  return [server, ...others];
+}
+
+/** The pools are sorted, so that two deployments meet at the same lock, and one of them gets all that it needs. */
+export function poolsOf(servers: readonly Backend[], all: readonly Backend[]): string[] {
+  const addresses = new Set(servers.map(addressOf));
+  return [...new Set(all.flatMap((each) => (addresses.has(addressOf(each)) ? each.pool : [])))].sort();
+}
+
+/**
+ * Returns one backend for each address. Unfinished servers and those that serve nothing come first, so that repeating a
+ * broken deployment does not take out another one.
+ */
+export function inOrder(backends: readonly Backend[], unfinished: ReadonlySet<string>): Backend[] {
+  const rank = (backend: Backend): number => {
+    if (unfinished.has(targetOf(backend))) return 0;
+    return backend.state === 'enabled' ? 2 + Number(backend.verdict === 'up') : 1;
+  };
+  const copies = Map.groupBy(backends, addressOf).values();
+  const servers = [...copies].flatMap((same) => same.find(isOffered) ?? same[0] ?? []);
+  return servers.toSorted((a, b) => rank(a) - rank(b));
+}
+
+export interface Reserve {
+  readonly minInService: number;
+  /** The pools that use their failed backends if they have no others. */
+  readonly failOpen: ReadonlySet<string>;
+}
+
+export interface Remainder {
+  readonly pool: string;
+  readonly before: number;
+  readonly after: number;
+}
+
+/** Counts the backends in service with and without these servers, for each pool that loses one. */
+export function remainders(servers: readonly Backend[], all: readonly Backend[], { failOpen }: Reserve): Remainder[] {
+  const leaving = new Set(servers.map(addressOf));
+  return [...Map.groupBy(all, ({ pool }) => pool)].flatMap(([pool, backends]) => {
+    const healthy = backends.filter(isServing);
+    const isLastResort = (each: Backend) => isOffered(each) && (failOpen.has(pool) || each.verdict === 'ejected');
+    const used = healthy.length > 0 ? healthy : backends.filter(isLastResort);
+    const after = used.filter((each) => !leaving.has(addressOf(each))).length;
+    return after === used.length ? [] : { pool, before: used.length, after };
+  });
+}
+
+/** Returns a pool that cannot spare these servers. One that serves nothing can always be spared. */
+export function findShortage(
+  servers: readonly Backend[],
+  all: readonly Backend[],
+  reserve: Reserve,
+): Remainder | undefined {
+  return remainders(servers, all, reserve).find(({ after }) => after < reserve.minInService);
+}
+
+/**
+ * Returns the servers of the next step: the first of the queue, and further ones that all pools can spare. The last
+ * server has a step of its own, so that the others can be compared with the previous release.
+ */
+export function nextBatch(
+  queue: readonly Backend[],
+  all: readonly Backend[],
+  limits: Reserve & { readonly maxCount: number },
+): Backend[] {
+  const batch = queue.slice(0, 1);
+  for (const server of queue.slice(1)) {
+    if (batch.length >= Math.min(limits.maxCount, queue.length - 1)) break;
+    if (findShortage([...batch, server], all, limits) === undefined) batch.push(server);
+  }
+  return batch;
+}
+
+/** Finds a backend again after its ID or its address has changed. */
+export function findAgain(backend: Backend, all: readonly Backend[]): Backend | undefined {
+  const pool = all.filter((each) => each.pool === backend.pool);
+  return pool.find(({ id }) => id === backend.id) ?? pool.find((each) => addressOf(each) === addressOf(backend));
+}
+
+/** A provider or DNS lists a recreated container with a new ID and address. `known` has the backends seen so far. */
+export function findReplacement(
+  server: Backend,
+  all: readonly Backend[],
+  known: readonly Backend[],
+): Backend | undefined {
+  const [targets, addresses] = [new Set(known.map(targetOf)), new Set(known.map(addressOf))];
+  return all.find(
+    (each) => each.pool === server.pool && !targets.has(targetOf(each)) && !addresses.has(addressOf(each)),
+  );
+}
+
+/**
+ * Selects which of the servers that do worse in a pool leave it. None does unless a better one remains. If most of their
+ * requests still succeed, half of the pool stays, because an overload would do more harm.
+ */
+export function removable(
+  worse: readonly Backend[],
+  pool: readonly Backend[],
+  { minInService, isOutage }: { readonly minInService: number; readonly isOutage: boolean },
+): Backend[] {
+  const targets = new Set(worse.map(targetOf));
+  const serving = pool.filter(isServing);
+  if (serving.every((each) => targets.has(targetOf(each)))) return [];
+  const keptCount = Math.max(minInService, isOutage ? 1 : Math.floor(serving.length / 2));
+  const idle = worse.filter((each) => !isServing(each));
+  return [...idle, ...worse.filter(isServing).slice(0, Math.max(0, serving.length - keptCount))];
+}

@@ -1,0 +1,182 @@
+/** Collects the outcomes of real requests during a deployment, and waits for a verdict on the servers that have returned. */
+import { EVIDENCE_MIN_COUNT } from '@flotilla/shared/harm-rule';
+import { FAILOVER } from '../../../limits.ts';
+import { remark } from '../../../output/index.ts';
+import { Deadline, NotYet, poll, waitFor } from '../../../wait.ts';
+import type { DeployContext } from './context.ts';
+import type { Inventory } from './inventory.ts';
+import { httpRoutes } from './pages.ts';
+import { PoolTraffic } from './pool-traffic.ts';
+import { type Backend, hasFailed, targetOf } from './servers.ts';
+import { decide, type Finding, inspect, totalOf } from './traffic-verdict.ts';
+import { unlessGone } from './turn.ts';
+
+const POLL_MS = 500;
+const HEALTH_EVERY_MS = 2_000;
+const PROGRESS_EVERY_MS = 3_000;
+/** How long a pool's only server is watched before its deployment, because no other can show what is normal. */
+const ALONE_MS = 2_500;
+
+export interface PoolFinding extends Omit<Finding, 'signal'> {
+  readonly pool: string;
+  readonly signal: Finding['signal'] | 'check';
+}
+
+export interface Step {
+  readonly latest: readonly Backend[];
+  readonly isBeforeLast: boolean;
+  /** Until then, only enough requests end the wait. */
+  readonly proofDeadline: Deadline | null;
+}
+
+export class TrafficWatch {
+  readonly #context: DeployContext;
+  readonly #inventory: Inventory;
+  readonly #unproven: Set<string>;
+  readonly #pools = new Map<string, PoolTraffic>();
+  /** The pools for which the last sample has the counts of no node, and those for which it lacks any. */
+  readonly #uncounted = new Set<string>();
+  readonly #incomplete = new Set<string>();
+  #sampling: Promise<void> | undefined;
+
+  constructor(context: DeployContext, inventory: Inventory, unproven: Set<string>) {
+    this.#context = context;
+    this.#inventory = inventory;
+    this.#unproven = unproven;
+  }
+
+  /** Returns the counts of a pool, which is sampled from now on. */
+  of(pool: string): PoolTraffic {
+    return this.#pools.getOrInsertComputed(pool, () => new PoolTraffic());
+  }
+
+  /** Callers share a running sample, because counts that arrive out of order would look like a restart. */
+  sample(): Promise<void> {
+    return (this.#sampling ??= this.#read().finally(() => (this.#sampling = undefined)));
+  }
+
+  async #read(): Promise<void> {
+    const { client } = this.#context;
+    const current = client.get('GET /v1/traffic', FAILOVER);
+    const readPool = async ([name, traffic]: [string, PoolTraffic]): Promise<void> => {
+      const call = { params: { name }, skipsNotFound: true, ...FAILOVER };
+      const [outcomes, { backends }] = await Promise.all([
+        unlessGone(client.get('GET /v1/pools/:name/outcomes', call)),
+        current,
+      ]);
+      const missing = outcomes?.nodes.filter(({ error }) => error !== null) ?? [];
+      const isUncounted = missing.length === (outcomes?.nodes.length ?? 0);
+      this.#uncounted[isUncounted ? 'add' : 'delete'](name);
+      this.#incomplete[isUncounted || missing.length > 0 ? 'add' : 'delete'](name);
+      if (outcomes === null) return void this.#unproven.add('real requests were not compared: the node is too old');
+      if (traffic.renewed.size > 0)
+        for (const { id } of missing)
+          this.#unproven.add(`${id} has not reported all its requests: it is old or was down`);
+      const own = backends.filter(({ pool }) => pool === name);
+      traffic.add(outcomes, new Map(own.map(({ backend, open = 0 }) => [backend, open])), performance.now());
+    };
+    await Promise.all([current, ...[...this.#pools].map(readPool)]);
+  }
+
+  /** Returns how many attempts a backend has had, or null if a node does not report them. */
+  async attempts({ pool, id }: Backend): Promise<number | null> {
+    await this.sample();
+    return this.#incomplete.has(pool) ? null : this.of(pool).attempts(id);
+  }
+
+  /** Takes the first sample, and more if the pool has traffic but no second server to compare with. */
+  async start(isAlone: boolean): Promise<void> {
+    await this.sample();
+    if (!isAlone || this.of(this.#context.pool).earlierTotal.requests === 0) return;
+    await poll(() => this.sample(), { until: () => false, everyMs: POLL_MS, deadline: new Deadline(ALONE_MS) });
+  }
+
+  /** Returns what is already certain to be wrong with the deployed servers. */
+  async recheck(): Promise<PoolFinding[]> {
+    await Promise.all([this.sample(), this.#inventory.read()]);
+    return this.#findings([]).filter(({ strength }) => strength === 'certain');
+  }
+
+  /** Waits until the evidence allows the next step. Returns the findings that forbid it. */
+  judge({ latest, isBeforeLast, proofDeadline }: Step): Promise<PoolFinding[]> {
+    const startMs = performance.now();
+    const health = new Deadline(0);
+    const attempt = async (): Promise<PoolFinding[] | NotYet> => {
+      this.#context.checkpoint();
+      await Promise.all([this.sample(), health.hasPassed && this.#inventory.read()]);
+      if (health.hasPassed) health.restart(HEALTH_EVERY_MS);
+      const findings = this.#findings(latest);
+      const busy = latest.filter(({ pool }) => this.of(pool).hasTraffic);
+      const isEnough = busy.every((backend) => this.requestsTo(backend) >= EVIDENCE_MIN_COUNT);
+      const waitedMs = performance.now() - startMs;
+      const decision = decide(findings, { isEnough, hasTraffic: busy.length > 0, isBeforeLast, waitedMs });
+      if (typeof decision !== 'string') return decision;
+      if (latest.every(({ pool }) => this.#uncounted.has(pool)) && findings.length === 0) return [];
+      if (decision === 'wait') return new NotYet(findings[0]?.text ?? '');
+      if (proofDeadline?.hasPassed === false && !this.isProven(latest))
+        return new NotYet('waiting for real requests, because they failed in the previous deployment');
+      for (const { pool, backends, signal } of findings)
+        this.#unproven.add(
+          `${backends.join(', ')} in pool ${pool} may be worse (${signal}), but too few requests show it`,
+        );
+      return [];
+    };
+    return waitFor<PoolFinding[]>(attempt, {
+      everyMs: POLL_MS,
+      progressEveryMs: PROGRESS_EVERY_MS,
+      onProgress({ reason }) {
+        if (reason !== '') remark(`  ${reason}`);
+      },
+    });
+  }
+
+  requestsTo({ pool, id }: Backend): number {
+    const renewed = this.of(pool).renewed.get(id);
+    return totalOf(renewed === undefined ? [] : [renewed]).requests;
+  }
+
+  isProven(backends: readonly Backend[]): boolean {
+    return backends.reduce((count, backend) => count + this.requestsTo(backend), 0) >= EVIDENCE_MIN_COUNT;
+  }
+
+  /** Reports the evidence of each pool, and notes where it is too little. */
+  summarize(): void {
+    for (const [pool, traffic] of this.#pools) {
+      if (traffic.renewed.size === 0 || this.#uncounted.has(pool)) continue;
+      const [now, old] = [totalOf(traffic.renewed.values()), traffic.oldTotal];
+      if (now.requests < EVIDENCE_MIN_COUNT)
+        this.#unproven.add(`pool ${pool} had too few real requests to compare the releases (${now.requests})`);
+      else
+        remark(
+          `pool ${pool}: ${now.errors} of ${now.requests} requests failed; the previous release had ${old.errors} of ${old.requests}`,
+        );
+    }
+  }
+
+  #findings(latest: readonly Backend[]): PoolFinding[] {
+    const { accept: accepted = [] } = this.#context.options;
+    return [...this.#pools].flatMap(([pool, traffic]) => {
+      const isHttp = httpRoutes(pool, this.#inventory.listeners).length > 0;
+      const ids = latest.flatMap((backend) => (backend.pool === pool ? backend.id : []));
+      const found = inspect(traffic, { latest: ids, isHttp, accepted, nowMs: performance.now() });
+      // An ejection for errors that the old servers have too says nothing about the release.
+      const isExcused = (backend: Backend): boolean =>
+        backend.verdict === 'ejected' &&
+        this.requestsTo(backend) > 0 &&
+        !found.some(({ backends }) => backends.includes(backend.id));
+      const failed = this.#inventory
+        .of(pool)
+        .filter((each) => traffic.renewed.has(each.id) && each.state === 'enabled' && hasFailed(each))
+        .filter((each) => !isExcused(each))
+        .map((each) => ({
+          signal: each.verdict === 'ejected' ? ('errors' as const) : ('check' as const),
+          strength: 'certain' as const,
+          backends: [each.id],
+          isOutage: true,
+          text: `${targetOf(each)} has failed since its deployment: ${each.reason}`,
+        }));
+      const named = found.map((finding) => ({ ...finding, text: `pool ${pool}: ${finding.text}` }));
+      return [...failed, ...named].map((finding) => ({ ...finding, pool }));
+    });
+  }
+}

@@ -1,0 +1,118 @@
+/** A model of the API that a deployment uses. Its backends are idle, and their states take effect at once. It counts no requests. */
+import { text } from 'node:stream/consumers';
+import type { BackendHealth, BackendState } from '@flotilla/shared';
+import { ApiClient, parseServers } from '../client/index.ts';
+import { serve } from './stub-api.ts';
+
+export interface ModelBackend extends Pick<BackendHealth, 'failure'> {
+  readonly pool: string;
+  readonly id: string;
+  readonly address: string;
+  readonly weight: number;
+  state: BackendState;
+  verdict: BackendHealth['verdict'];
+  enabledSince: number;
+  /** The status of every page. */
+  status: number;
+}
+
+interface Body {
+  readonly state?: BackendState;
+  readonly path?: string;
+  readonly holder?: string;
+}
+
+const LISTENERS = [
+  { protocol: 'http', routes: [{ host: null, path: null, conditions: [], pools: [{ pool: 'web' }] }] },
+];
+
+export class PoolModel {
+  backends: ModelBackend[] = [];
+  readonly leases = new Map<string, string>();
+  client!: ApiClient;
+  /** Older nodes lack this route. */
+  hasProbes = true;
+
+  /** `targets` lists the backends as `pool/id`. Those with the same ID have the same address. */
+  static async start(targets: string, health: object = { protocol: 'http', path: '/ready' }): Promise<PoolModel> {
+    const model = new PoolModel();
+    for (const target of targets.split(' ')) model.add(target);
+    const server = await serve((request, response) => {
+      void text(request).then((body) => {
+        const { pathname } = new URL(request.url ?? '', 'http://node');
+        const result = model.#respond(request.method ?? '', pathname, JSON.parse(body || '{}') as Body, health);
+        response.statusCode = result === undefined ? 404 : 200;
+        return response.end(JSON.stringify(result ?? { error: { code: 'NOT_FOUND', message: pathname } }));
+      });
+    });
+    model.client = new ApiClient({ servers: parseServers(server) });
+    return model;
+  }
+
+  /** Lists the backends in maintenance, and those that are draining with that remark. */
+  get outOfService(): string {
+    const out = this.backends.filter(({ state }) => state !== 'enabled');
+    return out.map(({ pool, id, state }) => `${pool}/${id}${state === 'draining' ? '(draining)' : ''}`).join(' ');
+  }
+
+  get(target: string): ModelBackend {
+    return this.backends.find(({ pool, id }) => `${pool}/${id}` === target) as ModelBackend;
+  }
+
+  add(target: string): ModelBackend {
+    const [pool = '', id = ''] = target.split('/');
+    const facts = { weight: 1, state: 'enabled', enabledSince: 0, verdict: 'up', status: 200 } as const;
+    this.backends.push({ pool, id, address: `${id}:80`, ...facts });
+    return this.get(target);
+  }
+
+  remove(target: string): void {
+    this.backends = this.backends.filter((backend) => backend !== this.get(target));
+  }
+
+  replace(target: string, replacement: string): ModelBackend {
+    this.remove(target);
+    return this.add(replacement);
+  }
+
+  #respond(method: string, path: string, body: Body, health: object): object | undefined {
+    const [, , kind, name, part, id, action] = path.split('/');
+    if (path === '/live') return { live: true };
+    if (kind === 'leases') return this.#lease(method, name ?? '', body);
+    if (kind === 'pools' && part === undefined) return { name, health: { timeoutMs: 1_000, ...health } };
+    if (kind === 'pools') {
+      const backend = this.backends.find((each) => each.pool === name && each.id === id);
+      if (action === 'probe' && !this.hasProbes) return undefined;
+      return backend && this.#backend(backend, action, body);
+    }
+    const pools = [...Map.groupBy(this.backends, ({ pool }) => pool)].map(([pool, backends]) => ({
+      name: pool,
+      backends,
+    }));
+    const reads: Record<string, object> = {
+      topology: { listeners: LISTENERS, pools },
+      health: { items: this.backends.map((backend) => ({ ...backend, backend: backend.id })) },
+      listeners: { items: [] },
+      traffic: { backends: [] },
+    };
+    return reads[kind ?? ''];
+  }
+
+  #lease(method: string, name: string, { holder = '' }: Body): object {
+    if (method === 'POST') this.leases.set(name, holder);
+    if (method === 'DELETE') this.leases.delete(name);
+    return { items: [...this.leases].map(([key, value]) => ({ name: key, holder: value, token: 1 })) };
+  }
+
+  #backend(backend: ModelBackend, action: string | undefined, { state, path }: Body): object {
+    const { status, verdict, failure = 'dead' } = backend;
+    if (action === 'probe')
+      return path === undefined ? { ok: verdict === 'up', failure, detail: '' } : { ok: status < 500, status };
+    if (state === 'enabled' && backend.state !== state) backend.enabledSince += 1;
+    backend.state = state ?? backend.state;
+    const isUsed = (each: ModelBackend): boolean => each.state === 'enabled' && each.verdict === 'up';
+    const others = this.backends.filter((each) => each.pool === backend.pool && each !== backend && isUsed(each));
+    const facts = { backend: backend.id, othersInService: others.length, checkedOnReturn: true, nodes: [] };
+    return { ...backend, ...facts, used: isUsed(backend), idle: backend.state !== 'enabled', waitsFor: '' };
+  }
+}
