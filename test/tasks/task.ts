@@ -102,25 +102,8 @@ export class Task {
     return this.cli('apply', file, '--yes');
   }
 
-  /** Returns a command line that stands for a user's script. It calls `run` with its environment, and fails if that does. */
-  async script(run: (env: NodeJS.ProcessEnv) => Promise<void>): Promise<string[]> {
-    const [port] = await freePorts(1);
-    const server = createServer((request, response) => {
-      json(request)
-        .then((env) => run(env as NodeJS.ProcessEnv))
-        .then(
-          () => response.end(),
-          (error: Error) => response.end(error.message),
-        );
-    });
-    await once(this.#resources.use(server).listen(port, '127.0.0.1'), 'listening');
-    const code = `
-      const response = await fetch('http://127.0.0.1:${port}', { method: 'POST', body: JSON.stringify(process.env) });
-      const failure = await response.text();
-      if (failure !== '') throw new Error(failure);`;
-    const file = join(this.#cluster.directory, `script-${port}.mjs`);
-    writeFileSync(file, code);
-    return [process.execPath, file];
+  script(run: (env: NodeJS.ProcessEnv) => Promise<void>): Promise<string[]> {
+    return scriptFor(this.#cluster, this.#resources, run);
   }
 
   /** Sticky sessions may leave these backends until `expectServedBy` or `waitServedBy` finds them in service again. */
@@ -188,6 +171,31 @@ export class Task {
   #note(text: string): void {
     this.log.push(`${new Date().toISOString()} ${text.trim()}`);
   }
+}
+
+/** Returns a command line that stands for a user's script. It calls `run` with its environment, and fails if that does. */
+export async function scriptFor(
+  cluster: Cluster,
+  resources: AsyncDisposableStack,
+  run: (env: NodeJS.ProcessEnv) => Promise<void>,
+): Promise<string[]> {
+  const [port] = await freePorts(1);
+  const server = createServer((request, response) => {
+    json(request)
+      .then((env) => run(env as NodeJS.ProcessEnv))
+      .then(
+        () => response.end(),
+        (error: Error) => response.end(error.message),
+      );
+  });
+  await once(resources.use(server).listen(port, '127.0.0.1'), 'listening');
+  const code = `
+    const response = await fetch('http://127.0.0.1:${port}', { method: 'POST', body: JSON.stringify(process.env) });
+    const failure = await response.text();
+    if (failure !== '') throw new Error(failure);`;
+  const file = join(cluster.directory, `script-${port}.mjs`);
+  writeFileSync(file, code);
+  return [process.execPath, file];
 }
 
 const listOf = (ids: readonly string[]): string => [...new Set(ids)].toSorted().join(', ');
