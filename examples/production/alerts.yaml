@@ -55,30 +55,34 @@ groups:
           summary: Node {{ $labels.instance }} has no available backend of pool {{ $labels.pool }}
           description: Requests that reach this node fail. `flotilla health` shows its health check results. Repair its backends, or drain it.
 
+      # Visitors also give up on long polls, so that has a higher threshold. A TCP connection that reaches no backend is
+      # not among the requests, which may therefore be missing.
       - alert: FlotillaErrors
         expr: |
-          sum by (job, pool) (rate(flotilla_requests_total{code_class="5xx", pool!=""}[5m]))
-            / sum by (job, pool) (rate(flotilla_requests_total[5m])) > 0.01
-          and sum by (job, pool) (increase(flotilla_requests_total{code_class="5xx"}[5m])) > 10
+          sum by (job, pool) (increase(flotilla_failures_total{
+            retried="false", pool!="", fault=~"backend|proxy", outcome!="client-gave-up"
+          }[5m])) > 10
+            > 0.01 * sum by (job, pool) (increase(flotilla_requests_total[5m]) or 0 * flotilla_failures_total)
+          or sum by (job, pool) (increase(flotilla_failures_total{pool!="", outcome="client-gave-up"}[5m])) > 10
+            > 0.25 * sum by (job, pool) (increase(flotilla_requests_total[5m]) or 0 * flotilla_failures_total)
         for: 5m
         labels: { severity: critical }
         annotations:
           summary: More than 1% of the requests to pool {{ $labels.pool }} fail
-          description: flotilla_errors_total counts Flotilla's own errors by reason; docs/reference.md explains each. All other errors come from the backends. `flotilla trace` shows individual requests.
+          description: '`flotilla failures --pool {{ $labels.pool }}` lists them, and docs/outcomes.md explains each outcome.'
 
-      # TCP connections have no status, and a request may fail before it has a pool. Mistakes of clients do not count.
-      # One-way UDP has no sessions that could fail, so drops count where there are no errors with the same reason.
+      # These requests and connections fail before they have a pool. Unknown hosts have their own alert.
       - alert: FlotillaListenerErrors
         expr: |
-          sum by (job, listener) (increase(flotilla_errors_total{
-            reason=~"no-backend|backend-unreachable|no-socket|overload|max-connections|buffer-full|files-(denied|failed|overloaded)|filter-(failed|timeout)|.*-unavailable|loop-detected|upstream-connect-.*"
-          }[5m]) > 0 or increase(flotilla_udp_dropped_total{reason=~"backend-unreachable|no-socket"}[5m])) > 10
+          sum by (job, listener) (increase(flotilla_failures_total{
+            retried="false", pool="", fault=~"backend|proxy", outcome!="no-route"
+          }[5m])) > 10
             > 0.01 * sum by (job, listener) (increase(flotilla_requests_total[5m]) or 0 * flotilla_connections)
         for: 5m
         labels: { severity: critical }
         annotations:
           summary: Flotilla cannot serve more than 1% of the traffic of listener {{ $labels.listener }}
-          description: flotilla_errors_total or flotilla_udp_dropped_total has the reason, and docs/reference.md explains it.
+          description: '`flotilla failures` lists the failures, and docs/outcomes.md explains each outcome.'
 
       # This is only a warning, because a scanner can also cause it on a quiet site.
       - alert: FlotillaNoRoute

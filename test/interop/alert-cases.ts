@@ -1,4 +1,5 @@
 /** The series with which alerts.test.ts tests each example alert, in the order of the rules. */
+import { type OutcomeName, OUTCOMES } from '@flotilla/shared';
 
 export const EVERY_SECONDS = 15;
 
@@ -22,8 +23,7 @@ const silent = (at: string, series: Case['series']): Case => ({ series, at, fire
 const eachMinute = Array.from({ length: 80 }, (_, at) => Math.floor((at * EVERY_SECONDS) / 60)).join(' ');
 
 const DAY_SECONDS = 86_400;
-const requests = (pool: string, codes: string): string =>
-  `flotilla_requests_total{instance="n1",pool="${pool}",code_class="${codes}"}`;
+const requests = (pool: string): string => `flotilla_requests_total{instance="n1",listener="web",pool="${pool}"}`;
 const ofRoute = (metric: string, route: string): string =>
   `flotilla_route_${metric}_total{instance="n1",listener="web",route="${route}"}`;
 const available = (instance: string): string => `flotilla_pool_available_backends{instance="${instance}",pool="api"}`;
@@ -31,9 +31,12 @@ const errors = (reason: string, step: number): Case['series'] => ({
   [`flotilla_errors_total{instance="n1",listener="web",reason="${reason}"}`]: rises(step),
   'flotilla_requests_total{instance="n1",listener="web"}': rises(1_000),
 });
-const drops = (reason: string, step: number, errorStep = 0): Case['series'] => ({
-  ...errors(reason, errorStep),
-  [`flotilla_udp_dropped_total{instance="n1",listener="web",reason="${reason}"}`]: rises(step),
+const failures = (pool: string, outcome: OutcomeName, retried = false): string =>
+  `flotilla_failures_total{instance="n1",listener="web",pool="${pool}",outcome="${outcome}",fault="${OUTCOMES[outcome].fault}",retried="${retried}"}`;
+/** A thousand requests in each step, of which some fail. */
+const withFailures = (pool: string, outcome: OutcomeName, step: number, retried = false): Case['series'] => ({
+  [failures(pool, outcome, retried)]: rises(step),
+  [requests(pool)]: rises(1_000),
 });
 /** Two nodes that forward connections to an anycast address in the kernel. */
 const anycast = (step: number): Case['series'] => ({
@@ -108,25 +111,25 @@ export const CASES: Readonly<Record<string, readonly Case[]>> = {
   ],
   FlotillaErrors: [
     {
-      series: {
-        [requests('api', '2xx')]: rises(1_000),
-        [requests('api', '5xx')]: rises(20),
-        [requests('web', '2xx')]: rises(1_000),
-        [requests('web', '5xx')]: rises(5),
-      },
+      series: { ...withFailures('api', 'response-cut', 20), ...withFailures('web', 'server-error', 5) },
       at: '15m',
       fires: [{ pool: 'api' }],
     },
-    // Low traffic: one request in five fails, but that is only one per minute.
-    silent('15m', { [requests('api', '2xx')]: rises(1), [requests('api', '5xx')]: eachMinute }),
+    // A TCP pool whose connections all fail has no requests.
+    { series: { [failures('db', 'upstream-connect-failure')]: rises(5) }, at: '15m', fires: [{ pool: 'db' }] },
+    { series: withFailures('api', 'client-gave-up', 300), at: '15m', fires: [{ pool: 'api' }] },
+    silent('15m', withFailures('api', 'client-gave-up', 200)),
+    silent('15m', withFailures('api', 'upstream-reset', 300, true)),
+    // Low traffic: one request in four fails, but that is only one per minute.
+    silent('15m', { [requests('api')]: rises(1), [failures('api', 'server-error')]: eachMinute }),
   ],
   FlotillaListenerErrors: [
-    { series: errors('auth-unavailable', 20), at: '15m', fires: [{ listener: 'web' }] },
-    silent('15m', errors('auth-unavailable', 5)),
-    { series: drops('backend-unreachable', 20), at: '15m', fires: [{ listener: 'web' }] },
-    silent('15m', drops('unexpected-reply', 20)),
-    // A failed session is both an error and a drop, and must not count twice.
-    silent('15m', drops('backend-unreachable', 8, 8)),
+    { series: withFailures('', 'auth-unavailable', 20), at: '15m', fires: [{ listener: 'web' }] },
+    silent('15m', withFailures('', 'auth-unavailable', 5)),
+    ...(['no-route', 'maintenance', 'max-connections-per-client'] as const).map((outcome) =>
+      silent('15m', withFailures('', outcome, 300)),
+    ),
+    silent('15m', withFailures('api', 'no-backend', 300)),
   ],
   FlotillaNoRoute: [
     { series: errors('no-route', 600), at: '15m', fires: [{ listener: 'web' }] },

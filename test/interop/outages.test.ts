@@ -105,7 +105,7 @@ describe.skipIf(!has('promtool') || !has('curl') || !canMakeNetworks())('the exa
     });
     const down = ['PoolDown db', 'BackendDown db b2', 'PoolDown empty'];
     await expectFiring(targets, down, () => send(node, { api: 20, unknown: 30, broken: 1 }));
-    const errors = ['Errors broken', 'RouteErrors web broken', 'ListenerErrors web', 'NoRoute web'];
+    const errors = ['Errors broken', 'RouteErrors web broken', 'NoRoute web'];
     await expectFiring(targets, [...down, ...errors], () => send(node, { api: 20, unknown: 70, broken: 5 }));
 
     // The series of a backend, a pool and a route disappear with them.
@@ -124,8 +124,15 @@ describe.skipIf(!has('promtool') || !has('curl') || !canMakeNetworks())('the exa
     const connectMany = () => Promise.all(Array.from({ length: 10 }, waitForClose));
     await expectFiring(targets, [], connectMany);
     server.close();
-    await expectFiring(targets, ['ListenerErrors tcp', 'RouteErrors tcp db'], connectMany);
+    await expectFiring(targets, ['Errors db', 'RouteErrors tcp db'], connectMany);
     expect((await metricsOf(node)).match(/^flotilla_(?!connections).*"web".*/gm)).toBeNull();
+
+    await configure(node, {
+      listeners: [{ ...tcp, name: 'full', maxConnections: 1 }],
+      pools: [pool('db', UNCHECKED, at(idle))],
+    });
+    const reopened = await listen({ host: '127.0.0.1', port: idle });
+    await expectFiring(targets, ['ListenerErrors full'], connectMany).finally(() => reopened.close());
 
     await using client = createSocket('udp4');
     for (const [name, metric, options] of [
@@ -136,7 +143,7 @@ describe.skipIf(!has('promtool') || !has('curl') || !canMakeNetworks())('the exa
       await configure(node, { listeners: [listener], pools: [pool('db', UNCHECKED, at(closed))] });
       const failed = new RegExp(`^flotilla_${metric}_total.*"${name}".*"backend-unreachable"} (\\d+)`, 'm');
       const failedCount = async () => Number(failed.exec(await metricsOf(node))?.[1] ?? 0);
-      await expectFiring(targets, [`ListenerErrors ${name}`], async () => {
+      await expectFiring(targets, ['Errors db'], async () => {
         const before = await failedCount();
         await waitFor('refused datagrams', async () => {
           client.send('ping', node.webPort, '127.0.0.1');

@@ -1,9 +1,10 @@
 /** Tests the outcome of each way in which a request, a stream or an attempt can end, and where it is reported. */
 import { constants } from 'node:http2';
-import { type ListenerSpec, type OutcomeName, OUTCOMES, ROUTE_COUNT } from '@flotilla/shared';
+import { type ListenerInput, type ListenerSpec, type OutcomeName, OUTCOMES, ROUTE_COUNT } from '@flotilla/shared';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { GAVE_UP_AFTER_MS } from '../limits.ts';
+import { startConfiguredProxy } from '../testing/configured-proxy.ts';
 import { get, type HttpFixtureOptions, startBackend, startFixture, startProxy } from '../testing/http-fixture.ts';
 import { Http2Backend, http2Client, http2Get, type Http2Handler } from '../testing/http2-peers.ts';
 import type { InProcessProxy } from '../testing/in-process-proxy.ts';
@@ -200,6 +201,23 @@ describe('HTTP/1.1', () => {
     await expectOutcome(proxy, 'response-stalled');
     expect(proxy.failures).toMatchObject([{ status: 200, backend: 'b1', responseRequestId: 'theirs' }]);
   });
+});
+
+test.each<[string, OutcomeName, NonNullable<ListenerInput['filters']>, OutcomeName[]]>([
+  ['a denial', 'refused', [{ type: 'deny' }], []],
+  ['a denial with a 5xx status', 'configured-error', [{ type: 'deny', status: 501 }], []],
+  ['a maintenance page', 'maintenance', [{ type: 'maintenance' }], []],
+  [
+    "a page for a backend's error",
+    'server-error',
+    [{ type: 'error-page', statuses: [500], includeBackends: true, body: 'sorry' }],
+    ['server-error'],
+  ],
+])('reports %s by a filter as %s', async (_, outcome, filters, attempts) => {
+  const { port } = await startBackend(() => status(500));
+  const proxy = await startConfiguredProxy({ accessLog, filters, routes: [{ pool: 'app' }] }, { pools: { app: port } });
+  await rawRequest(proxy.port, get());
+  await expectOutcome(proxy, outcome, attempts);
 });
 
 describe.each(['http', 'tcp'] as const)('a listener for %s', (protocol) => {

@@ -95,7 +95,8 @@ export function requestOutcome(exchange: Exchange): OutcomeName {
     reason,
     status,
     grpcStatus,
-    isConfigured: reason === '' ? status !== attemptStatus : filters?.hasReplied === true && !exchange.isCut,
+    // An error page may change the status of a backend's error, which is still the backend's fault.
+    isConfigured: reason === '' ? attemptStatus < 500 : filters?.hasReplied === true && !exchange.isCut,
     isClientSlow: client.out.isCongested,
     hasWaitedLong: status === 0 && hasWaitedLongSince(exchange, 0),
   });
