@@ -96,7 +96,7 @@ async function findFailedRequest(): Promise<void> {
 
   await page.getByLabel('Pool').fill('empty');
   const missing = page.locator('.failures-missing');
-  expect(await missing.textContent()).toMatch(/filters above also apply.*status of 500 or more.*last 10,000/);
+  expect(await missing.textContent()).toMatch(/filters above also apply.*Only failures are kept.*last 10,000/);
   expect(page.url()).toContain('pool=empty');
 }
 
