@@ -74,3 +74,11 @@ it('gives the copy of a shared pool the check of its own site', () => {
   const copied = expose(shared, 'b.test', { ...HTTPS, to: collectTargets(':3001') });
   expect(checksOf(copied)).toEqual(['a.test a.test http', 'b.test b.test https']);
 });
+
+it('gives a check without a host the one to which the route rewrites requests', () => {
+  const first = withHealth(expose(EMPTY, 'a.test', OLD_CLUSTER), { host: null });
+  const [listener] = first.listeners;
+  const routes = listener!.routes.map((route) => ({ ...route, rewrite: { host: 'app.internal' } }));
+  const rewriting = stored({ ...first, listeners: [{ ...listener, routes }] });
+  expect(checksOf(expose(rewriting, 'a.test', { healthPath: '/up' }))).toEqual(['app.internal a.test http']);
+});

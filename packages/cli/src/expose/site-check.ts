@@ -21,13 +21,15 @@ export function withSiteCheck(before: Document, after: Document, name: string, h
   const previous = before.pools.find((item) => item.name === name);
   const [oldScheme, scheme] = [schemeOf(before, host), schemeOf(after, host)];
   const own = exactName(host);
+  const rewritten = rewrittenHost(after, host);
   let next = health;
   if (previous === undefined || !isDeepStrictEqual(previous.health, health)) {
     // The copy of a shared pool has the check of another site.
     const isInherited = previous === undefined && isSite(before, health.host) && health.host !== own;
-    if (isInherited) next = withHeader(withHeader({ ...next, host: own }, HOST, null), PROTO, null);
-    next = { ...next, host: next.host ?? own };
-    if (headerOf(next, HOST) === undefined) next = withHeader(next, HOST, next.host ?? null);
+    if (isInherited) next = withHeader(withHeader({ ...next, host: null }, HOST, null), PROTO, null);
+    const forwarded = next.host === rewritten ? own : (next.host ?? own);
+    next = { ...next, host: next.host ?? rewritten ?? own };
+    if (headerOf(next, HOST) === undefined) next = withHeader(next, HOST, forwarded);
   } else if (scheme === oldScheme || (health.host ?? null) !== own) return after;
   // Any other value was set by hand, for example for a proxy in front that terminates TLS.
   if ([undefined, oldScheme].includes(headerOf(next, PROTO))) next = withHeader(next, PROTO, scheme);
@@ -37,6 +39,12 @@ export function withSiteCheck(before: Document, after: Document, name: string, h
 function schemeOf({ listeners }: Document, host: string): string {
   const isSecure = listeners.some(({ protocol, routes }) => protocol === 'https' && siteRoute(routes, host)?.pool);
   return isSecure ? 'https' : 'http';
+}
+
+/** Returns the Host that the site's route sends in place of the client's, which its backends may insist on. */
+function rewrittenHost({ listeners }: Document, host: string): string | undefined {
+  const routes = listeners.map((listener) => siteRoute(listener.routes, host));
+  return routes.find((route) => route?.pool)?.rewrite?.host ?? undefined;
 }
 
 function isSite({ listeners }: Document, host: Health['host']): boolean {

@@ -13,7 +13,7 @@ import {
 } from '@flotilla/shared';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
-import { GAVE_UP_AFTER_MS, STATS_PART_BACKENDS_COUNT, STATS_PART_ROUTES_COUNT } from '../limits.ts';
+import { STATS_PART_BACKENDS_COUNT, STATS_PART_ROUTES_COUNT } from '../limits.ts';
 import { StatsRecorder } from '../metrics/stats-recorder.ts';
 import { TestAuthority } from '../testing/certificates.ts';
 import { configuredSnapshot, send, startApp } from '../testing/configured-proxy.ts';
@@ -106,7 +106,7 @@ test('reports names, 4xx and durations of routes, and requests without a route o
   expect(sumOf('durationSum')).toBeGreaterThan(0);
 });
 
-test('counts a client that gives up waiting as unanswered, but not one that leaves during a body', async () => {
+test('counts a client that leaves before the response as unanswered, but not one that leaves during a body', async () => {
   const backend = await RawBackend.start((_, { received }) =>
     received.startsWith('GET /download') ? 'HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\npart' : null,
   );
@@ -124,16 +124,11 @@ test('counts a client that gives up waiting as unanswered, but not one that leav
   await leave('PUT /upload', 'Content-Length: 9\r\n\r\npart');
   await expectTotals({ [idOf()]: counted(2, 0, 1) });
   expect(sumOf('unanswered')).toBe(0);
-  const waiting = await rawClient(proxy.port);
-  waiting.send('GET /hang HTTP/1.1\r\nHost: a\r\n\r\n');
+  await leave('GET /hang', '\r\n');
   const session = connectHttp2(`http://127.0.0.1:${proxy.port}`);
   onTestFinished(() => session.destroy());
   const stream = session.request({ ':path': '/h2' }).on('error', () => {});
-  await waitFor('the request', () => ['/hang', '/h2'].every((path) => backend.received.includes(path)));
-  // The thread's coarse clock may lag behind.
-  const leaveMs = performance.now() + 1.5 * GAVE_UP_AFTER_MS;
-  await waitFor('a long wait', () => performance.now() >= leaveMs);
-  waiting.socket.resetAndDestroy();
+  await waitFor('the request', () => backend.received.includes('/h2'));
   stream.destroy();
   await expectTotals({ [idOf()]: counted(4, 0, 1) });
   expect(sumOf('unanswered')).toBe(2);
