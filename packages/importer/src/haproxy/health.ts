@@ -2,6 +2,7 @@
  * Translates the health checks of a backend. Any check can be the one that selects a primary database, so a pool is
  * closed if its check has no equivalent.
  */
+import { patroniRoles } from '@flotilla/shared';
 import { httpCheck } from './check-http.ts';
 import { type Health, tcpCheck } from './check-tcp.ts';
 import { lastOf, type Statement } from './parse.ts';
@@ -14,6 +15,7 @@ const KINDS = wordSet(
   'httpchk tcp-check redis-check mysql-check pgsql-check smtpchk ssl-hello-chk ldap-check spop-check external-check',
 );
 const CONNECT_OPTIONS = wordSet('port addr sni alpn proto comment');
+const PATRONI_PORT = 8008;
 const DEFAULTS = { intervalMs: 2000, fall: 3, rise: 2 };
 const INTERVAL_MIN_MS = 50;
 const THRESHOLD_MAX_COUNT = 100;
@@ -161,6 +163,17 @@ function auditRule(scope: Scope, rule: Statement): void {
   }
 }
 
+/** Patroni names a server's role only in the body of a response, and without it a standby counts as dead. */
+function revealRole(scope: Scope, option: Statement, health: Health): void {
+  const { path = '', method, port } = health;
+  if (path === '/' && port === PATRONI_PORT) {
+    scope.report.different(option, 'If this is Patroni, check `GET /primary`, or each standby raises an alert.');
+  } else if ((method === 'OPTIONS' || method === 'HEAD') && patroniRoles({ protocol: 'http', path }) !== undefined) {
+    scope.report.different(option, "The check uses GET, because Patroni reports a standby's role in the body.");
+    health.method = 'GET';
+  }
+}
+
 function ownHealth(scope: Scope, checked: readonly Server[]): Health {
   const option = checkOption(scope);
   const rules = checkRules(scope, option);
@@ -171,6 +184,7 @@ function ownHealth(scope: Scope, checked: readonly Server[]): Health {
   const target = connect === undefined ? null : new Options(readOptions(connect, 2, CONNECT_OPTIONS));
   const health = { ...contentOf(scope, option, rules), ...transportOf(scope, checked, target) };
   if (health.tlsOptions) delete health.tls;
+  if (option !== null) revealRole(scope, option, health);
   return { ...health, ...timingOf(scope, checked) };
 }
 

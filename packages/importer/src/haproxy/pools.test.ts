@@ -218,3 +218,9 @@ it.each([
   expect(pool?.discover).toBeUndefined();
   for (const backend of pool?.backends ?? []) expect(backend).toMatchObject({ state: 'maintenance' });
 });
+
+it.each(['HEAD /replica', '/master'])("uses GET for `httpchk %s`, to learn a standby's role", async (request) => {
+  const { pool } = await importPool(`mode tcp | option httpchk ${request} | ${A} check port 8008`);
+  expect(pool?.health).toMatchObject({ port: 8008 });
+  expect(pool?.health).not.toHaveProperty('method');
+});
