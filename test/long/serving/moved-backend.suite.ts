@@ -46,4 +46,7 @@ it.each([
   await cluster.request('PATCH', '/v1/pools/db/backends/db?wait=all', { address: await startServer('new') });
   expect(new Set(await connectAll())).toEqual(new Set(['new']));
   expect(await open()).toBe(6);
+  // A drain waits for both servers.
+  await cluster.request('PATCH', '/v1/pools/db/backends/db?wait=all', { state: 'draining' });
+  expect(await open()).toBe(12);
 });

@@ -65,6 +65,7 @@ export class BackendPool implements Pool {
     const backend = this.#byId.get(id);
     if (backend === undefined) return;
     forgetIfEnabled(backend, state);
+    backend.runtime.setState(state);
     const isOverridden = this.#overridden?.has(id) === true;
     if (isOverridden) this.#overridden?.set(id, verdict);
     backend.spec = {

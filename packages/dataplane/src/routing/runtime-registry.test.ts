@@ -1,5 +1,5 @@
 /** Tests that proxy threads cannot both take the last connection of a backend, and which connections count for it. */
-import { allocateQuotas, openQuotas } from '@flotilla/shared';
+import { allocateQuotas, type BackendState, openQuotas } from '@flotilla/shared';
 import { expect, it } from 'vitest';
 import { privateCounts, RuntimeRegistry } from './runtime-registry.ts';
 import { backendSpec, poolSpec } from '../testing/snapshots.ts';
@@ -57,5 +57,21 @@ it.each([
   registry.remove(second);
   expect([1, 2].map(() => returned.tryBegin(upstream))).toEqual([true, false]);
   for (const runtime of [first, second, returned]) runtime.end();
+  expect([counts.inFlight[0], counts.own[0]]).toEqual([0, 0]);
+});
+
+it.each(['before', 'after'])('makes a drain that begins %s an address change wait for the previous address', (when) => {
+  const counts = privateCounts(1);
+  const registry = new RuntimeRegistry(counts);
+  const at = (port: number, state: BackendState) => registry.get('app', backendSpec('b1', { slot: 0, port, state }));
+  const first = at(1, 'enabled');
+  first.begin();
+  at(2, when === 'before' ? 'draining' : 'enabled');
+  registry.remove(first);
+  if (when === 'after') at(2, 'draining');
+  expect(counts.inFlight[0]).toBe(1);
+  at(2, 'enabled');
+  expect(counts.inFlight[0]).toBe(0);
+  first.end();
   expect([counts.inFlight[0], counts.own[0]]).toEqual([0, 0]);
 });

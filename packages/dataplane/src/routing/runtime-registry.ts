@@ -5,10 +5,11 @@
  * least-connections and limits apply to the whole node.
  *
  * A backend keeps its slot when its address changes, because pins refer to the slot. The slot's count describes the
- * server at the current address, so the connections that remain at a previous one are taken out of it.
+ * server at the current address, so the connections that remain at a previous one are taken out of it. While the
+ * backend is out of service they count again, because a drain must wait for them.
  */
 import { BACKEND_SLOTS_MAX, sharedClockMs } from '@flotilla/shared';
-import type { BackendSpec, Quotas, SharedMemory, UpstreamSpec } from '@flotilla/shared';
+import type { BackendSpec, BackendState, Quotas, SharedMemory, UpstreamSpec } from '@flotilla/shared';
 import { FailurePenalty } from '../balancing/failure-penalty.ts';
 import type { BackendRuntime, Pool, PoolWaiting } from './table.ts';
 import { Reservation } from './waiting-order.ts';
@@ -85,11 +86,12 @@ export class RuntimeRegistry {
         load: this.#load,
         slot: spec.slot,
         mark: this.mark(pool),
+        lingering: this.#lingering,
       });
       this.#runtimes.set(key, runtime);
       this.#holders.set(spec.slot, runtime);
-      for (const retired of this.#lingering.get(spec.slot) ?? []) retired.setCounted(retired.key === key);
     }
+    runtime.setState(spec.state);
     return runtime;
   }
 
@@ -113,7 +115,7 @@ export class RuntimeRegistry {
     this.#retire(runtime);
     const holder = this.#holders.get(retired.slot);
     if (holder === retired) this.#holders.delete(retired.slot);
-    else if (holder !== undefined) retired.setCounted(false);
+    else if (holder !== undefined) retired.countFor(holder);
     if (!retired.isIdle) this.#linger(retired);
   }
 
@@ -134,6 +136,7 @@ export class RuntimeRegistry {
 }
 
 interface RuntimeOptions {
+  readonly lingering: ReadonlyMap<number, ReadonlySet<SharedRuntime>>;
   readonly counts: Int32Array;
   readonly own: Int32Array;
   readonly quotas: InFlightCounts['quotas'];
@@ -155,11 +158,13 @@ class SharedRuntime implements BackendRuntime {
   readonly #quotas: InFlightCounts['quotas'];
   readonly #load: InFlightCounts['load'];
   readonly #mark: PoolMark;
+  readonly #lingering: RuntimeOptions['lingering'];
   /** Null until the backend has a connection limit. */
   #reservation: Reservation | null = null;
   /** This thread's requests in flight at this address. They are part of the slot's count if `#isCounted` is true. */
   #openCount = 0;
   #isCounted = true;
+  #isInService = true;
   #errorsBeforeSuccess = 0;
   #suspectUntilMs = 0;
   #locallyDown = false;
@@ -174,6 +179,7 @@ class SharedRuntime implements BackendRuntime {
     this.#load = options.load;
     this.slot = options.slot;
     this.#mark = options.mark;
+    this.#lingering = options.lingering;
   }
 
   get waiting(): PoolWaiting {
@@ -218,8 +224,14 @@ class SharedRuntime implements BackendRuntime {
     return this.#openCount === 0;
   }
 
-  /** Adds the open requests to the slot's count, or takes them out of it. */
-  setCounted(isCounted: boolean): void {
+  setState(state: BackendState): void {
+    this.#isInService = state === 'enabled';
+    for (const retired of this.#lingering.get(this.slot) ?? []) retired.countFor(this);
+  }
+
+  /** Adds the open requests to the count of the slot that `holder` has now, or takes them out of it. */
+  countFor(holder: SharedRuntime): void {
+    const isCounted = holder.key === this.key || !holder.#isInService;
     if (isCounted === this.#isCounted) return;
     this.#isCounted = isCounted;
     if (isCounted) this.#add(this.#openCount);

@@ -170,6 +170,8 @@ export interface BackendRuntime {
   suspectUntilMs: number;
   /** True if this node's own probes cannot reach the backend, regardless of the cluster's verdict. */
   locallyDown: boolean;
+  /** Connections to the backend's previous address count only while it is out of service. */
+  setState(state: BackendSpec['state']): void;
   /** Records the time to response headers in the peak EWMA. */
   observeLatency(latencyMs: number, nowMs: number): void;
   /** Peak-EWMA of the latency as of `nowMs`. */
