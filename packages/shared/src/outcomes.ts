@@ -212,7 +212,7 @@ export const OUTCOMES = {
   'stream-reset': failure(
     'stream',
     'backend',
-    'The backend reset a TCP connection or tunnel, or closed a TCP connection without sending anything.',
+    'The backend reset a TCP connection or tunnel, or closed a TCP connection without sending anything, unless it was unused for a second.',
     CHECK_CRASH,
   ),
   'backend-down': failure('stream', 'backend', 'The stream was closed because its backend went down.', CHECK_HEALTH),

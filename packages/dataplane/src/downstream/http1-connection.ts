@@ -51,7 +51,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
   #processing = false;
   #paused = false;
   #draining = false;
-  #clientEnded = false;
+  endedMs = Infinity;
   /** True if more bytes followed the most recently read request. */
   #isPipelined = false;
   /** Coarse start time of the current wait: the last state change, or the last activity for idle timeouts. */
@@ -68,7 +68,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     this.#watch = context.timers.after(watchMs(this.listener().spec.timeouts), () => this.#check());
     receive(socket, this);
     socket.on('end', () => {
-      this.#clientEnded = true;
+      this.endedMs = context.timers.nowMs;
       this.#onInputEnd();
     });
     socket.on('drain', () => this.#onDrain());
@@ -82,7 +82,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
 
   #endsItself(): boolean {
     // Requests that the client sent before its FIN still get responses.
-    return this.#draining || (this.#clientEnded && this.#rest === null && !this.#isPipelined);
+    return this.#draining || (this.endedMs < Infinity && this.#rest === null && !this.#isPipelined);
   }
 
   idle(): boolean {
@@ -154,7 +154,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     this.#sinceMs = this.#context.timers.nowMs;
     this.resumeReading();
     if (this.#rest !== null) this.#processRest();
-    else if (this.#clientEnded) this.#pipeline?.tunnel?.clientEnd();
+    else if (this.endedMs < Infinity) this.#pipeline?.tunnel?.clientEnd();
   }
 
   tunnelDone(): void {
@@ -208,7 +208,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     this.#processing = false;
     if (at < length) this.#handleSurplus(buffer, at, length);
     this.#pipeline?.requestFlush();
-    if (this.#clientEnded) this.#onInputEnd();
+    if (this.endedMs < Infinity) this.#onInputEnd();
     else if (this.idle() && this.#endsItself()) this.#startClosing();
   }
 
@@ -330,7 +330,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     this.#rest = null;
     this.#input = null;
     this.out.end();
-    if (this.#clientEnded) this.#socket.destroySoon();
+    if (this.endedMs < Infinity) this.#socket.destroySoon();
     else {
       this.resumeReading();
       this.#watchSoon();
@@ -391,7 +391,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     const readsBody = this.#state === STATE.body && !this.#paused;
     const error = exchangeTimeout(pipeline, { nowMs, clientSinceMs: this.#sinceMs, readsBody });
     if (error === null) {
-      if (this.#clientEnded && exchange.requestDone) probeClient(exchange, this.out, !pipeline.isInsideChunk);
+      if (this.endedMs < Infinity && exchange.requestDone) probeClient(exchange, this.out, !pipeline.isInsideChunk);
     } else if (this.#state === STATE.body) this.#failBody(error);
     else pipeline.fail(error);
     // A client that has timed out because it does not read gets no more time to do so.

@@ -48,6 +48,7 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
   readonly stats: ListenerStats;
   /** Always false, because HTTP/2 announces a close with GOAWAY rather than in a response. */
   readonly isEnding = false;
+  readonly endedMs = Infinity;
   isHead = false;
   tunnelKey = '';
   clientKey = '';

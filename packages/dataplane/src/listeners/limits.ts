@@ -54,3 +54,5 @@ export const BIND_ERRORS_LOGGED_MAX_COUNT = 16;
 export const OUTLIER_REPORT_MS = 1_000;
 /** Size of a listener's TLS context cache in each thread. A context takes about 1 ms to create and uses 50 KiB. */
 export const TLS_CONTEXTS_MAX_COUNT = 2_000;
+/** A backend that closes a connection of this age, on which neither side has sent anything, has an idle timeout. */
+export const UNUSED_STREAM_MS = 1_000;

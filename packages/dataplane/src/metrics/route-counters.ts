@@ -71,7 +71,7 @@ export class RouteCounters {
   }
 
   /** Records one of the events that `ROUTE_COUNT` describes. */
-  note(event: 'filtered' | 'unanswered' | 'broken' | 'stalled' | 'failed' | 'rejected' | 'late' | 'failures'): void {
+  note(event: 'filtered' | 'incomplete' | 'broken' | 'stalled' | 'failed' | 'rejected' | 'late' | 'failures'): void {
     this.#count(ROUTE_COUNT[event]);
   }
 

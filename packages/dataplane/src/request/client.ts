@@ -23,6 +23,8 @@ export interface ClientSide {
   readonly isEnding: boolean;
   /** Why the proxy has closed the connection or stream under its request, or ''. The request sees a client that left. */
   readonly cutReason: string;
+  /** When the client sent FIN, by the coarse clock, or Infinity. Whether it has left turns out only later. */
+  readonly endedMs: number;
   pauseReading(): void;
   resumeReading(): void;
   /** Called with 1 when a request body outlasts its response, and with -1 when that upload ends. */

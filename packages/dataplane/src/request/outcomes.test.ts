@@ -4,6 +4,7 @@ import { type ListenerInput, type ListenerSpec, type OutcomeName, OUTCOMES, ROUT
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { GAVE_UP_AFTER_MS } from '../limits.ts';
+import { UNUSED_STREAM_MS } from '../listeners/limits.ts';
 import { startConfiguredProxy } from '../testing/configured-proxy.ts';
 import { get, type HttpFixtureOptions, startBackend, startFixture, startProxy } from '../testing/http-fixture.ts';
 import { Http2Backend, http2Client, http2Get, type Http2Handler } from '../testing/http2-peers.ts';
@@ -21,8 +22,10 @@ const status = (code: number, fields = ''): string => `HTTP/1.1 ${code} X\r\n${f
 const timeouts = (changed: Partial<ListenerSpec['timeouts']>) => ({ ...listenerSpec('web').timeouts, ...changed });
 const logged = ({ listener, ...rest }: HttpFixtureOptions = {}) => ({ ...rest, listener: { accessLog, ...listener } });
 
+type CountOf = (name: keyof typeof ROUTE_COUNT) => number;
+
 /** Checks that the log, the failure reports and all counters agree on the only request of a proxy. */
-async function expectOutcome(proxy: InProcessProxy, outcome: OutcomeName, attempts = [outcome]): Promise<void> {
+async function expectOutcome(proxy: InProcessProxy, outcome: OutcomeName, attempts = [outcome]): Promise<CountOf> {
   await waitFor('the log line', () => proxy.accessLines.length > 0, { everyMs: 2 });
   const failed = OUTCOMES[outcome].isFailure ? [outcome] : [];
   const retried = attempts.slice(0, -1);
@@ -34,6 +37,7 @@ async function expectOutcome(proxy: InProcessProxy, outcome: OutcomeName, attemp
   ]);
   const [routes] = proxy.stats.takeRouteCounts(0);
   expect(routes?.counts[ROUTE_COUNT.failures] ?? 0).toBe(failed.length);
+  return (name) => routes?.counts[ROUTE_COUNT[name]] ?? 0;
 }
 
 interface Scene {
@@ -78,7 +82,7 @@ async function stopReading(scene: Scene): Promise<void> {
   await waitFor('the timeout', () => wait(scene).then(() => proxy.accessLines.length > 0));
 }
 
-async function play({ request = get(), options, sent, act, outcome }: Row): Promise<void> {
+async function play({ request = get(), options, sent, act, outcome }: Row): Promise<CountOf> {
   const server = await startBackend(() => null);
   const proxy = await startProxy([server.port], logged(options));
   const client = await rawClient(proxy.port);
@@ -89,12 +93,17 @@ async function play({ request = get(), options, sent, act, outcome }: Row): Prom
   if (sent !== undefined) backend.send(sent);
   if (sent !== undefined && act !== undefined) await client.contains(sent.slice(-4));
   await act?.({ client, backend, proxy });
-  await expectOutcome(proxy, outcome);
+  return expectOutcome(proxy, outcome);
+}
+
+async function expectRow(row: Row): Promise<void> {
+  await play(row);
 }
 
 describe('HTTP/1.1', () => {
   const impatient = { listener: { timeouts: timeouts({ requestMs: LONG_MS, idleMs: LONG_MS }) } };
   const upload = 'PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\npart';
+  const events = get('Accept: text/event-stream\r\n');
   const tunnel = { request: `GET / HTTP/1.1\r\nHost: a\r\n${UPGRADE}\r\n`, sent: `HTTP/1.1 101 X\r\n${UPGRADE}\r\n` };
 
   test.each<Row>([
@@ -131,12 +140,7 @@ describe('HTTP/1.1', () => {
     { name: 'a client that stops sending', outcome: 'client-timeout', options: impatient, request: upload, act: wait },
     { name: 'a client that leaves a long download', outcome: 'client-abort', sent: PART, act: leaveLate },
     { name: 'a client that leaves a long upload', outcome: 'client-abort', request: upload, act: leaveLate },
-    {
-      name: 'a client that leaves a quiet event stream',
-      outcome: 'client-abort',
-      request: get('Accept: text/event-stream\r\n'),
-      act: leaveLate,
-    },
+    { name: 'a client that leaves a quiet event stream', outcome: 'client-abort', request: events, act: leaveLate },
     { name: 'a client that leaves after a long wait', outcome: 'client-gave-up', act: leaveLate },
     {
       name: 'a client that leaves an error page',
@@ -145,21 +149,48 @@ describe('HTTP/1.1', () => {
       act: leave,
     },
     { name: 'a drain during a response', outcome: 'drain-deadline', sent: PART, act: drain },
+    { name: 'a drain during an event stream', outcome: 'stream-closed', request: events, sent: PART, act: drain },
     { name: 'a tunnel that its client leaves', outcome: 'success', ...tunnel, act: leave },
     { name: 'a tunnel that its backend resets', outcome: 'stream-reset', ...tunnel, act: reset },
     { name: 'a drain during a tunnel', outcome: 'stream-closed', ...tunnel, act: drain },
-  ])('reports $name as $outcome', play);
+  ])('reports $name as $outcome', expectRow);
 
-  test('does not count a visitor who leaves at once as a failure, also for guards', async () => {
-    const { proxy, backend, port } = await startFixture(() => null, logged());
-    const client = await rawClient(port);
-    client.send(get());
-    await (await backend.peer()).contains('\r\n\r\n');
-    client.socket.resetAndDestroy();
-    await waitFor('the log line', () => proxy.accessLines.length > 0, { everyMs: 2 });
-    const [routes] = proxy.stats.takeRouteCounts(0);
-    expect(routes?.counts[ROUTE_COUNT.unanswered]).toBe(0);
-    await expectOutcome(proxy, 'client-abort');
+  test.each<Row & { incomplete: number; broken: number }>([
+    { name: 'a client that leaves at once', outcome: 'client-abort', act: leave, incomplete: 1, broken: 0 },
+    { name: 'a canceled upload', outcome: 'client-abort', request: upload, act: leave, incomplete: 0, broken: 0 },
+    { name: 'a canceled download', outcome: 'client-abort', sent: PART, act: leave, incomplete: 0, broken: 0 },
+    { name: 'a cut body', outcome: 'response-cut', sent: PART, act: close, incomplete: 1, broken: 1 },
+    {
+      name: 'a client that stops reading',
+      outcome: 'client-timeout',
+      options: impatient,
+      sent: PART,
+      act: stopReading,
+      incomplete: 0,
+      broken: 1,
+    },
+    {
+      name: 'a response that is shed under overload',
+      outcome: 'overload',
+      sent: PART,
+      act: ({ proxy }) => proxy.connections.forEach((connection) => connection.destroy('overload')),
+      incomplete: 1,
+      broken: 0,
+    },
+  ])('counts $name as $incomplete for guards, and as $broken for flotilla_route_errors_total', async (row) => {
+    const countOf = await play(row);
+    expect([countOf('incomplete'), countOf('broken')]).toEqual([row.incomplete, row.broken]);
+  });
+
+  test('ends the wait of a client at its FIN, although the proxy finds out later that it has left', async () => {
+    const act = async (scene: Scene): Promise<void> => {
+      scene.client.socket.end();
+      await scene.client.contains('H');
+      await skip(scene.proxy, GAVE_UP_AFTER_MS);
+      scene.client.socket.destroy();
+      await waitFor('the reset', () => skip(scene.proxy, SHORT_MS).then(() => scene.proxy.accessLines.length > 0));
+    };
+    expect((await play({ name: '', outcome: 'client-abort', act }))('incomplete')).toBe(1);
   });
 
   test.each<[string, OutcomeName, HttpFixtureOptions, string]>([
@@ -267,7 +298,22 @@ describe('TCP', () => {
       },
     },
     { name: 'a drain', outcome: 'stream-closed', options, sent: 'data', act: drain },
-  ])('reports $name as $outcome', play);
+  ])('reports $name as $outcome', expectRow);
+
+  test.each<[number, OutcomeName]>([
+    [0, 'stream-reset'],
+    [UNUSED_STREAM_MS, 'success'],
+  ])('reports an unused connection that its backend closes after %i ms as %s', async (ms, outcome) => {
+    const server = await startBackend(() => null);
+    const proxy = await startProxy([server.port], logged(options));
+    const client = await rawClient(proxy.port);
+    const backend = await server.peer();
+    await skip(proxy, ms);
+    backend.socket.end();
+    await client.toEnd();
+    client.socket.end();
+    await expectOutcome(proxy, outcome);
+  });
 });
 
 describe('HTTP/2 and gRPC', () => {

@@ -107,7 +107,8 @@ function outcomeOfCut({ client, status }: Exchange): OutcomeName {
 }
 
 function hasWaitedLongSince(exchange: Exchange, startedMs: number): boolean {
-  const { engine, head, requestDoneMs } = exchange;
+  const { client, engine, head, requestDoneMs } = exchange;
   const longMs = Math.min(GAVE_UP_AFTER_MS, DEADLINE_SEEN_RATIO * grpcDeadlineMs(head) || Infinity);
-  return isResponseDue(exchange) && engine.context.timers.nowMs - Math.max(requestDoneMs, startedMs) >= longMs;
+  const leftMs = Math.min(client.endedMs, engine.context.timers.nowMs);
+  return isResponseDue(exchange) && leftMs - Math.max(requestDoneMs, startedMs) >= longMs;
 }

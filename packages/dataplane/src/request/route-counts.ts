@@ -13,8 +13,20 @@ export function countRequest(
   endWait(exchange);
   counters.request(pool, exchange.status, durationMs);
   if (exchange.filters?.hasReplied === true) counters.note('filtered');
+  if (exchange.reason !== '' && isBroken(exchange)) counters.note('broken');
+  if (outcome === 'success') return;
   if (outcome === 'grpc-client-error') counters.note('rejected');
-  else if (outcome !== 'success' && OUTCOMES[outcome].isFailure) countFailure(exchange, counters, outcome, pool);
+  else if (OUTCOMES[outcome].isFailure) countFailure(exchange, counters, outcome, pool);
+  else if (outcome === 'client-abort' && exchange.status === 0 && exchange.requestDone) {
+    // One such client has changed its mind, but a rise shows a backend that hangs for clients with a short timeout.
+    counters.note('incomplete');
+    counters.blame(pool);
+  }
+}
+
+/** This defines a released metric, so it depends on the reason rather than on the outcome. */
+function isBroken({ status, reason }: Exchange): boolean {
+  return status >= 200 && status < 500 && (reason.startsWith('upstream-') || reason === 'response-too-large');
 }
 
 function countFailure({ status, reason }: Exchange, counters: RouteCounters, outcome: OutcomeName, pool: string): void {
@@ -23,8 +35,7 @@ function countFailure({ status, reason }: Exchange, counters: RouteCounters, out
   if (outcome === 'drain-deadline') return;
   if (outcome !== 'no-socket') counters.blame(pool);
   // A 5xx status has already been counted as an error.
-  if (status === 0) counters.note('unanswered');
-  else if (status < 500) counters.note(reason === '' ? 'failed' : 'broken');
+  if (status < 500) counters.note(status > 0 && reason === '' ? 'failed' : 'incomplete');
 }
 
 /** Counts an open request as stalled if it began in the given period and still waits for a response head. */

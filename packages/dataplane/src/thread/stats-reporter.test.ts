@@ -101,12 +101,12 @@ test('reports names, 4xx and durations of routes, and requests without a route o
   for (const path of ['/399', '/400', '/499', '/500', '/none']) await send(proxy.port, path);
   await send(proxy.port, '/none', { protocol: 'HTTP/2' });
   await expectListener('named', { connections: 6, failed: 0, unrouted: 2 });
-  expect([sumOf('requests'), sumOf('clientErrors'), sumOf('errors'), sumOf('unanswered')]).toEqual([4, 2, 1, 0]);
+  expect([sumOf('requests'), sumOf('clientErrors'), sumOf('errors'), sumOf('incomplete')]).toEqual([4, 2, 1, 0]);
   expect(reports().flatMap(({ names }) => names)).toEqual(['', 'shop', '', '']);
   expect(sumOf('durationSum')).toBeGreaterThan(0);
 });
 
-test('counts a client that leaves before the response as unanswered, but not one that leaves during a body', async () => {
+test('counts a client that leaves before the response as incomplete, but not one that leaves during a body', async () => {
   const backend = await RawBackend.start((_, { received }) =>
     received.startsWith('GET /download') ? 'HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\npart' : null,
   );
@@ -123,7 +123,7 @@ test('counts a client that leaves before the response as unanswered, but not one
   await leave('GET /download', '\r\n', 'part');
   await leave('PUT /upload', 'Content-Length: 9\r\n\r\npart');
   await expectTotals({ [idOf()]: counted(2, 0, 1) });
-  expect(sumOf('unanswered')).toBe(0);
+  expect(sumOf('incomplete')).toBe(0);
   await leave('GET /hang', '\r\n');
   const session = connectHttp2(`http://127.0.0.1:${proxy.port}`);
   onTestFinished(() => session.destroy());
@@ -131,7 +131,7 @@ test('counts a client that leaves before the response as unanswered, but not one
   await waitFor('the request', () => backend.received.includes('/h2'));
   stream.destroy();
   await expectTotals({ [idOf()]: counted(4, 0, 1) });
-  expect(sumOf('unanswered')).toBe(2);
+  expect(sumOf('incomplete')).toBe(2);
 });
 
 test('counts failed handshakes, malformed requests and HTTPS connections without a request once each', async () => {
@@ -199,7 +199,7 @@ test.each([
   if (errors === 0) await client.contains('hello').then(() => client.socket.resetAndDestroy());
   await expectListener(name, { connections: 1, failed: 0, unrouted: 0 });
   await expectTotals({ [idOf()]: counted(1, errors, 0) });
-  expect(sumOf('unanswered')).toBe(0);
+  expect(sumOf('incomplete')).toBe(0);
 });
 
 test('labels counts with the revision that served them, across a snapshot and a delta', async () => {
@@ -294,7 +294,7 @@ test('does not count the lifetime of a WebSocket as latency', async () => {
   await client.contains('HTTP/1.1 101 ');
   client.socket.resetAndDestroy();
   await expectTotals({ [idOf()]: counted(1, 0, 0) });
-  expect(sumOf('unanswered')).toBe(0);
+  expect(sumOf('incomplete')).toBe(0);
 });
 
 test('counts TLS connections by server name, and those without a backend as errors', async () => {

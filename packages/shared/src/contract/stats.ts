@@ -97,9 +97,9 @@ export const ROUTE_COUNT = {
   filtered: 2,
   /** 4xx responses, and those errors of streams that are routine, such as an idle timeout. */
   clientErrors: 3,
-  /** Failed HTTP requests that ended before their response began, and TCP connections that reached no backend. */
-  unanswered: 4,
-  /** Responses that broke off after a status below 500. */
+  /** For guards: HTTP requests without a complete response or a 5xx status, and TCP connections that reached no backend. */
+  incomplete: 4,
+  /** For `flotilla_route_errors_total`: responses below 500 that a backend's error, a timeout or their size broke off. */
   broken: 5,
   /** Requests and streams that went to the last pool of a split, which is the target of a shift. */
   shifted: 6,

@@ -44,14 +44,7 @@ function routeRows({ keys, counts }: RouteCounts): Record<'routes' | 'details', 
   for (const [position, key] of keys.entries()) {
     const all = counts.subarray(position * ROUTE_COUNTS_LENGTH, (position + 1) * ROUTE_COUNTS_LENGTH);
     const of = (name: keyof typeof ROUTE_COUNT): number => all[ROUTE_COUNT[name]] ?? 0;
-    const totals = [
-      of('requests'),
-      of('errors'),
-      of('clientErrors'),
-      of('unanswered') + of('broken'),
-      of('shifted'),
-      of('stalled'),
-    ];
+    const totals = [of('requests'), of('errors'), of('clientErrors'), of('incomplete'), of('shifted'), of('stalled')];
     const row = [...totals, ...all.subarray(ROUTE_COUNT.firstBucket)].map(
       (count, at) => count + (rows[key]?.[at] ?? 0),
     );

@@ -17,7 +17,7 @@ import { receive } from '../../wire/receive.ts';
 import type { DialedWire, Receiver, Wire } from '../../wire/wire.ts';
 import { StreamSelector } from '../choose-by-address.ts';
 import { parseClientHello } from '../tls/client-hello.ts';
-import { BACKEND_POLL_MS } from '../limits.ts';
+import { BACKEND_POLL_MS, UNUSED_STREAM_MS } from '../limits.ts';
 import { type EndedStream, logRetriedStream, logStream } from '../stream-log.ts';
 import { connectUpstream, streamProxyHeader, type Upstream } from './stream-upstream.ts';
 
@@ -225,7 +225,8 @@ export class StreamProxy implements ClientConnection {
    * it, because any client can cause a close or a reset by sending invalid data.
    */
   #onBackendEnded({ backend }: Upstream): void {
-    if (this.#bytesOut > 0 || this.#clientEnded) return;
+    const isUnused = this.#bytesIn === 0 && this.#accepted.context.timers.nowMs - this.#lastByteMs >= UNUSED_STREAM_MS;
+    if (this.#bytesOut > 0 || this.#clientEnded || isUnused) return;
     this.#hasBackendFailed = true;
     recordOutcome(this.#accepted.context, backend, 'stream-reset', { mayBeProvoked: true });
   }
@@ -318,7 +319,7 @@ export class StreamProxy implements ClientConnection {
     if (this.#reason !== '') stats.route(route).streamError(outcome, this.#poolName);
     else if (this.#hasBackendFailed) stats.route(route).backendFailed(this.#poolName);
     else if (OUTCOMES[outcome].isFailure) stats.route(route).note('failures');
-    if (this.#reason !== '' && backend === null) stats.route(route).note('unanswered');
+    if (this.#reason !== '' && backend === null) stats.route(route).note('incomplete');
   }
 
   #ended(outcome: OutcomeName): EndedStream {
