@@ -9,7 +9,7 @@ import { ERROR, type HttpError } from '../message/errors.ts';
 import { outcomeOf, outcomeOfStatus } from '../upstream/ending.ts';
 import { recordOutcome } from '../upstream/outcome.ts';
 import type { Exchange } from './exchange.ts';
-import { isResponseDue } from './route-counts.ts';
+import { isResponseDue, wantsEvents } from './route-counts.ts';
 import { STATE } from './states.ts';
 
 const QUEUE_ERRORS: readonly HttpError[] = [ERROR.noBackend, ERROR.queueFull, ERROR.queueTimeout];
@@ -102,8 +102,9 @@ export function requestOutcome(exchange: Exchange): OutcomeName {
   });
 }
 
-function outcomeOfCut({ client, status }: Exchange): OutcomeName {
-  return outcomeOf({ phase: status === 101 ? 'stream' : 'head', reason: client.cutReason });
+/** Like a WebSocket, an event stream has no end for which a drain could wait, and its client reconnects. */
+function outcomeOfCut({ client, head, status }: Exchange): OutcomeName {
+  return outcomeOf({ phase: status === 101 || wantsEvents(head) ? 'stream' : 'head', reason: client.cutReason });
 }
 
 function hasWaitedLongSince(exchange: Exchange, startedMs: number): boolean {

@@ -61,5 +61,8 @@ export function endWait(exchange: Exchange): void {
 
 /** Many servers send the head of an event stream only with its first event. */
 export function isResponseDue({ requestDone, head }: Exchange): boolean {
-  return requestDone && head.field('accept')?.toLowerCase() !== 'text/event-stream';
+  return requestDone && !wantsEvents(head);
 }
+
+export const wantsEvents = (head: Exchange['head']): boolean =>
+  head.field('accept')?.toLowerCase() === 'text/event-stream';
