@@ -18,11 +18,11 @@ import { timeoutOption } from '../backend-state.ts';
 import { lockPool } from './leases.ts';
 import type { DeployOptions } from './context.ts';
 import { Deployment } from './deployment.ts';
+import { addSpareServers } from './spare-servers.ts';
 import { SIGNALS } from './traffic-verdict.ts';
 import { type HeldLock, startWatchdog } from '../held-lock.ts';
 import { FORWARDED_SIGNALS, SIGNALLED } from '../lock-job.ts';
 
-const SPARE_SERVERS_MAX_COUNT = 5;
 const PARALLEL_MAX_COUNT = 64;
 const ACCEPTABLE: readonly string[] = [...SIGNALS, 'all'];
 
@@ -91,7 +91,8 @@ async function deploy(
 ): Promise<void> {
   const { client, format } = context;
   await client.get('GET /v1/pools/:name', { params: { name }, ...FAILOVER });
-  await addSpareServers(context);
+  const { items: members } = await client.get('GET /v1/members', FAILOVER);
+  void addSpareServers(context, members);
   const locks = new Map<string, HeldLock>();
   let interruption: CliError | undefined;
   const onSignal = (signal: NodeJS.Signals): void => {
@@ -130,21 +131,4 @@ async function deploy(
   } finally {
     await Promise.all([...locks.values()].filter(({ isLost }) => !isLost).map((held) => held.release()));
   }
-}
-
-/**
- * Lets the deployment outlive the node that it was started with. From this machine, an advertised address may lead
- * nowhere or to another cluster, so each is verified in the background. The token of a local node is used too, because
- * on its machine, these addresses are those of its peers.
- */
-async function addSpareServers({ client, servers }: ApiContext): Promise<void> {
-  const { items } = await client.get('GET /v1/members', FAILOVER);
-  const spares = items.filter(({ alive, witness }) => alive && !witness).slice(0, SPARE_SERVERS_MAX_COUNT);
-  void Promise.allSettled(
-    spares.map(async ({ api, incarnation }) => {
-      const server = new URL(`${servers[0]?.protocol}//${api}`);
-      const { node } = await client.withServer(server).once('GET /v1/status');
-      if (node.incarnation === incarnation) client.addServer(server);
-    }),
-  );
 }
