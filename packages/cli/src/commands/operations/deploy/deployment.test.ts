@@ -47,8 +47,18 @@ it('takes a server out of all its pools, and keeps the states that an operator h
 });
 
 it('refuses a server that another pool cannot spare', async () => {
-  const result = await deploy(await PoolModel.start('web/a web/b api/a'));
-  expect(result).toMatchObject({ error: expect.stringContaining('pool api has 0 in service'), during: [], after: '' });
+  const model = await PoolModel.start('web/a web/b api/a api/z');
+  model.get('api/z').state = 'maintenance';
+  const result = await deploy(model);
+  expect(result).toMatchObject({ error: expect.stringContaining('pool api has 0 in service'), during: [] });
+  expect(result.after).toBe('api/z');
+});
+
+it.each([
+  ['web/a web/b api/a', 1],
+  ['web/a web/b web/c api/a api/b', 2],
+])('deploys %s, although the other pool is too small to keep %d in service', async (targets, minInService) => {
+  expect(await deploy(await PoolModel.start(targets), { minInService })).toMatchObject({ error: null, after: '' });
 });
 
 it('restores a server in all pools if it is interrupted before the command', async () => {

@@ -149,7 +149,7 @@ export class Deployment {
     return turns;
   }
 
-  /** Throws if a pool cannot spare these servers, and warns if a name will move to another site. */
+  /** Throws if a pool cannot spare these servers, and warns if one is too small to, or a name will move to another site. */
   async #checkReserve(leaving: readonly Backend[]): Promise<void> {
     const { pool, inventory, options } = this.#run;
     const { backends, reserve } = inventory;
@@ -162,7 +162,11 @@ export class Deployment {
       throw failure(isPrimary ? `${text}. Switch over to another server, and repeat with --only ${ids}` : text);
     }
     const needs = (await unlessGone(inventory.siteNeeds())) ?? [];
-    for (const text of describeMoves(needs, servers.remainders(leaving, backends, reserve))) {
+    const remainders = servers.remainders(leaving, backends, reserve);
+    const gaps = remainders
+      .filter(({ after }) => after < options.minInService)
+      .map((each) => `pool ${each.pool} shares a server, and has only ${each.after} in service while it is deployed`);
+    for (const text of [...gaps, ...describeMoves(needs, remainders)]) {
       if (!this.#warnings.has(text)) warn(text);
       this.#warnings.add(text);
     }

@@ -5,7 +5,7 @@ import { remark } from '../../../output/index.ts';
 import { Deadline, poll } from '../../../wait.ts';
 import { type BackendControl, warn } from '../backend-state.ts';
 import { failure, settleAll } from './context.ts';
-import { targetOf } from './servers.ts';
+import { requiredIn, targetOf } from './servers.ts';
 import type { TrafficWatch } from './traffic-watch.ts';
 import { type Member, type Turn, type TurnContext, unlessGone } from './turn.ts';
 
@@ -111,7 +111,8 @@ class BackendDrain {
   #isNeeded({ othersInService }: BackendUsage): boolean {
     const { before, backend } = this.#member;
     const wasServing = before.state === 'enabled' && backend.weight > 0 && isHealthy(before.verdict);
-    return wasServing && othersInService < this.#context.options.minInService;
+    const { backends, reserve } = this.#context.inventory;
+    return wasServing && othersInService < requiredIn(backend.pool, backends, reserve);
   }
 
   #refuseIfNeeded(usage: BackendUsage): void {

@@ -52,7 +52,7 @@ export class Inventory {
 
   get reserve(): Reserve {
     const failOpen = new Set(this.#pools.values().flatMap((pool) => (pool.failOpen ? [pool.name] : [])));
-    return { minInService: this.#context.options.minInService, failOpen };
+    return { pool: this.#context.pool, minInService: this.#context.options.minInService, failOpen };
   }
 
   async routing(): Promise<Routing> {

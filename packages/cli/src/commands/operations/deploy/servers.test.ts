@@ -13,7 +13,7 @@ function backend(target: string, facts: Partial<Backend> = {}): Backend {
 const pool = (name: string, ids: string, facts: Partial<Backend> = {}): Backend[] =>
   ids.split('').map((id) => backend(`${name}/${id}`, facts));
 const ids = (backends: readonly Backend[]): string => backends.map(({ id }) => id).join('');
-const RESERVE = { minInService: 1, failOpen: new Set<string>() };
+const RESERVE = { pool: 'web', minInService: 1, failOpen: new Set<string>() };
 
 it('finds a server in all pools by its address, whatever its ID and the case of its name', () => {
   const own = backend('web/a');
@@ -34,7 +34,13 @@ it('orders unfinished, idle and failed servers first, and takes each address onc
 });
 
 it.each([
-  ['another pool needs the server', [...pool('web', 'ab'), ...pool('api', 'a')], 'api'],
+  [
+    'another pool needs the server',
+    [...pool('web', 'ab'), ...pool('api', 'a'), backend('api/z', { verdict: 'down' })],
+    'api',
+  ],
+  ['another pool never has a second server', [...pool('web', 'ab'), ...pool('api', 'a')], undefined],
+  ['the deployed pool has no second server', pool('web', 'a'), 'web'],
   ['the other backend has failed', [backend('web/a'), backend('web/b', { verdict: 'down' })], 'web'],
   ['the other backend has weight 0', [backend('web/a'), backend('web/b', { weight: 0 })], 'web'],
   ['the other pool does not use it', [...pool('web', 'ab'), backend('api/a', { state: 'draining' })], undefined],
@@ -43,7 +49,7 @@ it.each([
   ['a pool that fails open has another', pool('open', 'ab', { verdict: 'down' }), undefined],
   ['a pool that fails open has no other', pool('open', 'a', { verdict: 'down' }), 'open'],
 ])('decides whether a server can be spared if %s', (_, all, short) => {
-  const reserve = { minInService: 1, failOpen: new Set(['open']) };
+  const reserve = { pool: all[0]!.pool, minInService: 1, failOpen: new Set(['open']) };
   expect(servers.findShortage([all[0]!], all, reserve)?.pool).toBe(short);
 });
 

@@ -48,6 +48,8 @@ export function inOrder(backends: readonly Backend[], unfinished: ReadonlySet<st
 }
 
 export interface Reserve {
+  /** The pool that is being deployed. */
+  readonly pool: string;
   readonly minInService: number;
   /** The pools that use their failed backends if they have no others. */
   readonly failOpen: ReadonlySet<string>;
@@ -71,13 +73,23 @@ export function remainders(servers: readonly Backend[], all: readonly Backend[],
   });
 }
 
+/**
+ * Returns how many backends must stay in service in a pool. Another pool than the deployed one may be too small for
+ * `minInService`, and must not prevent every deployment of its servers.
+ */
+export function requiredIn(pool: string, all: readonly Backend[], reserve: Reserve): number {
+  if (pool === reserve.pool) return reserve.minInService;
+  const addresses = new Set(all.filter((each) => each.pool === pool && each.weight > 0).map(addressOf));
+  return Math.min(reserve.minInService, Math.max(0, addresses.size - 1));
+}
+
 /** Returns a pool that cannot spare these servers. One that serves nothing can always be spared. */
 export function findShortage(
   servers: readonly Backend[],
   all: readonly Backend[],
   reserve: Reserve,
 ): Remainder | undefined {
-  return remainders(servers, all, reserve).find(({ after }) => after < reserve.minInService);
+  return remainders(servers, all, reserve).find(({ pool, after }) => after < requiredIn(pool, all, reserve));
 }
 
 /**
