@@ -1,4 +1,4 @@
-/** A model of the API that a deployment uses. Its backends are idle, and their states take effect at once. It counts no requests. */
+/** A model of the API that a deployment uses. Its backends are idle, and their states take effect at once. */
 import { text } from 'node:stream/consumers';
 import type { BackendHealth, BackendState } from '@flotilla/shared';
 import { ApiClient, parseServers } from '../client/index.ts';
@@ -32,6 +32,9 @@ export class PoolModel {
   client!: ApiClient;
   /** Older nodes lack this route. */
   hasProbes = true;
+  /** Returns the outcomes that a backend adds between two reads. Without it, the model counts no requests. */
+  load?: (backend: ModelBackend) => Readonly<Record<string, number>>;
+  readonly #counts = new Map<ModelBackend, Record<string, number>>();
 
   /** `targets` lists the backends as `pool/id`. Those with the same ID have the same address. */
   static async start(targets: string, health: object = { protocol: 'http', path: '/ready' }): Promise<PoolModel> {
@@ -80,6 +83,7 @@ export class PoolModel {
     if (path === '/live') return { live: true };
     if (kind === 'leases') return this.#lease(method, name ?? '', body);
     if (kind === 'pools' && part === undefined) return { name, health: { timeoutMs: 1_000, ...health } };
+    if (kind === 'pools' && part === 'outcomes') return this.load && this.#outcomes(name ?? '');
     if (kind === 'pools') {
       const backend = this.backends.find((each) => each.pool === name && each.id === id);
       if (action === 'probe' && !this.hasProbes) return undefined;
@@ -96,6 +100,18 @@ export class PoolModel {
       traffic: { backends: [] },
     };
     return reads[kind ?? ''];
+  }
+
+  #outcomes(pool: string): object {
+    const backends = this.backends
+      .filter((backend) => backend.pool === pool)
+      .map((backend) => {
+        const counts = this.#counts.getOrInsert(backend, {});
+        for (const [name, count] of Object.entries(this.load?.(backend) ?? {}))
+          counts[name] = (counts[name] ?? 0) + count;
+        return { backend: backend.id, counts };
+      });
+    return { nodes: [{ id: 'n1', error: null, backends }] };
   }
 
   #lease(method: string, name: string, { holder = '' }: Body): object {

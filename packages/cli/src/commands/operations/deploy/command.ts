@@ -63,6 +63,11 @@ export function registerDeploy(program: Command): void {
         'comma-separated backends to deploy and enable, even if they are out of service',
         (text) => text.split(','),
       )
+      .option(
+        '--watch <time>',
+        'how long the new release must serve before the last old server goes (default: 15s if the pool has traffic)',
+        duration({ plausibleMinMs: 1_000 }),
+      )
       .option('--probe <page>', 'another path or URL to request before and after the command; repeatable', addPage)
       .option('--no-probe', 'request no pages')
       .option(

@@ -10,6 +10,7 @@ export interface DeployOptions {
   readonly drainTimeout?: number;
   readonly strict?: boolean;
   readonly timeout: number;
+  readonly watch?: number;
   readonly only?: readonly string[];
   /** Further pages to request, or false to request none. */
   readonly probe?: readonly string[] | false;

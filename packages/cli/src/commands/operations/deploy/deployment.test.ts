@@ -185,3 +185,24 @@ it('demands real requests from a server whose release they have failed before', 
   expect(await deploy(model)).toMatchObject({ error, during: ['a: web/a'] });
   expect(await deploy(model, { accept: ['errors'] })).toMatchObject({ error: null, after: '' });
 });
+
+it('restores the last old server if its sessions fail on the deployed one', { timeout: 30_000 }, async () => {
+  const model = await PoolModel.start('web/a web/b');
+  model.load = ({ id }) => {
+    const hasMoved = model.get('web/b').state === 'maintenance';
+    return id === 'a' ? { 'server-error': hasMoved ? 10 : 0 } : { success: hasMoved ? 0 : 10 };
+  };
+  const error = expect.stringContaining('requests to a failed');
+  expect(await deploy(model, { watch: 0 })).toMatchObject({ error, during: ['a: web/a'], after: 'web/a' });
+});
+
+it('keeps the last old server if the release crashes after it has served well', { timeout: 30_000 }, async () => {
+  const model = await PoolModel.start('web/a web/b');
+  let servedCount = 0;
+  model.load = (backend) => {
+    if (backend.id === 'a' && backend.enabledSince > 0 && ++servedCount > 10) backend.verdict = 'down';
+    return { success: 10 };
+  };
+  const error = expect.stringContaining('web/a has failed since its deployment');
+  expect(await deploy(model)).toMatchObject({ error, during: ['a: web/a'], after: 'web/a' });
+});

@@ -184,7 +184,7 @@ export class Deployment {
         (error: unknown) => errors.push(error),
       );
     try {
-      await Promise.all((await this.#takeOut(turns)).map(finish));
+      await Promise.all((await this.#takeOut(turns, leftCount === 0)).map(finish));
     } finally {
       await this.#undo(turns.filter(({ hasRun }) => !hasRun));
     }
@@ -197,7 +197,7 @@ export class Deployment {
   }
 
   /** Returns the turns whose command may run. */
-  async #takeOut(turns: readonly Turn[]): Promise<Turn[]> {
+  async #takeOut(turns: readonly Turn[], isLast: boolean): Promise<Turn[]> {
     const run = this.#run;
     const { watch, examiner, inventory, known, touched } = run;
     const takeOut = async (turn: Turn): Promise<void> => {
@@ -210,9 +210,11 @@ export class Deployment {
     };
     await settleAll(turns.map(takeOut));
     // The deployed servers have had more requests during the drain.
-    const findings = await watch.recheck();
+    const findings = await (isLast ? watch.lastChance(this.#renewed(this.#deployed)) : watch.recheck());
     if (findings.length > 0) {
       await this.#undo(turns);
+      // A worse server can leave only after the nodes use the restored one again.
+      await Promise.all(turns.map((turn) => turn.awaitReturn()));
       throw await rejectForTraffic(run, this.#deployed, findings);
     }
     known.push(...inventory.backends);
@@ -245,18 +247,23 @@ export class Deployment {
     if (findings.length > 0) throw await rejectForTraffic(this.#run, this.#deployed, findings);
   }
 
+  /** Returns the backends of these servers that the nodes use with the new release. */
+  #renewed(turns: readonly Turn[]): Backend[] {
+    return turns
+      .flatMap(({ present }) => present.map(({ backend }) => backend))
+      .filter(({ pool, id }) => this.#run.watch.of(pool).renewed.has(id));
+  }
+
   async #judge(turns: readonly Turn[], leftCount: number): Promise<void> {
     const { watch, options } = this.#run;
     const { accept = [], timeout } = options;
-    const latest = turns
-      .flatMap(({ present }) => present.map(({ backend }) => backend))
-      .filter(({ pool, id }) => watch.of(pool).renewed.has(id));
+    const latest = this.#renewed(turns);
     // If real requests have failed on this server before, a lack of them must not let the release reach another one.
     const failed = turns.map(({ members }) => members[0].note?.failed ?? '');
     const suspicion = SIGNALS.find((signal) => failed.includes(signal) && !accept.includes(signal));
     const needsProof = suspicion !== undefined && leftCount > 0 && !accept.includes('all');
     const proofDeadline = needsProof ? new Deadline(timeout) : null;
-    const findings = await watch.judge({ latest, isBeforeLast: leftCount === 1, proofDeadline });
+    const findings = await watch.judge({ latest, lastOld: leftCount === 1 ? 'in-service' : null, proofDeadline });
     if (findings.length > 0) throw await rejectForTraffic(this.#run, this.#deployed, findings);
     if (!needsProof || watch.isProven(latest)) return;
     for (const turn of turns) await turn.reject(suspicion, false);

@@ -29,7 +29,7 @@ class Pool {
   }
 
   /** Returns a server with the new release, and watches until there is a decision. */
-  deploy(id: string, load: Load, { accepted = [] as string[], isBeforeLast = false } = {}) {
+  deploy(id: string, load: Load, { accepted = [] as string[], isLastChance = false } = {}) {
     const { traffic } = this;
     traffic.exclude(id);
     traffic.renew(id, this.#nowMs);
@@ -38,7 +38,7 @@ class Pool {
       const findings = inspect(traffic, { latest: [id], isHttp: true, accepted, nowMs: this.#nowMs });
       const isEnough = totalOf([traffic.renewed.get(id)!]).requests >= 20;
       const waitedMs = tick * TICK_MS;
-      const decision = decide(findings, { isEnough, hasTraffic: traffic.hasTraffic, isBeforeLast, waitedMs });
+      const decision = decide(findings, { isEnough, hasTraffic: traffic.hasTraffic, isLastChance, waitedMs });
       if (decision === 'wait') continue;
       const result = decision === 'continue' ? decision : `${decision[0]?.signal} ${decision[0]?.backends.join()}`;
       return `${result} after ${waitedMs / 1_000} s`;
@@ -115,9 +115,15 @@ it('adds up the few errors of all deployed servers, and waits longer before the 
     new Pool().deploy(
       'a',
       beside(() => ({})),
-      { isBeforeLast: true },
+      { isLastChance: true },
     ),
   ).toBe('continue after 10 s');
+});
+
+it('keeps the last old server while the few requests of a quiet site fail', () => {
+  const rarely: Load = (tick) => ({ a: { 'server-error': Number(tick % 16 === 1) } });
+  expect(new Pool().deploy('a', rarely)).toBe('continue after 10 s');
+  expect(new Pool().deploy('a', rarely, { isLastChance: true })).toMatch(/^errors a/);
 });
 
 it('takes no baseline from an unfinished server, or from a replacement before it was recognized', () => {

@@ -30,7 +30,7 @@ const STRENGTHS = {
 const WATCH_MIN_MS = 2_000;
 /** How long to wait for enough requests on a quiet site, and how long before the last old server goes. */
 const QUIET_MS = 5_000;
-const QUIET_BEFORE_LAST_MS = 10_000;
+const QUIET_LAST_CHANCE_MS = 10_000;
 const HANGING_MIN_COUNT = 3;
 const HANGING_SIGN_MS = 1_000;
 /** Long-lived requests gather on the servers that are in service while others restart. */
@@ -179,19 +179,23 @@ export interface Evidence {
   /** Each server of the step has had enough requests in each pool with traffic. */
   readonly isEnough: boolean;
   readonly hasTraffic: boolean;
-  readonly isBeforeLast: boolean;
+  /** The last old server is out of service, and its command is next. */
+  readonly isLastChance: boolean;
   readonly waitedMs: number;
 }
 
 /** Returns the findings that stop the deployment, or else whether it may continue. */
-export function decide<F extends Pick<Finding, 'strength'>>(
+export function decide<F extends Pick<Finding, 'strength' | 'signal'>>(
   findings: readonly F[],
-  { isEnough, hasTraffic, isBeforeLast, waitedMs }: Evidence,
+  { isEnough, hasTraffic, isLastChance, waitedMs }: Evidence,
 ): F[] | 'wait' | 'continue' {
   const due = findings.filter(({ strength }) => waitedMs >= STRENGTHS[strength].waitMs);
   const stopping = due.filter(({ strength }) => STRENGTHS[strength].stops);
   if (stopping.length > 0) return stopping;
   if (due.length < findings.length || waitedMs < WATCH_MIN_MS) return 'wait';
+  // A few errors on a quiet site prove nothing yet, but after the last old server, there is no way back.
+  const hasErrors = findings.some(({ signal }) => signal === 'errors');
+  if (isLastChance && hasErrors && waitedMs < STRENGTHS.likely.waitMs) return 'wait';
   if (isEnough || !hasTraffic) return 'continue';
-  return waitedMs < (isBeforeLast ? QUIET_BEFORE_LAST_MS : QUIET_MS) ? 'wait' : 'continue';
+  return waitedMs < (isLastChance ? QUIET_LAST_CHANCE_MS : QUIET_MS) ? 'wait' : 'continue';
 }

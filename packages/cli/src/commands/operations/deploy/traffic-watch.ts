@@ -16,6 +16,8 @@ const HEALTH_EVERY_MS = 2_000;
 const PROGRESS_EVERY_MS = 3_000;
 /** How long a pool's only server is watched before its deployment, because no other can show what is normal. */
 const ALONE_MS = 2_500;
+/** A release may crash soon after its start, and a small pool would have no old server left by then. */
+const WATCH_DEFAULT_MS = 15_000;
 
 export interface PoolFinding extends Omit<Finding, 'signal'> {
   readonly pool: string;
@@ -24,7 +26,8 @@ export interface PoolFinding extends Omit<Finding, 'signal'> {
 
 export interface Step {
   readonly latest: readonly Backend[];
-  readonly isBeforeLast: boolean;
+  /** The last old server is still in service, or is out of service and untouched. Null in the other steps. */
+  readonly lastOld: 'in-service' | 'out' | null;
   /** Until then, only enough requests end the wait. */
   readonly proofDeadline: Deadline | null;
 }
@@ -98,7 +101,7 @@ export class TrafficWatch {
   }
 
   /** Waits until the evidence allows the next step. Returns the findings that forbid it. */
-  judge({ latest, isBeforeLast, proofDeadline }: Step): Promise<PoolFinding[]> {
+  judge({ latest, lastOld, proofDeadline }: Step): Promise<PoolFinding[]> {
     const startMs = performance.now();
     const health = new Deadline(0);
     const attempt = async (): Promise<PoolFinding[] | NotYet> => {
@@ -109,8 +112,11 @@ export class TrafficWatch {
       const busy = latest.filter(({ pool }) => this.of(pool).hasTraffic);
       const isEnough = busy.every((backend) => this.requestsTo(backend) >= EVIDENCE_MIN_COUNT);
       const waitedMs = performance.now() - startMs;
-      const decision = decide(findings, { isEnough, hasTraffic: busy.length > 0, isBeforeLast, waitedMs });
+      const isLastChance = lastOld === 'out';
+      const decision = decide(findings, { isEnough, hasTraffic: busy.length > 0, isLastChance, waitedMs });
       if (typeof decision !== 'string') return decision;
+      if (lastOld === 'in-service' && this.#isTooYoung())
+        return new NotYet(findings[0]?.text ?? 'watching the new release before the last old server goes');
       if (latest.every(({ pool }) => this.#uncounted.has(pool)) && findings.length === 0) return [];
       if (decision === 'wait') return new NotYet(findings[0]?.text ?? '');
       if (proofDeadline?.hasPassed === false && !this.isProven(latest))
@@ -128,6 +134,26 @@ export class TrafficWatch {
         if (reason !== '') remark(`  ${reason}`);
       },
     });
+  }
+
+  #isTooYoung(): boolean {
+    const { pool, options } = this.#context;
+    const hasTraffic = this.#pools.values().some((traffic) => traffic.hasTraffic);
+    const [first] = this.of(pool).renewed.values();
+    const watchMs = options.watch ?? (hasTraffic ? WATCH_DEFAULT_MS : 0);
+    return first !== undefined && performance.now() - first.sinceMs < watchMs;
+  }
+
+  /**
+   * Like `recheck`, for the moment at which the last old server is out of service. The deployed servers have all clients
+   * only now, and with sticky sessions or as backups, they may have had none before.
+   */
+  async lastChance(deployed: readonly Backend[]): Promise<PoolFinding[]> {
+    const certain = await this.recheck();
+    const latest = deployed.filter((backend) => this.of(backend.pool).hasTraffic && !this.isProven([backend]));
+    return certain.length > 0 || latest.length === 0
+      ? certain
+      : this.judge({ latest, lastOld: 'out', proofDeadline: null });
   }
 
   requestsTo({ pool, id }: Backend): number {

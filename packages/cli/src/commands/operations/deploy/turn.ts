@@ -1,12 +1,16 @@
 /** Takes one server out of all its pools, follows it through discovery, and gives each backend its state back. */
 import type { BackendState, BackendUsage } from '@flotilla/shared';
-import { Deadline } from '../../../wait.ts';
+import { DRAIN_POLL_MS } from '../../../limits.ts';
+import { Deadline, poll } from '../../../wait.ts';
 import { type BackendControl, isNotFound } from '../backend-state.ts';
 import { type DeployContext, settleAll } from './context.ts';
 import type { Inventory } from './inventory.ts';
 import { Marker, MARKER_TTL_MS, type Note } from './leases.ts';
 import { decodeGrades, encodeGrades, type Grade } from './pages.ts';
 import { type Backend, backendsOf, findAgain, findReplacement, targetOf } from './servers.ts';
+
+/** How long an untouched server may take to pass its check again. */
+const RETURN_MAX_MS = 15_000;
 
 /** The server as a backend of one pool. */
 export interface Member {
@@ -93,6 +97,14 @@ export class Turn {
   /** Restores the states from before the turn, for a server whose command has not run. */
   async undo(): Promise<void> {
     await this.#release(({ before }) => before.state, [...this.#held], true);
+  }
+
+  /** After `undo`, waits for a limited time until the nodes use the server where they did before. */
+  async awaitReturn(): Promise<void> {
+    const deadline = new Deadline(RETURN_MAX_MS);
+    const until = (usage: BackendUsage | null): boolean => usage?.state !== 'enabled' || usage.used;
+    for (const { backend } of this.members.filter(({ before }) => before.used))
+      await poll(() => unlessGone(this.#control.usage(targetOf(backend))), { until, everyMs: DRAIN_POLL_MS, deadline });
   }
 
   /** Gives a server back to its pools after the command. */
