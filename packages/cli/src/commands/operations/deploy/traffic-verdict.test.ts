@@ -1,7 +1,7 @@
 /** Tests the verdict on real requests, with generated counts and virtual time. */
 import { expect, it } from 'vitest';
 import { PoolTraffic } from './pool-traffic.ts';
-import { decide, inspect, totalOf } from './traffic-verdict.ts';
+import { decide, inspect, type LastOld, totalOf } from './traffic-verdict.ts';
 
 const TICK_MS = 500;
 type Counts = Record<string, number>;
@@ -29,16 +29,17 @@ class Pool {
   }
 
   /** Returns a server with the new release, and watches until there is a decision. */
-  deploy(id: string, load: Load, { accepted = [] as string[], isLastChance = false } = {}) {
+  deploy(id: string, load: Load, { accepted = [] as string[], lastOld = null as LastOld } = {}) {
     const { traffic } = this;
     traffic.exclude(id);
     traffic.renew(id, this.#nowMs);
     for (let tick = 1; ; tick++) {
       this.tick(load(tick));
-      const findings = inspect(traffic, { latest: [id], isHttp: true, accepted, nowMs: this.#nowMs });
+      const isBeforeLast = lastOld !== null;
+      const findings = inspect(traffic, { latest: [id], isHttp: true, accepted, isBeforeLast, nowMs: this.#nowMs });
       const isEnough = totalOf([traffic.renewed.get(id)!]).requests >= 20;
       const waitedMs = tick * TICK_MS;
-      const decision = decide(findings, { isEnough, hasTraffic: traffic.hasTraffic, isLastChance, waitedMs });
+      const decision = decide(findings, { isEnough, hasTraffic: traffic.hasTraffic, lastOld, waitedMs });
       if (decision === 'wait') continue;
       const result = decision === 'continue' ? decision : `${decision[0]?.signal} ${decision[0]?.backends.join()}`;
       return `${result} after ${waitedMs / 1_000} s`;
@@ -115,7 +116,7 @@ it('adds up the few errors of all deployed servers, and waits longer before the 
     new Pool().deploy(
       'a',
       beside(() => ({})),
-      { isLastChance: true },
+      { lastOld: 'out' },
     ),
   ).toBe('continue after 10 s');
 });
@@ -123,7 +124,20 @@ it('adds up the few errors of all deployed servers, and waits longer before the 
 it('keeps the last old server while the few requests of a quiet site fail', () => {
   const rarely: Load = (tick) => ({ a: { 'server-error': Number(tick % 16 === 1) } });
   expect(new Pool().deploy('a', rarely)).toBe('continue after 10 s');
-  expect(new Pool().deploy('a', rarely, { isLastChance: true })).toMatch(/^errors a/);
+  expect(new Pool().deploy('a', rarely, { lastOld: 'out' })).toMatch(/^errors a/);
+});
+
+it('keeps the last old server while errors recur between clean seconds, but not after a warm-up', () => {
+  const deploy = (isFailing: (tick: number) => boolean, lastOld: LastOld): string => {
+    const pool = new Pool();
+    for (let tick = 0; tick < 100; tick++) pool.tick({ a: OK, z: OK });
+    const own = (tick: number): Counts => ({ success: 2, 'server-error': isFailing(tick) ? 3 : 0 });
+    return pool.deploy('a', beside(own), { lastOld });
+  };
+  const recurs = (tick: number): boolean => tick % 16 === 1;
+  expect(deploy(recurs, null)).toMatch(/^continue/);
+  expect(deploy(recurs, 'in-service')).toMatch(/^errors a/);
+  expect(deploy((tick) => tick === 1, 'in-service')).toBe('continue after 20.5 s');
 });
 
 it('takes no baseline from an unfinished server, or from a replacement before it was recognized', () => {

@@ -53,6 +53,8 @@ export interface Inspection {
   /** The connections of TCP and UDP may stay open for any time. */
   readonly isHttp: boolean;
   readonly accepted: readonly string[];
+  /** Only one server still has the previous release. */
+  readonly isBeforeLast: boolean;
   readonly nowMs: number;
 }
 
@@ -101,7 +103,7 @@ function findRise(
   traffic: PoolTraffic,
   ids: readonly string[],
   release: PreviousRelease,
-  { latest, nowMs }: Inspection,
+  { latest, isBeforeLast, nowMs }: Inspection,
 ): Finding | null {
   const { signal } = release;
   const group = ids.flatMap((id) => traffic.renewed.get(id) ?? []);
@@ -116,8 +118,12 @@ function findRise(
   const recent = recentOf(bins, nowMs);
   const strengthOf = (): Finding['strength'] | null => {
     if (harm !== null) return 'certain';
-    if (!rule.isAbove(recent, limit))
+    if (!rule.isAbove(recent, limit)) {
+      // If only one request in ten fails, a few clean seconds do not show that the errors have ended.
+      const hasEnded = bins.every(({ errors, atMs }) => errors === 0 || atMs <= nowMs - rule.RISE_MS);
+      if (isBeforeLast && signal === 'errors' && !hasEnded && rule.isAbove(total, limit)) return 'slight';
       return rule.ratioOf(recent) > limit && ids.some((id) => latest.includes(id)) ? 'slight' : null;
+    }
     if (!rule.isAbove(total, limit)) return 'possible';
     return total.errors >= rule.ERRORS_MIN_COUNT ? 'strong' : 'likely';
   };
@@ -175,27 +181,29 @@ function findHanging(traffic: PoolTraffic, id: string, { latest, nowMs }: Inspec
   };
 }
 
+/** The only server with the previous release is still in service, or is out and untouched. Null in the other steps. */
+export type LastOld = 'in-service' | 'out' | null;
+
 export interface Evidence {
   /** Each server of the step has had enough requests in each pool with traffic. */
   readonly isEnough: boolean;
   readonly hasTraffic: boolean;
-  /** The last old server is out of service, and its command is next. */
-  readonly isLastChance: boolean;
+  readonly lastOld: LastOld;
   readonly waitedMs: number;
 }
 
 /** Returns the findings that stop the deployment, or else whether it may continue. */
 export function decide<F extends Pick<Finding, 'strength' | 'signal'>>(
   findings: readonly F[],
-  { isEnough, hasTraffic, isLastChance, waitedMs }: Evidence,
+  { isEnough, hasTraffic, lastOld, waitedMs }: Evidence,
 ): F[] | 'wait' | 'continue' {
   const due = findings.filter(({ strength }) => waitedMs >= STRENGTHS[strength].waitMs);
   const stopping = due.filter(({ strength }) => STRENGTHS[strength].stops);
   if (stopping.length > 0) return stopping;
   if (due.length < findings.length || waitedMs < WATCH_MIN_MS) return 'wait';
-  // A few errors on a quiet site prove nothing yet, but after the last old server, there is no way back.
+  // A few errors prove nothing yet, but after the last old server, there is no way back.
   const hasErrors = findings.some(({ signal }) => signal === 'errors');
-  if (isLastChance && hasErrors && waitedMs < STRENGTHS.likely.waitMs) return 'wait';
+  if (lastOld !== null && hasErrors && waitedMs < STRENGTHS.likely.waitMs) return 'wait';
   if (isEnough || !hasTraffic) return 'continue';
-  return waitedMs < (isLastChance ? QUIET_LAST_CHANCE_MS : QUIET_MS) ? 'wait' : 'continue';
+  return waitedMs < (lastOld === 'out' ? QUIET_LAST_CHANCE_MS : QUIET_MS) ? 'wait' : 'continue';
 }

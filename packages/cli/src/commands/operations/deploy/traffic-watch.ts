@@ -8,7 +8,7 @@ import type { Inventory } from './inventory.ts';
 import { httpRoutes } from './pages.ts';
 import { PoolTraffic } from './pool-traffic.ts';
 import { type Backend, hasFailed, targetOf } from './servers.ts';
-import { decide, type Finding, inspect, totalOf } from './traffic-verdict.ts';
+import { decide, type Finding, inspect, type LastOld, totalOf } from './traffic-verdict.ts';
 import { unlessGone } from './turn.ts';
 
 const POLL_MS = 500;
@@ -26,8 +26,7 @@ export interface PoolFinding extends Omit<Finding, 'signal'> {
 
 export interface Step {
   readonly latest: readonly Backend[];
-  /** The last old server is still in service, or is out of service and untouched. Null in the other steps. */
-  readonly lastOld: 'in-service' | 'out' | null;
+  readonly lastOld: LastOld;
   /** Until then, only enough requests end the wait. */
   readonly proofDeadline: Deadline | null;
 }
@@ -97,7 +96,7 @@ export class TrafficWatch {
   /** Returns what is already certain to be wrong with the deployed servers. */
   async recheck(): Promise<PoolFinding[]> {
     await Promise.all([this.sample(), this.#inventory.read()]);
-    return this.#findings([]).filter(({ strength }) => strength === 'certain');
+    return this.#findings([], false).filter(({ strength }) => strength === 'certain');
   }
 
   /** Waits until the evidence allows the next step. Returns the findings that forbid it. */
@@ -108,12 +107,11 @@ export class TrafficWatch {
       this.#context.checkpoint();
       await Promise.all([this.sample(), health.hasPassed && this.#inventory.read()]);
       if (health.hasPassed) health.restart(HEALTH_EVERY_MS);
-      const findings = this.#findings(latest);
+      const findings = this.#findings(latest, lastOld !== null);
       const busy = latest.filter(({ pool }) => this.of(pool).hasTraffic);
       const isEnough = busy.every((backend) => this.requestsTo(backend) >= EVIDENCE_MIN_COUNT);
       const waitedMs = performance.now() - startMs;
-      const isLastChance = lastOld === 'out';
-      const decision = decide(findings, { isEnough, hasTraffic: busy.length > 0, isLastChance, waitedMs });
+      const decision = decide(findings, { isEnough, hasTraffic: busy.length > 0, lastOld, waitedMs });
       if (typeof decision !== 'string') return decision;
       if (lastOld === 'in-service' && this.#isTooYoung())
         return new NotYet(findings[0]?.text ?? 'watching the new release before the last old server goes');
@@ -179,12 +177,12 @@ export class TrafficWatch {
     }
   }
 
-  #findings(latest: readonly Backend[]): PoolFinding[] {
+  #findings(latest: readonly Backend[], isBeforeLast: boolean): PoolFinding[] {
     const { accept: accepted = [] } = this.#context.options;
     return [...this.#pools].flatMap(([pool, traffic]) => {
       const isHttp = httpRoutes(pool, this.#inventory.listeners).length > 0;
       const ids = latest.flatMap((backend) => (backend.pool === pool ? backend.id : []));
-      const found = inspect(traffic, { latest: ids, isHttp, accepted, nowMs: performance.now() });
+      const found = inspect(traffic, { latest: ids, isHttp, accepted, isBeforeLast, nowMs: performance.now() });
       // An ejection for errors that the old servers have too says nothing about the release.
       const isExcused = (backend: Backend): boolean =>
         backend.verdict === 'ejected' &&
