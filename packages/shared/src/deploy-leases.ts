@@ -5,3 +5,12 @@ export const deployLeasePrefix = (subject: string): string => `deploy-${subject.
 
 /** The holder of a marker starts with this text. */
 export const deployMarker = (enabledSinceMs: number): string => `unfinished deployment (${enabledSinceMs})`;
+
+export interface MarkedBackend {
+  /** As `pool/backend`. */
+  readonly target: string;
+  readonly enabledSinceMs: number;
+}
+
+export const isMarkerOf = (name: string, holder: string, { target, enabledSinceMs }: MarkedBackend): boolean =>
+  holder.startsWith(deployMarker(enabledSinceMs)) && name.startsWith(deployLeasePrefix(target));

@@ -219,6 +219,7 @@ export const FEATURE_LEVELS = [
       steadyAddresses: 'Addresses stay away from nodes that have failed recently or have a slow disk.',
       recordHosts: 'A record can name the hosts that clients use.',
       terminatingBackends: 'Sessions leave a terminating backend if another one can serve.',
+      deployedAbsentees: 'A state that a deployment has set on a backend from DNS ends with its marker.',
       checkHeaders: 'A health check can send headers.',
       failureKinds: 'Failed checks have a kind, and a backend that is only busy keeps its connections.',
     },

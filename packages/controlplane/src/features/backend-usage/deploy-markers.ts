@@ -2,7 +2,7 @@
  * Renews the markers of unfinished deployments while their backends are out of service. Without its marker, a server with
  * a broken release would look like one that an operator has taken out, and the next deployment would begin with another.
  */
-import { deployLeasePrefix, deployMarker } from '@flotilla/shared';
+import { isMarkerOf } from '@flotilla/shared';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 
 /** A marker lasts for an hour. */
@@ -25,9 +25,8 @@ export function markersInForce(
 ) {
   const out = [...backends].flatMap(([, backend]) => (backend.config.state === 'enabled' ? [] : backend));
   const isInForce = ([name, { holder }]: readonly [string, Marker]): boolean =>
-    out.some(
-      ({ pool, config, enabledSinceMs }) =>
-        holder.startsWith(deployMarker(enabledSinceMs)) && name.startsWith(deployLeasePrefix(`${pool}/${config.id}`)),
+    out.some(({ pool, config, enabledSinceMs }) =>
+      isMarkerOf(name, holder, { target: `${pool}/${config.id}`, enabledSinceMs }),
     );
   return [...leases]
     .filter(([name]) => name.startsWith('deploy-'))

@@ -167,6 +167,12 @@ it('follows a replaced server, skips one that vanishes in its drain, and deploys
   });
 });
 
+it('recognizes a replacement that has the address of a server which was replaced before', async () => {
+  const model = await PoolModel.start('web/a web/b');
+  const command = ({ id }: ModelBackend): void => void model.replace(`web/${id}`, id === 'a' ? 'web/x' : 'web/a');
+  expect(await deploy(model, { command })).toMatchObject({ error: null, during: { length: 2 }, after: '' });
+});
+
 it('takes out a replacement that is worse, and restores the other pools of a server that has none', async () => {
   const model = await PoolModel.start('web/a web/b');
   const replace = (): void => void (model.replace('web/a', 'web/x').status = 500);

@@ -217,12 +217,13 @@ export class Deployment {
       await Promise.all(turns.map((turn) => turn.awaitReturn()));
       throw await rejectForTraffic(run, this.#deployed, findings);
     }
-    known.push(...inventory.backends);
+    // A replacement may get the address of a server that has left in an earlier step.
+    known.splice(0, known.length, ...inventory.backends);
     const ready: Turn[] = [];
     for (const turn of turns) {
       const { server, members } = turn;
       const now = servers.findAgain(server, inventory.backends);
-      // One that discovery has listed again is enabled. It gets another turn at the end.
+      // One that a provider has listed again is enabled. It gets another turn at the end.
       if (now?.state !== 'maintenance' || addressOf(now) !== addressOf(server)) {
         this.#skip(server, 'it has left the pool');
         await this.#undo([turn]);

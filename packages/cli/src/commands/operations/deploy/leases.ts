@@ -103,6 +103,10 @@ export class Marker {
     return noteOf(await findLease(this.#client, this.#name), usage);
   }
 
+  async exists(): Promise<boolean> {
+    return (await findLease(this.#client, this.#name)) !== undefined;
+  }
+
   async set(usage: BackendUsage, note: Note): Promise<void> {
     const call = { params: { name: this.#name }, ...FAILOVER };
     const holder = markerText(usage, note);

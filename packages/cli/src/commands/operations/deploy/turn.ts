@@ -184,7 +184,10 @@ export class Turn {
   async #owns(usage: BackendUsage): Promise<boolean> {
     const target = targetOf({ pool: usage.pool, id: usage.backend });
     if (!this.#held.has(target)) return false;
-    return (await this.#marker(target).read(usage)) !== null || this.#markerExpiry.hasPassed;
+    const marker = this.#marker(target);
+    // In a cluster with older nodes, a backend that DNS has listed again no longer matches the time in its marker.
+    if (this.#context.inventory.pool(usage.pool).discover && (await marker.exists())) return true;
+    return (await marker.read(usage)) !== null || this.#markerExpiry.hasPassed;
   }
 
   #marker(target: string): Marker {

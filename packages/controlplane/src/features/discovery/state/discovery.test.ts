@@ -1,4 +1,5 @@
 /** Tests how the state machine stores backends that are discovered by DNS. */
+import { deployLeasePrefix, deployMarker, FEATURE_LEVEL, LEVEL_OF } from '@flotilla/shared';
 import { expect, it } from 'vitest';
 import { OVERRIDE_RETENTION_MS } from '../../../state/limits.ts';
 import { compileRouting } from '../../../state-machine/index.ts';
@@ -12,8 +13,8 @@ const DISCOVER = { name: 'pods.test', port: 80 };
 
 const item = (address: string, priority = 0, weight = 0): DiscoveredItem => ({ address, priority, weight });
 
-function logWith(pool: object = {}, backends = 0): TestLog {
-  const log = new TestLog();
+function logWith(pool: object = {}, backends = 0, level = FEATURE_LEVEL): TestLog {
+  const log = new TestLog(level);
   log.join('n1');
   const document = sampleDocument(backends, { discover: DISCOVER, ...pool });
   expect(log.run({ type: 'config.replace', document })).toMatchObject({ ok: true });
@@ -178,4 +179,24 @@ it('keeps the previous TLS server name until the new DNS name resolves', () => {
   expect(serverName()).toBe('pods.test');
   log.run({ ...next, items: [item('10.0.0.1:80')], fault: '' });
   expect(serverName()).toBe('other.test');
+});
+
+it.each([
+  ['keeps the state and the marker of an unfinished deployment', false, FEATURE_LEVEL, 'maintenance', true],
+  ['ends the state of a deployment that has removed its marker', true, FEATURE_LEVEL, 'enabled', false],
+  ['keeps that state in a cluster with older nodes', true, LEVEL_OF.deployedAbsentees - 1, 'maintenance', false],
+])('%s when DNS lists a backend again', (_, isReleased, level, state, isMarked) => {
+  const log = logWith({}, 0, level);
+  const enabledSinceMs = (): number => log.state.backends.get('api/10-0-0-1-80')!.enabledSinceMs;
+  putDiscovered(log, '10.0.0.1:80', '10.0.0.2:80', '10.0.0.3:80');
+  const [name, holder] = [`${deployLeasePrefix('api/10-0-0-1-80')}0a1b2c3d`, deployMarker(enabledSinceMs())];
+  log.run({ type: 'lease.take', name, holder, session: 's', ttlMs: 3_600_000 });
+  for (const id of ['10-0-0-1-80', '10-0-0-2-80'])
+    log.run({ type: 'backend.set', pool: 'api', id, state: 'maintenance' });
+  putDiscovered(log, '10.0.0.3:80');
+  if (isReleased) log.run({ type: 'lease.release', name, token: log.state.leases.get(name)!.token });
+  log.pass(1_000);
+  putDiscovered(log, '10.0.0.1:80', '10.0.0.2:80', '10.0.0.3:80');
+  expect(routed(log).map((backend) => backend.state)).toEqual([state, 'maintenance', 'enabled']);
+  expect(deployMarker(enabledSinceMs()) === holder).toBe(isMarked);
 });

@@ -3,8 +3,10 @@
  * so all nodes have the same backends. An address always maps to the same ID, and regains its manual overrides if it
  * reappears soon enough.
  */
+import { isMarkerOf, LEVEL_OF } from '@flotilla/shared';
 import { type DiscoverConfig, PRIORITY_MAX } from '@flotilla/shared/schema';
 import { type Context, ok, refuse } from '../../../state/context.ts';
+import { clusterLevel } from '../../../state/feature-level.ts';
 import { recordAudit } from '../../../state/journal.ts';
 import {
   OVERRIDE_RETENTION_MS,
@@ -27,7 +29,7 @@ import {
 } from '../../configuration/state/index.ts';
 import { reviewBackend } from '../../health/state/index.ts';
 import type { DiscoveredItem, DiscoveryPut } from './commands.ts';
-import type { DiscoveryRow } from './tables.ts';
+import type { DiscoveryRow, RetainedOverrideRow } from './tables.ts';
 
 /**
  * The weight given to the heaviest records and to unweighted ones. It equals the default weight of a configured
@@ -154,7 +156,8 @@ function writeDiscovered(context: Context, key: string, id: string, found: Found
   const { state } = context;
   const { address, priority, weight, share, rank } = found;
   const present = state.backends.get(key);
-  const overrides = present === undefined ? state.absentees.get(key) : overridesOf(present);
+  const retained = present === undefined ? retainedOverrides(state, key) : undefined;
+  const overrides = present === undefined ? retained : overridesOf(present);
   const config = {
     id,
     address,
@@ -167,8 +170,19 @@ function writeDiscovered(context: Context, key: string, id: string, found: Found
   if (present !== undefined && isSame(present, config, discovered)) return false;
   state.absentees.delete(key);
   writeBackend(context, key, config);
-  state.backends.set(key, { ...(state.backends.get(key) as BackendRow), discovered });
+  const row = state.backends.get(key) as BackendRow;
+  state.backends.set(key, { ...row, enabledSinceMs: retained?.markedMs ?? row.enabledSinceMs, discovered });
   return true;
+}
+
+const hasMarker = ({ leases }: State, target: string, enabledSinceMs: number): boolean =>
+  [...leases.entries()].some(([name, { holder }]) => isMarkerOf(name, holder, { target, enabledSinceMs }));
+
+/** A deployment cannot enable a backend that is absent, so the state that it has set ends when it removes its marker. */
+function retainedOverrides(state: State, key: string): RetainedOverrideRow | undefined {
+  const retained = state.absentees.get(key);
+  if (retained?.markedMs === undefined || hasMarker(state, key, retained.markedMs)) return retained;
+  return { weight: retained.weight, state: 'enabled', sinceMs: retained.sinceMs };
 }
 
 function isSame({ config, discovered }: BackendRow, next: BackendRow['config'], fromDns: DiscoveredRow): boolean {
@@ -196,7 +210,11 @@ function removeDiscovered(context: Context, key: string): void {
   if (row === undefined) return;
   const overrides = overridesOf(row);
   if (overrides.weight !== null || overrides.state !== 'enabled') {
-    state.absentees.set(key, { ...overrides, sinceMs: timeMs });
+    const isMarked =
+      clusterLevel(state) >= LEVEL_OF.deployedAbsentees &&
+      overrides.state !== 'enabled' &&
+      hasMarker(state, key, row.enabledSinceMs);
+    state.absentees.set(key, { ...overrides, ...(isMarked && { markedMs: row.enabledSinceMs }), sinceMs: timeMs });
     if (state.absentees.size > RETAINED_OVERRIDES_MAX_COUNT) state.absentees.deleteOldest();
   }
   removeBackend(context, key);

@@ -19,6 +19,8 @@ export interface RetainedOverrideRow {
   /** Null if the weight from DNS applies. */
   readonly weight: number | null;
   readonly state: StoredBackend['state'];
+  /** Present if a deployment had set the state: the backend's `enabledSinceMs`, which identifies its marker. */
+  readonly markedMs?: number;
   /** Log time at which the backend disappeared. */
   readonly sinceMs: number;
 }
