@@ -196,7 +196,7 @@ it('restores the last old server if its sessions fail on the deployed one', { ti
   const model = await PoolModel.start('web/a web/b');
   model.load = ({ id }) => {
     const hasMoved = model.get('web/b').state === 'maintenance';
-    return id === 'a' ? { 'server-error': hasMoved ? 10 : 0 } : { success: hasMoved ? 0 : 10 };
+    return id === 'a' ? { 'server-error': hasMoved ? 3 : 0 } : { success: hasMoved ? 0 : 10 };
   };
   const error = expect.stringContaining('requests to a failed');
   expect(await deploy(model, { watch: 0 })).toMatchObject({ error, during: ['a: web/a'], after: 'web/a' });
@@ -211,4 +211,18 @@ it('keeps the last old server if the release crashes after it has served well', 
   };
   const error = expect.stringContaining('web/a has failed since its deployment');
   expect(await deploy(model)).toMatchObject({ error, during: ['a: web/a'], after: 'web/a' });
+});
+
+it('does not excuse a broken page because a deployed server fails it too', async () => {
+  const model = await PoolModel.start('web/a web/b');
+  const command = ({ id }: ModelBackend): void => {
+    if (id === 'b') for (const backend of model.backends) backend.status = 500;
+  };
+  expect((await deploy(model, { command })).error).toContain('the previous release did better');
+});
+
+it('leaves a server in maintenance if an operator takes it over during its command', async () => {
+  const model = await PoolModel.start('web/a web/b');
+  const result = await deploy(model, { only: ['a'], command: () => model.leases.clear() });
+  expect(result.after).toBe('web/a');
 });
