@@ -103,11 +103,11 @@ it('stops broken releases of Django at the first server, and deploys a fix and a
   expect(await seen()).toEqual(['200 sound']);
   expect(await deploy('orders-hang')).toEqual(rejected(/requests to b1 hang/));
 
-  expect(await deploy('sound', '--drain-timeout', '0')).toEqual(DEPLOYED);
+  expect(await deploy('sound', '--drain-timeout', '0', '--watch', '0')).toEqual(DEPLOYED);
   await seen();
   expect(await seen()).toEqual(['200 sound']);
 
-  expect(await deploy('noisy', '--accept', 'errors')).toEqual(DEPLOYED);
+  expect(await deploy('noisy', '--accept', 'errors', '--watch', '0')).toEqual(DEPLOYED);
   const again = await deploy('noisy');
   expect(again).toEqual(DEPLOYED);
   expect(again.output).toMatch(/pool shop: [1-9]\d* of \d+ requests failed; the previous release had [1-9]/);

@@ -192,7 +192,7 @@ it('demands real requests from a server whose release they have failed before', 
   expect(await deploy(model, { accept: ['errors'] })).toMatchObject({ error: null, after: '' });
 });
 
-it('restores the last old server if its sessions fail on the deployed one', { timeout: 30_000 }, async () => {
+it('restores the last old server if its sessions fail on the deployed one', async () => {
   const model = await PoolModel.start('web/a web/b');
   model.load = ({ id }) => {
     const hasMoved = model.get('web/b').state === 'maintenance';
@@ -202,7 +202,7 @@ it('restores the last old server if its sessions fail on the deployed one', { ti
   expect(await deploy(model, { watch: 0 })).toMatchObject({ error, during: ['a: web/a'], after: 'web/a' });
 });
 
-it('keeps the last old server if the release crashes after it has served well', { timeout: 30_000 }, async () => {
+it('keeps the last old server if the release crashes after it has served well', async () => {
   const model = await PoolModel.start('web/a web/b');
   let servedCount = 0;
   model.load = (backend) => {

@@ -182,10 +182,10 @@ it('keeps the previous TLS server name until the new DNS name resolves', () => {
 });
 
 it.each([
-  ['keeps the state and the marker of an unfinished deployment', false, FEATURE_LEVEL, 'maintenance', true],
-  ['ends the state of a deployment that has removed its marker', true, FEATURE_LEVEL, 'enabled', false],
-  ['keeps that state in a cluster with older nodes', true, LEVEL_OF.deployedAbsentees - 1, 'maintenance', false],
-])('%s when DNS lists a backend again', (_, isReleased, level, state, isMarked) => {
+  ['keeps the state and the marker of an unfinished deployment', false, FEATURE_LEVEL, 'maintenance'],
+  ['ends the state of a deployment that has removed its marker', true, FEATURE_LEVEL, 'enabled'],
+  ['keeps that state in a cluster with older nodes', true, LEVEL_OF.deployedAbsentees - 1, 'maintenance'],
+])('%s when DNS lists a backend again', (_, isReleased, level, state) => {
   const log = logWith({}, 0, level);
   const enabledSinceMs = (): number => log.state.backends.get('api/10-0-0-1-80')!.enabledSinceMs;
   putDiscovered(log, '10.0.0.1:80', '10.0.0.2:80', '10.0.0.3:80');
@@ -198,5 +198,5 @@ it.each([
   log.pass(1_000);
   putDiscovered(log, '10.0.0.1:80', '10.0.0.2:80', '10.0.0.3:80');
   expect(routed(log).map((backend) => backend.state)).toEqual([state, 'maintenance', 'enabled']);
-  expect(deployMarker(enabledSinceMs()) === holder).toBe(isMarked);
+  expect(deployMarker(enabledSinceMs()) === holder).toBe(!isReleased);
 });
