@@ -80,5 +80,7 @@ it('gives a check without a host the one to which the route rewrites requests', 
   const [listener] = first.listeners;
   const routes = listener!.routes.map((route) => ({ ...route, rewrite: { host: 'app.internal' } }));
   const rewriting = stored({ ...first, listeners: [{ ...listener, routes }] });
-  expect(checksOf(expose(rewriting, 'a.test', { healthPath: '/up' }))).toEqual(['app.internal a.test http']);
+  const checked = expose(rewriting, 'a.test', { healthPath: '/up' });
+  expect(checksOf(checked)).toEqual(['app.internal a.test http']);
+  expect(checksOf(expose(checked, 'a.test', HTTPS))).toEqual(['app.internal a.test https']);
 });

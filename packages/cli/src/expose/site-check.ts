@@ -22,6 +22,7 @@ export function withSiteCheck(before: Document, after: Document, name: string, h
   const [oldScheme, scheme] = [schemeOf(before, host), schemeOf(after, host)];
   const own = exactName(host);
   const rewritten = rewrittenHost(after, host);
+  const checksSite = (health.host ?? null) === own || (health.host === rewritten && headerOf(health, HOST) === own);
   let next = health;
   if (previous === undefined || !isDeepStrictEqual(previous.health, health)) {
     // The copy of a shared pool has the check of another site.
@@ -30,7 +31,7 @@ export function withSiteCheck(before: Document, after: Document, name: string, h
     const forwarded = next.host === rewritten ? own : (next.host ?? own);
     next = { ...next, host: next.host ?? rewritten ?? own };
     if (headerOf(next, HOST) === undefined) next = withHeader(next, HOST, forwarded);
-  } else if (scheme === oldScheme || (health.host ?? null) !== own) return after;
+  } else if (scheme === oldScheme || !checksSite) return after;
   // Any other value was set by hand, for example for a proxy in front that terminates TLS.
   if ([undefined, oldScheme].includes(headerOf(next, PROTO))) next = withHeader(next, PROTO, scheme);
   return { ...after, pools: withItem(after.pools, { ...pool, health: next }) };
