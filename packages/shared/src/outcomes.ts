@@ -208,7 +208,11 @@ export const OUTCOMES = {
     'Give drains more time.',
   ),
 
-  'stream-closed': normal('stream', 'none', 'Flotilla closed a stream because it was idle or old, or for a drain.'),
+  'stream-closed': normal(
+    'stream',
+    'none',
+    'Flotilla closed a stream because it was idle or old, for a drain, or because its backend was put into maintenance or removed.',
+  ),
   'stream-reset': failure(
     'stream',
     'backend',

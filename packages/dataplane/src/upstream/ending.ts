@@ -17,6 +17,8 @@ export interface Ending {
   readonly isClientSlow?: boolean;
   /** True if a response was due, and the client had waited long for it. */
   readonly hasWaitedLong?: boolean;
+  /** True if a stream's backend is in maintenance, or no longer configured at its address. */
+  readonly isWithdrawn?: boolean;
 }
 
 const NOT_MODIFIED = 304;
@@ -36,6 +38,7 @@ export function outcomeOf(ending: Ending): OutcomeName {
     return phase === 'body' ? 'response-cut' : reason;
   }
   if (ROUTINE_CLOSES.has(reason) || (reason === 'drain-deadline' && phase === 'stream')) return 'stream-closed';
+  if (reason === 'backend-down' && ending.isWithdrawn === true) return 'stream-closed';
   if (ending.isConfigured === true && status < 500) return 'refused';
   if (reason === 'client-timeout' || reason === 'stale-connection') return reason;
   // Plug-ins choose their own reasons, which must not make a 5xx response look like a success.

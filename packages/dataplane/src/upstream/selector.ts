@@ -266,6 +266,11 @@ export function stillConfigured(pool: Pool | null, backend: Backend | null): Bac
     : null;
 }
 
+/** True if the configuration has taken a backend away from its open connections, which is planned work. */
+export function isWithdrawn(context: DataplaneContext, backend: Backend): boolean {
+  return stillConfigured(context.table().pools.get(backend.pool) ?? null, backend) === null;
+}
+
 const budgetOf = ({ waiting }: Pool): RetryBudget =>
   budgets.get(waiting) ?? budgets.getOrInsert(waiting, new RetryBudget());
 

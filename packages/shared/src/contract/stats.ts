@@ -99,7 +99,10 @@ export const ROUTE_COUNT = {
   clientErrors: 3,
   /** For guards: HTTP requests without a complete response or a 5xx status, and TCP connections that reached no backend. */
   incomplete: 4,
-  /** For `flotilla_route_errors_total`: responses below 500 that a backend's error, a timeout or their size broke off. */
+  /**
+   * For `flotilla_route_errors_total`: responses below 500 that a backend's error, a timeout or their size broke off,
+   * and TCP connections that `closeWhenDown` closed for planned work.
+   */
   broken: 5,
   /** Requests and streams that went to the last pool of a split, which is the target of a shift. */
   shifted: 6,

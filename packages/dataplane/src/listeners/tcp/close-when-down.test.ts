@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import type { AddressInfo, Socket } from 'node:net';
-import type { RoutingSnapshot, Verdict } from '@flotilla/shared';
+import type { BackendSpec, OutcomeName, RoutingSnapshot, Verdict } from '@flotilla/shared';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, test } from 'vitest';
 import { startProxyThreads } from '../../testing/proxy-threads.ts';
@@ -63,3 +63,31 @@ test.each([{}, { closeWhenDown: true, failOpen: true }])(
     expect(await roundTrip(kept)).toBe('ping');
   },
 );
+
+test.each<[string, Partial<BackendSpec>, OutcomeName]>([
+  ['goes down', { verdict: 'down' }, 'backend-down'],
+  ['goes down during its drain', { verdict: 'down', state: 'draining' }, 'backend-down'],
+  ['enters maintenance', { state: 'maintenance' }, 'stream-closed'],
+  ['is replaced', { id: 'b2', slot: 1 }, 'stream-closed'],
+])('counts a stream whose backend %s (%j) as %s', async (_name, change, outcome) => {
+  const threads = startProxyThreads();
+  cleanups.push(() => threads.close());
+  const [port = 0] = await freePorts(1);
+  const backend = backendSpec('b1', { port: await echo() });
+  const listeners = [listenerSpec('db', { port, protocol: 'tcp', routes: [routeTo('db')] })];
+  const apply = (index: number, spec: BackendSpec) =>
+    threads.apply(
+      routingSnapshot({ index, listeners, pools: [poolSpec('db', { closeWhenDown: true, backends: [spec] })] }),
+    );
+  await apply(1, backend);
+  const socket = connect(port, '127.0.0.1');
+  cleanups.push(() => socket.destroy());
+  await roundTrip(socket);
+  await apply(2, { ...backend, ...change });
+  const { errors, failures = [] } = await waitFor('the end of the stream', async () => {
+    const stats = await threads.threads[0]!.stats();
+    return stats.requests.length > 0 ? stats : null;
+  });
+  expect(errors).toEqual([['db', 'backend-down', 1]]);
+  expect(failures).toEqual(outcome === 'backend-down' ? [['db', 'db', 'b1', outcome, false, 1]] : []);
+});

@@ -12,6 +12,7 @@ import { GAVE_UP_AFTER_MS } from '../../limits.ts';
 import type { Backend, RouteTable } from '../../routing/table.ts';
 import { outcomeOf } from '../../upstream/ending.ts';
 import { recordOutcome } from '../../upstream/outcome.ts';
+import { isWithdrawn } from '../../upstream/selector.ts';
 import { keepReadingOnWriteError } from '../../wire/keep-reading.ts';
 import { receive } from '../../wire/receive.ts';
 import type { DialedWire, Receiver, Wire } from '../../wire/wire.ts';
@@ -298,8 +299,15 @@ export class StreamProxy implements ClientConnection {
   }
 
   #outcome(): OutcomeName {
-    if (this.#upstream !== null)
-      return outcomeOf({ phase: 'stream', reason: this.#reason || (this.#hasBackendFailed ? 'stream-reset' : '') });
+    if (this.#upstream !== null) {
+      const reason = this.#reason || (this.#hasBackendFailed ? 'stream-reset' : '');
+      const { backend } = this.#upstream;
+      return outcomeOf({
+        phase: 'stream',
+        reason,
+        isWithdrawn: reason !== '' && isWithdrawn(this.#accepted.context, backend),
+      });
+    }
     // Streams have the same reason whether the pool had no backend or its backends could not be reached.
     const failure = this.#attempt?.failure ?? null;
     if (this.#reason === 'no-backend' && failure !== null) return failure;
@@ -320,6 +328,8 @@ export class StreamProxy implements ClientConnection {
     else if (this.#hasBackendFailed) stats.route(route).backendFailed(this.#poolName);
     else if (OUTCOMES[outcome].isFailure) stats.route(route).note('failures');
     if (this.#reason !== '' && backend === null) stats.route(route).note('incomplete');
+    // The released metric `flotilla_route_errors_total` includes these planned closes.
+    if (this.#reason === 'backend-down' && outcome === 'stream-closed') stats.route(route).note('broken');
   }
 
   #ended(outcome: OutcomeName): EndedStream {

@@ -14,6 +14,7 @@ import { canonicalAddress, clientNetwork } from '../../routing/address.ts';
 import type { ListenerTable, RouteTable } from '../../routing/table.ts';
 import { outcomeOf } from '../../upstream/ending.ts';
 import { recordOutcome } from '../../upstream/outcome.ts';
+import { isWithdrawn } from '../../upstream/selector.ts';
 import type { DatagramPeer } from '../../wire/datagram-socket.ts';
 import type { Admission } from '../admission.ts';
 import { UDP_ESTABLISHED_MS, UDP_LINGER_MS, UDP_REPLY_DUE_MS, UDP_SHARED_SOCKET_MS } from '../limits.ts';
@@ -351,7 +352,11 @@ export class UdpListener {
   #record(client: string, { target, startedMs, bytesIn, bytesOut, hasFailed }: Traffic, reason: string): void {
     const { backend, route } = target;
     const isUnanswered = reason === '' && hasFailed === true && bytesOut === 0;
-    const outcome = outcomeOf({ phase: 'stream', reason: isUnanswered ? 'upstream-timeout' : reason });
+    const outcome = outcomeOf({
+      phase: 'stream',
+      reason: isUnanswered ? 'upstream-timeout' : reason,
+      isWithdrawn: reason !== '' && isWithdrawn(this.#context, backend),
+    });
     this.stats.request(backend.pool, backend.id, 0, this.#context.nowMs() - startedMs).attempt(outcome);
     this.stats.route(route).request(backend.pool, 0, 0);
     const ended = {

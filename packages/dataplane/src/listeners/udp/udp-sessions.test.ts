@@ -42,7 +42,17 @@ async function start(listener: Partial<ListenerSpec> = {}) {
   const stats = () => threads.threads[0]!.stats();
   const sessions = async () => (await stats()).connections[0]?.[1];
   const drop = () => waitFor('a drop', async () => (await stats()).drops?.[0]);
-  return { client, first, second, port, change, sessions, drop, inFlight: new Int32Array(threads.memory.inFlight) };
+  return {
+    client,
+    first,
+    second,
+    port,
+    change,
+    sessions,
+    drop,
+    stats,
+    inFlight: new Int32Array(threads.memory.inFlight),
+  };
 }
 
 test.each([
@@ -82,6 +92,20 @@ test('keeps a session on the only backend while it is down, unless the pool has 
   client.send('closed', port);
   expect(await drop()).toEqual(['udp', 'no-backend', 1]);
   expect(await sessions()).toBe(0);
+});
+
+test.each<[Partial<BackendSpec>, string[]]>([
+  [{ verdict: 'down' }, ['backend-down', 'no-backend']],
+  [{ state: 'maintenance' }, ['no-backend']],
+])('counts the end of a session whose only backend gets %j as the failures %j', async (fields, expected) => {
+  const { client, first, port, change, drop, stats } = await start();
+  client.send('up', port);
+  await first.receive('up');
+  const backends = [backendSpec('b1', { port: first.port, ...fields })];
+  await change(null, { failOpen: false, closeWhenDown: true, backends });
+  client.send('closed', port);
+  await drop();
+  expect((await stats()).failures?.map(([, , , outcome]) => outcome).toSorted()).toEqual(expected);
 });
 
 test.each([1, 2])('ends a session when each of its datagrams has %i replies', async (responses) => {
