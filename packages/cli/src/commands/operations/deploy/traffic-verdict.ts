@@ -193,7 +193,7 @@ export interface Evidence {
 }
 
 /** Returns the findings that stop the deployment, or else whether it may continue. */
-export function decide<F extends Pick<Finding, 'strength' | 'signal'>>(
+export function decide<F extends Pick<Finding, 'strength'> & { readonly signal: string }>(
   findings: readonly F[],
   { isEnough, hasTraffic, lastOld, waitedMs }: Evidence,
 ): F[] | 'wait' | 'continue' {
