@@ -11,32 +11,40 @@ export interface Tally {
   readonly errors: number;
   readonly '4xx': number;
   readonly redirects: number;
+  /** Attempts that the client has ended. They are not part of `requests`, because they prove no release sound. */
+  readonly abandoned: number;
+  /** The part of `requests` that are streams which Flotilla has closed, mostly in a drain. */
+  readonly closed: number;
 }
 
 export interface TallyBin extends Tally {
   readonly atMs: number;
 }
 
-export const NO_TALLY: Tally = { requests: 0, errors: 0, '4xx': 0, redirects: 0 };
+export const NO_TALLY: Tally = { requests: 0, errors: 0, '4xx': 0, redirects: 0, abandoned: 0, closed: 0 };
 
 export const addTallies = (a: Tally, b: Tally): Tally => ({
   requests: a.requests + b.requests,
   errors: a.errors + b.errors,
   '4xx': a['4xx'] + b['4xx'],
   redirects: a.redirects + b.redirects,
+  abandoned: a.abandoned + b.abandoned,
+  closed: a.closed + b.closed,
 });
 
-/** An attempt that the client or the proxy has ended shows nothing about the backend. */
+/** An attempt that the proxy has ended shows nothing about the backend. */
 function tallyOf(name: string, count: number): Tally {
   if (!isOutcomeName(name)) return NO_TALLY;
+  if (name === 'client-abort') return { ...NO_TALLY, abandoned: count };
   const { fault, phase } = OUTCOMES[name];
   if (fault === 'backend') return { ...NO_TALLY, requests: count, errors: count };
   if (phase !== 'done' && phase !== 'stream') return NO_TALLY;
   return {
+    ...NO_TALLY,
     requests: count,
-    errors: 0,
     '4xx': fault === 'client' ? count : 0,
     redirects: name === 'redirect' ? count : 0,
+    closed: name === 'stream-closed' ? count : 0,
   };
 }
 
@@ -116,8 +124,9 @@ export class PoolTraffic {
     this.#samples = [...this.#samples.slice(Math.max(0, firstKept)), { atMs, open, ended }];
     for (const id of new Set([...ended.keys(), ...open.keys()])) {
       const tally = ended.get(id) ?? NO_TALLY;
-      this.#hasTraffic ||= tally.requests > 0 || (open.get(id) ?? 0) > 0;
-      if (tally.requests > 0) this.renewed.get(id)?.bins.push({ ...tally, atMs });
+      const hasEnded = tally.requests + tally.abandoned > 0;
+      this.#hasTraffic ||= hasEnded || (open.get(id) ?? 0) > 0;
+      if (hasEnded) this.renewed.get(id)?.bins.push({ ...tally, atMs });
       if (this.#excluded.has(id)) continue;
       const old = this.#old.get(id);
       const backlog = larger(old?.backlog ?? NO_BACKLOG, this.backlog(id, USUAL_OPEN_MS));

@@ -52,6 +52,7 @@ const beside =
   (own: (tick: number) => Counts, old: (tick: number) => Counts = () => OK): Load =>
   (tick) => ({ a: own(tick), z: old(tick) });
 const NOISY = { success: 7, 'server-error': 3 };
+const streams = (): Counts => ({ 'client-abort': 30 });
 
 it.each<[string, Load, string]>([
   ['serves well', beside(() => OK), 'continue after 2 s'],
@@ -70,7 +71,18 @@ it.each<[string, Load, string]>([
   ],
   ['fails only while it warms up', beside((tick) => (tick < 3 ? { 'server-error': 10 } : OK)), 'continue after 6 s'],
   ['fails its only three requests', beside((tick) => ({ 'server-error': Number(tick < 4) })), 'errors a after 60 s'],
-  ['has visitors who leave', beside(() => ({ ...OK, 'client-abort': 30 })), 'continue after 2 s'],
+  ['has visitors who leave', beside(() => ({ ...OK, 'client-abort': 5 })), 'continue after 2 s'],
+  ['serves streams that clients end, like the old one', beside(streams, streams), 'continue after 5 s'],
+  ['hangs for clients that soon leave', beside(() => ({ 'client-abort': 10, open: 1 })), 'abandoned a after 2.5 s'],
+  ['hangs for the few clients that it has', beside(() => ({ 'client-abort': 1 })), 'abandoned a after 4 s'],
+  [
+    'fails the requests between streams',
+    beside(
+      () => ({ ...streams(), 'server-error': 3 }),
+      () => ({ ...streams(), success: 3 }),
+    ),
+    'errors a after 2.5 s',
+  ],
   ['rejects every host', beside(() => ({ 'client-error': 10 })), '4xx a after 2.5 s'],
   ['redirects every request', beside(() => ({ redirect: 10 })), 'redirects a after 2.5 s'],
   [
@@ -148,6 +160,13 @@ it('takes no baseline from an unfinished server, or from a replacement before it
   replaced.traffic.renew('a', 0);
   expect(replaced.traffic.oldTotal.requests).toBe(0);
   expect(unfinished.deploy('a', () => ({ a: broken }))).toBe('errors a after 2.5 s');
+});
+
+it('does not take the streams that a drain has closed for clients that stayed', () => {
+  const pool = new Pool();
+  for (let tick = 0; tick < 10; tick++) pool.tick({ a: { 'client-abort': 2 } });
+  pool.tick({ a: { 'stream-closed': 500 } });
+  expect(pool.deploy('a', () => ({ a: { 'client-abort': 2 } }))).toMatch(/^continue/);
 });
 
 it('ignores a signal that the user has accepted', () => {

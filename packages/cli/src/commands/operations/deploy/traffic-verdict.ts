@@ -3,18 +3,20 @@ import { STALLED_AFTER_MS } from '@flotilla/shared';
 import * as rule from '@flotilla/shared/harm-rule';
 import { addTallies, NO_TALLY, type PoolTraffic, type Renewed, type Tally, type TallyBin } from './pool-traffic.ts';
 
-export const SIGNALS = ['errors', '4xx', 'redirects', 'hanging'] as const;
+export const SIGNALS = ['errors', '4xx', 'redirects', 'hanging', 'abandoned'] as const;
 export type Signal = (typeof SIGNALS)[number];
 type Counted = Exclude<Signal, 'hanging'>;
 
 /**
  * A server that has just returned gets new visitors, who see more redirects and 4xx than established sessions do. So these
- * signals count only if they are most of the responses, and numerous.
+ * signals count only if they are most of the responses, and numerous. So do abandoned requests: some visitors always
+ * leave, but a backend that hangs for clients with a short timeout shows in no other way.
  */
 const COUNTED: Readonly<Record<Counted, { minLimit: number; minCount: number; text: string }>> = {
   errors: { minLimit: 0, minCount: 1, text: 'failed' },
   '4xx': { minLimit: 0.5, minCount: rule.EVIDENCE_MIN_COUNT, text: 'got a 4xx' },
   redirects: { minLimit: 0.9, minCount: rule.EVIDENCE_MIN_COUNT, text: 'got a redirect' },
+  abandoned: { minLimit: 0.5, minCount: rule.ERRORS_MIN_COUNT, text: 'were abandoned by their clients' },
 };
 
 /** For each strength of a finding: how long a step waits for it to pass, and whether the deployment stops if it stays. */
@@ -82,7 +84,11 @@ interface PreviousRelease {
   readonly earlier: rule.Counts;
 }
 
-const countsOf = (tally: Tally, signal: Counted): rule.Counts => ({ requests: tally.requests, errors: tally[signal] });
+/** Clients end every event stream, so those that a drain has closed must not lower the usual share of abandoned ones. */
+const countsOf = (tally: Tally, signal: Counted): rule.Counts => ({
+  requests: tally.requests + (signal === 'abandoned' ? tally.abandoned - tally.closed : 0),
+  errors: tally[signal],
+});
 const binOf = (bin: TallyBin, signal: Counted): rule.Bin => ({ ...countsOf(bin, signal), atMs: bin.atMs });
 
 function previousRelease(traffic: PoolTraffic, signal: Counted): PreviousRelease {
