@@ -36,7 +36,7 @@ export const importTable = {
   },
   dashboard: {
     may: ['shared'],
-    fix: 'dashboard is a client of the API: it may import only the response types of @flotilla/shared/api, @flotilla/shared/traversal and @flotilla/shared/spare.',
+    fix: 'dashboard is a client of the API: it may import only the response types of @flotilla/shared/api, and the entries traversal, spare and outcomes.',
   },
   node: {
     may: ['shared', 'raft', 'store', 'dataplane', 'controlplane', 'dashboard', 'steering', 'kubernetes', 'native'],

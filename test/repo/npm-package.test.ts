@@ -61,12 +61,12 @@ test('packages declare every library that they import', () => {
   expect(report(problems, 'add it to the package.json of that package')).toBe('');
 });
 
-test('the dashboard imports only types and the two bundled entries from other packages', () => {
+test('the dashboard imports only types and the bundled entries from other packages', () => {
   const problems = sourceFiles().filter(
     (path) =>
       path.startsWith(WEB) &&
       !isTest(path) &&
-      /^import (?!type\b)[^;]*'@flotilla\/(?!shared\/(traversal|spare)')/m.test(read(path)),
+      /^import (?!type\b)[^;]*'@flotilla\/(?!shared\/(traversal|spare|outcomes)')/m.test(read(path)),
   );
   expect(report(problems, 'use `import type`: scripts/dashboard.mjs does not notice their changes')).toBe('');
 });

@@ -1,6 +1,6 @@
 /**
  * DNS discovery: the leader resolves the DNS names of pools and commits the backends that it finds.
- * @dependsOn configuration, health, providers
+ * @dependsOn configuration, health, locks, providers
  */
 import type { Feature } from '../../node/feature.ts';
 import { ProviderRunner } from '../providers/index.ts';
