@@ -19,7 +19,7 @@ interface OutcomeCounts {
 
 export class BackendStats {
   readonly counts = newCounts();
-  /** Successful attempts, which are too frequent for a lookup in `outcomes`. */
+  /** Successful attempts have their own counter, which spares most requests a lookup by the outcome's name. */
   successCount = 0;
   /** Null until there is an outcome other than success. */
   outcomes: Map<OutcomeName, OutcomeCounts> | null = null;

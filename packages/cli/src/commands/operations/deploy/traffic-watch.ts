@@ -36,7 +36,7 @@ export class TrafficWatch {
   readonly #inventory: Inventory;
   readonly #unproven: Set<string>;
   readonly #pools = new Map<string, PoolTraffic>();
-  /** The pools for which the last sample has the counts of no node, and those for which it lacks any. */
+  /** In the last sample, no node reported the uncounted pools, and at least one did not report the incomplete ones. */
   readonly #uncounted = new Set<string>();
   readonly #incomplete = new Set<string>();
   #sampling: Promise<void> | undefined;

@@ -26,7 +26,7 @@ const LISTS = [
 type Failures = ApiResponse<'GET /v1/failures'>;
 type ListName = (typeof LISTS)[number]['name'];
 
-/** Without a choice, the page shows the first list that has anything. */
+/** Until the user selects a list of failures, the page shows the first one that is not empty. */
 function shownList(data: Failures | undefined): ListName {
   const filled = LISTS.filter(({ name }) => (data?.[name]?.length ?? 0) > 0);
   return (filled.find(({ name }) => name === parameter('list')) ?? filled[0])?.name ?? 'items';
