@@ -10,6 +10,8 @@ import { root } from './workspace.ts';
 
 const COPIED = 'flotilla scripts package.json tsconfig.json pnpm-lock.yaml pnpm-workspace.yaml .tools/stamp.json';
 const LINKED = 'node_modules .tools/node .tools/pnpm .tools/bin';
+/** The dashboard's build reads some of these modules. Empty files stand in for all, so a new one needs no change here. */
+const SHARED_MODULES = fs.globSync('packages/shared/src/*.ts', { cwd: root, exclude: ['**/*.test.ts'] });
 const WORD = 'packages/cli/src/word.ts';
 /** The bundler removes the comment, which shows what kind of code runs. */
 const wordModule = (word: string): string => `type Unused = 1;
@@ -32,10 +34,6 @@ const FILES = {
   'packages/dashboard/public/index.html': '',
   'packages/dashboard/src/build.ts': `process.getBuiltinModule('fs').mkdirSync(process.argv[2]);`,
   'packages/dashboard/tsconfig.json': '{}',
-  'packages/shared/src/is-object.ts': '',
-  'packages/shared/src/member-condition.ts': '',
-  'packages/shared/src/spare.ts': '',
-  'packages/shared/src/traversal.ts': '',
   'broken/node': '#!/bin/sh\nexit 1',
 };
 
@@ -55,6 +53,7 @@ beforeEach(({ skip }) => {
   skip(!fs.existsSync(join(root, '.tools/node')), 'needs the pinned Node.js');
   for (const path of COPIED.split(' ')) fs.cpSync(join(root, path), join(clone, path), { recursive: true });
   for (const path of LINKED.split(' ')) fs.symlinkSync(join(root, path), join(clone, path));
+  for (const path of SHARED_MODULES) write(path, '');
   for (const [path, text] of Object.entries(FILES)) write(path, text);
 });
 afterEach(() => fs.rmSync(clone, { recursive: true, force: true }));
