@@ -34,6 +34,10 @@ export class PoolModel {
   hasProbes = true;
   /** Returns the outcomes that a backend adds between two reads. Without it, the model counts no requests. */
   load?: (backend: ModelBackend) => Readonly<Record<string, number>>;
+  /** Whether the pools get their backends from DNS. */
+  discovers = false;
+  /** Runs after each request has taken effect. */
+  onRequest?: (method: string, path: string) => void;
   readonly #counts = new Map<ModelBackend, Record<string, number>>();
 
   /** `targets` lists the backends as `pool/id`. Those with the same ID have the same address. */
@@ -44,6 +48,7 @@ export class PoolModel {
       void text(request).then((body) => {
         const { pathname } = new URL(request.url ?? '', 'http://node');
         const result = model.#respond(request.method ?? '', pathname, JSON.parse(body || '{}') as Body, health);
+        model.onRequest?.(request.method ?? '', pathname);
         response.statusCode = result === undefined ? 404 : 200;
         return response.end(JSON.stringify(result ?? { error: { code: 'NOT_FOUND', message: pathname } }));
       });
@@ -78,11 +83,22 @@ export class PoolModel {
     return this.add(replacement);
   }
 
+  /** Returns a function that puts the backends and leases back into their present state. */
+  save(): () => void {
+    const { backends, leases } = structuredClone({ backends: this.backends, leases: this.leases });
+    return () => {
+      this.backends = backends;
+      this.leases.clear();
+      for (const [name, holder] of leases) this.leases.set(name, holder);
+    };
+  }
+
   #respond(method: string, path: string, body: Body, health: object): object | undefined {
     const [, , kind, name, part, id, action] = path.split('/');
     if (path === '/live') return { live: true };
     if (kind === 'leases') return this.#lease(method, name ?? '', body);
-    if (kind === 'pools' && part === undefined) return { name, health: { timeoutMs: 1_000, ...health } };
+    if (kind === 'pools' && part === undefined)
+      return { name, discover: this.discovers ? {} : null, health: { timeoutMs: 1_000, ...health } };
     if (kind === 'pools' && part === 'outcomes') return this.load && this.#outcomes(name ?? '');
     if (kind === 'pools') {
       const backend = this.backends.find((each) => each.pool === name && each.id === id);

@@ -1,6 +1,6 @@
 /**
  * Reports whether the nodes use a backend and what they have open there, so that a deployment can wait for both.
- * @dependsOn configuration, health, locks, steering
+ * @dependsOn configuration, discovery, health, locks, steering
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { FlotillaError } from '@flotilla/shared';

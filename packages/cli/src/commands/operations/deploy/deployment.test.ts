@@ -226,3 +226,91 @@ it('leaves a server in maintenance if an operator takes it over during its comma
   const result = await deploy(model, { only: ['a'], command: () => model.leases.clear() });
   expect(result.after).toBe('web/a');
 });
+
+const breakPages = (server: ModelBackend): void => void (server.status = 404);
+const markersOf = ({ leases }: PoolModel): string[] => [...leases.values()].filter((text) => /unfinished/.test(text));
+
+it('keeps the last old server as the baseline, at whichever write the previous run was killed', async () => {
+  const model = await PoolModel.start('web/a web/b api/a api/b');
+  const kills: (() => void)[] = [];
+  let isNearCommand = false;
+  model.onRequest = (method, path) => {
+    // The leases are rewritten directly before a command, which from then on may have run.
+    isNearCommand ||= model.get('web/b').state === 'maintenance' && method === 'DELETE';
+    const isWrite = method !== 'GET' && !path.endsWith('/probe');
+    if (isWrite && model.get('web/a').status === 404 && !isNearCommand) kills.push(model.save());
+  };
+  expect(await deploy(model, { command: breakPages, accept: ['/'] })).toMatchObject({ error: null });
+  expect(model.leases.size).toBe(0);
+  delete model.onRequest;
+  const situations = new Set<string>();
+  for (const restore of kills) {
+    restore();
+    situations.add(model.outOfService);
+    expect(await deploy(model, { command: breakPages })).toMatchObject({
+      error: expect.stringContaining('b responds with status 200'),
+      during: ['a: web/a api/a'],
+      after: 'web/a api/a',
+    });
+  }
+  expect([...situations]).toEqual(expect.arrayContaining(['', 'web/b(draining) api/b(draining)', 'web/b api/b']));
+});
+
+it('begins with the servers of an interrupted run, also a replacement, and does not mark them unfinished', async () => {
+  const model = await PoolModel.start('web/a web/b');
+  const command = (): void => void model.replace('web/a', 'web/x');
+  const checkpoint = (): void => {
+    if (model.get('web/b').state !== 'enabled') throw new Error('interrupted');
+  };
+  expect(await deploy(model, { command, checkpoint })).toMatchObject({ error: 'interrupted', after: '' });
+  expect(markersOf(model)).toEqual([]);
+  expect(await deploy(model)).toMatchObject({ error: null, during: ['x: web/x', 'b: web/b'], after: '' });
+});
+
+it('compares with the pages from before a failed run if no old server is left', async () => {
+  const model = await PoolModel.start('web/a web/b');
+  const command = (server: ModelBackend): number => {
+    breakPages(server);
+    return Number(server.id === 'b');
+  };
+  await deploy(model, { command, accept: ['/'] });
+  const error = expect.stringContaining('the previous release did better');
+  expect(await deploy(model)).toMatchObject({ error, during: ['b: web/b'] });
+});
+
+it('keeps the marker of a server that DNS omits until the timeout', async () => {
+  const model = await PoolModel.start('web/a web/b');
+  model.discovers = true;
+  const result = await deploy(model, { command: () => model.remove('web/a') });
+  expect(result.error).toContain('web/a is no longer listed, and stays in maintenance if it returns');
+  expect(markersOf(model)).toHaveLength(1);
+});
+
+it.each([
+  ['keeps the marker of a rejected', true, 1],
+  ['removes the marker of a sound', false, 0],
+])('%s server that DNS drops before its command', async (_, isRejected, count) => {
+  const model = await PoolModel.start('web/a web/b web/c');
+  model.discovers = true;
+  if (isRejected) await deploy(model, { command: breakPages });
+  model.onRequest = (method, path) => {
+    if (method !== 'GET' && path.includes('/leases/')) model.remove('web/a');
+  };
+  expect(await deploy(model)).toMatchObject({ error: null, during: { length: 2 } });
+  expect(markersOf(model)).toHaveLength(count);
+});
+
+it('enables a sound server that DNS lists again just before its marker is removed', async () => {
+  const model = await PoolModel.start('web/a web/b api/a api/b');
+  model.discovers = true;
+  const absent = model.get('api/a');
+  const command = ({ id }: ModelBackend): void => {
+    if (id !== 'a') return;
+    model.remove('api/a');
+    model.onRequest = (_, path) => {
+      if (path.endsWith('/api/backends/a') && !model.backends.includes(absent)) model.backends.push(absent);
+    };
+  };
+  expect(await deploy(model, { command })).toMatchObject({ error: null, after: '' });
+  expect(model.backends).toContain(absent);
+});

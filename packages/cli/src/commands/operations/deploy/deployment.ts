@@ -8,7 +8,7 @@ import { type DeployContext, failure, settleAll } from './context.ts';
 import { drain, shortageText } from './drain.ts';
 import { Examiner } from './examiner.ts';
 import { Inventory } from './inventory.ts';
-import { markedTargets } from './leases.ts';
+import { recoverLeftovers } from './leftovers.ts';
 import { rejectForTraffic } from './rejection.ts';
 import * as servers from './servers.ts';
 import { addressOf, type Backend, targetOf } from './servers.ts';
@@ -58,6 +58,7 @@ export class Deployment {
     if (options.only === undefined)
       for (const late of await this.#added())
         this.#unproven.add(`${targetOf(late)} was added late, and is not deployed`);
+    for (const turn of this.#deployed) await turn.clearRecords();
     watch.summarize();
     const [deployed, skipped] = [this.#deployed.map(({ server }) => server.id), [...this.#skipped.values()]];
     const unproven = [...this.#unproven];
@@ -76,7 +77,7 @@ export class Deployment {
     const pools = [...new Set([...servers.poolsOf(select(), inventory.backends), pool])].sort();
     await lock(pools);
     // The wait for a lock may have been long.
-    const all = await inventory.read();
+    await inventory.read();
     const { health } = inventory.pool(pool);
     if (health.protocol === 'none')
       warn(`pool ${pool} has no health check, so the command must not return before the backend is ready`);
@@ -84,14 +85,13 @@ export class Deployment {
     // Without probes, a replica would look dead and stay in maintenance.
     if (onlyOnePasses(health) && first !== undefined && second !== undefined && !(await examiner.canCheck(first)))
       throw failure(`only the master passes the check of pool ${pool}; use maintenance and undrain for each server`);
-    const unfinished = await markedTargets(this.#run.client, all.map(targetOf), (target) =>
-      unlessGone(this.#run.control.usage(target)),
-    );
-    for (const backend of all.filter((each) => unfinished.has(targetOf(each)))) touched.add(addressOf(backend));
+    const { unfinished, suspects } = await recoverLeftovers(this.#run, pools);
+    for (const address of suspects) touched.add(address);
     for (const name of pools) watch.of(name);
-    for (const backend of all) if (touched.has(addressOf(backend))) watch.of(backend.pool).exclude(backend.id);
+    for (const backend of inventory.backends)
+      if (touched.has(addressOf(backend))) watch.of(backend.pool).exclude(backend.id);
     await watch.start(inventory.of(pool).filter(servers.isServing).length === 1 && touched.size === 0);
-    return servers.inOrder(select(), unfinished);
+    return servers.inOrder(select(), unfinished, suspects);
   }
 
   /** Returns the servers that have joined the pool during the deployment, or have returned to it. */

@@ -58,9 +58,9 @@ export class Examiner {
     return (await this.#prober.check(backend, this.#inventory.pool(backend.pool))) !== null;
   }
 
-  /** Records the pages of the previous release. Those of an unfinished server come from its marker instead. */
+  /** Records the pages of the previous release. If the server may have another one, they come from its record. */
   async recordBaseline(turn: Turn): Promise<void> {
-    if (turn.isUnfinished) return;
+    if (turn.isSuspect) return;
     await inChunks(await this.#questions(turn), async ({ member, page }) => {
       this.#context.checkpoint();
       const isDown = member.before.verdict === 'down';

@@ -54,7 +54,8 @@ function describe(
 ): Error {
   const states = turns.map(({ server, held, present }) => {
     if (format !== 'table') showStep(format, '', { pool, backend: server.id, step: 'rejected', evidence, held });
-    if (present.length === 0) return `${targetOf(server)} is no longer listed.`;
+    if (present.length === 0)
+      return `${targetOf(server)} is no longer listed${held.includes(targetOf(server)) ? ', and stays in maintenance if it returns' : ''}.`;
     return held.length === 0
       ? `${targetOf(server)} stays enabled, because the pool cannot spare it.`
       : `In maintenance: ${held.join(', ')}.`;

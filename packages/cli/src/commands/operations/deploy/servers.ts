@@ -35,12 +35,19 @@ export function poolsOf(servers: readonly Backend[], all: readonly Backend[]): s
 
 /**
  * Returns one backend for each address. Unfinished servers and those that serve nothing come first, so that repeating a
- * broken deployment does not take out another one.
+ * broken deployment does not take out another one. The `suspects`, which are addresses that may have its release, come
+ * next, so that the servers with the previous release remain the way back.
  */
-export function inOrder(backends: readonly Backend[], unfinished: ReadonlySet<string>): Backend[] {
+export function inOrder(
+  backends: readonly Backend[],
+  unfinished: ReadonlySet<string>,
+  suspects: ReadonlySet<string> = new Set(),
+): Backend[] {
   const rank = (backend: Backend): number => {
     if (unfinished.has(targetOf(backend))) return 0;
-    return backend.state === 'enabled' ? 2 + Number(backend.verdict === 'up') : 1;
+    if (backend.state !== 'enabled') return 1;
+    if (suspects.has(addressOf(backend))) return isHealthy(backend.verdict) ? 4 : 2;
+    return isHealthy(backend.verdict) ? 5 + Number(backend.verdict === 'up') : 3;
   };
   const copies = Map.groupBy(backends, addressOf).values();
   const servers = [...copies].flatMap((same) => same.find(isOffered) ?? same[0] ?? []);

@@ -5,9 +5,9 @@ import { Deadline, poll } from '../../../wait.ts';
 import { type BackendControl, isNotFound } from '../backend-state.ts';
 import { type DeployContext, settleAll } from './context.ts';
 import type { Inventory } from './inventory.ts';
-import { Marker, MARKER_TTL_MS, type Note } from './leases.ts';
+import { Marker, MARKER_TTL_MS, type Note, ReleaseRecord } from './leases.ts';
 import { decodeGrades, encodeGrades, type Grade } from './pages.ts';
-import { type Backend, backendsOf, findAgain, findReplacement, targetOf } from './servers.ts';
+import { addressOf, type Backend, backendsOf, findAgain, findReplacement, targetOf } from './servers.ts';
 
 /** How long an untouched server may take to pass its check again. */
 const RETURN_MAX_MS = 15_000;
@@ -19,6 +19,8 @@ export interface Member {
   readonly before: BackendUsage;
   /** Left by an earlier deployment that has not finished this backend. */
   readonly note: Note | null;
+  /** An earlier deployment, which has not succeeded, may have given this backend its release. */
+  readonly hasNewRelease: boolean;
   readonly returnsTo: Exclude<BackendState, 'maintenance'>;
   /** How the previous release served each page, by its fingerprint. */
   readonly grades: Map<string, Grade>;
@@ -38,6 +40,14 @@ export const unlessGone = <T>(request: Promise<T>): Promise<T | null> =>
     throw error;
   });
 
+/** Waits for a limited time until the nodes use those of these backends that are enabled. */
+export async function awaitReturn(control: BackendControl, targets: readonly string[]): Promise<void> {
+  const deadline = new Deadline(RETURN_MAX_MS);
+  const until = (usage: BackendUsage | null): boolean => usage?.state !== 'enabled' || usage.used;
+  for (const target of targets)
+    await poll(() => unlessGone(control.usage(target)), { until, everyMs: DRAIN_POLL_MS, deadline });
+}
+
 export class Turn {
   /** The backend in the deployed pool comes first. Those that an operator has in maintenance elsewhere are left out. */
   readonly members: readonly [Member, ...Member[]];
@@ -49,6 +59,8 @@ export class Turn {
   readonly #control: BackendControl;
   /** The backends whose state this turn has changed and not yet given back, by their target. */
   readonly #held = new Map<string, Member>();
+  /** The release records that this turn has written, by their target. */
+  readonly #records = new Map<string, ReleaseRecord>();
   readonly #markerExpiry = new Deadline(MARKER_TTL_MS);
 
   private constructor(context: TurnContext, control: BackendControl, members: readonly [Member, ...Member[]]) {
@@ -67,8 +79,11 @@ export class Turn {
       const isOperators = note === null && backend !== server;
       if (isOperators && before.state === 'maintenance') return [];
       const wasDraining = note?.wasDraining ?? (isOperators && before.state === 'draining');
-      const grades = decodeGrades(note?.pages ?? '');
-      return [{ backend, before, note, grades, returnsTo: wasDraining ? 'draining' : 'enabled', passesCheck: false }];
+      const release = await new ReleaseRecord(context.client, targetOf(backend)).read(before);
+      const hasNewRelease = release.type === 'new';
+      const grades = decodeGrades(hasNewRelease ? release.pages : '');
+      const returnsTo = wasDraining ? 'draining' : 'enabled';
+      return [{ backend, before, note, hasNewRelease, grades, returnsTo, passesCheck: false }];
     };
     const [own, ...others] = (await Promise.all(backendsOf(server, context.inventory.backends).map(read))).flat();
     return own?.backend === server ? new Turn(context, control, [own, ...others]) : null;
@@ -82,6 +97,11 @@ export class Turn {
     return this.members[0].note !== null;
   }
 
+  /** Whether the server may have had another release than the previous one before this turn. */
+  get isSuspect(): boolean {
+    return this.members.some(({ note, hasNewRelease }) => note !== null || hasNewRelease);
+  }
+
   /** The backends that this turn keeps out of service. */
   get held(): string[] {
     return [...this.#held.keys()];
@@ -90,21 +110,33 @@ export class Turn {
   /** Marks a backend as part of this deployment. Call it before changing its state. */
   async hold(member: Member): Promise<void> {
     this.#held.set(targetOf(member.backend), member);
-    const note = member.note ?? { wasDraining: member.returnsTo === 'draining', failed: '', pages: '' };
+    const note = member.note ?? { wasDraining: member.returnsTo === 'draining', failed: '' };
+    if (!this.isSuspect && member.before.state === member.returnsTo)
+      await this.#record(member).setPrevious(member.before);
     await this.#marker(targetOf(member.backend)).set(member.before, note);
+  }
+
+  /** Call this before the command, because the process may be killed at any time after it has started. */
+  async recordNewRelease(members = this.present): Promise<void> {
+    for (const member of members) await this.#record(member).setNew(encodeGrades(member.grades));
+  }
+
+  /** After a deployment has succeeded, its release is the baseline of the next one. */
+  async clearRecords(): Promise<void> {
+    await settleAll([...this.#records.values()].map((record) => record.clear()));
+    this.#records.clear();
   }
 
   /** Restores the states from before the turn, for a server whose command has not run. */
   async undo(): Promise<void> {
     await this.#release(({ before }) => before.state, [...this.#held], true);
+    if (!this.isSuspect) await this.clearRecords();
   }
 
   /** After `undo`, waits for a limited time until the nodes use the server where they did before. */
   async awaitReturn(): Promise<void> {
-    const deadline = new Deadline(RETURN_MAX_MS);
-    const until = (usage: BackendUsage | null): boolean => usage?.state !== 'enabled' || usage.used;
-    for (const { backend } of this.members.filter(({ before }) => before.used))
-      await poll(() => unlessGone(this.#control.usage(targetOf(backend))), { until, everyMs: DRAIN_POLL_MS, deadline });
+    const targets = this.members.flatMap(({ backend, before }) => (before.used ? targetOf(backend) : []));
+    await awaitReturn(this.#control, targets);
   }
 
   /** Gives a server back to its pools after the command. */
@@ -119,13 +151,23 @@ export class Turn {
   ): Promise<void> {
     const release = async ([target, member]: [string, Member]): Promise<void> => {
       const marker = this.#marker(target);
+      const state = stateOf(member);
+      const kept = keepsNote ? member.note : null;
       const usage = await unlessGone(this.#control.usage(target));
       const isOwn = usage !== null && (await this.#owns(usage));
-      if (isOwn && usage.state !== stateOf(member)) await unlessGone(this.#control.setState(target, stateOf(member)));
+      const isGone =
+        usage === null ||
+        (isOwn && usage.state !== state && (await unlessGone(this.#control.setState(target, state))) === null);
       this.#held.delete(target);
-      const kept = isOwn && keepsNote ? member.note : null;
-      if (kept === null) await marker.clear();
-      else await marker.set(await this.#control.usage(target), kept);
+      if (isGone) {
+        // A backend that DNS omits keeps its state while it has a marker, and otherwise comes back as `returnsTo`.
+        if (this.#isFromDns(member) && (kept !== null || state !== member.returnsTo)) return;
+        await marker.clear();
+        // DNS may have listed it again while it still had the marker.
+        const now = await unlessGone(this.#control.usage(target));
+        if (now?.enabledSince === member.before.enabledSince) await unlessGone(this.#control.setState(target, state));
+      } else if (isOwn && kept !== null) await marker.set(await this.#control.usage(target), kept);
+      else await marker.clear();
     };
     await settleAll(held.map(release));
   }
@@ -147,6 +189,7 @@ export class Turn {
       if (found !== undefined) member.backend = found;
       return found !== undefined;
     });
+    await this.recordNewRelease(this.present.filter(({ backend }) => !this.#records.has(targetOf(backend))));
     return true;
   }
 
@@ -155,9 +198,10 @@ export class Turn {
    * `leaves`, it goes out of service, except in a pool that has nothing else.
    */
   async reject(failed: string, leaves: boolean): Promise<void> {
-    // The verdict does not concern a backend that is gone, or whose address is no longer that of the server.
-    const present = new Set(this.present.map(({ backend }) => targetOf(backend)));
-    const others = [...this.#held].filter(([target]) => !present.has(target));
+    // The verdict does not concern a backend that is gone for good, or whose address is no longer that of the server.
+    const concerned = [...this.present, ...this.members.filter((member) => this.#mayReturn(member))];
+    const targets = new Set(concerned.map(({ backend }) => targetOf(backend)));
+    const others = [...this.#held].filter(([target]) => !targets.has(target));
     await this.#release(({ returnsTo }) => returnsTo, others, false);
     for (const member of this.present) {
       const target = targetOf(member.backend);
@@ -169,7 +213,7 @@ export class Turn {
       }
       // A cluster with older nodes would use the backend without a check.
       const isOut = leaves && (usage.othersInService > 0 || (!member.passesCheck && !usage.checkedOnReturn));
-      const note = { wasDraining: member.returnsTo === 'draining', failed, pages: encodeGrades(member.grades) };
+      const note = { wasDraining: member.returnsTo === 'draining', failed };
       if (isOut) await marker.set(usage, note);
       await this.#control.setState(target, isOut ? 'maintenance' : member.returnsTo);
       if (isOut) this.#held.set(target, member);
@@ -188,6 +232,24 @@ export class Turn {
     // In a cluster with older nodes, a backend that DNS has listed again no longer matches the time in its marker.
     if (this.#context.inventory.pool(usage.pool).discover && (await marker.exists())) return true;
     return (await marker.read(usage)) !== null || this.#markerExpiry.hasPassed;
+  }
+
+  #isFromDns({ backend }: Member): boolean {
+    return Boolean(this.#context.inventory.pool(backend.pool).discover);
+  }
+
+  /** Whether DNS omits a backend that would be this server if it came back. */
+  #mayReturn(member: Member): boolean {
+    const { backend } = member;
+    const isListed = this.#context.inventory.of(backend.pool).some(({ id }) => id === backend.id);
+    return this.#isFromDns(member) && !isListed && addressOf(backend) === addressOf(this.server);
+  }
+
+  #record({ backend }: Member): ReleaseRecord {
+    return this.#records.getOrInsertComputed(
+      targetOf(backend),
+      (target) => new ReleaseRecord(this.#context.client, target),
+    );
   }
 
   #marker(target: string): Marker {

@@ -31,6 +31,7 @@ export async function update(run: Run, turn: Turn): Promise<void> {
     FLOTILLA_BACKEND_HOST: endpoint?.host ?? '',
     FLOTILLA_BACKEND_PORT: String(endpoint?.port ?? ''),
   };
+  await turn.recordNewRelease();
   showServerStep(run, server, 'command', `${target} is in maintenance; running the command`);
   const code = await run.runCommand(env, () => (turn.hasRun = true));
   if (code !== 0) {

@@ -200,3 +200,16 @@ it.each([
   expect(routed(log).map((backend) => backend.state)).toEqual([state, 'maintenance', 'enabled']);
   expect(deployMarker(enabledSinceMs()) === holder).toBe(!isReleased);
 });
+
+it("returns a backend to an operator's drain if a deployment has removed its marker while DNS omitted it", () => {
+  const log = logWith();
+  putDiscovered(log, '10.0.0.1:80');
+  const name = `${deployLeasePrefix('api/10-0-0-1-80')}0a1b2c3d`;
+  const holder = `${deployMarker(log.state.backends.get('api/10-0-0-1-80')!.enabledSinceMs)}; was draining`;
+  log.run({ type: 'lease.take', name, holder, session: 's', ttlMs: 3_600_000 });
+  log.run({ type: 'backend.set', pool: 'api', id: '10-0-0-1-80', state: 'maintenance' });
+  putDiscovered(log);
+  log.run({ type: 'lease.release', name, token: log.state.leases.get(name)!.token });
+  putDiscovered(log, '10.0.0.1:80');
+  expect(routed(log)).toMatchObject([{ state: 'draining' }]);
+});

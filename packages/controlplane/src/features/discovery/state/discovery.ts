@@ -3,7 +3,7 @@
  * so all nodes have the same backends. An address always maps to the same ID, and regains its manual overrides if it
  * reappears soon enough.
  */
-import { isMarkerOf, LEVEL_OF } from '@flotilla/shared';
+import { isMarkerOf, LEVEL_OF, WAS_DRAINING } from '@flotilla/shared';
 import { type DiscoverConfig, PRIORITY_MAX } from '@flotilla/shared/schema';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
@@ -175,14 +175,14 @@ function writeDiscovered(context: Context, key: string, id: string, found: Found
   return true;
 }
 
-const hasMarker = ({ leases }: State, target: string, enabledSinceMs: number): boolean =>
-  [...leases.entries()].some(([name, { holder }]) => isMarkerOf(name, holder, { target, enabledSinceMs }));
+const findMarker = ({ leases }: State, target: string, enabledSinceMs: number): string | undefined =>
+  [...leases.entries()].find(([name, { holder }]) => isMarkerOf(name, holder, { target, enabledSinceMs }))?.[1].holder;
 
 /** A deployment cannot enable a backend that is absent, so the state that it has set ends when it removes its marker. */
 function retainedOverrides(state: State, key: string): RetainedOverrideRow | undefined {
   const retained = state.absentees.get(key);
-  if (retained?.markedMs === undefined || hasMarker(state, key, retained.markedMs)) return retained;
-  return { weight: retained.weight, state: 'enabled', sinceMs: retained.sinceMs };
+  if (retained?.markedMs === undefined || findMarker(state, key, retained.markedMs) !== undefined) return retained;
+  return { weight: retained.weight, state: retained.wasDraining ? 'draining' : 'enabled', sinceMs: retained.sinceMs };
 }
 
 function isSame({ config, discovered }: BackendRow, next: BackendRow['config'], fromDns: DiscoveredRow): boolean {
@@ -210,11 +210,14 @@ function removeDiscovered(context: Context, key: string): void {
   if (row === undefined) return;
   const overrides = overridesOf(row);
   if (overrides.weight !== null || overrides.state !== 'enabled') {
-    const isMarked =
-      clusterLevel(state) >= LEVEL_OF.deployedAbsentees &&
-      overrides.state !== 'enabled' &&
-      hasMarker(state, key, row.enabledSinceMs);
-    state.absentees.set(key, { ...overrides, ...(isMarked && { markedMs: row.enabledSinceMs }), sinceMs: timeMs });
+    const mayBeMarked = clusterLevel(state) >= LEVEL_OF.deployedAbsentees && overrides.state !== 'enabled';
+    const marker = mayBeMarked ? findMarker(state, key, row.enabledSinceMs) : undefined;
+    state.absentees.set(key, {
+      ...overrides,
+      ...(marker !== undefined && { markedMs: row.enabledSinceMs }),
+      ...(marker?.includes(WAS_DRAINING) === true && { wasDraining: true }),
+      sinceMs: timeMs,
+    });
     if (state.absentees.size > RETAINED_OVERRIDES_MAX_COUNT) state.absentees.deleteOldest();
   }
   removeBackend(context, key);

@@ -21,6 +21,8 @@ export interface RetainedOverrideRow {
   readonly state: StoredBackend['state'];
   /** Present if a deployment had set the state: the backend's `enabledSinceMs`, which identifies its marker. */
   readonly markedMs?: number;
+  /** Present if an operator had drained the backend before that deployment. */
+  readonly wasDraining?: true;
   /** Log time at which the backend disappeared. */
   readonly sinceMs: number;
 }
