@@ -10,6 +10,7 @@ import type { MessagePort } from 'node:worker_threads';
 import {
   type AccessRecord,
   type BackendDelta,
+  type BackendEvent,
   type ControlToProxy,
   type HealthOverlay,
   joinStats,
@@ -41,6 +42,7 @@ export interface DeltaBatch {
 
 export interface PublisherEvents {
   /** A proxy thread saw consecutive failures of a backend. */
+  readonly onBackendEvent?: (event: BackendEvent) => void;
   readonly onOutlier?: (pool: string, backend: string, consecutiveErrors: number) => void;
   /** A request, a stream or a retried attempt has failed. */
   readonly onFailure?: (line: AccessRecord) => void;
@@ -360,6 +362,9 @@ export class Publisher {
       case 'outlier':
         for (const events of this.#subscribers)
           events.onOutlier?.(message.pool, message.backend, message.consecutiveErrors);
+        break;
+      case 'backend-event':
+        for (const events of this.#subscribers) events.onBackendEvent?.(message);
         break;
       case 'pin-proposals':
         for (const events of this.#subscribers) events.onPins?.(message.words, message.skipped);

@@ -130,6 +130,8 @@ export interface PoolSpec {
   readonly boundedLoadRatio: number;
   /** Whose requests count as the load of a backend. Absent means `cluster`. */
   readonly loadScope?: 'cluster' | 'node';
+  /** Whether requests avoid backends that serve badly, and wait for a free worker. Absent means false. */
+  readonly adaptive?: boolean;
   readonly affinity: AffinitySpec | null;
   readonly health: HealthSpec;
   readonly outlier: OutlierSpec | null;

@@ -147,6 +147,8 @@ export type ControlToProxy =
   | { readonly type: 'quotas'; readonly memory: SharedArrayBuffer }
   /** Replaces the memory of the `LoadTable`. */
   | { readonly type: 'load'; readonly memory: SharedArrayBuffer }
+  /** Replaces the memory of the `ConditionTable`. */
+  | { readonly type: 'conditions'; readonly memory: SharedArrayBuffer }
   /** Replaces the secrets for TLS session tickets. The newest comes first. */
   | { readonly type: 'ticket-secrets'; readonly secrets: readonly TicketSecret[] }
   /** Whether the steering process diverts the ports of virtual addresses: see `ports.ts`. Initially it does not. */
@@ -163,6 +165,22 @@ export type ControlToProxy =
   /** Requests only `route-counts`, which is much cheaper than `collect`. */
   | { readonly type: 'collect-routes' }
   | { readonly type: 'collect'; readonly id: number };
+
+/** What a proxy thread has noticed about a backend of an adaptive pool. */
+export type BackendEvent = { readonly pool: string; readonly backend: string } & (
+  /** It has unusually many or old requests, so its backlog should be measured. */
+  | { readonly event: 'strained' }
+  /** `badCount` of its last `count` attempts have failed or were late, but only `peersRatio` of those of its peers. */
+  | {
+      readonly event: 'avoided';
+      readonly reason: 'errors' | 'slow';
+      readonly badCount: number;
+      readonly count: number;
+      readonly peersRatio: number;
+    }
+  /** It is no longer avoided, because it serves well again or because its peers now do as badly. */
+  | { readonly event: 'recovered' | 'pardoned' }
+);
 
 /** Proxy thread → control. */
 export type ProxyToControl =
@@ -204,6 +222,7 @@ export type ProxyToControl =
   /** Sent in response to `collect-routes` and `collect` (before `stats`), and after each new snapshot. */
   | { readonly type: 'route-counts'; readonly routes: RouteCounts }
   | { readonly type: 'outlier'; readonly pool: string; readonly backend: string; readonly consecutiveErrors: number }
+  | ({ readonly type: 'backend-event' } & BackendEvent)
   /** Proposed pins, {@link PIN_PROPOSAL_WORDS} words each. `skipped` counts proposals dropped because of overload. */
   | { readonly type: 'pin-proposals'; readonly words: Int32Array; readonly skipped: number }
   /** The access log entry of a traced request. `skipped` counts earlier entries dropped because there were too many. */

@@ -1,0 +1,88 @@
+/**
+ * Counts a node's requests by flow, in shared memory. A flow is all requests of a pool, or those among them that have
+ * the same client, host or path. Threads count only while a pool is short of workers.
+ *
+ * Flows are hashed into a fixed number of cells, so a collision can only make a flow look larger than it is.
+ */
+
+export const FLOW_CELLS_COUNT = 16_384;
+
+const HEADER_BYTES = 64;
+const COUNT = { present: 0, open: 1, lateAt: 2 } as const;
+const COUNTS_LENGTH = 4;
+const VALUE = { stuckMs: 0, cap: 1, capMs: 2 } as const;
+const VALUES_LENGTH = 3;
+const COUNTS_BYTES = FLOW_CELLS_COUNT * COUNTS_LENGTH * Int32Array.BYTES_PER_ELEMENT;
+const SEVERAL_BACKENDS = -1;
+
+export const FLOW_TABLE_BYTES =
+  HEADER_BYTES + COUNTS_BYTES + FLOW_CELLS_COUNT * VALUES_LENGTH * Float64Array.BYTES_PER_ELEMENT;
+
+export class FlowTable {
+  readonly #epoch: Int32Array;
+  readonly #counts: Int32Array;
+  readonly #values: Float64Array;
+
+  constructor(memory: SharedArrayBuffer) {
+    this.#epoch = new Int32Array(memory, 0, 1);
+    this.#counts = new Int32Array(memory, HEADER_BYTES, FLOW_CELLS_COUNT * COUNTS_LENGTH);
+    this.#values = new Float64Array(memory, HEADER_BYTES + COUNTS_BYTES, FLOW_CELLS_COUNT * VALUES_LENGTH);
+  }
+
+  /** A request that was counted in an earlier epoch must not be subtracted. */
+  get epoch(): number {
+    return this.#epoch[0] as number;
+  }
+
+  /** Removes what the requests of a crashed thread have left. */
+  clear(): void {
+    this.#counts.fill(0);
+    this.#values.fill(0);
+    Atomics.add(this.#epoch, 0, 1);
+  }
+
+  /** The requests that wait in a queue, or for the response of a backend. */
+  present(cell: number): number {
+    return this.#counts[cell * COUNTS_LENGTH + COUNT.present] as number;
+  }
+
+  /** The requests that wait for the response of a backend. */
+  open(cell: number): number {
+    return this.#counts[cell * COUNTS_LENGTH + COUNT.open] as number;
+  }
+
+  add(cell: number, count: keyof typeof COUNT, by: number): void {
+    Atomics.add(this.#counts, cell * COUNTS_LENGTH + COUNT[count], by);
+  }
+
+  noteLate(cell: number, slot: number): void {
+    const at = cell * COUNTS_LENGTH + COUNT.lateAt;
+    this.#counts[at] = this.#counts[at] === 0 || this.#counts[at] === slot + 1 ? slot + 1 : SEVERAL_BACKENDS;
+  }
+
+  noteTimely(cell: number): void {
+    this.#counts[cell * COUNTS_LENGTH + COUNT.lateAt] = 0;
+  }
+
+  /** True if a request has been late since the flow's last timely response. */
+  isLate(cell: number): boolean {
+    return this.#counts[cell * COUNTS_LENGTH + COUNT.lateAt] !== 0;
+  }
+
+  /** True if that has happened at more than one backend, so that the flow is the cause. */
+  isLateEverywhere(cell: number): boolean {
+    return this.#counts[cell * COUNTS_LENGTH + COUNT.lateAt] === SEVERAL_BACKENDS;
+  }
+
+  /**
+   * `stuckMs` is when a request of the flow was last seen to occupy a worker for long. `cap` is the number of requests
+   * that the flow may then have open, as of `capMs`.
+   */
+  get(cell: number, value: keyof typeof VALUE): number {
+    return this.#values[cell * VALUES_LENGTH + VALUE[value]] as number;
+  }
+
+  set(cell: number, value: keyof typeof VALUE, to: number): void {
+    this.#values[cell * VALUES_LENGTH + VALUE[value]] = to;
+  }
+}
