@@ -18,6 +18,7 @@ import { locks } from './locks/index.ts';
 import { logins } from './logins/index.ts';
 import { membership } from './membership/index.ts';
 import { memory } from './memory/index.ts';
+import { overload } from './overload/index.ts';
 import { permits } from './permits/index.ts';
 import { plugins } from './plugins/index.ts';
 import { providers } from './providers/index.ts';
@@ -37,6 +38,7 @@ export const FEATURES: readonly Feature[] = [
   membership,
   configuration,
   health,
+  overload,
   discovery,
   traffic,
   sessions,

@@ -8,27 +8,23 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { MessagePort } from 'node:worker_threads';
 import {
-  type AccessRecord,
   type BackendDelta,
-  type BackendEvent,
   type ControlToProxy,
   type HealthOverlay,
   joinStats,
-  type LimitUsage,
   type LoginReply,
-  type LoginRequest,
   type PendingPinsView,
   NO_HEALTH_OVERLAY,
   type ProxyStats,
   type ProxyToControl,
   type RemovedNames,
-  type RouteCounts,
   type RoutingSnapshot,
   type ThreadPorts,
   type TicketSecret,
   type TraceSpec,
 } from '@flotilla/shared';
 import { PublishedListeners } from './published-listeners.ts';
+import type { PublisherEvents } from './publisher-events.ts';
 import { RevisionWaiters } from './revision-waiters.ts';
 import { StatsCollector } from './stats-collector.ts';
 import { type ListenerReport, ThreadLink } from './thread-link.ts';
@@ -38,27 +34,6 @@ export interface DeltaBatch {
   readonly revision: number;
   readonly logTimeMs: number;
   readonly backends: readonly BackendDelta[];
-}
-
-export interface PublisherEvents {
-  /** A proxy thread saw consecutive failures of a backend. */
-  readonly onBackendEvent?: (event: BackendEvent) => void;
-  readonly onOutlier?: (pool: string, backend: string, consecutiveErrors: number) => void;
-  /** A request, a stream or a retried attempt has failed. */
-  readonly onFailure?: (line: AccessRecord) => void;
-  /** A thread reports the limits that were used in the last `periodMs`. */
-  readonly onLimitUsage?: (limits: readonly LimitUsage[], periodMs: number) => void;
-  /** A thread needs the record of a login, and waits for `respond` until the Unix time `untilMs`. */
-  readonly onLogin?: (request: LoginRequest, untilMs: number, respond: (reply: LoginReply | null) => void) => void;
-  readonly onListener?: (threadId: number, report: ListenerReport) => void;
-  /** The result of `ports` has changed. */
-  readonly onPorts?: () => void;
-  /** A thread proposes pins. `skipped` is the number of sessions for which it proposed none. */
-  readonly onPins?: (words: Int32Array, skipped: number) => void;
-  /** A thread reports the traffic of its routes. Each request is reported only once. */
-  readonly onRouteCounts?: (routes: RouteCounts) => void;
-  /** All threads serve this revision, `seconds` after it was posted. */
-  readonly onPropagated?: (seconds: number) => void;
 }
 
 /** Provides the active request traces and receives their results. */

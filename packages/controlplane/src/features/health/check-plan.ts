@@ -121,8 +121,12 @@ export class CheckPlan {
     const { prober } = this.#options;
     const pool = this.#pools.get(name);
     if (pool === undefined || pool.share.has(id)) return prober.ifReachable(name, id, port, onPass);
-    const target = pool.targets.find(({ backend }) => backend === id);
+    const target = this.targetOf(name, id);
     if (target?.port === port && prober.opinion(name, id)?.ok !== false) this.#probeOnce(target, onPass);
+  }
+
+  targetOf(name: string, id: string): ProbeTarget | undefined {
+    return this.#pools.get(name)?.targets.find(({ backend }) => backend === id);
   }
 
   /** Call this periodically. It reads all backends only if the observers have changed or a result is disputed. */

@@ -13,6 +13,7 @@ import type { Feature, NodeServices } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
 import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import { CheckPlan } from './check-plan.ts';
+import { ExtraChecks } from './extra-checks.ts';
 import { failureFamily } from './failure-family.ts';
 import { isInDeadPool, wasDown, wasUp } from './local-verdicts.ts';
 import { MachineWatch } from './machine-watch.ts';
@@ -40,6 +41,7 @@ declare module '../../node/member-hooks.ts' {
     readonly healthOverlay: Overlay;
     readonly failedChecks: FailedChecks;
     readonly checkPlan: Pick<CheckPlan, 'require'>;
+    readonly extraChecks: ExtraChecks;
   }
 }
 
@@ -56,11 +58,13 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
   const access = { socketDirs: settings.socketDirs, log };
   const probeHere: typeof probe = (target, done) => runProbe(target, done, access);
   let failedChecks: FailedChecks | undefined;
+  let extraChecks: ExtraChecks | undefined;
   const prober = new Prober({
     probe: probeHere,
     onOpinion: (opinion) => onOpinion?.(opinion),
     ...previousHealth(() => attached),
     onFailure: (pool, id) => failedChecks?.emit('failure', pool, id),
+    onPass: (pool, id, latencyMs) => extraChecks?.onPass(pool, id, latencyMs),
     ...probeReports(node),
   });
   return {
@@ -76,6 +80,8 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
       const plan = new CheckPlan({ host, prober, probe: probeHere, report: (opinion) => onOpinion?.(opinion) });
       const overlay = new Overlay(prober, publisher, machines.reaches.bind(machines), plan.setAlone.bind(plan));
       member.provide('checkPlan', plan);
+      extraChecks = new ExtraChecks(plan, probeHere);
+      member.provide('extraChecks', extraChecks);
       member.provide('healthOverlay', overlay);
       failedChecks = new EventEmitter();
       member.provide('failedChecks', failedChecks);

@@ -34,6 +34,7 @@ export interface ProberOptions {
   /** Called when an opinion is first formed, when it changes, and when the reason or kind of a failure changes. */
   readonly onOpinion: (opinion: Opinion) => void;
   readonly onProbe?: (pool: string, seconds: number) => void;
+  readonly onPass?: (pool: string, backend: string, latencyMs: number) => void;
   /** Called for each failed probe, even if it changes no opinion. */
   readonly onFailure?: (pool: string, backend: string) => void;
   /** Called at most once a minute while probes are skipped because this node cannot open sockets. */
@@ -266,6 +267,7 @@ export class Prober {
         this.#recordResult(entry, result, code);
         const pool = this.#pools.get(entry.target.pool)?.values() ?? [];
         if (!UNREACHABLE_CODES.has(code ?? '')) rememberRole(entry, pool, probed.ok, code);
+        if (probed.ok) this.#options.onPass?.(entry.target.pool, entry.target.backend, probed.latencyMs);
         if (!result.ok) this.#options.onFailure?.(entry.target.pool, entry.target.backend);
         return;
       }

@@ -1,0 +1,27 @@
+/** What other features can read about a backend of an adaptive pool. */
+import { type AvoidReason, avoidReasonOf, CONDITION } from '@flotilla/shared';
+
+/** How this node treats a backend, and why. */
+export interface BackendCondition {
+  /** Why the backend gets only trial requests, or null if it gets its share. */
+  readonly avoided: AvoidReason | null;
+  /** The most requests that this node sends it at a time because it has no free worker, or null. */
+  readonly limit: number | null;
+  /** The time since it last began a response that was no failure. Infinity if it never has. */
+  readonly sinceResponseMs: number;
+}
+
+export interface Conditions {
+  /** Returns null if the pool is not adaptive, or if this node has sent the backend no request. */
+  of(pool: string, id: string): BackendCondition | null;
+}
+
+export function conditionOf(values: Float64Array, nowMs: number): BackendCondition {
+  const isWatched = (values[CONDITION.watchedUntilMs] as number) > nowMs;
+  const respondedMs = values[CONDITION.respondedMs] as number;
+  return {
+    avoided: avoidReasonOf(values, nowMs),
+    limit: (isWatched && values[CONDITION.limit]) || null,
+    sinceResponseMs: respondedMs === 0 ? Infinity : Math.max(0, nowMs - respondedMs),
+  };
+}

@@ -1,0 +1,82 @@
+/**
+ * The control thread's part of adaptive pools: it owns the memory in which the proxy threads keep the conditions of
+ * backends, measures the backlogs of strained ones, and logs what happens. Nothing of it is in the log of the cluster.
+ * @dependsOn health
+ */
+import { allocateConditions, ConditionTable, sharedClockMs } from '@flotilla/shared';
+import type { Feature } from '../../node/feature.ts';
+import { AdaptivePools } from './adaptive-pools.ts';
+import { conditionOf, type Conditions } from './condition.ts';
+import { logEvent, logOverload } from './log-lines.ts';
+import { type CheckEnd, TICK_MS, Watcher } from './watcher.ts';
+
+export type { BackendCondition, Conditions } from './condition.ts';
+
+declare module '../../node/member-hooks.ts' {
+  interface MemberServices {
+    readonly conditions: Conditions;
+  }
+}
+
+/** A check that times out leaves the backlog unknown, so these wait longer than the scheduled ones usually do. */
+const CHECK_TIMEOUT_MS = 10_000;
+
+const nowMs = (): number => sharedClockMs(performance.now());
+
+export const overload: Feature = ({ publisher, links, log, settings }) => {
+  const memory = allocateConditions();
+  const table = new ConditionTable(memory);
+  if (settings.witness !== true) publisher.retain({ type: 'conditions', memory });
+  return {
+    attach(member) {
+      const checks = member.service('extraChecks');
+      const pools = new AdaptivePools((backend) => watcher.unwatch(backend));
+      const watcher: Watcher = new Watcher({
+        table,
+        inFlight: new Int32Array(links.memory.inFlight),
+        nowMs,
+        check: ({ pool, id }, done) =>
+          checks.run(pool, id, CHECK_TIMEOUT_MS, ({ ok }, code) => done(endOf(ok, code))),
+        onOverload: (backend, limit) => logOverload(log, backend, limit),
+      });
+      let timer: NodeJS.Timeout | undefined;
+      const tick = (): void => {
+        watcher.tick();
+        timer = watcher.isActive ? setTimeout(tick, TICK_MS) : undefined;
+      };
+      checks.onPass = (pool, id, latencyMs) => {
+        const backend = pools.get(pool, id);
+        if (backend !== undefined) watcher.noteScheduledCheck(backend, latencyMs);
+      };
+      publisher.subscribe({
+        onBackendEvent(event) {
+          const backend = pools.get(event.pool, event.backend);
+          if (event.event !== 'strained') logEvent(log, event);
+          else if (backend?.isMeasurable === true) {
+            watcher.watch(backend);
+            timer ??= setTimeout(tick, TICK_MS);
+          }
+        },
+      });
+      member.provide('conditions', {
+        of(pool, id) {
+          const backend = pools.get(pool, id);
+          const values = backend && table.of(pool, backend);
+          return values ? conditionOf(values, nowMs()) : null;
+        },
+      });
+      return {
+        onRouting: (snapshot, removed) => pools.update(snapshot.pools, removed?.pools),
+        close() {
+          pools.update([]);
+          clearTimeout(timer);
+        },
+      };
+    },
+  };
+};
+
+function endOf(ok: boolean, code?: string): CheckEnd {
+  if (ok) return 'responded';
+  return code === 'ETIMEDOUT' ? 'timeout' : 'failed';
+}

@@ -1,0 +1,174 @@
+/**
+ * Sends extra health checks to the backends that proxy threads report as strained, and gives the threads the limits that
+ * follow from them. It has no clock or I/O.
+ */
+import { CONDITION, type ConditionTable, type SlotHolder } from '@flotilla/shared';
+import { Gauge } from './gauge.ts';
+
+export const TICK_MS = 25;
+/** The limits end if the control thread is blocked for this long. */
+const LEASE_MS = 1_500;
+/** The pause between two checks of a backend. An expensive check has a longer one, so that it takes little of a worker. */
+const PAUSE_MIN_MS = 100;
+const PAUSE_RATIO = 3;
+/** A watch that finds no backlog costs a token, so that long polls cause no steady stream of checks. */
+const TOKENS_MAX_COUNT = 12;
+const TOKEN_MS = 2_000;
+/** These bound the work of the control thread if a large pool is overloaded. */
+const WATCHED_MAX_COUNT = 512;
+const CHECKS_PER_TICK_COUNT = 8;
+/** Responses are recorded with a coarse clock, so a request must be this much newer than a check to have overtaken it. */
+const CLOCK_ERROR_MS = 5;
+const GAVE_UP_RECENT_MS = 3_000;
+/** The counts of flows are cleared when no backend has been watched for this long. */
+const CLEAR_AFTER_MS = 5_000;
+
+export interface WatchedBackend extends SlotHolder {
+  readonly pool: string;
+}
+
+export type CheckEnd = 'responded' | 'timeout' | 'failed';
+
+export interface WatcherOptions {
+  readonly table: ConditionTable;
+  readonly inFlight: Int32Array;
+  nowMs(): number;
+  /** Starts a check, and returns a function that cancels it. */
+  check(backend: WatchedBackend, done: (end: CheckEnd) => void): () => void;
+  /** Called when the limit of a backend begins or ceases to hold for all requests. */
+  onOverload(backend: WatchedBackend, limit: number | null): void;
+}
+
+interface Watch {
+  readonly backend: WatchedBackend;
+  readonly state: BackendState;
+  readonly values: Float64Array;
+  nextCheckMs: number;
+  cancel: (() => void) | null;
+  isReported: boolean;
+}
+
+interface BackendState {
+  readonly gauge: Gauge;
+  /** When the backend will have all its tokens again. */
+  tokensFullMs: number;
+}
+
+export class Watcher {
+  readonly #options: WatcherOptions;
+  readonly #states = new WeakMap<WatchedBackend, BackendState>();
+  /** The backend that was checked last comes last. */
+  readonly #watches = new Map<WatchedBackend, Watch>();
+  #clearMs = Infinity;
+
+  constructor(options: WatcherOptions) {
+    this.#options = options;
+  }
+
+  /** True while `tick` must be called. */
+  get isActive(): boolean {
+    return this.#clearMs < Infinity;
+  }
+
+  noteScheduledCheck(backend: WatchedBackend, latencyMs: number): void {
+    if (!this.#watches.has(backend)) this.#stateOf(backend).gauge.noteUsual(latencyMs);
+  }
+
+  watch(backend: WatchedBackend): void {
+    const nowMs = this.#options.nowMs();
+    const state = this.#stateOf(backend);
+    const values = this.#options.table.of(backend.pool, backend);
+    const hasToken = state.tokensFullMs - nowMs < TOKENS_MAX_COUNT * TOKEN_MS;
+    if (values === null || !hasToken || this.#watches.has(backend) || this.#watches.size >= WATCHED_MAX_COUNT) return;
+    const watch: Watch = { backend, state, values, nextCheckMs: nowMs, cancel: null, isReported: false };
+    this.#watches.set(backend, watch);
+    this.#clearMs = nowMs + CLEAR_AFTER_MS;
+    this.#check(watch, nowMs);
+  }
+
+  unwatch(backend: WatchedBackend): void {
+    const watch = this.#watches.get(backend);
+    if (watch === undefined) return;
+    this.#watches.delete(backend);
+    watch.cancel?.();
+    watch.state.gauge.endWatch();
+    watch.values[CONDITION.checkSentMs] = watch.values[CONDITION.checkDueMs] = 0;
+    this.#publish(watch, 0);
+  }
+
+  tick(): void {
+    const nowMs = this.#options.nowMs();
+    if (this.#watches.size > 0) this.#clearMs = nowMs + CLEAR_AFTER_MS;
+    let checksCount = 0;
+    for (const watch of Array.from(this.#watches.values())) {
+      const { backend, values, state } = watch;
+      if (watch.cancel === null) {
+        if (nowMs >= watch.nextCheckMs && checksCount++ < CHECKS_PER_TICK_COUNT) this.#check(watch, nowMs);
+      } else if (nowMs > (values[CONDITION.checkDueMs] as number) && !wasOvertaken(values))
+        state.gauge.noteOverdue(this.#openCount(backend), nowMs);
+      this.#publish(watch, nowMs + LEASE_MS);
+    }
+    if (nowMs < this.#clearMs) return;
+    this.#clearMs = Infinity;
+    this.#options.table.flows.clear();
+  }
+
+  close(): void {
+    for (const backend of Array.from(this.#watches.keys())) this.unwatch(backend);
+  }
+
+  #check(watch: Watch, sentMs: number): void {
+    const { backend, values, state } = watch;
+    const openCount = this.#openCount(backend);
+    const endedBefore = values[CONDITION.endedCount] as number;
+    // After a timeout, the backend has been unresponsive since the earlier check.
+    values[CONDITION.checkSentMs] ||= sentMs;
+    values[CONDITION.checkDueMs] ||= sentMs + state.gauge.dueMs;
+    this.#watches.delete(backend);
+    this.#watches.set(backend, watch);
+    this.#publish(watch, sentMs + LEASE_MS);
+    watch.cancel = this.#options.check(backend, (end) => {
+      watch.cancel = null;
+      const nowMs = this.#options.nowMs();
+      const result = {
+        latencyMs: nowMs - sentMs,
+        openCount,
+        endedCount: (values[CONDITION.endedCount] as number) - endedBefore,
+        wasOvertaken: wasOvertaken(values),
+        hasLostClients: nowMs - (values[CONDITION.gaveUpMs] || -Infinity) < GAVE_UP_RECENT_MS,
+      };
+      if (end !== 'timeout') values[CONDITION.checkSentMs] = values[CONDITION.checkDueMs] = 0;
+      const hasWaited = end !== 'failed' && state.gauge.noteResult(result, nowMs);
+      watch.nextCheckMs = nowMs + Math.max(PAUSE_MIN_MS, state.gauge.usualMs * PAUSE_RATIO);
+      if (hasWaited || !state.gauge.isCalm(nowMs)) return this.#publish(watch, nowMs + LEASE_MS);
+      state.tokensFullMs = Math.max(state.tokensFullMs, nowMs) + TOKEN_MS;
+      this.unwatch(backend);
+    });
+  }
+
+  #publish(watch: Watch, untilMs: number): void {
+    const { backend, values } = watch;
+    const { limit, isLimitForAll, provenCount, queuedMs } = watch.state.gauge;
+    values[CONDITION.limit] = limit;
+    values[CONDITION.isLimitForAll] = Number(isLimitForAll);
+    values[CONDITION.provenCount] = provenCount;
+    values[CONDITION.queuedMs] = queuedMs;
+    values[CONDITION.watchedUntilMs] = untilMs;
+    if (isLimitForAll === watch.isReported) return;
+    watch.isReported = isLimitForAll;
+    this.#options.onOverload(backend, isLimitForAll ? limit : null);
+  }
+
+  /** The cleanup after a crashed proxy thread can leave a negative count. */
+  #openCount({ slot }: WatchedBackend): number {
+    return Math.max(0, this.#options.inFlight[slot] as number);
+  }
+
+  #stateOf(backend: WatchedBackend): BackendState {
+    return this.#states.getOrInsertComputed(backend, () => ({ gauge: new Gauge(), tokensFullMs: -Infinity }));
+  }
+}
+
+function wasOvertaken(values: Float64Array): boolean {
+  return (values[CONDITION.newestServedMs] as number) > (values[CONDITION.checkSentMs] as number) + CLOCK_ERROR_MS;
+}
