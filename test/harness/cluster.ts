@@ -158,8 +158,8 @@ export class Cluster {
 
   /**
    * Recovers the cluster and brings it back to its initial state, with the initial configuration or another one. The
-   * history, the audit trail, the output of the nodes and the leader stay, and so does `settings.limitTakeover` unless
-   * the configuration sets it.
+   * history, the audit trail, the output of the nodes and the leader stay, and so do the `KEPT_SETTINGS` unless
+   * the configuration sets them.
    */
   async reset(options: ResetOptions = {}): Promise<void> {
     try {

@@ -222,6 +222,7 @@ export const FEATURE_LEVELS = [
       deployedAbsentees: 'A state that a deployment has set on a backend from DNS ends with its marker.',
       checkHeaders: 'A health check can send headers.',
       failureKinds: 'Failed checks have a kind, and a backend that is only busy keeps its connections.',
+      adaptivePools: 'Pools can be adaptive, and a backend that serves requests stays up although its checks time out.',
     },
     shims: [],
     fallbacks: [],

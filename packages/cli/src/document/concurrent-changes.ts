@@ -4,6 +4,7 @@
  */
 import { type Config, FlotillaError, isSame, merge, type RevisionSummary } from '@flotilla/shared';
 import { certificateDigest } from '@flotilla/shared/runtime';
+import { KEPT_SETTINGS } from '@flotilla/shared/schema';
 import type { ApiClient } from '../client/index.ts';
 import { HISTORY_MAX_COUNT } from '../limits.ts';
 import type { ConfigSource } from './config-source.ts';
@@ -152,14 +153,14 @@ const configAt = async (client: ApiClient, revision: number | null): Promise<Con
     ? null
     : normalize((await client.get('GET /v1/config/history/:revision', { params: { revision } })).config);
 
-/** Removes differences that are no edits: the cluster hides private keys, and keeps `limitTakeover` if a file omits it. */
+/** Removes differences that are no edits: the cluster hides private keys, and keeps some settings if a file omits them. */
 function comparable(config: Config, yours: Config): Config {
   const own = new Map(yours.certificates.map((item) => [item.name, item]));
   const certificates = config.certificates.map((item) => {
     const same = own.get(item.name);
     return same?.certPem === item.certPem && same.keyPem && item.keyPem ? { ...item, keyPem: same.keyPem } : item;
   });
-  const { limitTakeover } = yours.settings;
-  const settings = typeof limitTakeover === 'boolean' ? config.settings : { ...config.settings, limitTakeover };
+  const omitted = KEPT_SETTINGS.filter((name) => typeof yours.settings[name] !== 'boolean');
+  const settings = { ...config.settings, ...Object.fromEntries(omitted.map((name) => [name, yours.settings[name]])) };
   return { ...config, certificates, settings } as Config;
 }

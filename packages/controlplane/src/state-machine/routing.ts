@@ -32,6 +32,7 @@ import {
 } from '../features/configuration/state/index.ts';
 import { routedVerdict, shedsSessions, type VerdictRow } from '../features/health/state/index.ts';
 import { callHooks } from '../state/feature.ts';
+import { isSettingOn } from '../state/feature-level.ts';
 import type { Changes } from '../state/result.ts';
 import type { PoolRow } from '../state/rows.ts';
 import { backendKey, type ReadonlyState } from '../state/state.ts';
@@ -98,6 +99,7 @@ function poolSpec(state: ReadonlyState, row: PoolRow): PoolSpec {
   const { discover, drainDeadlineMs: _leaderOnly, ...pool } = completePool(row, []);
   return {
     ...pool,
+    adaptive: pool.adaptive ?? isSettingOn(state, 'adaptive'),
     upstream: { ...pool.upstream, tls: namedTls(state, row, discover) ?? pool.upstream.tls },
     hash: hashSource(pool.hash.on),
     affinity: affinitySpec(pool.affinity),

@@ -5,17 +5,25 @@
  * lowered, and nodes below it cannot join. Compare LogCabin's state machine versions and etcd's cluster version.
  */
 import { LEVEL_OF } from '@flotilla/shared';
+import type { KeptSetting } from '@flotilla/shared/schema';
 import type { FeaturesRaise } from './commands.ts';
 import { type Context, ok, refuse } from './context.ts';
 import { callHooks } from './feature.ts';
 import { recordAudit, startLastingAudit } from './journal.ts';
 import type { CommandResult } from './result.ts';
+import type { FeatureRow } from './rows.ts';
 import type { ReadonlyState, State } from './state.ts';
 
 /** The level of a new cluster. Every version supports it. */
 export const FIRST_LEVEL = 1;
 const ROW = 'cluster';
 const VOTERS_DEFAULT_COUNT = 5;
+
+/** The level of each setting, and the field of the row that marks a cluster which was upgraded to that level. */
+const INTRODUCED = {
+  limitTakeover: { level: LEVEL_OF.limitTakeover, mark: 'strictLimits' },
+  adaptive: { level: LEVEL_OF.adaptivePools, mark: 'plainPools' },
+} as const satisfies Record<KeptSetting, { level: number; mark: keyof FeatureRow }>;
 
 type LevelState = Pick<ReadonlyState, 'features' | 'members'>;
 
@@ -37,9 +45,14 @@ export function endAllVote({ features }: State): void {
   features.set(ROW, rest);
 }
 
-/** The value of `settings.limitTakeover` unless it is set. An upgrade alone never lets a cluster exceed its limits. */
-export function takesOverByDefault(state: LevelState): boolean {
-  return state.features.get(ROW)?.strictLimits !== true;
+/** The value of a setting unless it is set: on in a new cluster, and off if the cluster is older than the setting. */
+export function settingDefault(state: LevelState, name: KeptSetting): boolean {
+  const { level, mark } = INTRODUCED[name];
+  return clusterLevel(state) >= level && state.features.get(ROW)?.[mark] !== true;
+}
+
+export function isSettingOn(state: LevelState & Pick<ReadonlyState, 'settings'>, name: KeptSetting): boolean {
+  return state.settings.get('settings')?.[name] ?? settingDefault(state, name);
 }
 
 export function applyRaise(context: Context, { level }: FeaturesRaise): CommandResult {
@@ -55,8 +68,10 @@ export function applyRaise(context: Context, { level }: FeaturesRaise): CommandR
   const isUpgradeTo = (target: number) => previous > FIRST_LEVEL && previous < target && level >= target;
   const allVote =
     state.features.get(ROW)?.allVote ?? (isUpgradeTo(LEVEL_OF.voters) && rows.length > VOTERS_DEFAULT_COUNT);
-  const strictLimits = state.features.get(ROW)?.strictLimits ?? isUpgradeTo(LEVEL_OF.limitTakeover);
-  const inherited = { ...(allVote ? { allVote } : {}), ...(strictLimits ? { strictLimits } : {}) };
+  const marks = Object.values(INTRODUCED)
+    .filter(({ level: target, mark }) => state.features.get(ROW)?.[mark] ?? isUpgradeTo(target))
+    .map(({ mark }) => [mark, true] as const);
+  const inherited = { ...(allVote ? { allVote } : {}), ...Object.fromEntries(marks) };
   state.features.set(ROW, { level, index: context.index, ...inherited });
   callHooks(state, 'onLevelRaised', context, previous);
   recordAudit(context, 'cluster', `feature level ${level}`);

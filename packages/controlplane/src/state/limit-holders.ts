@@ -12,7 +12,7 @@
  * drops them, and withholding them would lock out all clients if the dead node had the virtual address.
  */
 import { hasAnnouncedStop, isRunning, isWitness, LEVEL_OF } from '@flotilla/shared';
-import { clusterLevel, takesOverByDefault } from './feature-level.ts';
+import { clusterLevel, isSettingOn } from './feature-level.ts';
 import { memberCondition } from './members.ts';
 import type { ReadonlyState } from './state.ts';
 
@@ -31,7 +31,7 @@ export interface LimitHolders {
  */
 export function limitHolders(state: ReadonlyState, replicaNames: readonly string[] = []): LimitHolders {
   const isDead = (id: string) => state.members.has(id) && !isRunning(memberCondition(state, id));
-  const takesOver = state.settings.get('settings')?.limitTakeover ?? takesOverByDefault(state);
+  const takesOver = isSettingOn(state, 'limitTakeover');
   const holds = (id: string) =>
     state.drains.get(id)?.phase !== 'drained' && !hasAnnouncedStop(state.members.get(id)) && !(takesOver && isDead(id));
   const ids = new Set([...replicaNames, ...state.members.keys()]);

@@ -70,6 +70,8 @@ export interface FeatureRow {
   readonly allVote?: true;
   /** The cluster was upgraded to level 8, so `settings.limitTakeover` is off unless it is set. */
   readonly strictLimits?: true;
+  /** The cluster was upgraded to level 9, so `settings.adaptive` is off unless it is set. */
+  readonly plainPools?: true;
 }
 
 /** The stored result of a command with an idempotency key. */

@@ -109,9 +109,30 @@ export const SettingsSchema = closed(
           'If true, the majority takes over the share of a dead node in cluster-wide rate limits and connection limits, so a node that is only cut off can exceed them by its share. If false, that share stays unused. A document without this field keeps the current value, which at first is true, or false in a cluster from version 0.5.0 or earlier.',
       }),
     ),
+    adaptive: sparse(
+      9,
+      Type.Boolean({
+        description:
+          'The default of `adaptive` for all pools, including those of providers. A document without this field keeps the current value, which at first is true, or false in a cluster from version 0.6.0 or earlier.',
+      }),
+    ),
   },
   'Settings that apply to the whole cluster.',
 );
+
+/** The defaults of these settings depend on the cluster's history, so a document that omits one keeps its value. */
+export const KEPT_SETTINGS = ['limitTakeover', 'adaptive'] as const;
+export type KeptSetting = (typeof KEPT_SETTINGS)[number];
+
+/** Adds each kept setting that the document omits, if `valueOf` has a value for it. */
+export function fillKeptSettings(config: Config, valueOf: (name: KeptSetting) => boolean | undefined): Config {
+  const settings = { ...config.settings };
+  for (const name of KEPT_SETTINGS) {
+    const value = settings[name] ?? valueOf(name);
+    if (value !== undefined) settings[name] = value;
+  }
+  return { ...config, settings };
+}
 
 export const ConfigSchema = closed(
   {

@@ -204,6 +204,13 @@ export const PoolSchema = closed(
         'Whose open requests `least-connections`, `p2c`, `ewma` and `boundedLoadRatio` count: those of all nodes (the default), or only those of the node that selects the backend.',
       ),
     ),
+    adaptive: sparse(
+      9,
+      Type.Boolean({
+        description:
+          'If true, HTTP requests avoid backends that do clearly worse than their peers, and wait in a fair queue while the backends have no free workers. A backend that serves requests stays up although its checks time out. If unset, `settings.adaptive` applies.',
+      }),
+    ),
     affinity: orNull(AffinitySchema),
     health: withDefault(HealthSchema, {}),
     outlier: orNull(

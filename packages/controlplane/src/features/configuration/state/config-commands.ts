@@ -3,7 +3,7 @@
  * position, and then committed. A dry run stops after planning.
  */
 import type { Config, ErrorDetail } from '@flotilla/shared';
-import { validateConfig, validateRelations } from '@flotilla/shared/schema';
+import { fillKeptSettings, validateConfig, validateRelations } from '@flotilla/shared/schema';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import { callHooks } from '../../../state/feature.ts';
@@ -87,17 +87,15 @@ function planReplace(state: ReadonlyState, command: ConfigReplace, level: number
   if (command.isPartial === true) {
     const whole = validatePartial(state, command.document, level);
     if (!whole.ok) return invalid(whole.errors);
-    return planTarget(state, keepLimitTakeover(state, whole.config), whole.warnings, whole.unchanged);
+    return planTarget(state, keepSettings(state, whole.config), whole.warnings, whole.unchanged);
   }
   const validated = validateConfig(command.document, keptValues(state), level);
   if (!validated.ok) return invalid(validated.errors);
-  return planTarget(state, keepLimitTakeover(state, validated.config), validated.warnings);
+  return planTarget(state, keepSettings(state, validated.config), validated.warnings);
 }
 
-/** The default of `limitTakeover` depends on the cluster's history, so a document that omits it expresses no choice. */
-function keepLimitTakeover(state: ReadonlyState, config: Config): Config {
-  const limitTakeover = config.settings.limitTakeover ?? state.settings.get('settings')?.limitTakeover;
-  return limitTakeover === undefined ? config : { ...config, settings: { ...config.settings, limitTakeover } };
+function keepSettings(state: ReadonlyState, config: Config): Config {
+  return fillKeptSettings(config, (name) => state.settings.get('settings')?.[name]);
 }
 
 function planRollback(state: ReadonlyState, command: ConfigRollback, level: number): Planned {

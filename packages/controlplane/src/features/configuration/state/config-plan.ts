@@ -12,13 +12,13 @@ import {
   type StoredBackend,
 } from '@flotilla/shared';
 import type { Context } from '../../../state/context.ts';
-import { endAllVote } from '../../../state/feature-level.ts';
+import { endAllVote, isSettingOn } from '../../../state/feature-level.ts';
 import { callHooks } from '../../../state/feature.ts';
 import { recordRevision } from '../../../state/journal.ts';
 import type { ListRows, UndoRow } from '../../../state/rows.ts';
 import { backendKey, type ReadonlyState, type State } from '../../../state/state.ts';
 import { removeBackend, writeBackend } from './backend-rows.ts';
-import { backendIds } from './found-backends.ts';
+import { backendIds, markAllPools } from './found-backends.ts';
 import { KINDS, rowsOf } from './kinds.ts';
 import type { Unchanged } from './partial-document.ts';
 import type { ConfigPlan } from './plan-result.ts';
@@ -160,7 +160,9 @@ function commitStructure(context: Context, plan: ConfigPlan): Iterable<string> {
     if (config !== null && writeBackend(context, key, config, isPoolNew)) toReview.add(key);
   }
   for (const name of Object.keys(plan.pools)) callHooks(state, 'onPoolChanged', context, name);
+  const wasAdaptive = isSettingOn(state, 'adaptive');
   if (plan.settings !== null) state.settings.set('settings', plan.settings);
+  if (isSettingOn(state, 'adaptive') !== wasAdaptive) markAllPools(context);
   if (plan.settings?.voters !== undefined) endAllVote(state);
   if (plan.steering !== null) state.steering.set(STEERING_ROW, plan.steering);
   for (const [kind, order] of Object.entries(plan.order)) state.order.set(kind, order);

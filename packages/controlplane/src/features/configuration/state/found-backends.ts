@@ -40,3 +40,7 @@ export function markPool({ changes }: Context, name: string): void {
   changes.config = true;
   changes.items.pools.add(name);
 }
+
+export function markAllPools(context: Context): void {
+  for (const name of context.state.pools.keys()) markPool(context, name);
+}

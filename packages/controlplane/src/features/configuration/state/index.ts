@@ -13,6 +13,7 @@ import {
 import Type from 'typebox';
 import { commandSchema, countField } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
+import { isSettingOn } from '../../../state/feature-level.ts';
 import { REDACTED, unredacted } from '../../../state/secrecy.ts';
 import { Table } from '../../../state/table.ts';
 import { rebuildSlots } from './backend-rows.ts';
@@ -20,6 +21,7 @@ import { decodeWeightChange } from './backend-set-decoder.ts';
 import { applyClusterInit } from './cluster-init.ts';
 import type { ConfigurationFeatureCommand } from './commands.ts';
 import { applyConfigCommand } from './config-commands.ts';
+import { markAllPools } from './found-backends.ts';
 import { InputSchema } from './inputs.ts';
 import { VERSION_PATTERN } from './resource-version.ts';
 import { ROUTE_KEY_MAX_CHARS } from './route-keys.ts';
@@ -119,6 +121,10 @@ export const configurationState: StateFeature<ConfigurationFeatureCommand, Confi
     inputs: new Table('inputs'),
   }),
   secrecy: CONFIGURATION_SECRECY,
+  onLevelRaised(context) {
+    // A new cluster can get its first pools before it reaches the level at which they become adaptive.
+    if (isSettingOn(context.state, 'adaptive')) markAllPools(context);
+  },
   commands: {
     'config.replace': {
       schema: commandSchema({

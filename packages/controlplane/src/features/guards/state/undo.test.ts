@@ -1,5 +1,6 @@
 /** Tests that a guard undoes only its own change, and how confirmations and shifts work. */
 import { CERTIFICATE_ONE, CERTIFICATE_TWO } from '@flotilla/shared/testing';
+import { KEPT_SETTINGS } from '@flotilla/shared/schema';
 import { describe, expect, it } from 'vitest';
 import { GUARDS_ACTIVE_MAX_COUNT, GUARDS_ENDED_MAX_COUNT } from './limits.ts';
 import { counts } from '../testing/counts.ts';
@@ -36,10 +37,10 @@ describe('undoing', () => {
     expect([reject(cluster, revision), cluster.routes]).toMatchObject([{ changed: false }, ['z=a']]);
   });
 
-  it('undoes the first choice of limitTakeover, which a document without it would keep', () => {
+  it.each(KEPT_SETTINGS)('undoes the first choice of %s, which a document without it would keep', (name) => {
     const cluster = new GuardedCluster(sites(['x=a']));
-    reject(cluster, cluster.apply(sites(['x=a'], { settings: { limitTakeover: false } }), GUARD));
-    expect(cluster.config.settings.limitTakeover).toBe(true);
+    reject(cluster, cluster.apply(sites(['x=a'], { settings: { [name]: false } }), GUARD));
+    expect(cluster.config.settings[name]).toBe(true);
   });
 
   it('keeps later changes, also after more of them than the history holds', () => {

@@ -1,7 +1,8 @@
 /** Undoes a change: restores the accepted value of everything that its guard owns, unless that would be worse. */
 import type { Config, Guard } from '@flotilla/shared';
+import { fillKeptSettings } from '@flotilla/shared/schema';
 import type { Context } from '../../../state/context.ts';
-import { takesOverByDefault } from '../../../state/feature-level.ts';
+import { settingDefault } from '../../../state/feature-level.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import {
   certificateNames,
@@ -72,7 +73,7 @@ function planUndo(state: ReadonlyState, row: GuardRow, cause: Cause): Undo {
     const { edits = [], kept = [] } = Object.groupBy(owned, (edit) =>
       edit.isPinned || !isSuspect(edit) || (keepsAdded && isAddedResource(edit)) ? 'kept' : 'edits',
     );
-    const document = withExplicitTakeover(state, revertEdits(current, edits));
+    const document = withExplicitDefaults(state, revertEdits(current, edits));
     return { edits, kept, planned: planConfigCommand(state, { v: 1, type: 'config.replace', document }) };
   };
   const complete = attempt(false);
@@ -91,11 +92,10 @@ function planUndo(state: ReadonlyState, row: GuardRow, cause: Cause): Undo {
   return { ...undo, objection: whyWorse(state, current, undone, row.revision), reopened, isPartial };
 }
 
-/** A document without `limitTakeover` keeps the current value, so undoing its first use must name the default. */
-function withExplicitTakeover(state: ReadonlyState, document: Config): Config {
-  if (state.settings.get('settings')?.limitTakeover === undefined) return document;
-  const limitTakeover = document.settings.limitTakeover ?? takesOverByDefault(state);
-  return { ...document, settings: { ...document.settings, limitTakeover } };
+/** A document that omits a kept setting leaves it as it is, so undoing its first use must name the default. */
+function withExplicitDefaults(state: ReadonlyState, document: Config): Config {
+  const stored = state.settings.get('settings');
+  return fillKeptSettings(document, (name) => (stored?.[name] === undefined ? undefined : settingDefault(state, name)));
 }
 
 /** Such a resource has an effect only through the values that refer to it. */
