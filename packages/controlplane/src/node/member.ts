@@ -127,6 +127,11 @@ export class Member {
     return service as MemberServices[K];
   }
 
+  /** For a service of a feature that is listed later, or that may be missing. */
+  optionalService<K extends keyof MemberServices>(name: K): MemberServices[K] | undefined {
+    return this.#services[name];
+  }
+
   /** True once the state includes everything that this node knows to be committed. Until then it must not be served. */
   get opened(): boolean {
     return this.feed.opened;

@@ -13,7 +13,7 @@ import type { ObserverSets } from '../../state/derived.ts';
 import { ISOLATION_MIN_COUNT } from '../../state/limits.ts';
 import type { Opinion, Prober } from './prober.ts';
 import { checkId } from './state/checks.ts';
-import { OBSERVERS_MAX_COUNT, observes } from './state/observer-sets.ts';
+import { isOnlyBusy, OBSERVERS_MAX_COUNT, observes } from './state/observer-sets.ts';
 import { storedReach } from './state/reads.ts';
 import type { Reach } from './state/tables.ts';
 import { detectionLagMs } from './state/unreachable-pools.ts';
@@ -243,8 +243,15 @@ export class CheckPlan {
 
   /** With `any` and `all`, groups of nodes may reach different backends by design, so the node must fail alone. */
   #countsForIsolation({ name, sockets, targets }: PoolPlan, id: string): boolean {
-    if (sockets.has(id)) return false;
+    if (sockets.has(id) || this.#isExcused(name, id)) return false;
     return targets[0]?.health.observers === 'majority' || this.#otherVotes(name, id).every(({ ok }) => ok);
+  }
+
+  /** The timeouts of a busy backend make no voter suspect, but a node that is already isolated stays so. */
+  #isExcused(pool: string, id: string): boolean {
+    const { state, nodeId } = this.#options.host;
+    const isLate = this.#options.prober.opinion(pool, id)?.isLate === true;
+    return isLate && state.derived.voters.has(nodeId) && isOnlyBusy(state, backendKey(pool, id));
   }
 
   #otherVotes(pool: string, id: string) {

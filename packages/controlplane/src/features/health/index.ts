@@ -52,7 +52,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
   const { api, settings, publisher, log } = node;
   const isProbing = settings.witness !== true;
   let onOpinion: ((opinion: Opinion) => void) | undefined;
-  let attached: Member['host'] | undefined;
+  let attached: Member | undefined;
   let secrets: Readonly<Record<string, string>> = {};
   const secret = (name: string): string | undefined => (Object.hasOwn(secrets, name) ? secrets[name] : undefined);
   const access = { socketDirs: settings.socketDirs, log };
@@ -62,7 +62,9 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
   const prober = new Prober({
     probe: probeHere,
     onOpinion: (opinion) => onOpinion?.(opinion),
-    ...previousHealth(() => attached),
+    ...previousHealth(() => attached?.host),
+    // A later feature provides the conditions, and simulations run without it.
+    sinceResponseMs: (pool, id) => attached?.optionalService('conditions')?.of(pool, id)?.sinceResponseMs,
     onFailure: (pool, id) => failedChecks?.emit('failure', pool, id),
     onPass: (pool, id, latencyMs) => extraChecks?.onPass(pool, id, latencyMs),
     ...probeReports(node),
@@ -87,7 +89,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
       member.provide('failedChecks', failedChecks);
       // A witness must not even send heartbeats, which would give it a vote.
       if (!isProbing) return {};
-      attached = host;
+      attached = member;
       const isOwn = (pool: string, id: string): boolean => observes(host.state, host.nodeId, backendKey(pool, id));
       const updates = overlayUpdates(overlay, member);
       publisher.subscribe({

@@ -16,7 +16,7 @@ import { backendKey, type PoolRow, type ReadonlyState } from '../../state-machin
 import { backendIds } from '../configuration/state/index.ts';
 import { routedVerdict } from './state/backend-facts.ts';
 import { lostBackends } from './state/machines.ts';
-import { observersOf } from './state/observer-sets.ts';
+import { isOnlyBusy, observersOf } from './state/observer-sets.ts';
 import type { VerdictRow } from './state/tables.ts';
 import { decide, tally } from './state/verdict-rule.ts';
 
@@ -34,6 +34,8 @@ export interface LocalFacts {
   readonly joining: (pool: string, id: string) => VerdictRow['joining'];
   /** True if this node's check got no response at all. */
   readonly isUnreachable: (pool: string, id: string) => boolean;
+  /** True if this node's checks have merely timed out. */
+  readonly isLate: (pool: string, id: string) => boolean;
   /** Whether this node reaches the machine of a provided endpoint, if it knows. */
   readonly reachesMachine: (machine: string) => boolean | undefined;
   readonly isEjectedHere: (key: string) => boolean;
@@ -114,10 +116,12 @@ export function isInDeadPool(state: ReadonlyState, pool: string, id: string): bo
 
 type OwnVerdict = 'up' | DownVerdict | undefined;
 
-function ownVerdict({ passes, failure }: LocalFacts, pool: string, id: string): OwnVerdict {
+function ownVerdict({ state, isAlone, passes, failure, isLate }: LocalFacts, pool: string, id: string): OwnVerdict {
   const ok = passes(pool, id);
   if (ok === undefined) return undefined;
-  return ok ? 'up' : downVerdict(failure(pool, id));
+  // Without a quorum, the node that has reported the backend as busy could not withdraw that.
+  const isExcused = !ok && !isAlone && isLate(pool, id) && isOnlyBusy(state, backendKey(pool, id));
+  return ok || isExcused ? 'up' : downVerdict(failure(pool, id));
 }
 
 function socketVerdict(facts: LocalFacts, pool: string, id: string): LocalVerdict['here'] {

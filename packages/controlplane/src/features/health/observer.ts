@@ -3,6 +3,7 @@
  * until they are committed. Heartbeats in between confirm that the earlier observations still hold. Passive health
  * checks do not use this path.
  */
+import { LEVEL_OF } from '@flotilla/shared';
 import {
   OBSERVE_BATCH_MAX,
   OBSERVE_BATCH_MS,
@@ -10,7 +11,7 @@ import {
   OBSERVE_RETRY_MS,
   OBSERVE_SOON_MS,
 } from '../../limits.ts';
-import { type BackendKey, backendKey, type ReadonlyState } from '../../state-machine/index.ts';
+import { type BackendKey, backendKey, clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import type { Opinion, Prober } from './prober.ts';
 import { checkId, hasFailureKinds, hasStrictObservations } from './state/checks.ts';
 import type { ObservationInput, Observe } from './state/commands.ts';
@@ -21,7 +22,9 @@ export function observeFields(
   all: readonly ObservationInput[],
 ): Pick<Observe, 'observations' | 'proposedMs'> {
   const current = all.filter(({ pool, backend, check }) => check === checkId(state, backendKey(pool, backend)));
-  const observations = hasFailureKinds(state) ? current : current.map(({ failure: _failure, ...rest }) => rest);
+  const withKinds = hasFailureKinds(state) ? current : current.map(({ failure: _failure, ...rest }) => rest);
+  const hasLateness = clusterLevel(state) >= LEVEL_OF.adaptivePools;
+  const observations = hasLateness ? withKinds : withKinds.map(({ isLate: _isLate, ...rest }) => rest);
   if (hasStrictObservations(state)) return { observations, proposedMs: Math.ceil(state.meta.logTimeMs) };
   return { observations: observations.map(({ check: _check, ...rest }) => rest) };
 }
@@ -142,7 +145,8 @@ export class Observer {
       this.#opinions.delete(key);
       return [];
     }
-    const { pool, backend, ok, latencyMs, detail, atMs, check, failure } = opinion;
-    return [{ pool, backend, ok, latencyMs, detail, atMs, check, ...(failure !== undefined && { failure }) }];
+    const { pool, backend, ok, latencyMs, detail, atMs, check, failure, isLate } = opinion;
+    const kind = { ...(failure !== undefined && { failure }), ...(isLate && { isLate }) };
+    return [{ pool, backend, ok, latencyMs, detail, atMs, check, ...kind }];
   }
 }

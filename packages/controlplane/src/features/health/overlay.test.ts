@@ -57,6 +57,19 @@ function startNode(pool: object = {}) {
   return { log, prober, overlay, target, edit, finishProbes, agree, verdicts };
 }
 
+it('keeps a backend despite its own timeouts while another node reports it as busy, but not without a quorum', () => {
+  const { log, finishProbes, agree, verdicts } = startNode();
+  agree(true, 'api/b1', 'api/b2');
+  log.observe('n1', false, 'api/b1');
+  finishProbes({ b1: 'ETIMEDOUT' });
+  expect(verdicts()).toBe('down,up');
+  const served = { pool: 'api', backend: 'b1', ok: true, latencyMs: 1, detail: '', atMs: 1, isLate: true } as const;
+  log.run({ type: 'observe', node: 'n2', incarnation: '1', observations: [served] });
+  expect(verdicts()).toBe('up,up');
+  verdicts(false, 0);
+  expect(verdicts(false, OVERLAY_AFTER_MS)).toBe('down,up');
+});
+
 it('uses its own checks in both directions without a quorum, and briefly after it returns', () => {
   const { finishProbes, agree, verdicts, target } = startNode();
   agree(true, 'api/b1');

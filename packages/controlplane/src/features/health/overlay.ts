@@ -146,6 +146,7 @@ export class Overlay {
       isKnownDown: (pool, id) => this.#prober.isKnownDown(pool, id),
       joining: (pool, id) => this.#prober.joining(pool, id),
       isUnreachable: (pool, id) => this.#prober.opinion(pool, id)?.isUnreachable === true,
+      isLate: (pool, id) => this.#prober.opinion(pool, id)?.isLate === true,
       reachesMachine: this.#reachesMachine,
       isEjectedHere: (key) => (this.#ejections.get(key)?.ejectedUntilMs ?? -Infinity) > nowMs,
     };

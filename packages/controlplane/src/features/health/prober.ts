@@ -16,6 +16,7 @@ import { nearestAlignedMs } from '@flotilla/shared/runtime';
 import { PROBE_JITTER_RATIO, PROBE_LATE_MS } from '../../limits.ts';
 import { SERVER_FULL } from './attempt.ts';
 import { type Deadline, Deadlines } from './deadlines.ts';
+import { type LateMemory, type WeighedResult, weighLateness } from './late-checks.ts';
 import { NO_SOCKET, probe } from './probe.ts';
 import { ProbeQueue } from './probe-queue.ts';
 import { failureKind, rememberRole, type RoleMemory } from './role-memory.ts';
@@ -49,13 +50,15 @@ export interface ProberOptions {
   readonly hasPassed?: (pool: string, backend: string) => boolean;
   readonly isStarting?: (pool: string, backend: string) => boolean;
   readonly joining?: (pool: string, backend: string) => VerdictRow['joining'];
+  /** The time since this node's last good response from a backend of an adaptive pool. */
+  readonly sinceResponseMs?: (pool: string, backend: string) => number | undefined;
   /** Replaces the function that runs one probe. */
   readonly probe?: typeof probe;
   /** Uniform in [0, 1). */
   readonly random?: () => number;
 }
 
-interface TargetState extends RoleMemory {
+interface TargetState extends RoleMemory, LateMemory {
   /** True if the last opinion from a previous check of the same address was a failure. */
   hadFailed: boolean;
   /** When this node began to check a starting backend; null after its first pass, and for other backends. */
@@ -206,6 +209,8 @@ export class Prober {
         kindStreak: 0,
         isFalling: false,
         role: 'unchanged',
+        hasOtherFailure: false,
+        lateChecksCount: 0,
         next: null,
         cancel: null,
         cancelExtra: null,
@@ -222,6 +227,8 @@ export class Prober {
         entry.hadFailed = hadFailed && !hasMoved && entry.startingSinceMs === null;
         entry.opinion = null;
         entry.role = 'unchanged';
+        entry.hasOtherFailure = false;
+        entry.lateChecksCount = 0;
         this.#unprobed.add(entry);
       }
       this.#stop(entry);
@@ -263,7 +270,7 @@ export class Prober {
       this.#queue.finished(entry.target.pool);
       if (code === NO_SOCKET) return this.#skip(entry, probed);
       if (performance.now() <= lateMs) {
-        const result = code === SERVER_FULL ? { ...probed, ok: probed.ok || this.#hadRole(entry) } : probed;
+        const result = this.#weigh(entry, probed, code);
         this.#recordResult(entry, result, code);
         const pool = this.#pools.get(entry.target.pool)?.values() ?? [];
         if (!UNREACHABLE_CODES.has(code ?? '')) rememberRole(entry, pool, probed.ok, code);
@@ -274,6 +281,12 @@ export class Prober {
       this.#restart(entry);
       this.#queue.run();
     });
+  }
+
+  #weigh(entry: TargetState, probed: ProbeResult, code?: string): WeighedResult {
+    if (code === SERVER_FULL) return { ...probed, ok: probed.ok || this.#hadRole(entry) };
+    const { pool, backend } = entry.target;
+    return weighLateness(entry, probed, code, () => this.#options.sinceResponseMs?.(pool, backend) ?? Infinity);
   }
 
   /** A node that has just started has no result of its own, and relies on those of the cluster. */
@@ -291,12 +304,12 @@ export class Prober {
     this.#options.onShortage?.(detail);
   }
 
-  #recordResult(entry: TargetState, result: ProbeResult, code = ''): void {
+  #recordResult(entry: TargetState, result: WeighedResult, code = ''): void {
     const { health, pool, backend, check = 0 } = entry.target;
     this.#options.onProbe?.(pool, result.latencyMs / 1000);
     const before = entry.opinion;
     const { intervalMs } = health;
-    const { ok, latencyMs, detail } = result;
+    const { ok, latencyMs, detail, isLate } = result;
     const isFalling = before === null && !ok && this.#options.isKnownUp?.(pool, backend) === true;
     // Before the first opinion, a streak consists either of passes or of failures.
     if (before === null && isFalling !== entry.isFalling) entry.streak = 0;
@@ -310,9 +323,10 @@ export class Prober {
     if (isRecovering && ++entry.streak < healthyAfter) return this.#schedule(entry, intervalMs);
     const contradicts = before !== null && before.ok !== result.ok;
     // One timeout must not close the connections of a busy server, so a new kind needs as many results as a failure.
-    const kind = failureKind(entry, ok, code);
+    const kind = ok && isLate ? 'busy' : failureKind(entry, ok, code);
     entry.kindStreak = before === null || contradicts || kind === before.failure ? 0 : entry.kindStreak + 1;
-    const hasNewKind = entry.kindStreak >= health.unhealthyAfter;
+    const hasNewLateness = !contradicts && before?.isLate !== isLate;
+    const hasNewKind = entry.kindStreak >= health.unhealthyAfter || (ok && hasNewLateness);
     if (hasNewKind) entry.kindStreak = 0;
     const failure = entry.kindStreak > 0 ? before?.failure : kind;
     const opinion: Opinion = {
@@ -325,7 +339,8 @@ export class Prober {
       check,
       atMs: Date.now(),
       ...(failure !== undefined && { failure }),
-      ...(UNREACHABLE_CODES.has(code) && { isUnreachable: true }),
+      ...(isLate && { isLate }),
+      ...(!ok && UNREACHABLE_CODES.has(code) && { isUnreachable: true }),
     };
     entry.streak = contradicts ? entry.streak + 1 : 0;
     const needed = result.ok ? healthyAfter : health.unhealthyAfter;
@@ -335,11 +350,11 @@ export class Prober {
       entry.streak = 0;
       entry.isStale = false;
     }
-    const isSoft = !ok && (contradicts ? !decided : entry.kindStreak > 0);
+    const isSoft = ok ? result.isDoubtful === true && !contradicts : contradicts ? !decided : entry.kindStreak > 0;
     this.#schedule(entry, isSoft ? intervalMs * softIntervalRatio : intervalMs);
     // Report a new failure reason only after it occurs twice in a row, so that alternating reasons cause no reports.
     const hasNewReason = !result.ok && before?.detail === result.detail && result.detail !== entry.reportedDetail;
-    if (!decided && !hasNewReason && !hasNewKind) return;
+    if (!decided && !hasNewReason && !hasNewKind && !hasNewLateness) return;
     entry.reportedDetail = result.detail;
     this.#options.onOpinion(opinion);
   }

@@ -15,6 +15,11 @@ export interface ObservationInput {
   readonly check?: number;
   /** Why the check fails. A full server that counts as up has `busy`. */
   readonly failure?: FailureKind;
+  /**
+   * With a failure: all checks since the last pass have merely timed out. With a pass: a recent check has timed out
+   * while the backend was serving the node's requests.
+   */
+  readonly isLate?: true;
 }
 
 /**

@@ -20,7 +20,7 @@ export function readHealthNow(state: ReadonlyState): HealthNow[] {
     const config = state.backends.get(backendKey(item.pool, item.backend))?.config;
     return {
       ...item,
-      reason: currentReason(state, item) + fullNote(item) + redirectNote(item),
+      reason: currentReason(state, item) + busyNote(state, item) + redirectNote(item),
       state: config?.state ?? 'enabled',
       weight: config?.weight ?? 0,
     };
@@ -40,8 +40,11 @@ function currentReason(state: ReadonlyState, { pool, backend, reason }: HealthIt
   return isSupported ? reasonFor(row, votes, Math.min(state.meta.logTimeMs, row.holdUntilMs || Infinity)) : reason;
 }
 
-function fullNote({ verdict, observers }: HealthItem): string {
-  const isFull = verdict === 'up' && observers.some(({ counts, failure }) => counts && failure === 'busy');
+function busyNote(state: ReadonlyState, { pool, backend, verdict, observers }: HealthItem): string {
+  if (verdict !== 'up') return '';
+  const served = state.observations.get(backendKey(pool, backend))?.find(({ ok, isLate }) => ok && isLate);
+  if (served !== undefined) return `; it is busy: checks have timed out, but it serves the requests of ${served.node}`;
+  const isFull = observers.some(({ counts, failure }) => counts && failure === 'busy');
   return isFull ? '; it is full, and refuses further connections' : '';
 }
 

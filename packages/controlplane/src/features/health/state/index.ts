@@ -54,6 +54,7 @@ export const healthState: StateFeature<HealthFeatureCommand, HealthTables> = {
             atMs: countField,
             check: since(LEVEL_OF.strictObservations, Type.Optional(countField)),
             failure: since(LEVEL_OF.failureKinds, Type.Optional(oneOf(FAILURE_KINDS))),
+            isLate: since(LEVEL_OF.adaptivePools, Type.Optional(Type.Literal(true))),
           }),
           { maxItems: OBSERVATIONS_MAX_COUNT },
         ),

@@ -10,6 +10,7 @@ import type { Context } from '../../../state/context.ts';
 import type { ObserverSets } from '../../../state/derived.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
+import { servedVoter } from './verdict-rule.ts';
 
 export const OBSERVERS_MAX_COUNT = 5;
 /** Less than a majority, so that the network of one zone cannot decide a verdict. */
@@ -93,6 +94,11 @@ export function chosenFor(state: ReadonlyState, key: string): ReadonlySet<string
 /** The nodes whose results decide about a backend (`pool/id`) or a machine. */
 export function observersOf(state: ReadonlyState, key: string): ReadonlySet<string> {
   return chosenFor(state, key) ?? state.derived.voters;
+}
+
+/** Whether the observers know that a backend is only busy, so that a timeout of its check is no failure. */
+export function isOnlyBusy(state: ReadonlyState, key: string): boolean {
+  return servedVoter(state.observations.get(key) ?? [], observersOf(state, key)) !== undefined;
 }
 
 /** Whether the state stores the node's results for a backend or machine. */

@@ -16,6 +16,8 @@ export interface Observation {
   readonly isLocal?: true;
   /** Why the check fails. A full server that counts as up has `busy`. */
   readonly failure?: FailureKind;
+  /** See `ObservationInput.isLate`. */
+  readonly isLate?: true;
 }
 
 /** All observations of one backend, sorted by node. */

@@ -12,6 +12,8 @@ export interface Tally {
   /** Number of voters that see the backend up; `down` counts those that see it down. */
   readonly up: number;
   readonly down: number;
+  /** How many of `up` are timeouts that do not count, because the backend serves the requests of another voter. */
+  readonly excused: number;
   /** Number of eligible voters, including those without an observation. */
   readonly voters: number;
   /** The failing observations, by node id. */
@@ -31,15 +33,26 @@ export const UNKNOWN_VERDICT: Omit<VerdictRow, 'sinceMs' | 'reason'> = {
   ejectedBy: '',
 };
 
+/**
+ * Returns a voter whose own check has timed out although the backend serves its requests. The backend is then only busy,
+ * which explains the timeouts of nodes without traffic. A prompt pass does not: it suggests that their links are broken.
+ */
+export function servedVoter(observations: ObservationsRow, voters: ReadonlySet<string>): string | undefined {
+  return observations.find(({ node, ok, isLate, isLocal }) => ok && isLate && !isLocal && voters.has(node))?.node;
+}
+
 export function tally(observations: ObservationsRow, voters: ReadonlySet<string>): Tally {
+  const isBusy = servedVoter(observations, voters) !== undefined;
   let up = 0;
+  let excused = 0;
   const failures: Observation[] = [];
   for (const observation of observations) {
     if (!voters.has(observation.node)) continue;
     if (observation.ok) up++;
+    else if (isBusy && observation.isLate) excused++;
     else failures.push(observation);
   }
-  return { up, down: failures.length, voters: voters.size, failures };
+  return { up: up + excused, excused, down: failures.length, voters: voters.size, failures };
 }
 
 /** Applies the policy to the votes. Returns null if there are too few for a decision. */
@@ -132,11 +145,11 @@ function effectiveVerdict(
 }
 
 export function reasonFor(row: VerdictRow, votes: Tally, timeMs: number): string {
-  const { up, down, voters, failures } = votes;
+  const { up, excused, down, voters, failures } = votes;
   const [firstFailure] = failures;
   switch (row.verdict) {
     case 'up':
-      return `${up} of ${voters} observers see it up`;
+      return `${up - excused} of ${voters} observers see it up`;
     case 'unknown':
       return 'not enough observers have reported';
     case 'ejected':

@@ -11,10 +11,10 @@ import type { State } from '../../../state/state.ts';
 import { dropMachineObservations, reviewMachines } from './machines.ts';
 import { chosenFor, nextObserverSets, observes } from './observer-sets.ts';
 import { storedReach } from './reads.ts';
-import type { ObservationsRow } from './tables.ts';
+import type { Observation, ObservationsRow } from './tables.ts';
 import { detectionLagMs, observedLossCount } from './unreachable-pools.ts';
 import { reviewBackend } from './verdict-review.ts';
-import { isTimed } from './verdict-rule.ts';
+import { isTimed, servedVoter } from './verdict-rule.ts';
 
 export function reviewAll(context: Context): void {
   const { state } = context;
@@ -87,18 +87,24 @@ function sameSet(a: ReadonlySet<string>, b: ReadonlySet<string>): boolean {
 export function countRow(state: State, row: ObservationsRow, sign: 1 | -1): void {
   if (row[0]?.isLocal === true || state.derived.observerSets !== null) return;
   const { derived } = state;
+  // The timeouts of a busy backend make no voter suspect, but a node that is already isolated stays so.
+  const isBusy = servedVoter(row, derived.voters) !== undefined;
+  const passes = ({ node, ok, isLate }: Observation): boolean =>
+    ok || (isBusy && isLate === true && derived.voters.has(node));
   let up = 0;
   let down = 0;
-  for (const { node, ok } of row) {
+  for (const observation of row) {
+    const { node } = observation;
     if (!derived.participants.has(node)) continue;
     add(derived.observed, node, sign);
     if (!derived.voters.has(node)) continue;
-    if (ok) up++;
+    if (passes(observation)) up++;
     else down++;
   }
   if (up === 0) return;
-  for (const { node, ok } of row) {
-    if (ok || !derived.participants.has(node)) continue;
+  for (const observation of row) {
+    const { node } = observation;
+    if (passes(observation) || !derived.participants.has(node)) continue;
     const others = derived.voters.has(node) ? down - 1 : down;
     if (others === 0) add(derived.disputed, node, sign);
   }
