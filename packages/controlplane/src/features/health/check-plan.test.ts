@@ -27,10 +27,12 @@ function start(observers = 'majority', check: object = {}) {
   /** How many more probes of each backend fail. */
   const failures = new Map<string, number>();
   const failed: string[] = [];
-  const probe = ({ pool, backend }: ProbeTarget, done: (result: ProbeResult) => void) => {
+  const probe = ({ pool, backend }: ProbeTarget, done: (result: ProbeResult, code?: string) => void) => {
     const left = failures.get(`${pool}/${backend}`) ?? 0;
     failures.set(`${pool}/${backend}`, left - 1);
-    const immediate = setImmediate(() => done({ ok: left <= 0, latencyMs: 1, detail: '' }));
+    const immediate = setImmediate(() =>
+      done({ ok: left <= 0, latencyMs: 1, detail: '' }, left > 0 ? 'ETIMEDOUT' : undefined),
+    );
     return () => clearImmediate(immediate);
   };
   const prober: Prober = new Prober({
@@ -98,6 +100,17 @@ it('checks all backends if the share fails, and is suspect only if most of them 
   expect(plan.reach).toEqual({ isSuspect: false, lostPoolCount: 0 });
   for (const key of keys) failures.set(key, Infinity);
   await until('the suspicion', () => plan.reach?.isSuspect === true);
+});
+
+it('is not suspect for timeouts of backends that their observers report as busy', async () => {
+  const { log, others, plan, keys, failures, failed, until } = start();
+  for (const key of keys) failures.set(key, Infinity);
+  await until('the suspicion', () => failed.length >= keys.length && plan.reach?.isSuspect === true);
+  const served = { ok: true, latencyMs: 1, detail: '', atMs: 1, isLate: true } as const;
+  const observations = keys.map((key) => ({ pool: key.split('/')[0]!, backend: key.split('/')[1]!, ...served }));
+  for (const node of others) log.run({ type: 'observe', node, incarnation: '1', observations });
+  plan.review();
+  expect(plan.reach?.isSuspect).toBe(false);
 });
 
 it('checks a required pool, and all pools without a quorum, ignoring one failed first probe', async () => {
