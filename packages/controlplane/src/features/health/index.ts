@@ -50,7 +50,6 @@ export const health: Feature = (node) => healthWith(node, probe);
 /** Creates the feature with another implementation of the probes, such as a simulated one. */
 export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnType<Feature> {
   const { api, settings, publisher, log } = node;
-  const isProbing = settings.witness !== true;
   let onOpinion: ((opinion: Opinion) => void) | undefined;
   let attached: Member | undefined;
   let secrets: Readonly<Record<string, string>> = {};
@@ -88,7 +87,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
       failedChecks = new EventEmitter();
       member.provide('failedChecks', failedChecks);
       // A witness must not even send heartbeats, which would give it a vote.
-      if (!isProbing) return {};
+      if (settings.witness === true) return {};
       attached = member;
       const isOwn = (pool: string, id: string): boolean => observes(host.state, host.nodeId, backendKey(pool, id));
       const updates = overlayUpdates(overlay, member);

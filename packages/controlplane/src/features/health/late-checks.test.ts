@@ -81,7 +81,7 @@ function noteResponse({ thread }: TestNode, pool: string): void {
 it('keeps a busy backend up on all nodes while it serves one of them, until it hangs', async () => {
   let isStalled = false;
   const server = createServer((_request, response) => void (isStalled || response.end()));
-  onTestFinished(() => void server.close().closeAllConnections());
+  onTestFinished(() => server.close().closeAllConnections());
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const cluster = new TestCluster();
   onTestFinished(() => cluster.close());
