@@ -91,16 +91,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
       attached = member;
       const isOwn = (pool: string, id: string): boolean => observes(host.state, host.nodeId, backendKey(pool, id));
       const updates = overlayUpdates(overlay, member);
-      publisher.subscribe({
-        onOutlier(pool, id) {
-          failedChecks?.emit('failure', pool, id);
-          plan.doubt(pool, id);
-          if (!overlay.eject(host.state, { pool, id }, performance.now())) return;
-          log.warn({ pool, backend: id }, 'ejected a backend on this node, because requests to it fail');
-          updates.request();
-          shareEjection(host, plan, { pool, id }, log);
-        },
-      });
+      ejectOutliers(node, member, plan, () => updates.request());
       const observer = newObserver(member, prober, plan, log);
       onOpinion = (opinion) => {
         if (isOwn(opinion.pool, opinion.backend)) observer.note(opinion);
@@ -152,6 +143,20 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
     },
     close: () => prober.close(),
   };
+}
+
+function ejectOutliers({ publisher, log }: NodeServices, member: Member, plan: CheckPlan, onEjected: () => void): void {
+  const { host } = member;
+  publisher.subscribe({
+    onOutlier(pool, id) {
+      member.service('failedChecks').emit('failure', pool, id);
+      plan.doubt(pool, id);
+      if (!member.service('healthOverlay').eject(host.state, { pool, id }, performance.now())) return;
+      log.warn({ pool, backend: id }, 'ejected a backend on this node, because requests to it fail');
+      onEjected();
+      shareEjection(host, plan, { pool, id }, log);
+    },
+  });
 }
 
 function probeReports({ log, metrics }: NodeServices): Pick<ProberOptions, 'onShortage' | 'onProbe' | 'onPoolRemoved'> {
