@@ -1,0 +1,52 @@
+/** The seeded requests that all contestants get: Poisson arrivals from many addresses, a fifth of them POSTs. */
+import { DEPENDENCY_FACTOR, type Incident } from './catalog.ts';
+import type { Request } from './clients.ts';
+import { SeededRandom } from '../../test/harness/random.ts';
+import { capacityPerSecond, type Variant } from './variants.ts';
+
+export const CLIENTS_COUNT = 200;
+const POST_RATIO = 0.2;
+const SECTIONS = ['reports', 'items', 'items', 'items', 'items', 'items', 'items', 'cart', 'cart', 'cart'];
+/** A slow report takes this many mean service times. */
+const REPORT_FACTOR = 50;
+/** Long polls end before the response timeout of any contestant. */
+const LONG_POLL_MAX_MS = 25_000;
+
+export interface Arrival extends Request {
+  readonly atMs: number;
+  readonly client: number;
+  readonly phase: 'before' | 'during' | 'after';
+  /** False for requests that are over before the incident, and for those that no balancer could serve. */
+  readonly counts: boolean;
+}
+
+export function arrivalsOf(incident: Incident, variant: Variant): Arrival[] {
+  const random = new SeededRandom(variant.seed);
+  const exponential = (mean: number): number => -mean * Math.log(1 - random.next());
+  const { serviceMs } = variant;
+  const beginMs = variant.beforeSeconds * 1_000;
+  const endMs = beginMs + variant.seconds * 1_000;
+  const arrivals: Arrival[] = [];
+  for (let atMs = 0; atMs < endMs + variant.afterSeconds * 1_000; ) {
+    const phase = atMs < beginMs ? 'before' : atMs < endMs ? 'during' : 'after';
+    const active: Partial<Incident> = phase === 'during' ? incident : {};
+    const section = random.pick(SECTIONS);
+    const report = section === 'reports' ? active.reports : undefined;
+    let workMs = Math.ceil(exponential(serviceMs));
+    if (active.hasSlowDependency) workMs += DEPENDENCY_FACTOR * serviceMs;
+    if (report === 'hang') workMs = REPORT_FACTOR * serviceMs;
+    if (report === 'long-poll') workMs = Math.min(REPORT_FACTOR * serviceMs, LONG_POLL_MAX_MS);
+    arrivals.push({
+      atMs,
+      phase,
+      client: random.integer(0, CLIENTS_COUNT - 1),
+      method: random.chance(POST_RATIO) ? 'POST' : 'GET',
+      path: `/${section}/${arrivals.length}`,
+      workMs,
+      timeoutMs: (incident.timeoutMs ?? variant.timeoutMs) + (report === 'long-poll' ? workMs : 0),
+      counts: atMs >= beginMs - variant.timeoutMs && report !== 'hang',
+    });
+    atMs += exponential(1_000 / (capacityPerSecond(variant) * (active.load ?? variant.load)));
+  }
+  return arrivals;
+}

@@ -1,0 +1,140 @@
+/** The balancers. HAProxy runs once for each incident, and a Flotilla cluster has a listener and a pool for each. */
+import { cpus } from 'node:os';
+import { join } from 'node:path';
+import { waitFor } from '@flotilla/shared/testing';
+import type { Testbed } from '../harness/testbed.ts';
+import { CHECK_PATH } from './backend.ts';
+import type { Entry } from './stage.ts';
+import type { Variant } from './variants.ts';
+
+const ALL_CPUS = `0-${cpus().length - 1}`;
+const NODES = [0, 1, 2];
+const API_PORT = 7_400;
+const RAFT_PORT = 7_500;
+const CONFIGURE_TIMEOUT_MS = 60_000;
+
+export interface Site extends Entry {
+  readonly variant: Variant;
+}
+
+export interface Balancer {
+  readonly name: string;
+  readonly nodesCount: number;
+  /** A tuned balancer knows the number of workers. */
+  readonly isTuned: boolean;
+  /** Starts the processes that stay for the whole run. */
+  start?(testbed: Testbed): Promise<void>;
+  /** Replaces the sites that the balancer serves. */
+  serve(testbed: Testbed, sites: readonly Site[]): Promise<void>;
+}
+
+const HAPROXY_TUNING = `balance leastconn
+  option abortonclose
+  timeout queue 1s
+  retry-on all-retryable-errors
+  http-request disable-l7-retry if METH_POST`;
+
+function haproxyConfiguration({ ports, backendPorts, variant }: Site, isTuned: boolean): string {
+  const isHttp2 = variant.protocol === 'h2c';
+  return `global
+  maxconn 4000
+listen web
+  mode http
+  bind 127.0.0.1:${ports[0]} ${isHttp2 ? 'proto h2' : ''}
+  timeout connect 2s
+  timeout client 60s
+  timeout server 60s
+  option httpchk GET ${CHECK_PATH} ${isHttp2 ? '\n  http-check send hdr host localhost' : ''}
+  option redispatch 1
+  default-server check ${isHttp2 ? 'proto h2 check-proto h2' : ''}
+  ${isTuned ? HAPROXY_TUNING : ''}
+  ${isTuned ? `default-server maxconn ${variant.workers} observe layer7 error-limit 5 on-error mark-down` : ''}
+${backendPorts.map((port) => `  server b${port} 127.0.0.1:${port}\n`).join('')}`;
+}
+
+export function haproxy(isTuned: boolean): Balancer {
+  const name = `HAProxy, ${isTuned ? 'tuned' : 'default'}`;
+  return {
+    name,
+    nodesCount: 1,
+    isTuned,
+    async serve(testbed, sites) {
+      const start = (site: Site): Promise<number> => {
+        const port = site.ports[0] as number;
+        const file = testbed.file(`haproxy-${port}.cfg`, haproxyConfiguration(site, isTuned));
+        return testbed.start({ name, port, command: `haproxy -db -q -f ${file}` }, ALL_CPUS);
+      };
+      await Promise.all(sites.map(start));
+    },
+  };
+}
+
+export interface ClusterOptions {
+  readonly launcher: string;
+  /** Clusters that run together need distinct slots. */
+  readonly slot: number;
+  readonly threads: string;
+  /** Further fields of each pool. */
+  readonly pool?: object;
+  /** A folder for the logs of the nodes. By default, they are deleted with the testbed. */
+  readonly logs?: string | undefined;
+}
+
+export function flotilla(name: string, { launcher, slot, threads, pool, logs }: ClusterOptions): Balancer {
+  const offset = slot * NODES.length;
+  const raftAddress = (node: number): string => `127.0.0.1:${RAFT_PORT + offset + node}`;
+  const startNode = (testbed: Testbed, node: number): Promise<number> => {
+    const port = API_PORT + offset + node;
+    const id = `cluster${slot}-n${node}`;
+    const env = {
+      FLOTILLA_NODE_ID: `n${node}`,
+      FLOTILLA_CLUSTER_NAME: `incidents-${slot}`,
+      FLOTILLA_CLUSTER_SECRET: 'a-secret-for-the-benchmark',
+      FLOTILLA_DATA_DIR: join(testbed.folder, id),
+      FLOTILLA_BIND_ADDRESS: '127.0.0.1',
+      FLOTILLA_PORT_OFFSET: String(node),
+      FLOTILLA_PROXY_THREADS: threads,
+      FLOTILLA_API_LISTEN: `127.0.0.1:${port}`,
+      FLOTILLA_RAFT_LISTEN: raftAddress(node),
+      FLOTILLA_PEERS: NODES.map((peer) => `n${peer}=${raftAddress(peer)}`).join(),
+    };
+    const command = `${launcher} node >${join(logs ?? testbed.folder, `${id}.log`)} 2>&1`;
+    return testbed.start({ name, port, env, command }, ALL_CPUS);
+  };
+  return {
+    name,
+    nodesCount: NODES.length,
+    isTuned: false,
+    async start(testbed) {
+      await Promise.all(NODES.map((node) => startNode(testbed, node)));
+    },
+    async serve(_testbed, sites) {
+      const body = JSON.stringify(documentOf(sites, pool));
+      const request = { method: 'PUT', headers: { 'content-type': 'application/json' }, body };
+      const configure = async (): Promise<boolean> => {
+        const response = await fetch(`http://127.0.0.1:${API_PORT + offset}/v1/config`, request);
+        const text = await response.text();
+        if (!response.ok) throw new Error(text);
+        return true;
+      };
+      await waitFor(`the configuration of ${name}`, configure, { timeoutMs: CONFIGURE_TIMEOUT_MS });
+    },
+  };
+}
+
+function documentOf(sites: readonly Site[], poolFields: object | undefined): object {
+  return {
+    listeners: sites.map(({ ports: [port] }) => ({
+      name: `l${port}`,
+      port,
+      protocol: 'http',
+      routes: [{ pool: `p${port}` }],
+    })),
+    pools: sites.map(({ ports: [port], backendPorts, variant }) => ({
+      name: `p${port}`,
+      backends: backendPorts.map((backendPort) => `127.0.0.1:${backendPort}`),
+      upstream: { protocol: variant.protocol },
+      ...poolFields,
+    })),
+  };
+}

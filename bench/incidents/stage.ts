@@ -1,0 +1,151 @@
+/** Stages one incident for several contestants at once. Each has its own backends, and all get the same requests. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Arrival, arrivalsOf, CLIENTS_COUNT } from './arrivals.ts';
+import type { Backend } from './backend.ts';
+import { type IncidentName, incidentOf } from './catalog.ts';
+import { type Client, Http1Client, Http2Client, untilReady } from './clients.ts';
+import { RealBackend } from './real-backend.ts';
+import { type Outcome, type Score, scoreOf } from './scores.ts';
+import { SimulatedBackend } from './simulated-backend.ts';
+import { capacityPerSecond, type Variant } from './variants.ts';
+
+const CRAWLER_ADDRESS = '127.0.9.9';
+/** The crawler keeps enough requests open to make others wait this many times as long as they are willing to. */
+const CRAWLER_FACTOR = 1.25;
+const CRAWLER_TIMEOUT_FACTOR = 10 / 3;
+const CRAWLER_PAUSE_MS = 1_000;
+/** The part of the clients' timeout by which a request may be sent late. */
+const LAG_RATIO_MAX = 0.25;
+/** The part of the service time by which workers may oversleep on average, unless timers are too coarse for that. */
+const OVERSLEPT_RATIO_MAX = 0.03;
+const TIMER_ERROR_MS = 2;
+
+export interface Entry {
+  readonly contestant: string;
+  /** One for each node of the contestant. */
+  readonly ports: readonly number[];
+  readonly backendPorts: readonly number[];
+}
+
+export interface Plan {
+  readonly preset: string;
+  readonly incident: IncidentName;
+  readonly variant: Variant;
+  readonly entries: readonly Entry[];
+}
+
+export interface Result {
+  readonly scores: Readonly<Record<string, Score>>;
+  /** The longest time by which a request was sent late. */
+  readonly lagMs: number;
+  /** The mean time by which the workers overslept. */
+  readonly oversleptMs: number;
+  /** False if the load generator or the backends were short of CPU time. */
+  readonly isValid: boolean;
+}
+
+interface Side extends Entry {
+  readonly backends: readonly Backend[];
+  readonly clients: readonly Client[];
+  readonly outcomes: Promise<Outcome>[];
+}
+
+export class Stage {
+  readonly #plan: Plan;
+  readonly #sides: readonly Side[];
+
+  constructor(plan: Plan, folder: string) {
+    this.#plan = plan;
+    const { variant } = plan;
+    const workers = incidentOf(plan.incident).hasUnlimitedWorkers ? Infinity : variant.workers;
+    const backendAt = (port: number): Backend =>
+      variant.server === 'simulated'
+        ? new SimulatedBackend(port, { ...variant, workers })
+        : new RealBackend(port, variant, folder);
+    this.#sides = plan.entries.map((entry) => ({
+      ...entry,
+      backends: entry.backendPorts.map(backendAt),
+      clients: Array.from({ length: CLIENTS_COUNT }, (_, at) => this.#client(`127.1.${at}.1`, entry, at)),
+      outcomes: [],
+    }));
+  }
+
+  async startBackends(): Promise<void> {
+    await Promise.all(this.#sides.flatMap(({ backends }) => backends.map((backend) => backend.start())));
+  }
+
+  async run(): Promise<Result> {
+    for (const { clients, ports, contestant } of this.#sides)
+      for (const client of clients.slice(0, ports.length)) await untilReady(client, contestant);
+    const { incident, variant } = this.#plan;
+    const arrivals = arrivalsOf(incidentOf(incident), variant);
+    const [lagMs] = await Promise.all([this.#send(arrivals), Promise.all(this.#sides.map((side) => this.#harm(side)))]);
+    const outcomes = await Promise.all(this.#sides.map((side) => Promise.all(side.outcomes)));
+    await Promise.all(this.#sides.flatMap(({ backends }) => backends.map((backend) => backend.kill())));
+
+    const journals = this.#sides.map(({ backends }) => backends.map((backend) => backend.journal()));
+    const scores = this.#sides.map(({ contestant }, at): [string, Score] => [
+      contestant,
+      scoreOf(outcomes[at] ?? [], journals[at] ?? [], variant),
+    ]);
+    const delaysMs = journals.flat().flatMap((journal) => journal.oversleptMs);
+    const oversleptMs = delaysMs.reduce((sum, ms) => sum + ms, 0) / delaysMs.length;
+    const isValid =
+      lagMs <= variant.timeoutMs * LAG_RATIO_MAX &&
+      oversleptMs <= Math.max(variant.serviceMs * OVERSLEPT_RATIO_MAX, TIMER_ERROR_MS);
+    return { scores: Object.fromEntries(scores), lagMs, oversleptMs, isValid };
+  }
+
+  #client(address: string, { ports }: Entry, index: number): Client {
+    const port = ports[index % ports.length] as number;
+    return this.#plan.variant.protocol === 'h2c' ? new Http2Client(address, port) : new Http1Client(address, port);
+  }
+
+  /** Sends each request at its time, and returns the longest delay. */
+  async #send(arrivals: readonly Arrival[]): Promise<number> {
+    const startMs = performance.now();
+    let lagMs = 0;
+    for (const arrival of arrivals) {
+      const earlyMs = startMs + arrival.atMs - performance.now();
+      if (earlyMs > 1) await sleep(earlyMs);
+      const sentMs = performance.now();
+      lagMs = Math.max(lagMs, sentMs - startMs - arrival.atMs);
+      const outcomeOf = (isOk: boolean): Outcome => ({
+        ...arrival,
+        isOk,
+        waitedMs: performance.now() - sentMs - arrival.workMs,
+      });
+      for (const { clients, outcomes } of this.#sides)
+        outcomes.push((clients[arrival.client] as Client).send(arrival).then(outcomeOf));
+    }
+    return lagMs;
+  }
+
+  async #harm(side: Side): Promise<void> {
+    const { variant } = this.#plan;
+    const { begin, end, hasCrawler } = incidentOf(this.#plan.incident);
+    const victim = side.backends[0] as Backend;
+    await sleep(variant.beforeSeconds * 1_000);
+    await Promise.all([
+      begin?.(victim, side.backends, variant),
+      hasCrawler && this.#crawl(side),
+      sleep(variant.seconds * 1_000).then(() => end?.(victim, side.backends, variant)),
+    ]);
+  }
+
+  /** Requests one page after another on many connections from one address. These requests do not count. */
+  async #crawl(side: Side): Promise<void> {
+    const { variant } = this.#plan;
+    const endMs = performance.now() + variant.seconds * 1_000;
+    const timeoutMs = variant.timeoutMs * CRAWLER_TIMEOUT_FACTOR;
+    const request = { method: 'GET', workMs: variant.serviceMs, timeoutMs } as const;
+    const connectionsCount = Math.ceil((capacityPerSecond(variant) * variant.timeoutMs * CRAWLER_FACTOR) / 1_000);
+    const browse = async (index: number): Promise<void> => {
+      const client = this.#client(CRAWLER_ADDRESS, side, index);
+      await sleep(index);
+      for (let page = 0; performance.now() < endMs; page++)
+        if (!(await client.send({ ...request, path: `/items/${index}00${page}` }))) await sleep(CRAWLER_PAUSE_MS);
+    };
+    await Promise.all(Array.from({ length: connectionsCount }, (_, index) => browse(index)));
+  }
+}

@@ -1,0 +1,97 @@
+/**
+ * Runs incidents concurrently, in waves. The balancers are configured only between waves, so that no change of the
+ * configuration disturbs a measurement.
+ */
+import { once } from 'node:events';
+import { Worker } from 'node:worker_threads';
+import type { Testbed } from '../harness/testbed.ts';
+import { type IncidentName, incidentOf } from './catalog.ts';
+import type { Balancer } from './contestants.ts';
+import type { Plan, Result } from './stage.ts';
+import { capacityPerSecond, type Variant } from './variants.ts';
+
+/** Ports are never used twice, and stay below those that Linux gives to clients. */
+const FIRST_PORT = 10_000;
+/** How many requests to simulated backends over HTTP/1.1 cost as much CPU time as one of any other kind. */
+const COSTLY_FACTOR = 2;
+
+export interface Measurement extends Plan, Result {}
+
+export function planAll(
+  variants: ReadonlyMap<string, Variant>,
+  incidents: readonly IncidentName[],
+  balancers: readonly Balancer[],
+): Plan[] {
+  let nextPort = FIRST_PORT;
+  const takePorts = (length: number): number[] => Array.from({ length }, () => nextPort++);
+  const plans: Plan[] = [];
+  for (const [preset, variant] of variants)
+    for (const incident of incidents) {
+      const { hasUnlimitedWorkers, timeoutMs } = incidentOf(incident);
+      if (hasUnlimitedWorkers && variant.server !== 'simulated') continue;
+      // The tuning is for a known number of workers, and for clients that give up soon.
+      const suitsTuning = !hasUnlimitedWorkers && timeoutMs === undefined;
+      const entries = balancers
+        .filter(({ isTuned }) => suitsTuning || !isTuned)
+        .map(({ name, nodesCount }) => ({
+          contestant: name,
+          ports: takePorts(nodesCount),
+          backendPorts: takePorts(variant.backends),
+        }));
+      if (entries.length > 0) plans.push({ preset, incident, variant, entries });
+    }
+  return plans;
+}
+
+/** Estimates the requests per second that all contestants get together during the incident. */
+function rateOf({ incident, variant, entries }: Plan): number {
+  const { load = variant.load, hasCrawler } = incidentOf(incident);
+  const factor = variant.server === 'simulated' && variant.protocol === 'http1' ? 1 : COSTLY_FACTOR;
+  return capacityPerSecond(variant) * (load + (hasCrawler ? 1 : 0)) * entries.length * factor;
+}
+
+/** Puts each plan into the first wave that has room. A plan above `rateMax` runs alone. */
+export function wavesOf(plans: readonly Plan[], countMax: number, rateMax: number): Plan[][] {
+  const waves: Plan[][] = [];
+  // A wave lasts as long as its longest incident, so long ones belong together.
+  for (const plan of plans.toSorted((a, b) => b.variant.seconds - a.variant.seconds || rateOf(b) - rateOf(a))) {
+    const hasRoom = (wave: readonly Plan[]): boolean =>
+      wave.length < countMax && wave.reduce((sum, other) => sum + rateOf(other), rateOf(plan)) <= rateMax;
+    const wave = waves.find(hasRoom);
+    if (wave === undefined) waves.push([plan]);
+    else wave.push(plan);
+  }
+  return waves;
+}
+
+export async function runWave(
+  testbed: Testbed,
+  plans: readonly Plan[],
+  balancers: readonly Balancer[],
+): Promise<Measurement[]> {
+  const threads = plans.map((plan) => ({
+    plan,
+    worker: new Worker(new URL('./thread.ts', import.meta.url), { workerData: { plan, folder: testbed.folder } }),
+  }));
+  const sitesOf = ({ name }: Balancer) =>
+    plans.flatMap(({ entries, variant }) =>
+      entries.filter(({ contestant }) => contestant === name).map((entry) => ({ ...entry, variant })),
+    );
+  let measurements: Measurement[] = [];
+  try {
+    await Promise.all(threads.map(({ worker }) => once(worker, 'message')));
+    await testbed.scoped(async () => {
+      await Promise.all(balancers.map((balancer) => balancer.serve(testbed, sitesOf(balancer))));
+      measurements = await Promise.all(
+        threads.map(async ({ plan, worker }) => {
+          worker.postMessage('configured');
+          const [result] = (await once(worker, 'message')) as [Result];
+          return { ...plan, ...result };
+        }),
+      );
+    });
+  } finally {
+    await Promise.all(threads.map(({ worker }) => worker.terminate()));
+  }
+  return measurements;
+}
