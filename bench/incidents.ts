@@ -13,9 +13,10 @@ import { LAST_RELEASE, launcherOf } from './harness/baseline.ts';
 import { LAUNCHER, withTestbed } from './harness/testbed.ts';
 import { type IncidentName, INCIDENTS } from './incidents/catalog.ts';
 import { flotilla, haproxy } from './incidents/contestants.ts';
+import type { Measurement } from './incidents/stage.ts';
 import { tableOf } from './incidents/table.ts';
 import { DEFAULTS, PRESETS, validate, type Variant } from './incidents/variants.ts';
-import { type Measurement, planAll, runWave, wavesOf } from './incidents/waves.ts';
+import { planAll, runWave, wavesOf } from './incidents/waves.ts';
 
 const CURRENT = 'Flotilla, default';
 const RELEASED = `Flotilla ${LAST_RELEASE}`;
@@ -31,7 +32,7 @@ const { values: options } = parseArgs({
     only: { type: 'string', default: 'all' },
     who: { type: 'string', default: '' },
     parallel: { type: 'string', default: '16' },
-    'max-rate': { type: 'string', default: '2500' },
+    'max-rate': { type: 'string', default: '800' },
     threads: { type: 'string', default: '2' },
     pool: { type: 'string', default: '{}' },
     logs: { type: 'string' },

@@ -19,6 +19,8 @@ export interface Request {
 export interface Client {
   /** Resolves with true if a complete response with status 200 arrives in time. */
   send(request: Request): Promise<boolean>;
+  /** Closes the idle connections. */
+  close(): void;
 }
 
 const open = (localAddress: string, port: number): Socket =>
@@ -61,6 +63,10 @@ export class Http1Client implements Client {
       socket.on('data', read).on('close', fail);
     });
   }
+
+  close(): void {
+    for (const socket of this.#idle) socket.destroy();
+  }
 }
 
 function isComplete(response: string): boolean {
@@ -100,6 +106,10 @@ export class Http2Client implements Client {
       });
       stream.on('error', ignore).resume();
     });
+  }
+
+  close(): void {
+    this.#session?.destroy();
   }
 }
 

@@ -8,6 +8,8 @@ import type { Entry } from './stage.ts';
 import type { Variant } from './variants.ts';
 
 const ALL_CPUS = `0-${cpus().length - 1}`;
+/** Linux divides CPU time among sessions first, so a busy balancer with its own does not starve the load generator. */
+const OWN_SESSION = 'setsid';
 const NODES = [0, 1, 2];
 const API_PORT = 7_400;
 const RAFT_PORT = 7_500;
@@ -62,7 +64,7 @@ export function haproxy(isTuned: boolean): Balancer {
       const start = (site: Site): Promise<number> => {
         const port = site.ports[0] as number;
         const file = testbed.file(`haproxy-${port}.cfg`, haproxyConfiguration(site, isTuned));
-        return testbed.start({ name, port, command: `haproxy -db -q -f ${file}` }, ALL_CPUS);
+        return testbed.start({ name, port, command: `${OWN_SESSION} haproxy -db -q -f ${file}` }, ALL_CPUS);
       };
       await Promise.all(sites.map(start));
     },
@@ -98,7 +100,7 @@ export function flotilla(name: string, { launcher, slot, threads, pool, logs }: 
       FLOTILLA_RAFT_LISTEN: raftAddress(node),
       FLOTILLA_PEERS: NODES.map((peer) => `n${peer}=${raftAddress(peer)}`).join(),
     };
-    const command = `${launcher} node >${join(logs ?? testbed.folder, `${id}.log`)} 2>&1`;
+    const command = `${OWN_SESSION} ${launcher} node >${join(logs ?? testbed.folder, `${id}.log`)} 2>&1`;
     return testbed.start({ name, port, env, command }, ALL_CPUS);
   };
   return {

@@ -34,7 +34,9 @@ export class RealBackend implements Backend {
     this.#children = commands.map(([program = '', ...args]) =>
       spawn(program, args, { cwd: this.#folder, env, detached: true, stdio: 'ignore' }),
     );
-    await untilReady(new Http1Client('127.0.0.1', this.port), this.#variant.server);
+    const client = new Http1Client('127.0.0.1', this.port);
+    await untilReady(client, this.#variant.server);
+    client.close();
   }
 
   async kill(): Promise<void> {

@@ -84,13 +84,17 @@ export class SimulatedBackend implements Backend {
     while (!this.#behavior.hangs && this.#busyCount < this.#variant.workers) {
       const job = this.#backlog.shift();
       if (job === undefined) return;
-      this.#busyCount++;
       const sleepMs = job.workMs * this.#behavior.slowdown;
+      if (sleepMs === 0) {
+        job.respond();
+        continue;
+      }
+      this.#busyCount++;
       const dueMs = performance.now() + sleepMs;
       setTimeout(() => {
         this.#journal.oversleptMs.push(performance.now() - dueMs);
         this.#unlessHung(() => this.#finish(job));
-      }, sleepMs);
+      }, sleepMs).unref();
     }
   }
 

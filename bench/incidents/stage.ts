@@ -34,7 +34,7 @@ export interface Plan {
   readonly entries: readonly Entry[];
 }
 
-export interface Result {
+export interface Measurement extends Plan {
   readonly scores: Readonly<Record<string, Score>>;
   /** The longest time by which a request was sent late. */
   readonly lagMs: number;
@@ -53,6 +53,7 @@ interface Side extends Entry {
 export class Stage {
   readonly #plan: Plan;
   readonly #sides: readonly Side[];
+  readonly #clients: Client[] = [];
 
   constructor(plan: Plan, folder: string) {
     this.#plan = plan;
@@ -74,15 +75,17 @@ export class Stage {
     await Promise.all(this.#sides.flatMap(({ backends }) => backends.map((backend) => backend.start())));
   }
 
-  async run(): Promise<Result> {
-    for (const { clients, ports, contestant } of this.#sides)
-      for (const client of clients.slice(0, ports.length)) await untilReady(client, contestant);
+  /** Opens the connection of each client, so that the measurement does not begin with a burst of handshakes. */
+  async warmUp(): Promise<void> {
+    for (const { clients, contestant } of this.#sides)
+      for (const client of clients) await untilReady(client, contestant);
+  }
+
+  async run(): Promise<Measurement> {
     const { incident, variant } = this.#plan;
     const arrivals = arrivalsOf(incidentOf(incident), variant);
     const [lagMs] = await Promise.all([this.#send(arrivals), Promise.all(this.#sides.map((side) => this.#harm(side)))]);
     const outcomes = await Promise.all(this.#sides.map((side) => Promise.all(side.outcomes)));
-    await Promise.all(this.#sides.flatMap(({ backends }) => backends.map((backend) => backend.kill())));
-
     const journals = this.#sides.map(({ backends }) => backends.map((backend) => backend.journal()));
     const scores = this.#sides.map(({ contestant }, at): [string, Score] => [
       contestant,
@@ -93,12 +96,19 @@ export class Stage {
     const isValid =
       lagMs <= variant.timeoutMs * LAG_RATIO_MAX &&
       oversleptMs <= Math.max(variant.serviceMs * OVERSLEPT_RATIO_MAX, TIMER_ERROR_MS);
-    return { scores: Object.fromEntries(scores), lagMs, oversleptMs, isValid };
+    return { ...this.#plan, scores: Object.fromEntries(scores), lagMs, oversleptMs, isValid };
+  }
+
+  async close(): Promise<void> {
+    for (const client of this.#clients) client.close();
+    await Promise.all(this.#sides.flatMap(({ backends }) => backends.map((backend) => backend.kill())));
   }
 
   #client(address: string, { ports }: Entry, index: number): Client {
     const port = ports[index % ports.length] as number;
-    return this.#plan.variant.protocol === 'h2c' ? new Http2Client(address, port) : new Http1Client(address, port);
+    const client = new (this.#plan.variant.protocol === 'h2c' ? Http2Client : Http1Client)(address, port);
+    this.#clients.push(client);
+    return client;
   }
 
   /** Sends each request at its time, and returns the longest delay. */

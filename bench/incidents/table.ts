@@ -1,7 +1,7 @@
 /** Formats the measurements of one variant as Markdown. */
 import { incidentOf } from './catalog.ts';
 import type { Score } from './scores.ts';
-import type { Measurement } from './waves.ts';
+import type { Measurement } from './stage.ts';
 
 const RECOVERY_TARGET_SECONDS = 2;
 /** Of more backends, only the smallest and the largest share are shown. */

@@ -1,21 +1,17 @@
 /**
  * Runs incidents concurrently, in waves. The balancers are configured only between waves, so that no change of the
- * configuration disturbs a measurement.
+ * configuration disturbs a measurement. All share one thread, which takes less CPU time than one for each.
  */
-import { once } from 'node:events';
-import { Worker } from 'node:worker_threads';
 import type { Testbed } from '../harness/testbed.ts';
 import { type IncidentName, incidentOf } from './catalog.ts';
-import type { Balancer } from './contestants.ts';
-import type { Plan, Result } from './stage.ts';
+import type { Balancer, Site } from './contestants.ts';
+import { type Measurement, type Plan, Stage } from './stage.ts';
 import { capacityPerSecond, type Variant } from './variants.ts';
 
 /** Ports are never used twice, and stay below those that Linux gives to clients. */
 const FIRST_PORT = 10_000;
 /** How many requests to simulated backends over HTTP/1.1 cost as much CPU time as one of any other kind. */
 const COSTLY_FACTOR = 2;
-
-export interface Measurement extends Plan, Result {}
 
 export function planAll(
   variants: ReadonlyMap<string, Variant>,
@@ -69,29 +65,18 @@ export async function runWave(
   plans: readonly Plan[],
   balancers: readonly Balancer[],
 ): Promise<Measurement[]> {
-  const threads = plans.map((plan) => ({
-    plan,
-    worker: new Worker(new URL('./thread.ts', import.meta.url), { workerData: { plan, folder: testbed.folder } }),
-  }));
-  const sitesOf = ({ name }: Balancer) =>
+  const stages = plans.map((plan) => new Stage(plan, testbed.folder));
+  const sitesOf = ({ name }: Balancer): Site[] =>
     plans.flatMap(({ entries, variant }) =>
       entries.filter(({ contestant }) => contestant === name).map((entry) => ({ ...entry, variant })),
     );
   let measurements: Measurement[] = [];
-  try {
-    await Promise.all(threads.map(({ worker }) => once(worker, 'message')));
-    await testbed.scoped(async () => {
-      await Promise.all(balancers.map((balancer) => balancer.serve(testbed, sitesOf(balancer))));
-      measurements = await Promise.all(
-        threads.map(async ({ plan, worker }) => {
-          worker.postMessage('configured');
-          const [result] = (await once(worker, 'message')) as [Result];
-          return { ...plan, ...result };
-        }),
-      );
-    });
-  } finally {
-    await Promise.all(threads.map(({ worker }) => worker.terminate()));
-  }
+  await Promise.all(stages.map((stage) => stage.startBackends()));
+  await testbed.scoped(async () => {
+    await Promise.all(balancers.map((balancer) => balancer.serve(testbed, sitesOf(balancer))));
+    await Promise.all(stages.map((stage) => stage.warmUp()));
+    measurements = await Promise.all(stages.map((stage) => stage.run()));
+    await Promise.all(stages.map((stage) => stage.close()));
+  });
   return measurements;
 }
