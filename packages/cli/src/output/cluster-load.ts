@@ -1,5 +1,5 @@
-/** The open and queued requests of backends on all nodes, for `top` and `explain`. */
-import type { CurrentTraffic } from '@flotilla/shared';
+/** The open and queued requests of backends, and which nodes avoid or limit them, for `top` and `explain`. */
+import type { ClusterCondition, CurrentTraffic } from '@flotilla/shared';
 
 /** A count is null if the server does not report it. */
 export interface ClusterLoad {
@@ -8,6 +8,7 @@ export interface ClusterLoad {
   readonly queued: number | null;
   /** Requests that wait for any backend of its pool. */
   readonly sharedQueued: number | null;
+  readonly condition?: ClusterCondition;
 }
 
 export function clusterLoads(traffic: CurrentTraffic | null): (pool: string, backend: string) => ClusterLoad {
@@ -16,8 +17,9 @@ export function clusterLoads(traffic: CurrentTraffic | null): (pool: string, bac
   const shared = new Map(traffic.pools.map(({ pool, queued }) => [pool, queued]));
   for (const { pool, queued } of traffic.backends) shared.set(pool, (shared.get(pool) ?? 0) - queued);
   return (pool, backend) => {
-    const { open = 0, queued = 0 } = usages.get(`${pool}/${backend}`) ?? {};
-    return { open: traffic.open === undefined ? null : open, queued, sharedQueued: shared.get(pool) ?? 0 };
+    const { open = 0, queued = 0, condition } = usages.get(`${pool}/${backend}`) ?? {};
+    const load = { open: traffic.open === undefined ? null : open, queued, sharedQueued: shared.get(pool) ?? 0 };
+    return condition === undefined ? load : { ...load, condition };
   };
 }
 
@@ -29,6 +31,9 @@ function queueText({ queued = null, sharedQueued }: Partial<ClusterLoad>): strin
   if (!sharedQueued) return queued;
   return `${queued ? `${queued} + ` : ''}${sharedQueued} shared`;
 }
+
+export const conditionText = ({ condition }: Partial<ClusterLoad>): string | null =>
+  condition === undefined ? null : `${condition.state}: ${condition.reason}`;
 
 export const LOAD_COLUMNS = [
   { title: 'open', get: (row: Partial<ClusterLoad>) => row.open ?? null, isOptional: true },

@@ -99,7 +99,8 @@ function cell(value: unknown): string {
   const text = oneLine(String(value));
   if (['up', 'yes', 'leader', 'ready', 'enabled'].includes(text)) return colors.green(text);
   if (['down', 'no', 'none', 'ejected'].includes(text)) return colors.red(text);
-  if (['unknown', 'draining', 'maintenance', 'candidate'].includes(text)) return colors.yellow(text);
+  if (['unknown', 'draining', 'maintenance', 'candidate', 'avoided', 'overloaded'].includes(text))
+    return colors.yellow(text);
   return text;
 }
 

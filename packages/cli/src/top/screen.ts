@@ -1,5 +1,5 @@
 /** Renders the screen of `flotilla top` as text. */
-import { colors, compareIds, duration, LOAD_COLUMNS, nodesText, renderList } from '../output/index.ts';
+import { colors, compareIds, conditionText, duration, LOAD_COLUMNS, nodesText, renderList } from '../output/index.ts';
 import type { TopBackend, TopNode, TopView } from './source.ts';
 
 /** Sort orders for backends. The `s` key cycles through them. */
@@ -10,6 +10,7 @@ export type TopSort = (typeof SORTS)[number];
 const WIDE_COLUMNS = 160;
 const NAME_SHOWN_CHARS = 16;
 const NODES_SHOWN_MIN_COUNT = 5;
+const CONDITIONS_SHOWN_COUNT = 5;
 /** The lines that show neither a node nor a backend. */
 const OTHER_LINES_COUNT = 9;
 
@@ -20,12 +21,15 @@ export function renderTop(view: TopView, sort: TopSort, columns = Infinity, rows
   const up = backends.filter(({ verdict }) => verdict === 'up').length;
   const head = `${leader === null ? colors.red('no leader') : `leader ${leader}`}, ${
     quorum ? 'quorum' : colors.red('NO QUORUM')
-  }, revision ${revision}; ${ready} of ${nodes.length} nodes ready, ${up} of ${backends.length} backends up`;
+  }, revision ${revision}; ${ready} of ${nodes.length} nodes ready, ${up} of ${backends.length} backends up${affectedText(backends)}`;
   const missing = view.uncounted.length === 0 ? '' : `; load excludes ${nodesText(view.uncounted)}`;
+  const conditions = conditionLines(sorted(backends, sort));
+  const freeRows = rows - OTHER_LINES_COUNT - conditions.length - backends.length;
   return [
     head,
+    ...conditions,
     '',
-    nodeTable(nodes, Math.max(NODES_SHOWN_MIN_COUNT, Math.floor(rows / 3), rows - OTHER_LINES_COUNT - backends.length)),
+    nodeTable(nodes, Math.max(NODES_SHOWN_MIN_COUNT, Math.floor(rows / 3), freeRows)),
     '',
     renderList('table', { value: null, rows: shortened(sorted(backends, sort), columns), columns: BACKEND_COLUMNS }),
     '',
@@ -33,6 +37,23 @@ export function renderTop(view: TopView, sort: TopSort, columns = Infinity, rows
       `from ${server}; request rates include ${nodesText(counted)}${missing}; sorted by ${sort}; q quits, s changes the order`,
     ),
   ].join('\n');
+}
+
+function affectedText(backends: readonly TopBackend[]): string {
+  const groups = Map.groupBy(backends, ({ condition }) => condition?.state);
+  groups.delete(undefined);
+  return [...groups].map(([state, { length }]) => `, ${colors.yellow(`${length} ${state}`)}`).join('');
+}
+
+/** The last column is cut off on most terminals, so the first reasons are repeated above the tables. */
+function conditionLines(backends: readonly TopBackend[]): string[] {
+  const affected = backends.filter(({ condition }) => condition !== undefined);
+  const lines = affected
+    .slice(0, CONDITIONS_SHOWN_COUNT)
+    .map((row) => `${row.pool}/${row.backend} is ${conditionText(row)}`);
+  return affected.length > lines.length
+    ? [...lines, colors.dim(`… and ${affected.length - lines.length} more`)]
+    : lines;
 }
 
 /** If not all nodes fit above the backends, the leader and those that need attention come first. */
@@ -88,7 +109,7 @@ const NODE_COLUMNS = [
 const BACKEND_COLUMNS = [
   { title: 'pool', get: (row: TopBackend) => row.pool },
   { title: 'backend', get: (row: TopBackend) => row.backend },
-  { title: 'verdict', get: (row: TopBackend) => row.verdict },
+  { title: 'verdict', get: (row: TopBackend) => row.condition?.state ?? row.verdict },
   { title: 'weight', get: (row: TopBackend) => row.weight },
   { title: 'req/s', get: (row: TopBackend) => rate(row.perSecond) },
   { title: 'fail/s', get: (row: TopBackend) => rate(row.errorsPerSecond) },
@@ -96,5 +117,5 @@ const BACKEND_COLUMNS = [
   { title: 'p50', get: (row: TopBackend) => latency(row.p50Ms) },
   { title: 'p99', get: (row: TopBackend) => latency(row.p99Ms) },
   { title: 'observers', get: (row: TopBackend) => row.observers },
-  { title: 'reason', get: (row: TopBackend) => row.reason },
+  { title: 'reason', get: (row: TopBackend) => row.condition?.reason ?? row.reason },
 ];

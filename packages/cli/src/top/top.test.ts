@@ -144,6 +144,18 @@ describe('top', () => {
     expect(text).toMatch(/b3 .* 7 +5 shared.*b2 .* 1 +2 \+ 5 shared.*b1 .*load excludes n2/s);
   });
 
+  it('says which backends are avoided or overloaded and why, even on a narrow terminal', () => {
+    const avoided = { state: 'avoided', reason: 'slower than its peers (n1)', nodes: [] } as const;
+    const overloaded = { state: 'overloaded', reason: 'limit 4 (n1)', nodes: [] } as const;
+    const backends = [
+      { ...backend('b1', 1, 0), condition: avoided },
+      { ...backend('b3', 1, 0), condition: overloaded },
+    ];
+    const text = clipped(renderTop({ ...view, backends }, 'name', 80, 24), 24, 80);
+    expect(text).toMatch(/api\/b1 is avoided: slower than its peers \(n1\)\s+api\/b3 is overloaded: limit 4 \(n1\)/);
+    expect(text).toMatch(/b1 +avoided .*b3 +overloaded .* 5 shared/s);
+  });
+
   it('shows NO QUORUM when the quorum is lost', () => {
     expect(renderTop({ ...view, leader: null, quorum: false }, 'name')).toContain('NO QUORUM');
   });

@@ -33,6 +33,13 @@ test('reports an unknown listener and an unmatched route', () => {
   expect(explain(snapshotWith({}), { ...request, host: 'other' })).toMatchObject({ index: 12, route: -1, pools: [] });
 });
 
+test('marks a pool as adaptive only for HTTP requests', () => {
+  const http = snapshotWith({ adaptive: true });
+  const tcp = { ...http, listeners: [listenerSpec('web', { protocol: 'tcp', routes: [routeTo('app')] })] };
+  const marks = [http, tcp, snapshotWith({})].map((snapshot) => explain(snapshot, request)!.pools[0]!.adaptive);
+  expect(marks).toEqual([true, undefined, undefined]);
+});
+
 test('names the pool of a filter that applies to only one share of a split', () => {
   const filters = [{ type: 'compress' } as const, { type: 'deny', forPool: 'b' } as const];
   const routes = [{ pool: 'a', split: [{ pool: 'b', weight: 50 }], filters }];

@@ -27,7 +27,7 @@ import { buildTable, type LiveTable } from '../routing/build-table.ts';
 import { hashKey } from '../routing/hash-key.ts';
 import { privateCounts, RuntimeRegistry } from '../routing/runtime-registry.ts';
 import type { PickContext, RouteTable } from '../routing/table.ts';
-import { decideRoute, routeQuery } from './decide.ts';
+import { decideRoute, readsRequests, routeQuery } from './decide.ts';
 
 /** Compiling thousands of routes blocks the thread, and the dashboard explains a URL again after each key press. */
 const lastTables = new WeakMap<RoutingSnapshot, LiveTable>();
@@ -70,7 +70,8 @@ export function explain(snapshot: RoutingSnapshot, request: ExplainRequest): Rou
   if (route === null) return { ...refused, refusal: ERROR.noRoute.reason, filters };
   const { engine } = listener.spec;
   const context = { ...decision.request, tried: [] };
-  const pools = explainPools(table, route, { engine, sessions: sessionsOf(snapshot, request), context, snapshot });
+  const [isHttp, sessions] = [readsRequests(listener, input.host), sessionsOf(snapshot, request)];
+  const pools = explainPools(table, route, { engine, isHttp, sessions, context, snapshot });
   const { match, action } = route.spec;
   const position = listener.spec.routes.indexOf(route.spec);
   return { index, revision, route: position, refusal: '', match, filters, action: explainAction(action), pools };
@@ -78,6 +79,7 @@ export function explain(snapshot: RoutingSnapshot, request: ExplainRequest): Rou
 
 interface DecisionInput {
   readonly engine: ListenerSpec['engine'];
+  readonly isHttp: boolean;
   readonly sessions: Affinity;
   readonly context: PickContext;
   readonly snapshot: RoutingSnapshot;
@@ -97,7 +99,8 @@ function explainPool(pool: BackendPool, splitRatio: number, input: DecisionInput
     return { backend: backend.id, priority, weight, state, verdict: reportedVerdict(verdict), shareRatio, reason };
   });
   const open = fallback === 'all' ? '; all backends are down, and failOpen is set' : '';
-  const common = { pool: spec.name, splitRatio, algorithm: spec.algorithm, candidates };
+  const adaptive = spec.adaptive === true && input.isHttp && { adaptive: true };
+  const common = { pool: spec.name, splitRatio, algorithm: spec.algorithm, ...adaptive, candidates };
   const decided = decide(pool, input);
   return { ...common, ...decided, why: decided.why + open };
 }

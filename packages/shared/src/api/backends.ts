@@ -64,6 +64,26 @@ export const BackendLoadSchema = object({
   open: integer('Open requests and tunnels.'),
 });
 
+const conditionFields = {
+  avoided: nullable(oneOf(['errors', 'slow']), 'Why the node sends it only trial requests.'),
+  badAgoMs: nullable(integer(), 'If it is avoided, and its latest attempt failed or was late: the time since then.'),
+  limit: nullable(integer(), 'If it has no free worker: the number of open requests above which the node queues.'),
+};
+const AffectedBackendSchema = object({ pool: string(), backend: string(), ...conditionFields });
+
+export const affectedBackends = Type.Optional(
+  array(AffectedBackendSchema, 'The backends of adaptive pools that this node avoids or limits.'),
+);
+
+export const ClusterConditionSchema = object(
+  {
+    state: oneOf(['avoided', 'overloaded'], 'If both apply, it is `avoided`.'),
+    reason: string('A summary of `nodes`.'),
+    nodes: array(object({ node: string(), ...conditionFields })),
+  },
+  'Set if a node avoids or limits this backend of an adaptive pool.',
+);
+
 export const NodeUsageSchema = object({
   node: string(),
   status: oneOf(
@@ -103,6 +123,8 @@ export type BackendHealth = Static<typeof BackendHealthSchema>;
 export type BackendProbe = Static<typeof BackendProbeSchema>;
 export type DiscoveryStatus = Static<typeof DiscoverySchema>;
 export type BackendLoad = Static<typeof BackendLoadSchema>;
+export type AffectedBackend = Static<typeof AffectedBackendSchema>;
+export type ClusterCondition = Static<typeof ClusterConditionSchema>;
 export type NodeUsage = Static<typeof NodeUsageSchema>;
 export type BackendUsage = Static<typeof BackendUsageSchema>;
 export type StickySession = Static<typeof SessionSchema>;

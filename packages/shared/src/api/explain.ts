@@ -39,6 +39,9 @@ const PoolExplanationSchema = object({
   pool: string(),
   splitRatio: number('Share of such requests, from 0 to 1.'),
   algorithm: string(),
+  adaptive: Type.Optional(
+    boolean('Set if nodes may avoid or limit backends, which the shares ignore. `GET /v1/traffic` has their state.'),
+  ),
   key: string('The hash or session key; empty if there is none.'),
   pin: nullable(string(), 'The backend that the session is pinned to.'),
   candidates: array(CandidateSchema),

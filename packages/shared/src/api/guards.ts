@@ -1,6 +1,7 @@
 /** Responses about guards, which watch changes of the configuration and undo harmful ones. */
 import type { Static } from 'typebox';
 import { GUARD_DOUBTS, HARM_KINDS, oneOf } from '../schema/index.ts';
+import { affectedBackends } from './backends.ts';
 import { array, integer, listOf, logTime, map, nullable, number, object, optional, string, strings } from './fields.ts';
 
 const GUARD_STATUSES = [
@@ -68,6 +69,7 @@ const NodeReportsSchema = object({
   cursor: string('Pass it as `cursor` to get only newer reports.'),
   items: array(TrafficReportSchema),
   bindErrors: map(string(), 'By listener.'),
+  affected: affectedBackends,
 });
 
 export const GUARD_RESPONSES = {

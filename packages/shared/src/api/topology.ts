@@ -1,7 +1,7 @@
 /** Responses that describe the paths of requests through the cluster, and the current traffic on each part. */
 import type { Static } from 'typebox';
 import { oneOf, ACTION_TYPES } from '../schema/index.ts';
-import { backendState } from './backends.ts';
+import { affectedBackends, backendState, ClusterConditionSchema } from './backends.ts';
 import { owner } from './configuration.ts';
 import { array, integer, map, nullable, number, object, optional, string, strings } from './fields.ts';
 import { peerResults } from './traffic.ts';
@@ -74,7 +74,8 @@ const usageFields = {
 const open = optional(
   integer('Requests, tunnels, TCP connections and UDP sessions that the proxies have open at backends now.'),
 );
-const UsageSchema = object({ ...usageFields, open });
+const condition = optional(ClusterConditionSchema);
+const UsageSchema = object({ ...usageFields, open, condition });
 
 export const CurrentTrafficSchema = object(
   {
@@ -90,7 +91,7 @@ export const CurrentTrafficSchema = object(
       }),
     ),
     pools: array(object({ pool: string(), ...usageFields, open })),
-    backends: array(object({ pool: string(), backend: string(), ...usageFields, open })),
+    backends: array(object({ pool: string(), backend: string(), ...usageFields, open, condition })),
     filters: array(
       object({ listener: string(), filter: string(), event: string(), rate: number('Per second.') }),
       'The events of `flotilla_filter_events_total`.',
@@ -117,6 +118,7 @@ export const NodeTrafficSchema = object(
     routes: counts,
     backends: counts,
     open: optional(map(integer(), 'What is open now, by backend.')),
+    affected: affectedBackends,
     filters: map(integer()),
     filtered: map(integer(), 'The responses of filters, by route.'),
   },

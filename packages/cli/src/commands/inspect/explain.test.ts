@@ -33,3 +33,32 @@ it('reports that no route matches', () => {
     'no route of listener web matches: the response is 503',
   );
 });
+
+it('says that a pool is adaptive, and marks its avoided backend', () => {
+  const plain = {
+    backend: 'b1',
+    priority: 0,
+    weight: 1,
+    state: 'enabled',
+    verdict: 'up',
+    shareRatio: 1,
+    reason: '',
+  } as const;
+  const pool = {
+    pool: 'api',
+    splitRatio: 1,
+    algorithm: '',
+    key: '',
+    pin: null,
+    choice: null,
+    deterministic: false,
+    why: '',
+  };
+  const avoided = { ...plain, condition: { state: 'avoided', reason: 'slower than its peers (n1)', nodes: [] } };
+  expect(
+    renderExplanation('web', { ...explanation, pools: [{ ...pool, adaptive: true, candidates: [avoided] }] }),
+  ).toMatch(/adaptive: .*b1 .* avoided: slower than its peers \(n1\)/s);
+  expect(renderExplanation('web', { ...explanation, pools: [{ ...pool, candidates: [plain] }] })).not.toMatch(
+    /adaptive|condition/i,
+  );
+});

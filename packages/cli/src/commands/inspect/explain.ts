@@ -15,6 +15,7 @@ import { examples } from '../../invocation.ts';
 import {
   type ClusterLoad,
   clusterLoads,
+  conditionText,
   LOAD_COLUMNS,
   nodesText,
   renderList,
@@ -178,15 +179,18 @@ export function renderExplanation(listener: string, explanation: MayLack<Explana
     ...steps,
   ];
   if (action !== null && !('split' in action)) lines.push(`→ ${JSON.stringify(action)}`);
-  for (const { pool, splitRatio, candidates, choice, pin, why } of pools) {
+  for (const { pool, splitRatio, adaptive, candidates, choice, pin, why } of pools) {
     const share = splitRatio === 1 ? '' : ` for ${percent(splitRatio)} of requests`;
     const pinned = pin === null ? '' : `; the session is pinned to ${pin}`;
-    lines.push(`→ pool ${pool}${share}: ${choice === null ? '' : `backend ${choice}, `}${why}${pinned}`, '');
+    lines.push(`→ pool ${pool}${share}: ${choice === null ? '' : `backend ${choice}, `}${why}${pinned}`);
+    lines.push(...(adaptive ? [`  ${ADAPTIVE_TEXT}`] : []), '');
     const rows: readonly (BackendCandidate & Partial<ClusterLoad>)[] = candidates;
     lines.push(renderList('table', { value: null, rows, columns: COLUMNS }));
   }
   return lines.join('\n');
 }
+
+const ADAPTIVE_TEXT = 'adaptive: each node avoids a backend that serves worse, and queues for an overloaded one';
 
 const COLUMNS = [
   { title: 'backend', get: (row: BackendCandidate) => row.backend },
@@ -195,6 +199,7 @@ const COLUMNS = [
   { title: 'weight', get: (row: BackendCandidate) => row.weight },
   { title: 'share', get: (row: BackendCandidate) => percent(row.shareRatio) },
   ...LOAD_COLUMNS,
+  { title: 'condition', get: conditionText, isOptional: true },
   { title: 'not chosen because', get: (row: BackendCandidate) => row.reason || null, isOptional: true },
 ];
 

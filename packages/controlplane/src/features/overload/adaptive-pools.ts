@@ -25,6 +25,10 @@ export class AdaptivePools {
     return this.#pools.get(pool)?.backends.get(id);
   }
 
+  *all(): Generator<WatchedBackend> {
+    for (const { backends } of this.#pools.values()) yield* backends.values();
+  }
+
   /** Takes the pools of a routing snapshot. Without `removed`, they replace all others. */
   update(pools: readonly PoolSpec[], removed: readonly string[] = [...this.#pools.keys()]): void {
     const changed = new Map<string, PoolSpec | null>(removed.map((name) => [name, null]));
@@ -33,7 +37,8 @@ export class AdaptivePools {
       const previous = this.#pools.get(name);
       if (pool === null) this.#pools.delete(name);
       else this.#pools.set(name, successorOf(previous, pool));
-      for (const [id, backend] of previous?.backends ?? []) if (this.get(name, id) !== backend) this.#onRemoved(backend);
+      for (const [id, backend] of previous?.backends ?? [])
+        if (this.get(name, id) !== backend) this.#onRemoved(backend);
     }
   }
 }

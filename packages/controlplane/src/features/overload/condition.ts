@@ -1,5 +1,5 @@
 /** What other features can read about a backend of an adaptive pool. */
-import { type AvoidReason, avoidReasonOf, CONDITION } from '@flotilla/shared';
+import { type AffectedBackend, type AvoidReason, avoidReasonOf, CONDITION } from '@flotilla/shared';
 
 /** How this node treats a backend, and why. */
 export interface BackendCondition {
@@ -14,6 +14,8 @@ export interface BackendCondition {
 export interface Conditions {
   /** Returns null if the pool is not adaptive, or if this node has sent the backend no request. */
   of(pool: string, id: string): BackendCondition | null;
+  /** Lists the backends that this node avoids or limits, except those that get no requests anyway. */
+  affected(): AffectedBackend[];
 }
 
 export function conditionOf(values: Float64Array, nowMs: number): BackendCondition {

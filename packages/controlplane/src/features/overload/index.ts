@@ -1,15 +1,18 @@
 /**
  * The control thread's part of adaptive pools: it owns the memory in which the proxy threads keep the conditions of
  * backends, measures the backlogs of strained ones, and logs what happens. Nothing of it is in the log of the cluster.
- * @dependsOn health
+ * @dependsOn configuration, health
  */
-import { allocateConditions, ConditionTable, sharedClockMs } from '@flotilla/shared';
+import { type AffectedBackend, allocateConditions, ConditionTable, sharedClockMs } from '@flotilla/shared';
 import type { Feature } from '../../node/feature.ts';
+import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import { AdaptivePools } from './adaptive-pools.ts';
+import { affectedFamilies, findAffected } from './affected.ts';
 import { conditionOf, type Conditions } from './condition.ts';
 import { logEvent, logOverload } from './log-lines.ts';
 import { type CheckEnd, TICK_MS, Watcher } from './watcher.ts';
 
+export { isAffectedList } from './affected.ts';
 export type { BackendCondition, Conditions } from './condition.ts';
 
 declare module '../../node/member-hooks.ts' {
@@ -28,6 +31,7 @@ export const overload: Feature = ({ publisher, links, log, settings }) => {
   const table = new ConditionTable(memory);
   if (settings.witness !== true) publisher.retain({ type: 'conditions', memory });
   return {
+    metrics: (member) => affectedFamilies(member?.service('conditions').affected() ?? []),
     attach(member) {
       const checks = member.service('extraChecks');
       const pools = new AdaptivePools((backend) => watcher.unwatch(backend));
@@ -35,8 +39,7 @@ export const overload: Feature = ({ publisher, links, log, settings }) => {
         table,
         inFlight: new Int32Array(links.memory.inFlight),
         nowMs,
-        check: ({ pool, id }, done) =>
-          checks.run(pool, id, CHECK_TIMEOUT_MS, ({ ok }, code) => done(endOf(ok, code))),
+        check: ({ pool, id }, done) => checks.run(pool, id, CHECK_TIMEOUT_MS, ({ ok }, code) => done(endOf(ok, code))),
         onOverload: (backend, limit) => logOverload(log, backend, limit),
       });
       let timer: NodeJS.Timeout | undefined;
@@ -64,6 +67,7 @@ export const overload: Feature = ({ publisher, links, log, settings }) => {
           const values = backend && table.of(pool, backend);
           return values ? conditionOf(values, nowMs()) : null;
         },
+        affected: () => findAffected(table, pools.all(), nowMs()).filter((item) => isInUse(member.host.state, item)),
       });
       return {
         onRouting: (snapshot, removed) => pools.update(snapshot.pools, removed?.pools),
@@ -75,6 +79,14 @@ export const overload: Feature = ({ publisher, links, log, settings }) => {
     },
   };
 };
+
+function isInUse(state: ReadonlyState, { pool, backend }: AffectedBackend): boolean {
+  const key = backendKey(pool, backend);
+  const isDown = ['down', 'ejected'].includes(state.verdicts.get(key)?.verdict ?? '');
+  return (
+    state.backends.get(key)?.config.state !== 'maintenance' && (!isDown || state.pools.get(pool)?.failOpen === true)
+  );
+}
 
 function endOf(ok: boolean, code?: string): CheckEnd {
   if (ok) return 'responded';

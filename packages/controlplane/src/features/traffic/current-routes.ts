@@ -61,8 +61,11 @@ async function clusterTraffic(
   // A witness has no traffic that could be missing.
   const witnesses = new Set(context.views.members().flatMap(({ id, witness }) => (witness ? [id] : [])));
   const peers = peerErrors(context, checked).filter(({ id }) => !witnesses.has(id));
+  const reported = [{ id: context.nodeId, response: own }, ...checked].flatMap(({ id, response }) =>
+    response === null ? [] : [[id, response] as const],
+  );
   return {
-    ...(await currentView([own, ...checked.map(({ response }) => response)].filter((traffic) => traffic !== null))),
+    ...(await currentView(new Map(reported))),
     nodes: own === null ? [...peers, { id: context.nodeId, error: NOT_MEASURED }] : peers,
   };
 }

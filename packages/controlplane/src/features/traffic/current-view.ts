@@ -1,6 +1,8 @@
 /** Merges the current traffic of several nodes: sums their rates, and computes percentiles from the summed histograms. */
-import type { CurrentTraffic, NodeTraffic, Usage } from '@flotilla/shared';
+import type { ClusterCondition, CurrentTraffic, NodeTraffic, Usage } from '@flotilla/shared';
 import { isPacked, Load } from '../../metrics/load.ts';
+import { isAffectedList } from '../overload/index.ts';
+import { clusterCondition } from './cluster-condition.ts';
 import { forEachInSteps, mapInSteps } from './in-steps.ts';
 import { rounded } from './series-view.ts';
 import { parentOf } from './traffic-counts.ts';
@@ -16,6 +18,7 @@ class Sum {
   #requests = 0;
   #errors = 0;
   open = 0;
+  conditions: ClusterCondition['nodes'][number][] | undefined;
 
   add(packed: readonly number[], seconds: number): void {
     this.#load.add(packed);
@@ -32,6 +35,7 @@ class Sum {
       p50Ms: p50Ms === null ? null : rounded(p50Ms),
       p99Ms: p99Ms === null ? null : rounded(p99Ms),
       queued: this.#load.connections,
+      ...(this.conditions && { condition: clusterCondition(this.conditions) }),
     };
   }
 }
@@ -39,7 +43,8 @@ class Sum {
 const secondsOf = ({ windowMs }: NodeTraffic): number => Math.max(windowMs, WINDOW_MIN_MS) / 1000;
 const childOf = (key: string): string => key.slice(key.indexOf('/') + 1);
 
-export async function currentView(nodes: readonly NodeTraffic[]): Promise<Omit<CurrentTraffic, 'nodes'>> {
+export async function currentView(byNode: ReadonlyMap<string, NodeTraffic>): Promise<Omit<CurrentTraffic, 'nodes'>> {
+  const nodes = [...byNode.values()];
   const sums = async (rowsOf: (node: NodeTraffic) => Rows, groupOf = (key: string) => key) => {
     const groups = new Map<string, Sum>();
     for (const node of nodes)
@@ -58,6 +63,11 @@ export async function currentView(nodes: readonly NodeTraffic[]): Promise<Omit<C
       pools.getOrInsertComputed(parentOf(key), () => new Sum()).open += count;
       backends.getOrInsertComputed(key, () => new Sum()).open += count;
     });
+  for (const [node, { affected = [] }] of byNode)
+    for (const { pool, backend, ...condition } of affected) {
+      const sum = backends.getOrInsertComputed(`${pool}/${backend}`, () => new Sum());
+      (sum.conditions ??= []).push({ ...condition, node });
+    }
   return {
     windowMs: Math.max(0, ...nodes.map(({ windowMs }) => windowMs)),
     open,
@@ -93,13 +103,14 @@ function filterRates(nodes: readonly NodeTraffic[]): CurrentTraffic['filters'] {
 
 /** Validates a peer's response. An unrelated server may be listening at the peer's address. */
 export function isNodeTraffic(response: unknown): response is NodeTraffic {
-  const { windowMs, listeners, routes, backends, filters, filtered, open } = (response ?? {}) as Record<
+  const { windowMs, listeners, routes, backends, filters, filtered, open, affected } = (response ?? {}) as Record<
     keyof NodeTraffic,
     unknown
   >;
   const isRow = (row: Partial<Rows[number]> | null): boolean => typeof row?.key === 'string' && isPacked(row.counts);
   return (
     Number.isSafeInteger(windowMs) &&
+    isAffectedList(affected) &&
     [listeners, routes, backends].every((rows) => Array.isArray(rows) && rows.every(isRow)) &&
     [filters, filtered, open ?? {}].every(
       (counts) => typeof counts === 'object' && counts !== null && Object.values(counts).every(Number.isSafeInteger),

@@ -1,5 +1,12 @@
 /** Tests how samples become the current traffic of a node, and how that of several nodes is merged. */
-import { DURATION_BUCKETS_SECONDS, type NodeTraffic, type ProxyStats, ROUTE_COUNT, routeId } from '@flotilla/shared';
+import {
+  type AffectedBackend,
+  DURATION_BUCKETS_SECONDS,
+  type NodeTraffic,
+  type ProxyStats,
+  ROUTE_COUNT,
+  routeId,
+} from '@flotilla/shared';
 import { NEWEST_LEVEL, type RouteConfig, RouteSchema, validateItem, routeSpec } from '@flotilla/shared/schema';
 import { expect, it } from 'vitest';
 import { BUCKETS_COUNT } from '../../metrics/load.ts';
@@ -24,7 +31,8 @@ const routeCounts = (count: number) => ({
   revision: 1,
 });
 
-const merged = async (nodes: Promise<NodeTraffic | null>[]) => currentView((await Promise.all(nodes)) as NodeTraffic[]);
+const merged = async (nodes: Promise<NodeTraffic | null>[]) =>
+  currentView(new Map((await Promise.all(nodes)).map((node, at) => [`n${at + 1}`, node!])));
 
 /** The traffic of a node that was idle until `windowMs` ago. */
 function nodeTraffic(stats: Partial<ProxyStats>, windowMs = 10_000) {
@@ -139,6 +147,19 @@ it('sums the rates of nodes with different windows, and merges their histograms'
   expect(backend).toMatchObject({ requests: 108, p50Ms: 0.755, p99Ms: 750 });
 });
 
+it.each<[Partial<AffectedBackend>[], string]>([
+  [[{ avoided: 'errors' }, { avoided: 'errors' }], 'avoided: more errors than its peers (n2, n3)'],
+  [[{ limit: 2 }, { avoided: 'slow', limit: 2 }], 'avoided: slower than its peers (n3); limit 2 (n2, n3)'],
+  [[{ limit: 2 }, { limit: 3 }, { limit: 2 }], 'overloaded: limit 2 (n2, n4), 3 (n3)'],
+  [[4, 1, 2, 3, 4].map((limit) => ({ limit })), 'overloaded: limit 1 to 4 (5 nodes)'],
+])('summarizes the conditions %j of an idle backend, beside an older node', async (conditions, text) => {
+  const calm = { pool: 'api', backend: 'b2', avoided: null, badAgoMs: null, limit: null };
+  const reporting = conditions.map(async (each) => ({ ...(await nodeTraffic({}))!, affected: [{ ...calm, ...each }] }));
+  const { backends } = await merged([nodeTraffic(served(1).proxied[0]!), ...reporting]);
+  const shown = backends.map(({ condition }) => condition && `${condition.state}: ${condition.reason}`);
+  expect(shown).toEqual([undefined, text]);
+});
+
 it('rejects malformed responses of peers', async () => {
   const valid = await nodeTraffic(served(1).proxied[0]!);
   expect(isNodeTraffic(JSON.parse(JSON.stringify(valid)))).toBe(true);
@@ -148,6 +169,7 @@ it('rejects malformed responses of peers', async () => {
     { open: { 'api/b1': '1' } },
     { backends: [{ key: 'a', counts: [-1, 0, 0, 0] }] },
     { filters: { a: [] } },
+    { affected: [{ pool: 'api', backend: 'b1', avoided: 'tired', badAgoMs: null, limit: null }] },
   ];
   for (const response of [null, 'text', ...changes.map((change) => ({ ...valid, ...change }))])
     expect(isNodeTraffic(response)).toBe(false);

@@ -1,6 +1,6 @@
 /**
  * Recent request rates and latencies, kept in memory: series for the charts, and current figures for the map.
- * @dependsOn configuration
+ * @dependsOn configuration, overload
  */
 import { SERIES_COLLECT_MS } from '../../limits.ts';
 import type { Feature } from '../../node/feature.ts';
@@ -36,7 +36,7 @@ export const traffic: Feature = ({ api, links, publisher, gate, status, scrape }
     const kernel = gate.member?.trafficStats() ?? [];
     const open = Object.fromEntries(series.openByBackend());
     const counts = await window.read(performance.now(), proxied && { proxied, kernel });
-    return counts && { ...counts, open };
+    return counts && { ...counts, open, affected: gate.member?.service('conditions').affected() ?? [] };
   };
   return {
     routes: (app) => {

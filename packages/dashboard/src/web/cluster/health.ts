@@ -1,5 +1,5 @@
 /** How the states of nodes and backends are named, so that all pages agree with each other and with the banner. */
-import type { BackendHealth, MemberStatus, TopologyBackend } from '@flotilla/shared/api';
+import type { BackendHealth, ClusterCondition, MemberStatus, TopologyBackend } from '@flotilla/shared/api';
 import { compareNames } from '../ui/format.ts';
 import type { Tone } from '../ui/labels.tsx';
 
@@ -17,14 +17,21 @@ export const isInService = ({ state, weight }: Pick<TopologyBackend, 'state' | '
   state === 'enabled' && weight > 0;
 
 /** Returns the state of a backend. `health` is undefined if the backend was added after the last poll. */
-export function backendState(health: BackendHealth | undefined): State {
+export function backendState(health: BackendHealth | undefined, condition?: ClusterCondition): State {
   if (health === undefined) return { tone: 'quiet', word: 'unknown' };
   if (health.state === 'maintenance') return { tone: 'quiet', word: 'maintenance' };
   if (isDown(health)) return { tone: 'bad', word: health.avoidedHere ? 'avoided' : health.verdict };
   if (health.state === 'draining') return { tone: 'warn', word: 'draining' };
+  if (condition !== undefined) return { tone: 'warn', word: condition.state };
   if (health.usedHere) return { tone: 'warn', word: 'used' };
   return health.verdict === 'up' ? { tone: 'good', word: 'up' } : { tone: 'quiet', word: 'unknown' };
 }
+
+/** What the state of a backend in an adaptive pool means for its requests. */
+export const CONDITION_EFFECTS: Readonly<Record<ClusterCondition['state'], string>> = {
+  avoided: 'It gets only trial requests until it serves well again.',
+  overloaded: 'It has no free worker, so requests above the limit of a node wait in its queue.',
+};
 
 /** Returns the names of the pools in which all backends are down. */
 export function poolsDown(health: readonly BackendHealth[]): string[] {

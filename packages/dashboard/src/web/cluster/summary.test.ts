@@ -15,3 +15,12 @@ it('warns about virtual addresses if there is no quorum', () => {
   const { details } = summary({ status: status as never, members: [], health: [] }, []);
   expect(details.join()).toMatch(/virtual addresses, they may be unable to connect/);
 });
+
+it('does not call a cluster with an avoided backend healthy', () => {
+  const status = { node: { id: 'n1' }, revision: 1, quorum: true, store: null, warnings: [], reasons: [] };
+  const conditions = new Map([['api/b1', { state: 'avoided', reason: 'why', nodes: [] } as const]]);
+  expect(summary({ status: status as never, members: [], health: [] }, [], [], conditions)).toMatchObject({
+    title: 'Needs attention',
+    details: ['api/b1 is avoided: why'],
+  });
+});

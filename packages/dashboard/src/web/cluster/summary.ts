@@ -1,5 +1,5 @@
 /** Summarizes the state of the cluster for the banner: what is wrong, what it means and what to do. */
-import type { ApiResponse, BackendHealth, MemberStatus, Topology } from '@flotilla/shared/api';
+import type { ApiResponse, BackendHealth, ClusterCondition, MemberStatus, Topology } from '@flotilla/shared/api';
 import { removalReason } from '@flotilla/shared/spare';
 import { count, duration, listed } from '../ui/format.ts';
 import { isDown, isInService, poolsDown } from './health.ts';
@@ -55,6 +55,7 @@ export function summary(
   { status, members, health }: Omit<ClusterState, 'role'>,
   pools: readonly Pool[],
   unserved: readonly string[] = [],
+  conditions: ReadonlyMap<string, ClusterCondition> = new Map(),
 ): Summary {
   const removal = removalReason(status);
   if (removal !== null)
@@ -76,7 +77,13 @@ export function summary(
     (name) => `Pool ${name} has no backend in service, so it cannot take new requests.`,
     (rest) => `${count(rest, 'more pool')} without a backend in service`,
   );
-  const others = [...unservedLines, ...backendProblems(health, pools), ...warnings];
+  const conditionLines = firstOf(
+    [...conditions],
+    BACKENDS_NAMED_COUNT,
+    ([key, { state, reason }]) => `${key} is ${state}: ${reason}`,
+    (rest) => `${count(rest, 'more backend')} avoided or overloaded`,
+  );
+  const others = [...unservedLines, ...backendProblems(health, pools), ...conditionLines, ...warnings];
   if (!status.quorum)
     return {
       tone: 'bad',

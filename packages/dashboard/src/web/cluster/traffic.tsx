@@ -1,5 +1,5 @@
 /** The topology of the cluster and the current traffic on its parts, for the map and the tables. */
-import type { CurrentTraffic, Topology, Usage } from '@flotilla/shared/api';
+import type { ClusterCondition, CurrentTraffic, Topology, Usage } from '@flotilla/shared/api';
 import type { ComponentChildren } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { LOCAL } from '../api/client.ts';
@@ -43,11 +43,20 @@ export function useTraffic(): TrafficIndex {
   }, [data, error]);
 }
 
+/** Returns the avoided and overloaded backends by their keys. The result keeps its identity while their reasons stay. */
+export function useConditions(options: { readonly everyMs?: number } = {}): ReadonlyMap<string, ClusterCondition> {
+  const { data } = usePoll('GET /v1/traffic', options);
+  const entries = (data?.backends ?? []).flatMap(({ pool, backend, condition }) =>
+    condition === undefined ? [] : [[backendKey(pool, backend), condition] as const],
+  );
+  return useMemo(() => new Map(entries), [entries.map(([key, { reason }]) => `${key} ${reason}`).join()]);
+}
+
 /** Returns the columns for request rate, errors, latency and queue length. */
 export function usageColumns<Row>(usageOf: (row: Row) => Usage | undefined): Column<Row>[] {
   const column = (
     head: Pick<Column<Row>, 'id' | 'title' | 'help'>,
-    field: keyof Usage,
+    field: Exclude<keyof Usage, 'condition'>,
     show: (value: number, usage: Usage) => ComponentChildren,
   ): Column<Row> => ({
     ...head,

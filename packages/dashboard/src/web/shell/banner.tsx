@@ -4,9 +4,12 @@ import { LOCAL } from '../api/client.ts';
 import { usePoll } from '../api/poll.ts';
 import type { ClusterState } from '../cluster/state.ts';
 import { namedPools, type Summary, summary, unservedPools } from '../cluster/summary.ts';
-import { useTopology } from '../cluster/traffic.tsx';
+import { useConditions, useTopology } from '../cluster/traffic.tsx';
 import { Sign } from '../ui/labels.tsx';
 import { pageName } from './location.ts';
+
+/** The traffic is collected from all nodes, so pages that do not show it poll it less often. */
+const TRAFFIC_INTERVAL_MS = 5000;
 
 /**
  * Except on the overview, the banner has one line until the user expands it. A problem that appears then does not move
@@ -51,7 +54,8 @@ export function ClusterBanner({ cluster, warning }: { cluster: ClusterState; war
   const [first, second, third] = namedPools(cluster.health);
   const topology = useTopology().data;
   const unserved = useMemo(() => topology && unservedPools(topology), [topology]);
-  const { tone, title, details } = summary(cluster, [usePool(first), usePool(second), usePool(third)].flat(), unserved);
+  const pools = [usePool(first), usePool(second), usePool(third)].flat();
+  const { tone, title, details } = summary(cluster, pools, unserved, useConditions({ everyMs: TRAFFIC_INTERVAL_MS }));
   if (warning === null) return <Banner tone={tone} title={title} details={details} />;
   return (
     <Banner

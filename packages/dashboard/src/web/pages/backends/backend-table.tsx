@@ -47,9 +47,9 @@ const IDENTITY_COLUMNS: readonly Column<BackendRow>[] = [
     id: 'health',
     title: 'Health',
     help: 'A majority of the nodes decides whether a backend is up',
-    sortBy: ({ health }) => TONE_ORDER.indexOf(backendState(health).tone),
+    sortBy: ({ health, condition }) => TONE_ORDER.indexOf(backendState(health, condition).tone),
     cell: (row) => {
-      const { tone, word } = backendState(row.health);
+      const { tone, word } = backendState(row.health, row.condition);
       return (
         <>
           <Badge tone={tone}>{word}</Badge>

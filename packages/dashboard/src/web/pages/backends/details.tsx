@@ -2,7 +2,7 @@
 import type { BackendHealth } from '@flotilla/shared/api';
 import { LOCAL } from '../../api/client.ts';
 import { usePoll } from '../../api/poll.ts';
-import { backendState } from '../../cluster/health.ts';
+import { backendState, CONDITION_EFFECTS } from '../../cluster/health.ts';
 import { useRole } from '../../cluster/state.ts';
 import { href, setParameters } from '../../shell/location.ts';
 import { Dialog } from '../../ui/dialog.tsx';
@@ -99,6 +99,11 @@ function Content({ row }: { row: BackendRow }) {
     <>
       <Facts row={row} />
       {row.health !== undefined && <Holds health={row.health} />}
+      {row.condition !== undefined && (
+        <Notice tone="warn">
+          This backend is {row.condition.state}: {row.condition.reason}. {CONDITION_EFFECTS[row.condition.state]}
+        </Notice>
+      )}
       <LoadState {...checks} />
       {observers.length > 0 && (
         <>

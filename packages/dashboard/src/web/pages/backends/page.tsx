@@ -2,7 +2,7 @@
 import type { Topology } from '@flotilla/shared/api';
 import { useMemo } from 'preact/hooks';
 import { useCluster, useRole } from '../../cluster/state.ts';
-import { useTopology, useTraffic } from '../../cluster/traffic.tsx';
+import { useConditions, useTopology, useTraffic } from '../../cluster/traffic.tsx';
 import { href, parameter } from '../../shell/location.ts';
 import { count, figure } from '../../ui/format.ts';
 import { Empty, LoadState, matcher, PageHeader, SearchField } from '../../ui/page.tsx';
@@ -10,7 +10,7 @@ import { BackendTable } from './backend-table.tsx';
 import { BackendDetails } from './details.tsx';
 import { Filter, ownerText, TrafficNote } from './parts.tsx';
 import { PoolSettings, PoolTable } from './pools.tsx';
-import { isFailing, type PoolRow, poolRows, problemsFirst, SELECTIONS } from './rows.ts';
+import { isAffected, isFailing, type PoolRow, poolRows, problemsFirst, SELECTIONS } from './rows.ts';
 
 /** Applies the filters in the URL. */
 function useSelection(pools: readonly PoolRow[]) {
@@ -30,7 +30,7 @@ function useSelection(pools: readonly PoolRow[]) {
       length === 0 && (selection === undefined || show === 'down') && matches(`${name} ${ownerText(owner)}`);
     return {
       filter: JSON.stringify([search, poolName, show]),
-      backends: problemsFirst(backends, isFailing),
+      backends: problemsFirst(problemsFirst(backends, isAffected), isFailing),
       pools: candidates.filter((pool) => poolName !== '' || names.has(pool.name) || isListedEmpty(pool)),
     };
   }, [pools, search, poolName, show]);
@@ -54,7 +54,8 @@ function NoBackends({ pool, total }: { pool: PoolRow | undefined; total: number 
 function Content({ topology }: { topology: Topology }) {
   const { health } = useCluster();
   const traffic = useTraffic();
-  const all = useMemo(() => poolRows(topology.pools, health), [topology, health]);
+  const conditions = useConditions();
+  const all = useMemo(() => poolRows(topology.pools, health, conditions), [topology, health, conditions]);
   const byName = useMemo(() => new Map(all.map((pool) => [pool.name, pool])), [all]);
   const { filter, backends, pools } = useSelection(all);
   const total = all.reduce((sum, pool) => sum + pool.backends.length, 0);

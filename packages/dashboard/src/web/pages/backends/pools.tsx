@@ -11,7 +11,7 @@ import { Notice } from '../../ui/page.tsx';
 import { type Column, Table } from '../../ui/table.tsx';
 import { storesSessions } from '../sessions/affinity.ts';
 import { Detail, linkedUsageColumns, OWNER_COLUMN } from './parts.tsx';
-import { type PoolRow, poolState, problemsFirst } from './rows.ts';
+import { affectedText, type PoolRow, poolState, problemsFirst } from './rows.ts';
 
 /** Both responses list backends, so they can be large. */
 const SETTINGS_INTERVAL_MS = 5000;
@@ -38,7 +38,7 @@ function poolColumns(discoveries: ReadonlyMap<string, DiscoveryStatus>): Column<
     return (
       <>
         <Badge tone={fault !== '' && tone === 'good' ? 'warn' : tone}>{word}</Badge>
-        <Detail text={fault} />
+        <Detail text={fault || affectedText(pool)} />
       </>
     );
   };

@@ -1,7 +1,8 @@
 /** Tests what the Backends page derives from the topology and the health checks. */
-import type { BackendHealth, TopologyBackend } from '@flotilla/shared/api';
+import type { BackendHealth, ClusterCondition, TopologyBackend } from '@flotilla/shared/api';
 import { expect, it } from 'vitest';
 import {
+  affectedText,
   healthReason,
   impactOfRemoval,
   mentions,
@@ -12,7 +13,9 @@ import {
   sharedQueues,
 } from './rows.ts';
 
-type Backend = Partial<Pick<TopologyBackend, 'weight' | 'state'> & BackendHealth>;
+type Backend = Partial<Pick<TopologyBackend, 'weight' | 'state'> & BackendHealth & { condition: ClusterCondition }>;
+
+const AVOIDED = { condition: { state: 'avoided', reason: 'slower', nodes: [] } } as const;
 
 /** Builds the pool `api` with the backends b1, b2 and so on. They are up unless stated otherwise. */
 function poolOf(...backends: readonly Backend[]): PoolRow {
@@ -22,7 +25,10 @@ function poolOf(...backends: readonly Backend[]): PoolRow {
     const id = `b${index + 1}`;
     return { id, pool: 'api', backend: id, observers: [], ...defaults, ...holds, ...backend };
   });
-  return poolRows([{ name: 'api', algorithm: 'round-robin', affinity: null, backends: all }], all)[0]!;
+  const conditions = new Map(
+    all.flatMap(({ id, condition }) => (condition ? [[`api/${id}`, condition] as const] : [])),
+  );
+  return poolRows([{ name: 'api', algorithm: 'round-robin', affinity: null, backends: all }], all, conditions)[0]!;
 }
 
 const seen = (node: string, ok: boolean, counts = true) => ({
@@ -40,6 +46,7 @@ it.each<[Backend[], string]>([
   [[{}, { verdict: 'unknown' }], 'good: 2 of 2 available'],
   [[{}, { verdict: 'ejected' }, { avoidedHere: true }], 'warn: 1 of 3 available'],
   [[{ verdict: 'down', usedHere: true }, { avoidedHere: true }], 'warn: 1 of 2 available'],
+  [[{}, AVOIDED], 'warn: 2 of 2 available'],
   [[{ weight: 0 }, { state: 'draining' }, { state: 'maintenance' }], 'bad: 0 of 3 available'],
 ])('counts the backends of %j that get new requests', (backends, expected) => {
   const { tone, word } = poolState(poolOf(...backends));
@@ -57,6 +64,7 @@ it.each<[Backend, string, string[]]>([
   [{ avoidedHere: true }, 'by this node; last verdict: up', ['down']],
   [{ verdict: 'down', usedHere: true }, 'by this node; last verdict: down', []],
   [{ weight: 0 }, '', ['out']],
+  [AVOIDED, 'slower', ['affected']],
 ])('explains and selects the backend %j', (backend, reason, selections) => {
   const row = poolOf(backend).backends[0]!;
   expect(healthReason(row)).toBe(reason);
@@ -70,6 +78,10 @@ it.each<[Backend[], boolean, string]>([
   [[{ state: 'draining' }, { weight: 0 }], true, 'will fail with 503'],
 ])('previews the removal of a backend beside %j, with failOpen %s', (others, failOpen, text) => {
   expect(impactOfRemoval(poolOf({}, ...others), 'b1', failOpen).text).toContain(text);
+});
+
+it('counts the avoided backends of a pool', () => {
+  expect([poolOf({}), poolOf(AVOIDED, {}, AVOIDED)].map(affectedText)).toEqual(['', '2 avoided']);
 });
 
 it('does not attribute the events of a backend with a similar name', () => {

@@ -1,5 +1,12 @@
 /** Combines the topology and the health of the cluster into rows for the tables of backends and pools. */
-import type { BackendHealth, CurrentTraffic, ResourceOwner, TopologyBackend, TopologyPool } from '@flotilla/shared/api';
+import type {
+  BackendHealth,
+  ClusterCondition,
+  CurrentTraffic,
+  ResourceOwner,
+  TopologyBackend,
+  TopologyPool,
+} from '@flotilla/shared/api';
 import { backendKey, isDown, isInService, type State } from '../../cluster/health.ts';
 import { abbreviated, count, figure } from '../../ui/format.ts';
 
@@ -9,6 +16,7 @@ export interface BackendRow extends Omit<TopologyBackend, 'owner'> {
   readonly owner: ResourceOwner | undefined;
   /** Undefined if the backend was added after the last poll. */
   readonly health: BackendHealth | undefined;
+  readonly condition: ClusterCondition | undefined;
 }
 
 export interface PoolRow extends Omit<TopologyPool, 'backends'> {
@@ -18,14 +26,23 @@ export interface PoolRow extends Omit<TopologyPool, 'backends'> {
 }
 
 export const isFailing = ({ health }: BackendRow): boolean => health !== undefined && isDown(health);
+export const isAffected = ({ condition }: BackendRow): boolean => condition !== undefined;
 export const isAvailable = (row: BackendRow): boolean => isInService(row) && !isFailing(row);
 
-export function poolRows(pools: readonly TopologyPool[], health: readonly BackendHealth[]): PoolRow[] {
+/** By the key of the backend. */
+type Conditions = ReadonlyMap<string, ClusterCondition>;
+
+export function poolRows(
+  pools: readonly TopologyPool[],
+  health: readonly BackendHealth[],
+  conditions: Conditions = new Map(),
+): PoolRow[] {
   const healthByKey = new Map(health.map((item) => [backendKey(item.pool, item.backend), item]));
   return pools.map((pool) => {
     const backends = pool.backends.map(({ id, address, weight, state, owner = pool.owner }) => {
       const key = backendKey(pool.name, id);
-      return { key, pool: pool.name, id, address, weight, state, owner, health: healthByKey.get(key) };
+      const observed = { health: healthByKey.get(key), condition: conditions.get(key) };
+      return { key, pool: pool.name, id, address, weight, state, owner, ...observed };
     });
     return { ...pool, backends, availableCount: backends.filter(isAvailable).length };
   });
@@ -35,8 +52,15 @@ export function poolRows(pools: readonly TopologyPool[], health: readonly Backen
 export function poolState(pool: PoolRow | undefined): State {
   if (pool === undefined || pool.backends.length === 0) return { tone: 'bad', word: 'no backends' };
   const { availableCount, backends } = pool;
-  const tone = availableCount === 0 ? 'bad' : availableCount < backends.length ? 'warn' : 'good';
+  const isImpaired = availableCount < backends.length || backends.some(isAffected);
+  const tone = availableCount === 0 ? 'bad' : isImpaired ? 'warn' : 'good';
   return { tone, word: `${figure(availableCount)} of ${figure(backends.length)} available` };
+}
+
+/** Counts the avoided and the overloaded backends of a pool. Returns '' if there are none. */
+export function affectedText({ backends }: PoolRow): string {
+  const groups = Map.groupBy(backends.filter(isAffected), ({ condition }) => condition?.state);
+  return [...groups].map(([state, { length }]) => `${figure(length)} ${state}`).join(', ');
 }
 
 /** Returns, by pool, how many requests wait for any of its backends and not for a particular one. */
@@ -71,6 +95,7 @@ export function failurePrefix(health: BackendHealth | undefined): string {
 export function healthReason(row: BackendRow): string {
   const { health } = row;
   if (health === undefined) return '';
+  if (row.condition !== undefined && !isFailing(row)) return row.condition.reason;
   if (health.avoidedHere || health.usedHere) return `by this node; last verdict: ${health.verdict}`;
   // The reason of a verdict begins with the count of the votes, which would leave no room for the error.
   const error = health.verdict === 'down' ? health.observers.find(({ ok, counts }) => counts && !ok) : undefined;
@@ -82,6 +107,7 @@ export function healthReason(row: BackendRow): string {
 /** The values of the URL parameter `show`. */
 export const SELECTIONS = [
   { value: 'down', title: 'Down', includes: isFailing },
+  { value: 'affected', title: 'Avoided or overloaded', includes: isAffected },
   { value: 'differing', title: 'Nodes disagree', includes: (row: BackendRow) => dissenters(row).length > 0 },
   { value: 'out', title: 'Out of service', includes: (row: BackendRow) => !isInService(row) },
 ];

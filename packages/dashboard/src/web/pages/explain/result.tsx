@@ -13,8 +13,17 @@ import type { Explained } from './use-explanation.ts';
 const VERDICT_TONES = { up: 'good', unknown: 'quiet', down: 'bad', ejected: 'bad' } as const;
 
 function Pool({ explanation, traffic }: { explanation: PoolExplanation; traffic: TrafficIndex }) {
-  const { pool, why, choice, key, candidates } = explanation;
+  const { pool, why, choice, key, adaptive, candidates } = explanation;
   const queued = traffic.pool(pool)?.queued ?? 0;
+  const conditionCell = ({ backend }: BackendCandidate) => {
+    const condition = traffic.backend(pool, backend)?.condition;
+    if (condition === undefined) return <span class="quiet">–</span>;
+    return (
+      <>
+        <Badge tone="warn">{condition.state}</Badge> {condition.reason}
+      </>
+    );
+  };
   const columns: Column<BackendCandidate>[] = [
     {
       id: 'backend',
@@ -37,6 +46,7 @@ function Pool({ explanation, traffic }: { explanation: PoolExplanation; traffic:
       numeric: true,
       cell: ({ backend }) => (traffic.data === undefined ? '–' : figure(traffic.backend(pool, backend)?.open ?? 0)),
     },
+    ...(adaptive ? [{ id: 'condition', title: 'Condition', cell: conditionCell }] : []),
     { id: 'reason', title: 'Excluded because', cell: ({ reason }) => reason || null },
   ];
   return (
@@ -45,6 +55,8 @@ function Pool({ explanation, traffic }: { explanation: PoolExplanation; traffic:
       <p class="hint">
         {why}
         {key !== '' && <bdi>. Key: {key}</bdi>}
+        {adaptive &&
+          '. The pool is adaptive: each node avoids a backend that serves worse, and queues for an overloaded one.'}
       </p>
       {queued > 0 && <p class="warn">Queue on all nodes: {count(queued, 'request')}</p>}
       {candidates.length > 0 && (

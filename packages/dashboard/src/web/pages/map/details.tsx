@@ -29,8 +29,9 @@ interface Context {
 
 function usageFacts(usage: Usage | undefined): Entries {
   if (usage === undefined) return {};
-  const { requests, errors, p50Ms, p99Ms, queued, open = 0 } = usage;
+  const { requests, errors, p50Ms, p99Ms, queued, open = 0, condition } = usage;
   return {
+    [condition?.state === 'avoided' ? 'Avoided' : 'Overloaded']: condition?.reason,
     Requests: rate(requests),
     Errors: errors === 0 ? 'none' : `${rate(errors)} (${percent(errorRatio(usage))})`,
     Latency: p50Ms !== null && p99Ms !== null && `p50 ${latency(p50Ms)}, p99 ${latency(p99Ms)}`,

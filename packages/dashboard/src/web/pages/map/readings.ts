@@ -127,8 +127,9 @@ export function readAll(graph: Graph, facts: Facts): Readings {
     const { subject, title } = part;
     switch (subject.kind) {
       case 'backend': {
-        const { tone, word } = backendState(healthOf(part));
-        return withUsage(tone, word, traffic.backend(subject.pool.name, title));
+        const usage = traffic.backend(subject.pool.name, title);
+        const { tone, word } = backendState(healthOf(part), usage?.condition);
+        return withUsage(tone, word, usage);
       }
       case 'pool':
         return withUsage(...poolHealth(part, healthOf), traffic.pool(title));

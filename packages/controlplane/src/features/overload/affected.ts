@@ -1,0 +1,69 @@
+/** Lists the backends that this node avoids or limits, for the API and the metrics. */
+import {
+  type AffectedBackend,
+  AVOID_REASONS,
+  CONDITION,
+  CONDITION_LENGTH,
+  type ConditionTable,
+  isObject,
+} from '@flotilla/shared';
+import { type Family, sample } from '../../metrics/exposition.ts';
+import { conditionOf } from './condition.ts';
+import type { WatchedBackend } from './watcher.ts';
+
+export function findAffected(
+  table: ConditionTable,
+  backends: Iterable<WatchedBackend>,
+  nowMs: number,
+): AffectedBackend[] {
+  const found: AffectedBackend[] = [];
+  for (const backend of backends) {
+    // A calm backend costs only these two reads, and not the hash that identifies the owner of its slot.
+    const start = backend.slot * CONDITION_LENGTH;
+    if (table.values[start + CONDITION.avoided] === 0 && table.values[start + CONDITION.limit] === 0) continue;
+    const values = table.of(backend.pool, backend);
+    if (values === null) continue;
+    const { avoided, limit } = conditionOf(values, nowMs);
+    if (avoided === null && limit === null) continue;
+    const badAgoMs = avoided === null ? null : badAgoMsOf(values, nowMs);
+    found.push({ pool: backend.pool, backend: backend.id, avoided, badAgoMs, limit });
+  }
+  return found;
+}
+
+function badAgoMsOf(values: Float64Array, nowMs: number): number | null {
+  const isLatestBad = ((values[CONDITION.failures] as number) | (values[CONDITION.lates] as number)) & 1;
+  return isLatestBad ? Math.max(0, Math.round(nowMs - (values[CONDITION.lastBadMs] as number))) : null;
+}
+
+/** Validates the list in a peer's response. An older peer sends none. */
+export function isAffectedList(list: unknown = []): boolean {
+  const isItem = (item: unknown): boolean =>
+    isObject(item) &&
+    [item['pool'], item['backend']].every((name) => typeof name === 'string') &&
+    [null, ...AVOID_REASONS].some((reason) => reason === item['avoided']) &&
+    [item['badAgoMs'], item['limit']].every((value) => value === null || Number.isSafeInteger(value));
+  return Array.isArray(list) && list.every(isItem);
+}
+
+export function affectedFamilies(affected: readonly AffectedBackend[]): Family[] {
+  const [avoidedName, limitName] = ['flotilla_backend_avoided', 'flotilla_backend_overload_limit'];
+  return [
+    {
+      name: avoidedName,
+      type: 'gauge',
+      help: '1 while this node sends a backend only trial requests, because it serves worse than its peers.',
+      lines: affected.flatMap(({ pool, backend, avoided }) =>
+        avoided === null ? [] : sample(avoidedName, { pool, backend, reason: avoided }, 1),
+      ),
+    },
+    {
+      name: limitName,
+      type: 'gauge',
+      help: 'While a backend has no free worker: the number of open requests above which this node queues.',
+      lines: affected.flatMap(({ pool, backend, limit }) =>
+        limit === null ? [] : sample(limitName, { pool, backend }, limit),
+      ),
+    },
+  ];
+}
