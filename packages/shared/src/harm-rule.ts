@@ -1,7 +1,10 @@
 /**
  * The rule that decides whether errors have risen since a change. Harm begins and stays, whereas the bursts of a healthy
  * system end. So the time is split into ten parts, and nearly all of them must be above the limit, including the last.
+ *
+ * A backend that nodes avoid gets too few requests to raise the errors, so the duration of its avoidance counts instead.
  */
+import type { ClusterCondition } from './api/index.ts';
 
 export interface Counts {
   readonly requests: number;
@@ -127,4 +130,45 @@ function partsOf(bins: readonly Bin[], fromMs: number, forMs: number): Counts[] 
     if (at >= 0) parts[at] = sum(parts[at] ?? NO_COUNTS, bin);
   }
   return parts.filter(({ requests }) => requests > 0);
+}
+
+type NodeConditions = ClusterCondition['nodes'];
+
+export interface Avoidance {
+  readonly backend: string;
+  readonly reason: NonNullable<NodeConditions[number]['avoided']>;
+  /** False while it may still end by itself, as after a start with cold caches. */
+  readonly isHarm: boolean;
+  readonly text: string;
+}
+
+const AVOIDED_BECAUSE = { errors: 'it fails more requests', slow: 'it responds more slowly' } as const;
+
+/** Tracks since when backends are avoided. A recovery that lasts less than `LATEST_MS` does not count. */
+export class Avoidances {
+  readonly #periods = new Map<string, { readonly sinceMs: number; lastMs: number }>();
+  #current: Avoidance[] = [];
+
+  /** The avoidances in the latest sample. */
+  get current(): readonly Avoidance[] {
+    return this.#current;
+  }
+
+  /** Takes what the nodes report now, by backend. */
+  add(conditions: ReadonlyMap<string, NodeConditions>, nowMs: number): void {
+    this.#current = [...conditions].flatMap(([backend, nodes]) =>
+      [...Map.groupBy(nodes, ({ avoided }) => avoided)].flatMap(([reason, group]) => {
+        if (reason === null) return [];
+        const period = this.#periods.getOrInsert(backend, { sinceMs: nowMs, lastMs: nowMs });
+        period.lastMs = nowMs;
+        const forMs = nowMs - period.sinceMs;
+        // With few requests, a backend stays avoided long after it has recovered, so a late trial must have been bad too.
+        const isStillBad = group.some(({ badAgoMs }) => badAgoMs !== null && forMs - badAgoMs >= RISE_MS / 2);
+        const nodesText = group.length === 1 ? group[0]?.node : `${group.length} nodes`;
+        const text = `${backend} has been avoided by ${nodesText} for ${Math.round(forMs / 1_000)} s, because ${AVOIDED_BECAUSE[reason]} than its peers`;
+        return { backend, reason, isHarm: forMs >= RISE_MS && isStillBad, text };
+      }),
+    );
+    for (const [backend, { lastMs }] of this.#periods) if (nowMs - lastMs >= LATEST_MS) this.#periods.delete(backend);
+  }
 }

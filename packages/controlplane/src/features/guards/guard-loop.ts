@@ -3,6 +3,7 @@ import { isObject, type NodeReports } from '@flotilla/shared';
 import { logFailure } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { NodeServices } from '../../node/feature.ts';
+import { isAffectedList } from '../overload/index.ts';
 import { POLL_MS, POLL_TIMEOUT_MS } from './state/limits.ts';
 import { GuardSupervisor, type Report } from './state/index.ts';
 import { joinDetails } from './state/series.ts';
@@ -103,8 +104,10 @@ export class GuardLoop {
         term.reports.push({ revision, listeners, routes: joinDetails(rows), atMs: nowMs - ageMs });
       term.cursors.set(id, response.cursor);
       term.bindErrors.set(id, response.bindErrors);
+      term.supervisor.affected.set(id, response.affected ?? []);
     } catch (error) {
       term.bindErrors.set(id, null);
+      term.supervisor.affected.delete(id);
       logFailure(this.#node.log, error, 'cannot fetch the counts for a guard', { peer: id });
     } finally {
       term.polled.delete(id);
@@ -121,7 +124,7 @@ export class GuardLoop {
 /** An unrelated server may be listening at a peer's address. */
 function isNodeReports(response: unknown): response is NodeReports {
   if (!isObject(response)) return false;
-  const { cursor, items, bindErrors } = response;
+  const { cursor, items, bindErrors, affected } = response;
   const isRows = (rows: unknown): boolean =>
     isObject(rows) && Object.values(rows).every((row) => Array.isArray(row) && row.every(Number.isSafeInteger));
   const isReport = (item: unknown): boolean =>
@@ -134,6 +137,7 @@ function isNodeReports(response: unknown): response is NodeReports {
     typeof cursor === 'string' &&
     /^[\w-]+$/.test(cursor) &&
     isObject(bindErrors) &&
+    isAffectedList(affected) &&
     Array.isArray(items) &&
     items.every(isReport)
   );

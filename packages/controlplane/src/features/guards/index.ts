@@ -1,6 +1,6 @@
 /**
  * Guards: watch a change of the configuration and undo it if it does harm or is not confirmed. Shifts are guarded steps.
- * @dependsOn configuration, health, locks, steering
+ * @dependsOn configuration, health, locks, overload, steering
  */
 import { HARM_KINDS } from '@flotilla/shared/schema';
 import { type Family, sample } from '../../metrics/exposition.ts';
@@ -34,6 +34,7 @@ export const guards: Feature = (node) => {
   const readOwn = (cursor: string) => ({
     ...log.read(cursor, performance.now()),
     bindErrors: Object.fromEntries(publisher.bindErrors()),
+    affected: node.gate.member?.service('conditions').affected() ?? [],
   });
   return {
     routes: (app) => guardRoutes(app, node.api, readOwn),

@@ -1,6 +1,6 @@
 /** Adds up the real attempts at the backends of one pool, apart for the previous and the new release. Time is a parameter. */
-import { isOutcomeName, OUTCOMES, type PoolOutcomes } from '@flotilla/shared';
-import { RISE_MS } from '@flotilla/shared/harm-rule';
+import { type ClusterCondition, isOutcomeName, OUTCOMES, type PoolOutcomes } from '@flotilla/shared';
+import { type Avoidance, Avoidances, RISE_MS } from '@flotilla/shared/harm-rule';
 
 /** Over this time, the requests that stay open at old servers show what is normal, as with WebSockets and long polls. */
 const USUAL_OPEN_MS = 2_000;
@@ -85,6 +85,9 @@ export class PoolTraffic {
   readonly #old = new Map<string, Old>();
   /** What the nodes had counted before the first sample. */
   readonly #earlier = new Map<string, Tally>();
+  readonly #avoidances = new Avoidances();
+  /** The reasons for which nodes have avoided each backend while it had the previous release. */
+  readonly #oldReasons = new Map<string, Set<string | null>>();
   #samples: Sample[] = [];
   #hasTraffic = false;
 
@@ -103,6 +106,7 @@ export class PoolTraffic {
     if (!this.#excluded.has(id)) {
       this.#old.delete(id);
       this.#earlier.delete(id);
+      this.#oldReasons.delete(id);
     }
     this.#excluded.add(id);
     this.renewed.set(id, { sinceMs: nowMs, bins: [] });
@@ -133,6 +137,21 @@ export class PoolTraffic {
       const bins = [...(old?.bins.filter((bin) => bin.atMs > atMs - RISE_MS) ?? []), { ...tally, atMs }];
       this.#old.set(id, { total: addTallies(old?.total ?? NO_TALLY, tally), backlog, bins });
     }
+  }
+
+  /** Takes what the nodes report now about the backends that they avoid or limit. */
+  addConditions(conditions: ReadonlyMap<string, ClusterCondition['nodes']>, atMs: number): void {
+    for (const [id, nodes] of conditions)
+      for (const { avoided } of this.#excluded.has(id) ? [] : nodes)
+        this.#oldReasons.getOrInsert(id, new Set()).add(avoided);
+    this.#avoidances.add(new Map([...conditions].filter(([id]) => this.renewed.has(id))), atMs);
+  }
+
+  /** The current avoidances of deployed backends, except those that they had with the previous release too. */
+  get newAvoidances(): Avoidance[] {
+    return this.#avoidances.current.filter(
+      ({ backend, reason }) => this.#oldReasons.get(backend)?.has(reason) !== true,
+    );
   }
 
   /** All attempts that the nodes have counted for a backend. */

@@ -1,11 +1,12 @@
 /** Tests the verdict on real requests, with generated counts and virtual time. */
+import type { ClusterCondition } from '@flotilla/shared';
 import { expect, it } from 'vitest';
 import { PoolTraffic } from './pool-traffic.ts';
 import { decide, inspect, type LastOld, totalOf } from './traffic-verdict.ts';
 
 const TICK_MS = 500;
 type Counts = Record<string, number>;
-/** What ends at each backend in one tick, and under `open`, what is open there. */
+/** What ends at each backend in one tick, and under `open`, what is open there. `errors` or `slow` make it avoided. */
 type Load = (tick: number) => Record<string, Counts>;
 
 class Pool {
@@ -19,13 +20,17 @@ class Pool {
 
   tick(load: ReturnType<Load>): void {
     const open = new Map<string, number>();
-    for (const [id, { open: openCount = 0, ...ended }] of Object.entries(load)) {
+    const conditions = new Map<string, ClusterCondition['nodes']>();
+    for (const [id, { open: openCount = 0, errors, slow, ...ended }] of Object.entries(load)) {
       open.set(id, openCount);
+      if (errors || slow)
+        conditions.set(id, [{ node: 'n1', avoided: slow ? 'slow' : 'errors', badAgoMs: 0, limit: null }]);
       const counts = (this.#counts[id] ??= {});
       for (const [name, count] of Object.entries(ended)) counts[name] = (counts[name] ?? 0) + count;
     }
     const backends = Object.entries(this.#counts).map(([backend, counts]) => ({ backend, counts: { ...counts } }));
     this.traffic.add({ nodes: [{ id: 'n1', error: null, backends }] }, open, (this.#nowMs += TICK_MS));
+    this.traffic.addConditions(conditions, this.#nowMs);
   }
 
   /** Returns a server with the new release, and watches until there is a decision. */
@@ -71,6 +76,10 @@ it.each<[string, Load, string]>([
   ],
   ['fails only while it warms up', beside((tick) => (tick < 3 ? { 'server-error': 10 } : OK)), 'continue after 6 s'],
   ['fails its only three requests', beside((tick) => ({ 'server-error': Number(tick < 4) })), 'errors a after 60 s'],
+  ['stays avoided for its errors', beside(() => ({ errors: 1 })), 'errors a after 20.5 s'],
+  ['stays avoided because it is slow', beside(() => ({ slow: 1 })), 'slow a after 20.5 s'],
+  ['is avoided only while it warms up', beside((tick) => (tick < 30 ? { slow: 1 } : OK)), 'continue after 15 s'],
+  ['is still avoided on an idle site', () => ({ a: { errors: 1 } }), 'continue after 2 s'],
   ['has visitors who leave', beside(() => ({ ...OK, 'client-abort': 5 })), 'continue after 2 s'],
   ['serves streams that clients end, like the old one', beside(streams, streams), 'continue after 5 s'],
   ['hangs for clients that soon leave', beside(() => ({ 'client-abort': 10, open: 1 })), 'abandoned a after 2.5 s'],
@@ -183,4 +192,33 @@ it('counts from zero after a node has restarted, and nothing from before its fir
       at,
     );
   expect(traffic.oldTotal.requests).toBe(13);
+});
+
+it.each([
+  ['slow', 'continue after 5 s'],
+  ['errors', 'slow a after 20.5 s'],
+])('evaluates a server that is avoided as slow, with --accept %s', (signal, expected) => {
+  expect(
+    new Pool().deploy(
+      'a',
+      beside(() => ({ slow: 1 })),
+      { accepted: [signal] },
+    ),
+  ).toBe(expected);
+});
+
+it.each([
+  ['the previous release', false, 'slow', 'continue after 5 s'],
+  ['the previous release', false, 'errors', 'errors a after 20.5 s'],
+  ['a rejected release', true, 'slow', 'slow a after 20.5 s'],
+])('compares with a server that was slow with %s (%s), and is now avoided as %s', (_, isSuspect, reason, expected) => {
+  const pool = new Pool();
+  if (isSuspect) pool.traffic.exclude('a');
+  pool.tick({ a: { slow: 1 }, z: OK });
+  expect(
+    pool.deploy(
+      'a',
+      beside(() => ({ [reason]: 1 })),
+    ),
+  ).toBe(expected);
 });

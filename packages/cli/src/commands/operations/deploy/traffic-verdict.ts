@@ -3,9 +3,9 @@ import { STALLED_AFTER_MS } from '@flotilla/shared';
 import * as rule from '@flotilla/shared/harm-rule';
 import { addTallies, NO_TALLY, type PoolTraffic, type Renewed, type Tally, type TallyBin } from './pool-traffic.ts';
 
-export const SIGNALS = ['errors', '4xx', 'redirects', 'hanging', 'abandoned'] as const;
+export const SIGNALS = ['errors', '4xx', 'redirects', 'hanging', 'abandoned', 'slow'] as const;
 export type Signal = (typeof SIGNALS)[number];
-type Counted = Exclude<Signal, 'hanging'>;
+type Counted = Exclude<Signal, 'hanging' | 'slow'>;
 
 /**
  * A server that has just returned gets new visitors, who see more redirects and 4xx than established sessions do. So these
@@ -24,6 +24,7 @@ const STRENGTHS = {
   certain: { waitMs: 0, stops: true },
   strong: { waitMs: rule.RISE_MS, stops: true },
   likely: { waitMs: 3 * rule.RISE_MS, stops: true },
+  avoided: { waitMs: 2 * rule.RISE_MS, stops: false },
   possible: { waitMs: rule.RISE_MS + rule.LATEST_MS, stops: false },
   slight: { waitMs: STALLED_AFTER_MS, stops: false },
 } as const;
@@ -68,12 +69,25 @@ export function inspect(traffic: PoolTraffic, inspection: Inspection): Finding[]
   const { accepted, isHttp } = inspection;
   const ids = [...traffic.renewed.keys()].reverse();
   const signals = SIGNALS.filter((signal) => !accepted.includes(signal) && !accepted.includes('all'));
-  return signals.flatMap((signal) => {
+  const counted = signals.flatMap((signal) => {
+    if (signal === 'slow') return [];
     if (signal === 'hanging') return isHttp ? ids.flatMap((id) => findHanging(traffic, id, inspection) ?? []) : [];
     const groups = [...ids.map((id) => [id]), ...(ids.length > 1 ? [ids] : [])];
     const old = previousRelease(traffic, signal);
     return groups.flatMap((group) => findRise(traffic, group, old, inspection) ?? []);
   });
+  return [...findAvoided(traffic).filter(({ signal }) => signals.includes(signal)), ...counted];
+}
+
+/** Without traffic, an avoidance can only be left over from an earlier release, and no trial would end it. */
+function findAvoided(traffic: PoolTraffic): Finding[] {
+  return (traffic.hasTraffic ? traffic.newAvoidances : []).map(({ backend, reason, isHarm, text }) => ({
+    signal: reason,
+    strength: isHarm ? 'certain' : 'avoided',
+    backends: [backend],
+    isOutage: false,
+    text,
+  }));
 }
 
 interface PreviousRelease {

@@ -76,6 +76,10 @@ export class TrafficWatch {
           this.#unproven.add(`${id} has not reported all its requests: it is old or was down`);
       const own = backends.filter(({ pool }) => pool === name);
       traffic.add(outcomes, new Map(own.map(({ backend, open = 0 }) => [backend, open])), performance.now());
+      const conditions = own.flatMap(({ backend, condition }) =>
+        condition ? [[backend, condition.nodes] as const] : [],
+      );
+      traffic.addConditions(new Map(conditions), performance.now());
     };
     await Promise.all([current, ...[...this.#pools].map(readPool)]);
   }

@@ -16,7 +16,7 @@ export function poolCondition(
   return enabled.some((key) => isBackendUp(state, key)) ? 'up' : 'down';
 }
 
-function isEnabled({ backends }: ReadonlyState, key: string): boolean {
+export function isEnabled({ backends }: ReadonlyState, key: string): boolean {
   const config = backends.get(key)?.config;
   return config?.state === 'enabled' && config.weight > 0;
 }

@@ -40,6 +40,8 @@ export interface Scope {
   /** The pools that changed, and those that a route uses only since the change. */
   readonly changedPools: Set<string>;
   readonly newlyUsedPools: Set<string>;
+  /** The pools, and the backends as `pool/id`, to which the change sends more requests. */
+  readonly gaining: Set<string>;
   /** The pools that had no healthy backend before. */
   readonly poolsDown: ReadonlySet<string>;
 }
@@ -58,6 +60,7 @@ export function scopeOf(state: ReadonlyState, change: RowChange, poolsDown: Read
     closed: new Map(),
     changedPools: changedPools(state, change),
     newlyUsedPools: new Set(),
+    gaining: new Set(gainingInPools(change)),
   };
   const rows = (overlay: RowChange['before']): StoredListener[] =>
     [...new Map([...state.listeners.entries(), ...Object.entries(overlay.listeners ?? {})]).values()].filter(
@@ -96,6 +99,19 @@ function changedPools(state: ReadonlyState, { after, certificates, secrets }: Ro
   return pools;
 }
 
+function gainingInPools({ before, after }: RowChange): string[] {
+  const backends = Object.entries(after.backends ?? {}).filter(([key, now]) => {
+    const was = before.backends?.[key];
+    if (now === null || !was) return now !== null;
+    const isEnabled = now.state === 'enabled' && was.state !== 'enabled';
+    return isEnabled || now.address !== was.address || now.weight > was.weight || now.priority < was.priority;
+  });
+  const pools = Object.entries(after.pools ?? {}).filter(
+    ([name, now]) => !isSame(now?.discover, before.pools?.[name]?.discover),
+  );
+  return [...backends, ...pools].map(([key]) => key);
+}
+
 function addListener(
   scope: Scope,
   change: RowChange,
@@ -127,6 +143,7 @@ function addListener(
   const moved = movedRoutes(before, after, level);
   const [overlapsBefore, overlapsRemoved] = [overlapsIn(before, level), overlapsIn(removed, level)];
   const notFound: string[] = [];
+  const usedBefore = new Set(previousRoutes.flatMap(poolsOf));
   for (const [id, route] of after) {
     const was = before.get(id);
     const isDirect = !isSame(was, route) || usesChangedPool(route);
@@ -137,6 +154,10 @@ function addListener(
     const wasDown = previousPools.length > 0 && previousPools.every((pool) => scope.poolsDown.has(pool));
     const pools = poolsOf(route);
     for (const pool of pools) if (!wasDown && !previousPools.includes(pool)) scope.newlyUsedPools.add(pool);
+    // A new route to a pool that the listener already uses mostly takes over requests that went there anyway.
+    for (const pool of pools)
+      if (was === undefined ? !usedBefore.has(pool) : shareOf(route, pool) > shareOf(was, pool))
+        scope.gaining.add(pool);
     scope.routes.set(`${name}/${id}`, {
       label: labelOf(listener, route),
       isStream: !listener.protocol.startsWith('http') || route.passthrough === true,
@@ -184,6 +205,11 @@ function poolsOf({ pool, split }: Route): string[] {
     ...(pool === null || rest === 0 ? [] : [pool]),
     ...split.flatMap((share) => (share.weight > 0 ? share.pool : [])),
   ];
+}
+
+function shareOf({ pool, split }: Route, name: string): number {
+  const rest = split.reduce((percent, { weight }) => percent - weight, 100);
+  return split.reduce((percent, share) => percent + (share.pool === name ? share.weight : 0), pool === name ? rest : 0);
 }
 
 const routeIds = new WeakMap<Route, string>();

@@ -1,4 +1,5 @@
 /** The leader's part of all guards: turns the reports of the nodes into commands. Pure: the time is a parameter. */
+import type { AffectedBackend } from '@flotilla/shared';
 import { RISE_MS } from '@flotilla/shared/harm-rule';
 import { isFullMesh } from '../../../state/full-mesh.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
@@ -17,6 +18,8 @@ export type GuardProposal =
 
 /** Create a new one for each term of leadership. It needs nothing from its predecessor. */
 export class GuardSupervisor {
+  /** The backends that each node avoids or limits. The caller keeps it up to date. */
+  readonly affected = new Map<string, readonly AffectedBackend[]>();
   /** By `stepRevision`. `isFed` is set once the watch has its baseline and the reports so far. */
   readonly #watches = new Map<number, { readonly watch: Watch; isFed: boolean }>();
   /** The latest reports of all nodes. */
@@ -58,6 +61,7 @@ export class GuardSupervisor {
       if (!entry.isFed) watch.compareWith(baseline);
       for (const report of entry.isFed ? reports : this.#reports) watch.add(state, report);
       entry.isFed = true;
+      watch.addAffected(state, this.affected, nowMs);
       // After all nodes have restarted, the earlier reports are gone, so the time that was really watched counts too.
       const overdueMs = Math.min(
         logTimeMs - watchUntilMs,

@@ -29,6 +29,7 @@ import {
   seriesKey,
   type Signal,
 } from './series.ts';
+import { type AffectedByNode, suspectsOf } from './suspects.ts';
 import type { Baseline, ChangeRow, GuardRow } from './tables.ts';
 
 /** Older bins are merged above this number, which bounds the memory of a long watch. */
@@ -72,6 +73,7 @@ export class Watch {
   readonly #coverage: Coverage;
   readonly #countListeners: ReturnType<typeof listenerCounter>;
   readonly #series = new Map<string, Series>();
+  readonly #avoidances = new rule.Avoidances();
   /** Since when each fault that has a grace period has lasted. */
   #faultsSinceMs = new Map<string, number>();
   /** What later changes have affected, by the revision up to which they count. */
@@ -84,6 +86,8 @@ export class Watch {
     this.#change = state.guardedChanges.get(String(row.revision)) as ChangeRow;
     this.#share = (row.shift?.percent ?? 100) / 100;
     this.scope = scopeOf(state, this.#change, new Set(this.#change.poolsDown));
+    // A resumed shift repeats its step, and so changes no share.
+    if (row.shift !== null) this.scope.gaining.add(row.shift.to);
     this.#countListeners = listenerCounter(this.scope);
     this.#isByPool = this.#share < 1 && clusterLevel(state) >= LEVEL_OF.guardDoubt;
     this.#coverage = new Coverage(this.scope, row);
@@ -132,6 +136,10 @@ export class Watch {
     }
   }
 
+  addAffected(state: ReadonlyState, affected: AffectedByNode, nowMs: number): void {
+    this.#avoidances.add(suspectsOf(state, affected, this.scope, this.#laterScope(state, state.meta.revision)), nowMs);
+  }
+
   #countsOf(signal: RouteSignal, key: string, route: AffectedRoute, row: readonly number[]): rule.Counts {
     const counts =
       signal === 'errors' && this.#isByPool
@@ -169,7 +177,10 @@ export class Watch {
       const harm = total.errors < rule.ERRORS_MIN_COUNT ? null : rule.findHarm(observe(series));
       return harm === null ? [] : { series, harm };
     });
-    const findings = [...this.#faults(state, bindErrors, nowMs), ...describeAll(harmed, this.row)];
+    const avoided = this.#avoidances.current.flatMap(({ isHarm, reason, text }): Finding[] =>
+      isHarm ? [{ kind: reason === 'slow' ? 'latency' : 'errors', text }] : [],
+    );
+    const findings = [...this.#faults(state, bindErrors, nowMs), ...describeAll(harmed, this.row), ...avoided];
     if (findings[0] !== undefined)
       return verdict(
         findings[0].kind,
@@ -179,8 +190,8 @@ export class Watch {
     const silent = [...bindErrors].flatMap(([id, errors]) =>
       errors === null && state.members.get(id)?.alive === true ? id : [],
     );
-    const isUnsettled =
-      silent.length > 0 || this.#faultsSinceMs.size > 0 || judged.some((series) => rule.isRising(observe(series)));
+    const isPending = this.#faultsSinceMs.size > 0 || this.#avoidances.current.length > 0;
+    const isUnsettled = silent.length > 0 || isPending || judged.some((series) => rule.isRising(observe(series)));
     if (isUnsettled && overdueMs < rule.RISE_MS) return null;
     const found = this.#finalVerdict(state, judged, silent, nowMs);
     const mayBeResumed = this.row.shift !== null && found.result === 'inconclusive';
@@ -231,6 +242,7 @@ export class Watch {
       .map((pool) => `pool ${pool} has no healthy backend`);
     return [
       ...new Set([...down, ...this.#faultsSinceMs.keys()]),
+      ...this.#avoidances.current.map(({ text }) => text),
       ...describeAll([...risen, ...untested], this.row).map(
         ({ text }) => `${text}, which is not clear enough for an undo`,
       ),

@@ -1,5 +1,5 @@
 /** A state machine and the leader's supervisor, with generated traffic instead of proxy threads. */
-import { type Config, routeId } from '@flotilla/shared';
+import { type AffectedBackend, type Config, routeId } from '@flotilla/shared';
 import { routeSpec } from '@flotilla/shared/schema';
 import { TestLog } from '../../../state-machine/testing/log.ts';
 import { readConfig } from '../../configuration/state/index.ts';
@@ -14,6 +14,7 @@ export interface Load {
   readonly listener?: readonly number[];
   /** The number of nodes that have this load each. */
   readonly nodesCount?: number;
+  readonly affected?: readonly AffectedBackend[];
   /** Null if the node does not report. */
   readonly bindErrors?: Readonly<Record<string, string>> | null;
 }
@@ -84,7 +85,9 @@ export class GuardedCluster {
     for (let leftMs = forMs; leftMs > 0; leftMs -= POLL_MS) {
       if (++this.#rounds % (1_000 / POLL_MS) === 0) log.leap(POLL_MS);
       else log.pass(POLL_MS);
-      const { routes = {}, listener, bindErrors = {}, nodesCount = 1 } = typeof load === 'function' ? load() : load;
+      const now = typeof load === 'function' ? load() : load;
+      const { routes = {}, listener, bindErrors = {}, nodesCount = 1, affected = [] } = now;
+      this.#supervisor.affected.set('n1', affected);
       const rows = this.config.listeners.flatMap(({ name, routes: all }) =>
         all.flatMap((route) => {
           const row = routes[route.match.host ?? '*'];
