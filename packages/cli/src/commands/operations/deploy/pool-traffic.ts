@@ -34,7 +34,8 @@ export const addTallies = (a: Tally, b: Tally): Tally => ({
 
 /** An attempt that the proxy has ended shows nothing about the backend. */
 function tallyOf(name: string, count: number): Tally {
-  if (!isOutcomeName(name)) return NO_TALLY;
+  // The hedged requests of a cold start would look like an outage. Slowness that lasts shows as an avoidance.
+  if (name === 'upstream-stalled' || !isOutcomeName(name)) return NO_TALLY;
   if (name === 'client-abort') return { ...NO_TALLY, abandoned: count };
   const { fault, phase } = OUTCOMES[name];
   if (fault === 'backend') return { ...NO_TALLY, requests: count, errors: count };

@@ -57,6 +57,11 @@ const beside =
   (own: (tick: number) => Counts, old: (tick: number) => Counts = () => OK): Load =>
   (tick) => ({ a: own(tick), z: old(tick) });
 const NOISY = { success: 7, 'server-error': 3 };
+/** Nine attempts end badly, and then one trial every four seconds. */
+const avoidedUntil =
+  (goodTick: number, outcome: string) =>
+  (tick: number): Counts =>
+    tick >= goodTick ? OK : { errors: 1, [outcome]: tick === 1 ? 9 : Number(tick % 8 === 0) };
 const streams = (): Counts => ({ 'client-abort': 30 });
 
 it.each<[string, Load, string]>([
@@ -79,6 +84,9 @@ it.each<[string, Load, string]>([
   ['stays avoided for its errors', beside(() => ({ errors: 1 })), 'errors a after 20.5 s'],
   ['stays avoided because it is slow', beside(() => ({ slow: 1 })), 'slow a after 20.5 s'],
   ['is avoided only while it warms up', beside((tick) => (tick < 30 ? { slow: 1 } : OK)), 'continue after 15 s'],
+  ['fails at first, and passes its first trial', beside(avoidedUntil(8, 'server-error')), 'continue after 5.5 s'],
+  ['fails at first, and fails its trials', beside(avoidedUntil(Infinity, 'server-error')), 'errors a after 4 s'],
+  ['has its requests hedged while it warms up', beside(avoidedUntil(20, 'upstream-stalled')), 'continue after 10 s'],
   ['is still avoided on an idle site', () => ({ a: { errors: 1 } }), 'continue after 2 s'],
   ['has visitors who leave', beside(() => ({ ...OK, 'client-abort': 5 })), 'continue after 2 s'],
   ['serves streams that clients end, like the old one', beside(streams, streams), 'continue after 5 s'],

@@ -134,7 +134,10 @@ function findRise(
   const startMs = Math.min(...group.map(({ sinceMs }) => sinceMs));
   const old = baselineOf(release, startMs);
   const limit = Math.max(COUNTED[signal].minLimit, rule.limitOf(old));
-  const harm = rule.findHarm({ bins, limit, share: 1, startMs, nowMs });
+  // The pause until the next trial of an avoided server does not show that its errors have lasted.
+  const isAvoided = traffic.newAvoidances.some(({ backend }) => ids.includes(backend));
+  const seenMs = isAvoided ? (bins.at(-1)?.atMs ?? nowMs) : nowMs;
+  const harm = rule.findHarm({ bins, limit, share: 1, startMs, nowMs: seenMs });
   const recent = recentOf(bins, nowMs);
   const strengthOf = (): Finding['strength'] | null => {
     if (harm !== null) return 'certain';
