@@ -174,6 +174,12 @@ export const OUTCOMES = {
     'The backend did not respond in time.',
     'Check why it is slow, or raise `timeouts.requestMs` or `upstream.responseTimeoutMs`.',
   ),
+  'upstream-stalled': failure(
+    'head',
+    'backend',
+    'The attempt was late at a backend that is avoided or unresponsive, so the request went to another one too.',
+    'Check why it is slow.',
+  ),
   'upstream-invalid-response': failure(
     'head',
     'backend',

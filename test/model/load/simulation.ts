@@ -5,6 +5,7 @@
 import { LoadExchange, sharedKeys } from '@flotilla/controlplane/testing';
 import { backendSpec, modelPool, poolSpec, seededRandom } from '@flotilla/dataplane/testing';
 import { allocateLoad, LoadTable, type PoolSpec } from '@flotilla/shared';
+import { Agenda } from '../agenda.ts';
 
 const USUAL = {
   seed: 1,
@@ -30,26 +31,7 @@ export type Scenario = Partial<typeof USUAL>;
 
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index);
 
-class Timeline {
-  nowMs = 0;
-  /** The next event is the last. */
-  readonly #events: { readonly atMs: number; readonly run: () => void }[] = [];
-
-  at(atMs: number, run: () => void): void {
-    this.#events.splice(this.#events.findLastIndex((event) => event.atMs > atMs) + 1, 0, { atMs, run });
-  }
-
-  runUntil(endMs: number): void {
-    for (let event = this.#events.at(-1); event !== undefined && event.atMs <= endMs; event = this.#events.at(-1)) {
-      this.#events.pop();
-      this.nowMs = event.atMs;
-      event.run();
-    }
-    this.nowMs = endMs;
-  }
-}
-
-function startNodes({ nodes: count, backends, pool, delayMs, seed }: typeof USUAL, time: Timeline) {
+function startNodes({ nodes: count, backends, pool, delayMs, seed }: typeof USUAL, time: Agenda) {
   const specs = range(backends).map((slot) => backendSpec(`b${slot}`, { slot }));
   const spec = poolSpec('app', { algorithm: 'least-connections', backends: specs, ...pool });
   const nowMs = () => time.nowMs;
@@ -87,7 +69,7 @@ function startNodes({ nodes: count, backends, pool, delayMs, seed }: typeof USUA
 export function simulate(scenario: Scenario): { meanMs: number; messageRate: number } {
   const settings = { ...USUAL, ...scenario };
   const { backends, workers, requests, serviceMs, load, slowdown, skew } = settings;
-  const time = new Timeline();
+  const time = new Agenda();
   const { nodes, sent } = startNodes(settings, time);
   const random = seededRandom(settings.seed);
   const exponential = (mean: number) => -Math.log(1 - random()) * mean;

@@ -27,7 +27,7 @@ import { PublishedListeners } from './published-listeners.ts';
 import type { PublisherEvents } from './publisher-events.ts';
 import { RevisionWaiters } from './revision-waiters.ts';
 import { StatsCollector } from './stats-collector.ts';
-import { type ListenerReport, ThreadLink } from './thread-link.ts';
+import { ThreadLink } from './thread-link.ts';
 
 export interface DeltaBatch {
   readonly index: number;

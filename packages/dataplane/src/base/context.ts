@@ -2,9 +2,10 @@
  * Services available to every connection on a proxy thread: the routing table, counters and clocks. The replicated
  * state is deliberately not reachable from here.
  */
-import type { AccessRecord, ClientCounts, LoginReply, LoginRequest, Quotas } from '@flotilla/shared';
+import type { AccessRecord, BackendEvent, ClientCounts, LoginReply, LoginRequest, Quotas } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { PinTable } from '../affinity/pin-table.ts';
+import type { ConditionSource } from '../balancing/track-record.ts';
 import type { StatsRecorder } from '../metrics/stats-recorder.ts';
 import type { Backend, RoutingTable } from '../routing/table.ts';
 import type { LimitCounters } from './limit-counters.ts';
@@ -77,4 +78,7 @@ export interface DataplaneContext {
   readonly socketDirs?: readonly string[];
   /** Reports a backend whose consecutive errors reached the pool's outlier limit. The control thread ejects it. */
   reportOutlier(backend: Backend): void;
+  /** What the threads of the node share about adaptive pools. Without these, no backend gets a limit. */
+  readonly conditions?: ConditionSource;
+  reportBackend?(event: BackendEvent): void;
 }

@@ -10,19 +10,21 @@ import type { ResponseHead } from '../message/head.ts';
 import { errorReply, isRefusal } from '../message/reply.ts';
 import { recordOutcome } from '../upstream/outcome.ts';
 import { poolQueueOf, upstreamPoolOf } from '../upstream/pool-factory.ts';
-import type { QueuedRequest } from '../upstream/pool-queue.ts';
+import type { QueuedRequest } from '../upstream/queue-lane.ts';
 import type { BodyFraming, Refusal, ReuseCheck, UpstreamHandle, Upstreams, UpstreamUser } from '../upstream/user.ts';
 import type { Wire } from '../wire/wire.ts';
 import { BufferedRequest } from './buffered-request.ts';
 import { noteConnectionAuth, releaseConnection } from './connection-auth.ts';
 import type { Exchange } from './exchange.ts';
 import { backendHead, writeRequestEnd } from './forward.ts';
+import { divert, type Hedge } from './hedge.ts';
 import { adaptToHttp10, missedBody } from './http10.ts';
 import { logRetried, noteAssigned, noteResponseHead, noteSent, observeLatency } from './log.ts';
 import { beginAttempt, interruptAttempt, noteConnectFailure, recordBrokenResponse, recordHead } from './outcomes.ts';
 import { ReplayBuffer } from './replay-buffer.ts';
 import { discardUnflushed, writeInterim } from './respond.ts';
 import type { BackendSource, ResponseSender, SenderHost } from './response-sender.ts';
+import { hasUploadProgressed, responseTimeoutMs, routeTimeLeftMs } from './response-timeout.ts';
 import { afterFailure, afterRefusal, afterStale, afterStatus, proofFor } from './retry.ts';
 import { STATE } from './states.ts';
 import { Tunnel } from './tunnel.ts';
@@ -44,6 +46,8 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
   #connection: UpstreamHandle | null = null;
   #timer: Timer | null = null;
   #tunnel: Tunnel | null = null;
+  /** The first attempt, while a second backend is tried. */
+  hedge: Hedge | null = null;
   /** Set if the request body outlasts the response. The sender then gets no more events. */
   upload: Upload | null = null;
 
@@ -86,7 +90,7 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
     if (backend === null || pool === null || !exchange.enter(STATE.connecting)) return;
     if (exchange.selector.waitsForPool) {
       const queue = (this.#queue = poolQueueOf(pool, engine.context));
-      return queue.add(this, pool.spec.upstream, pool.backends.length);
+      return queue.add(this, exchange.selector.enterQueue(pool), pool.backends.length);
     }
     const upstreams = upstreamPoolOf(backend, pool, engine.context);
     const error = upstreams.speaksHttp10 ? adaptToHttp10(exchange) : null;
@@ -94,12 +98,16 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
     this.#queue = upstreams;
     const connection = upstreams.acquire(this, fresh);
     if (connection === null) return;
-    this.#assign(connection);
+    this.assign(connection);
     if (!connection.isConnecting) this.#send(connection);
   }
 
   get queueKey(): string {
     return this.exchange.selector.queueKey;
+  }
+
+  get queueDelayMs(): number | null {
+    return this.exchange.selector.steering?.queueDelayMs ?? null;
   }
 
   get queueLimitMs(): number {
@@ -118,19 +126,21 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
   leaveQueue(): void {
     this.#queue = null;
     if (this.exchange.backend === null) this.#giveUp(ERROR.noBackend);
-    else this.#retry(false);
+    else this.retry(false);
   }
 
   assigned(connection: UpstreamHandle): void {
-    this.#assign(connection);
+    this.assign(connection);
     if (!connection.isConnecting) this.upstreamReady(connection);
   }
 
-  #assign(connection: UpstreamHandle): void {
+  assign(connection: UpstreamHandle, isResumed = false): void {
     this.#queue = null;
     this.#connection = connection;
     beginAttempt(this.exchange);
     noteAssigned(this.exchange);
+    const { selector, backend } = this.exchange;
+    if (backend !== null) selector.steering?.sent(backend, this, isResumed);
   }
 
   upstreamReady(connection: UpstreamHandle): void {
@@ -187,9 +197,10 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
       return true;
     }
     recordHead(exchange, head.status);
+    if (this.hedge?.settle(head.status) === 'resumed') return true;
     if (afterStatus(exchange, head.status, this.#canReplay)) {
       this.cancel();
-      this.#retry(false);
+      this.retry(false);
       return true;
     }
     if (framing === 'length' && exchange.isResponseTooLong(head.contentLength)) {
@@ -231,6 +242,7 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
     const { sender } = this.#host;
     this.cancelTimer();
     recordHead(exchange, head.status);
+    exchange.selector.steering?.responded(false);
     if (!sender.switchingHead(head) || !exchange.enter(STATE.tunneling)) return;
     this.#tunnel = new Tunnel(exchange, this, sender);
     exchange.client.startTunnel();
@@ -278,6 +290,11 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
     this.upload?.close();
     this.#queue = this.upload = null;
     this.takeConnection()?.destroy();
+    this.hedge?.drop();
+  }
+
+  divert(): void {
+    divert(this);
   }
 
   // ---- failures and retries ----
@@ -289,7 +306,7 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
   connectFailed(error: HttpError): void {
     this.#connection = this.#queue = null;
     noteConnectFailure(this.exchange, error);
-    if (this.exchange.selector.afterConnectFailure(error)) this.#retry(false);
+    if (this.exchange.selector.afterConnectFailure(error)) this.retry(false);
     else this.#giveUp(error);
   }
 
@@ -297,7 +314,7 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
     this.#connection = null;
     const isRetried = afterRefusal(this.exchange, refusal, this.#canReplay);
     interruptAttempt(this.exchange, isRetried && refusal !== 'rejected' ? 'stale-connection' : error.reason);
-    if (isRetried) this.#retry(true);
+    if (isRetried) this.retry(true);
     else this.#giveUp(error);
   }
 
@@ -323,13 +340,13 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
     }
     discardUnflushed(exchange);
     host.sender.stop();
-    if (isStale) this.#retry(true);
+    if (isStale) this.retry(true);
     else this.#tryAnother('reset', error);
   }
 
   #timedOut(): void {
     if (this.exchange.state !== STATE.forwarding) return;
-    if (this.#routeTimeLeftMs() <= 0) return this.fail(ERROR.upstreamTimeout);
+    if (routeTimeLeftMs(this.exchange) <= 0) return this.fail(ERROR.upstreamTimeout);
     this.cancel();
     interruptAttempt(this.exchange, ERROR.upstreamTimeout.reason);
     recordOutcome(this.exchange.engine.context, this.exchange.backend, 'upstream-timeout');
@@ -343,50 +360,34 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
   }
 
   #tryAnother(on: 'reset' | 'timeout', error: HttpError): void {
-    if (afterFailure(this.exchange, on, this.#canReplay)) this.#retry(false);
+    if (afterFailure(this.exchange, on, this.#canReplay)) this.retry(false);
     else this.#giveUp(error);
   }
 
   /** Starts again and flushes, since no client event will do so. */
-  #retry(fresh: boolean): void {
+  retry(fresh: boolean): void {
     logRetried(this.exchange);
     this.start(fresh);
     this.flush();
   }
 
   #giveUp(error: HttpError): void {
-    this.#host.sender.reply(errorReply(error));
+    if (this.hedge === null) this.#host.sender.reply(errorReply(error));
+    else this.hedge.resume();
   }
 
   // ---- the response timer ----
 
-  /**
-   * Starts `upstream.responseTimeoutMs` if the request is complete. The timeout does not cover the upload. A route's own
-   * `requestMs` is timed here too, because connections check their timeouts only as often as the listener's require.
-   */
   startTimer(): void {
-    const { pool, route, requestDone, engine } = this.exchange;
-    const poolMs = pool?.spec.upstream.responseTimeoutMs ?? 0;
-    if ((poolMs === 0 && route?.spec.timeouts?.requestMs === undefined) || !requestDone) return;
-    const timeoutMs = Math.min(poolMs || Infinity, this.#routeTimeLeftMs());
+    const timeoutMs = responseTimeoutMs(this.exchange);
+    if (timeoutMs === null) return;
     this.cancelTimer();
-    this.#timer = engine.context.timers.after(Math.max(0, timeoutMs), this.#timedOut.bind(this));
+    this.#timer = this.exchange.engine.context.timers.after(timeoutMs, this.#timedOut.bind(this));
   }
 
-  /** Restarts the timeouts if the backend has read more of the body, of which the kernel can hold megabytes. */
+  /** Restarts the timeouts if the backend has read more of the body. */
   pollUpload(): void {
-    const { exchange } = this;
-    // Each idle tunnel would otherwise cost a system call per second.
-    if (exchange.state === STATE.tunneling && this.#connection?.out.isCongested !== true) return;
-    if (exchange.bytesIn === exchange.head.sizeBytes || this.#connection?.out.pollProgress?.() !== true) return;
-    exchange.noteUploadProgress();
-    if (this.#timer !== null) this.startTimer();
-  }
-
-  #routeTimeLeftMs(): number {
-    const { route, requestDoneMs, engine } = this.exchange;
-    const requestMs = route?.spec.timeouts?.requestMs;
-    return requestMs === undefined ? Infinity : requestMs - (engine.context.timers.nowMs - requestDoneMs);
+    if (hasUploadProgressed(this.exchange, this.#connection) && this.#timer !== null) this.startTimer();
   }
 
   cancelTimer(): void {

@@ -5,9 +5,12 @@ import { drawPool } from '../affinity/split.ts';
 import { ERROR } from '../message/errors.ts';
 import { errorReply, type Reply } from '../message/reply.ts';
 import type { Backend, Pool, RouteTable } from '../routing/table.ts';
+import type { RequestFacts } from '../upstream/adaptive-request.ts';
 import { type Failure, renamedPool, Selector } from '../upstream/selector.ts';
 import { authenticatedBackend } from './connection-auth.ts';
 import type { Exchange } from './exchange.ts';
+import { isSafe } from './retry.ts';
+import { isResponseDue } from './route-counts.ts';
 
 export function choosePool(exchange: Exchange, route: RouteTable): Pool | null {
   const { context, affinity } = exchange.engine;
@@ -28,7 +31,7 @@ export function chooseFirstBackend(exchange: Exchange, route: RouteTable): Reply
   return null;
 }
 
-export class RequestSelector extends Selector {
+export class RequestSelector extends Selector implements RequestFacts {
   readonly #exchange: Exchange;
 
   constructor(exchange: Exchange) {
@@ -38,6 +41,34 @@ export class RequestSelector extends Selector {
 
   get clientIp(): string {
     return this.#exchange.clientIp;
+  }
+
+  get host(): string {
+    return this.#exchange.host;
+  }
+
+  get arrivedMs(): number {
+    return this.#exchange.startedCoarseMs;
+  }
+
+  get isSafe(): boolean {
+    return isSafe(this.#exchange);
+  }
+
+  get completedMs(): number {
+    return this.#exchange.requestDone ? this.#exchange.requestDoneMs : Infinity;
+  }
+
+  get isResponseDue(): boolean {
+    return isResponseDue(this.#exchange);
+  }
+
+  get clientEndedMs(): number {
+    return this.#exchange.client.endedMs;
+  }
+
+  protected override get facts(): RequestFacts {
+    return this;
   }
 
   override get path(): string {

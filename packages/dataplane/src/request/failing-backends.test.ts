@@ -106,10 +106,10 @@ test('load-aware algorithms use an HTTP backend again once it works', async () =
     LOAD_AWARE.map(async (algorithm) => {
       const { ports, send } = await startPair();
       const proxy = await startProxy(ports, options(algorithm));
-      const { penalty } = proxy.backend('app', 'b1').runtime;
-      while (!penalty.isActive) await send(proxy.port, reset, 1);
+      const { record } = proxy.backend('app', 'b1').runtime;
+      while (!record.hasPenalty) await send(proxy.port, reset, 1);
       await waitFor('a trial', async () => (await send(proxy.port, work, 1)).length > 0);
-      expect(penalty.isActive).toBe(false);
+      expect(record.hasPenalty).toBe(false);
     }),
   );
 });
@@ -201,6 +201,6 @@ test('counts a 5xx response with a broken body as one error', async () => {
   const { ports, send } = await startPair();
   const proxy = await startProxy([ports[0]!], options('round-robin'));
   await send(proxy.port, (backend) => backend.socket.end('HTTP/1.1 500 No\r\nContent-Length: 2\r\n\r\na'), 1);
-  const { consecutiveErrors, penalty } = proxy.backend('app', 'b1').runtime;
-  expect([consecutiveErrors, penalty.isActive]).toEqual([1, false]);
+  const { consecutiveErrors, record } = proxy.backend('app', 'b1').runtime;
+  expect([consecutiveErrors, record.hasPenalty]).toEqual([1, false]);
 });

@@ -3,7 +3,7 @@
  * attempt begins when it gets a connection or fails to get one. It ends at a retry, or with the request.
  */
 import type { OutcomeName, OutcomePhase } from '@flotilla/shared';
-import { grpcDeadlineMs } from '../http2/grpc.ts';
+import { grpcDeadlineMs, isGrpcServerError } from '../http2/grpc.ts';
 import { GAVE_UP_AFTER_MS } from '../limits.ts';
 import { ERROR, type HttpError } from '../message/errors.ts';
 import { outcomeOf, outcomeOfStatus } from '../upstream/ending.ts';
@@ -52,6 +52,20 @@ export function recordBrokenResponse(exchange: Exchange, wasCongested: boolean):
   const { engine, backend, requestDone, responded, status } = exchange;
   const details = { afterStatus: responded ? status : 0, mayBeProvoked: !requestDone || wasCongested };
   recordOutcome(engine.context, backend, attemptOutcome(exchange), details);
+}
+
+/** Tells an adaptive pool how the request has ended. Only such a pool holds a gRPC error against the backend. */
+export function endSteering(exchange: Exchange): void {
+  const { selector, engine, backend, reason, attemptStatus, grpcStatus } = exchange;
+  if (selector.steering === null) return;
+  const isGrpcFailure = grpcStatus > 0 && attemptStatus === 200 && isGrpcServerError(grpcStatus);
+  if (isGrpcFailure)
+    recordOutcome(engine.context, backend, 'grpc-server-error', { afterStatus: attemptStatus, mayBeProvoked: true });
+  const isBroken = isGrpcFailure || (reason !== '' && attemptStatus > 0 && attemptStatus < 500);
+  selector.steering.end(
+    reason === 'client-abort' || reason === ERROR.upstreamTimeout.reason,
+    isBroken ? backend : null,
+  );
 }
 
 export function forgetAttempt(exchange: Exchange): void {

@@ -25,7 +25,7 @@ import { writeRequestEnd } from './forward.ts';
 import { challengeReply } from './http-challenge.ts';
 import { log, sample, warn } from './log.ts';
 import { matchRoute } from './match-route.ts';
-import { interruptAttempt, recordNoResponse } from './outcomes.ts';
+import { endSteering, interruptAttempt, recordNoResponse } from './outcomes.ts';
 import { ReplayBuffer } from './replay-buffer.ts';
 import { sendContinue } from './respond.ts';
 import { ResponseSender } from './response-sender.ts';
@@ -178,6 +178,7 @@ export class RequestPipeline implements AttemptHost {
     this.#body = null;
     this.sender.stop();
     exchange.selector.settle();
+    endSteering(exchange);
     log(exchange, exchange.client.out.takeBytes());
     endFilters(exchange);
   }

@@ -17,6 +17,7 @@ import { type Refusal, REUSE_CHECK, type ReuseCheck, type UpstreamHandle } from 
 import type { Exchange } from './exchange.ts';
 
 const IDEMPOTENT = new Set(['GET', 'HEAD', 'OPTIONS', 'TRACE', 'PUT', 'DELETE']);
+const SAFE = new Set(['GET', 'HEAD', 'OPTIONS']);
 /** Limits the retries after connections that closed without accepting any request. */
 const GOAWAY_RETRIES_MAX_COUNT = 5;
 
@@ -77,8 +78,16 @@ export function afterFailure(exchange: Exchange, failure: Failure, canReplay: bo
 
 /** Chooses another backend if this status is retried. If there is none, the original response is forwarded. */
 export function afterStatus(exchange: Exchange, status: number, canReplay: boolean): boolean {
-  if (status !== 502 && status !== 503 && status !== 504) return false;
-  return afterFailure(exchange, status, canReplay);
+  const { selector } = exchange;
+  const isInDoubt = selector.steering?.responded(status >= 500) === true;
+  if ((status === 502 || status === 503 || status === 504) && afterFailure(exchange, status, canReplay)) return true;
+  return isInDoubt && isSafe(exchange) && selector.divert('reset');
+}
+
+/** Whether an adaptive pool may send the request to a second backend, although the first has or had it (RFC 9110 §9.2.1). */
+export function isSafe({ head, upgradeRequested, own, responseSent }: Exchange): boolean {
+  const isPlain = !head.hasBody && !upgradeRequested && !head.hasConnectionAuth && own === null;
+  return isPlain && !responseSent && SAFE.has(head.method);
 }
 
 function isRepeatable(exchange: Exchange, canReplay: boolean): boolean {

@@ -18,7 +18,7 @@ import type { Backend, Pool } from '../routing/table.ts';
 import { outcomeOf, outcomeOfStatus } from '../upstream/ending.ts';
 import { type Outcome, recordOutcome } from '../upstream/outcome.ts';
 import { poolQueueOf, upstreamPoolOf } from '../upstream/pool-factory.ts';
-import type { QueuedRequest } from '../upstream/pool-queue.ts';
+import type { QueuedRequest } from '../upstream/queue-lane.ts';
 import { Selector } from '../upstream/selector.ts';
 import { type Refusal, REUSE_CHECK, type UpstreamHandle, type Upstreams, type UpstreamUser } from '../upstream/user.ts';
 

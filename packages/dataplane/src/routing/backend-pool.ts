@@ -49,6 +49,8 @@ export class BackendPool implements Pool {
         spec: { state },
       } of backends)
         forgetIfEnabled(previous.backend(id), state);
+    if (previous?.spec.adaptive === true && spec.adaptive !== true)
+      for (const { runtime } of backends) runtime.record.reset();
     this.#mark.latest = this;
   }
 
@@ -109,8 +111,11 @@ export class BackendPool implements Pool {
     const awaited = request.permitWait ? this.#pickAwaited(request.permitWait, request) : null;
     if (awaited !== null) return awaited;
     const keyHash = this.kind.hashes ? hash32(hashKey(this.spec.hash, request), KEY_SEED) : 0;
-    const backend = this.#pickFrom('tiers', keyHash, request);
-    if (backend === null || this.kind.hashes || !this.isFull(backend)) return backend;
+    if (this.kind.hashes) return this.#pickByHash('tiers', keyHash, request);
+    let backend = this.#pickFrom('tiers', keyHash, request);
+    if (backend !== null && request.steering?.mayChoose(backend) === true)
+      backend = request.steering.steer(backend, this.#alternatives(backend, { tried: request.tried }).choose);
+    if (backend === null || !this.isFull(backend)) return backend;
     const alternatives = this.#alternatives(backend, request);
     const other = this.#pickBeforePermit(backend, alternatives, request) ?? alternatives.choose(alternatives.isFull);
     if (other === null) request.waitsForPool = true;
@@ -130,12 +135,14 @@ export class BackendPool implements Pool {
   }
 
   /** The alternatives to a full backend have the same priority. Backup tiers are for failures, not for overflow. */
-  #alternatives(full: Backend, { tried }: PickContext): Alternatives {
+  #alternatives(full: Backend, { tried, steering }: Pick<PickContext, 'tried' | 'steering'>): Alternatives {
     const plan = this.plan();
     const tiers = plan.tiers.filter(({ priority }) => priority === full.spec.priority);
     // A waiting request keeps this function, so it reads the clock itself, but only for a backend that has failed.
     const isUsable = (backend: Backend): boolean =>
-      !isSuspect(backend, backend.runtime.suspectUntilMs && this.#inputs.nowMs()) && !hasBackend(tried, backend);
+      !isSuspect(backend, backend.runtime.suspectUntilMs && this.#inputs.nowMs()) &&
+      !hasBackend(tried, backend) &&
+      steering?.shuns(backend) !== true;
     // `skip` comes last, because `isFull` makes a waiting request claim the backend's next connection.
     const choose: Alternatives['choose'] = (skip) => pickFrom(tiers, 0, (each) => !isUsable(each) || skip(each));
     return { plan, tiers, isUsable, choose, isFull: (backend) => this.isFull(backend) };
@@ -168,7 +175,23 @@ export class BackendPool implements Pool {
   }
 
   pickByKey(key: string, request: PickContext): Backend | null {
-    return this.#pickFrom('sessionTiers', hash32(key, KEY_SEED), request);
+    return this.#pickByHash('sessionTiers', hash32(key, KEY_SEED), request);
+  }
+
+  #pickByHash(kind: TierKind, keyHash: number, request: PickContext): Backend | null {
+    const backend = this.#pickFrom(kind, keyHash, request);
+    const { steering, tried } = request;
+    if (backend === null || steering?.leaves(backend) !== true) return backend;
+    const tiers = this.plan()[kind].filter(({ priority }) => priority === backend.spec.priority);
+    const nowMs = this.#inputs.nowMs();
+    const skip = (other: Backend): boolean =>
+      other === backend || hasBackend(tried, other) || isSuspect(other, nowMs) || steering.leaves(other);
+    return pickFrom(tiers, keyHash, skip) ?? backend;
+  }
+
+  equalsOf({ spec }: Backend): readonly Backend[] {
+    const tiers = this.plan().tiers.filter(({ priority }) => priority === spec.priority);
+    return tiers.length === 1 ? (tiers[0] as Tier).backends : tiers.flatMap(({ backends }) => backends);
   }
 
   #pickFrom(kind: TierKind, keyHash: number, request: PickContext): Backend | null {

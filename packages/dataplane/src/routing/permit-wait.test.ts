@@ -86,8 +86,8 @@ describe.each<[string, PermitLayout | undefined]>([
   test.each(['least-connections', 'p2c'] as const)('%s avoids a backend that fails', async (algorithm) => {
     const { proxy, send } = await start({ backends: [{}, {}, { fails: true }], permits, pool: { algorithm } });
     // These failures end in the future, so that no trial request is due, however slow the machine is.
-    const { penalty } = proxy.backend('app', 'c').runtime;
-    for (let count = 0; count < 3; count++) penalty.failed(proxy.nowMs() + 3_600_000);
+    const { record } = proxy.backend('app', 'c').runtime;
+    for (let count = 0; count < 3; count++) record.failed(proxy.nowMs() + 3_600_000);
     expect(await send(20)).not.toContain('!');
   });
 

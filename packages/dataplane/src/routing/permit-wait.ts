@@ -123,9 +123,9 @@ export class PermitWait implements AwaitedBackends {
     const { tiers, isUsable } = this.#alternatives;
     const { backends, weights } = tiers.find((tier) => tier.backends.includes(backend)) as Tier;
     const weight = weights[backends.indexOf(backend)];
-    const isAvoided = backend.runtime.penalty.isActive;
+    const isAvoided = backend.runtime.record.hasPenalty;
     return backends.filter(
-      (other, at) => weights[at] === weight && other.runtime.penalty.isActive === isAvoided && isUsable(other),
+      (other, at) => weights[at] === weight && other.runtime.record.hasPenalty === isAvoided && isUsable(other),
     );
   }
 }

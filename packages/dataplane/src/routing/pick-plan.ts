@@ -122,7 +122,7 @@ function buildTier(spec: PoolSpec, priority: number, { members, weigh, inputs }:
         loadOf,
         latencyMsOf: (index) => (backends[index] as Backend).runtime.latencyMs(inputs.nowMs()),
         isStale: (index) => (backends[index] as Backend).runtime.isLatencyStale(inputs.nowMs()),
-        penalties: () => backends.map((backend) => backend.runtime.penalty),
+        records: () => backends.map((backend) => backend.runtime.record),
         nowMs: () => inputs.nowMs(),
         random: () => inputs.random(),
       });

@@ -8,9 +8,9 @@
  * server at the current address, so the connections that remain at a previous one are taken out of it. While the
  * backend is out of service they count again, because a drain must wait for them.
  */
-import { BACKEND_SLOTS_MAX, sharedClockMs } from '@flotilla/shared';
+import { BACKEND_SLOTS_MAX, ownerOf, sharedClockMs } from '@flotilla/shared';
 import type { BackendSpec, BackendState, Quotas, SharedMemory, UpstreamSpec } from '@flotilla/shared';
-import { FailurePenalty } from '../balancing/failure-penalty.ts';
+import { type ConditionSource, TrackRecord } from '../balancing/track-record.ts';
 import type { BackendRuntime, Pool, PoolWaiting } from './table.ts';
 import { Reservation } from './waiting-order.ts';
 
@@ -35,6 +35,8 @@ export interface InFlightCounts {
   readonly quotas?: () => Quotas;
   /** Is notified after each change of a count, so that the peers can learn of it. */
   readonly load?: { changed(slot: number): void };
+  /** If absent, each thread has its own records of the backends. */
+  readonly conditions?: ConditionSource;
 }
 
 /** Returns a proxy thread's views of the node's shared counters. */
@@ -58,6 +60,7 @@ export class RuntimeRegistry {
   readonly #own: Int32Array;
   readonly #quotas: InFlightCounts['quotas'];
   readonly #load: InFlightCounts['load'];
+  readonly #conditions: InFlightCounts['conditions'];
   readonly #runtimes = new Map<string, SharedRuntime>();
   /** The newest runtime of each slot that is in the table. */
   readonly #holders = new Map<number, SharedRuntime>();
@@ -72,6 +75,7 @@ export class RuntimeRegistry {
     this.#own = counts.own;
     this.#quotas = counts.quotas;
     this.#load = counts.load;
+    this.#conditions = counts.conditions;
     this.#retire = retire;
   }
 
@@ -85,6 +89,7 @@ export class RuntimeRegistry {
         quotas: this.#quotas,
         load: this.#load,
         slot: spec.slot,
+        record: new TrackRecord(this.#conditions, spec.slot, ownerOf(pool, spec)),
         mark: this.mark(pool),
         lingering: this.#lingering,
       });
@@ -96,7 +101,13 @@ export class RuntimeRegistry {
   }
 
   mark(pool: string): PoolMark {
-    return this.#marks.getOrInsert(pool, { suspectUntilMs: 0, locallyDownCount: 0, queue: null, latest: null });
+    return this.#marks.getOrInsert(pool, {
+      suspectUntilMs: 0,
+      locallyDownCount: 0,
+      queue: null,
+      watch: null,
+      latest: null,
+    });
   }
 
   /**
@@ -112,6 +123,7 @@ export class RuntimeRegistry {
     if (retired === undefined) return;
     this.#runtimes.delete(runtime.key);
     runtime.locallyDown = false;
+    runtime.record.retire();
     this.#retire(runtime);
     const holder = this.#holders.get(retired.slot);
     if (holder === retired) this.#holders.delete(retired.slot);
@@ -142,6 +154,7 @@ interface RuntimeOptions {
   readonly quotas: InFlightCounts['quotas'];
   readonly load: InFlightCounts['load'];
   readonly slot: number;
+  readonly record: TrackRecord;
   readonly mark: PoolMark;
 }
 
@@ -152,7 +165,7 @@ class SharedRuntime implements BackendRuntime {
   onIdle: (() => void) | null = null;
   upstream: unknown = null;
   consecutiveErrors = 0;
-  readonly penalty = new FailurePenalty();
+  readonly record: TrackRecord;
   readonly #counts: Int32Array;
   readonly #own: Int32Array;
   readonly #quotas: InFlightCounts['quotas'];
@@ -178,6 +191,7 @@ class SharedRuntime implements BackendRuntime {
     this.#quotas = options.quotas;
     this.#load = options.load;
     this.slot = options.slot;
+    this.record = options.record;
     this.#mark = options.mark;
     this.#lingering = options.lingering;
   }
@@ -217,7 +231,7 @@ class SharedRuntime implements BackendRuntime {
 
   forgetFailures(): void {
     this.#suspectUntilMs = this.consecutiveErrors = this.#errorsBeforeSuccess = 0;
-    this.penalty.reset();
+    this.record.reset();
   }
 
   get isIdle(): boolean {
@@ -244,11 +258,18 @@ class SharedRuntime implements BackendRuntime {
 
   hasRoom(upstream: UpstreamSpec, inFlight = this.inFlight()): boolean {
     if (upstream.maxConnections === 0) return true;
-    const free = this.#allowed(upstream) - inFlight;
+    return this.#mayTake(this.#allowed(upstream) - inFlight, upstream.maxConnectionsScope === 'cluster');
+  }
+
+  isBelow(limit: number): boolean {
+    return this.#mayTake(limit - this.inFlight(), false);
+  }
+
+  #mayTake(free: number, isClusterWide: boolean): boolean {
     if (this.#quotas === undefined) return free > 0;
     const reservation = (this.#reservation ??= new Reservation(this.#quotas, this.slot));
     if (free > 1 || (free === 1 && !reservation.isForAnother)) return true;
-    reservation.refused(free <= 0, upstream.maxConnectionsScope === 'cluster');
+    reservation.refused(free <= 0, isClusterWide);
     return false;
   }
 
@@ -295,6 +316,7 @@ class SharedRuntime implements BackendRuntime {
   begin(): void {
     this.#openCount++;
     if (this.#isCounted) this.#add(1);
+    this.#reservation?.onTaken();
   }
 
   end(): void {

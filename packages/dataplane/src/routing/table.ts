@@ -13,7 +13,7 @@ import type {
   RoutingSnapshot,
   UpstreamSpec,
 } from '@flotilla/shared';
-import type { FailurePenalty } from '../balancing/failure-penalty.ts';
+import type { TrackRecord } from '../balancing/track-record.ts';
 import type { CountedRoute } from '../metrics/route-counters.ts';
 import type { AlgorithmKind } from './algorithms.ts';
 import type { Certificates } from './certificate-store.ts';
@@ -92,6 +92,8 @@ export interface Pool {
   pick(request: PickContext): Backend | null;
   /** Picks a session's backend by hash, whatever the pool's algorithm, so that all nodes make the same choice. */
   pickByKey(key: string, request: PickContext): Backend | null;
+  /** Returns the backends that take new work and have the priority of this one. */
+  equalsOf(backend: Backend): readonly Backend[];
   /** Whether any backend is eligible for new sessions. */
   hasEligibleBackend(): boolean;
   /** Whether `upstream.maxConnections` keeps this node from sending the backend another request right now. */
@@ -113,6 +115,8 @@ export interface PoolWaiting {
     /** Whether a request is waiting that would accept any backend. */
     readonly isPoolFull: boolean;
   } | null;
+  /** What an adaptive pool knows about its requests. Null until it has had one. */
+  watch: unknown;
 }
 
 export interface PickContext {
@@ -126,6 +130,20 @@ export interface PickContext {
   waitsForPool?: boolean;
   /** What `pick` remembers for that. Absent for work that cannot wait, and null before the first pick of an attempt. */
   permitWait?: AwaitedBackends | null | undefined;
+  /** Is set for an HTTP request in an adaptive pool. */
+  readonly steering?: Steering | null;
+}
+
+/** How an adaptive pool corrects the choices of its algorithm and of sessions. */
+export interface Steering {
+  /** Tells that any backend will do. Returns true if `first` is in trouble, so that `steer` must be called. */
+  mayChoose(first: Backend): boolean;
+  /** `choose` returns the algorithm's choice among the backends of the same priority that `skip` leaves. */
+  steer(first: Backend, choose: (skip: (backend: Backend) => boolean) => Backend | null): Backend;
+  /** Whether a request that has the choice should stay away from a backend. */
+  shuns(backend: Backend): boolean;
+  /** Whether even a session or a hashed key should. */
+  leaves(backend: Backend): boolean;
 }
 
 /** The backends for whose permits a request waits. See `permit-wait.ts`. */
@@ -160,6 +178,8 @@ export interface BackendRuntime {
   inFlight(): number;
   /** Returns whether `maxConnections` allows one more request. */
   hasRoom(upstream: UpstreamSpec): boolean;
+  /** The same for the limit of an adaptive pool. Threads that race may exceed it slightly. */
+  isBelow(limit: number): boolean;
   /** Returns the table of permits if other nodes have some of this backend, which this node could request. */
   borrowablePermits(upstream: UpstreamSpec): Quotas['connections'] | null;
   /** Counts one more request if `maxConnections` allows it, atomically for all threads. */
@@ -178,8 +198,7 @@ export interface BackendRuntime {
   latencyMs(nowMs: number): number;
   /** Whether the last response is too old to show how fast the backend is now. */
   isLatencyStale(nowMs: number): boolean;
-  /** Only load-aware algorithms read this. */
-  readonly penalty: FailurePenalty;
+  readonly record: TrackRecord;
   /** The backend's upstream connection pool, or null until it is first used. */
   upstream: unknown;
   consecutiveErrors: number;

@@ -20,8 +20,8 @@ const EXACT_LENGTH_MAX_COUNT = 8;
 const NO_TICKET = 0;
 
 /** A ticket is the time of arrival in 32 bits. Requests that need one backend precede those that can use any. */
-export function takeTicket(isForOneBackend: boolean): number {
-  return (sharedClockMs(performance.now()) - (isForOneBackend ? TICKET_PRIORITY_MS : 0)) | 0 || 1;
+export function takeTicket(isForOneBackend: boolean, nowMs = performance.now()): number {
+  return (sharedClockMs(nowMs) - (isForOneBackend ? TICKET_PRIORITY_MS : 0)) | 0 || 1;
 }
 
 const precedes = (ticket: number, other: number): boolean =>

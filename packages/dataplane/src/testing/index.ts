@@ -7,6 +7,7 @@ export * from './in-process-proxy.ts';
 export { missingIoReason } from './io.ts';
 export * from './model-pool.ts';
 export * from './model-proxy.ts';
+export * from './model-thread.ts';
 export * from './other-nodes.ts';
 export * from './proxy-threads.ts';
 export * from './random.ts';

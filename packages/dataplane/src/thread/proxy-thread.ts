@@ -13,6 +13,7 @@ import {
   allocateQuotas,
   ClientCounts,
   isQuotaMemory,
+  ConditionTable,
   LoadTable,
   openQuotas,
   sharedClockMs,
@@ -36,7 +37,7 @@ import { Timers } from '../base/timers.ts';
 import { Traces } from '../base/traces.ts';
 import { Admission } from '../listeners/admission.ts';
 import { STALLED_CHECK_MS } from '../limits.ts';
-import { OUTLIER_REPORT_MS, REBIND_MS } from '../listeners/limits.ts';
+import { REBIND_MS } from '../listeners/limits.ts';
 import { ListenerSet } from '../listeners/listener-set.ts';
 import { SessionTickets } from '../listeners/tls/tls-tickets.ts';
 import { UdpSocketUse } from '../listeners/udp/udp-socket-use.ts';
@@ -45,7 +46,6 @@ import { engineOf, type HttpEngine } from '../request/engine.ts';
 import { CurrentTable } from '../routing/current-table.ts';
 import { LogClock } from '../routing/log-clock.ts';
 import { RuntimeRegistry, sharedCounts } from '../routing/runtime-registry.ts';
-import type { Backend } from '../routing/table.ts';
 import { retireUpstream } from '../upstream/pool-factory.ts';
 import { selectIo } from '../wire/io-loop.ts';
 import { AccessLog } from './access-log.ts';
@@ -53,6 +53,7 @@ import { ControlLink } from './control-link.ts';
 import { Drain } from './drain.ts';
 import { LoginRequests } from './login-requests.ts';
 import { MemoryWatch } from './memory-watch.ts';
+import { outlierReports } from './outlier-reports.ts';
 import { Overload, type ShedThresholds } from './overload.ts';
 import { protocols } from './protocol-table.ts';
 import { SpanLog } from './span-log.ts';
@@ -99,13 +100,13 @@ class ProxyThread {
   readonly #pins: SharedPinTable;
   #quotas: Quotas | null = null;
   #load: LoadTable | null = null;
+  readonly #conditions: { table: ConditionTable | null } = { table: null };
   /** True while listeners are being reconciled. When that finishes, it runs again if the table has changed. */
   #isReconciling = false;
   /** True if the listeners must be reconciled even though the table is the same. */
   #hasNewDiversion = false;
   /** The table index in the last `active` message. */
   #activeIndex = 0;
-  readonly #reported = new WeakMap<object, number>();
 
   constructor(data: ProxyThreadData, supervisor: MessagePort, shed?: ShedThresholds) {
     this.#data = data;
@@ -133,7 +134,12 @@ class ProxyThread {
     };
     this.#routing = new CurrentTable(
       new RuntimeRegistry(
-        { ...sharedCounts(data.memory, data.threadId), load, quotas: () => this.#openQuotas() },
+        {
+          ...sharedCounts(data.memory, data.threadId),
+          load,
+          conditions: this.#conditions,
+          quotas: () => this.#openQuotas(),
+        },
         retireUpstream,
       ),
       inputs,
@@ -208,7 +214,9 @@ class ProxyThread {
       accessLog: (access) => this.#accessLog.write(access),
       combinedLog: (line) => this.#accessLog.writeCombined(line),
       reportFailure: (line) => this.#link.send({ type: 'failed', line }),
-      reportOutlier: (backend) => this.#reportOutlier(backend),
+      reportOutlier: outlierReports(this.#link),
+      conditions: this.#conditions,
+      reportBackend: (event) => this.#link.send({ type: 'backend-event', ...event }),
     };
   }
 
@@ -284,6 +292,9 @@ class ProxyThread {
         return;
       case 'load':
         this.#load = new LoadTable(message.memory);
+        return;
+      case 'conditions':
+        this.#conditions.table = new ConditionTable(message.memory);
         return;
       case 'ticket-secrets':
         this.#tickets.replace(message.secrets);
@@ -372,16 +383,6 @@ class ProxyThread {
     if (index === this.#activeIndex) return;
     this.#activeIndex = index;
     this.#link.send({ type: 'active', index, revision });
-  }
-
-  #reportOutlier(backend: Backend): void {
-    const { runtime } = backend;
-    // Rate-limit reports, because every further error also exceeds the limit.
-    const nowMs = performance.now();
-    if (nowMs - (this.#reported.get(runtime) ?? -Infinity) < OUTLIER_REPORT_MS) return;
-    this.#reported.set(runtime, nowMs);
-    const { pool, id } = backend;
-    this.#link.send({ type: 'outlier', pool, backend: id, consecutiveErrors: runtime.consecutiveErrors });
   }
 
   #exit(cutCount: number): void {

@@ -166,6 +166,10 @@ export class UpstreamConnection implements UpstreamHandle {
     this.#begin();
   }
 
+  handOver(user: UpstreamUser): void {
+    this.#user = user;
+  }
+
   /** Called after a complete response. Returns the connection to the pool, or closes it if it cannot be reused. */
   release(): void {
     this.#user = null;

@@ -30,9 +30,9 @@ describe.each(['delta', 'snapshot'])('with a %s', (kind) => {
     failTwice(proxy);
     if (kind === 'snapshot') proxy.replace(snapshotOf({ state }));
     else proxy.table.pools.get('app')!.update({ pool: 'app', ...backendSpec('b1', { state }) });
-    const { suspectUntilMs, penalty, consecutiveErrors } = proxy.backend('app', 'b1').runtime;
+    const { suspectUntilMs, record, consecutiveErrors } = proxy.backend('app', 'b1').runtime;
     const isKept = effect === 'keeps';
-    expect([suspectUntilMs > 0, penalty.isActive, consecutiveErrors > 0]).toEqual([isKept, isKept, isKept]);
+    expect([suspectUntilMs > 0, record.hasPenalty, consecutiveErrors > 0]).toEqual([isKept, isKept, isKept]);
   });
 });
 
@@ -45,7 +45,7 @@ test('does not report a backend as an outlier for late failures of its previous 
 
 test('only recordOutcome writes suspicion, penalties and error counts', () => {
   const write =
-    /runtime\.(?:suspectUntilMs = |consecutiveErrors(?: = |\+\+)|count(?:Error|Success))|penalty\.(?:failed|responded)/;
+    /runtime\.(?:suspectUntilMs = |consecutiveErrors(?: = |\+\+)|count(?:Error|Success))|record\.(?:failed|responded)/;
   const cwd = join(import.meta.dirname, '..');
   const sources = globSync('**/*.ts', { cwd }).filter((path) => !path.endsWith('.test.ts'));
   expect(sources.filter((path) => write.test(readFileSync(join(cwd, path), 'utf8')))).toEqual(['upstream/outcome.ts']);

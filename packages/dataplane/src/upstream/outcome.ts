@@ -17,7 +17,7 @@ type Effect = 'add' | 'clear' | 'keep';
 interface Effects {
   /** All algorithms skip a suspect backend if another one is available. */
   readonly suspicion: Effect;
-  /** Only load-aware algorithms avoid a backend that has a penalty. */
+  /** Goes into the backend's track record, by which load-aware algorithms and adaptive pools avoid it. */
   readonly penalty: Effect;
   /** Consecutive errors eject a backend if its pool has `outlier`. */
   readonly errors: Effect;
@@ -76,8 +76,8 @@ export function recordOutcome(
   const { suspicion, penalty, errors } = effectsOf(outcome, details);
   if (suspicion === 'clear') runtime.suspectUntilMs = 0;
   else if (suspicion === 'add') runtime.suspectUntilMs = context.nowMs() + (details?.suspectMs ?? SUSPECT_MS);
-  if (penalty === 'clear') runtime.penalty.responded();
-  else if (penalty === 'add') runtime.penalty.failed(context.nowMs(), status !== 0);
+  if (penalty === 'clear') runtime.record.responded();
+  else if (penalty === 'add') runtime.record.failed(context.nowMs(), status !== 0);
   if (errors === 'clear') runtime.countSuccess();
   else if (errors === 'add') {
     runtime.countError(status !== 0);

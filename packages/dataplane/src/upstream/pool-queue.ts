@@ -1,57 +1,18 @@
 /**
  * A per-thread queue of requests that have found no backend with room. A backend that becomes free gets the oldest
- * request that can use it. HTTP requests that need a specific backend use `waiting-queue.ts` instead.
+ * request that can use it, unless an adaptive pool delays that one. HTTP requests that need a specific backend use `waiting-queue.ts` instead.
  *
  * Requests that can use the same backends form a lane, in which only the first needs to try. Nearly all are in one
  * lane. The others are retries, which exclude a backend, and requests that await the permit of a chosen backend.
  */
 import type { UpstreamSpec } from '@flotilla/shared';
 import type { Timers } from '../base/timers.ts';
-import { ERROR, type HttpError } from '../message/errors.ts';
+import { ERROR } from '../message/errors.ts';
 import { PENDING_DEFAULT_MAX_COUNT, QUEUE_POLL_MS } from '../limits.ts';
-import { type QueueDeadline, QueueHead, takeTicket } from '../routing/waiting-order.ts';
+import { takeTicket } from '../routing/waiting-order.ts';
+import { Lane, precedes, type QueuedRequest, type Turn, type Waiting } from './queue-lane.ts';
 import { type CountedQueue, type RequestPath, trackQueue } from './queue-lengths.ts';
 import { Sweeper } from './sweeper.ts';
-
-export interface QueuedRequest {
-  readonly exchange: RequestPath;
-  /** Is the same for requests that can use the same backends, and empty for those that can use any. */
-  readonly queueKey: string;
-  /** Tries to choose a backend again, which may change the key. Returns false if the request must keep waiting. */
-  findBackend(): boolean;
-  leaveQueue(): void;
-  fail(error: HttpError): void;
-}
-
-interface Waiting extends QueueDeadline {
-  readonly request: QueuedRequest;
-  readonly ticket: number;
-  /** The position in the order of arrival. */
-  readonly serial: number;
-}
-
-class Lane {
-  readonly key: string;
-  readonly isForOneBackend: boolean;
-  readonly head: QueueHead;
-  /** Oldest first. */
-  waiting = new Map<QueuedRequest, Waiting>();
-
-  constructor(key: string, queue: PoolQueue) {
-    this.key = key;
-    this.isForOneBackend = queue.isForOneBackend;
-    this.head = new QueueHead(this, () => queue.serve());
-  }
-
-  get waitingCount(): number {
-    return this.waiting.size;
-  }
-
-  /** A queue has no empty lanes. */
-  get first(): Waiting {
-    return this.waiting.values().next().value as Waiting;
-  }
-}
 
 export class PoolQueue implements CountedQueue {
   readonly isForOneBackend: boolean;
@@ -84,7 +45,9 @@ export class PoolQueue implements CountedQueue {
     if (this.waitingCount >= (limits.maxPending || PENDING_DEFAULT_MAX_COUNT) * backendCount)
       return request.fail(ERROR.queueFull);
     const deadlineMs = this.#timers.nowMs + limits.queueTimeoutMs;
-    this.#join({ request, ticket: takeTicket(this.isForOneBackend), serial: this.#addedCount++, deadlineMs });
+    // An adaptive pool compares tickets with the ages of requests, which come from the coarse clock.
+    const ticket = takeTicket(this.isForOneBackend, deadlineMs < Infinity ? performance.now() : this.#timers.nowMs);
+    this.#join({ request, ticket, serial: this.#addedCount++, deadlineMs });
     trackQueue(this);
     this.#sweeper.after(QUEUE_POLL_MS);
   }
@@ -94,35 +57,39 @@ export class PoolQueue implements CountedQueue {
     const lane = this.#laneOf.get(request);
     if (lane === undefined) return;
     this.#laneOf.delete(request);
-    lane.waiting.delete(request);
+    lane.delete(request);
     if (lane.waitingCount > 0) return;
     this.#lanes.delete(lane.key);
     lane.head.leave();
   }
 
-  /** Dispatches waiting requests, oldest first, until none of them can use a backend. */
+  /** Dispatches waiting requests in their order, until none of them can use a backend. */
   serve(): void {
     if (this.#isServing || this.#lanes.size === 0) return;
     this.#isServing = true;
     try {
       const blocked = new Set<string>();
-      for (let lane = this.#oldest(blocked); lane !== null; lane = this.#oldest(blocked)) {
-        const { first } = lane;
-        if (lane.head.attempt(first.ticket, () => this.#dispatch(first.request))) continue;
+      for (let turn = this.#next(blocked); turn !== null; turn = this.#next(blocked)) {
+        const { waiting, ticket } = turn;
+        const { request } = waiting;
+        const lane = this.#laneOf.get(request) as Lane;
+        if (lane.head.attempt(ticket, () => this.#dispatch(request))) continue;
         // A request that has just failed to find a backend shows that its new lane is blocked, but not its old one.
-        blocked.add(first.request.queueKey);
-        if (first.request.queueKey !== lane.key) this.#move(first, lane);
+        blocked.add(request.queueKey);
+        if (request.queueKey !== lane.key) this.#move(waiting, lane);
       }
     } finally {
       this.#isServing = false;
     }
   }
 
-  #oldest(blocked: ReadonlySet<string>): Lane | null {
-    let oldest: Lane | null = null;
-    for (const lane of this.#lanes.values())
-      if (!blocked.has(lane.key) && (oldest === null || lane.first.serial < oldest.first.serial)) oldest = lane;
-    return oldest;
+  #next(blocked: ReadonlySet<string>): Turn | null {
+    let next: Turn | null = null;
+    for (const lane of this.#lanes.values()) {
+      const turn = blocked.has(lane.key) ? null : lane.next();
+      if (turn !== null && (next === null || precedes(turn, next))) next = turn;
+    }
+    return next;
   }
 
   #dispatch(request: QueuedRequest): boolean {
@@ -131,7 +98,7 @@ export class PoolQueue implements CountedQueue {
     // The lane ends only afterwards, because the request needs its ticket to take the connection.
     const isLast = lane?.waitingCount === 1;
     if (isLast) this.#lanes.delete(lane.key);
-    lane?.waiting.delete(request);
+    lane?.delete(request);
     this.#laneOf.delete(request);
     try {
       request.leaveQueue();
@@ -143,8 +110,11 @@ export class PoolQueue implements CountedQueue {
 
   #join(waiting: Omit<Waiting, 'pausedMs'>): Lane {
     const { request } = waiting;
-    const lane = this.#lanes.getOrInsertComputed(request.queueKey, (key) => new Lane(key, this));
-    lane.waiting.set(request, { ...waiting, pausedMs: lane.head.pausedMs });
+    const lane = this.#lanes.getOrInsertComputed(
+      request.queueKey,
+      (key) => new Lane(key, this.isForOneBackend, () => this.serve()),
+    );
+    lane.add({ ...waiting, pausedMs: lane.head.pausedMs });
     this.#laneOf.set(request, lane);
     lane.head.onAdded();
     return lane;
@@ -152,18 +122,21 @@ export class PoolQueue implements CountedQueue {
 
   #move(waiting: Waiting, from: Lane): void {
     this.cancelWaiting(waiting.request);
-    const lane = this.#join({ ...waiting, deadlineMs: from.head.deadlineOf(waiting) });
-    lane.waiting = new Map([...lane.waiting].sort(([, a], [, b]) => a.serial - b.serial));
+    const deadlineMs = from.head.deadlineOf(waiting);
+    const lane = this.#join({ ...waiting, deadlineMs });
+    // Expiry relies on the order. Requests without a deadline may move by the thousand, and are ordered by their tickets.
+    if (deadlineMs < Infinity) lane.sort();
   }
 
   /** Expires requests, and polls for capacity freed by other threads or by added or recovered backends. */
   #sweep(): void {
     this.serve();
     const { nowMs } = this.#timers;
-    for (const { head, waiting } of [...this.#lanes.values()]) {
-      head.countPause(nowMs);
-      for (const [request, deadline] of waiting) {
-        if (!head.hasExpired(deadline, nowMs)) break;
+    for (const lane of [...this.#lanes.values()]) {
+      lane.head.countPause(nowMs);
+      for (const waiting of lane.values()) {
+        if (!lane.head.hasExpired(waiting, nowMs)) break;
+        const { request } = waiting;
         this.cancelWaiting(request);
         request.fail(ERROR.queueTimeout);
       }

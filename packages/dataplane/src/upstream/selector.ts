@@ -2,13 +2,15 @@
  * Selects the backends for one request, subrequest, TCP connection or UDP session. It owns the current pool, the
  * backends that were tried and the pool's retry policy. A subclass identifies the client and its route.
  */
-import { gradeBackend, type RetrySpec, routeSplit } from '@flotilla/shared';
+import { gradeBackend, type RetrySpec, routeSplit, type UpstreamSpec } from '@flotilla/shared';
 import type { DataplaneContext } from '../base/context.ts';
 import { ERROR, type HttpError } from '../message/errors.ts';
 import { idlePermitWaitMs } from '../routing/permit-wait.ts';
 import type { AwaitedBackends, Backend, PickContext, Pool, PoolWaiting, RouteTable } from '../routing/table.ts';
+import { AdaptiveRequest, type RequestFacts } from './adaptive-request.ts';
 import { outcomeOf } from './ending.ts';
 import { recordOutcome } from './outcome.ts';
+import { watchOf } from './pool-watch.ts';
 import { RetryBudget } from './retry-budget.ts';
 
 export type Failure = RetrySpec['on'][number];
@@ -16,6 +18,8 @@ type Accepts = (backend: Backend, pool: Pool) => boolean;
 
 /** Most requests are never retried, so they share this list. */
 const NONE_TRIED: readonly Backend[] = [];
+/** A request that an adaptive pool holds back would otherwise wait at the backend, where only its own timeouts apply. */
+const NO_QUEUE_LIMITS = { maxPending: Infinity, queueTimeoutMs: Infinity };
 /** The key is the part of a pool that survives table swaps. */
 const budgets = new WeakMap<PoolWaiting, RetryBudget>();
 
@@ -25,6 +29,7 @@ export abstract class Selector implements PickContext {
   permitWait: AwaitedBackends | null | undefined = undefined;
   /** Shortens `queueTimeoutMs` for the chosen backend. */
   queueLimitMs = Infinity;
+  steering: AdaptiveRequest | null = null;
   protected readonly context: DataplaneContext;
   #pool: Pool | null = null;
   #backend: Backend | null = null;
@@ -55,7 +60,7 @@ export abstract class Selector implements PickContext {
   /** Is the same for queued work that can use the same backends, and empty if it can use any. */
   get queueKey(): string {
     if (!this.waitsForPool) return this.#backend?.runtime.key ?? '';
-    return this.permitWait?.key || this.#tried.map(({ runtime }) => runtime.key).join();
+    return this.steering?.waitKey || this.permitWait?.key || this.#tried.map(({ runtime }) => runtime.key).join();
   }
 
   // ---- what differs between protocols ----
@@ -63,6 +68,11 @@ export abstract class Selector implements PickContext {
   /** Whether the work can wait in a queue. If not, it starts without a permit. */
   protected get canWait(): boolean {
     return true;
+  }
+
+  /** Null for work to which `adaptive` does not apply. */
+  protected get facts(): RequestFacts | null {
+    return null;
   }
 
   get path(): string {
@@ -106,6 +116,13 @@ export abstract class Selector implements PickContext {
     return this.#choose(true);
   }
 
+  /** Must be called when the work joins the pool's queue. Returns the limits of its wait. */
+  enterQueue({ spec }: Pool): Pick<UpstreamSpec, 'maxPending' | 'queueTimeoutMs'> {
+    const { steering } = this;
+    steering?.queued();
+    return steering === null || steering.waitKey === null ? spec.upstream : NO_QUEUE_LIMITS;
+  }
+
   /** Whether the chosen backend was removed, has changed its address or is in maintenance. */
   hasLostBackend(): boolean {
     return stillConfigured(this.#currentPool(), this.#backend) === null;
@@ -142,7 +159,7 @@ export abstract class Selector implements PickContext {
   }
 
   /** Chooses another backend if the pool's policy allows it. The caller must know that repeating the work is safe. */
-  retry(failure: Failure, accepts?: Accepts): boolean {
+  retry(failure: Failure, accepts?: Accepts, cause = String(failure)): boolean {
     const { pool, backend, context } = this;
     if (pool === null || backend === null) return false;
     const policy = pool.latest.spec.retry;
@@ -157,8 +174,25 @@ export abstract class Selector implements PickContext {
       (!isExtra || other.spec.priority > backend.spec.priority) && accepts?.(other, current) !== false;
     if (!this.#chooseAnother(isAccepted)) return false;
     this.#retriesCount++;
-    context.stats.retry(pool.spec.name, String(failure));
+    context.stats.retry(pool.spec.name, cause);
     return true;
+  }
+
+  /** Like `retry`, for a request that an adaptive pool takes from a bad backend. It accepts only a good one with room. */
+  divert(failure: 'connect-failure' | 'reset'): boolean {
+    const { steering, backend, tried } = this;
+    if (steering === null || backend === null || !steering.beginDiversion(backend)) return false;
+    const isBetter: Accepts = (other) =>
+      !this.waitsForPool && other.spec.priority === backend.spec.priority && !steering.shuns(other);
+    if (this.retry(failure, isBetter, 'avoided')) return true;
+    this.#tried = tried;
+    return false;
+  }
+
+  /** Continues with a backend from which the request was diverted. */
+  returnTo(backend: Backend): void {
+    this.#backend = backend;
+    this.waitsForPool = false;
   }
 
   /** Handles an error of a backend's HTTP connections or of their queue. Returns true if there is a backend to try. */
@@ -233,13 +267,23 @@ export abstract class Selector implements PickContext {
     // A slot that another thread has freed goes to the work that is already waiting for this pool.
     if (!isQueued || pool.waiting !== this.#pool?.waiting) pool.waiting.queue?.serve();
     this.#pool = pool;
+    const steering = pool.spec.adaptive === true || this.steering !== null ? this.#steeringFor(pool) : null;
     this.#backend = this.pick(pool);
+    if (this.#backend !== null && steering?.mustWait(this.#backend) === true) this.waitsForPool = true;
     // If no other backend is left, wait in the queue of the last one tried, which may come back within reconnectMs.
     if (this.#backend === null && pool.spec.upstream.reconnectMs > 0 && this.queuesForRestart) {
       this.#backend = stillConfigured(pool, this.#tried.at(-1) ?? null);
       this.#tried = this.#tried.slice(0, -1);
     }
     return this.#backend;
+  }
+
+  #steeringFor(pool: Pool): AdaptiveRequest | null {
+    const { facts } = this;
+    const watch = pool.spec.adaptive === true && facts !== null ? watchOf(pool, this.context) : null;
+    if (this.steering !== null && this.steering.watch === watch) return this.steering;
+    this.steering?.end(false, null);
+    return (this.steering = watch === null || facts === null ? null : new AdaptiveRequest(watch, facts));
   }
 
   /** The pool may have changed while the work waited, and the address of a removed backend may have a new owner. */

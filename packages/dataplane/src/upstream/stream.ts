@@ -106,6 +106,10 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
     this.#user?.upstreamReady(this);
   }
 
+  handOver(user: UpstreamUser): void {
+    this.#user = user;
+  }
+
   /** Reports a connection failure to the user, unless the stream is open and has reported it already. */
   connectFailed(error: HttpError): void {
     if (this.#stream !== null) return;

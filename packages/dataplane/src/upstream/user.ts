@@ -43,6 +43,8 @@ export interface UpstreamHandle {
   awaitsDelivery(): boolean;
   /** Returns true if a part of the request is still queued in this process. `upstreamDrain` or a failure then follows. */
   awaitsSending(): boolean;
+  /** Makes another user wait for the response to the request that has been sent. */
+  handOver(user: UpstreamUser): void;
   /** Returns the connection to the pool after the whole response has been read. */
   release(): void;
   /** Like {@link release}, but reserves the connection for the same client. */

@@ -6,7 +6,7 @@
  */
 import { hash32 } from '../balancing/index.ts';
 import { BACKEND_SLOTS_MAX } from '../contract/index.ts';
-import { FLOW_TABLE_BYTES, FlowTable } from './flows.ts';
+import { FLOW_COUNTS_BYTES, FlowCounts } from './flows.ts';
 
 /** The offsets of a backend's values. Those that every request reads come first, and share a cache line. */
 export const CONDITION = {
@@ -33,8 +33,8 @@ export const CONDITION = {
   /** The client of all bad attempts since the last response, or -1 if there were several. */
   badClient: 11,
   nextTrialMs: 12,
-  /** How often the backend has been avoided without a long time of good service in between. */
-  strikesCount: 13,
+  /** The good attempts in a row that end the avoidance, and when they last did. */
+  recoveryCount: 13,
   recoveredMs: 14,
   /** While the backend is watched: how many waits for its responses have ended, and when a client last gave up. */
   endedCount: 15,
@@ -45,11 +45,10 @@ export const CONDITION = {
   /** The most requests that this node should have open, or 0. Unless `isLimitForAll`, it holds only for heavy users. */
   limit: 18,
   isLimitForAll: 19,
-  /** Since when a check has been without a response, and from when on that is unusual. 0 if none is outstanding. */
-  checkSentMs: 20,
-  checkDueMs: 21,
+  /** When the outstanding check should have had its response, or 0 if there is none. */
+  checkDueMs: 20,
   /** When a check was last seen to wait for a worker. */
-  queuedMs: 22,
+  queuedMs: 21,
 } as const;
 
 /** `errors`: it fails more requests than its peers. `slow`: more of its responses are late. */
@@ -71,16 +70,16 @@ export const ownerOf = (pool: string, { id, host, port }: SlotHolder): number =>
   hash32(`${pool}/${id}/${host}:${port}`, 0) + 1;
 
 export function allocateConditions(slotsCount = BACKEND_SLOTS_MAX): SharedArrayBuffer {
-  return new SharedArrayBuffer(FLOW_TABLE_BYTES + slotsCount * CONDITION_LENGTH * Float64Array.BYTES_PER_ELEMENT);
+  return new SharedArrayBuffer(FLOW_COUNTS_BYTES + slotsCount * CONDITION_LENGTH * Float64Array.BYTES_PER_ELEMENT);
 }
 
 export class ConditionTable {
   readonly values: Float64Array;
-  readonly flows: FlowTable;
+  readonly flows: FlowCounts;
 
   constructor(memory: SharedArrayBuffer) {
-    this.flows = new FlowTable(memory);
-    this.values = new Float64Array(memory, FLOW_TABLE_BYTES);
+    this.flows = new FlowCounts(memory);
+    this.values = new Float64Array(memory, FLOW_COUNTS_BYTES);
   }
 
   /** Returns the values of a backend, or null if no request has gone to it from this node. */

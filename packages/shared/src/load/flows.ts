@@ -15,10 +15,10 @@ const VALUES_LENGTH = 3;
 const COUNTS_BYTES = FLOW_CELLS_COUNT * COUNTS_LENGTH * Int32Array.BYTES_PER_ELEMENT;
 const SEVERAL_BACKENDS = -1;
 
-export const FLOW_TABLE_BYTES =
+export const FLOW_COUNTS_BYTES =
   HEADER_BYTES + COUNTS_BYTES + FLOW_CELLS_COUNT * VALUES_LENGTH * Float64Array.BYTES_PER_ELEMENT;
 
-export class FlowTable {
+export class FlowCounts {
   readonly #epoch: Int32Array;
   readonly #counts: Int32Array;
   readonly #values: Float64Array;

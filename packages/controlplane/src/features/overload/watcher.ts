@@ -17,8 +17,6 @@ const TOKEN_MS = 2_000;
 /** These bound the work of the control thread if a large pool is overloaded. */
 const WATCHED_MAX_COUNT = 512;
 const CHECKS_PER_TICK_COUNT = 8;
-/** Responses are recorded with a coarse clock, so a request must be this much newer than a check to have overtaken it. */
-const CLOCK_ERROR_MS = 5;
 const GAVE_UP_RECENT_MS = 3_000;
 /** The counts of flows are cleared when no backend has been watched for this long. */
 const CLEAR_AFTER_MS = 5_000;
@@ -92,7 +90,7 @@ export class Watcher {
     this.#watches.delete(backend);
     watch.cancel?.();
     watch.state.gauge.endWatch();
-    watch.values[CONDITION.checkSentMs] = watch.values[CONDITION.checkDueMs] = 0;
+    watch.values[CONDITION.checkDueMs] = 0;
     this.#publish(watch, 0);
   }
 
@@ -122,7 +120,6 @@ export class Watcher {
     const openCount = this.#openCount(backend);
     const endedBefore = values[CONDITION.endedCount] as number;
     // After a timeout, the backend has been unresponsive since the earlier check.
-    values[CONDITION.checkSentMs] ||= sentMs;
     values[CONDITION.checkDueMs] ||= sentMs + state.gauge.dueMs;
     this.#watches.delete(backend);
     this.#watches.set(backend, watch);
@@ -137,7 +134,7 @@ export class Watcher {
         wasOvertaken: wasOvertaken(values),
         hasLostClients: nowMs - (values[CONDITION.gaveUpMs] || -Infinity) < GAVE_UP_RECENT_MS,
       };
-      if (end !== 'timeout') values[CONDITION.checkSentMs] = values[CONDITION.checkDueMs] = 0;
+      if (end !== 'timeout') values[CONDITION.checkDueMs] = 0;
       const hasWaited = end !== 'failed' && state.gauge.noteResult(result, nowMs);
       watch.nextCheckMs = nowMs + Math.max(PAUSE_MIN_MS, state.gauge.usualMs * PAUSE_RATIO);
       if (hasWaited || !state.gauge.isCalm(nowMs)) return this.#publish(watch, nowMs + LEASE_MS);
@@ -169,6 +166,7 @@ export class Watcher {
   }
 }
 
+/** A check needs a new connection, so only a request that was sent after it was due has certainly arrived later. */
 function wasOvertaken(values: Float64Array): boolean {
-  return (values[CONDITION.newestServedMs] as number) > (values[CONDITION.checkSentMs] as number) + CLOCK_ERROR_MS;
+  return (values[CONDITION.newestServedMs] as number) > (values[CONDITION.checkDueMs] as number);
 }

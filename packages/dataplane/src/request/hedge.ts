@@ -1,0 +1,130 @@
+/**
+ * Keeps the first attempt of a request open while a second backend is tried. The first response wins, so diverting a
+ * request that was merely slow costs its client nothing.
+ */
+import type { ProxiedAddresses } from '../base/connection.ts';
+import type { ResponseHead } from '../message/head.ts';
+import type { Backend } from '../routing/table.ts';
+import { type BodyFraming, REUSE_CHECK, type UpstreamHandle, type UpstreamUser } from '../upstream/user.ts';
+import type { Exchange } from './exchange.ts';
+import { logRetried } from './log.ts';
+import { forgetAttempt, interruptAttempt } from './outcomes.ts';
+import { isSafe } from './retry.ts';
+import { STATE } from './states.ts';
+
+interface HedgedAttempt extends UpstreamUser {
+  readonly exchange: Exchange;
+  readonly connection: UpstreamHandle | null;
+  hedge: Hedge | null;
+  takeConnection(): UpstreamHandle | null;
+  assign(connection: UpstreamHandle, isResumed: boolean): void;
+  retry(fresh: boolean): void;
+  cancel(): void;
+  startTimer(): void;
+}
+
+/** Tries another backend for a stuck request. One that has not been sent yet is simply moved, whatever its method. */
+export function divert(attempt: HedgedAttempt): void {
+  const { exchange, connection } = attempt;
+  const { backend, selector } = exchange;
+  if (connection === null || backend === null) return;
+  const { isConnecting } = connection;
+  if (!(isConnecting || isSafe(exchange)) || !selector.divert(isConnecting ? 'connect-failure' : 'reset')) return;
+  interruptAttempt(exchange, 'upstream-stalled');
+  if (isConnecting) attempt.cancel();
+  else {
+    attempt.takeConnection();
+    attempt.hedge = new Hedge(attempt, connection, backend);
+  }
+  attempt.retry(false);
+}
+
+/** Only a request without a body or an upgrade is hedged, after it was sent. So most events cannot occur. */
+export class Hedge implements UpstreamUser {
+  readonly exchange: Exchange;
+  readonly method: string;
+  readonly reuseCheck = REUSE_CHECK.none;
+  readonly upgradeOffer = '';
+  readonly tunnel = null;
+  readonly #attempt: HedgedAttempt;
+  readonly #connection: UpstreamHandle;
+  readonly #backend: Backend;
+
+  constructor(attempt: HedgedAttempt, connection: UpstreamHandle, backend: Backend) {
+    this.#attempt = attempt;
+    this.#connection = connection;
+    this.#backend = backend;
+    this.exchange = attempt.exchange;
+    this.method = attempt.method;
+    connection.handOver(this);
+  }
+
+  /** Takes the status of the second backend. After an error, the first backend is the only chance left. */
+  settle(status: number): 'resumed' | 'dropped' {
+    if (status >= 500) this.resume();
+    else this.drop();
+    return status >= 500 ? 'resumed' : 'dropped';
+  }
+
+  /** Ends the second attempt, and continues with the first. */
+  resume(): void {
+    const { exchange } = this;
+    const attempt = this.#attempt;
+    attempt.hedge = null;
+    attempt.cancel();
+    // An attempt that has merely lost the race has no outcome.
+    if (exchange.interruption === null && exchange.attemptStatus === 0) forgetAttempt(exchange);
+    else logRetried(exchange);
+    exchange.selector.returnTo(this.#backend);
+    this.#connection.handOver(attempt);
+    attempt.assign(this.#connection, true);
+    if (exchange.state !== STATE.forwarding) exchange.enter(STATE.forwarding);
+    attempt.startTimer();
+  }
+
+  drop(): void {
+    this.#attempt.hedge = null;
+    this.#connection.destroy();
+  }
+
+  // ---- events of the first connection ----
+
+  /** An error of the first backend must not replace what the second may still send. */
+  responseHead(head: ResponseHead, framing: BodyFraming): boolean {
+    if (head.status >= 500) {
+      this.drop();
+      return true;
+    }
+    this.resume();
+    return this.#attempt.responseHead(head, framing);
+  }
+
+  responseFailed(): void {
+    this.drop();
+  }
+
+  requestRefused(): void {
+    this.drop();
+  }
+
+  connectFailed(): void {
+    this.drop();
+  }
+
+  proxiedAddresses(): ProxiedAddresses {
+    return this.#attempt.proxiedAddresses();
+  }
+
+  hasLostBackend(): boolean {
+    return false;
+  }
+
+  assigned(): void {}
+  upstreamReady(): void {}
+  upstreamDrain(): void {}
+  interimResponse(): void {}
+  switchedProtocols(): void {}
+  bodyBytes(): void {}
+  responseEnd(): void {}
+  responseFlush(): void {}
+}

@@ -1,0 +1,61 @@
+/** The simulated incidents, which are those of `bench/incidents.ts`, and the set-ups in which they happen. */
+import type { PoolSpec } from '@flotilla/shared';
+import type { Server } from './server.ts';
+
+export const USUAL_SETUP = {
+  seed: 1,
+  nodes: 3,
+  threads: 2,
+  backends: 4,
+  workers: 4,
+  serviceMs: 200,
+  /** The usual load, as a part of the capacity. */
+  load: 0.5,
+  /** Clients wait this many service times, but at least as long as with 200 ms. */
+  timeoutUnits: 15,
+  checksBypass: false,
+  pool: {} as Partial<PoolSpec>,
+};
+export type Setup = typeof USUAL_SETUP;
+
+export interface Incident {
+  readonly setup?: Partial<Setup>;
+  begin?(victim: Server, all: readonly Server[], setup: Setup): void;
+  readonly load?: number;
+  /** Every request takes this many service times longer. */
+  readonly addedUnits?: number;
+  /** What happens to a tenth of the requests, which have their own path. The clients of `poll` wait for it. */
+  readonly reports?: 'hang' | 'poll' | 'fail';
+  /** Many requests from one client, or from many clients for one path. */
+  readonly flood?: 'client' | 'path';
+}
+
+const UNLIMITED = { workers: Infinity };
+
+export const HARMFUL = {
+  hang: { begin: (victim) => (victim.hangs = true) },
+  slow: { begin: (victim) => (victim.slowdown = 10) },
+  errors: { begin: (victim) => (victim.failingRatio = 1) },
+  flaky: { begin: (victim) => (victim.failingRatio = 0.4) },
+  surge: { load: 1.5 },
+  crawler: { flood: 'client' },
+  'path-flood': { flood: 'path' },
+  'slow-path': { reports: 'hang' },
+} satisfies Record<string, Incident>;
+
+/** In these, the backends can serve everything in time. */
+export const HARMLESS = {
+  calm: {},
+  batch: { load: 1.5, setup: { timeoutUnits: 275 } },
+  burst: { load: 3, setup: UNLIMITED },
+  'long-polls': { reports: 'poll', setup: UNLIMITED },
+  'failing-path': { reports: 'fail' },
+  'all-slower': { addedUnits: 5, setup: UNLIMITED },
+  'slow-dependency': {
+    addedUnits: 5,
+    setup: UNLIMITED,
+    begin(_victim, all, { serviceMs }) {
+      for (const server of all) server.checkMs = 5 * serviceMs;
+    },
+  },
+} satisfies Record<string, Incident>;
