@@ -30,7 +30,8 @@ export function backendState(health: BackendHealth | undefined, condition?: Clus
 /** What the state of a backend in an adaptive pool means for its requests. */
 export const CONDITION_EFFECTS: Readonly<Record<ClusterCondition['state'], string>> = {
   avoided: 'It gets only trial requests until it serves well again.',
-  overloaded: 'It has no free worker, so requests above the limit of a node wait in its queue.',
+  overloaded:
+    'It has no free worker. Above the limit of a node, requests wait in its queue, at first only those of heavy users.',
 };
 
 /** Returns the names of the pools in which all backends are down. */

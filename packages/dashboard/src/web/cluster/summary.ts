@@ -1,7 +1,7 @@
 /** Summarizes the state of the cluster for the banner: what is wrong, what it means and what to do. */
 import type { ApiResponse, BackendHealth, ClusterCondition, MemberStatus, Topology } from '@flotilla/shared/api';
 import { removalReason } from '@flotilla/shared/spare';
-import { count, duration, listed } from '../ui/format.ts';
+import { compareNames, count, duration, listed } from '../ui/format.ts';
 import { isDown, isInService, poolsDown } from './health.ts';
 import type { ClusterState } from './state.ts';
 
@@ -78,7 +78,7 @@ export function summary(
     (rest) => `${count(rest, 'more pool')} without a backend in service`,
   );
   const conditionLines = firstOf(
-    [...conditions],
+    [...conditions].sort(([a], [b]) => compareNames(a, b)),
     BACKENDS_NAMED_COUNT,
     ([key, { state, reason }]) => `${key} is ${state}: ${reason}`,
     (rest) => `${count(rest, 'more backend')} avoided or overloaded`,
