@@ -1,6 +1,8 @@
 /** Tests guarded changes and shifts through the command line, on three nodes with traffic. */
+import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
+import { createServer as createHttpServer } from 'node:http';
+import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
@@ -12,12 +14,13 @@ import { flotilla, FlotillaProcess } from '../../harness/process.ts';
 import { freshCluster } from './cluster.ts';
 
 /** Each test has its own route, so that its errors are not in the baseline of another. */
-const NAMES = 'harm removed harmless idle confirm default shift stopped failover outage metrics'.split(' ');
+const NAMES = 'harm avoided removed harmless idle confirm default shift stopped failover outage metrics'.split(' ');
 const BROKEN = { pool: null, respond: { status: 500 } };
 const PAUSE_MS = 40;
 
 interface Document {
   listeners: { name: string; port: number; protocol: string; routes: { name?: string }[] }[];
+  pools: { backends: object[] }[];
   settings: object;
 }
 
@@ -115,6 +118,26 @@ it('undoes a harmful change on all nodes, records why, and accepts the corrected
   expect(readFileSync(file, 'utf8')).toBe(saved);
   writeFileSync(file, saved.replace('status: 500', 'status: 204'));
   await expectRun(apply(), 0, /^revision \d+$/m);
+});
+
+it('shows that a new backend is avoided, and undoes its addition although clients see no errors', async () => {
+  const server = createHttpServer(({ url }, response) =>
+    response.writeHead(url!.startsWith('/avoided/') ? 500 : 200).end(),
+  );
+  onTestFinished(() => server.close().closeAllConnections());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  await startTraffic('avoided');
+  await save(({ pools }) => pools[0]!.backends.push({ id: 'bad', address }));
+  const applying = apply('--guard', '10s');
+  const reason = 'avoided: more errors than its peers (n1, n2, n3)';
+  await waitFor('all nodes to avoid it', async () =>
+    JSON.stringify(await read('/v1/traffic')).includes('(n1, n2, n3)'),
+  );
+  expect((await run('top', '--once')).stdout).toContain(`b1/bad is ${reason}`);
+  expect((await run('explain', '/avoided/')).stdout).toMatch(/adaptive: .*\nbad .*avoided: more errors/s);
+  expect(await read('/metrics')).toContain('flotilla_backend_avoided{pool="b1",backend="bad",reason="errors"} 1');
+  await expectRun(applying, 1, /was undone by revision \d+ \(errors\)\n +b1\/bad has been avoided by 3 nodes/);
 });
 
 it('restores a removed route that had requests', async () => {
