@@ -23,7 +23,7 @@ const { values } = parseArgs({
       type: 'string',
       default: 'overview,map,routes,backends,certificates,limits,sessions,failures,explain,events,nodes,config',
     },
-    states: { type: 'string', default: 'empty,healthy,failing,no-quorum' },
+    states: { type: 'string', default: 'empty,healthy,strained,failing,no-quorum' },
     looks: { type: 'string', default: Object.keys(LOOKS).join() },
     nodes: { type: 'string', default: '3' },
     'extra-routes': { type: 'string', default: '0' },
@@ -56,6 +56,7 @@ const { page, errors } = await browser.open('about:blank');
 const stages = {
   empty: async () => undefined,
   healthy: () => scene.serve(Number(values['extra-routes'])),
+  strained: () => scene.strain(),
   failing: () => scene.fail(),
   'no-quorum': () => scene.loseQuorum(),
 };

@@ -23,15 +23,21 @@ interface Backend {
   readonly server: Server;
   delayMs: number;
   errorRatio: number;
+  /** If set, the backend has one worker, which is busy until then. Health checks wait for it too. */
+  busyUntilMs: number | null;
 }
 
 async function startBackend(pool: string, index: number): Promise<Backend> {
   const server = createServer(({ url }, response) => {
     const isCheck = url === '/ready';
     response.statusCode = !isCheck && Math.random() < backend.errorRatio ? 500 : 200;
-    setTimeout(() => response.end('ok'), isCheck ? 0 : backend.delayMs * (0.5 + Math.random()));
+    const nowMs = performance.now();
+    const endMs = Math.max(nowMs, backend.busyUntilMs ?? 0) + (isCheck ? 0 : backend.delayMs * (0.5 + Math.random()));
+    if (backend.busyUntilMs !== null) backend.busyUntilMs = endMs;
+    setTimeout(() => response.end('ok'), endMs - nowMs);
   });
-  const backend = { pool, id: `${pool}-${index + 1}`, server, delayMs: pool === 'search' ? 60 : 8, errorRatio: 0 };
+  const delayMs = pool === 'search' ? 60 : 8;
+  const backend: Backend = { pool, id: `${pool}-${index + 1}`, server, delayMs, errorRatio: 0, busyUntilMs: null };
   await once(server.listen(0, '127.0.0.1'), 'listening');
   return backend;
 }
@@ -127,10 +133,23 @@ export class Scene {
     this.#timer = setInterval(() => this.#send(), REQUEST_INTERVAL_MS);
   }
 
+  /** One backend returns errors but passes its check, and a pool gets more requests than its workers can serve. */
+  async strain(): Promise<void> {
+    for (const backend of this.#backends) {
+      if (backend.id === 'api-2') backend.errorRatio = 1;
+      if (backend.pool === 'shop') Object.assign(backend, { delayMs: 200, busyUntilMs: 0 });
+    }
+    await waitFor('an avoided and an overloaded backend', async () => {
+      const text = JSON.stringify((await this.cluster.nodes[0]!.call('GET', '/v1/traffic')).body);
+      return ['avoided', 'overloaded'].every((state) => text.includes(`"state":"${state}"`));
+    });
+  }
+
   /** Stops two backends and one of three nodes. Another backend returns errors, and a pool gets too slow. */
   async fail(): Promise<void> {
     for (const backend of this.#backends) {
       if (backend.id === 'api-2') backend.errorRatio = 0.3;
+      if (backend.pool === 'shop') Object.assign(backend, { delayMs: 8, busyUntilMs: null });
       if (backend.pool === 'search') backend.delayMs = 1500;
       if (backend.id === 'shop-3' || backend.id === 'api-canary-1') backend.server.close().closeAllConnections();
     }
