@@ -111,8 +111,11 @@ describe.runIf(hasBrowser)('tables', () => {
     await sortBy('backends', 'p50');
     // The text of another row can contain "s1", because its cells are joined without spaces.
     await waitFor('the slow backend to be first', async () => (await keys('backends'))[0] === 'slow/s1');
+    // In the first figures, other backends may have no responses either.
+    await waitFor('the backend without responses to be last', async () =>
+      (await keys('backends')).at(-1)?.includes(LONG_NAME),
+    );
     await slowRequests.stop();
-    expect((await keys('backends')).at(-1), 'a backend without responses').toContain(LONG_NAME);
     await expectNoSidewaysScrolling();
     await dashboard.expectAccessible();
 

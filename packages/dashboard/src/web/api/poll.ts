@@ -48,9 +48,10 @@ class Poller {
 
   subscribe(everyMs: number): () => void {
     const subscriber = { everyMs };
+    const isFastest = [...this.#subscribers].every((other) => other.everyMs > everyMs);
     this.#subscribers.add(subscriber);
     pollers.set(this.#path, this);
-    if (this.#subscribers.size === 1) this.refresh();
+    if (isFastest) this.refresh();
     return () => {
       this.#subscribers.delete(subscriber);
       if (this.#subscribers.size === 0) this.#schedule(() => pollers.delete(this.#path), CACHE_MS);
