@@ -13,7 +13,6 @@ import { logEvent, logOverload } from './log-lines.ts';
 import { type CheckEnd, TICK_MS, Watcher } from './watcher.ts';
 
 export { isAffectedList } from './affected.ts';
-export type { BackendCondition, Conditions } from './condition.ts';
 
 declare module '../../node/member-hooks.ts' {
   interface MemberServices {
