@@ -2,9 +2,9 @@
  * A discrete-event simulation of a bad minute in an adaptive pool, with the real policy of the proxy threads and of the
  * control thread. Arrivals are Poisson, and service times exponential. No backend is ever marked down.
  */
-import { Watcher, WATCHER_TICK_MS } from '@flotilla/controlplane/testing';
+import { PoolPressure, Watcher, WATCHER_TICK_MS } from '@flotilla/controlplane/testing';
 import { backendSpec, ModelThread, poolSpec, seededRandom } from '@flotilla/dataplane/testing';
-import { allocateConditions, type BackendEvent, ConditionTable, type PoolSpec, sharedClockMs } from '@flotilla/shared';
+import { allocateConditions, allocateQuotas, openQuotas, type BackendEvent, ConditionTable, type PoolSpec, sharedClockMs } from '@flotilla/shared';
 import { Agenda } from '../agenda.ts';
 import { type Incident, type Setup, USUAL_SETUP } from './incidents.ts';
 import { Server } from './server.ts';
@@ -92,7 +92,8 @@ class Simulation {
     const random = seededRandom(this.#setup.seed * 100 + node);
     const table = new ConditionTable(allocateConditions(pool.backends.length));
     const inFlight = new Int32Array(pool.backends.length);
-    const backends = pool.backends.map((backend) => ({ ...backend, pool: pool.name }));
+    const pressure = new PoolPressure();
+    const backends = pool.backends.map((backend) => ({ ...backend, pool: pool.name, pressure }));
     const check = (slot: number, done: () => void): void => this.#servers[slot]?.check(this.#setup.checksBypass, done);
     const watcher = new Watcher({
       table,
@@ -122,11 +123,14 @@ class Simulation {
       if (event.event !== 'strained') this.#result.events.push(event.event);
       else if (backend !== undefined) agenda.after(1, () => watcher.watch(backend));
     };
-    return Array.from({ length: this.#setup.threads }, () => {
-      const thread = new ModelThread({ pool, inFlight, table, nowMs: () => agenda.nowMs, random, report });
+    const quotas = openQuotas(allocateQuotas());
+    const onRelease = (): void => threads.forEach((thread) => thread.serve());
+    const threads: ModelThread[] = Array.from({ length: this.#setup.threads }, () => {
+      const thread = new ModelThread({ pool, inFlight, table, quotas, onRelease, nowMs: () => agenda.nowMs, random, report });
       agenda.after(random() * THREAD_TICK_MS, () => agenda.every(THREAD_TICK_MS, () => thread.tick()));
       return thread;
     });
+    return threads;
   }
 
   #scheduleArrivals(): { lost: number; during: number } {

@@ -19,10 +19,14 @@ const TARGET_SHARE_RATIO = 0.75;
 const OTHERS_RECENT_MS = 30_000;
 /** A flow counts as stuck for this long after its last stuck request, unless it gets a timely response. */
 const STUCK_RECENT_MS = 5_000;
-/** The cap of a stuck flow shrinks in each period in which all backends lack workers, and grows in every other. */
+/** The cap of a stuck flow shrinks in each period in which nearly all backends lack workers, and grows with the others. */
 const CAP_PERIOD_MS = 1_000;
+const FREE_MIN_RATIO = 0.1;
 const CAP_SHRINK_RATIO = 0.8;
-const CAP_GROWTH_RATIO = 1.25;
+const CAP_GROWTH_RATIO = 0.25;
+const CAP_GROWTH_COUNT = 0.5;
+/** A stuck flow may always have this many requests for each open request of the others. */
+const CAP_MIN_RATIO = 0.1;
 const CAP_EXPIRY_MS = 10_000;
 const PATH_MAX_SEGMENTS_COUNT = 4;
 const PATH_MAX_CHARS = 256;
@@ -88,20 +92,33 @@ export class Fairness {
     this.#recent = recent;
   }
 
-  count(cells: Cells, count: 'present' | 'open', by: number): void {
-    for (const cell of cells) this.table.add(cell, count, by);
+  /** A heavy client must not make the hosts and paths that it requests look heavy too. */
+  countsForTargets(cells: Cells, nowMs: number): boolean {
+    return !this.#isHeavy(cells, CLIENT, CLIENT_SHARE_RATIO, nowMs);
+  }
+
+  count(cells: Cells, count: 'present' | 'open', by: number, includesTargets = true): void {
+    for (let kind = ALL; kind <= (includesTargets ? PATH : CLIENT); kind++) this.table.add(cells[kind] as number, count, by);
   }
 
   noteLate(cells: Cells, slot: number): void {
     for (const kind of TARGETS) this.table.noteLate(cells[kind], slot);
   }
 
-  noteTimely(cells: Cells): void {
-    for (const kind of TARGETS) this.table.noteTimely(cells[kind]);
+  noteTimely(cells: Cells, sentMs: number): void {
+    const { table } = this;
+    for (const kind of TARGETS) {
+      table.noteTimely(cells[kind]);
+      if (sentMs <= table.get(cells[kind], 'timelyMs')) continue;
+      table.set(cells[kind], 'timelyMs', sentMs);
+      table.set(cells[kind], 'stuckMs', 0);
+    }
   }
 
-  noteStuck(cells: Cells, nowMs: number): void {
-    for (const kind of TARGETS) this.table.set(cells[kind], 'stuckMs', nowMs);
+  /** A flow that has had a timely response to a younger request is not stuck as a whole. */
+  noteStuck(cells: Cells, sentMs: number, nowMs: number): void {
+    const { table } = this;
+    for (const kind of TARGETS) if (table.get(cells[kind], 'timelyMs') < sentMs) table.set(cells[kind], 'stuckMs', nowMs);
   }
 
   /** True if the request is late because of what it asks for, so that another backend would be no faster. */
@@ -124,13 +141,19 @@ export class Fairness {
    * Returns the cell of a stuck flow that may take no further worker, or null. The order of the queue cannot protect the
    * others from it, because it would take each worker that is idle for a moment, and keep it.
    */
-  heldCell(cells: Cells, isPoolTight: boolean, nowMs: number): number | null {
+  heldCell(cells: Cells, freeRatio: number, nowMs: number): number | null {
     for (const kind of TARGETS) {
       if (!this.#isStuck(cells, kind, nowMs)) continue;
-      const cap = this.#cap(cells[kind], cells[ALL], isPoolTight, nowMs);
-      if (cap > 0 && this.table.open(cells[kind]) >= cap) return cells[kind];
+      const cap = this.#cap(cells[kind], cells[ALL], freeRatio, nowMs);
+      // Until a second backend has confirmed it, one more request may show that the flow works.
+      const trialsCount = this.table.isLateEverywhere(cells[kind]) ? 0 : 1;
+      if (cap > 0 && this.table.open(cells[kind]) + 1 > cap + trialsCount) return cells[kind];
     }
     return null;
+  }
+
+  isStuck(cells: Cells, nowMs: number): boolean {
+    return TARGETS.some((kind) => this.#isStuck(cells, kind, nowMs));
   }
 
   #isHeavy(cells: Cells, kind: number, shareRatio: number, nowMs: number): boolean {
@@ -142,26 +165,27 @@ export class Fairness {
     return this.#recent.hasOthers(cells, kind, nowMs);
   }
 
+  /** A path that is known to work is not held for its host or section. */
   #isStuck(cells: Cells, kind: number, nowMs: number): boolean {
-    const cell = cells[kind] as number;
-    if (!this.table.isLate(cell) || nowMs - (this.table.get(cell, 'stuckMs') || -Infinity) > STUCK_RECENT_MS)
-      return false;
-    return this.#recent.hasOthers(cells, kind, nowMs);
+    const { table } = this;
+    const isMarked = (cell: number): boolean => nowMs - (table.get(cell, 'stuckMs') || -Infinity) <= STUCK_RECENT_MS;
+    if (!isMarked(cells[kind] as number)) return false;
+    return (isMarked(cells[PATH]) || table.get(cells[PATH], 'timelyMs') === 0) && this.#recent.hasOthers(cells, kind, nowMs);
   }
 
-  /** Returns 0 if the flow has no cap. It may always have a third of the open requests. */
-  #cap(cell: number, allCell: number, isPoolTight: boolean, nowMs: number): number {
+  /** Returns 0 if the flow has no cap. `freeRatio` is the part of the backends that have workers to spare. */
+  #cap(cell: number, allCell: number, freeRatio: number, nowMs: number): number {
     const { table } = this;
     const ageMs = nowMs - table.get(cell, 'capMs');
     const before = ageMs > CAP_EXPIRY_MS ? 0 : table.get(cell, 'cap');
-    if (before === 0 ? !isPoolTight : ageMs < CAP_PERIOD_MS) return before;
+    if (before === 0 ? freeRatio === 1 : ageMs < CAP_PERIOD_MS) return before;
     const openCount = table.open(cell);
-    const othersCount = table.open(allCell) - openCount;
-    const cap = isPoolTight
-      ? Math.floor(Math.max(1, othersCount / 2, Math.min(before || Infinity, openCount) * CAP_SHRINK_RATIO))
-      : before * CAP_GROWTH_RATIO + 1;
-    table.set(cell, 'cap', cap);
+    const minCount = Math.max(1, (table.open(allCell) - openCount) * CAP_MIN_RATIO);
+    let cap = openCount;
+    if (freeRatio < FREE_MIN_RATIO && table.isLateEverywhere(cell)) cap = Math.min(before || Infinity, openCount) * CAP_SHRINK_RATIO;
+    else if (before > 0) cap = Math.min(before, 2 * openCount + 1) + (before * CAP_GROWTH_RATIO + CAP_GROWTH_COUNT) * freeRatio;
+    table.set(cell, 'cap', Math.max(minCount, cap));
     table.set(cell, 'capMs', nowMs);
-    return cap;
+    return table.get(cell, 'cap');
   }
 }

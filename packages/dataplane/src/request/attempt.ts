@@ -35,6 +35,7 @@ export interface AttemptHost extends SenderHost, UploadHost {
   readonly sender: ResponseSender;
   /** Ends a response of which the client has a part. */
   abort(reason: string): void;
+  cancel(): void;
   tunnelClosed(isOrderly: boolean): void;
 }
 
@@ -90,7 +91,7 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
     if (backend === null || pool === null || !exchange.enter(STATE.connecting)) return;
     if (exchange.selector.waitsForPool) {
       const queue = (this.#queue = poolQueueOf(pool, engine.context));
-      return queue.add(this, exchange.selector.enterQueue(pool), pool.backends.length);
+      return queue.add(this, exchange.selector.enterQueue(pool, this), pool.backends.length);
     }
     const upstreams = upstreamPoolOf(backend, pool, engine.context);
     const error = upstreams.speaksHttp10 ? adaptToHttp10(exchange) : null;
@@ -295,6 +296,11 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
 
   divert(): void {
     divert(this);
+  }
+
+  drop(): void {
+    this.exchange.client.abort();
+    this.#host.cancel();
   }
 
   // ---- failures and retries ----

@@ -5,7 +5,7 @@ import { drawPool } from '../affinity/split.ts';
 import { ERROR } from '../message/errors.ts';
 import { errorReply, type Reply } from '../message/reply.ts';
 import type { Backend, Pool, RouteTable } from '../routing/table.ts';
-import type { RequestFacts } from '../upstream/adaptive-request.ts';
+import type { RequestFacts } from '../upstream/watched-request.ts';
 import { type Failure, renamedPool, Selector } from '../upstream/selector.ts';
 import { authenticatedBackend } from './connection-auth.ts';
 import type { Exchange } from './exchange.ts';

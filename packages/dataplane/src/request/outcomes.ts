@@ -43,7 +43,8 @@ export function noteConnectFailure(exchange: Exchange, error: HttpError): void {
 /** Records that the wait for a response head ended with a timeout or the client's disconnect. */
 export function recordNoResponse(exchange: Exchange, outcome: 'upstream-timeout' | 'client-abort'): void {
   const { engine, backend, route, requestDone, responded } = exchange;
-  if (!requestDone || responded) return;
+  // An adaptive pool judges a client that leaves by how long it has waited.
+  if (!requestDone || responded || (outcome === 'client-abort' && exchange.selector.steering !== null)) return;
   recordOutcome(engine.context, backend, outcome, { mayBeProvoked: route?.spec.timeouts?.requestMs !== undefined });
 }
 

@@ -65,6 +65,8 @@ function arePeersBetter(
   reason: AvoidReason,
   peers: readonly Backend[],
 ): boolean {
+  // In an overload, the limit of a slow backend gives it as much as it can serve.
+  if (reason === 'slow' && host.isOverloaded) return false;
   const ratios = AVOID_REASONS.map((kind) => recentRatio(peers.map(({ runtime }) => runtime.record.history(kind))));
   const peersRatio = Math.max(...ratios, host.isOverloaded ? OVERLOADED_RATIO : 0);
   if (!isWorthLeaving(backend.runtime.record.history(reason), peersRatio)) return false;

@@ -2,13 +2,13 @@
  * A proxy thread without sockets, for simulations in virtual time. It has the real table, selector, queue and adaptive
  * policy, and plays the part of `request/attempt.ts`.
  */
-import type { BackendEvent, ConditionTable, PoolSpec } from '@flotilla/shared';
+import type { BackendEvent, ConditionTable, PoolSpec, Quotas } from '@flotilla/shared';
 import type { DataplaneContext } from '../base/context.ts';
 import { Timers } from '../base/timers.ts';
 import { buildTable } from '../routing/build-table.ts';
 import { RuntimeRegistry } from '../routing/runtime-registry.ts';
 import type { Backend, Pool } from '../routing/table.ts';
-import type { RequestFacts } from '../upstream/adaptive-request.ts';
+import type { RequestFacts } from '../upstream/watched-request.ts';
 import { outcomeOfStatus } from '../upstream/ending.ts';
 import { recordOutcome } from '../upstream/outcome.ts';
 import { poolQueueOf } from '../upstream/pool-factory.ts';
@@ -18,9 +18,12 @@ import { routingSnapshot } from './snapshots.ts';
 
 export interface ModelThreadOptions {
   readonly pool: PoolSpec;
-  /** These two are shared by the threads of a node. */
+  /** These three are shared by the threads of a node. */
   readonly inFlight: Int32Array;
   readonly table: ConditionTable;
+  readonly quotas: Quotas;
+  /** Must call `serve` on all threads of the node, as the notifications of shared memory would. */
+  readonly onRelease: () => void;
   readonly nowMs: () => number;
   readonly random: () => number;
   readonly report: (event: BackendEvent) => void;
@@ -39,11 +42,13 @@ export interface ModelClient {
 export class ModelThread {
   readonly #context: DataplaneContext;
   readonly pool: Pool;
+  readonly #onRelease: () => void;
 
-  constructor({ pool, inFlight, table, nowMs, random, report }: ModelThreadOptions) {
+  constructor({ pool, inFlight, table, quotas, onRelease, nowMs, random, report }: ModelThreadOptions) {
+    this.#onRelease = onRelease;
     const timers = new Timers(nowMs);
     const conditions = { table };
-    const registry = new RuntimeRegistry({ inFlight, own: new Int32Array(inFlight.length), conditions });
+    const registry = new RuntimeRegistry({ inFlight, own: new Int32Array(inFlight.length), conditions, quotas: () => quotas });
     const inputs = { nowMs: () => timers.nowMs, logNowMs: nowMs, random };
     const routing = buildTable(routingSnapshot({ pools: [pool] }), registry, inputs);
     const context = { table: () => routing, timers, nowMs, conditions, reportBackend: report, stats: { retry() {} } };
@@ -56,9 +61,13 @@ export class ModelThread {
     this.#context.timers.advance();
   }
 
+  serve(): void {
+    this.pool.waiting.queue?.serve();
+  }
+
   /** Returns a function with which the client leaves. */
   request(client: ModelClient): () => void {
-    const request = new ModelRequest(this.#context, client);
+    const request = new ModelRequest(this.#context, client, this.#onRelease);
     request.start(this.pool);
     request.countRequest();
     request.attempt();
@@ -75,10 +84,16 @@ class ModelRequest extends Selector implements RequestFacts, QueuedRequest {
   readonly #client: ModelClient;
   /** The backends that have the request and may still respond. */
   readonly #open = new Set<Backend>();
+  readonly #onRelease: () => void;
+  readonly #handle = {
+    divert: () => this.isSafe && this.divert('reset') && this.attempt(),
+    drop: () => this.#finish(0),
+  };
   #isDone = false;
 
-  constructor(context: DataplaneContext, client: ModelClient) {
+  constructor(context: DataplaneContext, client: ModelClient, onRelease: () => void) {
     super(context);
+    this.#onRelease = onRelease;
     this.#client = client;
     this.arrivedMs = this.completedMs = context.timers.nowMs;
   }
@@ -106,18 +121,18 @@ class ModelRequest extends Selector implements RequestFacts, QueuedRequest {
   attempt(): void {
     const [pool, backend] = [this.pool as Pool, this.backend as Backend];
     if (this.waitsForPool)
-      return poolQueueOf(pool, this.context).add(this, this.enterQueue(pool), pool.backends.length);
+      return poolQueueOf(pool, this.context).add(this, this.enterQueue(pool, this.#handle), pool.backends.length);
     backend.runtime.begin();
     this.#open.add(backend);
-    this.steering?.sent(backend, { divert: () => this.isSafe && this.divert('reset') && this.attempt() });
+    this.steering?.sent(backend, this.#handle);
     this.#client.send(backend.slot, (status) => this.#responded(backend, status));
   }
 
-  /** The proxy cannot tell whether the client of an unsafe request has left, so that request continues. */
+  /** The proxy cannot tell whether the client of an unsafe request has left, so that request continues unless it is queued. */
   leave(): void {
     this.clientEndedMs = this.context.timers.nowMs;
     if (!this.isSafe || this.#isDone) return;
-    if (this.#open.size > 0) recordOutcome(this.context, this.backend, 'client-abort');
+    if (this.#open.size > 0 && this.steering === null) recordOutcome(this.context, this.backend, 'client-abort');
     this.#finish(0);
   }
 
@@ -154,7 +169,7 @@ class ModelRequest extends Selector implements RequestFacts, QueuedRequest {
     if (status >= 500 && this.#open.size > 1) return this.#release(backend);
     if (backend !== this.backend) {
       this.returnTo(backend);
-      this.steering?.sent(backend, { divert() {} }, true);
+      this.steering?.sent(backend, this.#handle, true);
     }
     recordOutcome(this.context, backend, outcomeOfStatus(status));
     const isRepeated = this.steering?.responded(status >= 500) === true && this.isSafe && this.divert('reset');
@@ -175,5 +190,6 @@ class ModelRequest extends Selector implements RequestFacts, QueuedRequest {
     this.#open.delete(backend);
     backend.runtime.end();
     backend.runtime.waiting.queue?.serve();
+    this.#onRelease();
   }
 }

@@ -20,15 +20,19 @@ const STRAIN_MARGIN_COUNT = 4;
 const STRAIN_REPORT_MS = 250;
 /** Flows are counted for this long after the last sign of trouble. */
 const COUNTING_MS = 2_000;
-/** A pool is tight if checks have waited at nearly all of its backends within this time. */
-const TIGHT_MS = 2_000;
-const TIGHT_RATIO = 0.9;
+/** A backend is short of workers if a check has waited within this time. */
+const SHORTAGE_MS = 3_000;
+/** A request is stuck if it has taken this many times as long as recent responses, and at least the minimum. */
+const STUCK_RATIO = 3;
+const STUCK_MIN_MS = 1_000;
+/** Requests whose clients have left join the list only while it is shorter than this. */
+const ORPHANS_MAX_COUNT = 4_096;
 /** A backend is unresponsive if it has sent nothing, not even the response to a check, for this part of the late time. */
 const UNRESPONSIVE_RATIO = 0.5;
 /** The pool counts as overloaded for this long after a request has waited in the queue until it was late. */
 const OVERLOADED_MS = 2_000;
 
-export interface WatchedRequest {
+export interface SweptRequest {
   /** The index in the watch's list, or -1. */
   position: number;
   /** Is called for all requests at each sweep, before `act` is called for any. */
@@ -47,20 +51,20 @@ export class PoolWatch implements AvoidanceHost {
   readonly recentFlows = new RecentFlows();
   /** A response is late after this time. */
   lateAfterMs = Infinity;
-  /** True if nearly all backends lack workers. */
-  isTight = false;
+  /** The part of the backends at which no check has waited recently. */
+  freeRatio = 1;
   /** The requests in the pool's queue. */
   waitingCount = 0;
-  /** When the flows of a request were last noted, by the coarse clock. */
-  sampledMs = 0;
   readonly #context: WatchContext;
-  readonly #requests: WatchedRequest[] = [];
+  readonly #requests: SweptRequest[] = [];
   readonly #strainReportsMs = new WeakMap<BackendRuntime, number>();
   readonly #reviewsMs = new WeakMap<BackendRuntime, number>();
   #pool: Pool;
   #timer: Timer | null = null;
   #fairness: Fairness | null = null;
+  #countingSinceMs = 0;
   #countingUntilMs = 0;
+  #sampledMs = 0;
   #overloadedUntilMs = 0;
   /** The last backend at which a check was seen to wait. */
   #limited: Backend | null = null;
@@ -95,7 +99,7 @@ export class PoolWatch implements AvoidanceHost {
 
   // ---- requests ----
 
-  add(request: WatchedRequest): void {
+  add(request: SweptRequest): void {
     if (request.position >= 0) return;
     request.position = this.#requests.push(request) - 1;
     if (request.position > 0) return;
@@ -103,9 +107,9 @@ export class PoolWatch implements AvoidanceHost {
     else this.#context.timers.restart(this.#timer, SWEEP_MS);
   }
 
-  remove(request: WatchedRequest): void {
+  remove(request: SweptRequest): void {
     if (request.position < 0) return;
-    const last = this.#requests.pop() as WatchedRequest;
+    const last = this.#requests.pop() as SweptRequest;
     if (last !== request) {
       this.#requests[request.position] = last;
       last.position = request.position;
@@ -113,6 +117,21 @@ export class PoolWatch implements AvoidanceHost {
     request.position = -1;
     // The timer would wake an idle thread.
     if (this.#requests.length === 0) this.#timer?.cancel();
+  }
+
+  get admitsOrphan(): boolean {
+    return this.#requests.length < ORPHANS_MAX_COUNT;
+  }
+
+  isStuckAfter(waitedMs: number): boolean {
+    return waitedMs >= Math.max(STUCK_MIN_MS, STUCK_RATIO * this.profile.recentMs);
+  }
+
+  /** A flood must find the other flows already known. One request per tick of the coarse clock is enough for that. */
+  takesSample(nowMs: number): boolean {
+    if (nowMs === this.#sampledMs) return false;
+    this.#sampledMs = nowMs;
+    return true;
   }
 
   isCounting(nowMs: number): boolean {
@@ -123,7 +142,14 @@ export class PoolWatch implements AvoidanceHost {
   startCounting(nowMs: number): void {
     const wasCounting = this.isCounting(nowMs);
     this.#countingUntilMs = nowMs + COUNTING_MS;
-    if (!wasCounting) for (const request of this.#requests) request.observe(nowMs);
+    if (wasCounting) return;
+    this.#countingSinceMs = nowMs;
+    for (const request of this.#requests) request.observe(nowMs);
+  }
+
+  /** True if the current trouble has begun with more requests, rather than with slower ones. */
+  get hasSurged(): boolean {
+    return this.profile.surgeMs >= this.#countingSinceMs - COUNTING_MS;
   }
 
   noteLongWait(nowMs: number): void {
@@ -143,6 +169,19 @@ export class PoolWatch implements AvoidanceHost {
     const limit = this.isWatched(backend, nowMs) ? backend.runtime.record.get(CONDITION.limit) : 0;
     if (limit > 0) this.#limited = backend;
     return limit;
+  }
+
+  /**
+   * Returns whether a backend is known to have room. While others have a limit, one without is measured before it gets
+   * more than it has proven to take, because it would otherwise get the whole queue.
+   */
+  hasKnownRoom(backend: Backend, nowMs: number): boolean {
+    const { runtime } = backend;
+    const limit = this.limitOf(backend, nowMs);
+    if (limit > 0) return runtime.isBelow(limit - runtime.record.get(CONDITION.abandonedCount));
+    if (this.#limited === null || this.limitOf(this.#limited, nowMs) === 0) return true;
+    this.reportStrain(backend, nowMs);
+    return runtime.inFlight() <= runtime.record.get(CONDITION.provenCount) * STRAIN_RATIO + 1;
   }
 
   /** True if the backend has sent nothing since a check that is long overdue. */
@@ -183,19 +222,19 @@ export class PoolWatch implements AvoidanceHost {
   #sweep(): void {
     const { nowMs } = this;
     this.lateAfterMs = this.profile.lateAfterMs();
-    this.isTight = this.#findTightness(nowMs);
+    this.freeRatio = this.#findFreeRatio(nowMs);
     // All backends may have become late together, which must be recorded before any of them is blamed.
     for (const request of this.#requests) request.observe(nowMs);
     for (const request of this.#requests.slice()) request.act(nowMs);
     if (this.#requests.length > 0 && this.#timer !== null) this.#context.timers.restart(this.#timer, SWEEP_MS);
   }
 
-  #findTightness(nowMs: number): boolean {
-    if (this.#limited === null || !this.isCounting(nowMs)) return false;
-    const sinceMs = sharedClockMs(nowMs) - TIGHT_MS;
+  #findFreeRatio(nowMs: number): number {
+    if (this.#limited === null || !this.isCounting(nowMs)) return 1;
+    const sinceMs = sharedClockMs(nowMs) - SHORTAGE_MS;
     const backends = this.pool.equalsOf(this.#limited).filter(({ runtime }) => !runtime.record.isAvoided);
     const queued = backends.filter(({ runtime }) => (runtime.record.get(CONDITION.queuedMs) || -Infinity) > sinceMs);
-    return queued.length >= backends.length * TIGHT_RATIO;
+    return 1 - queued.length / Math.max(1, backends.length);
   }
 }
 

@@ -7,11 +7,12 @@ import type { DataplaneContext } from '../base/context.ts';
 import { ERROR, type HttpError } from '../message/errors.ts';
 import { idlePermitWaitMs } from '../routing/permit-wait.ts';
 import type { AwaitedBackends, Backend, PickContext, Pool, PoolWaiting, RouteTable } from '../routing/table.ts';
-import { AdaptiveRequest, type RequestFacts } from './adaptive-request.ts';
+import { AdaptiveRequest } from './adaptive-request.ts';
 import { outcomeOf } from './ending.ts';
 import { recordOutcome } from './outcome.ts';
 import { watchOf } from './pool-watch.ts';
 import { RetryBudget } from './retry-budget.ts';
+import type { RequestFacts, WatchedAttempt } from './watched-request.ts';
 
 export type Failure = RetrySpec['on'][number];
 type Accepts = (backend: Backend, pool: Pool) => boolean;
@@ -117,9 +118,9 @@ export abstract class Selector implements PickContext {
   }
 
   /** Must be called when the work joins the pool's queue. Returns the limits of its wait. */
-  enterQueue({ spec }: Pool): Pick<UpstreamSpec, 'maxPending' | 'queueTimeoutMs'> {
+  enterQueue({ spec }: Pool, attempt: WatchedAttempt): Pick<UpstreamSpec, 'maxPending' | 'queueTimeoutMs'> {
     const { steering } = this;
-    steering?.queued();
+    steering?.queued(attempt);
     return steering === null || steering.waitKey === null ? spec.upstream : NO_QUEUE_LIMITS;
   }
 

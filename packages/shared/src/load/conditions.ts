@@ -39,7 +39,7 @@ export const CONDITION = {
   /** While the backend is watched: how many waits for its responses have ended, and when a client last gave up. */
   endedCount: 15,
   gaveUpMs: 16,
-  /** When the newest request that has got a response was sent. */
+  /** When the newest request or check that has got a response was sent. */
   newestServedMs: 17,
 
   /** The most requests that this node should have open, or 0. Unless `isLimitForAll`, it holds only for heavy users. */
@@ -49,6 +49,8 @@ export const CONDITION = {
   checkDueMs: 20,
   /** When a check was last seen to wait for a worker. */
   queuedMs: 21,
+  /** The requests that were cancelled since the last check was sent. The backend probably still has them. */
+  abandonedCount: 22,
 } as const;
 
 /** `errors`: it fails more requests than its peers. `slow`: more of its responses are late. */

@@ -10,8 +10,8 @@ export const FLOW_CELLS_COUNT = 16_384;
 const HEADER_BYTES = 64;
 const COUNT = { present: 0, open: 1, lateAt: 2 } as const;
 const COUNTS_LENGTH = 4;
-const VALUE = { stuckMs: 0, cap: 1, capMs: 2 } as const;
-const VALUES_LENGTH = 3;
+const VALUE = { stuckMs: 0, cap: 1, capMs: 2, timelyMs: 3 } as const;
+const VALUES_LENGTH = 4;
 const COUNTS_BYTES = FLOW_CELLS_COUNT * COUNTS_LENGTH * Int32Array.BYTES_PER_ELEMENT;
 const SEVERAL_BACKENDS = -1;
 
@@ -64,19 +64,14 @@ export class FlowCounts {
     this.#counts[cell * COUNTS_LENGTH + COUNT.lateAt] = 0;
   }
 
-  /** True if a request has been late since the flow's last timely response. */
-  isLate(cell: number): boolean {
-    return this.#counts[cell * COUNTS_LENGTH + COUNT.lateAt] !== 0;
-  }
-
-  /** True if that has happened at more than one backend, so that the flow is the cause. */
+  /** True if requests have been late at several backends since the flow's last timely response. */
   isLateEverywhere(cell: number): boolean {
     return this.#counts[cell * COUNTS_LENGTH + COUNT.lateAt] === SEVERAL_BACKENDS;
   }
 
   /**
    * `stuckMs` is when a request of the flow was last seen to occupy a worker for long. `cap` is the number of requests
-   * that the flow may then have open, as of `capMs`.
+   * that the flow may then have open, as of `capMs`. `timelyMs` is when its newest request with a timely response was sent.
    */
   get(cell: number, value: keyof typeof VALUE): number {
     return this.#values[cell * VALUES_LENGTH + VALUE[value]] as number;

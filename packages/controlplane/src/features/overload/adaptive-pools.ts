@@ -1,6 +1,7 @@
 /** Keeps one object for each backend of the adaptive pools, for as long as its address and its check stay the same. */
 import { isDeepStrictEqual } from 'node:util';
 import type { BackendSpec, PoolSpec } from '@flotilla/shared';
+import { PoolPressure } from './gauge.ts';
 import type { WatchedBackend } from './watcher.ts';
 
 interface AdaptiveBackend extends WatchedBackend {
@@ -10,6 +11,7 @@ interface AdaptiveBackend extends WatchedBackend {
 
 interface AdaptivePool {
   readonly health: PoolSpec['health'];
+  readonly pressure: PoolPressure;
   readonly backends: ReadonlyMap<string, AdaptiveBackend>;
 }
 
@@ -45,14 +47,15 @@ export class AdaptivePools {
 
 function successorOf(previous: AdaptivePool | undefined, pool: PoolSpec): AdaptivePool {
   const kept = isDeepStrictEqual(previous?.health, pool.health) ? previous?.backends : undefined;
+  const pressure = previous?.pressure ?? new PoolPressure();
   const backends = pool.backends.map((spec): [string, AdaptiveBackend] => {
-    const [before, backend] = [kept?.get(spec.id), backendOf(pool, spec)];
+    const [before, backend] = [kept?.get(spec.id), { ...backendOf(pool, spec), pressure }];
     return [spec.id, before !== undefined && isDeepStrictEqual(before, backend) ? before : backend];
   });
-  return { health: pool.health, backends: new Map(backends) };
+  return { health: pool.health, pressure, backends: new Map(backends) };
 }
 
-function backendOf({ name, health }: PoolSpec, { id, host, port, slot, healthPort }: BackendSpec): AdaptiveBackend {
+function backendOf({ name, health }: PoolSpec, { id, host, port, slot, healthPort }: BackendSpec) {
   const isRequest = health.protocol === 'http' || health.protocol === 'grpc';
   return { pool: name, id, host, port, slot, isMeasurable: isRequest && (healthPort ?? health.port ?? port) === port };
 }

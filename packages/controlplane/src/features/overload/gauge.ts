@@ -7,7 +7,7 @@
  *
  * A check can also be slow because of a dependency, and a limit would then delay requests for nothing. Three rules guard
  * against that: a check that a later request has overtaken proves nothing; the limit holds for everybody only if the
- * delay grows or clients give up; and a limit that does not shorten the delay is taken back.
+ * delay grows or clients give up; and a delay that a limit does not shorten is excused.
  */
 
 /** A check has waited if it takes this much longer than usual. */
@@ -15,44 +15,85 @@ const DELAY_RATIO = 2;
 const DELAY_MIN_MS = 25;
 /** A shorter delay is no reason to limit everybody. */
 const OVERLOAD_MS = 400;
-const GROWTH_RATIO = 1.1;
+const GROWTH_RATIO = 1.2;
 const GROWTHS_COUNT = 2;
 /** The limit as a multiple of the workers, and its growth after a check that has not waited. */
 const HEADROOM_RATIO = 1.5;
-/** One check lowers the limit to no less than this part of the open requests. */
+/** If the limit holds for everybody, one check lowers it to no less than this part of the open requests. */
 const CUT_RATIO = 0.7;
-/** With half of the requests, the delay of a real backlog falls to less than this part. */
-const RELIEF_RATIO = 0.8;
-/** Smaller numbers of requests vary too much for that comparison. */
-const RELIEF_MIN_COUNT = 8;
+/** A limit is futile if this many checks in a row were within it, and still took this part of the longest delay. */
+const FUTILE_COUNT = 3;
+const FUTILE_RATIO = 0.8;
 /** The watch ends when no check has waited for this long. */
 const CALM_MS = 3_000;
 
-export interface CheckResult {
+export interface CheckProgress {
   readonly latencyMs: number;
-  /** This node's open requests when the check was sent, and how many of them have ended since. */
+  /** This node's open requests. In a result, those that were open when the check was sent. */
   readonly openCount: number;
+  /** True if a client has recently given up on this backend. */
+  readonly hasLostClients: boolean;
+}
+
+export interface CheckResult extends CheckProgress {
+  /** The waits for a response that have ended since the check was sent. */
   readonly endedCount: number;
   /** True if a request that was sent after the check got its response first. */
   readonly wasOvertaken: boolean;
-  /** True if a client has recently given up on this backend. */
-  readonly hasLostClients: boolean;
+}
+
+/** What the gauges of one pool have in common, because their backends share the same traffic. */
+export class PoolPressure {
+  /** True if the limits hold for all requests, and not only for those of heavy flows. */
+  isOverloaded = false;
+  /** When a check was last seen to wait. */
+  queuedMs = -Infinity;
+  #growthsCount = 0;
+
+  isCalm(nowMs: number): boolean {
+    return nowMs - this.queuedMs >= CALM_MS;
+  }
+
+  noteQueued(nowMs: number): void {
+    if (this.isCalm(nowMs)) {
+      this.isOverloaded = false;
+      this.#growthsCount = 0;
+    }
+    this.queuedMs = nowMs;
+  }
+
+  noteGrowth(isGrowing: boolean): void {
+    this.#growthsCount = isGrowing ? this.#growthsCount + 1 : Math.max(0, this.#growthsCount - 1);
+    this.isOverloaded ||= this.#growthsCount >= GROWTHS_COUNT;
+  }
 }
 
 export class Gauge {
   /** The most requests that this node should have open, or 0. */
   limit = 0;
-  isLimitForAll = false;
   /** The most requests with which a check has not waited. */
   provenCount = 0;
   /** When a check was last seen to wait. */
   queuedMs = -Infinity;
+  readonly #pool: PoolPressure;
   /** How long a check takes if a worker is free. Null until the first result. */
   #usualMs: number | null = null;
+  /** A longer delay that a limit has failed to shorten, or 0. */
+  #excusedMs = 0;
+  #futileCount = 0;
+  /** The limit that follows from the last check that has waited. */
+  #measuredLimit = 0;
+  /** How long the previous check has waited, or 0. */
   #previousMs = 0;
-  #growthsCount = 0;
-  /** The check of the current watch that has had the most requests ahead of it. */
-  #peak: CheckResult | null = null;
+  /** True if the outstanding check has already counted as a growth of the delay. */
+  #hasGrown = false;
+  /** The most requests that were open during the current watch, and the longest delay. */
+  #peakCount = 0;
+  #peakMs = 0;
+
+  constructor(pool: PoolPressure) {
+    this.#pool = pool;
+  }
 
   get usualMs(): number {
     return this.#usualMs ?? 0;
@@ -60,7 +101,11 @@ export class Gauge {
 
   /** A check that takes longer than this has waited for a worker. */
   get dueMs(): number {
-    return (this.#usualMs ?? Infinity) * DELAY_RATIO + DELAY_MIN_MS;
+    return Math.max((this.#usualMs ?? Infinity) * DELAY_RATIO, this.#excusedMs * GROWTH_RATIO) + DELAY_MIN_MS;
+  }
+
+  get isLimitForAll(): boolean {
+    return this.limit > 0 && this.#pool.isOverloaded;
   }
 
   isCalm(nowMs: number): boolean {
@@ -70,62 +115,75 @@ export class Gauge {
   /** Takes a scheduled check that has passed while the backend was not watched. One slow check changes little. */
   noteUsual(latencyMs: number): void {
     const usualMs = this.#usualMs ?? latencyMs;
-    this.#usualMs = (usualMs + Math.min(latencyMs, this.dueMs)) / 2;
+    this.#usualMs = (usualMs + Math.min(latencyMs, usualMs * DELAY_RATIO + DELAY_MIN_MS)) / 2;
+    this.#reviewExcuse(latencyMs);
   }
 
-  /** Stops a flood without waiting for a check that is already overdue. */
-  noteOverdue(openCount: number, nowMs: number): void {
-    this.queuedMs = nowMs;
-    if (this.limit === 0) this.limit = Math.max(openCount, withHeadroom(this.provenCount));
+  /** Acts on a check that is overdue, because its response may take as long as a flood needs to do its harm. */
+  noteOverdue(progress: CheckProgress, nowMs: number): void {
+    this.#peakCount = Math.max(this.#peakCount, progress.openCount);
+    this.#noteDelay(progress, nowMs);
+    if (!this.#pool.isOverloaded) this.limit = this.#measuredLimit || withHeadroom(this.provenCount);
+    else if (this.limit === 0) this.limit = Math.max(progress.openCount, withHeadroom(this.provenCount));
   }
 
   /** Returns true if the check has waited for a worker. */
   noteResult(result: CheckResult, nowMs: number): boolean {
-    this.#usualMs ??= result.latencyMs;
-    if (result.latencyMs > this.dueMs && !result.wasOvertaken && !this.#findsNoRelief(result)) {
-      this.#noteBacklog(result, nowMs);
-      return true;
+    const { latencyMs, openCount, endedCount } = result;
+    this.#usualMs ??= latencyMs;
+    this.#peakCount = Math.max(this.#peakCount, openCount);
+    this.#reviewExcuse(latencyMs);
+    if (this.#isFutile(result)) this.#excuse(latencyMs);
+    const hasWaited = latencyMs > this.dueMs && !result.wasOvertaken;
+    if (hasWaited) {
+      const workersCount = Math.max(0, openCount - endedCount);
+      this.#noteDelay(result, nowMs);
+      if (!this.#hasGrown && this.#previousMs > 0) this.#pool.noteGrowth(false);
+      this.#measuredLimit = withHeadroom(workersCount);
+      this.limit = Math.max(this.#measuredLimit, this.#pool.isOverloaded ? Math.floor(openCount * CUT_RATIO) : 0);
+      this.provenCount = Math.min(this.provenCount, workersCount);
+    } else {
+      this.provenCount = Math.max(this.provenCount, openCount);
+      if (this.limit > 0) this.limit = Math.max(this.limit, withHeadroom(openCount));
     }
-    this.#previousMs = this.#growthsCount = 0;
-    this.provenCount = Math.max(this.provenCount, result.openCount);
-    if (this.limit > 0) this.limit = Math.max(this.limit, withHeadroom(result.openCount));
-    return false;
+    this.#previousMs = hasWaited ? latencyMs : 0;
+    this.#hasGrown = false;
+    return hasWaited;
   }
 
   endWatch(): void {
-    this.limit = this.#previousMs = this.#growthsCount = 0;
-    this.isLimitForAll = false;
-    this.#peak = null;
+    this.limit = this.#measuredLimit = this.#previousMs = this.#peakCount = this.#peakMs = this.#futileCount = 0;
+    this.#hasGrown = false;
   }
 
-  #noteBacklog({ latencyMs, openCount, endedCount, hasLostClients }: CheckResult, nowMs: number): void {
-    const workersCount = Math.max(0, openCount - endedCount);
-    const isGrowing = this.#previousMs > 0 && latencyMs > this.#previousMs * GROWTH_RATIO;
-    this.#growthsCount = isGrowing ? this.#growthsCount + 1 : 0;
-    this.#previousMs = latencyMs;
-    this.isLimitForAll ||= latencyMs >= OVERLOAD_MS && (hasLostClients || this.#growthsCount >= GROWTHS_COUNT);
-    this.limit = Math.max(withHeadroom(workersCount), Math.floor(openCount * CUT_RATIO));
-    this.provenCount = Math.min(this.provenCount, workersCount);
+  /** Requests whose clients have given up are still in the backlog, so a limit cannot show its effect yet. */
+  #isFutile({ latencyMs, openCount, hasLostClients }: CheckResult): boolean {
+    this.#peakMs = Math.max(this.#peakMs, latencyMs);
+    const isWithinLimit = openCount <= this.limit && !hasLostClients;
+    const isAsLong = latencyMs > this.dueMs && latencyMs >= this.#peakMs * FUTILE_RATIO;
+    this.#futileCount = isWithinLimit && isAsLong ? this.#futileCount + 1 : 0;
+    return this.#futileCount >= FUTILE_COUNT;
+  }
+
+  #excuse(latencyMs: number): void {
+    this.#excusedMs = latencyMs;
+    this.limit = this.#measuredLimit = withHeadroom(this.#peakCount);
+    this.#futileCount = 0;
+  }
+
+  #reviewExcuse(latencyMs: number): void {
+    if (latencyMs * DELAY_RATIO < this.#excusedMs) this.#excusedMs = 0;
+  }
+
+  #noteDelay({ latencyMs, hasLostClients }: CheckProgress, nowMs: number): void {
     this.queuedMs = nowMs;
-  }
-
-  /** If fewer requests have not shortened the delay, makes it the usual one and restores the earlier number. */
-  #findsNoRelief(result: CheckResult): boolean {
-    const peak = this.#peak;
-    if (peak === null || result.openCount > peak.openCount) this.#peak = result;
-    else if (
-      peak.openCount >= RELIEF_MIN_COUNT &&
-      result.openCount <= peak.openCount / 2 &&
-      result.latencyMs >= peak.latencyMs * RELIEF_RATIO
-    ) {
-      this.#usualMs = result.latencyMs;
-      this.limit = withHeadroom(peak.openCount);
-      this.isLimitForAll = false;
-      this.#peak = null;
-      return true;
-    }
-    return false;
+    this.#pool.noteQueued(nowMs);
+    if (latencyMs < OVERLOAD_MS) return;
+    if (hasLostClients) this.#pool.isOverloaded = true;
+    if (this.#hasGrown || this.#previousMs === 0 || latencyMs <= this.#previousMs * GROWTH_RATIO) return;
+    this.#hasGrown = true;
+    this.#pool.noteGrowth(true);
   }
 }
 
-const withHeadroom = (count: number): number => Math.floor(count * HEADROOM_RATIO) + 1;
+export const withHeadroom = (count: number): number => Math.floor(count * HEADROOM_RATIO) + 1;

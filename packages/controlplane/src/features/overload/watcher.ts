@@ -3,7 +3,7 @@
  * follow from them. It has no clock or I/O.
  */
 import { CONDITION, type ConditionTable, type SlotHolder } from '@flotilla/shared';
-import { Gauge } from './gauge.ts';
+import { Gauge, type PoolPressure, withHeadroom } from './gauge.ts';
 
 export const TICK_MS = 25;
 /** The limits end if the control thread is blocked for this long. */
@@ -11,6 +11,8 @@ const LEASE_MS = 1_500;
 /** The pause between two checks of a backend. An expensive check has a longer one, so that it takes little of a worker. */
 const PAUSE_MIN_MS = 100;
 const PAUSE_RATIO = 3;
+/** The pause while the backend has room. */
+const RELAXED_PAUSE_MS = 500;
 /** A watch that finds no backlog costs a token, so that long polls cause no steady stream of checks. */
 const TOKENS_MAX_COUNT = 12;
 const TOKEN_MS = 2_000;
@@ -23,6 +25,8 @@ const CLEAR_AFTER_MS = 5_000;
 
 export interface WatchedBackend extends SlotHolder {
   readonly pool: string;
+  /** The same object for all backends of the pool. */
+  readonly pressure: PoolPressure;
 }
 
 export type CheckEnd = 'responded' | 'timeout' | 'failed';
@@ -41,7 +45,8 @@ interface Watch {
   readonly backend: WatchedBackend;
   readonly state: BackendState;
   readonly values: Float64Array;
-  nextCheckMs: number;
+  /** When the outstanding check was sent, or when the next one is due. */
+  checkMs: number;
   cancel: (() => void) | null;
   isReported: boolean;
 }
@@ -76,9 +81,9 @@ export class Watcher {
     const nowMs = this.#options.nowMs();
     const state = this.#stateOf(backend);
     const values = this.#options.table.of(backend.pool, backend);
-    const hasToken = state.tokensFullMs - nowMs < TOKENS_MAX_COUNT * TOKEN_MS;
+    const hasToken = !backend.pressure.isCalm(nowMs) || state.tokensFullMs - nowMs < TOKENS_MAX_COUNT * TOKEN_MS;
     if (values === null || !hasToken || this.#watches.has(backend) || this.#watches.size >= WATCHED_MAX_COUNT) return;
-    const watch: Watch = { backend, state, values, nextCheckMs: nowMs, cancel: null, isReported: false };
+    const watch: Watch = { backend, state, values, checkMs: nowMs, cancel: null, isReported: false };
     this.#watches.set(backend, watch);
     this.#clearMs = nowMs + CLEAR_AFTER_MS;
     this.#check(watch, nowMs);
@@ -90,7 +95,7 @@ export class Watcher {
     this.#watches.delete(backend);
     watch.cancel?.();
     watch.state.gauge.endWatch();
-    watch.values[CONDITION.checkDueMs] = 0;
+    watch.values[CONDITION.checkDueMs] = watch.values[CONDITION.abandonedCount] = 0;
     this.#publish(watch, 0);
   }
 
@@ -101,9 +106,12 @@ export class Watcher {
     for (const watch of Array.from(this.#watches.values())) {
       const { backend, values, state } = watch;
       if (watch.cancel === null) {
-        if (nowMs >= watch.nextCheckMs && checksCount++ < CHECKS_PER_TICK_COUNT) this.#check(watch, nowMs);
+        if (nowMs >= watch.checkMs && checksCount++ < CHECKS_PER_TICK_COUNT) this.#check(watch, nowMs);
       } else if (nowMs > (values[CONDITION.checkDueMs] as number) && !wasOvertaken(values))
-        state.gauge.noteOverdue(this.#openCount(backend), nowMs);
+        state.gauge.noteOverdue(
+          { latencyMs: nowMs - watch.checkMs, openCount: this.#openCount(backend), hasLostClients: hasLostClients(values, nowMs) },
+          nowMs,
+        );
       this.#publish(watch, nowMs + LEASE_MS);
     }
     if (nowMs < this.#clearMs) return;
@@ -119,6 +127,7 @@ export class Watcher {
     const { backend, values, state } = watch;
     const openCount = this.#openCount(backend);
     const endedBefore = values[CONDITION.endedCount] as number;
+    watch.checkMs = sentMs;
     // After a timeout, the backend has been unresponsive since the earlier check.
     values[CONDITION.checkDueMs] ||= sentMs + state.gauge.dueMs;
     this.#watches.delete(backend);
@@ -132,13 +141,15 @@ export class Watcher {
         openCount,
         endedCount: (values[CONDITION.endedCount] as number) - endedBefore,
         wasOvertaken: wasOvertaken(values),
-        hasLostClients: nowMs - (values[CONDITION.gaveUpMs] || -Infinity) < GAVE_UP_RECENT_MS,
+        hasLostClients: hasLostClients(values, nowMs),
       };
-      if (end !== 'timeout') values[CONDITION.checkDueMs] = 0;
+      if (end === 'responded' && sentMs > (values[CONDITION.newestServedMs] as number)) values[CONDITION.newestServedMs] = sentMs;
+      if (end !== 'timeout') values[CONDITION.checkDueMs] = values[CONDITION.abandonedCount] = 0;
       const hasWaited = end !== 'failed' && state.gauge.noteResult(result, nowMs);
-      watch.nextCheckMs = nowMs + Math.max(PAUSE_MIN_MS, state.gauge.usualMs * PAUSE_RATIO);
+      const isBusy = hasWaited || withHeadroom(this.#openCount(backend)) > state.gauge.limit;
+      watch.checkMs = nowMs + Math.max(isBusy ? PAUSE_MIN_MS : RELAXED_PAUSE_MS, state.gauge.usualMs * PAUSE_RATIO);
       if (hasWaited || !state.gauge.isCalm(nowMs)) return this.#publish(watch, nowMs + LEASE_MS);
-      state.tokensFullMs = Math.max(state.tokensFullMs, nowMs) + TOKEN_MS;
+      if (backend.pressure.isCalm(nowMs)) state.tokensFullMs = Math.max(state.tokensFullMs, nowMs) + TOKEN_MS;
       this.unwatch(backend);
     });
   }
@@ -162,11 +173,15 @@ export class Watcher {
   }
 
   #stateOf(backend: WatchedBackend): BackendState {
-    return this.#states.getOrInsertComputed(backend, () => ({ gauge: new Gauge(), tokensFullMs: -Infinity }));
+    return this.#states.getOrInsertComputed(backend, () => ({ gauge: new Gauge(backend.pressure), tokensFullMs: -Infinity }));
   }
 }
 
 /** A check needs a new connection, so only a request that was sent after it was due has certainly arrived later. */
 function wasOvertaken(values: Float64Array): boolean {
   return (values[CONDITION.newestServedMs] as number) > (values[CONDITION.checkDueMs] as number);
+}
+
+function hasLostClients(values: Float64Array, nowMs: number): boolean {
+  return nowMs - (values[CONDITION.gaveUpMs] || -Infinity) < GAVE_UP_RECENT_MS;
 }

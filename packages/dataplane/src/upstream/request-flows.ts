@@ -1,0 +1,88 @@
+/** The flows of one request in an adaptive pool, and its part in their counts. */
+import { sharedClockMs } from '@flotilla/shared';
+import { type Cells, cellsOf, clientCell, type Fairness, type Rank } from '../balancing/flows.ts';
+import { clientNetwork } from '../routing/address.ts';
+import type { PoolWatch } from './pool-watch.ts';
+
+/** `orphaned`: its client has left, but the backend probably still works on it. */
+export type Phase = 'queued' | 'open' | 'orphaned';
+
+interface Counted {
+  readonly fairness: Fairness;
+  readonly epoch: number;
+  readonly phase: Phase;
+  readonly includesTargets: boolean;
+}
+
+export class RequestFlows {
+  readonly #watch: PoolWatch;
+  readonly #cells: Cells;
+  /** Where, in which epoch and how the request is counted. */
+  #counted: Counted | null = null;
+
+  constructor(watch: PoolWatch, { clientIp, host, path }: { clientIp: string; host: string; path: string }) {
+    this.#watch = watch;
+    this.#cells = cellsOf({ pool: watch.pool.spec.name, client: clientNetwork(clientIp), host, path });
+    watch.recentFlows.note(this.#cells, this.#nowMs);
+  }
+
+  /** A positive number that identifies the client. */
+  get client(): number {
+    return clientCell(this.#cells) + 1;
+  }
+
+  get rank(): Rank {
+    return this.#watch.fairness.rank(this.#cells, this.#nowMs);
+  }
+
+  get heldCell(): number | null {
+    return this.#watch.fairness.heldCell(this.#cells, this.#watch.freeRatio, this.#nowMs);
+  }
+
+  get isStuck(): boolean {
+    return this.#watch.fairness.isStuck(this.#cells, this.#nowMs);
+  }
+
+  get isLateEverywhere(): boolean {
+    return this.#watch.fairness.isLateEverywhere(this.#cells);
+  }
+
+  /** Returns false if the request is already counted like that. */
+  count(phase: Phase): boolean {
+    const { fairness } = this.#watch;
+    const { epoch } = fairness.table;
+    const counted = this.#counted;
+    if (counted?.fairness === fairness && counted.epoch === epoch && counted.phase === phase) return false;
+    this.uncount();
+    this.#counted = { fairness, epoch, phase, includesTargets: fairness.countsForTargets(this.#cells, this.#nowMs) };
+    this.#add(this.#counted, 1);
+    return true;
+  }
+
+  uncount(): void {
+    const counted = this.#counted;
+    this.#counted = null;
+    if (counted !== null && counted.epoch === counted.fairness.table.epoch) this.#add(counted, -1);
+  }
+
+  noteLate(slot: number): void {
+    this.#counted?.fairness.noteLate(this.#cells, slot);
+  }
+
+  noteTimely(sentMs: number): void {
+    this.#counted?.fairness.noteTimely(this.#cells, sharedClockMs(sentMs));
+  }
+
+  noteStuck(sentMs: number): void {
+    this.#counted?.fairness.noteStuck(this.#cells, sharedClockMs(sentMs), this.#nowMs);
+  }
+
+  #add({ fairness, phase, includesTargets }: Counted, by: number): void {
+    if (phase !== 'orphaned') fairness.count(this.#cells, 'present', by, includesTargets);
+    if (phase !== 'queued') fairness.count(this.#cells, 'open', by);
+  }
+
+  get #nowMs(): number {
+    return sharedClockMs(this.#watch.nowMs);
+  }
+}
