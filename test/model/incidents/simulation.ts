@@ -4,14 +4,22 @@
  */
 import { PoolPressure, Watcher, WATCHER_TICK_MS } from '@flotilla/controlplane/testing';
 import { backendSpec, ModelThread, poolSpec, seededRandom } from '@flotilla/dataplane/testing';
-import { allocateConditions, allocateQuotas, openQuotas, type BackendEvent, ConditionTable, type PoolSpec, sharedClockMs } from '@flotilla/shared';
+import {
+  allocateConditions,
+  allocateQuotas,
+  openQuotas,
+  type BackendEvent,
+  ConditionTable,
+  type PoolSpec,
+  sharedClockMs,
+} from '@flotilla/shared';
 import { Agenda } from '../agenda.ts';
 import { type Incident, type Setup, USUAL_SETUP } from './incidents.ts';
 import { Server } from './server.ts';
 
 const THREAD_TICK_MS = 20;
 const CHECK_INTERVAL_MS = 5_000;
-const CHECK_TIMEOUT_MS = 10_000;
+const CHECK_TIMEOUT_MS = 60_000;
 const CLIENTS_COUNT = 200;
 /** The phases last this many service times, but at least as long as with 200 ms. */
 const PHASES = { before: 50, during: 100, after: 60 };
@@ -126,7 +134,16 @@ class Simulation {
     const quotas = openQuotas(allocateQuotas());
     const onRelease = (): void => threads.forEach((thread) => thread.serve());
     const threads: ModelThread[] = Array.from({ length: this.#setup.threads }, () => {
-      const thread = new ModelThread({ pool, inFlight, table, quotas, onRelease, nowMs: () => agenda.nowMs, random, report });
+      const thread = new ModelThread({
+        pool,
+        inFlight,
+        table,
+        quotas,
+        onRelease,
+        nowMs: () => agenda.nowMs,
+        random,
+        report,
+      });
       agenda.after(random() * THREAD_TICK_MS, () => agenda.every(THREAD_TICK_MS, () => thread.tick()));
       return thread;
     });

@@ -98,7 +98,8 @@ export class Fairness {
   }
 
   count(cells: Cells, count: 'present' | 'open', by: number, includesTargets = true): void {
-    for (let kind = ALL; kind <= (includesTargets ? PATH : CLIENT); kind++) this.table.add(cells[kind] as number, count, by);
+    for (let kind = ALL; kind <= (includesTargets ? PATH : CLIENT); kind++)
+      this.table.add(cells[kind] as number, count, by);
   }
 
   noteLate(cells: Cells, slot: number): void {
@@ -118,7 +119,8 @@ export class Fairness {
   /** A flow that has had a timely response to a younger request is not stuck as a whole. */
   noteStuck(cells: Cells, sentMs: number, nowMs: number): void {
     const { table } = this;
-    for (const kind of TARGETS) if (table.get(cells[kind], 'timelyMs') < sentMs) table.set(cells[kind], 'stuckMs', nowMs);
+    for (const kind of TARGETS)
+      if (table.get(cells[kind], 'timelyMs') < sentMs) table.set(cells[kind], 'stuckMs', nowMs);
   }
 
   /** True if the request is late because of what it asks for, so that another backend would be no faster. */
@@ -170,7 +172,9 @@ export class Fairness {
     const { table } = this;
     const isMarked = (cell: number): boolean => nowMs - (table.get(cell, 'stuckMs') || -Infinity) <= STUCK_RECENT_MS;
     if (!isMarked(cells[kind] as number)) return false;
-    return (isMarked(cells[PATH]) || table.get(cells[PATH], 'timelyMs') === 0) && this.#recent.hasOthers(cells, kind, nowMs);
+    return (
+      (isMarked(cells[PATH]) || table.get(cells[PATH], 'timelyMs') === 0) && this.#recent.hasOthers(cells, kind, nowMs)
+    );
   }
 
   /** Returns 0 if the flow has no cap. `freeRatio` is the part of the backends that have workers to spare. */
@@ -182,8 +186,10 @@ export class Fairness {
     const openCount = table.open(cell);
     const minCount = Math.max(1, (table.open(allCell) - openCount) * CAP_MIN_RATIO);
     let cap = openCount;
-    if (freeRatio < FREE_MIN_RATIO && table.isLateEverywhere(cell)) cap = Math.min(before || Infinity, openCount) * CAP_SHRINK_RATIO;
-    else if (before > 0) cap = Math.min(before, 2 * openCount + 1) + (before * CAP_GROWTH_RATIO + CAP_GROWTH_COUNT) * freeRatio;
+    if (freeRatio < FREE_MIN_RATIO && table.isLateEverywhere(cell))
+      cap = Math.min(before || Infinity, openCount) * CAP_SHRINK_RATIO;
+    else if (before > 0)
+      cap = Math.min(before, 2 * openCount + 1) + (before * CAP_GROWTH_RATIO + CAP_GROWTH_COUNT) * freeRatio;
     table.set(cell, 'cap', Math.max(minCount, cap));
     table.set(cell, 'capMs', nowMs);
     return table.get(cell, 'cap');

@@ -48,7 +48,12 @@ export class ModelThread {
     this.#onRelease = onRelease;
     const timers = new Timers(nowMs);
     const conditions = { table };
-    const registry = new RuntimeRegistry({ inFlight, own: new Int32Array(inFlight.length), conditions, quotas: () => quotas });
+    const registry = new RuntimeRegistry({
+      inFlight,
+      own: new Int32Array(inFlight.length),
+      conditions,
+      quotas: () => quotas,
+    });
     const inputs = { nowMs: () => timers.nowMs, logNowMs: nowMs, random };
     const routing = buildTable(routingSnapshot({ pools: [pool] }), registry, inputs);
     const context = { table: () => routing, timers, nowMs, conditions, reportBackend: report, stats: { retry() {} } };

@@ -66,7 +66,10 @@ export class AdaptiveRequest extends WatchedRequest implements Steering {
   get #mayWait(): boolean {
     const { pool, waitingCount } = this.watch;
     const { maxConnections, maxPending } = pool.spec.upstream;
-    return maxConnections === 0 && (this.isQueued || waitingCount < (maxPending || PENDING_DEFAULT_MAX_COUNT) * pool.backends.length);
+    return (
+      maxConnections === 0 &&
+      (this.isQueued || waitingCount < (maxPending || PENDING_DEFAULT_MAX_COUNT) * pool.backends.length)
+    );
   }
 
   get #heldCell(): number | null {
@@ -89,7 +92,8 @@ export class AdaptiveRequest extends WatchedRequest implements Steering {
     const { watch } = this;
     if (this.isQueued) return this.#hasRoom(backend, nowMs);
     if (watch.limitOf(backend, nowMs) === 0) return true;
-    const isLimited = backend.runtime.record.get(CONDITION.isLimitForAll) !== 0 || (watch.hasSurged && this.#rank !== RANK.light);
+    const isLimited =
+      backend.runtime.record.get(CONDITION.isLimitForAll) !== 0 || (watch.hasSurged && this.#rank !== RANK.light);
     return !isLimited || this.#hasRoom(backend, nowMs);
   }
 
@@ -146,9 +150,7 @@ export class AdaptiveRequest extends WatchedRequest implements Steering {
   }
 
   protected observeWait(nowMs: number): void {
-    const { watch } = this;
-    const isLong = nowMs - this.facts.arrivedMs > watch.lateAfterMs;
-    if (isLong && !this.isHeld && this.#rank === RANK.light) watch.noteLongWait(nowMs);
+    this.watch.noteWait(nowMs - this.facts.arrivedMs, !this.isHeld && this.#rank === RANK.light, nowMs);
   }
 
   get #rank(): Rank {

@@ -31,6 +31,8 @@ const ORPHANS_MAX_COUNT = 4_096;
 const UNRESPONSIVE_RATIO = 0.5;
 /** The pool counts as overloaded for this long after a request has waited in the queue until it was late. */
 const OVERLOADED_MS = 2_000;
+/** Shorter waits in the queue occur at any load once there are limits, and must not keep those in place. */
+const MOMENT_MS = 250;
 
 export interface SweptRequest {
   /** The index in the watch's list, or -1. */
@@ -53,6 +55,8 @@ export class PoolWatch implements AvoidanceHost {
   lateAfterMs = Infinity;
   /** The part of the backends at which no check has waited recently. */
   freeRatio = 1;
+  /** When the newest request that has had a fast response was sent. */
+  newestFastMs = 0;
   /** The requests in the pool's queue. */
   waitingCount = 0;
   readonly #context: WatchContext;
@@ -152,8 +156,10 @@ export class PoolWatch implements AvoidanceHost {
     return this.profile.surgeMs >= this.#countingSinceMs - COUNTING_MS;
   }
 
-  noteLongWait(nowMs: number): void {
-    this.#overloadedUntilMs = nowMs + OVERLOADED_MS;
+  /** Keeps the backends measured while requests wait. `isOrdinary` is false if the request waits because of its flow. */
+  noteWait(waitedMs: number, isOrdinary: boolean, nowMs: number): void {
+    if (waitedMs > MOMENT_MS) this.#limited?.runtime.record.set(CONDITION.waitingMs, sharedClockMs(nowMs));
+    if (isOrdinary && waitedMs > this.lateAfterMs) this.#overloadedUntilMs = nowMs + OVERLOADED_MS;
   }
 
   // ---- backends ----

@@ -1,6 +1,5 @@
 /** Follows one HTTP request in an adaptive pool, and turns its attempts into evidence about backends and flows. */
 import { CONDITION, sharedClockMs } from '@flotilla/shared';
-import { GAVE_UP_AFTER_MS } from '../limits.ts';
 import { avoidIfWorse, findFault } from '../routing/avoidance.ts';
 import type { Backend } from '../routing/table.ts';
 import type { PoolWatch, SweptRequest } from './pool-watch.ts';
@@ -10,6 +9,8 @@ import { RequestFlows } from './request-flows.ts';
 const ORPHAN_MS = 10_000;
 /** A client that leaves after this part of the late time may have a timeout that hides a hang. */
 const SHORT_TIMEOUT_RATIO = 1 / 3;
+/** A response is fast within this part of the late time. */
+const FAST_RATIO = 0.5;
 /** A client that sends FIN only this long after its request has left. One that merely half-closes does so at once. */
 const DEPARTED_AFTER_MS = 500;
 
@@ -151,10 +152,14 @@ export abstract class WatchedRequest implements SweptRequest {
     if (this.#isStuck && !this.isQueued) this.flows.noteStuck(this.#sentMs);
   }
 
-  /** If a good backend has responded to a younger request or check, this one has a worker and is not just in the backlog. */
+  /**
+   * If a good backend has responded to a younger request or check, this one has a worker and is not just in the backlog.
+   * That is the fault of its flow only if younger requests of the pool have been fast.
+   */
   #keepsWorker({ runtime: { record } }: Backend, nowMs: number): boolean {
     const wasOvertaken = record.get(CONDITION.newestServedMs) > sharedClockMs(this.#sentMs);
-    return wasOvertaken && !record.isAvoided && this.watch.isStuckAfter(this.#waitedMs(nowMs));
+    const isException = this.watch.newestFastMs > this.#sentMs;
+    return wasOvertaken && isException && !record.isAvoided && this.watch.isStuckAfter(this.#waitedMs(nowMs));
   }
 
   act(nowMs: number): void {
@@ -178,6 +183,8 @@ export abstract class WatchedRequest implements SweptRequest {
     const waitedMs = Math.max(0, this.#waitedMs(nowMs));
     record.served(nowMs, !this.#isLate);
     watch.clientTimeouts.noteServed();
+    if (this.#sentMs > watch.newestFastMs && waitedMs < watch.lateAfterMs * FAST_RATIO)
+      watch.newestFastMs = this.#sentMs;
     if (!record.isAvoided) watch.profile.noteLatency(waitedMs);
     else if (!this.#isLate && record.passTrial(nowMs))
       watch.report({ pool: backend.pool, backend: backend.id, event: 'recovered' });
@@ -219,7 +226,9 @@ export abstract class WatchedRequest implements SweptRequest {
     const { nowMs, clientTimeouts } = this.watch;
     const ageMs = Math.min(nowMs, this.facts.clientEndedMs) - this.facts.arrivedMs;
     if (!this.isHeld) clientTimeouts.noteLeft(ageMs, nowMs);
-    if (ageMs >= GAVE_UP_AFTER_MS) this.#backend?.runtime.record.set(CONDITION.gaveUpMs, sharedClockMs(nowMs));
+    const record = this.#backend?.runtime.record;
+    record?.set(CONDITION.gaveUpMs, sharedClockMs(nowMs));
+    record?.set(CONDITION.gaveUpAfterMs, ageMs);
   }
 
   #settleSuspicion(hasFailedAgain: boolean): void {

@@ -167,8 +167,11 @@ export type ControlToProxy =
   | { readonly type: 'collect'; readonly id: number };
 
 /** What a proxy thread has noticed about a backend of an adaptive pool. */
-export type BackendEvent = { readonly pool: string; readonly backend: string } & (
-  /** It has unusually many or old requests, so its backlog should be measured. */
+export type BackendEvent = {
+  readonly pool: string;
+  readonly backend: string;
+} & /** It has unusually many or old requests, so its backlog should be measured. */
+(
   | { readonly event: 'strained' }
   /** `badCount` of its last `count` attempts have failed or were late, but only `peersRatio` of those of its peers. */
   | {

@@ -8,7 +8,7 @@ import { hash32 } from '../balancing/index.ts';
 import { BACKEND_SLOTS_MAX } from '../contract/index.ts';
 import { FLOW_COUNTS_BYTES, FlowCounts } from './flows.ts';
 
-/** The offsets of a backend's values. Those that every request reads come first, and share a cache line. */
+/** The offsets of a backend's values. Those that every request reads come first. */
 export const CONDITION = {
   /** Identifies the server that the other values describe, because slots are reused. */
   owner: 0,
@@ -51,6 +51,10 @@ export const CONDITION = {
   queuedMs: 21,
   /** The requests that were cancelled since the last check was sent. The backend probably still has them. */
   abandonedCount: 22,
+  /** How long the client that gave up last had waited. */
+  gaveUpAfterMs: 23,
+  /** When a request was last seen to wait in the pool's queue for more than a moment. */
+  waitingMs: 24,
 } as const;
 
 /** `errors`: it fails more requests than its peers. `slow`: more of its responses are late. */
@@ -59,7 +63,7 @@ export type AvoidReason = (typeof AVOID_REASONS)[number];
 
 /** A backend that has had no bad attempt for this long is no longer avoided, even if it has had no good one either. */
 export const AVOIDANCE_EXPIRY_MS = 120_000;
-export const CONDITION_LENGTH = 24;
+export const CONDITION_LENGTH = 25;
 
 export interface SlotHolder {
   readonly id: string;

@@ -16,55 +16,64 @@ const DELAY_MIN_MS = 25;
 /** A shorter delay is no reason to limit everybody. */
 const OVERLOAD_MS = 400;
 const GROWTH_RATIO = 1.2;
-const GROWTHS_COUNT = 2;
+/** The delay is to blame for a client that has given up if it is this part of that client's wait. */
+const GAVE_UP_RATIO = 0.6;
+/** This many more checks with either sign than without show an overload. */
+const SIGNS_COUNT = 2;
 /** The limit as a multiple of the workers, and its growth after a check that has not waited. */
 const HEADROOM_RATIO = 1.5;
 /** If the limit holds for everybody, one check lowers it to no less than this part of the open requests. */
 const CUT_RATIO = 0.7;
-/** A limit is futile if this many checks in a row were within it, and still took this part of the longest delay. */
+/** A limit is futile if this many checks had clearly fewer requests ahead, and still took this part of the longest delay. */
 const FUTILE_COUNT = 3;
 const FUTILE_RATIO = 0.8;
-/** The watch ends when no check has waited for this long. */
-const CALM_MS = 3_000;
+/** The limits end when no check or request has waited long for this time. */
+const CALM_MS = 2_000;
 
 export interface CheckProgress {
   readonly latencyMs: number;
   /** This node's open requests. In a result, those that were open when the check was sent. */
   readonly openCount: number;
-  /** True if a client has recently given up on this backend. */
-  readonly hasLostClients: boolean;
+  /** How long a client that has recently given up on this backend had waited, or Infinity. */
+  readonly gaveUpAfterMs: number;
 }
 
 export interface CheckResult extends CheckProgress {
   /** The waits for a response that have ended since the check was sent. */
   readonly endedCount: number;
+  /** Those among them whose clients have left. */
+  readonly abandonedCount: number;
   /** True if a request that was sent after the check got its response first. */
   readonly wasOvertaken: boolean;
 }
 
 /** What the gauges of one pool have in common, because their backends share the same traffic. */
 export class PoolPressure {
-  /** True if the limits hold for all requests, and not only for those of heavy flows. */
-  isOverloaded = false;
-  /** When a check was last seen to wait. */
-  queuedMs = -Infinity;
-  #growthsCount = 0;
+  /** When a check or a request was last seen to wait long. */
+  #strainedMs = -Infinity;
+  #signsCount = 0;
+  #isOverloaded = false;
 
   isCalm(nowMs: number): boolean {
-    return nowMs - this.queuedMs >= CALM_MS;
+    return nowMs - this.#strainedMs >= CALM_MS;
   }
 
-  noteQueued(nowMs: number): void {
-    if (this.isCalm(nowMs)) {
-      this.isOverloaded = false;
-      this.#growthsCount = 0;
+  /** True if the limits hold for all requests, and not only for those of a flood. */
+  isOverloaded(nowMs: number): boolean {
+    return this.#isOverloaded && !this.isCalm(nowMs);
+  }
+
+  noteStrain(atMs: number): void {
+    if (this.isCalm(atMs)) {
+      this.#isOverloaded = false;
+      this.#signsCount = 0;
     }
-    this.queuedMs = nowMs;
+    this.#strainedMs = Math.max(this.#strainedMs, atMs);
   }
 
-  noteGrowth(isGrowing: boolean): void {
-    this.#growthsCount = isGrowing ? this.#growthsCount + 1 : Math.max(0, this.#growthsCount - 1);
-    this.isOverloaded ||= this.#growthsCount >= GROWTHS_COUNT;
+  noteCheck(isSign: boolean): void {
+    this.#signsCount = isSign ? this.#signsCount + 1 : Math.max(0, this.#signsCount - 1);
+    this.#isOverloaded ||= this.#signsCount >= SIGNS_COUNT;
   }
 }
 
@@ -85,8 +94,8 @@ export class Gauge {
   #measuredLimit = 0;
   /** How long the previous check has waited, or 0. */
   #previousMs = 0;
-  /** True if the outstanding check has already counted as a growth of the delay. */
-  #hasGrown = false;
+  /** True if the outstanding check has already counted as a sign of overload. */
+  #isSign = false;
   /** The most requests that were open during the current watch, and the longest delay. */
   #peakCount = 0;
   #peakMs = 0;
@@ -104,14 +113,6 @@ export class Gauge {
     return Math.max((this.#usualMs ?? Infinity) * DELAY_RATIO, this.#excusedMs * GROWTH_RATIO) + DELAY_MIN_MS;
   }
 
-  get isLimitForAll(): boolean {
-    return this.limit > 0 && this.#pool.isOverloaded;
-  }
-
-  isCalm(nowMs: number): boolean {
-    return nowMs - this.queuedMs >= CALM_MS;
-  }
-
   /** Takes a scheduled check that has passed while the backend was not watched. One slow check changes little. */
   noteUsual(latencyMs: number): void {
     const usualMs = this.#usualMs ?? latencyMs;
@@ -123,7 +124,7 @@ export class Gauge {
   noteOverdue(progress: CheckProgress, nowMs: number): void {
     this.#peakCount = Math.max(this.#peakCount, progress.openCount);
     this.#noteDelay(progress, nowMs);
-    if (!this.#pool.isOverloaded) this.limit = this.#measuredLimit || withHeadroom(this.provenCount);
+    if (!this.#pool.isOverloaded(nowMs)) this.limit = this.#measuredLimit || withHeadroom(this.provenCount);
     else if (this.limit === 0) this.limit = Math.max(progress.openCount, withHeadroom(this.provenCount));
   }
 
@@ -138,30 +139,34 @@ export class Gauge {
     if (hasWaited) {
       const workersCount = Math.max(0, openCount - endedCount);
       this.#noteDelay(result, nowMs);
-      if (!this.#hasGrown && this.#previousMs > 0) this.#pool.noteGrowth(false);
+      if (!this.#isSign && this.#previousMs > 0) this.#pool.noteCheck(false);
       this.#measuredLimit = withHeadroom(workersCount);
-      this.limit = Math.max(this.#measuredLimit, this.#pool.isOverloaded ? Math.floor(openCount * CUT_RATIO) : 0);
+      this.limit = Math.max(
+        this.#measuredLimit,
+        this.#pool.isOverloaded(nowMs) ? Math.floor(openCount * CUT_RATIO) : 0,
+      );
       this.provenCount = Math.min(this.provenCount, workersCount);
     } else {
       this.provenCount = Math.max(this.provenCount, openCount);
       if (this.limit > 0) this.limit = Math.max(this.limit, withHeadroom(openCount));
     }
     this.#previousMs = hasWaited ? latencyMs : 0;
-    this.#hasGrown = false;
+    this.#isSign = false;
     return hasWaited;
   }
 
   endWatch(): void {
     this.limit = this.#measuredLimit = this.#previousMs = this.#peakCount = this.#peakMs = this.#futileCount = 0;
-    this.#hasGrown = false;
+    this.#isSign = false;
   }
 
   /** Requests whose clients have given up are still in the backlog, so a limit cannot show its effect yet. */
-  #isFutile({ latencyMs, openCount, hasLostClients }: CheckResult): boolean {
+  #isFutile({ latencyMs, openCount, abandonedCount }: CheckResult): boolean {
     this.#peakMs = Math.max(this.#peakMs, latencyMs);
-    const isWithinLimit = openCount <= this.limit && !hasLostClients;
     const isAsLong = latencyMs > this.dueMs && latencyMs >= this.#peakMs * FUTILE_RATIO;
-    this.#futileCount = isWithinLimit && isAsLong ? this.#futileCount + 1 : 0;
+    if (!isAsLong) this.#futileCount = 0;
+    else if (abandonedCount === 0 && openCount <= Math.max(this.#measuredLimit, this.#peakCount / 2))
+      this.#futileCount++;
     return this.#futileCount >= FUTILE_COUNT;
   }
 
@@ -175,14 +180,15 @@ export class Gauge {
     if (latencyMs * DELAY_RATIO < this.#excusedMs) this.#excusedMs = 0;
   }
 
-  #noteDelay({ latencyMs, hasLostClients }: CheckProgress, nowMs: number): void {
+  #noteDelay({ latencyMs, openCount, gaveUpAfterMs }: CheckProgress, nowMs: number): void {
     this.queuedMs = nowMs;
-    this.#pool.noteQueued(nowMs);
-    if (latencyMs < OVERLOAD_MS) return;
-    if (hasLostClients) this.#pool.isOverloaded = true;
-    if (this.#hasGrown || this.#previousMs === 0 || latencyMs <= this.#previousMs * GROWTH_RATIO) return;
-    this.#hasGrown = true;
-    this.#pool.noteGrowth(true);
+    // A backend that hangs gets no more requests, and then puts no pressure on the pool.
+    if (latencyMs < OVERLOAD_MS || openCount === 0) return;
+    this.#pool.noteStrain(nowMs);
+    const isGrowing = this.#previousMs > 0 && latencyMs > this.#previousMs * GROWTH_RATIO;
+    if (this.#isSign || !(isGrowing || latencyMs >= gaveUpAfterMs * GAVE_UP_RATIO)) return;
+    this.#isSign = true;
+    this.#pool.noteCheck(true);
   }
 }
 

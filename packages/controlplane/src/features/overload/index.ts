@@ -21,7 +21,7 @@ declare module '../../node/member-hooks.ts' {
 }
 
 /** A check that times out leaves the backlog unknown, so these wait longer than the scheduled ones usually do. */
-const CHECK_TIMEOUT_MS = 10_000;
+const CHECK_TIMEOUT_MS = 60_000;
 
 const nowMs = (): number => sharedClockMs(performance.now());
 

@@ -7,7 +7,8 @@ const PERCENT = 100;
 
 export function logEvent(log: Logger, event: BackendEvent): void {
   const { pool, backend } = event;
-  if (event.event === 'recovered') log.info({ pool, backend }, 'a backend gets its share again, because it serves well');
+  if (event.event === 'recovered')
+    log.info({ pool, backend }, 'a backend gets its share again, because it serves well');
   else if (event.event === 'pardoned')
     log.info({ pool, backend }, 'a backend gets its share again, because the others do no better');
   else if (event.event === 'avoided') {

@@ -74,7 +74,14 @@ export class Watcher {
   }
 
   noteScheduledCheck(backend: WatchedBackend, latencyMs: number): void {
-    if (!this.#watches.has(backend)) this.#stateOf(backend).gauge.noteUsual(latencyMs);
+    const watch = this.#watches.get(backend);
+    if (watch === undefined) return this.#stateOf(backend).gauge.noteUsual(latencyMs);
+    // The outstanding check has been overtaken. It may never end, if the backend's machine has restarted.
+    const sentMs = this.#options.nowMs() - latencyMs;
+    if (watch.cancel === null || sentMs <= (watch.values[CONDITION.checkDueMs] as number)) return;
+    watch.cancel();
+    watch.cancel = null;
+    watch.values[CONDITION.checkDueMs] = watch.values[CONDITION.abandonedCount] = 0;
   }
 
   watch(backend: WatchedBackend): void {
@@ -105,11 +112,16 @@ export class Watcher {
     let checksCount = 0;
     for (const watch of Array.from(this.#watches.values())) {
       const { backend, values, state } = watch;
+      backend.pressure.noteStrain(values[CONDITION.waitingMs] || -Infinity);
       if (watch.cancel === null) {
         if (nowMs >= watch.checkMs && checksCount++ < CHECKS_PER_TICK_COUNT) this.#check(watch, nowMs);
       } else if (nowMs > (values[CONDITION.checkDueMs] as number) && !wasOvertaken(values))
         state.gauge.noteOverdue(
-          { latencyMs: nowMs - watch.checkMs, openCount: this.#openCount(backend), hasLostClients: hasLostClients(values, nowMs) },
+          {
+            latencyMs: nowMs - watch.checkMs,
+            openCount: this.#openCount(backend),
+            gaveUpAfterMs: gaveUpAfterMs(values, nowMs),
+          },
           nowMs,
         );
       this.#publish(watch, nowMs + LEASE_MS);
@@ -140,23 +152,28 @@ export class Watcher {
         latencyMs: nowMs - sentMs,
         openCount,
         endedCount: (values[CONDITION.endedCount] as number) - endedBefore,
+        abandonedCount: values[CONDITION.abandonedCount] as number,
         wasOvertaken: wasOvertaken(values),
-        hasLostClients: hasLostClients(values, nowMs),
+        gaveUpAfterMs: gaveUpAfterMs(values, nowMs),
       };
-      if (end === 'responded' && sentMs > (values[CONDITION.newestServedMs] as number)) values[CONDITION.newestServedMs] = sentMs;
+      if (end === 'responded' && sentMs > (values[CONDITION.newestServedMs] as number))
+        values[CONDITION.newestServedMs] = sentMs;
       if (end !== 'timeout') values[CONDITION.checkDueMs] = values[CONDITION.abandonedCount] = 0;
       const hasWaited = end !== 'failed' && state.gauge.noteResult(result, nowMs);
       const isBusy = hasWaited || withHeadroom(this.#openCount(backend)) > state.gauge.limit;
       watch.checkMs = nowMs + Math.max(isBusy ? PAUSE_MIN_MS : RELAXED_PAUSE_MS, state.gauge.usualMs * PAUSE_RATIO);
-      if (hasWaited || !state.gauge.isCalm(nowMs)) return this.#publish(watch, nowMs + LEASE_MS);
-      if (backend.pressure.isCalm(nowMs)) state.tokensFullMs = Math.max(state.tokensFullMs, nowMs) + TOKEN_MS;
+      const isCalm = backend.pressure.isCalm(nowMs);
+      const isNeeded = hasWaited ? end !== 'timeout' || this.#openCount(backend) > 0 : end !== 'failed' && !isCalm;
+      if (isNeeded) return this.#publish(watch, nowMs + LEASE_MS);
+      if (isCalm || end === 'failed') state.tokensFullMs = Math.max(state.tokensFullMs, nowMs) + TOKEN_MS;
       this.unwatch(backend);
     });
   }
 
   #publish(watch: Watch, untilMs: number): void {
     const { backend, values } = watch;
-    const { limit, isLimitForAll, provenCount, queuedMs } = watch.state.gauge;
+    const { limit, provenCount, queuedMs } = watch.state.gauge;
+    const isLimitForAll = limit > 0 && backend.pressure.isOverloaded(this.#options.nowMs());
     values[CONDITION.limit] = limit;
     values[CONDITION.isLimitForAll] = Number(isLimitForAll);
     values[CONDITION.provenCount] = provenCount;
@@ -173,7 +190,10 @@ export class Watcher {
   }
 
   #stateOf(backend: WatchedBackend): BackendState {
-    return this.#states.getOrInsertComputed(backend, () => ({ gauge: new Gauge(backend.pressure), tokensFullMs: -Infinity }));
+    return this.#states.getOrInsertComputed(backend, () => ({
+      gauge: new Gauge(backend.pressure),
+      tokensFullMs: -Infinity,
+    }));
   }
 }
 
@@ -182,6 +202,7 @@ function wasOvertaken(values: Float64Array): boolean {
   return (values[CONDITION.newestServedMs] as number) > (values[CONDITION.checkDueMs] as number);
 }
 
-function hasLostClients(values: Float64Array, nowMs: number): boolean {
-  return nowMs - (values[CONDITION.gaveUpMs] || -Infinity) < GAVE_UP_RECENT_MS;
+function gaveUpAfterMs(values: Float64Array, nowMs: number): number {
+  const isRecent = nowMs - (values[CONDITION.gaveUpMs] || -Infinity) < GAVE_UP_RECENT_MS;
+  return isRecent ? (values[CONDITION.gaveUpAfterMs] as number) : Infinity;
 }
