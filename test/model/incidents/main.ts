@@ -19,7 +19,7 @@ function row(incident: Incident): Record<string, number> {
   const results = run(true);
   const lost = results.map(({ lostPercent }) => lostPercent);
   return {
-    without: process.env['W'] ? 0 : rounded(mean(run(false).map(({ lostPercent }) => lostPercent))),
+    without: rounded(mean(run(false).map(({ lostPercent }) => lostPercent))),
     with: rounded(mean(lost)),
     worst: rounded(Math.max(...lost)),
     'recovery s': rounded(mean(results.map(({ recoveryMs }) => recoveryMs)) / 1000),

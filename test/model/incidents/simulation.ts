@@ -27,7 +27,7 @@ const PHASES = { before: 50, during: 100, after: 60 };
 export interface Result {
   /** The lost requests, as a percentage of those that were sent during the incident. */
   lostPercent: number;
-  /** For how long after the incident requests were lost, or took longer than a third of the timeout in the proxy. */
+  /** For how long after the incident 5 of 20 consecutive requests were lost, or waited longer than two service times. */
   recoveryMs: number;
   /** The requests that each backend has received. */
   readonly counts: readonly number[];
@@ -56,6 +56,8 @@ class Simulation {
   readonly #servers: Server[];
   readonly #threads: ModelThread[][];
   readonly #result: Result;
+  /** The requests that were sent after the incident. */
+  readonly #aftermath: { readonly atMs: number; readonly waitedMs: number }[] = [];
   readonly #beginMs: number;
   readonly #endMs: number;
   readonly #unitMs: number;
@@ -83,7 +85,18 @@ class Simulation {
     this.#scheduleFlood();
     agenda.runUntil(this.#endMs + PHASES.after * this.#unitMs + this.#timeoutMs * 2);
     this.#result.lostPercent = (100 * counts.lost) / counts.during;
+    this.#result.recoveryMs = this.#recoveryMs();
     return this.#result;
+  }
+
+  #recoveryMs(): number {
+    const requests = this.#aftermath.toSorted((a, b) => a.atMs - b.atMs);
+    const isAbnormal = ({ waitedMs }: { waitedMs: number }): boolean => waitedMs > 2 * this.#unitMs;
+    const last = requests.findLast(
+      (request, at) =>
+        isAbnormal(request) && requests.slice(Math.max(0, at - 19), at + 1).filter(isAbnormal).length >= 5,
+    );
+    return (last?.atMs ?? this.#endMs) - this.#endMs;
   }
 
   get #timeoutMs(): number {
@@ -169,8 +182,8 @@ class Simulation {
       const demand = { client, path: `/${section}/${id}`, workMs, isSafe, timeoutMs, fails: reports === 'fail' };
       this.#request(demand, (isServed) => {
         if (isCounted && !isServed) counts.lost++;
-        const isNormal = isServed && this.#agenda.nowMs - atMs - workMs < this.#timeoutMs / 3;
-        if (!isNormal) this.#result.recoveryMs = Math.max(this.#result.recoveryMs, atMs - this.#endMs);
+        if (atMs >= this.#endMs)
+          this.#aftermath.push({ atMs, waitedMs: isServed ? this.#agenda.nowMs - atMs - workMs : Infinity });
       });
       const pauseMs = -Math.log(1 - random()) / (this.#capacityPerMs * ((isDuring && incident.load) || load));
       if (atMs < this.#endMs + PHASES.after * this.#unitMs) this.#agenda.after(pauseMs, () => arrive(id + 1));

@@ -17,7 +17,7 @@ const CLIENT_SHARE_RATIO = 0.25;
 const TARGET_SHARE_RATIO = 0.75;
 /** A flow can only be unfair if the pool has had a request outside it within this time. */
 const OTHERS_RECENT_MS = 30_000;
-/** A flow counts as stuck for this long after its last stuck request, unless it gets a timely response. */
+/** Unless a stuck flow gets a timely response, it stays stuck while it has open requests, and at least this long. */
 const STUCK_RECENT_MS = 5_000;
 /** The cap of a stuck flow shrinks in each period in which nearly all backends lack workers, and grows with the others. */
 const CAP_PERIOD_MS = 1_000;
@@ -27,6 +27,7 @@ const CAP_GROWTH_RATIO = 0.25;
 const CAP_GROWTH_COUNT = 0.5;
 /** A stuck flow may always have this many requests for each open request of the others. */
 const CAP_MIN_RATIO = 0.1;
+const DIVERSION_PAUSE_MS = 2_000;
 const CAP_EXPIRY_MS = 10_000;
 const PATH_MAX_SEGMENTS_COUNT = 4;
 const PATH_MAX_CHARS = 256;
@@ -123,9 +124,18 @@ export class Fairness {
       if (table.get(cells[kind], 'timelyMs') < sentMs) table.set(cells[kind], 'stuckMs', nowMs);
   }
 
-  /** True if the request is late because of what it asks for, so that another backend would be no faster. */
-  isLateEverywhere(cells: Cells): boolean {
-    return this.table.isLateEverywhere(cells[SECTION]) || this.table.isLateEverywhere(cells[PATH]);
+  /**
+   * Returns false if a request may be late because of what it asks for, so that it would only occupy a second worker.
+   * Until its path has had a timely response, one diversion at a time finds that out.
+   */
+  takeDiversion(cells: Cells, sentMs: number, nowMs: number): boolean {
+    const { table } = this;
+    const cell = cells[PATH];
+    if (table.isLateEverywhere(cells[SECTION]) || table.isLateEverywhere(cell)) return false;
+    if (table.get(cell, 'timelyMs') > sentMs) return true;
+    if (nowMs - (table.get(cell, 'divertedMs') || -Infinity) < DIVERSION_PAUSE_MS) return false;
+    table.set(cell, 'divertedMs', nowMs);
+    return true;
   }
 
   /** A flow that has no worker is never heavy, so it cannot starve. */
@@ -147,9 +157,10 @@ export class Fairness {
     for (const kind of TARGETS) {
       if (!this.#isStuck(cells, kind, nowMs)) continue;
       const cap = this.#cap(cells[kind], cells[ALL], freeRatio, nowMs);
-      // Until a second backend has confirmed it, one more request may show that the flow works.
-      const trialsCount = this.table.isLateEverywhere(cells[kind]) ? 0 : 1;
-      if (cap > 0 && this.table.open(cells[kind]) + 1 > cap + trialsCount) return cells[kind];
+      const openCount = this.table.open(cells[kind]);
+      // One stuck request is little evidence, so a second one may show that the flow works.
+      const isTrial = openCount === 1 && !this.table.isLateEverywhere(cells[kind]);
+      if (cap > 0 && openCount + 1 > cap && !isTrial) return cells[kind];
     }
     return null;
   }
@@ -170,7 +181,10 @@ export class Fairness {
   /** A path that is known to work is not held for its host or section. */
   #isStuck(cells: Cells, kind: number, nowMs: number): boolean {
     const { table } = this;
-    const isMarked = (cell: number): boolean => nowMs - (table.get(cell, 'stuckMs') || -Infinity) <= STUCK_RECENT_MS;
+    const isMarked = (cell: number): boolean => {
+      const stuckMs = table.get(cell, 'stuckMs');
+      return stuckMs !== 0 && (table.open(cell) > 0 || nowMs - stuckMs <= STUCK_RECENT_MS);
+    };
     if (!isMarked(cells[kind] as number)) return false;
     return (
       (isMarked(cells[PATH]) || table.get(cells[PATH], 'timelyMs') === 0) && this.#recent.hasOthers(cells, kind, nowMs)

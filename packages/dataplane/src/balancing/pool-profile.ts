@@ -58,6 +58,11 @@ export class PoolProfile {
       this.#buckets[bucket] = (this.#buckets[bucket] as number) / 2;
   }
 
+  /** The rate of the last few seconds. */
+  get attemptsPerMs(): number {
+    return this.#usualCount / SECOND_MS;
+  }
+
   #endSecond(nowMs: number): void {
     const idleSecondsCount = Math.floor((nowMs - this.#secondEndMs) / SECOND_MS);
     this.#usualCount += (this.#secondCount - this.#usualCount) * RATE_WEIGHT_RATIO;

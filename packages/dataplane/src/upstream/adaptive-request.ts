@@ -123,7 +123,7 @@ export class AdaptiveRequest extends WatchedRequest implements Steering {
   // ---- a second backend ----
 
   protected isWorthDiverting(from: Backend, nowMs: number): boolean {
-    return this.#isTroubled(from, nowMs) && !this.#wasDiverted && this.shuns(from) && !this.flows.isLateEverywhere;
+    return this.#isTroubled(from, nowMs) && !this.#wasDiverted && this.shuns(from);
   }
 
   /** Returns false if the request has been diverted before, or has nowhere better to go. */

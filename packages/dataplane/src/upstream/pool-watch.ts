@@ -2,7 +2,8 @@
  * One proxy thread's view of an adaptive pool: the requests that wait for a worker or for a response, and what is normal
  * for them. It finds the late ones, and asks the control thread to measure the backlog of a backend that looks strained.
  *
- * While all is well, a request only joins and leaves a list. Flows are counted only while a backend is avoided or limited.
+ * While all is well, a request only joins and leaves a list. Flows are counted only while a backend is avoided or limited,
+ * or a request is stuck.
  */
 import { allocateConditions, type BackendEvent, CONDITION, ConditionTable, sharedClockMs } from '@flotilla/shared';
 import { ClientTimeouts } from '../balancing/client-timeouts.ts';
@@ -72,6 +73,8 @@ export class PoolWatch implements AvoidanceHost {
   #overloadedUntilMs = 0;
   /** The last backend at which a check was seen to wait. */
   #limited: Backend | null = null;
+  /** The last backend that had a limit or a stuck request. It stands for the priority that gets the traffic. */
+  #strained: Backend | null = null;
 
   constructor(pool: Pool, context: WatchContext) {
     this.#pool = pool;
@@ -173,7 +176,7 @@ export class PoolWatch implements AvoidanceHost {
   /** Returns the limit that the control thread has found, or 0. */
   limitOf(backend: Backend, nowMs: number): number {
     const limit = this.isWatched(backend, nowMs) ? backend.runtime.record.get(CONDITION.limit) : 0;
-    if (limit > 0) this.#limited = backend;
+    if (limit > 0) this.#limited = this.#strained = backend;
     return limit;
   }
 
@@ -214,6 +217,12 @@ export class PoolWatch implements AvoidanceHost {
     this.report({ pool, backend: id, event: 'strained' });
   }
 
+  /** Stuck requests can take all workers of a pool within seconds, so its first shortage must be noticed early. */
+  noteStuck(backend: Backend, nowMs: number): void {
+    this.startCounting(nowMs);
+    this.#strained = backend;
+  }
+
   /** Returns whether a backend is avoided, after checking now and then that this still helps. */
   avoids(backend: Backend, nowMs: number): boolean {
     const { runtime } = backend;
@@ -228,6 +237,7 @@ export class PoolWatch implements AvoidanceHost {
   #sweep(): void {
     const { nowMs } = this;
     this.lateAfterMs = this.profile.lateAfterMs();
+    this.clientTimeouts.noteQueue(this.waitingCount / this.profile.attemptsPerMs, nowMs);
     this.freeRatio = this.#findFreeRatio(nowMs);
     // All backends may have become late together, which must be recorded before any of them is blamed.
     for (const request of this.#requests) request.observe(nowMs);
@@ -236,11 +246,16 @@ export class PoolWatch implements AvoidanceHost {
   }
 
   #findFreeRatio(nowMs: number): number {
-    if (this.#limited === null || !this.isCounting(nowMs)) return 1;
+    if (this.#strained === null || !this.isCounting(nowMs)) return 1;
     const sinceMs = sharedClockMs(nowMs) - SHORTAGE_MS;
-    const backends = this.pool.equalsOf(this.#limited).filter(({ runtime }) => !runtime.record.isAvoided);
-    const queued = backends.filter(({ runtime }) => (runtime.record.get(CONDITION.queuedMs) || -Infinity) > sinceMs);
-    return 1 - queued.length / Math.max(1, backends.length);
+    const backends = this.pool.equalsOf(this.#strained);
+    const queued = new Set(
+      backends.filter(({ runtime }) => (runtime.record.get(CONDITION.queuedMs) || -Infinity) > sinceMs),
+    );
+    if (queued.size === 0) return 1;
+    return (
+      backends.filter((backend) => !queued.has(backend) && !backend.runtime.record.isAvoided).length / backends.length
+    );
   }
 }
 

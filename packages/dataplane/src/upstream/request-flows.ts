@@ -43,8 +43,8 @@ export class RequestFlows {
     return this.#watch.fairness.isStuck(this.#cells, this.#nowMs);
   }
 
-  get isLateEverywhere(): boolean {
-    return this.#watch.fairness.isLateEverywhere(this.#cells);
+  takeDiversion(sentMs: number): boolean {
+    return this.#watch.fairness.takeDiversion(this.#cells, sharedClockMs(sentMs), this.#nowMs);
   }
 
   /** Returns false if the request is already counted like that. */

@@ -172,7 +172,9 @@ export abstract class WatchedRequest implements SweptRequest {
     if (!this.#isJudged) avoidIfWorse(watch, backend, 'slow', nowMs);
     this.#isJudged = true;
     watch.reportStrain(backend, nowMs);
-    if (this.isWorthDiverting(backend, nowMs) && !this.#hasLeft) this.#attempt?.divert();
+    if (watch.isStuckAfter(this.#waitedMs(nowMs))) watch.noteStuck(backend, nowMs);
+    if (this.#hasLeft || !this.isWorthDiverting(backend, nowMs)) return;
+    if (!this.facts.isSafe || this.flows.takeDiversion(this.#sentMs)) this.#attempt?.divert();
   }
 
   // ---- evidence ----
@@ -225,7 +227,7 @@ export abstract class WatchedRequest implements SweptRequest {
     this.#hasLeft = true;
     const { nowMs, clientTimeouts } = this.watch;
     const ageMs = Math.min(nowMs, this.facts.clientEndedMs) - this.facts.arrivedMs;
-    if (!this.isHeld) clientTimeouts.noteLeft(ageMs, nowMs);
+    if (!this.isHeld) clientTimeouts.noteLeft(ageMs);
     const record = this.#backend?.runtime.record;
     record?.set(CONDITION.gaveUpMs, sharedClockMs(nowMs));
     record?.set(CONDITION.gaveUpAfterMs, ageMs);

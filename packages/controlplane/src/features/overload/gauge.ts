@@ -139,7 +139,8 @@ export class Gauge {
     if (hasWaited) {
       const workersCount = Math.max(0, openCount - endedCount);
       this.#noteDelay(result, nowMs);
-      if (!this.#isSign && this.#previousMs > 0) this.#pool.noteCheck(false);
+      if (!this.#isSign && latencyMs <= this.#previousMs * GROWTH_RATIO && result.gaveUpAfterMs === Infinity)
+        this.#pool.noteCheck(false);
       this.#measuredLimit = withHeadroom(workersCount);
       this.limit = Math.max(
         this.#measuredLimit,
@@ -165,7 +166,7 @@ export class Gauge {
     this.#peakMs = Math.max(this.#peakMs, latencyMs);
     const isAsLong = latencyMs > this.dueMs && latencyMs >= this.#peakMs * FUTILE_RATIO;
     if (!isAsLong) this.#futileCount = 0;
-    else if (abandonedCount === 0 && openCount <= Math.max(this.#measuredLimit, this.#peakCount / 2))
+    else if (abandonedCount === 0 && !this.#isSign && openCount <= Math.max(this.#measuredLimit, this.#peakCount / 2))
       this.#futileCount++;
     return this.#futileCount >= FUTILE_COUNT;
   }
