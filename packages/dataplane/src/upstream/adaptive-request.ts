@@ -85,13 +85,12 @@ export class AdaptiveRequest extends WatchedRequest implements Steering {
   }
 
   /**
-   * Unless the pool is overloaded, a request that has just arrived is limited only if it is part of a flood. A slow
+   * Unless the pool is overloaded, a request is limited only if it is part of a flood. A slow
    * dependency also delays checks and piles up requests, and a limit would then do harm.
    */
   #mayGo(backend: Backend, nowMs: number): boolean {
     const { watch } = this;
-    if (this.isQueued) return this.#hasRoom(backend, nowMs);
-    if (watch.limitOf(backend, nowMs) === 0) return true;
+    if (watch.limitOf(backend, nowMs) === 0) return !this.isQueued || this.#hasRoom(backend, nowMs);
     const isLimited =
       backend.runtime.record.get(CONDITION.isLimitForAll) !== 0 || (watch.hasSurged && this.#rank !== RANK.light);
     return !isLimited || this.#hasRoom(backend, nowMs);

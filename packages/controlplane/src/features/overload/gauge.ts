@@ -24,7 +24,7 @@ const SIGNS_COUNT = 2;
 const HEADROOM_RATIO = 1.5;
 /** If the limit holds for everybody, one check lowers it to no less than this part of the open requests. */
 const CUT_RATIO = 0.7;
-/** A limit is futile if this many checks had clearly fewer requests ahead, and still took this part of the longest delay. */
+/** A limit is futile if this many checks were sent under it, and still took this part of the longest delay. */
 const FUTILE_COUNT = 3;
 const FUTILE_RATIO = 0.8;
 /** The limits end when no check or request has waited long for this time. */
@@ -134,7 +134,7 @@ export class Gauge {
     this.#usualMs ??= latencyMs;
     this.#peakCount = Math.max(this.#peakCount, openCount);
     this.#reviewExcuse(latencyMs);
-    if (this.#isFutile(result)) this.#excuse(latencyMs);
+    if (this.#isFutile(result, nowMs)) this.#excuse(latencyMs);
     const hasWaited = latencyMs > this.dueMs && !result.wasOvertaken;
     if (hasWaited) {
       const workersCount = Math.max(0, openCount - endedCount);
@@ -162,12 +162,14 @@ export class Gauge {
   }
 
   /** Requests whose clients have given up are still in the backlog, so a limit cannot show its effect yet. */
-  #isFutile({ latencyMs, openCount, abandonedCount }: CheckResult): boolean {
+  #isFutile({ latencyMs, openCount, abandonedCount }: CheckResult, nowMs: number): boolean {
     this.#peakMs = Math.max(this.#peakMs, latencyMs);
     const isAsLong = latencyMs > this.dueMs && latencyMs >= this.#peakMs * FUTILE_RATIO;
+    // A limit for floods takes effect at once, and one for everybody in steps.
+    const isEnforced =
+      !this.#pool.isOverloaded(nowMs) || openCount <= Math.max(this.#measuredLimit, this.#peakCount / 2);
     if (!isAsLong) this.#futileCount = 0;
-    else if (abandonedCount === 0 && !this.#isSign && openCount <= Math.max(this.#measuredLimit, this.#peakCount / 2))
-      this.#futileCount++;
+    else if (isEnforced && abandonedCount === 0 && !this.#isSign) this.#futileCount++;
     return this.#futileCount >= FUTILE_COUNT;
   }
 
