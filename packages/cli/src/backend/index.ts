@@ -4,7 +4,8 @@
 import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { SAMPLE_KEEP_ALIVE_MS, SAMPLE_STOP_MS } from '../limits.ts';
-import { respond } from './respond.ts';
+import { recover, respond, type SampleState } from './respond.ts';
+import { Workers } from './workers.ts';
 
 // An import would also load Node's WebSocket client, which doubles the startup time.
 const { createServer } = process.getBuiltinModule('node:http');
@@ -32,10 +33,10 @@ export async function startSampleBackend(options: {
   const restart = (): void => {
     if (!server.listening) return;
     server.close().closeAllConnections();
-    state.failing = false;
+    recover(state);
     restarting = setTimeout(() => server.listen({ host: options.host, port, backlog: BACKLOG_COUNT }), RESTART_MS);
   };
-  const state = { id: options.id, failing: false, restart };
+  const state: SampleState = { id: options.id, failing: false, isBroken: false, workers: new Workers(), restart };
   let requestCount = 0;
   const server = createServer({ keepAliveTimeout: SAMPLE_KEEP_ALIVE_MS, requestTimeout: 0 }, (request, response) => {
     requestCount += 1;

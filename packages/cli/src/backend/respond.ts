@@ -3,10 +3,15 @@ import { createHash } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SAMPLE_BODY_MAX_BYTES, SAMPLE_BYTES_MAX, SAMPLE_CHUNK_BYTES, SAMPLE_WAIT_MAX_MS } from '../limits.ts';
+import type { Workers } from './workers.ts';
 
 export interface SampleState {
   readonly id: string;
+  /** True while the health check fails. */
   failing: boolean;
+  /** True while all requests but the health check fail. */
+  isBroken: boolean;
+  readonly workers: Workers;
   /** Acts like a restart of the process: breaks all connections, and refuses new ones for a moment. */
   readonly restart: () => void;
 }
@@ -17,25 +22,55 @@ export async function respond(state: SampleState, request: IncomingMessage, resp
   const url = request.url ?? '/';
   const mark = url.indexOf('?');
   const path = mark === -1 ? url : url.slice(0, mark);
+  if (request.method === 'POST' && control(state, path, url, response)) return sendEcho(state, request, response);
+  return state.workers.run(() => serve(state, path, request, response));
+}
+
+/** Returns false if the path is no control. Controls need no worker, so that they also work during an overload. */
+function control(state: SampleState, path: string, url: string, response: ServerResponse): boolean {
   switch (path) {
-    case '/ready':
-      if (request.method === 'GET') return sendReady(state, response);
-      break;
     case '/fail':
+      state.failing = true;
+      return true;
+    case '/break':
+      state.isBroken = true;
+      return true;
+    case '/workers':
+      state.workers.resize(numberParameter(url, 'n', Infinity) || Infinity);
+      return true;
     case '/recover':
-      if (request.method === 'POST') state.failing = path === '/fail';
-      break;
+      recover(state);
+      return true;
     case '/restart':
-      if (request.method === 'POST') response.once('close', state.restart);
-      break;
-    case '/slow':
-      await sleep(numberParameter(url, 'ms', SAMPLE_WAIT_MAX_MS));
-      break;
-    case '/bytes':
-      return sendBytes(response, numberParameter(url, 'n', SAMPLE_BYTES_MAX));
+      response.once('close', state.restart);
+      return true;
     default:
+      return false;
   }
+}
+
+export function recover(state: SampleState): void {
+  state.failing = state.isBroken = false;
+  state.workers.resize(Infinity);
+}
+
+async function serve(
+  state: SampleState,
+  path: string,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  const url = request.url ?? '/';
+  if (path === '/ready' && request.method === 'GET') return sendReady(state, response);
+  if (state.isBroken) return sendError(state, response);
+  if (path === '/bytes') return sendBytes(response, numberParameter(url, 'n', SAMPLE_BYTES_MAX));
+  if (path === '/slow') await sleep(numberParameter(url, 'ms', SAMPLE_WAIT_MAX_MS));
   return sendEcho(state, request, response);
+}
+
+function sendError(state: SampleState, response: ServerResponse): void {
+  const body = JSON.stringify({ backend: state.id, error: 'broken until POST /recover' });
+  response.writeHead(500, { 'content-type': 'application/json' }).end(body);
 }
 
 function sendReady(state: SampleState, response: ServerResponse): void {

@@ -1,5 +1,6 @@
-/** Tests the endpoints of the sample backend: echo, switchable readiness, delayed responses and generated bodies. */
+/** Tests the endpoints of the sample backend: echo, switchable failures, workers, delayed responses and generated bodies. */
 import { createHash } from 'node:crypto';
+import { request } from 'node:http';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type SampleBackend, startSampleBackend } from './index.ts';
 
@@ -34,6 +35,33 @@ it('fails its readiness check after POST /fail and passes it again after POST /r
   await fetch(`${url}/fail`);
   await fetch(`${url}/recover`, { method: 'POST' });
   expect(await ready()).toBe(200);
+});
+
+it('fails requests but passes its readiness check after POST /break, until POST /recover', async () => {
+  await fetch(`${url}/break`, { method: 'POST' });
+  expect((await fetch(url)).status).toBe(500);
+  expect((await fetch(`${url}/ready`)).status).toBe(200);
+  await fetch(`${url}/recover`, { method: 'POST' });
+  expect((await fetch(url)).status).toBe(200);
+});
+
+it.for(['the request ends', 'POST /recover'])('holds a check behind a busy worker until %s', async (release) => {
+  await fetch(`${url}/workers?n=1`, { method: 'POST' });
+  const countBefore = backend.requestCount;
+  const upload = request(url, { method: 'POST' }, (response) => response.resume());
+  upload.write('a');
+  await expect.poll(() => backend.requestCount).toBe(countBefore + 1);
+  let isChecked = false;
+  const check = fetch(`${url}/ready`).then(() => (isChecked = true));
+  await expect.poll(() => backend.requestCount).toBe(countBefore + 2);
+  // A control needs no worker, so its response shows that the check has had the time for its own.
+  await fetch(`${url}/workers?n=1`, { method: 'POST' });
+  expect(isChecked).toBe(false);
+  if (release === 'the request ends') upload.end();
+  else await fetch(`${url}/recover`, { method: 'POST' });
+  await check;
+  upload.end();
+  await fetch(`${url}/recover`, { method: 'POST' });
 });
 
 it('sends the requested number of bytes from /bytes', async () => {
