@@ -82,12 +82,15 @@ export const UpstreamSchema = closed(
         minimum: 0,
         maximum: 1_000_000,
         description:
-          'The maximum number of queued requests or TCP connections per backend and proxy thread. 0 means 1,024.',
+          'The maximum number of queued requests or TCP connections per backend and proxy thread. 0 means 1,024. Without `maxConnections`, an adaptive pool whose queue is full sends further requests to the backends instead of refusing them.',
       }),
       0,
     ),
     queueTimeoutMs: withDefault(
-      durationMs(0, 'The maximum time that a request or TCP connection waits in the queue.'),
+      durationMs(
+        0,
+        'The maximum time that a request or TCP connection waits in the queue. It does not apply to requests that an adaptive pool holds back because the backends have no free workers.',
+      ),
       1_000,
     ),
     reconnectMs: since(
