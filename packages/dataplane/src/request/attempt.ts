@@ -2,7 +2,6 @@
  * The backend side of a request: its position in a queue, its connection and its response timer. It receives the
  * backend's events, passes the response to the sender, and starts again if `retry.ts` allows that.
  */
-import type { ProxiedAddresses } from '../base/connection.ts';
 import type { Timer } from '../base/timers.ts';
 import { ERROR, type HttpError } from '../message/errors.ts';
 import type { Field } from '../message/field.ts';
@@ -11,7 +10,7 @@ import { errorReply, isRefusal } from '../message/reply.ts';
 import { recordOutcome } from '../upstream/outcome.ts';
 import { poolQueueOf, upstreamPoolOf } from '../upstream/pool-factory.ts';
 import type { QueuedRequest } from '../upstream/queue-lane.ts';
-import type { BodyFraming, Refusal, ReuseCheck, UpstreamHandle, Upstreams, UpstreamUser } from '../upstream/user.ts';
+import type { BodyFraming, Refusal, UpstreamHandle, Upstreams, UpstreamUser } from '../upstream/user.ts';
 import type { Wire } from '../wire/wire.ts';
 import { BufferedRequest } from './buffered-request.ts';
 import { noteConnectionAuth, releaseConnection } from './connection-auth.ts';
@@ -21,11 +20,12 @@ import { divert, type Hedge } from './hedge.ts';
 import { adaptToHttp10, missedBody } from './http10.ts';
 import { logRetried, noteAssigned, noteResponseHead, noteSent, observeLatency } from './log.ts';
 import { beginAttempt, interruptAttempt, noteConnectFailure, recordBrokenResponse, recordHead } from './outcomes.ts';
+import { QueuedAttempt } from './queued-attempt.ts';
 import { ReplayBuffer } from './replay-buffer.ts';
 import { discardUnflushed, writeInterim } from './respond.ts';
 import type { BackendSource, ResponseSender, SenderHost } from './response-sender.ts';
 import { hasUploadProgressed, responseTimeoutMs, routeTimeLeftMs } from './response-timeout.ts';
-import { afterFailure, afterRefusal, afterStale, afterStatus, proofFor } from './retry.ts';
+import { afterFailure, afterRefusal, afterStale, afterStatus } from './retry.ts';
 import { STATE } from './states.ts';
 import { Tunnel } from './tunnel.ts';
 import { isUploading, setBodyWanted, Upload, type UploadHost } from './upload.ts';
@@ -39,7 +39,7 @@ export interface AttemptHost extends SenderHost, UploadHost {
   tunnelClosed(isOrderly: boolean): void;
 }
 
-export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
+export class Attempt extends QueuedAttempt implements UpstreamUser, QueuedRequest, BackendSource {
   readonly exchange: Exchange;
   readonly #host: AttemptHost;
   /** The backend or the pool in whose queue the request is waiting. */
@@ -53,6 +53,7 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
   upload: Upload | null = null;
 
   constructor(exchange: Exchange, host: AttemptHost) {
+    super();
     this.exchange = exchange;
     this.#host = host;
   }
@@ -63,22 +64,6 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
 
   get tunnel(): Tunnel | null {
     return this.#tunnel;
-  }
-
-  get method(): string {
-    return this.exchange.method;
-  }
-
-  get upgradeOffer(): string {
-    return this.exchange.upgradeRequested ? (this.exchange.head.field('upgrade') ?? '') : '';
-  }
-
-  get reuseCheck(): ReuseCheck {
-    return proofFor(this.exchange);
-  }
-
-  proxiedAddresses(): ProxiedAddresses {
-    return this.exchange.client.addresses();
   }
 
   // ---- connecting ----
@@ -101,27 +86,6 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
     if (connection === null) return;
     this.assign(connection);
     if (!connection.isConnecting) this.#send(connection);
-  }
-
-  get queueKey(): string {
-    return this.exchange.selector.queueKey;
-  }
-
-  get queueDelayMs(): number | null {
-    return this.exchange.selector.steering?.queueDelayMs ?? null;
-  }
-
-  get queueLimitMs(): number {
-    return this.exchange.selector.queueLimitMs;
-  }
-
-  findBackend(): boolean {
-    const { selector } = this.exchange;
-    return selector.chooseFromQueue() === null || !selector.waitsForPool;
-  }
-
-  hasLostBackend(): boolean {
-    return this.exchange.selector.hasLostBackend();
   }
 
   leaveQueue(): void {
@@ -306,7 +270,9 @@ export class Attempt implements UpstreamUser, QueuedRequest, BackendSource {
   // ---- failures and retries ----
 
   fail(error: HttpError): void {
-    this.#host.fail(error);
+    // A second attempt that a queue has refused must not take the first one with it.
+    if (this.hedge !== null && this.#queue !== null) this.hedge.resume();
+    else this.#host.fail(error);
   }
 
   connectFailed(error: HttpError): void {

@@ -33,6 +33,8 @@ export function chooseFirstBackend(exchange: Exchange, route: RouteTable): Reply
 
 export class RequestSelector extends Selector implements RequestFacts {
   readonly #exchange: Exchange;
+  /** The session cookie for the backend from which the request was diverted. */
+  #firstCookie = '';
 
   constructor(exchange: Exchange) {
     super(exchange.engine.context);
@@ -81,6 +83,20 @@ export class RequestSelector extends Selector implements RequestFacts {
 
   override header(lowerName: string): string | undefined {
     return this.#exchange.header(lowerName);
+  }
+
+  /** A choice sets the session cookie, which must name the backend that responds in the end. */
+  override divert(failure: 'connect-failure' | 'reset'): boolean {
+    const { setCookie } = this.#exchange;
+    const isDiverted = super.divert(failure);
+    if (isDiverted) this.#firstCookie = setCookie;
+    else this.#exchange.setCookie = setCookie;
+    return isDiverted;
+  }
+
+  override returnTo(backend: Backend): void {
+    super.returnTo(backend);
+    this.#exchange.setCookie = this.#firstCookie;
   }
 
   /** The proxy reports a reset as 502 and a timeout as 504, so a policy that retries those statuses covers them too. */

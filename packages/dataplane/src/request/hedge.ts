@@ -7,7 +7,7 @@ import type { ResponseHead } from '../message/head.ts';
 import type { Backend } from '../routing/table.ts';
 import { type BodyFraming, REUSE_CHECK, type UpstreamHandle, type UpstreamUser } from '../upstream/user.ts';
 import type { Exchange } from './exchange.ts';
-import { logRetried } from './log.ts';
+import { logRetried, restoreTiming } from './log.ts';
 import { forgetAttempt, interruptAttempt } from './outcomes.ts';
 import { isSafe } from './retry.ts';
 import { STATE } from './states.ts';
@@ -27,7 +27,7 @@ interface HedgedAttempt extends UpstreamUser {
 export function divert(attempt: HedgedAttempt): void {
   const { exchange, connection } = attempt;
   const { backend, selector } = exchange;
-  if (connection === null || backend === null) return;
+  if (connection === null || backend === null || attempt.hedge !== null) return;
   const { isConnecting } = connection;
   if (!(isConnecting || isSafe(exchange)) || !selector.divert(isConnecting ? 'connect-failure' : 'reset')) return;
   interruptAttempt(exchange, 'upstream-stalled');
@@ -49,11 +49,13 @@ export class Hedge implements UpstreamUser {
   readonly #attempt: HedgedAttempt;
   readonly #connection: UpstreamHandle;
   readonly #backend: Backend;
+  readonly #timing: Exchange['timing'];
 
   constructor(attempt: HedgedAttempt, connection: UpstreamHandle, backend: Backend) {
     this.#attempt = attempt;
     this.#connection = connection;
     this.#backend = backend;
+    this.#timing = attempt.exchange.timing && { ...attempt.exchange.timing };
     this.exchange = attempt.exchange;
     this.method = attempt.method;
     connection.handOver(this);
@@ -78,6 +80,7 @@ export class Hedge implements UpstreamUser {
     exchange.selector.returnTo(this.#backend);
     this.#connection.handOver(attempt);
     attempt.assign(this.#connection, true);
+    restoreTiming(exchange, this.#timing);
     if (exchange.state !== STATE.forwarding) exchange.enter(STATE.forwarding);
     attempt.startTimer();
   }

@@ -34,6 +34,11 @@ export function noteResponseHead({ timing, engine }: Exchange): void {
   if (timing !== null) timing.responseHeadMs = engine.context.nowMs();
 }
 
+/** Brings back the times of an earlier attempt that is resumed. */
+export function restoreTiming(exchange: Exchange, timing: Exchange['timing']): void {
+  exchange.timing = timing;
+}
+
 export function log(exchange: Exchange, bytesOut: number): void {
   const { client, engine, route, pool, backend, attemptBackend, status, reason } = exchange;
   const { context } = engine;
