@@ -9,10 +9,11 @@ export interface RequestPath {
   readonly route?: RouteTable | null;
   readonly pool?: Pool | null;
   readonly backend?: Backend | null;
+  readonly selector?: { readonly waitsForOneBackend: boolean };
 }
 
 export interface CountedQueue {
-  /** False if the requests accept any backend of their pool. */
+  /** False for the queue of a pool. */
   readonly isForOneBackend: boolean;
   paths(): Iterable<RequestPath>;
 }
@@ -27,13 +28,15 @@ export function trackQueue(queue: CountedQueue): void {
 export function queueLengths(): NonNullable<ProxyStats['queued']> {
   const rows: [listener: string, route: string, pool: string, backend: string, count: number][] = [];
   for (const queue of usedQueues) {
-    const byRoute = new Map<RouteTable, (typeof rows)[number]>();
-    for (const { listener, route, pool, backend } of queue.paths()) {
+    const byRoute = new Map<RouteTable, Map<string, (typeof rows)[number]>>();
+    for (const { listener, route, pool, backend, selector } of queue.paths()) {
       if (!listener || !route || !pool || !backend) continue;
-      let row = byRoute.get(route);
+      const awaited = queue.isForOneBackend || selector?.waitsForOneBackend === true ? backend.id : '';
+      const byBackend = byRoute.getOrInsertComputed(route, () => new Map());
+      let row = byBackend.get(awaited);
       if (row === undefined) {
-        row = [listener.spec.name, countersOf(route).id, pool.spec.name, queue.isForOneBackend ? backend.id : '', 0];
-        byRoute.set(route, row);
+        row = [listener.spec.name, countersOf(route).id, pool.spec.name, awaited, 0];
+        byBackend.set(awaited, row);
         rows.push(row);
       }
       row[4]++;

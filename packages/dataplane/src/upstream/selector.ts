@@ -61,7 +61,12 @@ export abstract class Selector implements PickContext {
   /** Is the same for queued work that can use the same backends, and empty if it can use any. */
   get queueKey(): string {
     if (!this.waitsForPool) return this.#backend?.runtime.key ?? '';
-    return this.steering?.waitKey || this.permitWait?.key || this.#tried.map(({ runtime }) => runtime.key).join();
+    return this.steering?.waitKey || this.permitWait?.key || this.#tried.map(exclusionKey).join();
+  }
+
+  /** True if a session or a hashed key waits in the pool's queue for the chosen backend. */
+  get waitsForOneBackend(): boolean {
+    return this.#backend !== null && this.steering?.waitKey === this.#backend.runtime.key;
   }
 
   // ---- what differs between protocols ----
@@ -318,5 +323,8 @@ export function isWithdrawn(context: DataplaneContext, backend: Backend): boolea
 
 const budgetOf = ({ waiting }: Pool): RetryBudget =>
   budgets.get(waiting) ?? budgets.getOrInsert(waiting, new RetryBudget());
+
+/** Differs from the key of work that waits for this backend. */
+const exclusionKey = ({ runtime }: Backend): string => `not ${runtime.key}`;
 
 const addressOf = ({ host, port }: Backend): string => `${host}:${port}`;
