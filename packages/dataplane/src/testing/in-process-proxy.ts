@@ -3,7 +3,7 @@
  * profiles show only the engine.
  */
 import { allocateQuotas, BACKEND_SLOTS_MAX, ClientCounts, openQuotas } from '@flotilla/shared';
-import type { AccessRecord, LimitUsage, Quotas, RoutingSnapshot } from '@flotilla/shared';
+import type { AccessRecord, BackendEvent, ConditionTable, LimitUsage, Quotas, RoutingSnapshot } from '@flotilla/shared';
 import { createLogger } from '@flotilla/shared/runtime';
 import { waitFor } from '@flotilla/shared/testing';
 import { NO_EXTENSIONS } from '../base/connection.ts';
@@ -29,28 +29,28 @@ import { runningClock } from './running-clock.ts';
 import { listenOnLoopback } from './wire-server.ts';
 
 export class InProcessProxy {
-  /** The proxy's monotonic clock, which falls behind `performance.now` when the event loop stalls. */
-  readonly nowMs = runningClock();
+  /** The proxy's monotonic clock. By default, it falls behind `performance.now` when the event loop stalls. */
+  readonly nowMs: () => number;
   /** Offset added to the timers' clock, so that tests can skip ahead instead of waiting. */
   aheadMs = 0;
-  readonly timers = new Timers(() => this.nowMs() + this.aheadMs);
+  readonly timers: Timers;
   readonly stats = new StatsRecorder();
   readonly accessLines: Record<string, unknown>[] = [];
   readonly failures: AccessRecord[] = [];
   readonly traced: { readonly trace: string; readonly line: object; readonly skipped: number }[] = [];
-  readonly traces = new Traces(
-    () => this.nowMs() + this.aheadMs,
-    (trace, line, skipped) => this.traced.push({ trace, line, skipped }),
-  );
+  readonly traces: Traces;
   /** Spans of sampled requests, or null if tracing is off. */
   spans: Record<string, unknown>[] | null = null;
   readonly limitUsage: LimitUsage[] = [];
   readonly outliers: Backend[] = [];
+  readonly backendEvents: BackendEvent[] = [];
+  /** A test that sets the table plays the part of the control thread. */
+  readonly conditions: { table: ConditionTable | null } = { table: null };
   readonly connections = new Set<ClientConnection>();
   #quotas: Quotas | null = null;
   readonly quotas = (): Quotas => (this.#quotas ??= openQuotas(allocateQuotas()));
   readonly #registry = new RuntimeRegistry(
-    { ...privateCounts(BACKEND_SLOTS_MAX), quotas: this.quotas },
+    { ...privateCounts(BACKEND_SLOTS_MAX), quotas: this.quotas, conditions: this.conditions },
     retireUpstream,
   );
   readonly #listenerName: string;
@@ -64,7 +64,11 @@ export class InProcessProxy {
   isDraining = false;
   shedRatio = 0;
 
-  constructor(snapshot: RoutingSnapshot) {
+  constructor(snapshot: RoutingSnapshot, nowMs = runningClock()) {
+    const aheadNowMs = (): number => nowMs() + this.aheadMs;
+    this.nowMs = nowMs;
+    this.timers = new Timers(aheadNowMs);
+    this.traces = new Traces(aheadNowMs, (trace, line, skipped) => this.traced.push({ trace, line, skipped }));
     this.#table = this.#build(snapshot);
     this.#listenerName = snapshot.listeners[0]?.name ?? '';
   }
@@ -167,6 +171,8 @@ export class InProcessProxy {
       accessLog: (access) => this.accessLines.push({ ...access }),
       reportFailure: (line) => this.failures.push(line),
       reportOutlier: (backend) => this.outliers.push(backend),
+      conditions: this.conditions,
+      reportBackend: (event) => this.backendEvents.push(event),
     };
   }
 }

@@ -1,0 +1,62 @@
+/** Tests which requests of an adaptive pool have to let others pass. */
+import { allocateConditions, ConditionTable } from '@flotilla/shared';
+import { expect, test } from 'vitest';
+import { ClientTimeouts } from './client-timeouts.ts';
+import { type Cells, cellsOf, Fairness, RANK, RecentFlows } from './flows.ts';
+
+const NOW_MS = 100_000;
+const flow = (client: string, path = '/'): Cells => cellsOf({ pool: 'app', client, host: 'a', path });
+
+function startPool() {
+  const recent = new RecentFlows();
+  const fairness = new Fairness(new ConditionTable(allocateConditions(0)).flows, recent);
+  const add = (cells: Cells, presentCount: number, openCount: number): void => {
+    recent.note(cells, NOW_MS);
+    fairness.count(cells, 'present', presentCount);
+    fairness.count(cells, 'open', openCount);
+  };
+  return { fairness, add };
+}
+
+test('treats paths that differ only in an ID as one flow', () => {
+  expect(flow('a', '/v1/items/17')).toEqual(flow('a', '/v1/items/x42'));
+  expect(flow('a', '/v1/items/17')).not.toEqual(flow('a', '/v2/items/17'));
+});
+
+test.each<[string, { presentCount?: number; openCount?: number; hasOther?: boolean }, number]>([
+  ['many requests beside another client', { presentCount: 20 }, RANK.heavyClient],
+  ['as many requests as a browser', { presentCount: 6 }, RANK.light],
+  ['no worker', { openCount: 0 }, RANK.light],
+  ['the pool to itself', { hasOther: false }, RANK.light],
+])('ranks a client that has %s', (_name, { presentCount = 20, openCount = 2, hasOther = true }, rank) => {
+  const { fairness, add } = startPool();
+  add(flow('crawler'), presentCount, openCount);
+  if (hasOther) add(flow('other'), 1, 0);
+  expect(fairness.rank(flow('crawler'), NOW_MS)).toBe(rank);
+});
+
+test('holds a stuck path only while workers are short, and until it gets a timely response', () => {
+  const { fairness, add } = startPool();
+  const [stuck, other] = [flow('a', '/reports'), flow('b', '/cart')];
+  add(stuck, 4, 4);
+  add(other, 1, 1);
+  fairness.noteStuck(stuck, NOW_MS - 2_000, NOW_MS);
+  fairness.noteTimely(other, NOW_MS - 100);
+  expect(fairness.heldCell(stuck, 1, NOW_MS)).toBeNull();
+  expect(fairness.heldCell(stuck, 0, NOW_MS)).not.toBeNull();
+  expect(fairness.heldCell(other, 0, NOW_MS)).toBeNull();
+  fairness.noteTimely(stuck, NOW_MS - 50);
+  expect(fairness.heldCell(stuck, 0, NOW_MS)).toBeNull();
+});
+
+test.each([
+  ['many clients give up in a long queue', 20, 10_000, [false, true, false]],
+  ['one client gives up', 1, 10_000, [false, false, false]],
+  ['the queue is short', 20, 100, [false, false, false]],
+])('puts only requests near the timeout at risk if %s', (_name, leftCount, drainMs, expected) => {
+  const timeouts = new ClientTimeouts();
+  for (let count = 0; count < leftCount; count++) timeouts.noteLeft(3_000);
+  timeouts.noteQueue(drainMs, NOW_MS);
+  expect([100, 2_900, 9_000].map((ageMs) => timeouts.isAtRisk(ageMs, NOW_MS))).toEqual(expected);
+  expect(timeouts.isAtRisk(2_900, NOW_MS + 60_000)).toBe(false);
+});
