@@ -1,0 +1,91 @@
+/** Tests that the threads of a real node find the limit of a backend together, and that it ends with the control thread. */
+import type { ServerResponse } from 'node:http';
+import { httpGet, startHttpBackend } from '@flotilla/dataplane/testing';
+import { expectIncidents, waitFor } from '@flotilla/shared/testing';
+import { expect, onTestFinished, test } from 'vitest';
+import { Cluster } from '../harness/cluster.ts';
+
+const WORKERS_COUNT = 2;
+const WORK_MS = 50;
+const FLOOD_COUNT = 80;
+
+/** Starts a backend whose checks wait in the same backlog as its requests. */
+async function startWorkers() {
+  const backlog: { readonly path: string; readonly response: ServerResponse }[] = [];
+  const state = { backlog, busyCount: 0, doneCount: 0, workMs: WORK_MS, slowdown: 1, isFrozen: false };
+  const work = (): void => {
+    while (state.busyCount < WORKERS_COUNT && backlog.length > 0 && !state.isFrozen) {
+      const { path, response } = backlog.shift()!;
+      if (path === '/ready') {
+        state.workMs *= state.slowdown;
+        response.end();
+        continue;
+      }
+      state.busyCount++;
+      setTimeout(() => {
+        state.busyCount--;
+        state.doneCount++;
+        response.end();
+        work();
+      }, state.workMs);
+    }
+  };
+  const backend = await startHttpBackend('b1', ({ url = '' }, response) => {
+    backlog.push({ path: url, response });
+    work();
+  });
+  onTestFinished(() => backend.close());
+  return { port: backend.port, state };
+}
+
+test('serves a client during the flood of another, and releases the queue if the control thread crashes', async () => {
+  expectIncidents('crash');
+  const { port, state } = await startWorkers();
+  const routes = [{ match: {}, pool: 'api' }];
+  await using cluster = await Cluster.start({
+    nodes: 1,
+    backends: 0,
+    proxyThreads: 2,
+    env: { FLOTILLA_DEBUG: '1' },
+    document: {
+      listeners: [{ name: 'web', port: 8080, protocol: 'http', trustedProxies: ['127.0.0.0/8'], routes }],
+      pools: [
+        {
+          name: 'api',
+          adaptive: true,
+          health: { path: '/ready', timeoutMs: 20_000, intervalMs: 30_000 },
+          backends: [{ id: 'b1', address: `127.0.0.1:${port}` }],
+        },
+      ],
+    },
+  });
+  await cluster.waitAllBackendsUp('all');
+  const node = cluster.node('n1');
+  // New connections spread the requests of each client over both threads.
+  const get = (client: string) =>
+    httpGet(node.webPort, { headers: { 'x-forwarded-for': client, connection: 'close' } });
+  for (let count = 0; count < 24; count++) await get('10.0.0.1');
+
+  let isFlooding = true;
+  onTestFinished(() => void (isFlooding = false));
+  const flood = async (): Promise<void> => {
+    for (let status = 200; status === 200; status = isFlooding ? status : 0)
+      status = (await get('10.0.0.2').catch(() => ({ status: 0 }))).status;
+  };
+  for (let count = 0; count < FLOOD_COUNT; count++) void flood();
+  await waitFor('the backlog', () => state.backlog.length > FLOOD_COUNT / 4, { everyMs: 5 });
+  await waitFor('the flood to wait in the proxy', () => state.backlog.length < FLOOD_COUNT / 8, { timeoutMs: 15_000 });
+  const doneBefore = state.doneCount;
+  expect((await get('10.0.0.1')).status).toBe(200);
+  expect(state.doneCount - doneBefore, 'the requests that were served first').toBeLessThan(FLOOD_COUNT / 2);
+
+  // Only a delay that grows from check to check is reported as an overload.
+  Object.assign(state, { workMs: 200, slowdown: 1.6 });
+  await node.process.waitForOutput('a backend has no free worker');
+
+  state.isFrozen = true;
+  expect(state.backlog.length).toBeLessThan(FLOOD_COUNT / 2);
+  node.process.signal('SIGUSR2');
+  await node.process.waitForOutput('thread crashed');
+  await waitFor('the whole flood at the backend', () => state.backlog.length >= FLOOD_COUNT);
+});
