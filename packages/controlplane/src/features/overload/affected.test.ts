@@ -2,6 +2,7 @@
 import { allocateConditions, CONDITION, CONDITION_LENGTH, ConditionTable, ownerOf } from '@flotilla/shared';
 import { expect, it } from 'vitest';
 import { affectedFamilies, findAffected } from './affected.ts';
+import { PoolPressure } from './gauge.ts';
 
 const NOW_MS = 1_000_000;
 const AVOIDED = { avoided: 1, failures: 1, lastBadMs: NOW_MS - 300 };
@@ -18,7 +19,7 @@ const BACKENDS: Record<string, Partial<Record<keyof typeof CONDITION, number>>> 
 function affected() {
   const table = new ConditionTable(allocateConditions(Object.keys(BACKENDS).length));
   const backends = Object.entries(BACKENDS).map(([id, values], slot) => {
-    const backend = { pool: 'api', id, host: 'h', port: 80, slot };
+    const backend = { pool: 'api', id, host: 'h', port: 80, slot, pressure: new PoolPressure() };
     for (const [name, value] of Object.entries({ owner: ownerOf('api', backend), ...values }))
       table.values[slot * CONDITION_LENGTH + CONDITION[name as keyof typeof CONDITION]] = value;
     return backend;
