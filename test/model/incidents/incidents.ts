@@ -26,6 +26,8 @@ export interface Incident {
   readonly addedUnits?: number;
   /** What happens to a tenth of the requests, which have their own path. The clients of `poll` wait for it. */
   readonly reports?: 'hang' | 'poll' | 'fail';
+  /** Each backend stops for this long about once a second. */
+  readonly pauseMs?: number;
   /** Many requests from one client, or from many clients for one path. */
   readonly flood?: 'client' | 'path';
 }
@@ -49,6 +51,7 @@ export const HARMLESS = {
   batch: { load: 1.5, setup: { timeoutUnits: 275 } },
   burst: { load: 3, setup: UNLIMITED },
   'long-polls': { reports: 'poll', setup: UNLIMITED },
+  pauses: { reports: 'poll', pauseMs: 200, setup: UNLIMITED },
   'failing-path': { reports: 'fail' },
   'all-slower': { addedUnits: 5, setup: UNLIMITED },
   'slow-dependency': {

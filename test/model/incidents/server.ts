@@ -34,6 +34,12 @@ export class Server {
     else this.#enqueue(this.checkMs, done);
   }
 
+  /** Stops all work for a moment, as a garbage collection does. */
+  pause(forMs: number): void {
+    this.hangs = true;
+    this.#agenda.after(forMs, () => this.recover());
+  }
+
   recover(): void {
     Object.assign(this, { slowdown: 1, hangs: false, failingRatio: 0, checkMs: 0 });
     for (const finish of this.#hung.splice(0)) finish();

@@ -20,6 +20,7 @@ import { Server } from './server.ts';
 const THREAD_TICK_MS = 20;
 const CHECK_INTERVAL_MS = 5_000;
 const CHECK_TIMEOUT_MS = 60_000;
+const PAUSE_GAP_MAX_MS = 2_000;
 const CLIENTS_COUNT = 200;
 /** The phases last this many service times, but at least as long as with 200 ms. */
 const PHASES = { before: 50, during: 100, after: 60 };
@@ -83,6 +84,7 @@ class Simulation {
     agenda.at(this.#endMs, () => this.#servers.forEach((server) => server.recover()));
     const counts = this.#scheduleArrivals();
     this.#scheduleFlood();
+    this.#schedulePauses();
     agenda.runUntil(this.#endMs + PHASES.after * this.#unitMs + this.#timeoutMs * 2);
     this.#result.lostPercent = (100 * counts.lost) / counts.during;
     this.#result.recoveryMs = this.#recoveryMs();
@@ -190,6 +192,15 @@ class Simulation {
     };
     this.#agenda.after(1, () => arrive(0));
     return counts;
+  }
+
+  #schedulePauses(): void {
+    const { pauseMs } = this.#incident;
+    if (pauseMs === undefined) return;
+    const random = seededRandom(~this.#setup.seed);
+    for (const server of this.#servers)
+      for (let atMs = this.#beginMs; atMs < this.#endMs; atMs += pauseMs + random() * PAUSE_GAP_MAX_MS)
+        this.#agenda.at(atMs, () => server.pause(pauseMs));
   }
 
   /** A flood keeps more requests open than the pool can serve within the timeout of the other clients. */

@@ -11,6 +11,7 @@ const FIRST_BUCKET_MS = LATE_MIN_MS / LATE_RATIO;
 const BUCKETS_PER_DOUBLING_COUNT = 3;
 const BUCKETS_COUNT = 48;
 const SAMPLES_MIN_COUNT = 4;
+const SAMPLES_SURE_COUNT = 16;
 /** All counts are halved at this number, so that they describe the last few hundred requests. */
 const SAMPLES_MAX_COUNT = 512;
 
@@ -92,7 +93,9 @@ export class PoolProfile {
     let bucket = 0;
     for (let count = this.#buckets[0] as number; count < this.#timedCount * QUANTILE && bucket < BUCKETS_COUNT - 1; )
       count += this.#buckets[++bucket] as number;
-    return LATE_MIN_MS * 2 ** (bucket / BUCKETS_PER_DOUBLING_COUNT);
+    // The first responses are few, and the fast ones among them.
+    const margin = this.#timedCount < SAMPLES_SURE_COUNT ? 2 : 1;
+    return margin * LATE_MIN_MS * 2 ** (bucket / BUCKETS_PER_DOUBLING_COUNT);
   }
 
   /** `ownBadCount` is the part of the bad attempts that the backend in question may have caused. */

@@ -2,7 +2,7 @@
  * Decides which backends of an adaptive pool this node avoids. A backend is compared with the others of its priority, so
  * nobody is blamed for what all have in common, and avoidance never sends traffic to a backup.
  */
-import { AVOID_REASONS, type AvoidReason, type BackendEvent } from '@flotilla/shared';
+import { type AvoidReason, type BackendEvent } from '@flotilla/shared';
 import {
   badCountOf,
   compareWithPeers,
@@ -10,6 +10,7 @@ import {
   isDoubtful,
   isWorthLeaving,
   recentRatio,
+  trailingOnes,
 } from '../balancing/peer-comparison.ts';
 import type { PoolProfile } from '../balancing/pool-profile.ts';
 import type { Backend, Pool } from './table.ts';
@@ -18,6 +19,8 @@ import type { Backend, Pool } from './table.ts';
 const PEERS_MAX_COUNT = 16;
 /** While requests wait for the other backends, those count as failing this share, so only a worse backend stays out. */
 const OVERLOADED_RATIO = 0.4;
+/** After this many failures in a row, the next one counts as certain. */
+const CERTAIN_COUNT = 3;
 
 export interface AvoidanceHost {
   readonly pool: Pool;
@@ -67,9 +70,12 @@ function arePeersBetter(
 ): boolean {
   // In an overload, the limit of a slow backend gives it as much as it can serve.
   if (reason === 'slow' && host.isOverloaded) return false;
-  const ratios = AVOID_REASONS.map((kind) => recentRatio(peers.map(({ runtime }) => runtime.record.history(kind))));
-  const peersRatio = Math.max(...ratios, host.isOverloaded ? OVERLOADED_RATIO : 0);
-  if (!isWorthLeaving(backend.runtime.record.history(reason), peersRatio)) return false;
+  const own = backend.runtime.record.history(reason);
+  const ratioOf = (kind: AvoidReason): number => recentRatio(peers.map(({ runtime }) => runtime.record.history(kind)));
+  // A late response is still better than a certain failure.
+  const alwaysFails = reason === 'errors' && trailingOnes(own.bits) >= CERTAIN_COUNT;
+  const delayRatio = alwaysFails ? 0 : Math.max(ratioOf('slow'), host.isOverloaded ? OVERLOADED_RATIO : 0);
+  if (!isWorthLeaving(own, Math.max(ratioOf('errors'), delayRatio))) return false;
   const others = host.pool.equalsOf(backend).filter(({ runtime }) => runtime !== backend.runtime);
   const avoidedCount = others.filter(({ runtime }) => runtime.record.isAvoided).length + 1;
   return 2 * avoidedCount <= others.length + 1;

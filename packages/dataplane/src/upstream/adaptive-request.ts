@@ -97,7 +97,7 @@ export class AdaptiveRequest extends WatchedRequest implements Steering {
   }
 
   #hasRoom(backend: Backend, nowMs: number): boolean {
-    return this.watch.pool.spec.upstream.maxConnections > 0 || this.watch.hasKnownRoom(backend, nowMs);
+    return this.watch.pool.spec.upstream.maxConnections > 0 || this.watch.hasKnownRoom(backend, this.#rank === RANK.light, nowMs);
   }
 
   #servesNothing(backend: Backend): boolean {
@@ -149,7 +149,9 @@ export class AdaptiveRequest extends WatchedRequest implements Steering {
   }
 
   protected observeWait(nowMs: number): void {
-    this.watch.noteWait(nowMs - this.facts.arrivedMs, !this.isHeld && this.#rank === RANK.light, nowMs);
+    const rank = this.#rank;
+    this.watch.noteWait(nowMs - this.facts.arrivedMs, !this.isHeld && rank === RANK.light, nowMs);
+    if (!this.isHeld && (rank === RANK.heavyClient || rank === RANK.heavyTarget)) this.watch.noteFlood(nowMs);
   }
 
   get #rank(): Rank {

@@ -71,6 +71,7 @@ export class PoolWatch implements AvoidanceHost {
   #countingUntilMs = 0;
   #sampledMs = 0;
   #overloadedUntilMs = 0;
+  #floodedUntilMs = 0;
   /** The last backend at which a check was seen to wait. */
   #limited: Backend | null = null;
   /** The last backend that had a limit or a stuck request. It stands for the priority that gets the traffic. */
@@ -165,6 +166,11 @@ export class PoolWatch implements AvoidanceHost {
     if (isOrdinary && waitedMs > this.lateAfterMs) this.#overloadedUntilMs = nowMs + OVERLOADED_MS;
   }
 
+  /** Is called while a request of a heavy flow waits. */
+  noteFlood(nowMs: number): void {
+    this.#floodedUntilMs = nowMs + 2 * SWEEP_MS;
+  }
+
   // ---- backends ----
 
   /** True while the control thread measures the backlog of a backend. */
@@ -184,10 +190,12 @@ export class PoolWatch implements AvoidanceHost {
    * Returns whether a backend is known to have room. While others have a limit, one without is measured before it gets
    * more than it has proven to take, because it would otherwise get the whole queue.
    */
-  hasKnownRoom(backend: Backend, nowMs: number): boolean {
+  hasKnownRoom(backend: Backend, isLight: boolean, nowMs: number): boolean {
     const { runtime } = backend;
     const limit = this.limitOf(backend, nowMs);
-    if (limit > 0) return runtime.isBelow(limit - runtime.record.get(CONDITION.abandonedCount));
+    // The other nodes may fill the backlog with a flood, which must not leave this node too little for its light requests.
+    const extraCount = isLight && nowMs < this.#floodedUntilMs ? limit + 1 : 0;
+    if (limit > 0) return runtime.isBelow(limit + extraCount - runtime.record.get(CONDITION.abandonedCount));
     if (this.#limited === null || this.limitOf(this.#limited, nowMs) === 0) return true;
     this.reportStrain(backend, nowMs);
     return runtime.inFlight() <= runtime.record.get(CONDITION.provenCount) * STRAIN_RATIO + 1;

@@ -27,6 +27,7 @@ const CUT_RATIO = 0.7;
 /** A limit is futile if this many checks were sent under it, and still took this part of the longest delay. */
 const FUTILE_COUNT = 3;
 const FUTILE_RATIO = 0.8;
+const UNREDUCED_WEIGHT_RATIO = 0.5;
 /** The limits end when no check or request has waited long for this time. */
 const CALM_MS = 2_000;
 
@@ -82,7 +83,7 @@ export class Gauge {
   limit = 0;
   /** The most requests with which a check has not waited. */
   provenCount = 0;
-  /** When a check was last seen to wait. */
+  /** When the backend was last seen to lack workers. */
   queuedMs = -Infinity;
   readonly #pool: PoolPressure;
   /** How long a check takes if a worker is free. Null until the first result. */
@@ -165,11 +166,11 @@ export class Gauge {
   #isFutile({ latencyMs, openCount, abandonedCount }: CheckResult, nowMs: number): boolean {
     this.#peakMs = Math.max(this.#peakMs, latencyMs);
     const isAsLong = latencyMs > this.dueMs && latencyMs >= this.#peakMs * FUTILE_RATIO;
-    // A limit for floods takes effect at once, and one for everybody in steps.
-    const isEnforced =
-      !this.#pool.isOverloaded(nowMs) || openCount <= Math.max(this.#measuredLimit, this.#peakCount / 2);
+    const isReduced = openCount <= Math.max(this.#measuredLimit, this.#peakCount / 2);
+    // A limit that holds only for floods may never reduce the open requests that far.
+    const weight = isReduced ? 1 : this.#pool.isOverloaded(nowMs) ? 0 : UNREDUCED_WEIGHT_RATIO;
     if (!isAsLong) this.#futileCount = 0;
-    else if (isEnforced && abandonedCount === 0 && !this.#isSign) this.#futileCount++;
+    else if (abandonedCount === 0 && !this.#isSign) this.#futileCount += weight;
     return this.#futileCount >= FUTILE_COUNT;
   }
 
@@ -184,7 +185,8 @@ export class Gauge {
   }
 
   #noteDelay({ latencyMs, openCount, gaveUpAfterMs }: CheckProgress, nowMs: number): void {
-    this.queuedMs = nowMs;
+    // A single short delay may be a pause of the backend, as for a garbage collection.
+    if (this.#previousMs > 0 || latencyMs >= OVERLOAD_MS) this.queuedMs = nowMs;
     // A backend that hangs gets no more requests, and then puts no pressure on the pool.
     if (latencyMs < OVERLOAD_MS || openCount === 0) return;
     this.#pool.noteStrain(nowMs);

@@ -18,7 +18,7 @@ const TOKENS_MAX_COUNT = 12;
 const TOKEN_MS = 2_000;
 /** These bound the work of the control thread if a large pool is overloaded. */
 const WATCHED_MAX_COUNT = 512;
-const CHECKS_PER_TICK_COUNT = 8;
+const CHECKS_PER_TICK_COUNT = 4;
 const GAVE_UP_RECENT_MS = 3_000;
 /** The counts of flows are cleared when no backend has been watched for this long. */
 const CLEAR_AFTER_MS = 5_000;
