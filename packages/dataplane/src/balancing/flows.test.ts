@@ -2,16 +2,15 @@
 import { allocateConditions, ConditionTable } from '@flotilla/shared';
 import { expect, test } from 'vitest';
 import { ClientTimeouts } from './client-timeouts.ts';
-import { type Cells, cellsOf, Fairness, RANK, RecentFlows } from './flows.ts';
+import { type Cells, cellsOf, Fairness, RANK } from './flows.ts';
 
 const NOW_MS = 100_000;
 const flow = (client: string, path = '/'): Cells => cellsOf({ pool: 'app', client, host: 'a', path });
 
 function startPool() {
-  const recent = new RecentFlows();
-  const fairness = new Fairness(new ConditionTable(allocateConditions(0)).flows, recent);
+  const fairness = new Fairness(new ConditionTable(allocateConditions(0)).flows);
   const add = (cells: Cells, presentCount: number, openCount: number): void => {
-    recent.note(cells, NOW_MS);
+    fairness.noteSeen(cells, NOW_MS);
     fairness.count(cells, 'present', presentCount);
     fairness.count(cells, 'open', openCount);
   };

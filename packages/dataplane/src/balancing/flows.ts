@@ -19,7 +19,8 @@ const TARGET_SHARE_RATIO = 0.75;
 const OTHERS_RECENT_MS = 30_000;
 /** Unless a stuck flow gets a timely response, it stays stuck while it has open requests, and at least this long. */
 const STUCK_RECENT_MS = 5_000;
-/** The cap of a stuck flow shrinks in each period in which nearly all backends lack workers, and grows with the others. */
+/** The cap of a stuck flow shrinks in each period in which nearly all backends lack workers, grows with the others, and
+ * doubles if none does. */
 const CAP_PERIOD_MS = 1_000;
 const FREE_MIN_RATIO = 0.1;
 const CAP_SHRINK_RATIO = 0.8;
@@ -64,33 +65,15 @@ export function cellsOf({ pool, client, host, path }: FlowNames): Cells {
 
 export const clientCell = (cells: Cells): number => cells[CLIENT];
 
-/** Remembers the last two flows of each kind that a pool has had on this thread. */
-export class RecentFlows {
-  readonly #kinds = Array.from({ length: PATH + 1 }, () => ({ last: -1, lastMs: -Infinity, otherMs: -Infinity }));
-
-  note(cells: Cells, nowMs: number): void {
-    for (const [kind, recent] of this.#kinds.entries()) {
-      if (recent.last !== cells[kind]) recent.otherMs = recent.lastMs;
-      recent.last = cells[kind] as number;
-      recent.lastMs = nowMs;
-    }
-  }
-
-  hasOthers(cells: Cells, kind: number, nowMs: number): boolean {
-    const recent = this.#kinds[kind];
-    return (
-      recent !== undefined && nowMs - (recent.last === cells[kind] ? recent.otherMs : recent.lastMs) < OTHERS_RECENT_MS
-    );
-  }
-}
-
 export class Fairness {
   readonly table: FlowCounts;
-  readonly #recent: RecentFlows;
 
-  constructor(table: FlowCounts, recent: RecentFlows) {
+  constructor(table: FlowCounts) {
     this.table = table;
-    this.#recent = recent;
+  }
+
+  noteSeen(cells: Cells, nowMs: number): void {
+    for (let kind = CLIENT; kind <= PATH; kind++) this.table.noteSeen(cells[ALL] + kind, cells[kind] as number, nowMs);
   }
 
   /** A heavy client must not make the hosts and paths that it requests look heavy too. */
@@ -169,13 +152,17 @@ export class Fairness {
     return TARGETS.some((kind) => this.#isStuck(cells, kind, nowMs));
   }
 
+  #hasOthers(cells: Cells, kind: number, nowMs: number): boolean {
+    return nowMs - this.table.otherSeenMs(cells[ALL] + kind, cells[kind] as number) < OTHERS_RECENT_MS;
+  }
+
   #isHeavy(cells: Cells, kind: number, shareRatio: number, nowMs: number): boolean {
     const { table } = this;
     const cell = cells[kind] as number;
     const count = table.present(cell);
     if (count < HEAVY_MIN_COUNT || count <= table.present(cells[ALL]) * shareRatio || table.open(cell) <= 0)
       return false;
-    return this.#recent.hasOthers(cells, kind, nowMs);
+    return this.#hasOthers(cells, kind, nowMs);
   }
 
   /** A path that is known to work is not held for its host or section. */
@@ -186,9 +173,7 @@ export class Fairness {
       return stuckMs !== 0 && (table.open(cell) > 0 || nowMs - stuckMs <= STUCK_RECENT_MS);
     };
     if (!isMarked(cells[kind] as number)) return false;
-    return (
-      (isMarked(cells[PATH]) || table.get(cells[PATH], 'timelyMs') === 0) && this.#recent.hasOthers(cells, kind, nowMs)
-    );
+    return (isMarked(cells[PATH]) || table.get(cells[PATH], 'timelyMs') === 0) && this.#hasOthers(cells, kind, nowMs);
   }
 
   /** Returns 0 if the flow has no cap. `freeRatio` is the part of the backends that have workers to spare. */
@@ -202,6 +187,7 @@ export class Fairness {
     let cap = openCount;
     if (freeRatio < FREE_MIN_RATIO && table.isLateEverywhere(cell))
       cap = Math.min(before || Infinity, openCount) * CAP_SHRINK_RATIO;
+    else if (freeRatio === 1) cap = 2 * Math.min(before, openCount) + 1;
     else if (before > 0)
       cap = Math.min(before, 2 * openCount + 1) + (before * CAP_GROWTH_RATIO + CAP_GROWTH_COUNT) * freeRatio;
     table.set(cell, 'cap', Math.max(minCount, cap));

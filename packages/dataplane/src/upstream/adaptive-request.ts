@@ -97,7 +97,10 @@ export class AdaptiveRequest extends WatchedRequest implements Steering {
   }
 
   #hasRoom(backend: Backend, nowMs: number): boolean {
-    return this.watch.pool.spec.upstream.maxConnections > 0 || this.watch.hasKnownRoom(backend, this.#rank === RANK.light, nowMs);
+    return (
+      this.watch.pool.spec.upstream.maxConnections > 0 ||
+      this.watch.hasKnownRoom(backend, this.#rank === RANK.light, nowMs)
+    );
   }
 
   #servesNothing(backend: Backend): boolean {

@@ -7,7 +7,7 @@
  */
 import { allocateConditions, type BackendEvent, CONDITION, ConditionTable, sharedClockMs } from '@flotilla/shared';
 import { ClientTimeouts } from '../balancing/client-timeouts.ts';
-import { Fairness, RecentFlows } from '../balancing/flows.ts';
+import { Fairness } from '../balancing/flows.ts';
 import { PoolProfile } from '../balancing/pool-profile.ts';
 import type { DataplaneContext } from '../base/context.ts';
 import type { Timer } from '../base/timers.ts';
@@ -51,7 +51,6 @@ let unshared: ConditionTable | null = null;
 export class PoolWatch implements AvoidanceHost {
   readonly profile: PoolProfile;
   readonly clientTimeouts = new ClientTimeouts();
-  readonly recentFlows = new RecentFlows();
   /** A response is late after this time. */
   lateAfterMs = Infinity;
   /** The part of the backends at which no check has waited recently. */
@@ -97,7 +96,7 @@ export class PoolWatch implements AvoidanceHost {
 
   get fairness(): Fairness {
     const { flows } = this.#context.conditions?.table ?? (unshared ??= new ConditionTable(allocateConditions(0)));
-    if (this.#fairness?.table !== flows) this.#fairness = new Fairness(flows, this.recentFlows);
+    if (this.#fairness?.table !== flows) this.#fairness = new Fairness(flows);
     return this.#fairness;
   }
 

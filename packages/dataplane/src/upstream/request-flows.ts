@@ -23,7 +23,7 @@ export class RequestFlows {
   constructor(watch: PoolWatch, { clientIp, host, path }: { clientIp: string; host: string; path: string }) {
     this.#watch = watch;
     this.#cells = cellsOf({ pool: watch.pool.spec.name, client: clientNetwork(clientIp), host, path });
-    watch.recentFlows.note(this.#cells, this.#nowMs);
+    watch.fairness.noteSeen(this.#cells, this.#nowMs);
   }
 
   /** A positive number that identifies the client. */

@@ -15,18 +15,24 @@ const VALUES_LENGTH = 5;
 const COUNTS_BYTES = FLOW_CELLS_COUNT * COUNTS_LENGTH * Int32Array.BYTES_PER_ELEMENT;
 const SEVERAL_BACKENDS = -1;
 
-export const FLOW_COUNTS_BYTES =
-  HEADER_BYTES + COUNTS_BYTES + FLOW_CELLS_COUNT * VALUES_LENGTH * Float64Array.BYTES_PER_ELEMENT;
+const VALUES_BYTES = FLOW_CELLS_COUNT * VALUES_LENGTH * Float64Array.BYTES_PER_ELEMENT;
+const RECENT = { cell: 0, seenMs: 1, otherMs: 2 } as const;
+const RECENT_LENGTH = 3;
+const RECENT_BYTES = FLOW_CELLS_COUNT * RECENT_LENGTH * Float64Array.BYTES_PER_ELEMENT;
+
+export const FLOW_COUNTS_BYTES = HEADER_BYTES + COUNTS_BYTES + VALUES_BYTES + RECENT_BYTES;
 
 export class FlowCounts {
   readonly #epoch: Int32Array;
   readonly #counts: Int32Array;
   readonly #values: Float64Array;
+  readonly #recent: Float64Array;
 
   constructor(memory: SharedArrayBuffer) {
     this.#epoch = new Int32Array(memory, 0, 1);
     this.#counts = new Int32Array(memory, HEADER_BYTES, FLOW_CELLS_COUNT * COUNTS_LENGTH);
     this.#values = new Float64Array(memory, HEADER_BYTES + COUNTS_BYTES, FLOW_CELLS_COUNT * VALUES_LENGTH);
+    this.#recent = new Float64Array(memory, FLOW_COUNTS_BYTES - RECENT_BYTES, FLOW_CELLS_COUNT * RECENT_LENGTH);
   }
 
   /** A request that was counted in an earlier epoch must not be subtracted. */
@@ -39,6 +45,21 @@ export class FlowCounts {
     this.#counts.fill(0);
     this.#values.fill(0);
     Atomics.add(this.#epoch, 0, 1);
+  }
+
+  /** Remembers the last two flows of a group, such as the clients of a pool. This is done at all times. */
+  noteSeen(group: number, cell: number, nowMs: number): void {
+    const at = (group % FLOW_CELLS_COUNT) * RECENT_LENGTH;
+    const recent = this.#recent;
+    if (recent[at + RECENT.cell] !== cell) recent[at + RECENT.otherMs] = recent[at + RECENT.seenMs] as number;
+    recent[at + RECENT.cell] = cell;
+    recent[at + RECENT.seenMs] = nowMs;
+  }
+
+  /** Returns when the group has last had a flow other than `cell`, or -Infinity. */
+  otherSeenMs(group: number, cell: number): number {
+    const at = (group % FLOW_CELLS_COUNT) * RECENT_LENGTH;
+    return this.#recent[at + (this.#recent[at + RECENT.cell] === cell ? RECENT.otherMs : RECENT.seenMs)] || -Infinity;
   }
 
   /** The requests that wait in a queue, or for the response of a backend. */

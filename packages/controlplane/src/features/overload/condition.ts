@@ -23,7 +23,7 @@ export function conditionOf(values: Float64Array, nowMs: number): BackendConditi
   const respondedMs = values[CONDITION.respondedMs] as number;
   return {
     avoided: avoidReasonOf(values, nowMs),
-    limit: (isWatched && values[CONDITION.limit]) || null,
+    limit: (isWatched && values[CONDITION.isOverloaded] && values[CONDITION.limit]) || null,
     sinceResponseMs: respondedMs === 0 ? Infinity : Math.max(0, nowMs - respondedMs),
   };
 }

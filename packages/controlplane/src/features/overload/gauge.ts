@@ -52,6 +52,7 @@ export interface CheckResult extends CheckProgress {
 export class PoolPressure {
   /** When a check or a request was last seen to wait long. */
   #strainedMs = -Infinity;
+  #waitingMs = -Infinity;
   #signsCount = 0;
   #isOverloaded = false;
 
@@ -62,6 +63,16 @@ export class PoolPressure {
   /** True if the limits hold for all requests, and not only for those of a flood. */
   isOverloaded(nowMs: number): boolean {
     return this.#isOverloaded && !this.isCalm(nowMs);
+  }
+
+  /** True if the limits have recently kept requests in the queue. */
+  hasWaiting(nowMs: number): boolean {
+    return nowMs - this.#waitingMs < CALM_MS;
+  }
+
+  noteWaiting(atMs: number): void {
+    this.noteStrain(atMs);
+    this.#waitingMs = Math.max(this.#waitingMs, atMs);
   }
 
   noteStrain(atMs: number): void {
@@ -169,7 +180,7 @@ export class Gauge {
     const isReduced = openCount <= Math.max(this.#measuredLimit, this.#peakCount / 2);
     // A limit that holds only for floods may never reduce the open requests that far.
     const weight = isReduced ? 1 : this.#pool.isOverloaded(nowMs) ? 0 : UNREDUCED_WEIGHT_RATIO;
-    if (!isAsLong) this.#futileCount = 0;
+    if (!isAsLong || !this.#pool.hasWaiting(nowMs)) this.#futileCount = 0;
     else if (abandonedCount === 0 && !this.#isSign) this.#futileCount += weight;
     return this.#futileCount >= FUTILE_COUNT;
   }

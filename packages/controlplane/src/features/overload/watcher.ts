@@ -37,7 +37,7 @@ export interface WatcherOptions {
   nowMs(): number;
   /** Starts a check, and returns a function that cancels it. */
   check(backend: WatchedBackend, done: (end: CheckEnd) => void): () => void;
-  /** Called when the limit of a backend begins or ceases to hold for all requests. */
+  /** Called when the limit of a backend begins or ceases to hold requests back. */
   onOverload(backend: WatchedBackend, limit: number | null): void;
 }
 
@@ -112,7 +112,7 @@ export class Watcher {
     let checksCount = 0;
     for (const watch of Array.from(this.#watches.values())) {
       const { backend, values, state } = watch;
-      backend.pressure.noteStrain(values[CONDITION.waitingMs] || -Infinity);
+      backend.pressure.noteWaiting(values[CONDITION.waitingMs] || -Infinity);
       if (watch.cancel === null) {
         if (nowMs >= watch.checkMs && checksCount++ < CHECKS_PER_TICK_COUNT) this.#check(watch, nowMs);
       } else if (nowMs > (values[CONDITION.checkDueMs] as number) && !wasOvertaken(values))
@@ -179,9 +179,11 @@ export class Watcher {
     values[CONDITION.provenCount] = provenCount;
     values[CONDITION.queuedMs] = queuedMs;
     values[CONDITION.watchedUntilMs] = untilMs;
-    if (isLimitForAll === watch.isReported) return;
-    watch.isReported = isLimitForAll;
-    this.#options.onOverload(backend, isLimitForAll ? limit : null);
+    const isOverloaded = isLimitForAll || (limit > 0 && backend.pressure.hasWaiting(this.#options.nowMs()));
+    values[CONDITION.isOverloaded] = Number(isOverloaded);
+    if (isOverloaded === watch.isReported) return;
+    watch.isReported = isOverloaded;
+    this.#options.onOverload(backend, isOverloaded ? limit : null);
   }
 
   /** The cleanup after a crashed proxy thread can leave a negative count. */
