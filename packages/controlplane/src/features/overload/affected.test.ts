@@ -12,8 +12,9 @@ const BACKENDS: Record<string, Partial<Record<keyof typeof CONDITION, number>>> 
   recovering: { ...AVOIDED, avoided: 2, failures: 0, lates: 0b110 },
   expired: { ...AVOIDED, lastBadMs: 1 },
   replaced: { ...AVOIDED, owner: 1 },
-  busy: { limit: 4, watchedUntilMs: NOW_MS + 1 },
-  unwatched: { limit: 4, watchedUntilMs: NOW_MS - 1 },
+  busy: { limit: 4, isOverloaded: 1, watchedUntilMs: NOW_MS + 1 },
+  measured: { limit: 4, watchedUntilMs: NOW_MS + 1 },
+  unwatched: { limit: 4, isOverloaded: 1, watchedUntilMs: NOW_MS - 1 },
 };
 
 function affected() {

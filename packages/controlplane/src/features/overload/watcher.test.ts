@@ -43,7 +43,8 @@ function startWatcher() {
   };
   const limit = () => ({ limit: values[CONDITION.limit], isForAll: values[CONDITION.isLimitForAll] === 1 });
   const leaseMs = (): number => values[CONDITION.watchedUntilMs]! - nowMs;
-  return { watcher, backend, overloads, pass, check, limit, leaseMs };
+  const noteWaiting = (): number => (values[CONDITION.waitingMs] = nowMs);
+  return { watcher, backend, overloads, pass, check, limit, leaseMs, noteWaiting };
 }
 
 test('sets no limit if a check does not wait, however many requests are open', () => {
@@ -71,8 +72,23 @@ test('limits all requests if the backlog grows, and ends that once checks no lon
 test('never limits all requests for a check that is slow because of a dependency', () => {
   const { check, limit, overloads } = startWatcher();
   for (let count = 0; count < 8; count++) check(1_000, 40, 10);
-  expect(overloads).toEqual([]);
+  expect([limit().isForAll, overloads]).toEqual([false, []]);
+});
+
+test('takes back a limit that holds requests without shortening the delay', () => {
+  const { check, limit, overloads, noteWaiting } = startWatcher();
+  for (let count = 0; count < 8; count++) {
+    noteWaiting();
+    check(1_000, 40, 10);
+  }
+  expect(overloads[0]).toEqual(expect.any(Number));
   expect(limit().limit || Infinity).toBeGreaterThan(40);
+});
+
+test('keeps the limit for a flood that has had the pool to itself, so that it holds when another client arrives', () => {
+  const { check, limit } = startWatcher();
+  for (let count = 0; count < 12; count++) check(1_000, 40, 4);
+  expect(limit().limit).toBe(7);
 });
 
 test('renews a short lease while a check is outstanding, and ends it with the watch', () => {
