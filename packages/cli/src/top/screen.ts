@@ -106,10 +106,13 @@ const NODE_COLUMNS = [
   { title: 'up', get: (row: TopNode) => duration(row.uptimeMs) },
 ];
 
+/** A pool that fails open uses backends that are down, and their condition must not hide that. */
+const conditionIfUp = ({ verdict, condition }: TopBackend) => (verdict === 'up' ? condition : undefined);
+
 const BACKEND_COLUMNS = [
   { title: 'pool', get: (row: TopBackend) => row.pool },
   { title: 'backend', get: (row: TopBackend) => row.backend },
-  { title: 'verdict', get: (row: TopBackend) => row.condition?.state ?? row.verdict },
+  { title: 'verdict', get: (row: TopBackend) => conditionIfUp(row)?.state ?? row.verdict },
   { title: 'weight', get: (row: TopBackend) => row.weight },
   { title: 'req/s', get: (row: TopBackend) => rate(row.perSecond) },
   { title: 'fail/s', get: (row: TopBackend) => rate(row.errorsPerSecond) },
@@ -117,5 +120,5 @@ const BACKEND_COLUMNS = [
   { title: 'p50', get: (row: TopBackend) => latency(row.p50Ms) },
   { title: 'p99', get: (row: TopBackend) => latency(row.p99Ms) },
   { title: 'observers', get: (row: TopBackend) => row.observers },
-  { title: 'reason', get: (row: TopBackend) => row.condition?.reason ?? row.reason },
+  { title: 'reason', get: (row: TopBackend) => conditionIfUp(row)?.reason ?? row.reason },
 ];

@@ -149,11 +149,12 @@ describe('top', () => {
     const overloaded = { state: 'overloaded', reason: 'limit 4 (n1)', nodes: [] } as const;
     const backends = [
       { ...backend('b1', 1, 0), condition: avoided },
+      { ...backend('b2', 1, 0), condition: avoided },
       { ...backend('b3', 1, 0), condition: overloaded },
     ];
     const text = clipped(renderTop({ ...view, backends }, 'name', 80, 24), 24, 80);
-    expect(text).toMatch(/api\/b1 is avoided: slower than its peers \(n1\)\s+api\/b3 is overloaded: limit 4 \(n1\)/);
-    expect(text).toMatch(/b1 +avoided .*b3 +overloaded .* 5 shared/s);
+    expect(text).toMatch(/api\/b1 is avoided: slower than its peers \(n1\).*api\/b3 is overloaded: limit 4 \(n1\)/s);
+    expect(text).toMatch(/b1 +avoided .*b2 +down .*b3 +overloaded .* 5 shared/s);
   });
 
   it('shows NO QUORUM when the quorum is lost', () => {

@@ -1,12 +1,14 @@
 /** Keeps one object for each backend of the adaptive pools, for as long as its address and its check stay the same. */
 import { isDeepStrictEqual } from 'node:util';
-import type { BackendSpec, PoolSpec } from '@flotilla/shared';
+import { type BackendSpec, checkSharesBacklog, type PoolSpec } from '@flotilla/shared';
 import { PoolPressure } from './gauge.ts';
 import type { WatchedBackend } from './watcher.ts';
 
-interface AdaptiveBackend extends WatchedBackend {
+export interface AdaptiveBackend extends WatchedBackend {
   /** True if its health check can wait in the same backlog as its requests. */
   readonly isMeasurable: boolean;
+  /** False if `maxConnections` replaces the measured limit, which then holds no request back. */
+  readonly usesLimit: boolean;
 }
 
 interface AdaptivePool {
@@ -27,7 +29,7 @@ export class AdaptivePools {
     return this.#pools.get(pool)?.backends.get(id);
   }
 
-  *all(): Generator<WatchedBackend> {
+  *all(): Generator<AdaptiveBackend> {
     for (const { backends } of this.#pools.values()) yield* backends.values();
   }
 
@@ -55,7 +57,8 @@ function successorOf(previous: AdaptivePool | undefined, pool: PoolSpec): Adapti
   return { health: pool.health, pressure, backends: new Map(backends) };
 }
 
-function backendOf({ name, health }: PoolSpec, { id, host, port, slot, healthPort }: BackendSpec) {
-  const isRequest = health.protocol === 'http' || health.protocol === 'grpc';
-  return { pool: name, id, host, port, slot, isMeasurable: isRequest && (healthPort ?? health.port ?? port) === port };
+function backendOf({ name, health, upstream }: PoolSpec, spec: BackendSpec) {
+  const { id, host, port, slot } = spec;
+  const abilities = { isMeasurable: checkSharesBacklog(health, spec), usesLimit: upstream.maxConnections === 0 };
+  return { pool: name, id, host, port, slot, ...abilities };
 }

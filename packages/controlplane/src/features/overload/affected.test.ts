@@ -1,7 +1,8 @@
 /** Tests which backends are reported as avoided or limited. */
 import { allocateConditions, CONDITION, CONDITION_LENGTH, ConditionTable, ownerOf } from '@flotilla/shared';
 import { expect, it } from 'vitest';
-import { affectedFamilies, findAffected } from './affected.ts';
+import { sampleDocument, TestLog } from '../../state-machine/testing/log.ts';
+import { affectedFamilies, findAffected, isInUse } from './affected.ts';
 import { PoolPressure } from './gauge.ts';
 
 const NOW_MS = 1_000_000;
@@ -13,6 +14,7 @@ const BACKENDS: Record<string, Partial<Record<keyof typeof CONDITION, number>>> 
   expired: { ...AVOIDED, lastBadMs: 1 },
   replaced: { ...AVOIDED, owner: 1 },
   busy: { limit: 4, isOverloaded: 1, watchedUntilMs: NOW_MS + 1 },
+  capped: { limit: 4, isOverloaded: 1, watchedUntilMs: NOW_MS + 1 },
   measured: { limit: 4, watchedUntilMs: NOW_MS + 1 },
   unwatched: { limit: 4, isOverloaded: 1, watchedUntilMs: NOW_MS - 1 },
 };
@@ -20,7 +22,8 @@ const BACKENDS: Record<string, Partial<Record<keyof typeof CONDITION, number>>> 
 function affected() {
   const table = new ConditionTable(allocateConditions(Object.keys(BACKENDS).length));
   const backends = Object.entries(BACKENDS).map(([id, values], slot) => {
-    const backend = { pool: 'api', id, host: 'h', port: 80, slot, pressure: new PoolPressure() };
+    const abilities = { isMeasurable: true, usesLimit: id !== 'capped' };
+    const backend = { pool: 'api', id, host: 'h', port: 80, slot, pressure: new PoolPressure(), ...abilities };
     for (const [name, value] of Object.entries({ owner: ownerOf('api', backend), ...values }))
       table.values[slot * CONDITION_LENGTH + CONDITION[name as keyof typeof CONDITION]] = value;
     return backend;
@@ -42,4 +45,17 @@ it('exports series only for the avoided and limited backends', () => {
     'flotilla_backend_avoided{pool="api",backend="recovering",reason="slow"} 1',
     'flotilla_backend_overload_limit{pool="api",backend="busy"} 4',
   ]);
+});
+
+it.each([
+  [true, ['b1'], false],
+  [true, ['b1', 'b2'], true],
+  [false, ['b1', 'b2'], false],
+  [false, ['b2'], true],
+])('with failOpen %s and %j down, reports the condition of b1: %s', (failOpen, down, isReported) => {
+  const log = new TestLog();
+  log.run({ type: 'config.replace', document: sampleDocument(2, { failOpen }) });
+  const { verdicts } = log.state;
+  for (const key of down.map((id) => `api/${id}`)) verdicts.set(key, { ...verdicts.get(key)!, verdict: 'down' });
+  expect(isInUse(log.state, { pool: 'api', backend: 'b1' })).toBe(isReported);
 });

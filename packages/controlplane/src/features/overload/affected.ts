@@ -5,15 +5,21 @@ import {
   CONDITION,
   CONDITION_LENGTH,
   type ConditionTable,
+  type Fallback,
+  gradeBackend,
   isObject,
+  poolFallback,
 } from '@flotilla/shared';
 import { type Family, sample } from '../../metrics/exposition.ts';
+import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
+import { backendIds } from '../configuration/state/index.ts';
+import { backendFacts } from '../health/state/index.ts';
+import type { AdaptiveBackend } from './adaptive-pools.ts';
 import { conditionOf } from './condition.ts';
-import type { WatchedBackend } from './watcher.ts';
 
 export function findAffected(
   table: ConditionTable,
-  backends: Iterable<WatchedBackend>,
+  backends: Iterable<AdaptiveBackend>,
   nowMs: number,
 ): AffectedBackend[] {
   const found: AffectedBackend[] = [];
@@ -23,12 +29,22 @@ export function findAffected(
     if (table.values[start + CONDITION.avoided] === 0 && table.values[start + CONDITION.limit] === 0) continue;
     const values = table.of(backend.pool, backend);
     if (values === null) continue;
-    const { avoided, limit } = conditionOf(values, nowMs);
+    const { avoided, limit: measured } = conditionOf(values, nowMs);
+    const limit = backend.usesLimit ? measured : null;
     if (avoided === null && limit === null) continue;
     const badAgoMs = avoided === null ? null : badAgoMsOf(values, nowMs);
     found.push({ pool: backend.pool, backend: backend.id, avoided, badAgoMs, limit });
   }
   return found;
+}
+
+/** Whether a backend can get requests. One that is down does only while its pool fails open. */
+export function isInUse(state: ReadonlyState, { pool, backend }: Pick<AffectedBackend, 'pool' | 'backend'>): boolean {
+  const factsOf = (id: string) => backendFacts(state, backendKey(pool, id));
+  const serves = (fallback: Fallback): boolean => gradeBackend(factsOf(backend), fallback).keepsSessions;
+  const row = state.pools.get(pool);
+  if (row === undefined) return false;
+  return serves('none') || serves(poolFallback(backendIds(state, row).map(factsOf), row.failOpen));
 }
 
 function badAgoMsOf(values: Float64Array, nowMs: number): number | null {

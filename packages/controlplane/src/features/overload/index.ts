@@ -3,11 +3,10 @@
  * backends, measures the backlogs of strained ones, and logs what happens. Nothing of it is in the log of the cluster.
  * @dependsOn configuration, health
  */
-import { type AffectedBackend, allocateConditions, ConditionTable, sharedClockMs } from '@flotilla/shared';
+import { allocateConditions, ConditionTable, sharedClockMs } from '@flotilla/shared';
 import type { Feature } from '../../node/feature.ts';
-import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import { AdaptivePools } from './adaptive-pools.ts';
-import { affectedFamilies, findAffected } from './affected.ts';
+import { affectedFamilies, findAffected, isInUse } from './affected.ts';
 import { conditionOf, type Conditions } from './condition.ts';
 import { logEvent, logOverload } from './log-lines.ts';
 import { type CheckEnd, TICK_MS, Watcher } from './watcher.ts';
@@ -39,7 +38,9 @@ export const overload: Feature = ({ publisher, links, log, settings }) => {
         inFlight: new Int32Array(links.memory.inFlight),
         nowMs,
         check: ({ pool, id }, done) => checks.run(pool, id, CHECK_TIMEOUT_MS, ({ ok }, code) => done(endOf(ok, code))),
-        onOverload: (backend, limit) => logOverload(log, backend, limit),
+        onOverload(backend, limit) {
+          if (pools.get(backend.pool, backend.id)?.usesLimit !== false) logOverload(log, backend, limit);
+        },
       });
       let timer: NodeJS.Timeout | undefined;
       const tick = (): void => {
@@ -78,14 +79,6 @@ export const overload: Feature = ({ publisher, links, log, settings }) => {
     },
   };
 };
-
-function isInUse(state: ReadonlyState, { pool, backend }: AffectedBackend): boolean {
-  const key = backendKey(pool, backend);
-  const isDown = ['down', 'ejected'].includes(state.verdicts.get(key)?.verdict ?? '');
-  return (
-    state.backends.get(key)?.config.state !== 'maintenance' && (!isDown || state.pools.get(pool)?.failOpen === true)
-  );
-}
 
 function endOf(ok: boolean, code?: string): CheckEnd {
   if (ok) return 'responded';
