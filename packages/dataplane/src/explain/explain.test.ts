@@ -37,7 +37,21 @@ test('marks a pool as adaptive only for HTTP requests', () => {
   const http = snapshotWith({ adaptive: true });
   const tcp = { ...http, listeners: [listenerSpec('web', { protocol: 'tcp', routes: [routeTo('app')] })] };
   const marks = [http, tcp, snapshotWith({})].map((snapshot) => explain(snapshot, request)!.pools[0]!.adaptive);
-  expect(marks).toEqual([true, undefined, undefined]);
+  expect(marks).toEqual([expect.any(String), undefined, undefined]);
+});
+
+test.each([
+  [{}, 0, 'round-robin', 'avoids a backend that serves worse; in an overload, requests wait'],
+  [{ protocol: 'tcp' }, 0, 'round-robin', 'an overload is not detected'],
+  [{ port: 1 }, 0, 'round-robin', 'an overload is not detected'],
+  [{ protocol: 'tcp' }, 4, 'round-robin', 'above maxConnections'],
+  [{}, 0, 'rendezvous', 'only if that one serves nothing'],
+] as const)('says what an adaptive pool does with the check %j, limit %i and %s', (check, limit, algorithm, text) => {
+  const defaults = poolSpec('app');
+  const health = { ...defaults.health, protocol: 'http' as const, ...check };
+  const upstream = { ...defaults.upstream, maxConnections: limit };
+  const snapshot = snapshotWith({ adaptive: true, algorithm, health, upstream });
+  expect(explain(snapshot, request)!.pools[0]!.adaptive).toContain(text);
 });
 
 test('names the pool of a filter that applies to only one share of a split', () => {

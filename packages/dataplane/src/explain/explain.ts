@@ -7,11 +7,13 @@
  */
 import {
   type BackendCandidate,
+  checkSharesBacklog,
   exclusionReason,
   type ExplainRequest,
   filterName,
   type ListenerSpec,
   type PoolExplanation,
+  type PoolSpec,
   reportedVerdict,
   type RouteExplanation,
   routeSplit,
@@ -99,13 +101,27 @@ function explainPool(pool: BackendPool, splitRatio: number, input: DecisionInput
     return { backend: backend.id, priority, weight, state, verdict: reportedVerdict(verdict), shareRatio, reason };
   });
   const open = fallback === 'all' ? '; all backends are down, and failOpen is set' : '';
-  const adaptive = spec.adaptive === true && input.isHttp && { adaptive: true };
-  const common = { pool: spec.name, splitRatio, algorithm: spec.algorithm, ...adaptive, candidates };
   const decided = decide(pool, input);
+  const isAdaptive = spec.adaptive === true && input.isHttp;
+  const adaptive = isAdaptive && { adaptive: `${avoidanceText(spec, decided)}; ${overloadText(spec)}` };
+  const common = { pool: spec.name, splitRatio, algorithm: spec.algorithm, ...adaptive, candidates };
   return { ...common, ...decided, why: decided.why + open };
 }
 
 type Decision = Pick<PoolExplanation, 'key' | 'pin' | 'choice' | 'deterministic' | 'why'>;
+
+function avoidanceText({ affinity }: PoolSpec, { choice, pin }: Decision): string {
+  if (choice === null) return 'each node avoids a backend that serves worse';
+  if (choice === pin && affinity?.strict === true) return 'this session stays even if its backend is avoided';
+  return 'this request goes to another backend only if that one serves nothing';
+}
+
+function overloadText({ upstream, health, backends }: PoolSpec): string {
+  if (upstream.maxConnections > 0) return 'requests above maxConnections wait in a fair queue';
+  if (backends.every((backend) => checkSharesBacklog(health, backend)))
+    return 'in an overload, requests wait in a fair queue';
+  return 'an overload is not detected without an HTTP or gRPC check on the port of the traffic';
+}
 
 function decide(pool: BackendPool, input: DecisionInput): Decision {
   const byProxy = decideByProxy(pool, input);

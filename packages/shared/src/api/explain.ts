@@ -40,7 +40,7 @@ const PoolExplanationSchema = object({
   splitRatio: number('Share of such requests, from 0 to 1.'),
   algorithm: string(),
   adaptive: Type.Optional(
-    boolean('Set if nodes may avoid or limit backends, which the shares ignore. `GET /v1/traffic` has their state.'),
+    string('If the pool is adaptive: what that does. The shares and the choice ignore it; see `GET /v1/traffic`.'),
   ),
   key: string('The hash or session key; empty if there is none.'),
   pin: nullable(string(), 'The backend that the session is pinned to.'),

@@ -56,9 +56,12 @@ it('says that a pool is adaptive, and marks its avoided backend', () => {
   };
   const avoided = { ...plain, condition: { state: 'avoided', reason: 'slower than its peers (n1)', nodes: [] } };
   expect(
-    renderExplanation('web', { ...explanation, pools: [{ ...pool, adaptive: true, candidates: [avoided] }] }),
-  ).toMatch(/adaptive: .*b1 .* avoided: slower than its peers \(n1\)/s);
+    renderExplanation('web', {
+      ...explanation,
+      pools: [{ ...pool, adaptive: 'it avoids', candidates: [avoided, plain] }],
+    }),
+  ).toMatch(/adaptive: it avoids.*b1 .* ≤ 100 % .*avoided: slower than its peers \(n1\).* ≥ 100 %/s);
   expect(renderExplanation('web', { ...explanation, pools: [{ ...pool, candidates: [plain] }] })).not.toMatch(
-    /adaptive|condition/i,
+    /adaptive|condition|≤|≥/i,
   );
 });

@@ -183,21 +183,31 @@ export function renderExplanation(listener: string, explanation: MayLack<Explana
     const share = splitRatio === 1 ? '' : ` for ${percent(splitRatio)} of requests`;
     const pinned = pin === null ? '' : `; the session is pinned to ${pin}`;
     lines.push(`→ pool ${pool}${share}: ${choice === null ? '' : `backend ${choice}, `}${why}${pinned}`);
-    lines.push(...(adaptive ? [`  ${ADAPTIVE_TEXT}`] : []), '');
-    const rows: readonly (BackendCandidate & Partial<ClusterLoad>)[] = candidates;
+    lines.push(...(adaptive ? [`  adaptive: ${adaptive}`] : []), '');
+    const rows = withShareTexts(candidates);
     lines.push(renderList('table', { value: null, rows, columns: COLUMNS }));
   }
   return lines.join('\n');
 }
 
-const ADAPTIVE_TEXT = 'adaptive: each node avoids a backend that serves worse, and queues for an overloaded one';
+type Row = BackendCandidate & Partial<ClusterLoad>;
+
+/** Each node avoids backends for itself, so while one does, the configured shares are only bounds. */
+function withShareTexts(rows: readonly Row[]): (Row & { readonly share: string })[] {
+  const isAvoided = ({ condition, shareRatio }: Row): boolean => condition?.state === 'avoided' && shareRatio > 0;
+  const hasAvoided = rows.some(isAvoided);
+  return rows.map((row) => {
+    const bound = isAvoided(row) ? '≤ ' : '≥ ';
+    return { ...row, share: `${hasAvoided && row.shareRatio > 0 ? bound : ''}${percent(row.shareRatio)}` };
+  });
+}
 
 const COLUMNS = [
   { title: 'backend', get: (row: BackendCandidate) => row.backend },
   { title: 'verdict', get: (row: BackendCandidate) => row.verdict },
   { title: 'state', get: (row: BackendCandidate) => row.state },
   { title: 'weight', get: (row: BackendCandidate) => row.weight },
-  { title: 'share', get: (row: BackendCandidate) => percent(row.shareRatio) },
+  { title: 'share', get: (row: { share: string }) => row.share },
   ...LOAD_COLUMNS,
   { title: 'condition', get: conditionText, isOptional: true },
   { title: 'not chosen because', get: (row: BackendCandidate) => row.reason || null, isOptional: true },

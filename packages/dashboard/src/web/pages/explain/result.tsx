@@ -55,8 +55,7 @@ function Pool({ explanation, traffic }: { explanation: PoolExplanation; traffic:
       <p class="hint">
         {why}
         {key !== '' && <bdi>. Key: {key}</bdi>}
-        {adaptive &&
-          '. The pool is adaptive: each node avoids a backend that serves worse, and queues for an overloaded one.'}
+        {adaptive && `. The pool is adaptive, which the shares ignore: ${adaptive}.`}
       </p>
       {queued > 0 && <p class="warn">Queue on all nodes: {count(queued, 'request')}</p>}
       {candidates.length > 0 && (
