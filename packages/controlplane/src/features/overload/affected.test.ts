@@ -55,7 +55,7 @@ it.each([
 ])('with failOpen %s and %j down, reports the condition of b1: %s', (failOpen, down, isReported) => {
   const log = new TestLog();
   log.run({ type: 'config.replace', document: sampleDocument(2, { failOpen }) });
-  const { verdicts } = log.state;
-  for (const key of down.map((id) => `api/${id}`)) verdicts.set(key, { ...verdicts.get(key)!, verdict: 'down' });
+  log.join('n1');
+  for (const id of ['b1', 'b2']) log.observe('n1', !down.includes(id), `api/${id}`);
   expect(isInUse(log.state, { pool: 'api', backend: 'b1' })).toBe(isReported);
 });
