@@ -117,6 +117,7 @@ function poolOf(port: number, health: object = {}, adaptive = true): PoolSpec {
     name: 'app',
     adaptive,
     health: { protocol: 'http', port: null, ...health },
+    upstream: { maxConnections: 0 },
     backends,
   } as unknown as PoolSpec;
 }
@@ -143,5 +144,5 @@ test.each([
 ])('measures a backlog only with a check that shares it: %j', (health, isMeasurable) => {
   const pools = new AdaptivePools(() => {});
   pools.update([poolOf(80, health)]);
-  expect(pools.get('app', 'b1')?.isMeasurable).toBe(isMeasurable);
+  expect(pools.get('app', 'b1')).toMatchObject({ isMeasurable, usesLimit: true });
 });
