@@ -171,6 +171,23 @@ describe.each([
   });
 });
 
+test('a waiting request whose body comes in parts never reaches a backend if its client closes', async () => {
+  const { site, blocker } = await fullSite();
+  const client = await rawClient(site.proxy.port);
+  client.send('POST /raw HTTP/1.1\r\nHost: a\r\nContent-Length: 5\r\n\r\nor');
+  await site.queued(1);
+  const [exchange] = [...(site.proxy.pool('app').waiting.queue as PoolQueue).paths()] as [Exchange];
+  client.send('der');
+  await until('the body', () => exchange.requestDone);
+  site.pass(2_000);
+  client.socket.end();
+  await until('the FIN', () => exchange.client.endedMs < Infinity);
+  site.pass(200);
+  blocker.respond();
+  await site.call({ path: '/last' }).result;
+  expect(site.arrivals.map(({ path }) => path)).toEqual(['/hold', '/last']);
+});
+
 test('a waiting request never reaches a backend if its HTTP/2 stream is reset', async () => {
   const { site, blocker } = await fullSite({ clientProtocol: 'h2c' });
   (await site.enqueue({ method: 'POST', body: 'order' })).leave();

@@ -43,13 +43,15 @@ export class ReplayBuffer {
   }
 
   /**
-   * Sends body bytes and keeps a copy, until the copy is too large. Returns false if the client must pause: there is no connection yet,
-   * or the copy is too large while the connection may still turn out to be closed.
+   * Sends body bytes and keeps a copy, until the copy is too large. Returns false if the client must pause: a large body has no
+   * connection yet, or the copy is too large while the connection may still turn out to be closed.
    */
   forward(buffer: Buffer, start: number, end: number, connection: UpstreamHandle | null): boolean {
     if (connection === null || connection.isConnecting) {
       this.#parts.add(buffer, start, end);
-      return false;
+      // A small body is read to its end, because a paused socket would not report that the client has left the queue.
+      const { chunked, contentLength } = this.#exchange.head;
+      return !chunked && contentLength <= REPLAY_MAX_BYTES;
     }
     writeRequestContent(this.#exchange, connection.out, { buffer, start, end, isBorrowed: true });
     if (this.#overflowed) return true;
