@@ -26,6 +26,10 @@ export interface Incident {
   readonly addedUnits?: number;
   /** What happens to a tenth of the requests, which have their own path. The clients of `poll` wait for it. */
   readonly reports?: 'hang' | 'poll' | 'fail';
+  /** How many service times each of them takes, if not 50. */
+  readonly reportUnits?: number;
+  /** True if they behave like that at all times, and not only during the incident. */
+  readonly areReportsUsual?: boolean;
   /** Each backend stops for this long about once a second. */
   readonly pauseMs?: number;
   /** Many requests from one client, or from many clients for one path. */
@@ -33,6 +37,7 @@ export interface Incident {
 }
 
 const UNLIMITED = { workers: Infinity };
+const USUAL_POLLS = { reports: 'poll', reportUnits: 25, areReportsUsual: true } as const;
 
 export const HARMFUL = {
   hang: { begin: (victim) => (victim.hangs = true) },
@@ -52,6 +57,14 @@ export const HARMLESS = {
   burst: { load: 3, setup: UNLIMITED },
   'long-polls': { reports: 'poll', setup: UNLIMITED },
   pauses: { reports: 'poll', pauseMs: 200, setup: UNLIMITED },
+  'polls-and-long-pauses': { ...USUAL_POLLS, pauseMs: 1_000, setup: { ...UNLIMITED, backends: 2 } },
+  'polls-and-slow-checks': {
+    ...USUAL_POLLS,
+    setup: { ...UNLIMITED, backends: 2 },
+    begin(_victim, all) {
+      for (const server of all) server.checkMs = 1_000;
+    },
+  },
   'failing-path': { reports: 'fail' },
   'all-slower': { addedUnits: 5, setup: UNLIMITED },
   'slow-dependency': {

@@ -175,9 +175,10 @@ class Simulation {
       const isDuring = atMs >= this.#beginMs && atMs < this.#endMs;
       const [client, kind, isSafe] = [Math.floor(random() * CLIENTS_COUNT), random(), random() >= 0.2];
       const section = kind < 0.1 ? 'reports' : kind < 0.7 ? 'items' : 'cart';
-      const reports = isDuring && section === 'reports' ? incident.reports : undefined;
+      const reports =
+        (isDuring || incident.areReportsUsual === true) && section === 'reports' ? incident.reports : undefined;
       const usualMs = (isDuring ? (incident.addedUnits ?? 0) * serviceMs : 0) - Math.log(1 - random()) * serviceMs;
-      const workMs = reports === 'hang' || reports === 'poll' ? 50 * this.#unitMs : usualMs;
+      const workMs = reports === 'hang' || reports === 'poll' ? (incident.reportUnits ?? 50) * this.#unitMs : usualMs;
       const timeoutMs = this.#timeoutMs + (reports === 'poll' ? workMs : 0);
       const isCounted = atMs >= this.#beginMs - this.#timeoutMs && reports !== 'hang' && reports !== 'fail';
       if (isCounted && isDuring) counts.during++;

@@ -25,6 +25,10 @@ export class ClientTimeouts {
   /** When the queue was last too long while clients gave up. */
   #tooLongMs = -Infinity;
 
+  get areManyLeaving(): boolean {
+    return this.#leftRatio >= LEFT_MIN_RATIO;
+  }
+
   noteServed(): void {
     if (this.#leftRatio > NEGLIGIBLE_RATIO) this.#leftRatio *= 1 - SMOOTHING_RATIO;
   }
@@ -37,7 +41,7 @@ export class ClientTimeouts {
 
   /** `drainMs` is how long it would take to serve the whole queue. */
   noteQueue(drainMs: number, nowMs: number): void {
-    if (this.#leftRatio >= LEFT_MIN_RATIO && drainMs > this.#medianMs * LONG_QUEUE_RATIO) this.#tooLongMs = nowMs;
+    if (this.areManyLeaving && drainMs > this.#medianMs * LONG_QUEUE_RATIO) this.#tooLongMs = nowMs;
   }
 
   isAtRisk(ageMs: number, nowMs: number): boolean {

@@ -23,7 +23,7 @@ test('treats paths that differ only in an ID as one flow', () => {
 });
 
 test.each<[string, { presentCount?: number; openCount?: number; hasOther?: boolean }, number]>([
-  ['many requests beside another client', { presentCount: 20 }, RANK.heavyClient],
+  ['many requests beside another client', { presentCount: 20 }, RANK.heavyClientPath],
   ['as many requests as a browser', { presentCount: 6 }, RANK.light],
   ['no worker', { openCount: 0 }, RANK.light],
   ['the pool to itself', { hasOther: false }, RANK.light],
@@ -32,6 +32,19 @@ test.each<[string, { presentCount?: number; openCount?: number; hasOther?: boole
   add(flow('crawler'), presentCount, openCount);
   if (hasOther) add(flow('other'), 1, 0);
   expect(fairness.rank(flow('crawler'), NOW_MS)).toBe(rank);
+});
+
+test('lets the other paths of a heavy client pass the one that it floods', () => {
+  const { fairness, add } = startPool();
+  const flows = [flow('visitor', '/cart'), flow('office', '/cart'), flow('office', '/search')] as const;
+  add(flows[0], 1, 1);
+  add(flows[1], 2, 1);
+  add(flows[2], 20, 4);
+  expect(flows.map((cells) => fairness.rank(cells, NOW_MS))).toEqual([
+    RANK.light,
+    RANK.heavyClient,
+    RANK.heavyClientPath,
+  ]);
 });
 
 test('holds a stuck path only while workers are short, and until it gets a timely response', () => {
@@ -46,6 +59,17 @@ test('holds a stuck path only while workers are short, and until it gets a timel
   expect(fairness.heldCell(other, 0, NOW_MS)).toBeNull();
   fairness.noteTimely(stuck, NOW_MS - 50);
   expect(fairness.heldCell(stuck, 0, NOW_MS)).toBeNull();
+});
+
+test('knows a path as merely slow for a while after a response that came while none of its requests was queued', () => {
+  const { fairness, add } = startPool();
+  const [polls, reports] = [flow('a', '/polls'), flow('a', '/reports')];
+  add(polls, 4, 4);
+  add(reports, 5, 4);
+  for (const cells of [polls, reports]) fairness.noteSlow(cells, NOW_MS);
+  fairness.table.clear();
+  expect([polls, reports].map((cells) => fairness.isMerelySlow(cells, NOW_MS + 60_000))).toEqual([true, false]);
+  expect(fairness.isMerelySlow(polls, NOW_MS + 600_000)).toBe(false);
 });
 
 test.each([

@@ -5,9 +5,16 @@
 import { FLOW_CELLS_COUNT, type FlowCounts, hash32 } from '@flotilla/shared';
 
 /** The cells of a request's flows. A section is the first segment of a path. */
-export type Cells = readonly [all: number, client: number, host: number, section: number, path: number];
+export type Cells = readonly [
+  all: number,
+  client: number,
+  host: number,
+  section: number,
+  path: number,
+  clientPath: number,
+];
 
-const [ALL, CLIENT, HOST, SECTION, PATH] = [0, 1, 2, 3, 4] as const;
+const [ALL, CLIENT, HOST, SECTION, PATH, CLIENT_PATH] = [0, 1, 2, 3, 4, 5] as const;
 /** The flows that tell what a request asks for, rather than who asks. */
 const TARGETS = [HOST, SECTION, PATH] as const;
 /** A browser opens six connections, so fewer requests than this are never too many. */
@@ -15,6 +22,8 @@ const HEAVY_MIN_COUNT = 8;
 /** A flow is heavy above this share of the pool's requests. It is normal for one host or path to have most of them. */
 const CLIENT_SHARE_RATIO = 0.25;
 const TARGET_SHARE_RATIO = 0.75;
+/** Among the requests of a heavy client, those for a path with more than this share come last. */
+const OWN_SHARE_RATIO = 0.5;
 /** A flow can only be unfair if the pool has had a request outside it within this time. */
 const OTHERS_RECENT_MS = 30_000;
 /** Unless a stuck flow gets a timely response, it stays stuck while it has open requests, and at least this long. */
@@ -29,6 +38,8 @@ const CAP_GROWTH_COUNT = 0.5;
 /** A stuck flow may always have this many requests for each open request of the others. */
 const CAP_MIN_RATIO = 0.1;
 const DIVERSION_PAUSE_MS = 2_000;
+/** A path that has responded to a stuck request is known to be merely slow for this long. */
+const SLOW_RECENT_MS = 120_000;
 const CAP_EXPIRY_MS = 10_000;
 const PATH_MAX_SEGMENTS_COUNT = 4;
 const PATH_MAX_CHARS = 256;
@@ -36,7 +47,7 @@ const PATH_MAX_CHARS = 256;
 const ID_SEGMENT = /^(?!v\d$).*\d/;
 
 /** The order in the queue. */
-export const RANK = { light: 0, heavyTarget: 1, heavyClient: 2, departed: 3 } as const;
+export const RANK = { light: 0, heavyTarget: 1, heavyClient: 2, heavyClientPath: 3, departed: 4 } as const;
 export type Rank = (typeof RANK)[keyof typeof RANK];
 
 export interface FlowNames {
@@ -54,12 +65,14 @@ export function cellsOf({ pool, client, host, path }: FlowNames): Cells {
     .slice(1, PATH_MAX_CHARS)
     .split('/', PATH_MAX_SEGMENTS_COUNT)
     .map((segment) => (ID_SEGMENT.test(segment) ? '' : segment));
+  const pattern = segments.join('/');
   return [
     cell(ALL, ''),
     cell(CLIENT, client),
     cell(HOST, host),
     cell(SECTION, segments[0] ?? ''),
-    cell(PATH, segments.join('/')),
+    cell(PATH, pattern),
+    cell(CLIENT_PATH, `${client} ${host} ${pattern}`),
   ];
 }
 
@@ -84,6 +97,7 @@ export class Fairness {
   count(cells: Cells, count: 'present' | 'open', by: number, includesTargets = true): void {
     for (let kind = ALL; kind <= (includesTargets ? PATH : CLIENT); kind++)
       this.table.add(cells[kind] as number, count, by);
+    this.table.add(cells[CLIENT_PATH], count, by);
   }
 
   noteLate(cells: Cells, slot: number): void {
@@ -98,6 +112,17 @@ export class Fairness {
       table.set(cells[kind], 'timelyMs', sentMs);
       table.set(cells[kind], 'stuckMs', 0);
     }
+  }
+
+  /** Takes the response to a stuck request. While others of its path are queued, it does not show that the pool copes. */
+  noteSlow(cells: Cells, nowMs: number): void {
+    const cell = cells[PATH];
+    if (this.table.present(cell) <= this.table.open(cell)) this.table.noteSlow(cell, nowMs);
+  }
+
+  /** True for a path whose requests take long, but whose clients wait for them, such as one for long polls. */
+  isMerelySlow(cells: Cells, nowMs: number): boolean {
+    return nowMs - this.table.slowMs(cells[PATH]) < SLOW_RECENT_MS;
   }
 
   /** A flow that has had a timely response to a younger request is not stuck as a whole. */
@@ -123,7 +148,7 @@ export class Fairness {
 
   /** A flow that has no worker is never heavy, so it cannot starve. */
   rank(cells: Cells, nowMs: number): Rank {
-    if (this.#isHeavy(cells, CLIENT, CLIENT_SHARE_RATIO, nowMs)) return RANK.heavyClient;
+    if (this.#isHeavy(cells, CLIENT, CLIENT_SHARE_RATIO, nowMs)) return this.#rankInClient(cells);
     const isHeavy = TARGETS.some(
       (kind) =>
         this.#isHeavy(cells, kind, TARGET_SHARE_RATIO, nowMs) ||
@@ -150,6 +175,13 @@ export class Fairness {
 
   isStuck(cells: Cells, nowMs: number): boolean {
     return TARGETS.some((kind) => this.#isStuck(cells, kind, nowMs));
+  }
+
+  /** One address can stand for many users, of whom only one floods a host or path. */
+  #rankInClient(cells: Cells): Rank {
+    const { table } = this;
+    const isMost = table.present(cells[CLIENT_PATH]) > table.present(cells[CLIENT]) * OWN_SHARE_RATIO;
+    return isMost && table.open(cells[CLIENT_PATH]) > 0 ? RANK.heavyClientPath : RANK.heavyClient;
   }
 
   #hasOthers(cells: Cells, kind: number, nowMs: number): boolean {

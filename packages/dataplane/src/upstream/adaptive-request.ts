@@ -154,7 +154,7 @@ export class AdaptiveRequest extends WatchedRequest implements Steering {
   protected observeWait(nowMs: number): void {
     const rank = this.#rank;
     this.watch.noteWait(nowMs - this.facts.arrivedMs, !this.isHeld && rank === RANK.light, nowMs);
-    if (!this.isHeld && (rank === RANK.heavyClient || rank === RANK.heavyTarget)) this.watch.noteFlood(nowMs);
+    if (!this.isHeld && rank !== RANK.light && rank !== RANK.departed) this.watch.noteFlood(nowMs);
   }
 
   get #rank(): Rank {

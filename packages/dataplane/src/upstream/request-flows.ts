@@ -35,8 +35,14 @@ export class RequestFlows {
     return this.#watch.fairness.rank(this.#cells, this.#nowMs);
   }
 
+  /** Holding requests that would succeed can make them fail, so that is done only if others are being lost. */
   get heldCell(): number | null {
+    if (this.isMerelySlow && !this.#watch.clientTimeouts.areManyLeaving) return null;
     return this.#watch.fairness.heldCell(this.#cells, this.#watch.freeRatio, this.#nowMs);
+  }
+
+  get isMerelySlow(): boolean {
+    return this.#watch.fairness.isMerelySlow(this.#cells, this.#nowMs);
   }
 
   get isStuck(): boolean {
@@ -71,6 +77,10 @@ export class RequestFlows {
 
   noteTimely(sentMs: number): void {
     this.#counted?.fairness.noteTimely(this.#cells, sharedClockMs(sentMs));
+  }
+
+  noteSlow(): void {
+    this.#counted?.fairness.noteSlow(this.#cells, this.#nowMs);
   }
 
   noteStuck(sentMs: number): void {

@@ -190,7 +190,9 @@ export abstract class WatchedRequest implements SweptRequest {
     if (!record.isAvoided) watch.profile.noteLatency(waitedMs);
     else if (!this.#isLate && record.passTrial(nowMs))
       watch.report({ pool: backend.pool, backend: backend.id, event: 'recovered' });
-    if (this.#flows !== null && !(this.#isLate && watch.isStuckAfter(waitedMs))) this.#flows.noteTimely(this.#sentMs);
+    if (this.#flows === null) return;
+    if (!(this.#isLate && watch.isStuckAfter(waitedMs))) this.#flows.noteTimely(this.#sentMs);
+    else if (this.#isStuck && !this.#hasLeft) this.#flows.noteSlow();
   }
 
   /** Returns true if the attempt has just become late. */
@@ -227,7 +229,8 @@ export abstract class WatchedRequest implements SweptRequest {
     this.#hasLeft = true;
     const { nowMs, clientTimeouts } = this.watch;
     const ageMs = Math.min(nowMs, this.facts.clientEndedMs) - this.facts.arrivedMs;
-    if (!this.isHeld) clientTimeouts.noteLeft(ageMs);
+    // The client of a long poll may leave at any time, which says nothing about its timeout.
+    if (!this.isHeld && !(this.#isStuck && this.flows.isMerelySlow)) clientTimeouts.noteLeft(ageMs);
     const record = this.#backend?.runtime.record;
     record?.set(CONDITION.gaveUpMs, sharedClockMs(nowMs));
     record?.set(CONDITION.gaveUpAfterMs, ageMs);

@@ -16,8 +16,8 @@ const COUNTS_BYTES = FLOW_CELLS_COUNT * COUNTS_LENGTH * Int32Array.BYTES_PER_ELE
 const SEVERAL_BACKENDS = -1;
 
 const VALUES_BYTES = FLOW_CELLS_COUNT * VALUES_LENGTH * Float64Array.BYTES_PER_ELEMENT;
-const RECENT = { cell: 0, seenMs: 1, otherMs: 2 } as const;
-const RECENT_LENGTH = 3;
+const RECENT = { cell: 0, seenMs: 1, otherMs: 2, slowMs: 3 } as const;
+const RECENT_LENGTH = 4;
 const RECENT_BYTES = FLOW_CELLS_COUNT * RECENT_LENGTH * Float64Array.BYTES_PER_ELEMENT;
 
 export const FLOW_COUNTS_BYTES = HEADER_BYTES + COUNTS_BYTES + VALUES_BYTES + RECENT_BYTES;
@@ -60,6 +60,15 @@ export class FlowCounts {
   otherSeenMs(group: number, cell: number): number {
     const at = (group % FLOW_CELLS_COUNT) * RECENT_LENGTH;
     return this.#recent[at + (this.#recent[at + RECENT.cell] === cell ? RECENT.otherMs : RECENT.seenMs)] || -Infinity;
+  }
+
+  noteSlow(cell: number, nowMs: number): void {
+    this.#recent[cell * RECENT_LENGTH + RECENT.slowMs] = nowMs;
+  }
+
+  /** Returns when `noteSlow` was last called for a flow, or -Infinity. It outlasts `clear`. */
+  slowMs(cell: number): number {
+    return this.#recent[cell * RECENT_LENGTH + RECENT.slowMs] || -Infinity;
   }
 
   /** The requests that wait in a queue, or for the response of a backend. */
