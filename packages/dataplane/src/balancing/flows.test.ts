@@ -47,6 +47,14 @@ test('lets the other paths of a heavy client pass the one that it floods', () =>
   ]);
 });
 
+test('diverts a request only if it takes much longer than the last one for its path', () => {
+  const { fairness } = startPool();
+  const cells = flow('a', '/generate');
+  fairness.noteLatency(cells, 5_000);
+  const isDiverted = (waitedMs: number): boolean => fairness.takeDiversion(cells, NOW_MS - waitedMs, NOW_MS);
+  expect([1_000, 5_500, 10_000].map(isDiverted)).toEqual([false, false, true]);
+});
+
 test('holds a stuck path only while workers are short, and until it gets a timely response', () => {
   const { fairness, add } = startPool();
   const [stuck, other] = [flow('a', '/reports'), flow('b', '/cart')];

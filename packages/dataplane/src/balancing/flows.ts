@@ -37,6 +37,8 @@ const CAP_GROWTH_RATIO = 0.25;
 const CAP_GROWTH_COUNT = 0.5;
 /** A stuck flow may always have this many requests for each open request of the others. */
 const CAP_MIN_RATIO = 0.1;
+/** A request is not diverted before it has taken this many times as long as the last one for its path. */
+const DIVERSION_RATIO = 1.5;
 const DIVERSION_PAUSE_MS = 2_000;
 /** A path that has responded to a stuck request is known to be merely slow for this long. */
 const SLOW_RECENT_MS = 120_000;
@@ -114,6 +116,10 @@ export class Fairness {
     }
   }
 
+  noteLatency(cells: Cells, latencyMs: number): void {
+    this.table.noteLatency(cells[PATH], latencyMs);
+  }
+
   /** Takes the response to a stuck request. While others of its path are queued, it does not show that the pool copes. */
   noteSlow(cells: Cells, nowMs: number): void {
     const cell = cells[PATH];
@@ -139,6 +145,7 @@ export class Fairness {
   takeDiversion(cells: Cells, sentMs: number, nowMs: number): boolean {
     const { table } = this;
     const cell = cells[PATH];
+    if (nowMs - sentMs < table.latencyMs(cell) * DIVERSION_RATIO) return false;
     if (table.isLateEverywhere(cells[SECTION]) || table.isLateEverywhere(cell)) return false;
     if (table.get(cell, 'timelyMs') > sentMs) return true;
     if (nowMs - (table.get(cell, 'divertedMs') || -Infinity) < DIVERSION_PAUSE_MS) return false;

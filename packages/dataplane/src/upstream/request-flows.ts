@@ -79,6 +79,10 @@ export class RequestFlows {
     this.#counted?.fairness.noteTimely(this.#cells, sharedClockMs(sentMs));
   }
 
+  noteLatency(latencyMs: number): void {
+    this.#watch.fairness.noteLatency(this.#cells, latencyMs);
+  }
+
   noteSlow(): void {
     this.#counted?.fairness.noteSlow(this.#cells, this.#nowMs);
   }

@@ -191,6 +191,7 @@ export abstract class WatchedRequest implements SweptRequest {
     else if (!this.#isLate && record.passTrial(nowMs))
       watch.report({ pool: backend.pool, backend: backend.id, event: 'recovered' });
     if (this.#flows === null) return;
+    this.#flows.noteLatency(waitedMs);
     if (!(this.#isLate && watch.isStuckAfter(waitedMs))) this.#flows.noteTimely(this.#sentMs);
     else if (this.#isStuck && !this.#hasLeft) this.#flows.noteSlow();
   }

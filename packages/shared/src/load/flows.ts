@@ -16,8 +16,8 @@ const COUNTS_BYTES = FLOW_CELLS_COUNT * COUNTS_LENGTH * Int32Array.BYTES_PER_ELE
 const SEVERAL_BACKENDS = -1;
 
 const VALUES_BYTES = FLOW_CELLS_COUNT * VALUES_LENGTH * Float64Array.BYTES_PER_ELEMENT;
-const RECENT = { cell: 0, seenMs: 1, otherMs: 2, slowMs: 3 } as const;
-const RECENT_LENGTH = 4;
+const RECENT = { cell: 0, seenMs: 1, otherMs: 2, slowMs: 3, latencyMs: 4 } as const;
+const RECENT_LENGTH = 5;
 const RECENT_BYTES = FLOW_CELLS_COUNT * RECENT_LENGTH * Float64Array.BYTES_PER_ELEMENT;
 
 export const FLOW_COUNTS_BYTES = HEADER_BYTES + COUNTS_BYTES + VALUES_BYTES + RECENT_BYTES;
@@ -69,6 +69,15 @@ export class FlowCounts {
   /** Returns when `noteSlow` was last called for a flow, or -Infinity. It outlasts `clear`. */
   slowMs(cell: number): number {
     return this.#recent[cell * RECENT_LENGTH + RECENT.slowMs] || -Infinity;
+  }
+
+  noteLatency(cell: number, latencyMs: number): void {
+    this.#recent[cell * RECENT_LENGTH + RECENT.latencyMs] = latencyMs;
+  }
+
+  /** Returns how long the last known response of a flow took, or 0. It outlasts `clear`. */
+  latencyMs(cell: number): number {
+    return this.#recent[cell * RECENT_LENGTH + RECENT.latencyMs] as number;
   }
 
   /** The requests that wait in a queue, or for the response of a backend. */
