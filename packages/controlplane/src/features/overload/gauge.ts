@@ -106,6 +106,8 @@ export class Gauge {
   #measuredLimit = 0;
   /** How long the previous check has waited, or 0. */
   #previousMs = 0;
+  /** The open requests at the last check that has waited, if it waited only briefly. Otherwise Infinity. */
+  #pausedAtCount = Infinity;
   /** True if the outstanding check has already counted as a sign of overload. */
   #isSign = false;
   /** The most requests that were open during the current watch, and the longest delay. */
@@ -151,6 +153,7 @@ export class Gauge {
     if (hasWaited) {
       const workersCount = Math.max(0, openCount - endedCount);
       this.#noteDelay(result, nowMs);
+      this.#pausedAtCount = latencyMs < OVERLOAD_MS ? openCount : Infinity;
       if (!this.#isSign && latencyMs <= this.#previousMs * GROWTH_RATIO && result.gaveUpAfterMs === Infinity)
         this.#pool.noteCheck(false);
       this.#measuredLimit = withHeadroom(workersCount);
@@ -160,6 +163,8 @@ export class Gauge {
       );
       this.provenCount = Math.min(this.provenCount, workersCount);
     } else {
+      // The backend has a free worker with as many requests as before, so it had only paused.
+      if (openCount >= this.#pausedAtCount && this.#pool.isCalm(nowMs)) this.queuedMs = -Infinity;
       this.provenCount = Math.max(this.provenCount, openCount);
       if (this.limit > 0) this.limit = Math.max(this.limit, withHeadroom(openCount));
     }
