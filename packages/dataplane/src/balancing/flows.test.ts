@@ -69,12 +69,10 @@ test('holds a stuck path only while workers are short, and until it gets a timel
   expect(fairness.heldCell(stuck, 0, NOW_MS)).toBeNull();
 });
 
-test('knows a path as merely slow for a while after a response that came while none of its requests was queued', () => {
-  const { fairness, add } = startPool();
+test('knows a path as merely slow for a while after a response to a stuck request', () => {
+  const { fairness } = startPool();
   const [polls, reports] = [flow('a', '/polls'), flow('a', '/reports')];
-  add(polls, 4, 4);
-  add(reports, 5, 4);
-  for (const cells of [polls, reports]) fairness.noteSlow(cells, NOW_MS);
+  fairness.noteSlow(polls, NOW_MS);
   fairness.table.clear();
   expect([polls, reports].map((cells) => fairness.isMerelySlow(cells, NOW_MS + 60_000))).toEqual([true, false]);
   expect(fairness.isMerelySlow(polls, NOW_MS + 600_000)).toBe(false);

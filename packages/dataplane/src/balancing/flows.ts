@@ -120,10 +120,9 @@ export class Fairness {
     this.table.noteLatency(cells[PATH], latencyMs);
   }
 
-  /** Takes the response to a stuck request. While others of its path are queued, it does not show that the pool copes. */
+  /** Takes the response to a stuck request. */
   noteSlow(cells: Cells, nowMs: number): void {
-    const cell = cells[PATH];
-    if (this.table.present(cell) <= this.table.open(cell)) this.table.noteSlow(cell, nowMs);
+    this.table.noteSlow(cells[PATH], nowMs);
   }
 
   /** True for a path whose requests take long, but whose clients wait for them, such as one for long polls. */
