@@ -38,6 +38,21 @@ test.each(Object.entries<Incident>(HARMLESS))('%s loses no more than without ada
   expect(lost).toBeLessThan(0.1);
 });
 
+test('holds new long polls only briefly if the backends pause, unless the pool reserves workers', () => {
+  const incident: Incident = { reports: 'poll', pauseMs: 1_000, setup: { workers: Infinity, backends: 2 } };
+  expect(lostPercent(incident, {}, 1)).toBeLessThan(1);
+  expect(lostPercent(incident, { pool: { reserveWorkers: true } }, 1)).toBeGreaterThan(1);
+});
+
+test('keeps workers from a stuck path whose clients wait, if the pool reserves them', () => {
+  const lost = (reserveWorkers: boolean): number => lostPercent({ reports: 'poll' }, { pool: { reserveWorkers } }, 1);
+  expect(lost(true)).toBeLessThan(lost(false) / 2);
+});
+
+test('serves others beside a flood on a pool with very few workers', () => {
+  expect(lostPercent(HARMFUL['path-flood'], { backends: 2, workers: 2, load: 0.3 }, SEEDS_COUNT)).toBeLessThan(15);
+});
+
 test.each(OTHER_SETUPS.slice(0, rounds(1, Infinity)))(
   'a bad backend costs no more than without adaptive: %j',
   (setup) => {

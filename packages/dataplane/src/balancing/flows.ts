@@ -42,6 +42,7 @@ const DIVERSION_RATIO = 1.5;
 const DIVERSION_PAUSE_MS = 2_000;
 /** A path that has responded to a stuck request is known to be merely slow for this long. */
 const SLOW_RECENT_MS = 120_000;
+const GAVE_UP_RECENT_MS = 30_000;
 const CAP_EXPIRY_MS = 10_000;
 const PATH_MAX_SEGMENTS_COUNT = 4;
 const PATH_MAX_CHARS = 256;
@@ -128,6 +129,15 @@ export class Fairness {
   /** True for a path whose requests take long, but whose clients wait for them, such as one for long polls. */
   isMerelySlow(cells: Cells, nowMs: number): boolean {
     return nowMs - this.table.slowMs(cells[PATH]) < SLOW_RECENT_MS;
+  }
+
+  noteGaveUp(cells: Cells, nowMs: number): void {
+    for (const kind of TARGETS) this.table.set(cells[kind], 'gaveUpMs', nowMs);
+  }
+
+  /** True if clients have given up on stuck requests of a flow, so that further ones would most likely be lost anyway. */
+  isFutile(cell: number, nowMs: number): boolean {
+    return nowMs - (this.table.get(cell, 'gaveUpMs') || -Infinity) < GAVE_UP_RECENT_MS;
   }
 
   /** A flow that has had a timely response to a younger request is not stuck as a whole. */

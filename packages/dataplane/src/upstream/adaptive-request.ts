@@ -73,7 +73,7 @@ export class AdaptiveRequest extends WatchedRequest implements Steering {
   }
 
   get #heldCell(): number | null {
-    return this.#mayWait ? this.flows.heldCell : null;
+    return this.#mayWait ? this.flows.heldCell(this.watch.nowMs - this.facts.arrivedMs) : null;
   }
 
   /** Returns true if a backend is avoided or limited. The flows are counted then. */

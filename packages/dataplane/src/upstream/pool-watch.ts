@@ -192,9 +192,13 @@ export class PoolWatch implements AvoidanceHost {
   hasKnownRoom(backend: Backend, isLight: boolean, nowMs: number): boolean {
     const { runtime } = backend;
     const limit = this.limitOf(backend, nowMs);
-    // The other nodes may fill the backlog with a flood, which must not leave this node too little for its light requests.
-    const extraCount = isLight && nowMs < this.#floodedUntilMs ? limit + 1 : 0;
-    if (limit > 0) return runtime.isBelow(limit + extraCount - runtime.record.get(CONDITION.abandonedCount));
+    if (limit > 0) {
+      const { record } = runtime;
+      const measured = limit - record.get(CONDITION.surplusCount);
+      // The other nodes may fill the backlog with a flood, which must not leave this node too little for its light requests.
+      const lightLimit = nowMs < this.#floodedUntilMs ? limit + measured + 1 : limit;
+      return runtime.isBelow((isLight ? lightLimit : measured) - record.get(CONDITION.abandonedCount));
+    }
     if (this.#limited === null || this.limitOf(this.#limited, nowMs) === 0) return true;
     this.reportStrain(backend, nowMs);
     return runtime.inFlight() <= runtime.record.get(CONDITION.provenCount) * STRAIN_RATIO + 1;

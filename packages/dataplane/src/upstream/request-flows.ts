@@ -4,6 +4,9 @@ import { type Cells, cellsOf, clientCell, type Fairness, type Rank } from '../ba
 import { clientNetwork } from '../routing/address.ts';
 import type { PoolWatch } from './pool-watch.ts';
 
+/** How long a request is held on the mere suspicion that its flow hangs. */
+const TENTATIVE_HOLD_MS = 2_000;
+
 /** `orphaned`: its client has left, but the backend probably still works on it. */
 export type Phase = 'queued' | 'open' | 'orphaned';
 
@@ -35,10 +38,19 @@ export class RequestFlows {
     return this.#watch.fairness.rank(this.#cells, this.#nowMs);
   }
 
-  /** Holding requests that would succeed can make them fail, so that is done only if others are being lost. */
-  get heldCell(): number | null {
-    if (this.isMerelySlow && !this.#watch.clientTimeouts.areManyLeaving) return null;
-    return this.#watch.fairness.heldCell(this.#cells, this.#watch.freeRatio, this.#nowMs);
+  /**
+   * Returns the cell of the flow for which the request must wait, or null. Holding a request that would succeed can make
+   * it fail, so by default that is done only briefly, unless clients give up.
+   */
+  heldCell(ageMs: number): number | null {
+    const { fairness, freeRatio, clientTimeouts, pool } = this.#watch;
+    const cell = fairness.heldCell(this.#cells, freeRatio, this.#nowMs);
+    if (cell === null || pool.spec.reserveWorkers === true || clientTimeouts.areManyLeaving) return cell;
+    return !this.isMerelySlow && (ageMs < TENTATIVE_HOLD_MS || fairness.isFutile(cell, this.#nowMs)) ? cell : null;
+  }
+
+  noteGaveUp(): void {
+    this.#watch.fairness.noteGaveUp(this.#cells, this.#nowMs);
   }
 
   get isMerelySlow(): boolean {

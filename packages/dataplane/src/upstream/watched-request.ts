@@ -232,6 +232,7 @@ export abstract class WatchedRequest implements SweptRequest {
     const ageMs = Math.min(nowMs, this.facts.clientEndedMs) - this.facts.arrivedMs;
     // The client of a long poll may leave at any time, which says nothing about its timeout.
     if (!this.isHeld && !(this.#isStuck && this.flows.isMerelySlow)) clientTimeouts.noteLeft(ageMs);
+    if (this.#isStuck && !this.isQueued) this.flows.noteGaveUp();
     const record = this.#backend?.runtime.record;
     record?.set(CONDITION.gaveUpMs, sharedClockMs(nowMs));
     record?.set(CONDITION.gaveUpAfterMs, ageMs);

@@ -132,6 +132,8 @@ export interface PoolSpec {
   readonly loadScope?: 'cluster' | 'node';
   /** Whether requests avoid backends that serve badly, and wait for a free worker. Absent means false. */
   readonly adaptive?: boolean;
+  /** Whether a stuck path is kept from the last workers even while its clients wait. Absent means false. */
+  readonly reserveWorkers?: boolean;
   readonly affinity: AffinitySpec | null;
   readonly health: HealthSpec;
   readonly outlier: OutlierSpec | null;

@@ -57,6 +57,8 @@ export const CONDITION = {
   waitingMs: 24,
   /** 1 if the limit holds requests back. A single check that has waited gives a limit too, but is not worth a report. */
   isOverloaded: 25,
+  /** The part of `limit` that heavy flows may not use. */
+  surplusCount: 26,
 } as const;
 
 /** `errors`: it fails more requests than its peers. `slow`: more of its responses are late. */
@@ -65,7 +67,7 @@ export type AvoidReason = (typeof AVOID_REASONS)[number];
 
 /** A backend that has had no bad attempt for this long is no longer avoided, even if it has had no good one either. */
 export const AVOIDANCE_EXPIRY_MS = 120_000;
-export const CONDITION_LENGTH = 26;
+export const CONDITION_LENGTH = 27;
 
 export interface SlotHolder {
   readonly id: string;

@@ -106,8 +106,7 @@ export class Gauge {
   #measuredLimit = 0;
   /** How long the previous check has waited, or 0. */
   #previousMs = 0;
-  /** The open requests at the last check that has waited, if it waited only briefly. Otherwise Infinity. */
-  #pausedAtCount = Infinity;
+  #isOverdue = false;
   /** True if the outstanding check has already counted as a sign of overload. */
   #isSign = false;
   /** The most requests that were open during the current watch, and the longest delay. */
@@ -127,6 +126,12 @@ export class Gauge {
     return Math.max((this.#usualMs ?? Infinity) * DELAY_RATIO, this.#excusedMs * GROWTH_RATIO) + DELAY_MIN_MS;
   }
 
+  /** The part of the limit that exists only because it falls in steps. A flood must not refill the backlog with it. */
+  get surplusCount(): number {
+    const hasBacklog = this.#previousMs > 0 || this.#isOverdue;
+    return hasBacklog ? Math.max(0, this.limit - (this.#measuredLimit || withHeadroom(this.provenCount))) : 0;
+  }
+
   /** Takes a scheduled check that has passed while the backend was not watched. One slow check changes little. */
   noteUsual(latencyMs: number): void {
     const usualMs = this.#usualMs ?? latencyMs;
@@ -138,6 +143,7 @@ export class Gauge {
   noteOverdue(progress: CheckProgress, nowMs: number): void {
     this.#peakCount = Math.max(this.#peakCount, progress.openCount);
     this.#noteDelay(progress, nowMs);
+    this.#isOverdue = true;
     if (!this.#pool.isOverloaded(nowMs)) this.limit = this.#measuredLimit || withHeadroom(this.provenCount);
     else if (this.limit === 0) this.limit = Math.max(progress.openCount, withHeadroom(this.provenCount));
   }
@@ -153,7 +159,6 @@ export class Gauge {
     if (hasWaited) {
       const workersCount = Math.max(0, openCount - endedCount);
       this.#noteDelay(result, nowMs);
-      this.#pausedAtCount = latencyMs < OVERLOAD_MS ? openCount : Infinity;
       if (!this.#isSign && latencyMs <= this.#previousMs * GROWTH_RATIO && result.gaveUpAfterMs === Infinity)
         this.#pool.noteCheck(false);
       this.#measuredLimit = withHeadroom(workersCount);
@@ -163,19 +168,17 @@ export class Gauge {
       );
       this.provenCount = Math.min(this.provenCount, workersCount);
     } else {
-      // The backend has a free worker with as many requests as before, so it had only paused.
-      if (openCount >= this.#pausedAtCount && this.#pool.isCalm(nowMs)) this.queuedMs = -Infinity;
       this.provenCount = Math.max(this.provenCount, openCount);
       if (this.limit > 0) this.limit = Math.max(this.limit, withHeadroom(openCount));
     }
     this.#previousMs = hasWaited ? latencyMs : 0;
-    this.#isSign = false;
+    this.#isSign = this.#isOverdue = false;
     return hasWaited;
   }
 
   endWatch(): void {
     this.limit = this.#measuredLimit = this.#previousMs = this.#peakCount = this.#peakMs = this.#futileCount = 0;
-    this.#isSign = false;
+    this.#isSign = this.#isOverdue = false;
   }
 
   /** Requests whose clients have given up are still in the backlog, so a limit cannot show its effect yet. */
@@ -201,8 +204,7 @@ export class Gauge {
   }
 
   #noteDelay({ latencyMs, openCount, gaveUpAfterMs }: CheckProgress, nowMs: number): void {
-    // A single short delay may be a pause of the backend, as for a garbage collection.
-    if (this.#previousMs > 0 || latencyMs >= OVERLOAD_MS) this.queuedMs = nowMs;
+    this.queuedMs = nowMs;
     // A backend that hangs gets no more requests, and then puts no pressure on the pool.
     if (latencyMs < OVERLOAD_MS || openCount === 0) return;
     this.#pool.noteStrain(nowMs);

@@ -172,9 +172,10 @@ export class Watcher {
 
   #publish(watch: Watch, untilMs: number): void {
     const { backend, values } = watch;
-    const { limit, provenCount, queuedMs } = watch.state.gauge;
+    const { limit, surplusCount, provenCount, queuedMs } = watch.state.gauge;
     const isLimitForAll = limit > 0 && backend.pressure.isOverloaded(this.#options.nowMs());
     values[CONDITION.limit] = limit;
+    values[CONDITION.surplusCount] = surplusCount;
     values[CONDITION.isLimitForAll] = Number(isLimitForAll);
     values[CONDITION.provenCount] = provenCount;
     values[CONDITION.queuedMs] = queuedMs;

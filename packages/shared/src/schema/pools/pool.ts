@@ -211,6 +211,13 @@ export const PoolSchema = closed(
           'If true, HTTP requests avoid backends that do clearly worse than their peers, and wait in a fair queue while the backends have no free workers. A backend that serves requests stays up although its checks time out. If unset, `settings.adaptive` applies.',
       }),
     ),
+    reserveWorkers: sparse(
+      9,
+      Type.Boolean({
+        description:
+          'If true, an adaptive pool keeps a path whose requests are stuck from taking the last workers, however long its clients wait. This can delay long polls and reports. By default, it does so only briefly, or while clients give up.',
+      }),
+    ),
     affinity: orNull(AffinitySchema),
     health: withDefault(HealthSchema, {}),
     outlier: orNull(
