@@ -47,6 +47,20 @@ test('lets the other paths of a heavy client pass the one that it floods', () =>
   ]);
 });
 
+test('lets requests pass a flood with which they share only the host or the path', () => {
+  const { fairness, add } = startPool();
+  const to = (client: string, host: string, path: string): Cells => cellsOf({ pool: 'app', client, host, path });
+  const others = [to('a', 'quiet', '/cart'), to('b', 'quiet', '/items'), to('c', 'busy', '/cart')];
+  for (const cells of others) add(cells, 1, 0);
+  for (let client = 0; client < 20; client++) add(to(`visitor ${client}`, 'busy', '/items'), 1, 1);
+  expect([...others, to('d', 'busy', '/items')].map((cells) => fairness.rank(cells, NOW_MS))).toEqual([
+    RANK.light,
+    RANK.heavyTarget,
+    RANK.heavyTarget,
+    RANK.heavyHostPath,
+  ]);
+});
+
 test('diverts a request only if it takes much longer than the last one for its path', () => {
   const { fairness } = startPool();
   const cells = flow('a', '/generate');

@@ -50,7 +50,14 @@ const PATH_MAX_CHARS = 256;
 const ID_SEGMENT = /^(?!v\d$).*\d/;
 
 /** The order in the queue. */
-export const RANK = { light: 0, heavyTarget: 1, heavyClient: 2, heavyClientPath: 3, departed: 4 } as const;
+export const RANK = {
+  light: 0,
+  heavyTarget: 1,
+  heavyHostPath: 2,
+  heavyClient: 3,
+  heavyClientPath: 4,
+  departed: 5,
+} as const;
 export type Rank = (typeof RANK)[keyof typeof RANK];
 
 export interface FlowNames {
@@ -165,12 +172,11 @@ export class Fairness {
   /** A flow that has no worker is never heavy, so it cannot starve. */
   rank(cells: Cells, nowMs: number): Rank {
     if (this.#isHeavy(cells, CLIENT, CLIENT_SHARE_RATIO, nowMs)) return this.#rankInClient(cells);
-    const isHeavy = TARGETS.some(
-      (kind) =>
-        this.#isHeavy(cells, kind, TARGET_SHARE_RATIO, nowMs) ||
-        (this.#isStuck(cells, kind, nowMs) && 2 * this.table.open(cells[kind]) > this.table.open(cells[ALL])),
-    );
-    return isHeavy ? RANK.heavyTarget : RANK.light;
+    const isHostHeavy = this.#isHeavyTarget(cells, HOST, nowMs);
+    const isPathHeavy = this.#isHeavyTarget(cells, SECTION, nowMs) || this.#isHeavyTarget(cells, PATH, nowMs);
+    // A flood makes both its host and its path heavy, and requests that share only one of them must still pass it.
+    if (isHostHeavy && isPathHeavy) return RANK.heavyHostPath;
+    return isHostHeavy || isPathHeavy ? RANK.heavyTarget : RANK.light;
   }
 
   /**
@@ -198,6 +204,13 @@ export class Fairness {
     const { table } = this;
     const isMost = table.present(cells[CLIENT_PATH]) > table.present(cells[CLIENT]) * OWN_SHARE_RATIO;
     return isMost && table.open(cells[CLIENT_PATH]) > 0 ? RANK.heavyClientPath : RANK.heavyClient;
+  }
+
+  #isHeavyTarget(cells: Cells, kind: (typeof TARGETS)[number], nowMs: number): boolean {
+    return (
+      this.#isHeavy(cells, kind, TARGET_SHARE_RATIO, nowMs) ||
+      (this.#isStuck(cells, kind, nowMs) && 2 * this.table.open(cells[kind]) > this.table.open(cells[ALL]))
+    );
   }
 
   #hasOthers(cells: Cells, kind: number, nowMs: number): boolean {
