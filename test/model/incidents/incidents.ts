@@ -30,6 +30,8 @@ export interface Incident {
   readonly reportUnits?: number;
   /** True if they behave like that at all times, and not only during the incident. */
   readonly areReportsUsual?: boolean;
+  /** True if the client of every second long poll leaves halfway, as when a user opens another page. */
+  readonly arePollsLeft?: boolean;
   /** Each backend stops for this long about once a second. */
   readonly pauseMs?: number;
   /** Many requests from one client, or from many clients for one path. */
@@ -58,6 +60,7 @@ export const HARMLESS = {
   'long-polls': { reports: 'poll', setup: UNLIMITED },
   pauses: { reports: 'poll', pauseMs: 200, setup: UNLIMITED },
   'polls-and-long-pauses': { ...USUAL_POLLS, pauseMs: 1_000, setup: { ...UNLIMITED, backends: 2 } },
+  'polls-that-are-left': { ...USUAL_POLLS, arePollsLeft: true, pauseMs: 1_000, setup: { ...UNLIMITED, backends: 2 } },
   'polls-and-slow-checks': {
     ...USUAL_POLLS,
     setup: { ...UNLIMITED, backends: 2 },

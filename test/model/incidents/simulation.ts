@@ -179,8 +179,9 @@ class Simulation {
         (isDuring || incident.areReportsUsual === true) && section === 'reports' ? incident.reports : undefined;
       const usualMs = (isDuring ? (incident.addedUnits ?? 0) * serviceMs : 0) - Math.log(1 - random()) * serviceMs;
       const workMs = reports === 'hang' || reports === 'poll' ? (incident.reportUnits ?? 50) * this.#unitMs : usualMs;
-      const timeoutMs = this.#timeoutMs + (reports === 'poll' ? workMs : 0);
-      const isCounted = atMs >= this.#beginMs - this.#timeoutMs && reports !== 'hang' && reports !== 'fail';
+      const isLeft = reports === 'poll' && incident.arePollsLeft === true && id % 2 === 0;
+      const timeoutMs = isLeft ? workMs / 2 : this.#timeoutMs + (reports === 'poll' ? workMs : 0);
+      const isCounted = atMs >= this.#beginMs - this.#timeoutMs && reports !== 'hang' && reports !== 'fail' && !isLeft;
       if (isCounted && isDuring) counts.during++;
       const demand = { client, path: `/${section}/${id}`, workMs, isSafe, timeoutMs, fails: reports === 'fail' };
       this.#request(demand, (isServed) => {

@@ -45,8 +45,11 @@ export class RequestFlows {
   heldCell(ageMs: number): number | null {
     const { fairness, freeRatio, clientTimeouts, pool } = this.#watch;
     const cell = fairness.heldCell(this.#cells, freeRatio, this.#nowMs);
-    if (cell === null || pool.spec.reserveWorkers === true || clientTimeouts.areManyLeaving) return cell;
-    return !this.isMerelySlow && (ageMs < TENTATIVE_HOLD_MS || fairness.isFutile(cell, this.#nowMs)) ? cell : null;
+    if (cell === null || pool.spec.reserveWorkers === true) return cell;
+    // The clients of long polls leave at any time, so only a path that gives no responses is held for that.
+    if (this.isMerelySlow) return null;
+    const areLeaving = clientTimeouts.areManyLeaving || fairness.isFutile(cell, this.#nowMs);
+    return areLeaving || ageMs < TENTATIVE_HOLD_MS ? cell : null;
   }
 
   noteGaveUp(): void {
