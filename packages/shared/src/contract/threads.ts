@@ -170,8 +170,7 @@ export type ControlToProxy =
 export type BackendEvent = {
   readonly pool: string;
   readonly backend: string;
-} & /** It has unusually many or old requests, so its backlog should be measured. */
-(
+} /** It has unusually many or old requests, so its backlog should be measured. */ & (
   | { readonly event: 'strained' }
   /** `badCount` of its last `count` attempts have failed or were late, but only `peersRatio` of those of its peers. */
   | {
