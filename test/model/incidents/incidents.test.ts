@@ -69,3 +69,11 @@ test('a calm pool with free workers keeps exactly its shares', () => {
   const { counts, events } = simulate(HARMLESS.calm, setup);
   expect([counts, events]).toEqual([simulate(HARMLESS.calm, { ...setup, ...CONTROL }).counts, []]);
 });
+
+test('avoids no backend for a single pause, however many requests that makes late', () => {
+  const pause: Incident = {
+    begin: (victim) => victim.pause(700),
+    setup: { workers: Infinity, serviceMs: 20, load: 0.2 },
+  };
+  expect(simulate(pause).events).toEqual([]);
+});

@@ -29,6 +29,9 @@ const RELAPSE_MS = 60_000;
 /** A backend serves nothing if this many attempts in a row were bad, and it has sent no response for this long. */
 const USELESS_COUNT = 5;
 const USELESS_MS = 2_000;
+/** Late attempts belong to one period if they are at most this far apart. It must last longer than a pause to count. */
+const LATE_GAP_MS = 1_500;
+const LASTING_MS = 750;
 const SEVERAL_CLIENTS = -1;
 const HISTORY_MASK = 2 ** HISTORY_MAX_COUNT - 1;
 const REGISTERS = { errors: CONDITION.failures, slow: CONDITION.lates } as const;
@@ -92,7 +95,15 @@ export class TrackRecord {
   late(nowMs: number): void {
     this.#expire(nowMs);
     this.#push(CONDITION.lates, 1);
+    const sharedMs = sharedClockMs(nowMs);
+    if (sharedMs - this.get(CONDITION.lastLateMs) > LATE_GAP_MS) this.set(CONDITION.firstLateMs, sharedMs);
+    this.set(CONDITION.lastLateMs, sharedMs);
     this.#noteBad(CONDITION.lates, nowMs);
+  }
+
+  /** One pause of a backend makes all its open requests late at once, which is no reason to avoid it afterwards. */
+  isLatenessLasting(nowMs: number): boolean {
+    return sharedClockMs(nowMs) - this.get(CONDITION.firstLateMs) >= LASTING_MS;
   }
 
   /** Records a response that is no failure. Unchanged values are not written, so that threads keep them cached. */

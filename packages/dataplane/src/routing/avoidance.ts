@@ -39,6 +39,7 @@ export function findFault(host: AvoidanceHost, backend: Backend, reason: AvoidRe
   const { record } = backend.runtime;
   const own = record.history(reason);
   if (record.isAvoided || !isDoubtful(own)) return null;
+  if (reason === 'slow' && !record.isLatenessLasting(nowMs)) return null;
   const peers = peersOf(host.pool, backend);
   const histories = peers.map(({ runtime }) => runtime.record.history(reason));
   const evidence = compareWithPeers(own, histories, host.profile.background(reason, badCountOf(own), nowMs));

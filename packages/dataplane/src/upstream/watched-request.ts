@@ -170,7 +170,7 @@ export abstract class WatchedRequest implements SweptRequest {
     if (this.isQueued && this.hasDeparted) this.#attempt?.drop();
     if (backend === null || !this.#isLate) return;
     if (!this.#isJudged) avoidIfWorse(watch, backend, 'slow', nowMs);
-    this.#isJudged = true;
+    this.#isJudged ||= backend.runtime.record.isLatenessLasting(nowMs);
     watch.reportStrain(backend, nowMs);
     if (watch.isStuckAfter(this.#waitedMs(nowMs))) watch.noteStuck(backend, nowMs);
     if (this.#hasLeft || !this.isWorthDiverting(backend, nowMs)) return;

@@ -59,6 +59,9 @@ export const CONDITION = {
   isOverloaded: 25,
   /** The part of `limit` that heavy flows may not use. */
   surplusCount: 26,
+  /** When the current period of late attempts began, and when the last of them became late. */
+  firstLateMs: 27,
+  lastLateMs: 28,
 } as const;
 
 /** `errors`: it fails more requests than its peers. `slow`: more of its responses are late. */
@@ -67,7 +70,7 @@ export type AvoidReason = (typeof AVOID_REASONS)[number];
 
 /** A backend that has had no bad attempt for this long is no longer avoided, even if it has had no good one either. */
 export const AVOIDANCE_EXPIRY_MS = 120_000;
-export const CONDITION_LENGTH = 27;
+export const CONDITION_LENGTH = 29;
 
 export interface SlotHolder {
   readonly id: string;
