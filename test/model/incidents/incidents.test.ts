@@ -72,7 +72,7 @@ test('a calm pool with free workers keeps exactly its shares', () => {
 
 test('avoids no backend for a single pause, however many requests that makes late', () => {
   const pause: Incident = {
-    begin: (victim) => victim.pause(700),
+    begin: (victim) => victim.pause(600),
     setup: { workers: Infinity, serviceMs: 20, load: 0.2 },
   };
   expect(simulate(pause).events).toEqual([]);

@@ -31,7 +31,7 @@ const USELESS_COUNT = 5;
 const USELESS_MS = 2_000;
 /** Late attempts belong to one period if they are at most this far apart. It must last longer than a pause to count. */
 const LATE_GAP_MS = 1_500;
-const LASTING_MS = 750;
+const LASTING_MS = 500;
 const SEVERAL_CLIENTS = -1;
 const HISTORY_MASK = 2 ** HISTORY_MAX_COUNT - 1;
 const REGISTERS = { errors: CONDITION.failures, slow: CONDITION.lates } as const;
