@@ -4,7 +4,7 @@ import type { Score } from './scores.ts';
 import type { Measurement } from './stage.ts';
 
 const RECOVERY_TARGET_SECONDS = 2;
-/** Of more backends, only the smallest and the largest share are shown. */
+/** For a pool with more backends than this, the table shows only the minimum and maximum share. */
 const SHARES_MAX = 8;
 
 function sharesOf({ sharesPercent }: Score): string {

@@ -26,7 +26,7 @@ export interface Background {
 
 export const HISTORY_MAX_COUNT = 30;
 const RECENT_COUNT = 8;
-/** Short windows find a sudden failure early, and long ones a partial failure. */
+/** How many recent attempts are compared. A few reveal a total failure early, and many an intermittent one. */
 const WINDOW_COUNTS = [4, RECENT_COUNT, 16, HISTORY_MAX_COUNT];
 const BAD_MIN_COUNT = 3;
 /** A backend is worse only if its share of bad attempts is this many times that of its peers. */

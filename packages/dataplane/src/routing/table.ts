@@ -130,7 +130,7 @@ export interface PickContext {
   waitsForPool?: boolean;
   /** What `pick` remembers for that. Absent for work that cannot wait, and null before the first pick of an attempt. */
   permitWait?: AwaitedBackends | null | undefined;
-  /** Is set for an HTTP request in an adaptive pool. */
+  /** Overrides the choice of a bad or full backend. Only HTTP requests in adaptive pools have it. */
   readonly steering?: Steering | null;
 }
 

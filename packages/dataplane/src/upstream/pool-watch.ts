@@ -71,7 +71,7 @@ export class PoolWatch implements AvoidanceHost {
   #sampledMs = 0;
   #overloadedUntilMs = 0;
   #floodedUntilMs = 0;
-  /** The last backend at which a check was seen to wait. */
+  /** The backend that most recently had a request limit, because its health check had to wait for a worker. */
   #limited: Backend | null = null;
   /** The last backend that had a limit or a stuck request. It stands for the priority that gets the traffic. */
   #strained: Backend | null = null;

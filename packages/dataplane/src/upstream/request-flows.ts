@@ -29,7 +29,7 @@ export class RequestFlows {
     watch.fairness.noteSeen(this.#cells, this.#nowMs);
   }
 
-  /** A positive number that identifies the client. */
+  /** A hash of the client's address. It is never 0, which stands for no client in a track record. */
   get client(): number {
     return clientCell(this.#cells) + 1;
   }

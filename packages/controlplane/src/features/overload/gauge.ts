@@ -92,7 +92,7 @@ export class PoolPressure {
 export class Gauge {
   /** The most requests that this node should have open, or 0. */
   limit = 0;
-  /** The most requests with which a check has not waited. */
+  /** The highest number of open requests at which the backend still had a free worker for a health check. */
   provenCount = 0;
   /** When the backend was last seen to lack workers. */
   queuedMs = -Infinity;

@@ -76,7 +76,7 @@ export async function targetsWithLeases(client: ApiClient, targets: readonly str
   return new Set(targets.filter((target) => names.has(leaseName(target)) || names.has(recordName(target))));
 }
 
-/** A lease whose holder is a text for later runs, on any machine. */
+/** A lease whose `holder` field stores deployment state, which later runs on any machine can read. */
 class TextLease {
   readonly #client: ApiClient;
   readonly #name: string;
