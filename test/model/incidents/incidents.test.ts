@@ -38,6 +38,10 @@ test.each(Object.entries<Incident>(HARMLESS))('%s loses no more than without ada
   expect(lost).toBeLessThan(0.1);
 });
 
+test('loses hardly anything if three nodes keep one backend exactly full', () => {
+  expect(lostPercent({ load: 1 }, { backends: 1 }, 20)).toBeLessThan(0.3);
+});
+
 test('holds new long polls only briefly if the backends pause, unless the pool reserves workers', () => {
   const incident: Incident = { reports: 'poll', pauseMs: 1_000, setup: { workers: Infinity, backends: 2 } };
   expect(lostPercent(incident, {}, 1)).toBeLessThan(1);

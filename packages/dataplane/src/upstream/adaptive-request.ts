@@ -97,10 +97,12 @@ export class AdaptiveRequest extends WatchedRequest implements Steering {
   }
 
   #hasRoom(backend: Backend, nowMs: number): boolean {
-    return (
-      this.watch.pool.spec.upstream.maxConnections > 0 ||
-      this.watch.hasKnownRoom(backend, this.#rank === RANK.light, nowMs)
-    );
+    const { watch } = this;
+    if (watch.pool.spec.upstream.maxConnections > 0) return true;
+    const rank = this.#rank;
+    // A popular path can be heavy by chance, but a flood begins with a surge.
+    const isOrdinary = (rank === RANK.light || (rank === RANK.heavyTarget && !watch.hasSurged)) && !this.flows.isStuck;
+    return watch.hasKnownRoom(backend, rank === RANK.light, isOrdinary ? nowMs - this.facts.arrivedMs : 0, nowMs);
   }
 
   #servesNothing(backend: Backend): boolean {

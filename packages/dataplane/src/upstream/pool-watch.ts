@@ -34,6 +34,8 @@ const UNRESPONSIVE_RATIO = 0.5;
 const OVERLOADED_MS = 2_000;
 /** Shorter waits in the queue occur at any load once there are limits, and must not keep those in place. */
 const MOMENT_MS = 250;
+/** A request that has waited for as long as a response takes may exceed the limit by this many times the limit. */
+const EXCESS_MAX_RATIO = 2;
 
 export interface SweptRequest {
   /** The index in the watch's list, or -1. */
@@ -187,9 +189,10 @@ export class PoolWatch implements AvoidanceHost {
 
   /**
    * Returns whether a backend is known to have room. While others have a limit, one without is measured before it gets
-   * more than it has proven to take, because it would otherwise get the whole queue.
+   * more than it has proven to take, because it would otherwise get the whole queue. `waitedMs` is the wait that entitles
+   * the request to exceed the limit.
    */
-  hasKnownRoom(backend: Backend, isLight: boolean, nowMs: number): boolean {
+  hasKnownRoom(backend: Backend, isLight: boolean, waitedMs: number, nowMs: number): boolean {
     const { runtime } = backend;
     const limit = this.limitOf(backend, nowMs);
     if (limit > 0) {
@@ -197,7 +200,8 @@ export class PoolWatch implements AvoidanceHost {
       const measured = limit - record.get(CONDITION.surplusCount);
       // The other nodes may fill the backlog with a flood, which must not leave this node too little for its light requests.
       const lightLimit = nowMs < this.#floodedUntilMs ? limit + measured + 1 : limit;
-      return runtime.isBelow((isLight ? lightLimit : measured) - record.get(CONDITION.abandonedCount));
+      const allowed = (isLight ? lightLimit : measured) + this.#excessCount(measured, waitedMs);
+      return runtime.isBelow(allowed - record.get(CONDITION.abandonedCount));
     }
     if (this.#limited === null || this.limitOf(this.#limited, nowMs) === 0) return true;
     this.reportStrain(backend, nowMs);
@@ -243,6 +247,16 @@ export class PoolWatch implements AvoidanceHost {
       reviewAvoidance(this, backend, nowMs);
     }
     return runtime.record.isAvoided;
+  }
+
+  /**
+   * Nodes find different limits at different times, so one that obeyed a low limit would leave the workers to the others,
+   * and lose requests that the backends could have served. While clients keep waiting, a longer wait earns a larger share.
+   */
+  #excessCount(limit: number, waitedMs: number): number {
+    if (this.clientTimeouts.areManyLeaving) return 0;
+    const waitedRatio = Math.min(1, waitedMs / Math.max(MOMENT_MS, this.profile.recentMs));
+    return Math.floor(EXCESS_MAX_RATIO * (limit + 1) * waitedRatio);
   }
 
   #sweep(): void {

@@ -216,7 +216,8 @@ export abstract class WatchedRequest implements SweptRequest {
     if (backend === null) return;
     const { record } = backend.runtime;
     if (watch.isWatched(backend, nowMs)) record.set(CONDITION.abandonedCount, record.get(CONDITION.abandonedCount) + 1);
-    if (this.#isStuck && this.flows.isStuck && watch.admitsOrphan) {
+    // A request that has waited in the queue can lose its client before it is late itself.
+    if (watch.isCounting(nowMs) && this.flows.isStuck && watch.admitsOrphan) {
       this.#orphanUntilMs = nowMs + ORPHAN_MS;
       this.#count();
     }
