@@ -125,7 +125,7 @@ export class Fairness {
   }
 
   noteLatency(cells: Cells, latencyMs: number): void {
-    this.table.noteLatency(cells[PATH], latencyMs);
+    this.table.noteLatency(cells[PATH], Math.max(1, latencyMs));
   }
 
   /** Takes the response to a stuck request. */
@@ -156,12 +156,14 @@ export class Fairness {
 
   /**
    * Returns false if a request may be late because of what it asks for, so that it would only occupy a second worker.
-   * Until its path has had a timely response, one diversion at a time finds that out.
+   * A path that has never had a response may always take that long. Until it has had a timely one again, one diversion at
+   * a time finds out whether it still works.
    */
   takeDiversion(cells: Cells, sentMs: number, nowMs: number): boolean {
     const { table } = this;
     const cell = cells[PATH];
-    if (nowMs - sentMs < table.latencyMs(cell) * DIVERSION_RATIO) return false;
+    const usualMs = table.latencyMs(cell) || Infinity;
+    if (nowMs - sentMs < usualMs * DIVERSION_RATIO) return false;
     if (table.isLateEverywhere(cells[SECTION]) || table.isLateEverywhere(cell)) return false;
     if (table.get(cell, 'timelyMs') > sentMs) return true;
     if (nowMs - (table.get(cell, 'divertedMs') || -Infinity) < DIVERSION_PAUSE_MS) return false;
