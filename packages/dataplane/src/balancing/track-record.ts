@@ -77,6 +77,26 @@ export class TrackRecord {
     return { bits: this.get(register), count: this.#open()[register + 1] as number };
   }
 
+  /** True unless the backend is avoided, or the control thread may be measuring it. */
+  get isCalm(): boolean {
+    const values = this.#open();
+    return values[CONDITION.avoided] === 0 && values[CONDITION.watchedUntilMs] === 0;
+  }
+
+  /** True if a timely response to a request of this time would change nothing, as for most of a busy backend's. */
+  isUpToDate(sentMs: number, nowMs: number): boolean {
+    const values = this.#open();
+    return (
+      values[CONDITION.lates] === 0 &&
+      values[CONDITION.latesCount] === HISTORY_MAX_COUNT &&
+      values[CONDITION.badClient] === 0 &&
+      values[CONDITION.avoided] === 0 &&
+      values[CONDITION.watchedUntilMs] === 0 &&
+      (values[CONDITION.newestServedMs] as number) >= sharedClockMs(sentMs) &&
+      (values[CONDITION.respondedMs] as number) >= sharedClockMs(nowMs)
+    );
+  }
+
   // ---- outcomes ----
 
   responded(): void {

@@ -79,7 +79,8 @@ export class AdaptiveRequest extends WatchedRequest implements Steering {
   /** Returns true if a backend is avoided or limited. The flows are counted then. */
   #isTroubled(backend: Backend, nowMs: number): boolean {
     const { watch } = this;
-    if (!backend.runtime.record.isAvoided && watch.limitOf(backend, nowMs) === 0) return false;
+    const { record } = backend.runtime;
+    if (record.isCalm || (!record.isAvoided && watch.limitOf(backend, nowMs) === 0)) return false;
     watch.startCounting(nowMs);
     return true;
   }

@@ -19,6 +19,7 @@ const SWEEP_MS = 100;
 const STRAIN_RATIO = 1.5;
 const STRAIN_MARGIN_COUNT = 4;
 const STRAIN_REPORT_MS = 250;
+const LOAD_CHECKS_MAX_COUNT = 32;
 /** Flows are counted for this long after the last sign of trouble. */
 const COUNTING_MS = 2_000;
 /** A backend is short of workers if a check has waited within this time. */
@@ -71,6 +72,8 @@ export class PoolWatch implements AvoidanceHost {
   #countingSinceMs = 0;
   #countingUntilMs = 0;
   #sampledMs = 0;
+  #loadCheckMs = 0;
+  #loadChecksCount = 0;
   #overloadedUntilMs = 0;
   #floodedUntilMs = 0;
   /** The backend that most recently had a request limit, because its health check had to wait for a worker. */
@@ -217,7 +220,10 @@ export class PoolWatch implements AvoidanceHost {
     return sharedClockMs(nowMs) - sinceMs > this.lateAfterMs * UNRESPONSIVE_RATIO;
   }
 
+  /** Is called for each attempt. A busy thread looks at only some of them, because loads change little within a tick. */
   checkLoad(backend: Backend, nowMs: number): void {
+    if (nowMs !== this.#loadCheckMs) [this.#loadCheckMs, this.#loadChecksCount] = [nowMs, 0];
+    if (++this.#loadChecksCount > LOAD_CHECKS_MAX_COUNT) return;
     const { runtime } = backend;
     const count = runtime.inFlight() - STRAIN_MARGIN_COUNT;
     if (count > 0 && count > runtime.record.get(CONDITION.provenCount) * STRAIN_RATIO)

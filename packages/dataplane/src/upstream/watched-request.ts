@@ -115,6 +115,12 @@ export abstract class WatchedRequest implements SweptRequest {
     if (backend === null) return false;
     const { nowMs } = watch;
     const { record } = backend.runtime;
+    if (!isFailure && this.#flows === null && this.#suspect === null && record.isUpToDate(this.#sentMs, nowMs)) {
+      this.#noteInPool(Math.max(0, this.#waitedMs(nowMs)));
+      this.#backend = this.#attempt = null;
+      watch.remove(this);
+      return false;
+    }
     if (sharedClockMs(this.#sentMs) > record.get(CONDITION.newestServedMs))
       record.set(CONDITION.newestServedMs, sharedClockMs(this.#sentMs));
     if (!isFailure) this.#served(backend, nowMs);
@@ -130,6 +136,7 @@ export abstract class WatchedRequest implements SweptRequest {
 
   /** `brokenAt` is the backend whose response has failed after its head. */
   end(wasGivenUp: boolean, brokenAt: Backend | null): void {
+    if (this.position < 0 && this.#suspect === null && brokenAt === null) return;
     if (wasGivenUp && this.position >= 0) this.#abandon();
     this.#endWait();
     this.#setQueued(false);
@@ -184,16 +191,21 @@ export abstract class WatchedRequest implements SweptRequest {
     const { record } = backend.runtime;
     const waitedMs = Math.max(0, this.#waitedMs(nowMs));
     record.served(nowMs, !this.#isLate);
-    watch.clientTimeouts.noteServed();
-    if (this.#sentMs > watch.newestFastMs && waitedMs < watch.lateAfterMs * FAST_RATIO)
-      watch.newestFastMs = this.#sentMs;
-    if (!record.isAvoided) watch.profile.noteLatency(waitedMs);
-    else if (!this.#isLate && record.passTrial(nowMs))
+    this.#noteInPool(waitedMs, record.isAvoided);
+    if (record.isAvoided && !this.#isLate && record.passTrial(nowMs))
       watch.report({ pool: backend.pool, backend: backend.id, event: 'recovered' });
     if (this.#flows === null) return;
     this.#flows.noteLatency(waitedMs);
     if (!(this.#isLate && watch.isStuckAfter(waitedMs))) this.#flows.noteTimely(this.#sentMs);
     else if (this.#isStuck && !this.#hasLeft) this.#flows.noteSlow();
+  }
+
+  #noteInPool(waitedMs: number, isAvoided = false): void {
+    const { watch } = this;
+    watch.clientTimeouts.noteServed();
+    if (this.#sentMs > watch.newestFastMs && waitedMs < watch.lateAfterMs * FAST_RATIO)
+      watch.newestFastMs = this.#sentMs;
+    if (!isAvoided) watch.profile.noteLatency(waitedMs);
   }
 
   /** Returns true if the attempt has just become late. */
