@@ -60,7 +60,7 @@ type Report = (measure: Measure, costs: readonly number[]) => void;
 const CONCURRENCY = 64;
 const LOW_LOAD = { connections: 10, perSecond: 1_000 };
 const SECONDS = {
-  requests: { warmUp: 2.1, measured: 1.5 },
+  requests: { warmUp: 6, measured: 3 },
   lowLoad: { measured: 2 },
   // A younger node spends up to a fifth of its time on compiling, so its cost would depend on its exact age.
   idle: { warmUp: 30, measured: 6 },

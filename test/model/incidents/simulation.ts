@@ -3,7 +3,7 @@
  * control thread. Arrivals are Poisson, and service times exponential. No backend is ever marked down.
  */
 import { PoolPressure, Watcher, WATCHER_TICK_MS } from '@flotilla/controlplane/testing';
-import { backendSpec, ModelThread, poolSpec, seededRandom } from '@flotilla/dataplane/testing';
+import { adaptiveSpec, backendSpec, ModelThread, poolSpec, seededRandom } from '@flotilla/dataplane/testing';
 import {
   allocateConditions,
   allocateQuotas,
@@ -73,7 +73,7 @@ class Simulation {
     const counts = this.#servers.map(() => 0);
     this.#result = { lostPercent: 0, recoveryMs: 0, counts, events: [], checksCount: 0, repeatedUnsafeCount: 0 };
     const backends = this.#servers.map((_, slot) => backendSpec(`b${slot}`, { slot }));
-    const pool = poolSpec('app', { adaptive: true, backends, ...setup.pool });
+    const pool = poolSpec('app', { ...adaptiveSpec(), backends, ...setup.pool });
     this.#threads = Array.from({ length: setup.nodes }, (_, node) => this.#startNode(pool, node));
   }
 

@@ -20,7 +20,7 @@ import {
   type Result,
   startScriptedBackend,
 } from './scripted-peers.ts';
-import { poolSpec } from './snapshots.ts';
+import { adaptiveSpec, poolSpec } from './snapshots.ts';
 
 const TICK_MS = 20;
 const PASS_MAX_MS = 30_000;
@@ -91,7 +91,7 @@ export class AdaptiveSite {
     const options = this.#options;
     const snapshot = fixtureSnapshot(this.#ports, {
       listener: { trustedProxies: ['127.0.0.1/32'], accessLog: { sampleRatio: 1 }, ...options.listener },
-      pool: { adaptive: true, retry: RETRY_RESETS, ...options.pool, ...changes.pool },
+      pool: { ...adaptiveSpec(), retry: RETRY_RESETS, ...options.pool, ...changes.pool },
       upstream: { ...options.upstream, ...changes.upstream },
     });
     const primariesCount = this.#ports.length - (options.backupsCount ?? 0);

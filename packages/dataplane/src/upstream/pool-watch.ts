@@ -5,7 +5,14 @@
  * While all is well, a request only joins and leaves a list. Flows are counted only while a backend is avoided or limited,
  * or a request is stuck.
  */
-import { allocateConditions, type BackendEvent, CONDITION, ConditionTable, sharedClockMs } from '@flotilla/shared';
+import {
+  allocateConditions,
+  type BackendEvent,
+  checkSharesBacklog,
+  CONDITION,
+  ConditionTable,
+  sharedClockMs,
+} from '@flotilla/shared';
 import { ClientTimeouts } from '../balancing/client-timeouts.ts';
 import { Fairness } from '../balancing/flows.ts';
 import { PoolProfile } from '../balancing/pool-profile.ts';
@@ -63,7 +70,10 @@ export class PoolWatch implements AvoidanceHost {
   /** The requests in the pool's queue. */
   waitingCount = 0;
   readonly #context: WatchContext;
-  readonly #requests: SweptRequest[] = [];
+  /** A request leaves a gap, because moving another one into its place would cost a cache miss. */
+  readonly #requests: (SweptRequest | null)[] = [];
+  readonly #gaps: number[] = [];
+  #requestsCount = 0;
   readonly #strainReportsMs = new WeakMap<BackendRuntime, number>();
   readonly #reviewsMs = new WeakMap<BackendRuntime, number>();
   #pool: Pool;
@@ -113,26 +123,24 @@ export class PoolWatch implements AvoidanceHost {
 
   add(request: SweptRequest): void {
     if (request.position >= 0) return;
-    request.position = this.#requests.push(request) - 1;
-    if (request.position > 0) return;
+    request.position = this.#gaps.pop() ?? this.#requests.length;
+    this.#requests[request.position] = request;
+    if (++this.#requestsCount > 1) return;
     if (this.#timer === null) this.#timer = this.#context.timers.after(SWEEP_MS, () => this.#sweep());
     else this.#context.timers.restart(this.#timer, SWEEP_MS);
   }
 
   remove(request: SweptRequest): void {
     if (request.position < 0) return;
-    const last = this.#requests.pop() as SweptRequest;
-    if (last !== request) {
-      this.#requests[request.position] = last;
-      last.position = request.position;
-    }
+    this.#requests[request.position] = null;
+    this.#gaps.push(request.position);
     request.position = -1;
     // The timer would wake an idle thread.
-    if (this.#requests.length === 0) this.#timer?.cancel();
+    if (--this.#requestsCount === 0) this.#timer?.cancel();
   }
 
   get admitsOrphan(): boolean {
-    return this.#requests.length < ORPHANS_MAX_COUNT;
+    return this.#requestsCount < ORPHANS_MAX_COUNT;
   }
 
   isStuckAfter(waitedMs: number): boolean {
@@ -156,7 +164,7 @@ export class PoolWatch implements AvoidanceHost {
     this.#countingUntilMs = nowMs + COUNTING_MS;
     if (wasCounting) return;
     this.#countingSinceMs = nowMs;
-    for (const request of this.#requests) request.observe(nowMs);
+    for (const request of this.#requests) request?.observe(nowMs);
   }
 
   /** True if the current trouble has begun with more requests, rather than with slower ones. */
@@ -235,6 +243,7 @@ export class PoolWatch implements AvoidanceHost {
     if (nowMs - (this.#strainReportsMs.get(runtime) ?? -Infinity) < STRAIN_REPORT_MS) return;
     if (this.isWatched(backend, nowMs)) return;
     this.#strainReportsMs.set(runtime, nowMs);
+    if (!checkSharesBacklog(this.pool.spec.health, backend.spec)) return;
     this.report({ pool, backend: id, event: 'strained' });
   }
 
@@ -271,9 +280,22 @@ export class PoolWatch implements AvoidanceHost {
     this.clientTimeouts.noteQueue(this.waitingCount / this.profile.attemptsPerMs, nowMs);
     this.freeRatio = this.#findFreeRatio(nowMs);
     // All backends may have become late together, which must be recorded before any of them is blamed.
-    for (const request of this.#requests) request.observe(nowMs);
-    for (const request of this.#requests.slice()) request.act(nowMs);
-    if (this.#requests.length > 0 && this.#timer !== null) this.#context.timers.restart(this.#timer, SWEEP_MS);
+    const requests = this.#closeGaps();
+    for (const request of requests) request.observe(nowMs);
+    for (const request of requests) request.act(nowMs);
+    if (this.#requestsCount > 0 && this.#timer !== null) this.#context.timers.restart(this.#timer, SWEEP_MS);
+  }
+
+  /** Returns a copy of the list. */
+  #closeGaps(): SweptRequest[] {
+    const requests = this.#requests.filter((request) => request !== null);
+    this.#gaps.length = 0;
+    this.#requests.length = requests.length;
+    for (const [position, request] of requests.entries()) {
+      this.#requests[position] = request;
+      request.position = position;
+    }
+    return requests;
   }
 
   #findFreeRatio(nowMs: number): number {

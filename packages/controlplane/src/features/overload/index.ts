@@ -43,9 +43,15 @@ export const overload: Feature = ({ publisher, links, log, settings }) => {
         },
       });
       let timer: NodeJS.Timeout | undefined;
+      let timerMs: number | null = null;
+      const schedule = (): void => {
+        clearTimeout(timer);
+        timerMs = watcher.tickAfterMs;
+        if (timerMs !== null) timer = setTimeout(tick, timerMs);
+      };
       const tick = (): void => {
         watcher.tick();
-        timer = watcher.isActive ? setTimeout(tick, TICK_MS) : undefined;
+        schedule();
       };
       checks.onPass = (pool, id, latencyMs) => {
         const backend = pools.get(pool, id);
@@ -57,7 +63,7 @@ export const overload: Feature = ({ publisher, links, log, settings }) => {
           if (event.event !== 'strained') logEvent(log, event);
           else if (backend?.isMeasurable === true) {
             watcher.watch(backend);
-            timer ??= setTimeout(tick, TICK_MS);
+            if (timerMs !== TICK_MS) schedule();
           }
         },
       });

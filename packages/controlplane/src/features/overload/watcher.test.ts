@@ -66,7 +66,7 @@ test('limits all requests if the backlog grows, and ends that once checks no lon
   for (let count = 0; count < 8; count++) check(USUAL_MS, 1);
   expect([limit(), overloads.slice(1)]).toEqual([{ limit: 0, isForAll: false }, [null]]);
   pass(10_000);
-  expect(watcher.isActive).toBe(false);
+  expect(watcher.tickAfterMs).toBeNull();
 });
 
 test('never limits all requests for a check that is slow because of a dependency', () => {

@@ -68,9 +68,10 @@ export class Watcher {
     this.#options = options;
   }
 
-  /** True while `tick` must be called. */
-  get isActive(): boolean {
-    return this.#clearMs < Infinity;
+  /** The time until `tick` must be called, or null. It becomes shorter after a call of `watch`. */
+  get tickAfterMs(): number | null {
+    if (this.#watches.size > 0) return TICK_MS;
+    return this.#clearMs < Infinity ? CLEAR_AFTER_MS : null;
   }
 
   noteScheduledCheck(backend: WatchedBackend, latencyMs: number): void {
