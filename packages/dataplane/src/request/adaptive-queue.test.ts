@@ -1,4 +1,5 @@
 /** Tests how requests wait at the limits of an adaptive pool, and in which order they are served. */
+import { CONDITION } from '@flotilla/shared';
 import { describe, expect, test } from 'vitest';
 import { AdaptiveSite, type SiteOptions, until } from '../testing/adaptive-site.ts';
 import { rawClient, type RawPeer } from '../testing/raw-tcp.ts';
@@ -53,6 +54,14 @@ test.each<[string, (site: AdaptiveSite) => void]>([
   site.pass(100);
   expect([site.waitingCount, site.inFlightCount]).toEqual([0, 4]);
   await site.arrival(3);
+});
+
+test('a request that has waited exceeds the limit by as much as the control thread allows', async () => {
+  const { site } = await fullSite();
+  site.record('b1').set(CONDITION.excessCount, 2);
+  for (let count = 0; count < 3; count++) await site.enqueue({ path: '/hold' });
+  site.pass(1_000);
+  expect([site.waitingCount, site.inFlightCount]).toEqual([1, 3]);
 });
 
 test('a waiting request gets 503 if its pool loses all backends', async () => {

@@ -42,8 +42,6 @@ const UNRESPONSIVE_RATIO = 0.5;
 const OVERLOADED_MS = 2_000;
 /** Shorter waits in the queue occur at any load once there are limits, and must not keep those in place. */
 const MOMENT_MS = 250;
-/** A request that has waited for as long as a response takes may exceed the limit by this many times the limit. */
-const EXCESS_MAX_RATIO = 2;
 
 export interface SweptRequest {
   /** The index in the watch's list, or -1. */
@@ -211,7 +209,7 @@ export class PoolWatch implements AvoidanceHost {
       const measured = limit - record.get(CONDITION.surplusCount);
       // The other nodes may fill the backlog with a flood, which must not leave this node too little for its light requests.
       const lightLimit = nowMs < this.#floodedUntilMs ? limit + measured + 1 : limit;
-      const allowed = (isLight ? lightLimit : measured) + this.#excessCount(measured, waitedMs);
+      const allowed = (isLight ? lightLimit : measured) + this.#excessCount(backend, waitedMs);
       return runtime.isBelow(allowed - record.get(CONDITION.abandonedCount));
     }
     if (this.#limited === null || this.limitOf(this.#limited, nowMs) === 0) return true;
@@ -268,10 +266,10 @@ export class PoolWatch implements AvoidanceHost {
    * Nodes find different limits at different times, so one that obeyed a low limit would leave the workers to the others,
    * and lose requests that the backends could have served. While clients keep waiting, a longer wait earns a larger share.
    */
-  #excessCount(limit: number, waitedMs: number): number {
+  #excessCount({ runtime: { record } }: Backend, waitedMs: number): number {
     if (this.clientTimeouts.areManyLeaving) return 0;
     const waitedRatio = Math.min(1, waitedMs / Math.max(MOMENT_MS, this.profile.recentMs));
-    return Math.floor(EXCESS_MAX_RATIO * (limit + 1) * waitedRatio);
+    return Math.floor(record.get(CONDITION.excessCount) * waitedRatio);
   }
 
   #sweep(): void {

@@ -62,6 +62,8 @@ export const CONDITION = {
   /** When the current period of late attempts began, and when the last of them became late. */
   firstLateMs: 27,
   lastLateMs: 28,
+  /** By how much a request that has waited in the queue may exceed `limit`. */
+  excessCount: 29,
 } as const;
 
 /** `errors`: it fails more requests than its peers. `slow`: more of its responses are late. */
@@ -70,7 +72,7 @@ export type AvoidReason = (typeof AVOID_REASONS)[number];
 
 /** A backend that has had no bad attempt for this long is no longer avoided, even if it has had no good one either. */
 export const AVOIDANCE_EXPIRY_MS = 120_000;
-export const CONDITION_LENGTH = 29;
+export const CONDITION_LENGTH = 30;
 
 export interface SlotHolder {
   readonly id: string;

@@ -22,6 +22,7 @@ const GAVE_UP_RATIO = 0.6;
 const SIGNS_COUNT = 2;
 /** The limit as a multiple of the workers, and its growth after a check that has not waited. */
 const HEADROOM_RATIO = 1.5;
+const EXCESS_RATIO = 2;
 /** If the limit holds for everybody, one check lowers it to no less than this part of the open requests. */
 const CUT_RATIO = 0.7;
 /** A limit is futile if this many checks were sent under it, and still took this part of the longest delay. */
@@ -130,6 +131,11 @@ export class Gauge {
   get surplusCount(): number {
     const hasBacklog = this.#previousMs > 0 || this.#isOverdue;
     return hasBacklog ? Math.max(0, this.limit - (this.#measuredLimit || withHeadroom(this.provenCount))) : 0;
+  }
+
+  /** By how much a request that has waited in the queue may exceed the limit. */
+  get excessCount(): number {
+    return EXCESS_RATIO * (this.limit - this.surplusCount + 1);
   }
 
   /** Takes a scheduled check that has passed while the backend was not watched. One slow check changes little. */

@@ -173,10 +173,11 @@ export class Watcher {
 
   #publish(watch: Watch, untilMs: number): void {
     const { backend, values } = watch;
-    const { limit, surplusCount, provenCount, queuedMs } = watch.state.gauge;
+    const { limit, surplusCount, excessCount, provenCount, queuedMs } = watch.state.gauge;
     const isLimitForAll = limit > 0 && backend.pressure.isOverloaded(this.#options.nowMs());
     values[CONDITION.limit] = limit;
     values[CONDITION.surplusCount] = surplusCount;
+    values[CONDITION.excessCount] = excessCount;
     values[CONDITION.isLimitForAll] = Number(isLimitForAll);
     values[CONDITION.provenCount] = provenCount;
     values[CONDITION.queuedMs] = queuedMs;
