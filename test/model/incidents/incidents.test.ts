@@ -42,6 +42,14 @@ test('loses hardly anything if three nodes keep one backend exactly full', () =>
   expect(lostPercent({ load: 1 }, { backends: 1 }, 20)).toBeLessThan(0.3);
 });
 
+test('diverts requests from a backend that hangs, even if their paths are new', () => {
+  expect(lostPercent(HARMFUL.hang, { hasSlugs: true }, SEEDS_COUNT)).toBeLessThan(1);
+});
+
+test('keeps workers from a path that hangs, even if a few of its clients wait for their responses', () => {
+  expect(lostPercent({ reports: 'hang', areSomePatient: true }, {}, 8)).toBeLessThan(TARGETS['slow-path']);
+});
+
 test('holds new long polls only briefly if the backends pause, unless the pool reserves workers', () => {
   const incident: Incident = { reports: 'poll', pauseMs: 1_000, setup: { workers: Infinity, backends: 2 } };
   expect(lostPercent(incident, {}, 1)).toBeLessThan(1);

@@ -14,6 +14,8 @@ export const USUAL_SETUP = {
   /** Clients wait this many service times, but at least as long as with 200 ms. */
   timeoutUnits: 15,
   checksBypass: false,
+  /** True if paths have names instead of numbers, so that hardly any is requested twice. */
+  hasSlugs: false,
   pool: {} as Partial<PoolSpec>,
 };
 export type Setup = typeof USUAL_SETUP;
@@ -32,6 +34,8 @@ export interface Incident {
   readonly areReportsUsual?: boolean;
   /** True if the client of every second long poll leaves halfway, as when a user opens another page. */
   readonly arePollsLeft?: boolean;
+  /** True if one in twenty clients of a hanging path waits for its response. */
+  readonly areSomePatient?: boolean;
   /** Each backend stops for this long about once a second. */
   readonly pauseMs?: number;
   /** Many requests from one client, or from many clients for one path. */

@@ -180,10 +180,12 @@ class Simulation {
       const usualMs = (isDuring ? (incident.addedUnits ?? 0) * serviceMs : 0) - Math.log(1 - random()) * serviceMs;
       const workMs = reports === 'hang' || reports === 'poll' ? (incident.reportUnits ?? 50) * this.#unitMs : usualMs;
       const isLeft = reports === 'poll' && incident.arePollsLeft === true && id % 2 === 0;
-      const timeoutMs = isLeft ? workMs / 2 : this.#timeoutMs + (reports === 'poll' ? workMs : 0);
+      const isPatient = reports === 'poll' || (reports === 'hang' && incident.areSomePatient === true && id % 20 === 0);
+      const timeoutMs = isLeft ? workMs / 2 : this.#timeoutMs + (isPatient ? workMs : 0);
+      const name = this.#setup.hasSlugs ? `${id}`.replace(/\d/g, (digit) => 'abcdefghij'.charAt(Number(digit))) : id;
       const isCounted = atMs >= this.#beginMs - this.#timeoutMs && reports !== 'hang' && reports !== 'fail' && !isLeft;
       if (isCounted && isDuring) counts.during++;
-      const demand = { client, path: `/${section}/${id}`, workMs, isSafe, timeoutMs, fails: reports === 'fail' };
+      const demand = { client, path: `/${section}/${name}`, workMs, isSafe, timeoutMs, fails: reports === 'fail' };
       this.#request(demand, (isServed) => {
         if (isCounted && !isServed) counts.lost++;
         if (atMs >= this.#endMs)

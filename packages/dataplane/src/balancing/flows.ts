@@ -126,11 +126,13 @@ export class Fairness {
 
   noteLatency(cells: Cells, latencyMs: number): void {
     this.table.noteLatency(cells[PATH], Math.max(1, latencyMs));
+    this.table.noteLatency(cells[SECTION], Math.max(1, latencyMs));
   }
 
   /** Takes the response to a stuck request. */
   noteSlow(cells: Cells, nowMs: number): void {
     this.table.noteSlow(cells[PATH], nowMs);
+    for (const kind of TARGETS) this.table.set(cells[kind], 'gaveUpCount', 0);
   }
 
   /** True for a path whose requests take long, but whose clients wait for them, such as one for long polls. */
@@ -139,12 +141,15 @@ export class Fairness {
   }
 
   noteGaveUp(cells: Cells, nowMs: number): void {
-    for (const kind of TARGETS) this.table.set(cells[kind], 'gaveUpMs', nowMs);
+    for (const kind of TARGETS) {
+      this.table.set(cells[kind], 'gaveUpCount', this.gaveUpCount(cells[kind], nowMs) + 1);
+      this.table.set(cells[kind], 'gaveUpMs', nowMs);
+    }
   }
 
-  /** True if clients have given up on stuck requests of a flow, so that further ones would most likely be lost anyway. */
-  isFutile(cell: number, nowMs: number): boolean {
-    return nowMs - (this.table.get(cell, 'gaveUpMs') || -Infinity) < GAVE_UP_RECENT_MS;
+  /** Returns how many clients in a row have recently given up on stuck requests of a flow. */
+  gaveUpCount(cell: number, nowMs: number): number {
+    return nowMs - this.table.get(cell, 'gaveUpMs') < GAVE_UP_RECENT_MS ? this.table.get(cell, 'gaveUpCount') : 0;
   }
 
   /** A flow that has had a timely response to a younger request is not stuck as a whole. */
@@ -156,13 +161,13 @@ export class Fairness {
 
   /**
    * Returns false if a request may be late because of what it asks for, so that it would only occupy a second worker.
-   * A path that has never had a response may always take that long. Until it has had a timely one again, one diversion at
+   * A path whose section has never had a response may always take that long. Until it has had a timely one again, one diversion at
    * a time finds out whether it still works.
    */
   takeDiversion(cells: Cells, sentMs: number, nowMs: number): boolean {
     const { table } = this;
     const cell = cells[PATH];
-    const usualMs = table.latencyMs(cell) || Infinity;
+    const usualMs = table.latencyMs(cell) || table.latencyMs(cells[SECTION]) || Infinity;
     if (nowMs - sentMs < usualMs * DIVERSION_RATIO) return false;
     if (table.isLateEverywhere(cells[SECTION]) || table.isLateEverywhere(cell)) return false;
     if (table.get(cell, 'timelyMs') > sentMs) return true;

@@ -6,6 +6,8 @@ import type { PoolWatch } from './pool-watch.ts';
 
 /** How long a request is held on the mere suspicion that its flow hangs. */
 const TENTATIVE_HOLD_MS = 2_000;
+/** If this many clients in a row give up, a flow hangs even though a patient one gets a response now and then. */
+const FUTILE_COUNT = 8;
 
 /** `orphaned`: its client has left, but the backend probably still works on it. */
 export type Phase = 'queued' | 'open' | 'orphaned';
@@ -40,16 +42,21 @@ export class RequestFlows {
 
   /**
    * Returns the cell of the flow for which the request must wait, or null. Holding a request that would succeed can make
-   * it fail, so by default that is done only briefly, unless clients give up.
+   * it fail, so the first of these rules that applies decides:
+   *
+   * - the pool reserves workers, or nearly all clients of the flow give up: it waits;
+   * - its path responds in the end, as one for long polls does: it passes;
+   * - a client of the flow has given up, or many of the pool do: it waits;
+   * - otherwise it waits only briefly.
    */
   heldCell(ageMs: number): number | null {
     const { fairness, freeRatio, clientTimeouts, pool } = this.#watch;
     const cell = fairness.heldCell(this.#cells, freeRatio, this.#nowMs);
     if (cell === null || pool.spec.reserveWorkers === true) return cell;
-    // The clients of long polls leave at any time, so only a path that gives no responses is held for that.
+    const gaveUpCount = fairness.gaveUpCount(cell, this.#nowMs);
+    if (gaveUpCount >= FUTILE_COUNT) return cell;
     if (this.isMerelySlow) return null;
-    const areLeaving = clientTimeouts.areManyLeaving || fairness.isFutile(cell, this.#nowMs);
-    return areLeaving || ageMs < TENTATIVE_HOLD_MS ? cell : null;
+    return gaveUpCount > 0 || clientTimeouts.areManyLeaving || ageMs < TENTATIVE_HOLD_MS ? cell : null;
   }
 
   noteGaveUp(): void {

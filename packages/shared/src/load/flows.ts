@@ -10,8 +10,8 @@ export const FLOW_CELLS_COUNT = 16_384;
 const HEADER_BYTES = 64;
 const COUNT = { present: 0, open: 1, lateAt: 2 } as const;
 const COUNTS_LENGTH = 4;
-const VALUE = { stuckMs: 0, cap: 1, capMs: 2, timelyMs: 3, divertedMs: 4, gaveUpMs: 5 } as const;
-const VALUES_LENGTH = 6;
+const VALUE = { stuckMs: 0, cap: 1, capMs: 2, timelyMs: 3, divertedMs: 4, gaveUpMs: 5, gaveUpCount: 6 } as const;
+const VALUES_LENGTH = 7;
 const COUNTS_BYTES = FLOW_CELLS_COUNT * COUNTS_LENGTH * Int32Array.BYTES_PER_ELEMENT;
 const SEVERAL_BACKENDS = -1;
 
@@ -111,7 +111,8 @@ export class FlowCounts {
   /**
    * `stuckMs` is when a request of the flow was last seen to occupy a worker for long. `cap` is the number of requests
    * that the flow may then have open, as of `capMs`. `timelyMs` is when its newest request with a timely response was sent, and
-   * `divertedMs` when one was last diverted to a second backend. `gaveUpMs` is when the client of a stuck one last left.
+   * `divertedMs` when one was last diverted to a second backend. `gaveUpMs` is when the client of a stuck one last left,
+   * and `gaveUpCount` how many have done so since a stuck one got its response.
    */
   get(cell: number, value: keyof typeof VALUE): number {
     return this.#values[cell * VALUES_LENGTH + VALUE[value]] as number;
