@@ -47,7 +47,7 @@ test('diverts requests from a backend that hangs, even if their paths are new', 
 });
 
 test('keeps workers from a path that hangs, even if a few of its clients wait for their responses', () => {
-  expect(lostPercent({ reports: 'hang', areSomePatient: true }, {}, 8)).toBeLessThan(TARGETS['slow-path']);
+  expect(lostPercent({ reports: 'hang', areSomePatient: true }, { duringUnits: 300 }, SEEDS_COUNT)).toBeLessThan(25);
 });
 
 test('holds new long polls only briefly if the backends pause, unless the pool reserves workers', () => {

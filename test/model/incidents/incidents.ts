@@ -13,6 +13,8 @@ export const USUAL_SETUP = {
   load: 0.5,
   /** Clients wait this many service times, but at least as long as with 200 ms. */
   timeoutUnits: 15,
+  /** The incident lasts this many service times, with the same minimum. */
+  duringUnits: 100,
   checksBypass: false,
   /** True if paths have names instead of numbers, so that hardly any is requested twice. */
   hasSlugs: false,

@@ -22,8 +22,8 @@ const CHECK_INTERVAL_MS = 5_000;
 const CHECK_TIMEOUT_MS = 60_000;
 const PAUSE_GAP_MAX_MS = 2_000;
 const CLIENTS_COUNT = 200;
-/** The phases last this many service times, but at least as long as with 200 ms. */
-const PHASES = { before: 50, during: 100, after: 60 };
+/** The phases around the incident last this many service times, but at least as long as with 200 ms. */
+const PHASES = { before: 50, after: 60 };
 
 export interface Result {
   /** The lost requests, as a percentage of those that were sent during the incident. */
@@ -68,7 +68,7 @@ class Simulation {
     this.#setup = setup;
     this.#unitMs = Math.max(setup.serviceMs, USUAL_SETUP.serviceMs);
     this.#beginMs = PHASES.before * this.#unitMs;
-    this.#endMs = this.#beginMs + PHASES.during * this.#unitMs;
+    this.#endMs = this.#beginMs + setup.duringUnits * this.#unitMs;
     this.#servers = Array.from({ length: setup.backends }, () => new Server(this.#agenda, setup.workers));
     const counts = this.#servers.map(() => 0);
     this.#result = { lostPercent: 0, recoveryMs: 0, counts, events: [], checksCount: 0, repeatedUnsafeCount: 0 };
