@@ -15,6 +15,7 @@ const EXTRA_ENTRIES: Readonly<Record<string, string>> = {
   '@flotilla/shared/traversal': 'for the dashboard, which bundles it and has no modules of Node.js',
   '@flotilla/shared/outcomes': 'for the dashboard too, which bundles it',
   '@flotilla/shared/spare': 'for the dashboard too, which bundles it',
+  '@flotilla/shared/problems': 'for the dashboard too, which bundles it',
   '@flotilla/shared/harm-rule': 'its short names, such as `sum` and `Counts`, would be ambiguous in "."',
   '@flotilla/shared/packed': 'loads msgpackr, which the proxy threads need not load',
   '@flotilla/shared/runtime': 'loads pino and does I/O, which pure folders must not',

@@ -25,6 +25,7 @@ export * from './merge.ts';
 export * from './net/index.ts';
 export * from './outcomes.ts';
 export * from './pins/index.ts';
+export * from './problems.ts';
 export * from './quotas/index.ts';
 export * from './schema/light.ts';
 export * from './splice.ts';

@@ -21,6 +21,7 @@ import { memory } from './memory/index.ts';
 import { overload } from './overload/index.ts';
 import { permits } from './permits/index.ts';
 import { plugins } from './plugins/index.ts';
+import { problems } from './problems/index.ts';
 import { providers } from './providers/index.ts';
 import { limitUsage, quotas } from './quotas/index.ts';
 import { sessions } from './sessions/index.ts';
@@ -68,4 +69,5 @@ export const FEATURES: readonly Feature[] = [
   changeLog,
   upgrades,
   memory,
+  problems,
 ];

@@ -25,6 +25,7 @@ import { ExplanationSchema } from './explain.ts';
 import { array, boolean, integer, listFields, listOf, map, nullable, object, optional, string } from './fields.ts';
 import { GUARD_RESPONSES } from './guards.ts';
 import { LOCAL_PATH_RESPONSES } from './local-paths.ts';
+import { PROBLEM_RESPONSES } from './problems.ts';
 import { PROVIDER_RESPONSES } from './providers.ts';
 import { RateLimitsSchema } from './rate-limits.ts';
 import { SITE_RESPONSES } from './sites.ts';
@@ -176,6 +177,7 @@ export const RESPONSES = {
   ...CERTIFICATE_RESPONSES,
   ...ENROLLMENT_RESPONSES,
   ...CREDENTIAL_RESPONSES,
+  ...PROBLEM_RESPONSES,
   ...PROVIDER_RESPONSES,
   ...GUARD_RESPONSES,
   ...LOCAL_PATH_RESPONSES,

@@ -1,0 +1,30 @@
+/** Responses about the current problems of a cluster. */
+import Type from 'typebox';
+import { PROBLEM_SEVERITIES, type ProblemCode } from '../problems.ts';
+import { oneOf } from '../schema/index.ts';
+import { array, boolean, integer, nullable, object, string } from './fields.ts';
+import { peerResults } from './traffic.ts';
+
+export const problemFields = {
+  id: string('The code and the subject. It is the same on every node while the problem lasts.'),
+  code: Type.Unsafe<ProblemCode>(string('A stable code, such as `pool-down`. Later versions add codes.')),
+  severity: oneOf(
+    [...PROBLEM_SEVERITIES],
+    '`critical` if clients are failing or the cluster cannot change, `planned` for work such as a drain.',
+  ),
+  subject: string('What has the problem, such as a host, a backend or a node.'),
+  since: string('When the problem began, in ISO 8601.'),
+  summary: string('What is wrong.'),
+  effect: string('What clients get.'),
+  next: string('The command to type next.'),
+  causeId: nullable(string(), 'The `id` of the problem that explains this one.'),
+};
+
+export const PROBLEM_RESPONSES = {
+  'GET /v1/problems': object({
+    items: array(object(problemFields), 'The worst come first.'),
+    omittedCount: integer('The number of further problems, none of which is worse than the last item.'),
+    isComplete: boolean('False while the node starts, or if a live node has not reported. Problems may be missing.'),
+    nodes: peerResults,
+  }),
+};
