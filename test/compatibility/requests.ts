@@ -18,6 +18,10 @@ const LISTENER = { port: 8083, protocol: 'tcp', routes: [{ pool: 'api' }] };
 const NEW_BACKEND = { address: '127.0.0.1:9' };
 const INPUT_FILE = { saved: { revision: 1, at: 1 }, commit: 'abcdef0', path: 'cluster.yaml' };
 const INPUT = { listeners: [{ name: 'last', ...LISTENER }], pools: [{ name: 'api' }] };
+const WITH_WEBHOOK = {
+  secrets: [{ name: 'hook', value: 'not a URL' }],
+  settings: { notify: [{ format: 'json', urlSecret: 'hook' }] },
+};
 
 const lists = 'status leader digest members config listeners pools certificates health audit config/history sessions';
 const TRACE = '0123abcd';
@@ -145,7 +149,9 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ['POST', '/v1/members/{:other}/stop', 200],
   ['POST', '/v1/leader/transfer', 200, { body: {} }],
   ['DELETE', '/v1/members/{:other}', 200],
-  // This replaces the whole configuration, so it comes last.
+  // These replace the whole configuration, so they come last.
+  ['PUT', '/v1/config', 200, { body: WITH_WEBHOOK }],
+  ['POST', '/v1/notifications/test', 200, { body: {} }],
   ['POST', '/v1/config/inputs?wait=commit', 200, { body: { file: INPUT_FILE, document: INPUT } }],
   ['GET', '/v1/config/inputs', 200],
 ];

@@ -46,6 +46,7 @@ const UNRECORDED_TABLES = [
   'tokenOffsets',
   // No release has these yet.
   'standings',
+  ...['outbox', 'problems', 'webhooks'],
 ];
 
 describe.each(Object.values(RELEASES))('the recording of $version', (release) => {

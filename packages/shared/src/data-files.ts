@@ -3,6 +3,8 @@
 export const DATA_FILES = {
   /** Written by `flotilla init`, and removed by the node once it belongs to a cluster. */
   newCluster: 'new-cluster',
+  /** A lost quorum whose end this node has not reported yet, and its undelivered messages. */
+  outage: 'outage',
   /** Written by `flotilla restore`, and turned into a store at the next start. */
   restored: 'restored-state',
   /** Contains the reason why the node must not start. It is inside the store, so that it is moved away with it. */

@@ -220,6 +220,7 @@ export const FEATURE_LEVELS = [
       recordHosts: 'A record can name the hosts that clients use.',
       terminatingBackends: 'Sessions leave a terminating backend if another one can serve.',
       deployedAbsentees: 'A state that a deployment has set on a backend from DNS ends with its marker.',
+      notifications: 'The cluster records the problems that have lasted, and sends messages about them.',
       checkHeaders: 'A health check can send headers.',
       failureKinds: 'Failed checks have a kind, and a backend that is only busy keeps its connections.',
       adaptivePools: 'Pools can be adaptive, and a backend that serves requests stays up although its checks time out.',

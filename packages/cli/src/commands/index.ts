@@ -29,6 +29,7 @@ import { registerLock } from './operations/lock.ts';
 import { registerMayStop } from './operations/may-stop.ts';
 import { registerMembers } from './operations/members.ts';
 import { registerNode } from './operations/node.ts';
+import { registerNotify } from './operations/notify.ts';
 import { registerOperate } from './operations/operate.ts';
 import { registerRollingRestart } from './operations/rolling-restart.ts';
 import { registerUpgrade } from './operations/upgrade.ts';
@@ -69,6 +70,7 @@ export const COMMANDS = [
   registerLock,
   registerCerts,
   registerSecrets,
+  registerNotify,
   registerLog,
   registerRecover,
   registerRestore,

@@ -18,6 +18,7 @@ import { locks } from './locks/index.ts';
 import { logins } from './logins/index.ts';
 import { membership } from './membership/index.ts';
 import { memory } from './memory/index.ts';
+import { notifications } from './notifications/index.ts';
 import { overload } from './overload/index.ts';
 import { permits } from './permits/index.ts';
 import { plugins } from './plugins/index.ts';
@@ -70,4 +71,5 @@ export const FEATURES: readonly Feature[] = [
   upgrades,
   memory,
   problems,
+  notifications,
 ];

@@ -9,6 +9,7 @@ import { guardsState } from './guards/state/index.ts';
 import { healthState } from './health/state/index.ts';
 import { locksState } from './locks/state/index.ts';
 import { membershipState } from './membership/state/index.ts';
+import { notificationsState } from './notifications/state/index.ts';
 import { listenerFailuresState, providerReportsState, providersState } from './providers/state/index.ts';
 import { sessionsState } from './sessions/state/index.ts';
 import { sitesState } from './sites/state/index.ts';
@@ -34,4 +35,5 @@ export const STATE_FEATURES = [
   guardsState,
   commitsState,
   sitesState,
+  notificationsState,
 ] as const;

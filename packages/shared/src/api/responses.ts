@@ -25,6 +25,7 @@ import { ExplanationSchema } from './explain.ts';
 import { array, boolean, integer, listFields, listOf, map, nullable, object, optional, string } from './fields.ts';
 import { GUARD_RESPONSES } from './guards.ts';
 import { LOCAL_PATH_RESPONSES } from './local-paths.ts';
+import { NOTIFICATION_RESPONSES } from './notifications.ts';
 import { PROBLEM_RESPONSES } from './problems.ts';
 import { PROVIDER_RESPONSES } from './providers.ts';
 import { RateLimitsSchema } from './rate-limits.ts';
@@ -183,6 +184,7 @@ export const RESPONSES = {
   ...LOCAL_PATH_RESPONSES,
   ...SITE_RESPONSES,
   ...UPGRADE_RESPONSES,
+  ...NOTIFICATION_RESPONSES,
 } as const;
 
 /** The body of every response with a status of 400 or more, except for the 503 of `/ready`. */

@@ -31,6 +31,7 @@ import {
 import { ListenerSchema } from './listeners/listener.ts';
 import { PoolSchema } from './pools/pool.ts';
 import { SteeringSchema } from './steering/steering.ts';
+import { WebhooksSchema } from './webhooks.ts';
 
 /** The placeholder that the API returns for a private key or a secret. Writing it back keeps the stored value. */
 export const KEPT_KEY = '(kept)';
@@ -116,6 +117,7 @@ export const SettingsSchema = closed(
           'The default of `adaptive` for all pools, including those of providers. A document without this field keeps the current value, which at first is true, or false in a cluster from version 0.6.0 or earlier.',
       }),
     ),
+    notify: sparse(9, WebhooksSchema),
   },
   'Settings that apply to the whole cluster.',
 );

@@ -27,6 +27,7 @@ import { checkSocketUses } from './pools/relations-sockets.ts';
 import { checkListenerPorts } from './listeners/relations-ports.ts';
 import { checkSites } from './steering/relations-sites.ts';
 import { checkSteering } from './steering/relations.ts';
+import { webhookErrors } from './webhooks.ts';
 
 export function checkRelations(
   config: Config,
@@ -54,6 +55,12 @@ export function checkRelations(
   checkSocketUses(config, context);
   checkCertificateItems(config, context);
   checkSecrets(config, errors);
+  if (!errors.has('settings')) checkWebhooks(config, context);
+}
+
+function checkWebhooks({ settings }: Config, { secrets, errors }: RelationContext): void {
+  for (const { path, message } of webhookErrors(settings.notify ?? [], (name) => secrets?.has(name) !== false))
+    errors.add(`settings.${path}`, message);
 }
 
 function checkCertificateItems({ certificates, listeners, steering }: Config, context: RelationContext): void {

@@ -32,7 +32,7 @@ import {
   validateRelations,
 } from '@flotilla/shared/schema';
 import { KINDS } from './kinds.ts';
-import { readItem, readList, steeringOf, steeringPart } from './reads.ts';
+import { readItem, readList, readSettings, steeringOf, steeringPart } from './reads.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 
 export const EMPTY_DOCUMENT = (validateConfig({}) as Extract<ValidatedConfig, { ok: true }>).config;
@@ -89,6 +89,7 @@ export function isUnused(state: ReadonlyState, list: ListName, name: string, lev
   if (list === 'secrets') {
     for (const [, { acme }] of state.certificates.entries()) if (acme?.eab?.secret === name) return false;
     for (const [, pool] of state.pools.entries()) if (secretsOfPool(pool).includes(name)) return false;
+    if (readSettings(state).notify?.some(({ urlSecret }) => urlSecret === name) === true) return false;
     return steeringOf(state).dns?.sites?.secret !== name && !usedByFilters(listeners, list).includes(name);
   }
   if (list === 'pools') {

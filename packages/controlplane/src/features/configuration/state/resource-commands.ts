@@ -24,6 +24,7 @@ import {
   validateItem,
   validateRelations,
   validateSettings,
+  webhookErrors,
 } from '@flotilla/shared/schema';
 import { callHooks } from '../../../state/feature.ts';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
@@ -250,6 +251,8 @@ function planSettings(state: ReadonlyState, command: ResourceCommand, level: num
   if (command.type === 'resource.delete') return refused('BAD_REQUEST', 'settings cannot be deleted');
   const validated = validateSettings(requestedValue(command, readSettings(state, level), null), level);
   if (!validated.ok) return invalid('settings', validated.errors);
+  const errors = webhookErrors(validated.value.notify ?? [], (name) => readItem(state, 'secrets', name) !== undefined);
+  if (errors.length > 0) return invalid('settings', errors);
   const plan = emptyPlan();
   const row = settingsRow(validated.value);
   if (JSON.stringify(row) !== JSON.stringify(state.settings.get('settings') ?? DEFAULT_SETTINGS)) plan.settings = row;

@@ -1,0 +1,116 @@
+/**
+ * Records the problems that have lasted, and sends messages about them to webhooks. The leader commits a problem
+ * together with its message, and commits again once a webhook has accepted it. So a change of the leader loses no
+ * message, and repeats one only if it falls between the two. A lost quorum is reported without the log.
+ * @dependsOn problems
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { LEVEL_OF } from '@flotilla/shared';
+import type { Feature } from '../../node/feature.ts';
+import type { MemberHooks } from '../../node/member-hooks.ts';
+import type { Member } from '../../node/member.ts';
+import { logTaskFailure } from '../../node/task-failure.ts';
+import { clusterLevel } from '../../state-machine/index.ts';
+import { Courier } from './courier.ts';
+import { OutageReporter } from './outage-reporter.ts';
+import { Planner } from './planner.ts';
+import { addNotificationRoutes } from './routes.ts';
+import { Sender } from './sender.ts';
+import { queueOf } from './state/outbox.ts';
+import type { ProblemChange } from './state/tables.ts';
+
+/** Rounds are 500 ms apart and not exact, so this selects every second one. */
+const PLAN_INTERVAL_MS = 750;
+/** A stopping node waits this long for the outcome of its deliveries, so that the next leader does not repeat them. */
+const STOP_WAIT_MS = 2_000;
+
+type Listener = (change: ProblemChange) => void;
+
+declare module '../../node/member-hooks.ts' {
+  interface MemberServices {
+    /**
+     * Every node calls its listeners for each committed begin and end, and for its own lost quorum. A problem that
+     * becomes critical begins again, with the same `since`. Entries that a starting node replays are left out.
+     */
+    lastingProblems: { subscribe(listener: Listener): void };
+  }
+}
+
+export const notifications: Feature = ({ api, settings }) => {
+  const sender = new Sender(api.sealing.keyring, settings.clusterName);
+  return {
+    attach: (member) => attach(member, sender),
+    routes: (app) => addNotificationRoutes(app, api, sender),
+    close: () => sender.close(),
+  };
+};
+
+function attach(member: Member, sender: Sender): MemberHooks {
+  const { host } = member;
+  const listeners: Listener[] = [];
+  const publish: Listener = (change) => listeners.forEach((listener) => listener(change));
+  member.provide('lastingProblems', { subscribe: (listener) => void listeners.push(listener) });
+  const outages = new OutageReporter(member, sender, publish);
+  const courier = leaderCourier(member, sender);
+  let isStopping = false;
+  const deliver = (): void => {
+    if (host.state.outbox.size > 0 && !isStopping) courier.run(host.state.webhooks.sortedKeys());
+  };
+  const checkOutage = (): void => {
+    if (!isStopping) outages.check();
+  };
+  return {
+    start: () => void outages.load(),
+    // Rounds of node tasks stall without a quorum, so both hooks are needed.
+    onNodeRound: checkOutage,
+    onNotWorking: checkOutage,
+    onChange({ notices, items }) {
+      if (member.tasks.caughtUp) notices.problems?.forEach(publish);
+      if (items.secrets.size > 0) courier.retryNow();
+    },
+    leaderTasks: [{ run: recordingTask(member) }, { run: deliver }],
+    warnings: () => Array.from(outages.errors, ([name, error]) => `webhook ${name} is failing: ${error}`),
+    async stop() {
+      isStopping = true;
+      const settled = Promise.all([courier.settled(), outages.courier.settled()]).then(() => outages.saved());
+      await Promise.race([settled, sleep(STOP_WAIT_MS, undefined, { ref: false })]);
+    },
+  };
+}
+
+function recordingTask(member: Member): (leaderSinceMs: number) => Promise<void> {
+  const { host } = member;
+  let term: { readonly sinceMs: number; readonly planner: Planner } | undefined;
+  let plannedMs = -Infinity;
+  return async (sinceMs) => {
+    const nowMs = performance.now();
+    if (nowMs - plannedMs < PLAN_INTERVAL_MS || clusterLevel(host.state) < LEVEL_OF.notifications) return;
+    plannedMs = nowMs;
+    if (term?.sinceMs !== sinceMs) term = { sinceMs, planner: new Planner() };
+    const { items, isComplete } = member.service('problems').list();
+    const update = term.planner.plan({
+      items: items.filter(({ code }) => code !== 'no-quorum'),
+      isComplete,
+      recorded: host.state.problems,
+      nowMs,
+      wallMs: Date.now(),
+    });
+    if (update !== null) await host.proposeAsLeader({ type: 'cluster.problems', ...update });
+  };
+}
+
+function leaderCourier({ host, options: { log } }: Member, sender: Sender): Courier {
+  return new Courier({
+    next: (webhook) => queueOf(host.state, webhook)[0],
+    send: (webhook, message) => sender.send(host.state, webhook, message),
+    async report(report) {
+      const { webhook, id, error, isDropped } = report;
+      if (error !== null && !isDropped && host.state.webhooks.get(webhook)?.error === error) return;
+      if (error === null) log.info({ webhook, id }, 'notification delivered');
+      else log.warn({ webhook, id }, `notification ${isDropped ? 'dropped' : 'not delivered'}: ${error}`);
+      await host.proposeOwn({ type: 'cluster.delivery', ...report });
+    },
+    onError: (error) => logTaskFailure(log, error, 'cannot record the delivery of a notification'),
+    nowMs: () => performance.now(),
+  });
+}

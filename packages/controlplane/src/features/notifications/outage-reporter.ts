@@ -1,0 +1,136 @@
+/** Reports this node's lost quorum and its end, with a queue of its own in the data directory. */
+import { readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { DATA_FILES, errorText } from '@flotilla/shared';
+import { logFailure } from '@flotilla/shared/runtime';
+import type { Member } from '../../node/member.ts';
+import { Courier } from './courier.ts';
+import { type Loss, type Outage, OutageTracker } from './outage.ts';
+import type { Sender } from './sender.ts';
+import type { DeliveryReport } from './state/commands.ts';
+import { MESSAGE_KEPT_MS, QUEUE_MAX_COUNT } from './state/limits.ts';
+import { configuredWebhooks } from './state/outbox.ts';
+import type { OutboxRow, ProblemChange } from './state/tables.ts';
+
+interface Stored {
+  readonly outage: Outage | null;
+  readonly outbox: readonly OutboxRow[];
+}
+
+export class OutageReporter {
+  readonly courier: Courier;
+  readonly #member: Member;
+  readonly #onChange: (change: ProblemChange) => void;
+  readonly #tracker = new OutageTracker();
+  readonly #path: string;
+  /** The last error of each webhook that keeps failing. */
+  readonly #errors = new Map<string, string>();
+  #outbox: readonly OutboxRow[] = [];
+  #isLoaded = false;
+  #saving = Promise.resolve();
+
+  constructor(member: Member, sender: Sender, onChange: (change: ProblemChange) => void) {
+    this.#member = member;
+    this.#onChange = onChange;
+    this.#path = join(member.options.settings.dataDir, DATA_FILES.outage);
+    this.courier = new Courier({
+      next: (webhook) => this.#outbox.find(({ pending }) => pending.includes(webhook))?.message,
+      send: (webhook, message) => sender.send(member.host.state, webhook, message),
+      report: (report) => this.#record(report),
+      onError: (error) => logFailure(member.options.log, error, 'cannot report the lost quorum'),
+      nowMs: () => performance.now(),
+    });
+  }
+
+  /** The webhooks that do not accept this node's messages, with the reason. */
+  get errors(): ReadonlyMap<string, string> {
+    return this.#errors;
+  }
+
+  async load(): Promise<void> {
+    try {
+      const { outage, outbox } = JSON.parse(await readFile(this.#path, 'utf8')) as Stored;
+      this.#outbox = [...outbox];
+      this.#tracker.outage = outage;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT')
+        this.#member.options.log.warn(`ignoring ${this.#path}: ${errorText(error)}`);
+    }
+    this.#isLoaded = true;
+  }
+
+  /** Must be called in every round, with or without a quorum. */
+  check(): void {
+    const member = this.#member;
+    if (!this.#isLoaded || !member.opened) return;
+    const isWorking = member.work.condition === 'working';
+    if (isWorking && !this.#tracker.isActive && this.#outbox.length === 0) return;
+    const loss = isWorking ? null : this.#loss();
+    // A node that does not work for another reason knows neither that the quorum is lost nor that it is back.
+    const isKnown = isWorking || loss !== null;
+    const { change, message } = isKnown ? this.#tracker.step(loss, performance.now(), Date.now()) : {};
+    const webhooks = configuredWebhooks(member.host.state).map(({ urlSecret }) => urlSecret);
+    if (message !== undefined) this.#outbox = [...this.#outbox, { message, pending: webhooks }].slice(-QUEUE_MAX_COUNT);
+    const isPruned = this.#prune(webhooks);
+    if (change !== undefined || message !== undefined || isPruned) this.#save();
+    if (change !== undefined) this.#onChange(change);
+    this.courier.run(webhooks);
+  }
+
+  #loss(): Loss | null {
+    const member = this.#member;
+    const { stopping, removed } = member.conditions();
+    if (stopping || removed) return null;
+    const { items } = member.service('problems').list();
+    const problem = items.find(({ code, severity }) => code === 'no-quorum' && severity !== 'planned');
+    if (problem === undefined) return null;
+    const { nodeId, state } = member.host;
+    return {
+      problem,
+      self: { id: nodeId, appliedIndex: state.meta.index, logTimeMs: state.meta.logTimeMs },
+      peers: member.peerApis().map(({ id }) => [id, member.peers.view(id)]),
+    };
+  }
+
+  /** Removes the messages that are too old or that no webhook waits for. Returns true if there were any. */
+  #prune(webhooks: readonly string[]): boolean {
+    const { length } = this.#outbox;
+    this.#outbox = this.#outbox.filter(
+      ({ message, pending }) =>
+        Date.now() - message.timeMs < MESSAGE_KEPT_MS && pending.some((name) => webhooks.includes(name)),
+    );
+    if (this.#outbox.length === 0) this.#errors.clear();
+    return this.#outbox.length < length;
+  }
+
+  async #record({ webhook, id, error, isDropped }: DeliveryReport): Promise<void> {
+    if (error === null) this.#errors.delete(webhook);
+    else if (this.#errors.get(webhook) !== error) {
+      this.#errors.set(webhook, error);
+      this.#member.options.log.warn({ webhook }, `cannot deliver the message about the quorum: ${error}`);
+    }
+    if (error !== null && !isDropped) return;
+    this.#outbox = this.#outbox.map((row) =>
+      row.message.id === id ? { ...row, pending: row.pending.filter((name) => name !== webhook) } : row,
+    );
+    this.#save();
+  }
+
+  /** Resolves when the file is up to date. */
+  saved(): Promise<void> {
+    return this.#saving;
+  }
+
+  /** Deliveries never wait for this, because a disk that hangs or is full may be why the quorum was lost. */
+  #save(): void {
+    const write = async (): Promise<void> => {
+      const stored: Stored = { outage: this.#tracker.outage, outbox: this.#outbox };
+      if (stored.outage === null && stored.outbox.length === 0) return rm(this.#path, { force: true });
+      await writeFile(`${this.#path}.new`, JSON.stringify(stored), { mode: 0o600, flush: true });
+      await rename(`${this.#path}.new`, this.#path);
+    };
+    this.#saving = this.#saving.then(write).catch((error: unknown) => {
+      this.#member.options.log.warn(`a restart may repeat the message about the quorum: ${errorText(error)}`);
+    });
+  }
+}

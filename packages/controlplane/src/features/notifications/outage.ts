@@ -1,0 +1,106 @@
+/**
+ * Decides when a node reports that it has no quorum, which the log cannot record. Pure: the times are parameters.
+ *
+ * | the node reaches | it reports |
+ * |---|---|
+ * | a peer that has a quorum | nothing, because the leader reports this node |
+ * | peers without one | if it has the newest state among them, and in a tie the first name |
+ * | no peer | that it is alone, since it cannot know whether the others have failed or it is cut off |
+ */
+import type { Problem } from '@flotilla/shared';
+import type { PeerView } from '../../rpc/peers.ts';
+import { CRITICAL_AFTER_MS, ENDED_AFTER_MS, STEP_MAX_MS } from './limits.ts';
+import { createMessage } from './state/outbox.ts';
+import type { Message, ProblemChange } from './state/tables.ts';
+import { plainProblem } from './text.ts';
+
+/** A lost quorum that has lasted. It is stored on disk, so that a restart neither repeats it nor loses its end. */
+export interface Outage {
+  readonly id: string;
+  readonly problem: Problem;
+  /** Whether this node has queued a message about it, and so owes one about its end. */
+  readonly isAnnounced: boolean;
+}
+
+export interface Loss {
+  readonly problem: Problem;
+  readonly self: { readonly id: string; readonly appliedIndex: number; readonly logTimeMs: number };
+  readonly peers: readonly (readonly [id: string, view: Pick<PeerView, 'reachable' | 'current' | 'appliedIndex'>])[];
+}
+
+export interface OutageStep {
+  readonly change?: ProblemChange;
+  readonly message?: Message;
+}
+
+export class OutageTracker {
+  outage: Outage | null = null;
+  #checkedMs = Infinity;
+  #lostMs = 0;
+  #reporterMs = 0;
+  #workingMs = 0;
+
+  /** False if there is nothing to do for as long as the node has a quorum. */
+  get isActive(): boolean {
+    return this.outage !== null || this.#lostMs > 0;
+  }
+
+  /** `loss` is null while the node has a quorum. A result that is not empty has changed `outage`. */
+  step(loss: Loss | null, nowMs: number, wallMs: number): OutageStep {
+    const stepMs = Math.max(0, Math.min(nowMs - this.#checkedMs, STEP_MAX_MS));
+    this.#checkedMs = nowMs;
+    return loss === null ? this.#working(stepMs, wallMs) : this.#lost(loss, stepMs, wallMs);
+  }
+
+  #lost(loss: Loss, stepMs: number, wallMs: number): OutageStep {
+    this.#workingMs = 0;
+    this.#lostMs += stepMs;
+    // The wait also keeps the next node from taking over while the reporter restarts.
+    this.#reporterMs = isReporter(loss) ? this.#reporterMs + stepMs : 0;
+    if (this.#lostMs < CRITICAL_AFTER_MS) return {};
+    const isNew = this.outage === null;
+    // Log time stands still without a quorum, so the survivors derive the same id. Two outages are further apart.
+    const id = `q${Math.floor(loss.self.logTimeMs / ENDED_AFTER_MS).toString(36)}`;
+    const outage = (this.outage ??= { id, problem: describe(loss), isAnnounced: false });
+    const change = isNew ? { change: { problem: outage.problem, endedAt: null } } : {};
+    if (outage.isAnnounced || this.#reporterMs < CRITICAL_AFTER_MS) return change;
+    const problem = { ...describe(loss), since: outage.problem.since };
+    this.outage = { ...outage, problem, isAnnounced: true };
+    return { ...change, message: createMessage(outage.id, wallMs, { problems: [problem] }) };
+  }
+
+  #working(stepMs: number, wallMs: number): OutageStep {
+    this.#lostMs = 0;
+    this.#reporterMs = 0;
+    this.#workingMs += stepMs;
+    if (this.outage === null || this.#workingMs < ENDED_AFTER_MS) return {};
+    const { id, problem, isAnnounced } = this.outage;
+    this.outage = null;
+    const endedAt = new Date(wallMs - this.#workingMs).toISOString();
+    const message = createMessage(`${id}-end`, wallMs, { ended: [{ ...problem, endedAt }] });
+    return { change: { problem, endedAt }, ...(isAnnounced ? { message } : {}) };
+  }
+}
+
+function isReporter({ self, peers }: Loss): boolean {
+  return peers.every(([id, { reachable, current, appliedIndex }]) => {
+    if (!reachable) return true;
+    return !current && (appliedIndex === self.appliedIndex ? self.id < id : appliedIndex < self.appliedIndex);
+  });
+}
+
+/** Words the problem so that it claims only what this node can know. */
+function describe({ problem, self: { id }, peers }: Loss): Problem {
+  if (peers.some(([, { current }]) => current))
+    return plainProblem({
+      ...problem,
+      summary: `${id} has no contact with the quorum.`,
+      effect: `${id} applies no changes; the other nodes do.`,
+    });
+  if (peers.length === 0 || peers.some(([, { reachable }]) => reachable)) return plainProblem(problem);
+  return plainProblem({
+    ...problem,
+    summary: `${id} reaches no other node: either they are down, or ${id} is cut off.`,
+    effect: `${id} refuses changes; if the others are down, so does the cluster.`,
+  });
+}

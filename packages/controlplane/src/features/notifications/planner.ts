@@ -1,0 +1,178 @@
+/**
+ * Decides which problems have lasted and which have ended. Pure: the times are parameters. Each leader starts with a
+ * new planner, so a change of the leader can delay a message, but the recorded problems keep it from being lost or repeated.
+ */
+import type { Problem } from '@flotilla/shared';
+import type { ReadonlySection } from '../../state/state.ts';
+import {
+  CRITICAL_AFTER_MS,
+  ENDED_AFTER_MS,
+  FLAPPING_MS,
+  STEP_MAX_MS,
+  TOGETHER_MS,
+  WARNING_AFTER_MS,
+} from './limits.ts';
+import type { ProblemUpdate } from './state/commands.ts';
+import { LASTING_MAX_COUNT } from './state/limits.ts';
+import { plainLine, plainProblem } from './text.ts';
+
+/** Warnings leave this many rows free, so that a flood of them cannot hide a critical problem. */
+const CRITICAL_RESERVE_COUNT = 100;
+/** A shorter problem is not reported, even if it belongs to one that has lasted. */
+const COMPANION_AFTER_MS = 2_000;
+
+export interface PlannerInput {
+  /** The current problems, worst first. */
+  readonly items: readonly Problem[];
+  readonly isComplete: boolean;
+  readonly recorded: Pick<ReadonlySection<Problem>, 'size' | 'get' | 'entries'>;
+  /** A monotonic time. */
+  readonly nowMs: number;
+  readonly wallMs: number;
+}
+
+interface Track {
+  readonly id: string;
+  /** The latest version of the problem. */
+  problem: Problem;
+  isPresent: boolean;
+  /** When this planner first saw it. */
+  readonly beganMs: number;
+  /** These are sums, so that a problem with short gaps is reported too. */
+  presentMs: number;
+  criticalMs: number;
+  /** How long it has been absent from complete lists, and how long it has not been critical in them. */
+  absentMs: number;
+  calmMs: number;
+  lastSeenWallMs: number;
+}
+
+export class Planner {
+  readonly #tracks = new Map<string, Track>();
+  /** When each problem ended, for as long as its return counts as flapping. */
+  readonly #endedMs = new Map<string, number>();
+  readonly #flapping = new Set<string>();
+  #checkedMs = Infinity;
+  #proposedMs = -Infinity;
+
+  /** Returns what to commit, or null. An update that is not committed is returned again later. */
+  plan(input: PlannerInput): ProblemUpdate | null {
+    const { recorded, nowMs } = input;
+    this.#observe(input);
+    if (this.#tracks.size === 0 || nowMs - this.#proposedMs < TOGETHER_MS) return null;
+    const tracks = [...this.#tracks.values()];
+    const ended = input.isComplete ? this.#ended(tracks.filter(({ id }) => recorded.get(id) !== undefined)) : [];
+    const eased = tracks.filter(
+      ({ id, isPresent, calmMs }) =>
+        isPresent && recorded.get(id)?.severity === 'critical' && calmMs >= this.#holdMs(id),
+    );
+    const begun = withinRoom(this.#begun(tracks, input), input);
+    if (begun.length + eased.length + ended.length === 0) return null;
+    this.#proposedMs = nowMs;
+    return {
+      lasting: [...begun, ...eased].slice(0, LASTING_MAX_COUNT).map(({ problem }) => plainProblem(problem)),
+      ended: ended.map(({ id, lastSeenWallMs }) => ({ id, endedAt: new Date(lastSeenWallMs).toISOString() })),
+    };
+  }
+
+  #observe({ items, isComplete, recorded, nowMs, wallMs }: PlannerInput): void {
+    const stepMs = Math.max(0, Math.min(nowMs - this.#checkedMs, STEP_MAX_MS));
+    this.#checkedMs = nowMs;
+    const unplanned = items.filter(({ severity }) => severity !== 'planned');
+    const present = new Map(unplanned.map((problem) => [plainLine(problem.id), problem]));
+    for (const [id, problem] of [...present, ...recorded.entries()]) {
+      if (this.#tracks.has(id)) continue;
+      const times = { presentMs: 0, criticalMs: 0, absentMs: 0, calmMs: 0, lastSeenWallMs: wallMs };
+      this.#tracks.set(id, { id, problem, isPresent: false, beganMs: nowMs, ...times });
+    }
+    for (const [id, track] of this.#tracks) {
+      advance(track, present.get(id), { stepMs, isComplete, wallMs });
+      const isRecorded = recorded.get(id) !== undefined;
+      if (isRecorded) {
+        if (this.#endedMs.has(id) && track.isPresent) this.#flapping.add(id);
+        if (track.absentMs >= this.#holdMs(id)) this.#endedMs.set(id, nowMs);
+      } else if (track.absentMs >= ENDED_AFTER_MS) {
+        this.#tracks.delete(id);
+        this.#flapping.delete(id);
+      }
+    }
+    for (const [id, endedMs] of this.#endedMs) if (nowMs - endedMs >= FLAPPING_MS) this.#endedMs.delete(id);
+  }
+
+  #holdMs(id: string): number {
+    return this.#flapping.has(id) ? FLAPPING_MS : ENDED_AFTER_MS;
+  }
+
+  /** The problems that have lasted, and the other unreported ones that are related to them or began with them. */
+  #begun(tracks: readonly Track[], { recorded }: PlannerInput): Track[] {
+    const unreported = tracks.flatMap((track) => {
+      const known = recorded.get(track.id);
+      const isCritical = track.problem.severity === 'critical';
+      if (!track.isPresent || (known !== undefined && (known.severity === 'critical' || !isCritical))) return [];
+      const isCriticalDue = isCritical && track.criticalMs >= CRITICAL_AFTER_MS;
+      const isDue = isCriticalDue || (known === undefined && track.presentMs >= WARNING_AFTER_MS);
+      return { track, isDue, lastedMs: known === undefined ? track.presentMs : track.criticalMs };
+    });
+    const due = unreported.filter(({ isDue }) => isDue).map(({ track }) => track);
+    if (due.length === 0) return [];
+    const roots = new Set(due.map((track) => this.#rootOf(track)));
+    const starts = [...new Set(due.map(({ beganMs }) => beganMs))];
+    const belongs = (track: Track): boolean =>
+      roots.has(this.#rootOf(track)) || starts.some((startMs) => Math.abs(startMs - track.beganMs) <= TOGETHER_MS);
+    return unreported
+      .filter(({ track, lastedMs }) => lastedMs >= COMPANION_AFTER_MS && belongs(track))
+      .map(({ track }) => track);
+  }
+
+  /** A problem that has ended waits a while for related ones that are about to, such as the site of a pool. */
+  #ended(recorded: readonly Track[]): Track[] {
+    const absent = recorded.filter(({ isPresent }) => !isPresent);
+    const overdueMs = ({ id, absentMs }: Track): number => absentMs - this.#holdMs(id);
+    const awaited = new Set(absent.filter((track) => overdueMs(track) < -TOGETHER_MS).map((t) => this.#rootOf(t)));
+    const ready = absent.filter(
+      (track) => overdueMs(track) >= (awaited.has(this.#rootOf(track)) ? ENDED_AFTER_MS : -TOGETHER_MS),
+    );
+    return ready.some((track) => overdueMs(track) >= 0) ? ready : [];
+  }
+
+  /** The id of the problem at the end of the chain of causes. */
+  #rootOf({ id, problem }: Track): string {
+    const chain = [id];
+    for (let { causeId } = problem; causeId !== null && !chain.includes(causeId); ) {
+      chain.push(causeId);
+      causeId = this.#tracks.get(causeId)?.problem.causeId ?? null;
+    }
+    return chain.at(-1) ?? id;
+  }
+}
+
+function advance(
+  track: Track,
+  problem: Problem | undefined,
+  { stepMs, isComplete, wallMs }: { readonly stepMs: number; readonly isComplete: boolean; readonly wallMs: number },
+): void {
+  // The time since the previous check counts only if the problem was in the same condition then.
+  if (problem !== undefined) {
+    if (track.isPresent) track.presentMs += stepMs;
+    if (track.isPresent && problem.severity === 'critical') track.criticalMs += stepMs;
+    track.problem = problem;
+    track.absentMs = 0;
+    track.lastSeenWallMs = wallMs;
+  } else if (isComplete && !track.isPresent) track.absentMs += stepMs;
+  track.isPresent = problem !== undefined;
+  if (problem?.severity === 'critical') track.calmMs = 0;
+  else if (isComplete) track.calmMs += stepMs;
+  if (track.calmMs >= ENDED_AFTER_MS) track.criticalMs = 0;
+}
+
+/** Leaves out new problems for which the table has no room. They are reported once others have ended. */
+function withinRoom(tracks: readonly Track[], { recorded }: PlannerInput): Track[] {
+  const isCritical = ({ problem }: Track): boolean => problem.severity === 'critical';
+  let count = recorded.size;
+  return [...tracks.filter(isCritical), ...tracks.filter((track) => !isCritical(track))].filter((track) => {
+    if (recorded.get(track.id) !== undefined) return true;
+    if (count >= LASTING_MAX_COUNT - (isCritical(track) ? 0 : CRITICAL_RESERVE_COUNT)) return false;
+    count += 1;
+    return true;
+  });
+}

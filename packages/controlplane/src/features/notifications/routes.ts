@@ -1,0 +1,64 @@
+/** The route that sends a test message to the webhooks. */
+import { randomBytes } from 'node:crypto';
+import { type ApiResponse, FlotillaError } from '@flotilla/shared';
+import { closed, id } from '@flotilla/shared/schema';
+import type { FastifyInstance } from 'fastify';
+import Type from 'typebox';
+import type { ApiContext } from '../../api/context.ts';
+import { callerOf, NoQuery } from '../../api/exchange.ts';
+import { addRoute } from '../../api/route.ts';
+import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
+import { SEND_TIMEOUT_MS } from './limits.ts';
+import type { Sender } from './sender.ts';
+import { configuredWebhooks, createMessage } from './state/outbox.ts';
+
+type TestResponse = ApiResponse<'POST /v1/notifications/test'>;
+
+const FORWARD_TIMEOUT_MS = 2 * SEND_TIMEOUT_MS;
+
+const TestBody = closed({
+  urlSecret: Type.Optional(id('Tests only the webhook with this secret.')),
+  node: Type.Optional(id('The node that sends. The default is the leader, or without one the node that is called.')),
+});
+
+export function addNotificationRoutes(app: FastifyInstance, api: ApiContext, sender: Sender): void {
+  addRoute(
+    app,
+    'POST /v1/notifications/test',
+    {
+      config: { role: 'operator' },
+      schema: { tags: ['cluster'], summary: 'Send a test to the webhooks', querystring: NoQuery, body: TestBody },
+    },
+    async (request) => {
+      const host = api.host();
+      const body = request.body as { urlSecret?: string; node?: string };
+      const { leader, quorum } = host.status();
+      const node = body.node ?? (leader !== null && quorum ? nameOf(leader) : api.nodeId);
+      if (node === api.nodeId) return sendTest(host, sender, body.urlSecret);
+      const call = { method: 'POST', path: '/v1/notifications/test', caller: callerOf(request) } as const;
+      const forwarded = { ...call, body: { ...body, node }, timeoutMs: FORWARD_TIMEOUT_MS };
+      return (await api.callMember(node, forwarded)) as TestResponse;
+    },
+  );
+}
+
+async function sendTest(host: ClusterHost, sender: Sender, only: string | undefined): Promise<TestResponse> {
+  const webhooks = configuredWebhooks(host.state).filter(({ urlSecret }) => (only ?? urlSecret) === urlSecret);
+  if (webhooks.length === 0)
+    throw new FlotillaError('CONFLICT', only === undefined ? 'there is no webhook' : `no webhook uses "${only}"`, {
+      hint: 'Store its URL with `flotilla secrets set NAME`, and add it to `settings.notify`.',
+    });
+  const message = { ...createMessage(`test-${randomBytes(6).toString('hex')}`, Date.now(), {}), testFrom: host.nodeId };
+  const items = webhooks.map(async ({ urlSecret, format }) => {
+    const { error } = await sender.send(host.state, urlSecret, message);
+    const row = host.state.webhooks.get(urlSecret);
+    const isRepaired = error === null && row !== undefined && (row.error !== null || row.droppedCount > 0);
+    // Only the leader's success shows that deliveries work again. The test has passed even if this is not committed.
+    if (isRepaired && host.status().role === 'leader')
+      await host
+        .proposeOwn({ type: 'cluster.delivery', webhook: urlSecret, id: message.id, error, isDropped: false })
+        .catch(() => undefined);
+    return { urlSecret, format, error };
+  });
+  return { node: host.nodeId, id: message.id, items: await Promise.all(items) };
+}

@@ -1,0 +1,30 @@
+/** Schema and validation of the webhooks that are notified of problems. */
+import Type from 'typebox';
+import { closed, type CompleteStatic, id, oneOf } from './language/build.ts';
+import type { ErrorDetail } from '../errors.ts';
+
+const WEBHOOKS_MAX_COUNT = 8;
+
+export const WEBHOOK_FORMATS = ['json', 'slack', 'ntfy'] as const;
+
+const WebhookSchema = closed({
+  format: oneOf(WEBHOOK_FORMATS, 'Plain JSON, an incoming webhook of Slack, or a topic of ntfy.'),
+  urlSecret: id('The name of the secret that contains the URL. Messages about the webhook use this name.'),
+});
+
+export const WebhooksSchema = Type.Array(WebhookSchema, {
+  maxItems: WEBHOOKS_MAX_COUNT,
+  description: 'The webhooks that get a message when a problem has lasted a moment, and when it ends.',
+});
+
+export type WebhookConfig = CompleteStatic<typeof WebhookSchema>;
+
+/** Checks the references of `settings.notify`. Paths are relative to the settings. */
+export function webhookErrors(webhooks: readonly WebhookConfig[], hasSecret: (name: string) => boolean): ErrorDetail[] {
+  return webhooks.flatMap(({ urlSecret }, at) => {
+    const path = `notify[${at}].urlSecret`;
+    const first = webhooks.findIndex((other) => other.urlSecret === urlSecret);
+    if (first < at) return { path, message: `"${urlSecret}" is already used by notify[${first}]` };
+    return hasSecret(urlSecret) ? [] : { path, message: `there is no secret "${urlSecret}"` };
+  });
+}
