@@ -101,6 +101,7 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ['GET', `/v1/traces/{${TRACE}}`, 200],
   ['POST', `/v1/traces/{${TRACE}}/end`, 200],
   ['GET', '/v1/failures', 200],
+  ['GET', '/v1/journal', 200],
   ['GET', '/v1/problems', 200],
   ['GET', '/v1/rate-limits', 200],
   ['GET', '/v1/events', 200],

@@ -209,7 +209,12 @@ export const FEATURE_LEVELS = [
       sharedZoneWarnings: 'Warnings consider that names in a shared zone are validated with dns-01.',
     },
     shims: [],
-    fallbacks: ['cli/src/output/addresses.ts', 'cli/src/top/rates.ts'],
+    fallbacks: [
+      'controlplane/src/features/traces/failure-routes.ts',
+      'cli/src/output/addresses.ts',
+      'cli/src/output/problems.ts',
+      'cli/src/top/rates.ts',
+    ],
   },
   {
     level: 9,

@@ -34,13 +34,46 @@ function withUnit(ms: number): string {
   return ms >= 1_000 ? `${ms / 1_000}s` : `${ms}ms`;
 }
 
-/** Converts `2h` (two hours ago) or `2026-01-31T09:00Z` to an ISO 8601 timestamp. */
-export function parseWhen(text: string): string {
+const CLOCK_TIME = /^([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?$/;
+
+/** Returns the last time up to `nowMs` at which the clocks of this machine showed `text`, moved by some days. */
+function clockTime(text: string, nowMs: number, laterDays = 0): string | null {
+  const [, hours, minutes, seconds = 0] = CLOCK_TIME.exec(text) ?? [];
+  if (hours === undefined) return null;
+  const now = new Date(nowMs);
+  const inDays = (days: number): Date =>
+    new Date(now.getFullYear(), now.getMonth(), now.getDate() + days, Number(hours), Number(minutes), Number(seconds));
+  return inDays((inDays(0) > now ? -1 : 0) + laterDays).toISOString();
+}
+
+/** Converts `2h` (two hours ago), `22:00` (its last occurrence) or `2026-01-31T09:00Z` to an ISO 8601 timestamp. */
+export const parseWhen = (text: string): string => timeAt(text, Date.now());
+
+function timeAt(text: string, nowMs: number): string {
+  const clock = clockTime(text, nowMs);
+  if (clock !== null) return clock;
   const ageMs = parseDurationMs(text);
   // Without a year, `Date.parse` reads even "5" as a date in 2001.
   const dateMs = /\d{4}|\d+\/\d+\/\d+/.test(text) ? Date.parse(text) : NaN;
-  const ms = ageMs === null ? dateMs : new Date(Date.now() - ageMs).getTime();
+  const ms = ageMs === null ? dateMs : new Date(nowMs - ageMs).getTime();
   if (Number.isNaN(ms))
-    throw new InvalidArgumentError('must be an age such as 2h or 7d, or a time such as 2026-01-31T09:00Z');
+    throw new InvalidArgumentError('must be an age such as 2h or 7d, or a time such as 22:00 or 2026-01-31T09:00Z');
   return new Date(ms).toISOString();
+}
+
+export interface PeriodOptions {
+  readonly since?: string | undefined;
+  readonly until?: string | undefined;
+}
+
+/** Converts the options `--since` and `--until` to ISO 8601 timestamps. */
+export function periodOf(options: PeriodOptions, nowMs = Date.now()): PeriodOptions {
+  const [since, until] = [options.since, options.until].map((text) =>
+    text === undefined ? text : timeAt(text, nowMs),
+  );
+  if (since === undefined || until === undefined || since < until) return { since, until };
+  // At 05:00, the night from 22:00 to 06:00 has not ended yet.
+  const next = clockTime(options.until ?? '', nowMs, 1);
+  if (next === null || next <= since) throw new InvalidArgumentError('--until must be later than --since');
+  return { since, until: next };
 }

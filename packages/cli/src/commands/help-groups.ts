@@ -4,7 +4,7 @@ import { type Command, Help } from 'commander';
 /** The groups and their commands, in display order. A name without a registered command is ignored. */
 const GROUPS: Readonly<Record<string, string>> = {
   'Get started:': 'proxy init join join-token expose import doctor demo',
-  'Inspect the cluster:': 'status top health members leader steering sites providers sessions watch',
+  'Inspect the cluster:': 'status problems events top health members leader steering sites providers sessions watch',
   'Find requests:': 'explain trace failures',
   'Change the configuration:': 'get apply diff validate schema delete route weight shift certs secrets notify',
   'Review and undo changes:': 'history audit rollback guards confirm abort',

@@ -16,8 +16,10 @@ import { registerSecrets } from './configuration/secrets.ts';
 import { registerValidate } from './configuration/validate.ts';
 import { groupCommands } from './help-groups.ts';
 import { registerCluster } from './inspect/cluster.ts';
+import { registerEvents } from './inspect/events.ts';
 import { registerExplain } from './inspect/explain.ts';
 import { registerFailures } from './inspect/failures.ts';
+import { registerProblems } from './inspect/problems.ts';
 import { registerProviders } from './inspect/providers.ts';
 import { registerSteering } from './inspect/steering.ts';
 import { registerTrace } from './inspect/trace.ts';
@@ -60,6 +62,8 @@ export const COMMANDS = [
   registerOperate,
   registerDeploy,
   registerExplain,
+  registerProblems,
+  registerEvents,
   registerWatch,
   registerTrace,
   registerFailures,

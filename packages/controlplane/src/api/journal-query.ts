@@ -43,7 +43,8 @@ export function filterRows<T extends { readonly author: string; readonly timeMs:
   return rows.filter((row) => row.timeMs >= from && row.timeMs < to && isBy(row)).slice(0, limit);
 }
 
-function timeOf(name: string, text: string | undefined): number | null {
+/** Returns the value of a time parameter in milliseconds, or null if it is absent. */
+export function timeOf(name: string, text: string | undefined): number | null {
   if (text === undefined) return null;
   const ms = /^\d+$/.test(text) ? Number(text) : Date.parse(text);
   if (Number.isNaN(ms))

@@ -7,6 +7,7 @@ export type * from './configuration.ts';
 export { type AuditEntry, type ClusterEvent, EVENT_KINDS, WATCH_EVENTS, type WatchChange } from './events.ts';
 export type * from './explain.ts';
 export type * from './guards.ts';
+export type * from './journal.ts';
 export { NAMED_SCHEMAS } from './names.ts';
 export type * from './providers.ts';
 export type * from './rate-limits.ts';

@@ -24,6 +24,7 @@ import { AuditEntrySchema, ClusterEventSchema } from './events.ts';
 import { ExplanationSchema } from './explain.ts';
 import { array, boolean, integer, listFields, listOf, map, nullable, object, optional, string } from './fields.ts';
 import { GUARD_RESPONSES } from './guards.ts';
+import { JOURNAL_RESPONSES } from './journal.ts';
 import { LOCAL_PATH_RESPONSES } from './local-paths.ts';
 import { NOTIFICATION_RESPONSES } from './notifications.ts';
 import { PROBLEM_RESPONSES } from './problems.ts';
@@ -181,6 +182,7 @@ export const RESPONSES = {
   ...PROBLEM_RESPONSES,
   ...PROVIDER_RESPONSES,
   ...GUARD_RESPONSES,
+  ...JOURNAL_RESPONSES,
   ...LOCAL_PATH_RESPONSES,
   ...SITE_RESPONSES,
   ...UPGRADE_RESPONSES,

@@ -1,4 +1,5 @@
-/** Tests what the log of a node shows of an incident. */
+/** Tests what the log and the journal of a node show of an incident. */
+import type { JournalEntry } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { TestCluster, type TestNode } from '../../testing/control-cluster.ts';
@@ -35,11 +36,25 @@ it('logs verdicts and readiness with reasons, also without a quorum, and replays
   await logged(restarted, /"since":.*backend api\/b0 is down: .*503/);
   expect(matching(restarted, /"backend-.*api\/b0/)).toHaveLength(1);
 
+  const journal = async () => (await restarted.request('/v1/journal')).body;
+  const summaries = async (pattern: RegExp): Promise<string[]> =>
+    (await journal()).items.map(({ summary }: JournalEntry) => summary).filter((text: string) => pattern.test(text));
+  await waitFor('the journal of n2', async () => (await journal()).nodes?.[0].error === null);
+  expect(await summaries(/^backend api\/b0 is (up|down):/)).toHaveLength(2);
+  expect(await summaries(/^node n1 started/)).toHaveLength(2);
+  expect(await summaries(/^node n2 started/)).toHaveLength(1);
+
   await second.stop();
   backends[1]!.healthy = false;
   await logged(restarted, /backend api\/b1 is down on this node: its own check fails/);
   backends[1]!.healthy = true;
   await logged(restarted, /no longer overrides the verdict on backend api\/b1/);
+  const alone = await journal();
+  expect(alone.nodes).toEqual([{ id: 'n2', error: expect.any(String) }]);
+  expect(alone.items).toContainEqual(expect.objectContaining({ kind: 'change', code: 'config.replace' }));
+  expect(await summaries(/^backend api\/b1 is down on node n1/)).toHaveLength(1);
+  const quorumLoss = async () => (await journal()).items.find(({ code }: JournalEntry) => code === 'no-quorum');
+  expect(await waitFor('the lost quorum', quorumLoss, { timeoutMs: 60_000 })).toMatchObject({ isOngoing: true });
   await restarted.stop();
   await logged(restarted, /"info".*this node is not ready: stopping/);
 }, 120_000);

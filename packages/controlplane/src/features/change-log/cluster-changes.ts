@@ -11,8 +11,8 @@ export class ClusterChanges {
   readonly #write: WriteLine;
   /** The backends whose last line reported a failure, by `pool/id`. */
   readonly #failed = new Map<string, Verdict>();
-  /** The holder in the last line about each address, by the name of its lease. */
-  #holders = new Map<string, string | null>();
+  /** The lease in the last line about each address, by its name. */
+  #leases = new Map<string, { readonly holder: string; readonly token: number } | undefined>();
   /** The event of the last line about each peer. */
   readonly #peers = new Map<string, string>();
 
@@ -67,17 +67,18 @@ export class ClusterChanges {
       // Failed checks are expected while a backend is starting or out of service.
       isWarning: isFailure(verdict) && from !== 'unknown' && config?.state === 'enabled',
       fields: { pool, backend, address: config?.address, ...change },
+      occurrence: state.verdicts.get(key)?.sinceMs,
     });
   }
 
   #addresses(state: ReadonlyState, reasonOf: (lease: string, from: string | null) => string): void {
-    const before = this.#holders;
-    this.#holders = new Map();
+    const before = this.#leases;
+    this.#leases = new Map();
     for (const { name, address } of singleAddresses(state)) {
       const lease = addressLease(address);
-      const from = before.get(lease) ?? null;
-      const holder = state.leases.get(lease)?.holder ?? null;
-      this.#holders.set(lease, holder);
+      const [previous, current] = [before.get(lease), state.leases.get(lease)];
+      const [from, holder] = [previous?.holder ?? null, current?.holder ?? null];
+      this.#leases.set(lease, current);
       if (holder === from) continue;
       this.#write({
         event: holder === null ? 'address-unassigned' : 'address-assigned',
@@ -86,6 +87,7 @@ export class ClusterChanges {
         reason: reword(reasonOf(lease, from)),
         isWarning: holder === null,
         fields: { address, from, holder },
+        occurrence: (current ?? previous)?.token,
       });
     }
   }
@@ -99,7 +101,17 @@ export class ClusterChanges {
     if (state.members.has(id)) this.#peers.set(id, event);
     else this.#peers.delete(id);
     const isWarning = event === 'peer-down' && !state.drains.has(id);
-    this.#write({ event, subject: id, text: `node ${id} ${text}`, reason, isWarning, fields: { peer: id } });
+    // A removed node has no row, and removals are rare enough for the minute to tell them apart.
+    const occurrence = state.members.get(id)?.aliveSinceMs ?? Math.floor(state.meta.logTimeMs / 60_000);
+    this.#write({
+      event,
+      subject: id,
+      text: `node ${id} ${text}`,
+      reason,
+      isWarning,
+      fields: { peer: id },
+      occurrence,
+    });
   }
 }
 

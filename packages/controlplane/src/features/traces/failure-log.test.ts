@@ -41,3 +41,11 @@ it('finds a request by the ID of its response, even after a flood of failed conn
     1, 2_000, 2_000,
   ]);
 });
+
+it('finds a failure from the start of a period up to, but not including, its end', () => {
+  const log = new FailureLog('n1');
+  log.add(LINE);
+  const ms = Date.parse(log.find({}, 1)[0]!.time);
+  const periods = [{ sinceMs: ms, untilMs: ms + 1 }, { sinceMs: ms + 1 }, { untilMs: ms }];
+  expect(periods.map((period) => log.find(period, 1).length)).toEqual([1, 0, 0]);
+});

@@ -51,14 +51,19 @@ export class FailureLog {
     const found: FailedRequest[] = [];
     for (let back = 1; back <= this.#lines.length && found.length < limit; back++) {
       const line = this.#lines[(this.#count - back) % this.#keptCount] as FailedRequest;
-      if (matches(line.access as Readonly<Record<string, unknown>>, filter)) found.push(line);
+      if (isInPeriod(line, filter) && matches(line.access as Readonly<Record<string, unknown>>, filter))
+        found.push(line);
     }
     return found;
   }
 }
 
+export function isInPeriod({ time }: FailedRequest, { sinceMs = null, untilMs = null }: FailureFilter): boolean {
+  return (sinceMs === null || Date.parse(time) >= sinceMs) && (untilMs === null || Date.parse(time) < untilMs);
+}
+
 function matches(access: Readonly<Record<string, unknown>>, filter: FailureFilter): boolean {
-  const { requestId, path, host, ...exact } = filter;
+  const { requestId, path, host, sinceMs: _sinceMs, untilMs: _untilMs, ...exact } = filter;
   const ids = [access['requestId'], access['clientRequestId'], access['responseRequestId'], access['traceId']];
   if (requestId !== undefined && !ids.includes(requestId)) return false;
   if (path !== undefined && !String(access['target'] ?? '').startsWith(path)) return false;

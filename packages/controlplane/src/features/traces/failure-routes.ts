@@ -1,13 +1,14 @@
 /** Lists recent failures of all nodes. They are not replicated, so the receiving node queries its peers. */
 import type { ApiResponse } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
-import type { FastifyInstance } from 'fastify';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
-import { fanOut } from '../../api/fan-out.ts';
+import { fanOut, type PeerResult } from '../../api/fan-out.ts';
+import { JOURNAL_PARAMETERS, timeOf } from '../../api/journal-query.ts';
 import { addRoute } from '../../api/route.ts';
 import { FAILURES_KEPT_COUNT, FAILURES_SHOWN_COUNT, FAILURES_SHOWN_MAX_COUNT } from '../../limits.ts';
-import type { FailureLog, FailureLogs } from './failure-log.ts';
+import { type FailureLog, type FailureLogs, isInPeriod } from './failure-log.ts';
 import { peerErrors } from '../../api/peer-errors.ts';
 import type { FailureFilter } from './types.ts';
 
@@ -24,6 +25,8 @@ const FailuresQuery = closed({
   pool: text('Pool.'),
   backend: text('Id of the backend.'),
   status: Type.Optional(Type.Integer({ minimum: 500, maximum: 999 })),
+  since: JOURNAL_PARAMETERS.since,
+  until: JOURNAL_PARAMETERS.until,
   limit: Type.Optional(
     Type.Integer({
       minimum: 1,
@@ -33,7 +36,8 @@ const FailuresQuery = closed({
   ),
   here: Type.Optional(Type.Boolean({ description: 'Only this node; for calls between nodes.' })),
 });
-type Query = FailureFilter & { readonly limit?: number; readonly here?: boolean };
+type Query = Type.Static<typeof FailuresQuery>;
+type Failures = ApiResponse<'GET /v1/failures'>;
 
 export function failureRoutes(app: FastifyInstance, context: FailureContext): void {
   addRoute(
@@ -48,13 +52,12 @@ export function failureRoutes(app: FastifyInstance, context: FailureContext): vo
       },
     },
     async (request) => {
-      const { limit = FAILURES_SHOWN_COUNT, here = false, ...filter } = request.query as Query;
-      const entries = Object.entries({ ...filter, limit, here: true });
-      const query = new URLSearchParams(entries.map(([name, value]): [string, string] => [name, String(value)]));
-      const call = { method: 'GET', path: `/v1/failures?${query}` } as const;
-      const others = here ? [] : await fanOut<ApiResponse<'GET /v1/failures'>>(context, request, call);
+      const { limit = FAILURES_SHOWN_COUNT, here = false, since, until, ...fields } = request.query as Query;
+      const filter = { ...fields, sinceMs: timeOf('since', since), untilMs: timeOf('until', until) };
+      const others = here ? [] : await searchPeers(context, request, filter);
       const newest = (log: FailureLog, list: 'items' | 'connections' | 'retried') =>
         [...log.find(filter, limit), ...others.flatMap(({ response }) => response?.[list] ?? [])]
+          .filter((failure) => isInPeriod(failure, filter))
           .sort((a, b) => b.time.localeCompare(a.time))
           .slice(0, limit);
       const { requests, connections, retried } = context.failures;
@@ -69,4 +72,28 @@ export function failureRoutes(app: FastifyInstance, context: FailureContext): vo
       };
     },
   );
+}
+
+/** Versions up to 0.6.0 reject `since` and `until`. They are asked again without them, so the caller must filter. */
+async function searchPeers(
+  context: ApiContext,
+  request: FastifyRequest,
+  { sinceMs = null, untilMs = null }: FailureFilter,
+) {
+  const search = (query: Query, only?: string) => {
+    const entries = Object.entries({ ...query, here: true });
+    const parameters = new URLSearchParams(entries.map(([name, value]): [string, string] => [name, String(value)]));
+    return fanOut<Failures>(context, request, { method: 'GET', path: `/v1/failures?${parameters}` }, only);
+  };
+  const { since: _since, until: _until, ...timeless } = request.query as Query;
+  const searchAgain = async (refused: PeerResult<Failures>): Promise<PeerResult<Failures>> => {
+    if (untilMs === null) return (await search(timeless, refused.id))[0] ?? refused;
+    const [result = refused] = await search({ ...timeless, limit: FAILURES_SHOWN_MAX_COUNT }, refused.id);
+    const last = result.response?.items[FAILURES_SHOWN_MAX_COUNT - 1];
+    if (last === undefined || Date.parse(last.time) < (sinceMs ?? 0)) return result;
+    return { ...result, error: `its version cannot search by time before ${last.time}; upgrade the node` };
+  };
+  const results = await search(request.query as Query);
+  if (sinceMs === null && untilMs === null) return results;
+  return Promise.all(results.map(async (result) => (result.code === 'BAD_REQUEST' ? searchAgain(result) : result)));
 }

@@ -16,4 +16,7 @@ export interface FailureFilter {
   readonly pool?: string;
   readonly backend?: string;
   readonly status?: number;
+  /** Milliseconds since 1970. A failure at `untilMs` does not match. */
+  readonly sinceMs?: number | null;
+  readonly untilMs?: number | null;
 }

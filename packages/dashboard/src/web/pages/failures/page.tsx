@@ -11,7 +11,7 @@ import { Details } from './details.tsx';
 import { useHeld } from './held.ts';
 import { List, type Row, rowsOf } from './list.tsx';
 import { NotFound } from './not-found.tsx';
-import { FILTERS, searchOf } from './query.ts';
+import { FILTERS, searchOf, TIME_FILTERS } from './query.ts';
 
 const SHOWN_COUNT = 100;
 /** The most that the API returns. */
@@ -51,8 +51,9 @@ function Lists({ data, shown, limit }: { data: Failures; shown: ListName; limit:
 }
 
 function Filters({ isStatusInvalid }: { isStatusInvalid: boolean }) {
-  const isAnySet = FILTERS.some(({ name }) => parameter(name) !== '');
-  const clear = () => setParameters(Object.fromEntries(FILTERS.map(({ name }) => [name, ''])));
+  const filters = [...FILTERS, ...TIME_FILTERS];
+  const isAnySet = filters.some(({ name }) => parameter(name) !== '');
+  const clear = () => setParameters(Object.fromEntries(filters.map(({ name }) => [name, ''])));
   return (
     <>
       <div class="failures-filters" role="group" aria-label="Filters">
@@ -66,6 +67,16 @@ function Filters({ isStatusInvalid }: { isStatusInvalid: boolean }) {
               aria-invalid={name === 'status' && isStatusInvalid}
               value={parameter(name)}
               onInput={({ currentTarget }) => setParameters({ [name]: currentTarget.value })}
+            />
+          </label>
+        ))}
+        {TIME_FILTERS.map(({ name, label }) => (
+          <label key={name} class="failures-time">
+            <small>{label}</small>
+            <input
+              type="datetime-local"
+              value={parameter(name)}
+              onChange={({ currentTarget }) => setParameters({ [name]: currentTarget.value })}
             />
           </label>
         ))}

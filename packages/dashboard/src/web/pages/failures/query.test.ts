@@ -25,6 +25,7 @@ it.each([
 it.each([
   [{ pool: ' api ', host: ' ', status: '502' }, { pool: 'api', status: '502' }, false],
   [{ pool: 'api', status: '50' }, { pool: 'api' }, true],
+  [{ since: '2026-01-31T22:00', until: 'soon' }, { since: new Date(2026, 0, 31, 22).toISOString() }, false],
   [{ status: '404' }, {}, true],
   [{ requestId: 'x'.repeat(300) }, { requestId: 'x'.repeat(256) }, false],
 ])('sends only filters that the API accepts (%#)', (parameters: Record<string, string>, query, isStatusInvalid) => {

@@ -9,6 +9,17 @@ export const FILTERS = [
   { name: 'client', label: 'Client address' },
 ] as const;
 
+/** Their values come from `datetime-local` fields, and are in the zone of the browser. */
+export const TIME_FILTERS = [
+  { name: 'since', label: 'From' },
+  { name: 'until', label: 'Until' },
+] as const;
+
+function isoTimeOf(text: string): string {
+  const ms = Date.parse(text);
+  return Number.isNaN(ms) ? '' : new Date(ms).toISOString();
+}
+
 /** The API rejects longer values. */
 const TEXT_MAX_CHARS = 256;
 /** IDs can contain colons and equals signs, so only names that look like those of ID headers are removed. */
@@ -36,6 +47,7 @@ export function searchOf(read: (name: string) => string): Search {
   const isStatusInvalid = status !== '' && !/^[5-9]\d\d$/.test(status);
   const values = {
     ...Object.fromEntries(FILTERS.map(({ name }) => [name, read(name).trim()])),
+    ...Object.fromEntries(TIME_FILTERS.map(({ name }) => [name, isoTimeOf(read(name))])),
     ...(isStatusInvalid && { status: '' }),
     requestId: requestIdOf(read('requestId')),
   };

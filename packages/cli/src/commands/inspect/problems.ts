@@ -1,0 +1,82 @@
+/** `flotilla problems`: what is wrong now. Its first line and its exit code are those of a Nagios plug-in. */
+import type { Command } from 'commander';
+import { type ApiResponse, oneLine, PROBLEM_SEVERITIES, worstSeverity } from '@flotilla/shared';
+import { CliError } from '../../cli-error.ts';
+import { apiCommand, apiContext } from '../../command-base/index.ts';
+import { examples, FLOTILLA } from '../../invocation.ts';
+import { incompleteReason, type OutputFormat, problemsError, problemText, showDone } from '../../output/index.ts';
+
+const EXIT_CODES = { ok: 0, warning: 1, critical: 2, unknown: 3 } as const;
+
+type State = keyof typeof EXIT_CODES;
+type List = ApiResponse<'GET /v1/problems'>;
+
+interface Options {
+  readonly quiet?: boolean;
+  readonly output: OutputFormat;
+}
+
+export function registerProblems(program: Command): void {
+  const command = apiCommand('problems', 'List what is wrong now, with an exit code for cron and Nagios')
+    .option('-q, --quiet', 'print nothing if the exit code is 0')
+    .action(runProblems)
+    .addHelpText(
+      'after',
+      `${examples('problems', 'problems --quiet', 'problems --output json')}
+Exit codes: 0 no problems or only planned work, 1 warnings, 2 critical problems, 3 unknown. The state is unknown after
+any error, and if the list is incomplete and has no critical problem.
+`,
+    );
+  // Commander reports all usage errors through this method. Nagios would not understand their usual exit code.
+  command.error = (message) => {
+    showUnknown('table', message.replace(/^error: /, '').replaceAll('\n', ' '));
+    throw new CliError(EXIT_CODES.unknown, `see ${FLOTILLA} problems --help`);
+  };
+  program.addCommand(command);
+}
+
+async function runProblems({ quiet = false, output }: Options, command: Command): Promise<void> {
+  try {
+    const list = await apiContext(command).client.get('GET /v1/problems');
+    const state = stateOf(list);
+    process.exitCode = EXIT_CODES[state];
+    if (quiet && state === 'ok') return;
+    const rest = list.omittedCount > 0 ? [`… and ${list.omittedCount} more`] : [];
+    const text = [firstLine(state, summaryOf(list)), ...list.items.map(problemText), ...rest].join('\n\n');
+    showDone(output, text, { state, ...list });
+  } catch (error) {
+    showUnknown(output, problemsError(error));
+    process.exitCode = EXIT_CODES.unknown;
+  }
+}
+
+function stateOf({ items, isComplete }: List): State {
+  const worst = worstSeverity(items);
+  // Nothing that is missing could be worse.
+  if (worst === 'critical') return worst;
+  if (!isComplete) return 'unknown';
+  return worst === 'warning' ? worst : 'ok';
+}
+
+function summaryOf(list: List): string {
+  const { items, omittedCount } = list;
+  const counts = PROBLEM_SEVERITIES.flatMap((severity) => {
+    const { length } = items.filter((problem) => problem.severity === severity);
+    return length === 0 ? [] : `${length} ${severity}${severity === 'warning' && length > 1 ? 's' : ''}`;
+  });
+  if (omittedCount > 0) counts.push(`${omittedCount} more`);
+  const gap = incompleteReason(list);
+  const parts = [
+    ...(items[0] === undefined ? [] : [`${items[0].summary.replace(/\.$/, '')} (${counts.join(', ')})`]),
+    ...(gap === null ? [] : [`problems may be missing: ${gap}`]),
+  ];
+  return parts.join('; ') || 'no problems';
+}
+
+/** Nagios reads everything after a vertical bar as performance data. */
+const firstLine = (state: State, text: string): string =>
+  `${state.toUpperCase()}: ${oneLine(text).replaceAll('|', '¦')}`;
+
+/** Nagios shows only standard output, so errors go there too. */
+const showUnknown = (format: OutputFormat, error: string): void =>
+  showDone(format, firstLine('unknown', error), { state: 'unknown', error });

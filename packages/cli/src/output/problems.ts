@@ -1,0 +1,65 @@
+/** Reads and formats the current problems, for `problems`, `status` and `doctor`. The nodes decide what is one. */
+import { type ApiResponse, errorText, type JournalEntry, oneLine, type Problem } from '@flotilla/shared';
+import { type ApiClient, ApiError } from '../client/index.ts';
+import { FLOTILLA } from '../invocation.ts';
+import { duration } from './render.ts';
+import { colors } from './terminal.ts';
+import { localTime } from './time.ts';
+
+const PAINTS = { critical: colors.red, warning: colors.yellow, planned: colors.dim, info: colors.dim };
+
+export const paintSeverity = (severity: JournalEntry['severity'], text: string): string => PAINTS[severity](text);
+
+export const nextCommand = ({ next }: Problem): string => next.replace(/^flotilla(?= )/, FLOTILLA);
+
+export function problemText(problem: Problem): string {
+  const { severity, summary, effect, since, code } = problem;
+  const age = duration(Math.max(0, Date.now() - Date.parse(since)));
+  return [
+    paintSeverity(severity, oneLine(`${severity}: ${summary}`)),
+    `  ${oneLine(effect)}`,
+    `  ${colors.dim(oneLine(`${code}, since ${localTime(since)} (${age})`))}`,
+    `  ${colors.bold('next:')} ${oneLine(nextCommand(problem))}`,
+  ].join('\n');
+}
+
+/** Returns why problems may be missing from the list, or null if it is complete. */
+export function incompleteReason({ isComplete, nodes }: ApiResponse<'GET /v1/problems'>): string | null {
+  if (isComplete) return null;
+  const failed = nodes.filter(({ error }) => error !== null);
+  const [first] = failed;
+  if (first === undefined) return 'a node is starting, or has not reported';
+  return `no report from ${first.id}${failed.length > 1 ? ` and ${failed.length - 1} more` : ''}: ${first.error}`;
+}
+
+/** Versions up to 0.6.0 lack the route. */
+export const problemsError = (error: unknown): string =>
+  error instanceof ApiError && error.status === 404
+    ? "this node's version does not list problems"
+    : errorText(error).replace(/\n\s*/g, ' ');
+
+export interface FoundProblems {
+  /** Null if the node has no list. */
+  readonly list: ApiResponse<'GET /v1/problems'> | null;
+  /** Why problems may be missing, or null. */
+  readonly gap: string | null;
+}
+
+/** Never throws, because `status` and `doctor` are useful without the list. */
+export async function findProblems(client: ApiClient): Promise<FoundProblems> {
+  try {
+    const list = await client.once('GET /v1/problems');
+    return { list, gap: incompleteReason(list) };
+  } catch (error) {
+    return { list: null, gap: problemsError(error) };
+  }
+}
+
+/** A problem may shorten the warning of a node that it quotes. */
+const COMPARED_CHARS = 60;
+
+/** Returns true if a problem already reports this warning of a node. */
+export function isQuoted(warning: string, problems: readonly Problem[]): boolean {
+  const start = warning.slice(0, COMPARED_CHARS).toLowerCase();
+  return problems.some(({ summary }) => summary.toLowerCase().includes(start));
+}
