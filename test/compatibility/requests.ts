@@ -104,6 +104,7 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ['GET', '/v1/journal', 200],
   ['GET', '/v1/problems', 200],
   ['GET', '/v1/rate-limits', 200],
+  ['GET', '/v1/busiest', 200],
   ['GET', '/v1/events', 200],
   ['GET', '/v1/discoveries', 200],
   ['GET', '/v1/providers', 200],

@@ -35,6 +35,7 @@ const OPERATORS = new Set([
   'get /v1/traces/{id}',
   'post /v1/traces/{id}/end',
   'get /v1/failures',
+  'get /v1/busiest',
 ]);
 /** Reads that require the admin role. */
 const ADMIN_READS = new Set(['/v1/backup', '/v1/credentials', '/v1/ports']);

@@ -2,6 +2,7 @@
 import type { Feature } from '../node/feature.ts';
 import { acme } from './acme/index.ts';
 import { backendUsage } from './backend-usage/index.ts';
+import { busiest } from './busiest/index.ts';
 import { certificates } from './certificates/index.ts';
 import { changeLog } from './change-log/index.ts';
 import { commits } from './commits/index.ts';
@@ -55,6 +56,7 @@ export const FEATURES: readonly Feature[] = [
   explain,
   topology,
   traces,
+  busiest,
   quotas,
   permits,
   limitUsage,

@@ -1,5 +1,13 @@
 /** What the proxy threads report to the features of the control plane. */
-import type { AccessRecord, BackendEvent, LimitUsage, LoginReply, LoginRequest, RouteCounts } from '@flotilla/shared';
+import type {
+  AccessRecord,
+  BackendEvent,
+  BusiestReport,
+  LimitUsage,
+  LoginReply,
+  LoginRequest,
+  RouteCounts,
+} from '@flotilla/shared';
 import type { ListenerReport } from './thread-link.ts';
 
 export interface PublisherEvents {
@@ -8,6 +16,8 @@ export interface PublisherEvents {
   readonly onOutlier?: (pool: string, backend: string, consecutiveErrors: number) => void;
   /** A request, a stream or a retried attempt has failed. */
   readonly onFailure?: (line: AccessRecord) => void;
+  /** A thread responds to `collectBusiest`. */
+  readonly onBusiest?: (id: number, report: BusiestReport) => void;
   /** A thread reports the limits that were used in the last `periodMs`. */
   readonly onLimitUsage?: (limits: readonly LimitUsage[], periodMs: number) => void;
   /** A thread needs the record of a login, and waits for `respond` until the Unix time `untilMs`. */

@@ -279,6 +279,11 @@ export class Publisher {
     this.#post({ type: 'collect-routes' });
   }
 
+  /** Makes the threads report their busiest clients and paths: see `onBusiest`. */
+  collectBusiest(id: number, host: string | null, limit: number): void {
+    this.#post({ type: 'collect-busiest', id, host, limit });
+  }
+
   async whenThreadsEnded(): Promise<void> {
     await Promise.all(Array.from(this.#links.values(), ({ ended }) => ended));
   }
@@ -349,6 +354,9 @@ export class Publisher {
         break;
       case 'failed':
         for (const events of this.#subscribers) events.onFailure?.(message.line);
+        break;
+      case 'busiest':
+        for (const events of this.#subscribers) events.onBusiest?.(message.id, message.report);
         break;
       case 'limit-usage':
         for (const events of this.#subscribers) events.onLimitUsage?.(message.limits, message.periodMs);

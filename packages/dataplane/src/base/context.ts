@@ -8,6 +8,7 @@ import type { PinTable } from '../affinity/pin-table.ts';
 import type { ConditionSource } from '../balancing/track-record.ts';
 import type { StatsRecorder } from '../metrics/stats-recorder.ts';
 import type { Backend, RoutingTable } from '../routing/table.ts';
+import type { Busiest } from './busiest/busiest.ts';
 import type { LimitCounters } from './limit-counters.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 import type { SpoolDisk } from './spool-disk.ts';
@@ -39,6 +40,7 @@ export interface DataplaneContext {
    */
   table(): RoutingTable;
   readonly stats: StatsRecorder;
+  readonly busiest: Busiest;
   /** True while the node is draining, which disables keep-alive and closes idle connections. */
   draining(): boolean;
   random(): number;

@@ -1,4 +1,5 @@
 /** What the requests of a client connection leave for later ones. Everything else ends with its request. */
+import { hashOfHost, NO_HOST_HASH } from '../base/busiest/busiest.ts';
 import { type Field, FieldName, NO_FIELDS, retainedTogether } from '../message/field.ts';
 import { hostName } from '../message/host.ts';
 import type { Backend } from '../routing/table.ts';
@@ -21,6 +22,7 @@ export class ClientHistory {
   /** The Host header for which the fields below are cached. Consecutive requests usually have the same one. */
   #authority = '';
   #hostName = '';
+  #hostHash = NO_HOST_HASH;
   #peerFields = NO_FIELDS;
   #peerFieldsUseCount = 0;
 
@@ -48,6 +50,11 @@ export class ClientHistory {
     return this.#hostName;
   }
 
+  /** `name` is a result of `hostName`. With HTTP/2, a request for another host may have begun since then. */
+  hostHash(name: string): number {
+    return name === this.#hostName ? this.#hostHash : hashOfHost(name);
+  }
+
   /** Returns the forwarding headers that depend only on the connection and the host. */
   peerFields(peer: string, scheme: string, authority: string): readonly Field[] {
     this.#cacheFor(authority);
@@ -67,6 +74,7 @@ export class ClientHistory {
     if (authority === this.#authority) return;
     this.#authority = authority;
     this.#hostName = hostName(authority);
+    this.#hostHash = hashOfHost(this.#hostName);
     this.#peerFieldsUseCount = 0;
   }
 }

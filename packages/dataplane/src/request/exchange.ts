@@ -152,6 +152,8 @@ export class Exchange implements RouteQuery {
   // ---- request/route-counts.ts: slow responses ----
   /** True once the response headers have arrived or the request has ended, so that a slow one is counted only once. */
   hasWaited = false;
+  /** When that was, by the coarse clock. */
+  waitEndedMs = 0;
 
   // ---- downstream/half-close.ts: probes of a client that sent FIN ----
   clientProbesCount = 0;

@@ -4,6 +4,7 @@ import type { DataplaneContext } from '../base/context.ts';
 import type { RequestHead } from '../message/head.ts';
 import type { Backend } from '../routing/table.ts';
 import { outcomeOf, outcomeOfStatus } from '../upstream/ending.ts';
+import { countBusiest, countMalformed } from './busiest-counts.ts';
 import type { ClientSide } from './client.ts';
 import { combinedLine } from './combined-line.ts';
 import type { Exchange } from './exchange.ts';
@@ -59,6 +60,7 @@ export function log(exchange: Exchange, bytesOut: number): void {
   const isFailure = outcome !== 'success' && OUTCOMES[outcome].isFailure;
   if (isFailure) counts.failed(outcome);
   if (route !== null) countRequest(exchange, stats.route(route), outcome, durationMs);
+  countBusiest(exchange, outcome, isFailure, durationMs);
   stats.bytesIn += exchange.bytesIn;
   stats.bytesOut += bytesOut;
   if (reason !== '') stats.error(reason);
@@ -110,7 +112,7 @@ function writeCombined(exchange: Exchange, bytesOut: number): void {
   engine.context.combinedLog?.(combinedLine({ address: clientOf(exchange), head, status, bodyBytes }));
 }
 
-/** Logs a malformed request if it is sampled or matches a trace. */
+/** Counts a malformed request for its client, and logs it if it is sampled or matches a trace. */
 export function logRefused(
   client: ClientSide,
   context: DataplaneContext,
@@ -121,6 +123,7 @@ export function logRefused(
   const { sampleRatio, format } = spec.accessLog;
   const { traces } = context;
   const outcome = outcomeOf({ phase: 'request', ...refusal });
+  countMalformed(client, context, outcome);
   const line = (): AccessRecord => ({ listener: spec.name, client: client.remoteAddress, ...refusal, outcome });
   const request = { client: client.remoteAddress, path: '', ids: [refusal.requestId] };
   const isTraced = traces.isActive && traces.report(request, line);

@@ -53,8 +53,11 @@ export function endWait(exchange: Exchange): void {
   if (exchange.hasWaited) return;
   exchange.hasWaited = true;
   const { client, engine, route, startedMs, startedCoarseMs } = exchange;
+  const { nowMs } = engine.context.timers;
+  // V8 would allocate memory for a fraction.
+  exchange.waitEndedMs = Math.floor(nowMs);
   // The coarse clock spares ordinary requests a reading of the exact one.
-  if (engine.context.timers.nowMs - startedCoarseMs < STALLED_AFTER_MS / 2) return;
+  if (nowMs - startedCoarseMs < STALLED_AFTER_MS / 2) return;
   const isLate = engine.context.nowMs() - startedMs >= STALLED_AFTER_MS;
   if (isLate && route !== null && isResponseDue(exchange)) client.stats.route(route).note('late');
 }

@@ -8,6 +8,7 @@ import { createLogger } from '@flotilla/shared/runtime';
 import { waitFor } from '@flotilla/shared/testing';
 import { NO_EXTENSIONS } from '../base/connection.ts';
 import type { ClientConnection, ListenerHandle } from '../base/connection.ts';
+import { Busiest } from '../base/busiest/busiest.ts';
 import type { DataplaneContext } from '../base/context.ts';
 import { LimitCounters } from '../base/limit-counters.ts';
 import { MemoryBudget } from '../base/memory-budget.ts';
@@ -34,6 +35,7 @@ export class InProcessProxy {
   /** Offset added to the timers' clock, so that tests can skip ahead instead of waiting. */
   aheadMs = 0;
   readonly timers: Timers;
+  readonly busiest: Busiest;
   readonly stats = new StatsRecorder();
   readonly accessLines: Record<string, unknown>[] = [];
   readonly failures: AccessRecord[] = [];
@@ -68,6 +70,7 @@ export class InProcessProxy {
     const aheadNowMs = (): number => nowMs() + this.aheadMs;
     this.nowMs = nowMs;
     this.timers = new Timers(aheadNowMs);
+    this.busiest = new Busiest(this.timers);
     this.traces = new Traces(aheadNowMs, (trace, line, skipped) => this.traced.push({ trace, line, skipped }));
     this.#table = this.#build(snapshot);
     this.#listenerName = snapshot.listeners[0]?.name ?? '';
@@ -154,6 +157,7 @@ export class InProcessProxy {
     return {
       table: () => this.#table,
       stats: this.stats,
+      busiest: this.busiest,
       draining: () => this.isDraining,
       random: Math.random,
       nowMs: this.nowMs,

@@ -17,7 +17,6 @@ import {
   LoadTable,
   openQuotas,
   sharedClockMs,
-  STALLED_AFTER_MS,
 } from '@flotilla/shared';
 import type {
   ControlToProxy,
@@ -30,13 +29,13 @@ import type {
 } from '@flotilla/shared';
 import { createLogger } from '@flotilla/shared/runtime';
 import { SharedPinTable } from '../affinity/shared-pin-table.ts';
+import { Busiest } from '../base/busiest/busiest.ts';
 import type { DataplaneContext } from '../base/context.ts';
 import { LimitCounters } from '../base/limit-counters.ts';
 import { SpoolDisk } from '../base/spool-disk.ts';
 import { Timers } from '../base/timers.ts';
 import { Traces } from '../base/traces.ts';
 import { Admission } from '../listeners/admission.ts';
-import { STALLED_CHECK_MS } from '../limits.ts';
 import { REBIND_MS } from '../listeners/limits.ts';
 import { ListenerSet } from '../listeners/listener-set.ts';
 import { SessionTickets } from '../listeners/tls/tls-tickets.ts';
@@ -57,6 +56,7 @@ import { outlierReports } from './outlier-reports.ts';
 import { Overload, type ShedThresholds } from './overload.ts';
 import { protocols } from './protocol-table.ts';
 import { SpanLog } from './span-log.ts';
+import { StallCheck } from './stall-check.ts';
 import { StatsReporter } from './stats-reporter.ts';
 import { runInSteps } from './steps.ts';
 
@@ -81,8 +81,7 @@ class ProxyThread {
     () => this.#routing.table().revision,
   );
   readonly #log;
-  /** The requests that began before this time have been checked for a stall. */
-  #stalledUntilMs = -Infinity;
+  readonly #stalls = new StallCheck();
   readonly #link: ControlLink;
   readonly #logins: LoginRequests;
   readonly #traces = new Traces(
@@ -189,6 +188,7 @@ class ProxyThread {
         return this.#routing.table();
       },
       stats: this.#stats,
+      busiest: new Busiest(this.#timers),
       draining: () => this.#drain.active,
       random: Math.random,
       shedRatio: () => (this.#memory.budget.pressure === 'refusing' ? 1 : this.#overload.shedRatio),
@@ -316,8 +316,12 @@ class ProxyThread {
       case 'login-reply':
         this.#logins.receive(message.id, message.reply);
         return;
+      case 'collect-busiest': {
+        const report = this.#engine.context.busiest.report(message.host, message.limit);
+        return this.#link.send({ type: 'busiest', id: message.id, report });
+      }
       case 'collect-routes':
-        this.#countStalled();
+        this.#stalls.run(this.#listeners, performance.now());
         return runInSteps(this.#reporter.reportRoutes());
       case 'collect':
         this.#reporter.prune((pool, backend) => this.#isRouted(pool, backend), performance.now());
@@ -330,14 +334,6 @@ class ProxyThread {
   #isRouted(name: string, backend: string): boolean {
     const pool = this.#routing.table().pools.get(name);
     return pool !== undefined && (backend === '' || pool.backend(backend) !== null);
-  }
-
-  /** A backend that hangs causes no error before a timeout, which may be longer than a guard. Visits every connection. */
-  #countStalled(): void {
-    const untilMs = performance.now() - STALLED_AFTER_MS;
-    if (untilMs - this.#stalledUntilMs < STALLED_CHECK_MS) return;
-    this.#listeners.countStalled(Math.max(this.#stalledUntilMs, untilMs - 2 * STALLED_CHECK_MS), untilMs);
-    this.#stalledUntilMs = untilMs;
   }
 
   *#update(update: RoutingUpdate): Generator<void> {

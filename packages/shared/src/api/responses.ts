@@ -15,6 +15,7 @@ import {
   NodeUsageSchema,
   SessionSchema,
 } from './backends.ts';
+import { BusiestSchema } from './busiest.ts';
 import { CERTIFICATE_RESPONSES } from './certificates.ts';
 import * as cluster from './cluster.ts';
 import * as config from './configuration.ts';
@@ -156,6 +157,7 @@ export const RESPONSES = {
   'GET /v1/series': traffic.SeriesSchema,
   'GET /v1/series/own': traffic.NodeSeriesSchema,
   'GET /v1/series/ranking': object({ items: array(traffic.RankingSchema) }),
+  'GET /v1/busiest': BusiestSchema,
   'GET /v1/rate-limits': RateLimitsSchema,
   'GET /v1/failures': object({
     items: array(traffic.FailedRequestSchema, 'HTTP requests.'),

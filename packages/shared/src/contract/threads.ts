@@ -6,7 +6,7 @@
  */
 import type { ThreadPorts } from './ports.ts';
 import type { MessagePort } from 'node:worker_threads';
-import type { AccessRecord } from '../api/index.ts';
+import type { AccessRecord, BusiestReport } from '../api/index.ts';
 import type { LoginReply, LoginRequest } from '../logins/index.ts';
 import type { HealthOverlay } from './health-overlay.ts';
 import type { LimitUsage } from './limit-usage.ts';
@@ -162,6 +162,8 @@ export type ControlToProxy =
   | { readonly type: 'traces'; readonly traces: readonly TraceSpec[] }
   /** The reply is null if the node has not loaded its list of members yet. */
   | { readonly type: 'login-reply'; readonly id: number; readonly reply: LoginReply | null }
+  /** Requests `busiest`, for one host or for all. */
+  | { readonly type: 'collect-busiest'; readonly id: number; readonly host: string | null; readonly limit: number }
   /** Requests only `route-counts`, which is much cheaper than `collect`. */
   | { readonly type: 'collect-routes' }
   | { readonly type: 'collect'; readonly id: number };
@@ -231,6 +233,7 @@ export type ProxyToControl =
   | { readonly type: 'traced'; readonly trace: string; readonly line: AccessRecord; readonly skipped: number }
   /** The access log entry of a request, a stream or a retried attempt whose outcome is a failure. */
   | { readonly type: 'failed'; readonly line: AccessRecord }
+  | { readonly type: 'busiest'; readonly id: number; readonly report: BusiestReport }
   /** The limits that were used in the last `periodMs`. */
   | { readonly type: 'limit-usage'; readonly limits: readonly LimitUsage[]; readonly periodMs: number }
   /** `untilMs` is the Unix time at which the thread stops waiting for the `login-reply` with this ID. */

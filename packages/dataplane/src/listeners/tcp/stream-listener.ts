@@ -275,6 +275,7 @@ export class StreamListener implements ListenerHandle {
   }
 
   #admitOrReset(socket: Wire, clientIp: string): boolean {
+    this.#environment.context.busiest.countConnection(clientIp, this.#table);
     if (this.#access.admits(clientIp)) return true;
     this.stats.error(CLIENT_DENIED);
     socket.resetAndDestroy();
