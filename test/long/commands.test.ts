@@ -8,6 +8,7 @@ import './commands/cluster.ts';
 describe('guarded changes', async () => void (await import('./commands/guards.suite.ts')));
 describe('deployments', async () => void (await import('./commands/deploy.suite.ts')));
 describe('basic commands', async () => void (await import('./commands/basic.suite.ts')));
+describe('busiest clients and paths', async () => void (await import('./commands/busiest.suite.ts')));
 describe('rolling restarts', async () => void (await import('./commands/rolling-restart.suite.ts')));
 describe('interlocks', async () => void (await import('./commands/interlocks.suite.ts')));
 describe('diagnostics', async () => void (await import('./commands/diagnostics.suite.ts')));

@@ -185,6 +185,13 @@ async function traceFailedRequest(): Promise<void> {
   expect((await flotilla(['trace', trace, '--server', first.api])).stdout).toMatch(new RegExp(`${reason}.*${id}`));
 }
 
+/** Lists the paths of the remaining node, and names the nodes that are missing. */
+async function listPathsWithoutQuorum(): Promise<void> {
+  const { stdout } = await run('top', '--paths', '--limit', '100');
+  expect(stdout).toMatch(/n2 is not included: .*\nn3 is not included: /);
+  expect(stdout).toMatch(/Most failing[^]*127\.0\.0\.1\/broken/);
+}
+
 /** Rejects traces with a missing or invalid filter, and too many concurrent traces. */
 async function exceedTraceLimits(): Promise<void> {
   const { call } = cluster.node('n1');
@@ -207,5 +214,6 @@ it('diagnoses requests, health checks and backups, first with a quorum and then 
   await loseQuorum();
   await readStaleState();
   await traceFailedRequest();
+  await listPathsWithoutQuorum();
   await exceedTraceLimits();
 });

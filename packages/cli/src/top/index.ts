@@ -1,12 +1,14 @@
 /** `flotilla top`: a live view of the whole cluster. Without a terminal, it prints the view once and exits. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
-import { errorText, oneLine } from '@flotilla/shared';
-import { apiCommand, apiContext, duration } from '../command-base/index.ts';
+import { BUSIEST_MAX_COUNT, errorText, oneLine } from '@flotilla/shared';
+import { apiCommand, apiContext, duration, numberBetween } from '../command-base/index.ts';
 import { examples } from '../invocation.ts';
-import { colors, renderValue, sanitize, show } from '../output/index.ts';
+import { colors, type OutputFormat, remark, renderValue, sanitize, show } from '../output/index.ts';
+import { fittingRowsCount, omissions, renderClients, renderPaths } from './busiest-screen.ts';
+import { BusiestSource } from './busiest-source.ts';
 import { renderTop, SORTS, type TopSort } from './screen.ts';
-import { TopSource } from './source.ts';
+import { TopSource, type TopView } from './source.ts';
 
 const EVERY_MS = 1_000;
 const EVERY_MIN_MS = 100;
@@ -20,35 +22,95 @@ const ESCAPE = '\u001b';
 const LAST_LINES = 2;
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 const CTRL_C = '\u0003';
+const KEYS_TEXT = 'q quits; c shows clients, p paths, b backends';
+const SCREEN_OF_KEY: Readonly<Record<string, Screen>> = { b: 'backends', c: 'clients', p: 'paths' };
+const RENDERERS = { clients: renderClients, paths: renderPaths };
+/** The rows of each table if no terminal limits them. */
+const PRINTED_ROWS_COUNT = { clients: 20, paths: 10 };
+
+type Screen = 'backends' | 'clients' | 'paths';
+
+interface TopOptions {
+  readonly every: number;
+  readonly once?: boolean;
+  readonly clients?: boolean;
+  readonly paths?: boolean;
+  readonly host?: string;
+  readonly limit?: number;
+}
+
+interface Sources {
+  readonly cluster: TopSource;
+  readonly busiest: BusiestSource;
+}
 
 export function registerTop(program: Command): void {
   program.addCommand(
-    apiCommand('top', 'Show live nodes, backends and traffic; q quits, s changes the sort order')
+    apiCommand('top', 'Show live nodes, backends and traffic, or the busiest clients and paths')
+      .addOption(new Option('--clients', 'show the busiest clients').conflicts('paths'))
+      .option('--paths', 'show the busiest, slowest and most failing paths')
+      .option('--host <host>', 'count only requests for this host; implies --paths without --clients')
+      .option('--limit <n>', 'maximum number of clients or paths in each list', numberBetween(1, BUSIEST_MAX_COUNT))
       .addOption(
         new Option('--every <time>', 'refresh interval')
           .default(EVERY_MS, '1s')
           .argParser(duration({ minMs: EVERY_MIN_MS, maxMs: EVERY_MAX_MS })),
       )
       .option('--once', 'print once and exit')
-      .action(async (options: { every: number; once?: boolean }, command: Command) => {
+      .action(async (options: TopOptions, command: Command) => {
         const { client, clientOf, format } = apiContext(command);
-        const source = new TopSource(client, clientOf);
-        if (options.once || format !== 'table' || !isLive()) {
-          await source.read();
-          await sleep(options.every);
-          const view = await source.read();
-          return show(format === 'table' ? renderTop(view, SORTS[0]) : renderValue(format, view));
-        }
-        return live(source, options.every);
+        const sources = { cluster: new TopSource(client, clientOf), busiest: new BusiestSource(client, options.host) };
+        return options.once || format !== 'table' || !isLive()
+          ? print(sources, options, format)
+          : live(sources, options);
       })
-      .addHelpText('after', examples('top', 'top --every 500ms', 'top --once --server 10.0.0.1:7400')),
+      .addHelpText(
+        'after',
+        examples('top', 'top --clients', 'top --paths --host shop.example.com', 'top --once --server 10.0.0.1:7400'),
+      ),
   );
+}
+
+function firstScreen({ clients, paths, host }: TopOptions): Screen {
+  if (clients) return 'clients';
+  return paths || host !== undefined ? 'paths' : 'backends';
+}
+
+async function readOverview({ cluster, busiest }: Sources): Promise<TopView> {
+  const [view, top] = await Promise.all([cluster.read(), busiest.readIfAvailable()]);
+  return top === undefined ? view : { ...view, busiest: top };
+}
+
+async function print(sources: Sources, options: TopOptions, format: OutputFormat): Promise<void> {
+  const screen = firstScreen(options);
+  if (screen === 'backends') {
+    // Rates are the difference of two readings.
+    await sources.cluster.read();
+    await sleep(options.every);
+    const view = await readOverview(sources);
+    return show(format === 'table' ? renderTop(view, SORTS[0]) : renderValue(format, view));
+  }
+  const busiest = await sources.busiest.read(options.limit ?? PRINTED_ROWS_COUNT[screen]);
+  if (format === 'table') return show(RENDERERS[screen](busiest, options.host));
+  for (const omission of omissions(busiest)) remark(colors.yellow(omission));
+  return show(renderValue(format, busiest));
+}
+
+async function renderLive(sources: Sources, options: TopOptions, screen: Screen, sort: TopSort): Promise<string> {
+  const { columns, rows } = process.stdout;
+  if (screen === 'backends') {
+    const text = renderTop(await readOverview(sources), sort, columns, rows - 1);
+    return `${text}\n${colors.dim(`${KEYS_TEXT}; s changes the order`)}`;
+  }
+  const busiest = await sources.busiest.read(options.limit ?? fittingRowsCount(screen, rows));
+  return `${RENDERERS[screen](busiest, options.host)}\n${colors.dim(KEYS_TEXT)}`;
 }
 
 /** The live view needs an interactive terminal that supports cursor movement. */
 const isLive = (): boolean => process.stdout.isTTY && process.stdin.isTTY && process.env.TERM !== 'dumb';
 
-async function live(source: TopSource, everyMs: number): Promise<void> {
+async function live(sources: Sources, options: TopOptions): Promise<void> {
+  let screen = firstScreen(options);
   let sort: TopSort = SORTS[0];
   let wake = Promise.withResolvers<void>();
   const { promise: ended, resolve: end } = Promise.withResolvers<null>();
@@ -56,6 +118,7 @@ async function live(source: TopSource, everyMs: number): Promise<void> {
     for (const key of keys) {
       if (key === 'q' || key === CTRL_C) end(null);
       else if (key === 's') sort = SORTS[(SORTS.indexOf(sort) + 1) % SORTS.length] ?? SORTS[0];
+      else if (key in SCREEN_OF_KEY) screen = SCREEN_OF_KEY[key] ?? screen;
       else continue;
       wake.resolve();
     }
@@ -67,17 +130,17 @@ async function live(source: TopSource, everyMs: number): Promise<void> {
   stdout.write(ENTER);
   try {
     for (;;) {
-      const reading = source.read().then(
-        (view) => renderTop(view, sort, stdout.columns, stdout.rows),
-        (error: unknown) => `${oneLine(errorText(error))}\n\nretrying; q quits`,
+      // A key that is pressed during the reading ends the next pause.
+      wake = Promise.withResolvers();
+      const reading = renderLive(sources, options, screen, sort).catch(
+        (error: unknown) => `${oneLine(errorText(error))}\n\nretrying; ${KEYS_TEXT}`,
       );
       // Quit immediately, even while waiting for an unresponsive node.
-      const screen = await Promise.race([reading, ended]);
-      if (screen === null) break;
-      stdout.write(`${CLEAR}${clipped(sanitize(screen), stdout.rows, stdout.columns)}`);
-      wake = Promise.withResolvers();
+      const text = await Promise.race([reading, ended]);
+      if (text === null) break;
+      stdout.write(`${CLEAR}${clipped(sanitize(text), stdout.rows, stdout.columns)}`);
       const pause = new AbortController();
-      await Promise.race([sleep(everyMs, undefined, { signal: pause.signal }), wake.promise, ended]);
+      await Promise.race([sleep(options.every, undefined, { signal: pause.signal }), wake.promise, ended]);
       pause.abort();
     }
   } finally {

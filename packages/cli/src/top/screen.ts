@@ -1,5 +1,6 @@
 /** Renders the screen of `flotilla top` as text. */
 import { colors, compareIds, conditionText, duration, LOAD_COLUMNS, nodesText, renderList } from '../output/index.ts';
+import { busiestLines } from './busiest-screen.ts';
 import type { TopBackend, TopNode, TopView } from './source.ts';
 
 /** Sort orders for backends. The `s` key cycles through them. */
@@ -23,19 +24,17 @@ export function renderTop(view: TopView, sort: TopSort, columns = Infinity, rows
     quorum ? 'quorum' : colors.red('NO QUORUM')
   }, revision ${revision}; ${ready} of ${nodes.length} nodes ready, ${up} of ${backends.length} backends up${affectedText(backends)}`;
   const missing = view.uncounted.length === 0 ? '' : `; load excludes ${nodesText(view.uncounted)}`;
-  const conditions = conditionLines(sorted(backends, sort));
-  const freeRows = rows - OTHER_LINES_COUNT - conditions.length - backends.length;
+  const notes = [...busiestLines(view.busiest), ...conditionLines(sorted(backends, sort))];
+  const freeRows = rows - OTHER_LINES_COUNT - notes.length - backends.length;
   return [
     head,
-    ...conditions,
+    ...notes,
     '',
     nodeTable(nodes, Math.max(NODES_SHOWN_MIN_COUNT, Math.floor(rows / 3), freeRows)),
     '',
     renderList('table', { value: null, rows: shortened(sorted(backends, sort), columns), columns: BACKEND_COLUMNS }),
     '',
-    colors.dim(
-      `from ${server}; request rates include ${nodesText(counted)}${missing}; sorted by ${sort}; q quits, s changes the order`,
-    ),
+    colors.dim(`from ${server}; request rates include ${nodesText(counted)}${missing}; sorted by ${sort}`),
   ].join('\n');
 }
 

@@ -2,6 +2,7 @@
 import type { MemberStatus, NodeStatus } from '@flotilla/shared';
 import { type ApiClient, LOCAL_READ } from '../client/index.ts';
 import { type ClusterLoad, clusterLoads, observersText, uncountedNodes } from '../output/index.ts';
+import type { Busiest } from './busiest-screen.ts';
 import { Rates } from './rates.ts';
 import { parseSamples, type Sample, sumOf } from './samples.ts';
 
@@ -46,6 +47,8 @@ export interface TopView {
   readonly revision: number;
   readonly nodes: readonly TopNode[];
   readonly backends: readonly TopBackend[];
+  /** Absent for a viewer, and with an older node. */
+  readonly busiest?: Busiest | undefined;
 }
 
 export class TopSource {

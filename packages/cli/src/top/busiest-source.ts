@@ -1,0 +1,41 @@
+/** Reads the busiest clients and paths for `flotilla top`. The node that responds collects them from the others. */
+import { BUSIEST_MAX_COUNT, EXIT } from '@flotilla/shared';
+import { CliError } from '../cli-error.ts';
+import { type ApiClient, ApiError } from '../client/index.ts';
+import type { Busiest } from './busiest-screen.ts';
+
+export class BusiestSource {
+  readonly #client: ApiClient;
+  readonly #host: string | undefined;
+  #isForbidden = false;
+
+  constructor(client: ApiClient, host: string | undefined) {
+    this.#client = client;
+    this.#host = host;
+  }
+
+  async read(limit: number): Promise<Busiest> {
+    try {
+      return await this.#client.get('GET /v1/busiest', { query: this.#query(limit), skipsNotFound: true });
+    } catch (error) {
+      if (!(error instanceof ApiError) || error.status !== 404) throw error;
+      throw new CliError(EXIT.failure, 'the version of this node does not count clients and paths; upgrade it');
+    }
+  }
+
+  /** Returns only the top rows. The overview also works for a viewer and with an older node, so errors are ignored. */
+  async readIfAvailable(): Promise<Busiest | undefined> {
+    if (this.#isForbidden) return undefined;
+    try {
+      return await this.#client.once('GET /v1/busiest', { query: this.#query(1) });
+    } catch (error) {
+      this.#isForbidden = error instanceof ApiError && error.status === 403;
+      return undefined;
+    }
+  }
+
+  #query(limit: number): string {
+    const host = this.#host === undefined ? {} : { host: this.#host };
+    return new URLSearchParams({ ...host, limit: String(Math.min(limit, BUSIEST_MAX_COUNT)) }).toString();
+  }
+}
