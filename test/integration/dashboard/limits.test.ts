@@ -1,8 +1,8 @@
-/** Tests the pages Rate limits and Failed requests in a browser. */
+/** Tests the pages Rate limits, Failed requests, and Clients and paths in a browser. */
 import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, connect } from 'node:net';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { hasBrowser } from '../../harness/browser.ts';
@@ -137,8 +137,27 @@ async function holdFailedRequests(): Promise<void> {
   }
 }
 
-it.runIf(hasBrowser)('finds and filters failed requests, and holds their list while it is in use', async () => {
+/** Shows a client's markup as text, filters by host, and links a failing path to its requests. */
+async function followFailingPath(): Promise<void> {
+  const client = connect(dashboard.node.webPort, '127.0.0.1');
+  client.write('GET /<b>bold/17?secret HTTP/1.1\r\nHost: shop.test\r\nConnection: close\r\n\r\n');
+  await client.toArray();
+  const page = await dashboard.open('busiest', 'operator');
+  const failing = page.getByRole('table', { name: 'Most failing paths' }).locator('tbody tr');
+  await failing.getByText('/nowhere').waitFor();
+  await page.getByRole('table', { name: 'Busiest clients' }).getByText('127.0.0.1', { exact: true }).waitFor();
+  await dashboard.expectAccessible();
+  await failing.getByRole('link', { name: 'shop.test' }).click();
+  await waitForCount(failing, 1);
+  expect(await failing.textContent()).toContain('shop.test/<b>bold/*server-error');
+  await failing.locator('.col-failed a').click();
+  await page.getByRole('button', { name: '/<b>bold/17' }).waitFor();
+  await waitForCount(page.locator('tbody tr'), 1);
+}
+
+it.runIf(hasBrowser)('finds, filters and holds failed requests, and reaches them from a failing path', async () => {
   await findFailedRequest();
   await filterFailedRequests();
   await holdFailedRequests();
+  await followFailingPath();
 });

@@ -3,6 +3,7 @@ import type { FunctionComponent } from 'preact';
 import { isDown } from '../cluster/health.ts';
 import type { ClusterState, Role } from '../cluster/state.ts';
 import { BackendsPage } from '../pages/backends/page.tsx';
+import { BusiestPage } from '../pages/busiest/page.tsx';
 import { CertificatesPage } from '../pages/certificates/page.tsx';
 import { ConfigPage } from '../pages/config/page.tsx';
 import { EventsPage } from '../pages/events/page.tsx';
@@ -42,6 +43,7 @@ export const PAGES: readonly Page[] = [
   { name: 'limits', title: 'Rate limits', component: LimitsPage },
   { name: 'sessions', title: 'Sessions', component: SessionsPage },
   { name: 'failures', title: 'Failed requests', component: FailuresPage, group: 'Diagnosis', role: 'operator' },
+  { name: 'busiest', title: 'Clients and paths', component: BusiestPage, role: 'operator' },
   { name: 'explain', title: 'Explain', component: ExplainPage },
   { name: 'events', title: 'Events', component: EventsPage },
   {
