@@ -1,7 +1,7 @@
 /** Schema and validation of the webhooks that are notified of problems. */
 import Type from 'typebox';
-import { closed, type CompleteStatic, id, oneOf } from './language/build.ts';
 import type { ErrorDetail } from '../errors.ts';
+import { closed, type CompleteStatic, ID_PATTERN, oneOf } from './language/build.ts';
 
 const WEBHOOKS_MAX_COUNT = 8;
 
@@ -9,7 +9,8 @@ export const WEBHOOK_FORMATS = ['json', 'slack', 'ntfy'] as const;
 
 const WebhookSchema = closed({
   format: oneOf(WEBHOOK_FORMATS, 'Plain JSON, an incoming webhook of Slack, or a topic of ntfy.'),
-  urlSecret: id('The name of the secret that contains the URL. Messages about the webhook use this name.'),
+  // The schema has no pattern, because its error would quote a URL that was given by mistake.
+  urlSecret: Type.String({ description: 'The name of the secret that contains the URL. It also names the webhook.' }),
 });
 
 export const WebhooksSchema = Type.Array(WebhookSchema, {
@@ -23,6 +24,8 @@ export type WebhookConfig = CompleteStatic<typeof WebhookSchema>;
 export function webhookErrors(webhooks: readonly WebhookConfig[], hasSecret: (name: string) => boolean): ErrorDetail[] {
   return webhooks.flatMap(({ urlSecret }, at) => {
     const path = `notify[${at}].urlSecret`;
+    if (!new RegExp(ID_PATTERN).test(urlSecret))
+      return { path, message: 'must be the name of a secret; store the URL with `flotilla secrets set NAME`' };
     const first = webhooks.findIndex((other) => other.urlSecret === urlSecret);
     if (first < at) return { path, message: `"${urlSecret}" is already used by notify[${first}]` };
     return hasSecret(urlSecret) ? [] : { path, message: `there is no secret "${urlSecret}"` };

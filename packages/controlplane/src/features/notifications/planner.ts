@@ -69,6 +69,11 @@ export class Planner {
     const begun = withinRoom(this.#begun(tracks, input), input);
     if (begun.length + eased.length + ended.length === 0) return null;
     this.#proposedMs = nowMs;
+    for (const track of ended) {
+      this.#endedMs.set(track.id, nowMs);
+      track.presentMs = 0;
+      track.criticalMs = 0;
+    }
     return {
       lasting: [...begun, ...eased].slice(0, LASTING_MAX_COUNT).map(({ problem }) => plainProblem(problem)),
       ended: ended.map(({ id, lastSeenWallMs }) => ({ id, endedAt: new Date(lastSeenWallMs).toISOString() })),
@@ -87,11 +92,8 @@ export class Planner {
     }
     for (const [id, track] of this.#tracks) {
       advance(track, present.get(id), { stepMs, isComplete, wallMs });
-      const isRecorded = recorded.get(id) !== undefined;
-      if (isRecorded) {
-        if (this.#endedMs.has(id) && track.isPresent) this.#flapping.add(id);
-        if (track.absentMs >= this.#holdMs(id)) this.#endedMs.set(id, nowMs);
-      } else if (track.absentMs >= ENDED_AFTER_MS) {
+      if (track.isPresent && this.#endedMs.has(id)) this.#flapping.add(id);
+      if (recorded.get(id) === undefined && track.absentMs >= ENDED_AFTER_MS) {
         this.#tracks.delete(id);
         this.#flapping.delete(id);
       }
