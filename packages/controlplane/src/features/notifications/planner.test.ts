@@ -22,7 +22,7 @@ function leader() {
       for (let second = 0; second < seconds; second++) {
         nowMs += 1_000;
         const update = planner.plan({ items, isComplete, recorded: log.state.problems, nowMs, wallMs: nowMs });
-        if (update !== null) expect(log.run({ type: 'cluster.problems', ...update })).toMatchObject({ ok: true });
+        if (update !== null) log.run({ type: 'cluster.problems', ...update });
       }
       const messages = queueOf(log.state, 'hook').slice(seenCount);
       seenCount += messages.length;

@@ -23,9 +23,11 @@ const about = (...problems: Problem[]): Notification => ({
 
 async function receiver(respond: (response: ServerResponse) => void = (response) => void response.end('ok')) {
   const requests: { url: string | undefined; headers: IncomingHttpHeaders; body: string }[] = [];
-  const server = createServer(async (request, response) => {
-    requests.push({ url: request.url, headers: request.headers, body: await text(request) });
-    respond(response);
+  const server = createServer((request, response) => {
+    void text(request).then((body) => {
+      requests.push({ url: request.url, headers: request.headers, body });
+      respond(response);
+    });
   }).listen(0, '127.0.0.1');
   onTestFinished(() => server.close().closeAllConnections());
   await once(server, 'listening');
