@@ -1,8 +1,5 @@
 /** Limits of the node process. Each name ends with its unit. */
 
-/** The maximum number of proxy threads per node. Each needs a slot in shared memory. */
-export const PROXY_THREADS_MAX = 64;
-
 /** The range of the exponential backoff for restarting a crashed thread. */
 export const RESTART_BACKOFF_MIN_MS = 100;
 export const RESTART_BACKOFF_MAX_MS = 5_000;

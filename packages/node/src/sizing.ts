@@ -1,6 +1,7 @@
 /** Fits the number of threads and the sizes of their heaps to the memory limit of the machine or container. */
 import type { ResourceLimits } from 'node:worker_threads';
-import { CONTROL_HEAP_MAX_MB, PROXY_HEAP_MAX_MB, PROXY_THREADS_MAX, PROXY_YOUNG_MAX_MB } from './limits.ts';
+import { PROXY_THREADS_MAX } from '@flotilla/shared';
+import { CONTROL_HEAP_MAX_MB, PROXY_HEAP_MAX_MB, PROXY_YOUNG_MAX_MB } from './limits.ts';
 
 const MIB = 1_048_576;
 /** What a busy thread needs, including its traffic. The control thread counts as one. */

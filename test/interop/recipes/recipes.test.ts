@@ -332,7 +332,9 @@ describe.skipIf(!['pebble', 'certbot', 'psql', 'setpriv'].every(has) || postgres
   });
   afterAll(() => site.resources.disposeAsync());
 
-  it.for(readdirSync(`${REPOSITORY}docs/recipes`))('serves requests as %s describes', async (page) => {
+  // The recipe for fail2ban needs three nodes, so `blocks.test.ts` runs it.
+  const pages = readdirSync(`${REPOSITORY}docs/recipes`).filter((page) => page !== 'fail2ban.md');
+  it.for(pages)('serves requests as %s describes', async (page) => {
     const recipe = page.replace('.md', '');
     expect(Object.keys(CHECKS), 'add a check for the new recipe').toContain(recipe);
     // Otherwise `apply` would warn about the access rules of the previous recipe.

@@ -6,6 +6,7 @@ const GROUPS: Readonly<Record<string, string>> = {
   'Get started:': 'proxy init join join-token expose import doctor demo',
   'Inspect the cluster:': 'status problems events top health members leader steering sites providers sessions watch',
   'Find requests:': 'explain trace failures',
+  'Refuse clients:': 'block blocks unblock',
   'Change the configuration:': 'get apply diff validate schema delete route weight shift certs secrets notify',
   'Review and undo changes:': 'history audit rollback guards confirm abort',
   'Operate nodes and backends:':

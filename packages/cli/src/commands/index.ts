@@ -26,6 +26,7 @@ import { registerTrace } from './inspect/trace.ts';
 import { registerWatch } from './inspect/watch.ts';
 import { addOldSpellings } from './old-spellings.ts';
 import { registerBackendSetup } from './operations/backend-setup.ts';
+import { registerBlock } from './operations/block.ts';
 import { registerDeploy } from './operations/deploy/command.ts';
 import { registerLock } from './operations/lock.ts';
 import { registerMayStop } from './operations/may-stop.ts';
@@ -61,6 +62,7 @@ export const COMMANDS = [
   registerSchema,
   registerOperate,
   registerDeploy,
+  registerBlock,
   registerExplain,
   registerProblems,
   registerEvents,

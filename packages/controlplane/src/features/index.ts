@@ -2,6 +2,7 @@
 import type { Feature } from '../node/feature.ts';
 import { acme } from './acme/index.ts';
 import { backendUsage } from './backend-usage/index.ts';
+import { blocks } from './blocks/index.ts';
 import { busiest } from './busiest/index.ts';
 import { certificates } from './certificates/index.ts';
 import { changeLog } from './change-log/index.ts';
@@ -53,6 +54,7 @@ export const FEATURES: readonly Feature[] = [
   sites,
   locks,
   backendUsage,
+  blocks,
   explain,
   topology,
   traces,

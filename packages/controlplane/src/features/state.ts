@@ -1,5 +1,6 @@
 /** The pure parts of all features. They have their own list because the simulator must not load the runtime parts. */
 import { acmeState } from './acme/state/index.ts';
+import { blocksState } from './blocks/state/index.ts';
 import { commitsState } from './commits/state/index.ts';
 import { configurationState } from './configuration/state/index.ts';
 import { credentialsState } from './credentials/state/index.ts';
@@ -36,4 +37,5 @@ export const STATE_FEATURES = [
   commitsState,
   sitesState,
   notificationsState,
+  blocksState,
 ] as const;

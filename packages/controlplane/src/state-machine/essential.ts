@@ -23,6 +23,7 @@ const IS_ESSENTIAL: Readonly<Record<Family<CommandType>, boolean>> = {
   discovery: true,
   provider: true,
   guard: true,
+  block: true,
   drain: true,
   site: true,
   member: true,

@@ -5,6 +5,7 @@ import type { ChangeSet } from './change-set.ts';
 import type { Command } from './commands.ts';
 import type { Context } from './context.ts';
 import type { CommandResult } from './result.ts';
+import type { AuditRow } from './rows.ts';
 import type { SecrecyOf } from './secrecy.ts';
 import type { ReadonlyState, State } from './state.ts';
 
@@ -61,6 +62,8 @@ export interface StateHooks {
   readonly heldAddresses?: (state: ReadonlyState, id: string) => string[];
   /** Whether the session keys of a pool may be secret, whatever its current affinity is. */
   readonly hasSecretSessions?: (state: ReadonlyState, pool: string) => boolean;
+  /** The rows of the audit trail that the feature keeps in a table of its own. */
+  readonly auditRows?: (state: ReadonlyState) => readonly AuditRow[];
   /** The feature's own fields of a routing snapshot. Set `changes.routingPart` to publish them again. */
   readonly routingPart?: (state: ReadonlyState) => Partial<RoutingSnapshot>;
 }

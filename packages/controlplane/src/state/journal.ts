@@ -1,6 +1,7 @@
 /** Appends to the two bounded journals: the configuration history with its undo records, and the audit log. */
 import { auditRow, Change, type ChangeDescription } from './change.ts';
 import type { Context } from './context.ts';
+import { callHooks } from './feature.ts';
 import { AUDIT_MAX_COUNT, HISTORY_MAX_BYTES, HISTORY_MAX_COUNT } from './limits.ts';
 import type { AuditRow } from './rows.ts';
 import type { ReadonlyState, State } from './state.ts';
@@ -42,6 +43,7 @@ export function startLastingAudit({ audit, lastingAudit }: State): void {
 }
 
 /** Returns the audit trail, newest first. */
-export function readAudit({ audit, lastingAudit }: ReadonlyState): AuditRow[] {
-  return [...new Map([...lastingAudit.entries(), ...audit.entries()]).values()].sort((a, b) => b.index - a.index);
+export function readAudit(state: ReadonlyState): AuditRow[] {
+  const own = new Map([...state.lastingAudit.entries(), ...state.audit.entries()]).values();
+  return [...own, ...callHooks(state, 'auditRows', state).flat()].sort((a, b) => b.index - a.index);
 }

@@ -99,6 +99,13 @@ export interface Accepted {
   isUsed?: boolean;
 }
 
+export interface OpenRequest {
+  /** Counts the request as stalled if it began in this period, and still waits for its response. */
+  countStalled(afterMs: number, untilMs: number): void;
+  /** Ends the request if a trusted proxy has forwarded it for a client that is now blocked. */
+  endIfBlocked(): void;
+}
+
 export interface ClientConnection {
   /** True if no request or stream is in flight. */
   idle(): boolean;
@@ -113,8 +120,8 @@ export interface ClientConnection {
   isFinished?(): boolean;
   /** Called after each configuration change. */
   reconfigure?(): void;
-  /** Counts the requests that began in this period, and still wait for their response, as stalled. */
-  countStalled?(afterMs: number, untilMs: number): void;
+  /** Visits the HTTP requests and tunnels that are in flight. */
+  forEachRequest?(visit: (request: OpenRequest) => void): void;
   /** Counts the HTTP/2 streams whose data waits for its receiver. */
   countBlockedStreams?(): number;
   /** Closes the connection immediately. The caller counts `reason`; a handler may log it. */

@@ -8,6 +8,7 @@ import type { PinTable } from '../affinity/pin-table.ts';
 import type { ConditionSource } from '../balancing/track-record.ts';
 import type { StatsRecorder } from '../metrics/stats-recorder.ts';
 import type { Backend, RoutingTable } from '../routing/table.ts';
+import type { Blocks } from './blocks.ts';
 import type { Busiest } from './busiest/busiest.ts';
 import type { LimitCounters } from './limit-counters.ts';
 import type { MemoryBudget } from './memory-budget.ts';
@@ -69,6 +70,8 @@ export interface DataplaneContext {
   /** Reports the access log entry of a failure. The node retains recent ones. */
   reportFailure(access: AccessRecord): void;
   readonly traces: Traces;
+  /** Undefined while no client is blocked. `ListenerSet` replaces it. */
+  blocks?: Blocks | undefined;
   /** Absent if buffered bodies use the default directory and limit. */
   readonly spoolDisk?: SpoolDisk;
   /** Absent if span export is disabled. */

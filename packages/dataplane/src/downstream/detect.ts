@@ -2,7 +2,7 @@
  * Detects a client's HTTP version: from ALPN with TLS, otherwise from the first bytes. HTTP/2 with prior knowledge
  * starts with a preface that is not a valid HTTP/1.1 request. No response is sent while the input matches the preface.
  */
-import type { Accepted, ClientConnection } from '../base/connection.ts';
+import type { Accepted, ClientConnection, OpenRequest } from '../base/connection.ts';
 import { PREFACE } from '../http2/protocol.ts';
 import { receive } from '../wire/receive.ts';
 import { Http1Connection } from './http1-connection.ts';
@@ -55,8 +55,8 @@ class UndecidedConnection implements ClientConnection {
     return this.#http2?.countBlockedStreams() ?? 0;
   }
 
-  countStalled(afterMs: number, untilMs: number): void {
-    (this.#http2 ?? this.#http1).countStalled(afterMs, untilMs);
+  forEachRequest(visit: (request: OpenRequest) => void): void {
+    (this.#http2 ?? this.#http1).forEachRequest(visit);
   }
 
   destroy(reason?: string): void {

@@ -5,7 +5,7 @@
  * A malformed request is never forwarded and closes the connection. No timer, closure or stream is allocated per
  * request. The listener has already handled TLS and the PROXY header, and provides a socket with `allowHalfOpen`.
  */
-import type { Accepted, ClientConnection } from '../base/connection.ts';
+import type { Accepted, ClientConnection, OpenRequest } from '../base/connection.ts';
 import type { DataplaneContext } from '../base/context.ts';
 import type { Timer } from '../base/timers.ts';
 import { ChunkedDecoder } from '../http1/chunked-decoder.ts';
@@ -99,8 +99,8 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     this.#draining = true;
   }
 
-  countStalled(afterMs: number, untilMs: number): void {
-    this.#pipeline?.countStalled(afterMs, untilMs);
+  forEachRequest(visit: (request: OpenRequest) => void): void {
+    if (this.#pipeline !== null) visit(this.#pipeline);
   }
 
   override destroy(reason = ''): void {

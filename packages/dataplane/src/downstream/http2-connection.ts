@@ -2,7 +2,7 @@
  * An HTTP/2 client connection. Admits streams, enforces their timeouts, and closes with GOAWAY, so that in-flight
  * streams finish and the client knows which ones were not processed.
  */
-import type { Accepted, ClientConnection } from '../base/connection.ts';
+import type { Accepted, ClientConnection, OpenRequest } from '../base/connection.ts';
 import type { Timer } from '../base/timers.ts';
 import { CONCURRENT_STREAMS_MAX_COUNT, WATCH_MS } from '../http2/limits.ts';
 import { CODE } from '../http2/protocol.ts';
@@ -122,9 +122,9 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
     return this.#session.streams.all().filter(({ isBlocked }) => isBlocked).length;
   }
 
-  countStalled(afterMs: number, untilMs: number): void {
+  forEachRequest(visit: (request: OpenRequest) => void): void {
     for (const { user } of this.#session.streams.all())
-      if (user instanceof ServerStream) user.countStalled(afterMs, untilMs);
+      if (user instanceof ServerStream && user.request !== null) visit(user.request);
   }
 
   #startDeferred(): void {

@@ -2,7 +2,7 @@
  * One request from an HTTP/2 client. Feeds its head and its body, under flow control, to the same pipeline that HTTP/1.1
  * uses. `response-writer.ts` writes the response.
  */
-import type { ProxiedAddresses, TlsIdentity } from '../base/connection.ts';
+import type { OpenRequest, ProxiedAddresses, TlsIdentity } from '../base/connection.ts';
 import { type DecodedField, KIND, regularFields } from '../http2/decoded-field.ts';
 import { grpcDeadlineMs, isGrpc } from '../http2/grpc.ts';
 import { CODE } from '../http2/protocol.ts';
@@ -81,8 +81,8 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
     this.#sinceMs = client.engine.context.timers.nowMs;
   }
 
-  countStalled(afterMs: number, untilMs: number): void {
-    this.#pipeline?.countStalled(afterMs, untilMs);
+  get request(): OpenRequest | null {
+    return this.#pipeline;
   }
 
   listener(): ListenerTable {

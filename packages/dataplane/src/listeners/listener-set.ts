@@ -3,8 +3,16 @@
  * are bound, and removed ones stop accepting and drain. One that returns while it drains keeps its connections.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { canonicalIp, commonPortCount, type ListenerSpec, rangeSocketCount, type ThreadPorts } from '@flotilla/shared';
+import {
+  type BlocksUpdate,
+  canonicalIp,
+  commonPortCount,
+  type ListenerSpec,
+  rangeSocketCount,
+  type ThreadPorts,
+} from '@flotilla/shared';
 import { canBindNatively, canBindTransparently, rangeFilesError } from '@flotilla/shared/runtime';
+import { Blocks } from '../base/blocks.ts';
 import type { Timer } from '../base/timers.ts';
 import type { ListenerTable, RoutingTable } from '../routing/table.ts';
 import {
@@ -159,6 +167,12 @@ export class ListenerSet {
 
   closeConnections(): void {
     for (const listener of this.#all()) listener.closeConnections();
+  }
+
+  applyBlocks({ memory, exempt, serial, handled }: BlocksUpdate, threadId: number): void {
+    this.#environment.context.blocks = memory === null ? undefined : new Blocks(memory, exempt);
+    if (memory !== null) for (const listener of this.#all()) listener.closeBlocked();
+    Atomics.store(handled, threadId, serial);
   }
 
   endKeepAlive(localIps: ReadonlySet<string>): void {

@@ -38,6 +38,7 @@ export const ERROR = {
   badTrailer: httpError(400, 'bad-trailer'),
   incomplete: httpError(400, 'incomplete-message'),
   timeout: httpError(408, 'client-timeout'),
+  blocked: httpError(403, 'client-blocked'),
   lengthRequired: httpError(411, 'length-required'),
   bodyTooLarge: httpError(413, 'body-too-large'),
   misdirected: httpError(421, 'misdirected-request'),

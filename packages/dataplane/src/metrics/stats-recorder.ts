@@ -16,6 +16,7 @@ const CONNECTION_FAILURE = /^(tls-|client-hello-|proxy-header-|max-connections$|
 /** Why a datagram was dropped. docs/udp.md explains each reason. */
 export type DropReason =
   | 'backend-unreachable'
+  | 'client-blocked'
   | 'client-denied'
   | 'connect-queue-full'
   | 'max-connections'

@@ -26,6 +26,7 @@ export function accept(exchange: Exchange): Reply | null {
   exchange.trusted = listener.trustsProxy(client.remoteAddress);
   exchange.clientIp = client.remoteAddress;
   if (exchange.trusted) resolveClientIp(exchange);
+  if (isBlockedBehindProxy(exchange)) return errorReply(ERROR.blocked);
   // The backends of other hosts must not get an identity that only this host's CA vouches for.
   if (client.tls?.hasHostCa === true && hostName(client.tls.serverName) !== exchange.host)
     return errorReply(ERROR.misdirected);
@@ -36,6 +37,11 @@ export function accept(exchange: Exchange): Reply | null {
   startTrace(exchange);
   exchange.upgradeRequested = mayUpgrade(head);
   return null;
+}
+
+/** The listener itself closes the connections of all other blocked clients. */
+export function isBlockedBehindProxy({ trusted, engine, clientIp }: Exchange): boolean {
+  return trusted && engine.context.blocks?.has(clientIp) === true;
 }
 
 /** Sets the client IP to the last address in X-Forwarded-For that is not a trusted proxy. */

@@ -13,7 +13,7 @@ import { type Field, NO_FIELDS } from '../message/field.ts';
 import type { RequestHead } from '../message/head.ts';
 import { errorReply, type Reply } from '../message/reply.ts';
 import { areValidTrailers } from '../message/trailers.ts';
-import { accept } from './accept.ts';
+import { accept, isBlockedBehindProxy } from './accept.ts';
 import { Attempt, type AttemptHost } from './attempt.ts';
 import { BufferedRequest, shouldBuffer } from './buffered-request.ts';
 import { RequestSelector } from './choose-backend.ts';
@@ -197,6 +197,12 @@ export class RequestPipeline implements AttemptHost {
     if (exchange.responseSent) return this.abort(error.reason);
     const cause = isTimeout && exchange.state === STATE.filtering ? ERROR.filterTimeout : error;
     this.sender.reply(errorReply(cause), exchange.requestDone);
+  }
+
+  /** Responds with 403 if that is still possible, because that keeps the connection of the proxy. */
+  endIfBlocked(): void {
+    const isRefused = this.exchange.reason === ERROR.blocked.reason;
+    if (!isRefused && isBlockedBehindProxy(this.exchange)) this.fail(ERROR.blocked);
   }
 
   /** An attempt that has already delivered its whole response is not affected. */

@@ -282,6 +282,8 @@ class ProxyThread {
       case 'overlay':
         this.#routing.overlay(message);
         return;
+      case 'blocks':
+        return this.#listeners.applyBlocks(message, this.#data.threadId);
       case 'pins':
         this.#pins.attach(message.memory);
         return;

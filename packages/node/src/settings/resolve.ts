@@ -16,6 +16,7 @@ import {
   isWildcard,
   parseDurationMs,
   PROXY_IO,
+  PROXY_THREADS_MAX,
   releaseOf,
 } from '@flotilla/shared';
 import { readMemory, readTextFile, reusePort, type TextFile } from '@flotilla/shared/runtime';
@@ -24,7 +25,6 @@ import {
   DRAIN_MAX_MS,
   FORGET_AFTER_DEFAULT_MS,
   FORGET_AFTER_MAX_MS,
-  PROXY_THREADS_MAX,
   WARM_UP_DEFAULT_MS,
   WARM_UP_MAX_MS,
   SNAPSHOT_EVERY_MAX_COUNT,

@@ -2,6 +2,7 @@
 import Type, { type Static } from 'typebox';
 import { EXTENDED_CONDITIONS, oneOf, ExplainedActionSchema } from '../schema/index.ts';
 import { backendState, verdict } from './backends.ts';
+import { BlockSchema } from './blocks.ts';
 import { array, boolean, integer, nullable, number, object, string } from './fields.ts';
 import { SiteChoiceSchema } from './sites.ts';
 import { addressFields, DnsNameSchema } from './steering.ts';
@@ -54,6 +55,7 @@ export const ExplanationSchema = object({
   revision: integer(),
   resolvedBy: nullable(DnsNameSchema, "The name in the cluster's DNS zones that matches the host."),
   site: Type.Optional(SiteChoiceSchema),
+  block: Type.Optional(BlockSchema),
   reachedBy: array(object(addressFields), 'Virtual addresses of the listener.'),
   route: integer('Position of the matching route in the listener, or -1 if none matches.'),
   refusal: string('If no route matches: the value of `X-Flotilla-Error`.'),

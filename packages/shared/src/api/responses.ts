@@ -15,6 +15,7 @@ import {
   NodeUsageSchema,
   SessionSchema,
 } from './backends.ts';
+import { BLOCK_RESPONSES } from './blocks.ts';
 import { BusiestSchema } from './busiest.ts';
 import { CERTIFICATE_RESPONSES } from './certificates.ts';
 import * as cluster from './cluster.ts';
@@ -178,6 +179,7 @@ export const RESPONSES = {
   }),
   'POST /v1/traces/:id/end': traceOnAllNodes,
   ...ACME_RESPONSES,
+  ...BLOCK_RESPONSES,
   ...CERTIFICATE_RESPONSES,
   ...ENROLLMENT_RESPONSES,
   ...CREDENTIAL_RESPONSES,

@@ -16,6 +16,9 @@ import type { BackendDelta } from './snapshot.ts';
 import type { ProxyStats, RouteCounts } from './stats.ts';
 import type { TicketSecret } from './ticket-secret.ts';
 
+/** The maximum number of proxy threads per node. Each needs a slot in shared memory. */
+export const PROXY_THREADS_MAX = 64;
+
 /** The maximum number of backends that can have a slot on one node at the same time. */
 export const BACKEND_SLOTS_MAX = 65_536;
 
@@ -124,6 +127,17 @@ export interface TraceSpec {
   readonly leftMs: number;
 }
 
+/** The blocked clients have changed. A thread closes their connections, and then stores `serial` in `handled`. */
+export interface BlocksUpdate {
+  /** A `BlockTable`, or null if nothing is blocked. */
+  readonly memory: SharedArrayBuffer | null;
+  /** The addresses of the nodes, which no block affects. */
+  readonly exempt: readonly string[];
+  readonly serial: number;
+  /** In shared memory, with one element for each proxy thread. */
+  readonly handled: Int32Array;
+}
+
 /** Control → proxy thread. */
 export type ControlToProxy =
   | ({ readonly type: 'snapshot' } & RoutingUpdate)
@@ -140,6 +154,7 @@ export type ControlToProxy =
    */
   | { readonly type: 'drain'; readonly draining: boolean; readonly deadlineMs: number }
   | ({ readonly type: 'overlay' } & HealthOverlay)
+  | ({ readonly type: 'blocks' } & BlocksUpdate)
   /** Replaces the node's pin table. Null if there are no pins yet. */
   | { readonly type: 'pins'; readonly memory: SharedArrayBuffer | null }
   | { readonly type: 'pending-pins'; readonly view: PendingPinsView }

@@ -4,4 +4,5 @@ export * from './address-bytes.ts';
 export * from './backend-address.ts';
 export * from './bind-address.ts';
 export * from './host-port.ts';
+export * from './network.ts';
 export * from './port-range.ts';

@@ -6,6 +6,7 @@ import {
   EXIT,
   type Explanation,
   type ListenerConfig,
+  oneLine,
   targetText,
 } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
@@ -108,7 +109,11 @@ export function registerExplain(program: Command): void {
           options.local === true,
         );
         const explanation = await withLoad(client, routing);
-        const lines = [...steeringLines(explanation), renderExplanation(listener, explanation)];
+        const lines = [
+          ...blockLines(explanation),
+          ...steeringLines(explanation),
+          renderExplanation(listener, explanation),
+        ];
         if (explanation.uncounted.length > 0) lines.push(`OPEN and QUEUE exclude ${nodesText(explanation.uncounted)}`);
         show(format === 'table' ? lines.join('\n') : renderValue(format, explanation));
       })
@@ -141,6 +146,13 @@ function targetOf(text: string): { readonly host: string; readonly path: string 
   if (!isPath && URL.parse(`http://${authority}`) === null)
     throw new CliError(EXIT.usage, `"${text}" is not a URL or path, such as http://example.com/api or /api`);
   return { host: isPath ? '' : authority, path: targetText(target.startsWith('/') ? target : `/${target}`) };
+}
+
+function blockLines({ block }: Explanation): string[] {
+  if (block === undefined) return [];
+  const { address, until, reason } = block;
+  const details = `${address} until ${new Date(until).toISOString()}${reason && `: ${oneLine(reason)}`}`;
+  return [`this client is blocked (${details}). Without the block:`];
 }
 
 /** Version 0.1.0 sends neither `resolvedBy` nor `reachedBy`. */

@@ -1,8 +1,9 @@
 /**
  * Explains the path of a request: its DNS name, virtual address, route, pool and backend.
- * @dependsOn configuration, health, sessions, sites, steering
+ * @dependsOn blocks, configuration, health, sessions, sites, steering
  */
 import type { Feature } from '../../node/feature.ts';
+import { blockOf } from '../blocks/index.ts';
 import { explainSite } from '../sites/index.ts';
 import { explainLocally } from './explain.ts';
 import { explainRoutes } from './routes.ts';
@@ -15,7 +16,9 @@ export const explain: Feature = ({ api, links, gate }) => ({
         const { member } = gate;
         const explanation = explainLocally(links, member, request);
         const site = member && (await explainSite(member, explanation.resolvedBy?.name ?? '', request.clientIp));
-        return site ? { ...explanation, site } : explanation;
+        const isKernel = member?.host.state.listeners.get(request.listener)?.engine === 'kernel';
+        const block = member === null || isKernel ? null : blockOf(member, request.clientIp);
+        return { ...explanation, ...(site && { site }), ...(block && { block }) };
       },
     }),
 });

@@ -5,18 +5,10 @@
  * A configuration change replaces only its table. A new listener is created only if it keeps none of its ports.
  */
 import { AccessList, CLIENT_DENIED } from '../../base/access-list.ts';
-import type {
-  Accepted,
-  ClientConnection,
-  Endpoints,
-  ListenerHandle,
-  PortMapping,
-  TlsIdentity,
-} from '../../base/connection.ts';
+import { CLIENT_BLOCKED } from '../../base/blocks.ts';
+import type { Endpoints, ListenerHandle, OpenRequest, TlsIdentity } from '../../base/connection.ts';
 import type { DataplaneContext } from '../../base/context.ts';
 import { Roster } from '../../base/roster.ts';
-import type { RosterItem } from '../../base/roster.ts';
-import type { Timer } from '../../base/timers.ts';
 import type { ListenerStats } from '../../metrics/stats-recorder.ts';
 import { canonicalAddress, clientNetwork } from '../../routing/address.ts';
 import type { ListenerTable } from '../../routing/table.ts';
@@ -26,12 +18,12 @@ import type { Admission } from '../admission.ts';
 import { portMapping } from '../backend-port.ts';
 import { ClientQueue } from './client-queue.ts';
 import { blockedBytes, type BlockedConnection } from './eviction.ts';
-import { CONNECTION_AGE_JITTER_RATIO } from '../limits.ts';
 import { logRefusal } from '../stream-log.ts';
 import { peekServerName } from '../tls/peek-server-name.ts';
 import type { Protocols } from './protocols.ts';
 import { readProxyHeader } from './proxy-header-reader.ts';
 import { SocketEndpoints } from './socket-endpoints.ts';
+import { limitAge, type Tracked } from './tracked.ts';
 import { hostAuthority } from '../tls/host-authority.ts';
 import { TlsTermination } from '../tls/tls-termination.ts';
 import type { SessionTickets } from '../tls/tls-tickets.ts';
@@ -43,24 +35,6 @@ export interface ListenerEnvironment {
   readonly protocols: Protocols;
   readonly tickets: SessionTickets;
   readonly udpSockets: UdpSocketUse;
-}
-
-interface Tracked extends RosterItem {
-  readonly socket: Wire;
-  readonly backendPort: PortMapping;
-  /** False while the client waits at the listener's connection limit. */
-  hasSlot: boolean;
-  /** Null until the client is identified. */
-  clientIp: string | null;
-  /** Null while waiting for a PROXY header or the TLS handshake. */
-  accepted: Accepted | null;
-  connection: ClientConnection | null;
-  /** The listener's setup key when the connection was accepted. */
-  readonly setupKey: string;
-  startedMs: number;
-  age: Timer | null;
-  /** The address or network that counts toward the per-client limit. Null until the client is identified. */
-  client: string | null;
 }
 
 export class StreamListener implements ListenerHandle {
@@ -103,7 +77,8 @@ export class StreamListener implements ListenerHandle {
     for (const tracked of this.#connections.all()) {
       this.#endIfOutdated(tracked);
       if (needsVerification && tracked.accepted !== null) tracked.accepted.needsVerification = true;
-      if (maxConnectionAgeMs !== previous.spec.maxConnectionAgeMs) this.#limitAge(tracked);
+      if (maxConnectionAgeMs !== previous.spec.maxConnectionAgeMs)
+        limitAge(tracked, maxConnectionAgeMs, this.#environment.context);
       tracked.connection?.reconfigure?.();
     }
     return error;
@@ -178,7 +153,8 @@ export class StreamListener implements ListenerHandle {
   }
 
   countStalled(afterMs: number, untilMs: number): void {
-    for (const { connection } of this.#connections.all()) connection?.countStalled?.(afterMs, untilMs);
+    const count = (request: OpenRequest): void => request.countStalled(afterMs, untilMs);
+    for (const { connection } of this.#connections.all()) connection?.forEachRequest?.(count);
   }
 
   /** Destroys all connections at the drain deadline. Counts the unfinished ones as errors and returns their number. */
@@ -197,6 +173,22 @@ export class StreamListener implements ListenerHandle {
   #closeDenied(): void {
     for (const tracked of this.#connections.all())
       if (tracked.clientIp !== null && !this.#access.admits(tracked.clientIp)) this.#cut(tracked, CLIENT_DENIED);
+  }
+
+  /** Requests need no check of their own unless a trusted proxy sends them, because this closes all other connections. */
+  closeBlocked(): void {
+    const { accept: mayBeProxied } = this.#table.spec.proxyProtocol;
+    for (const tracked of this.#connections.all()) {
+      const { socket, clientIp, connection } = tracked;
+      if (socket.destroyed) continue;
+      const isBlocked = this.#isBlocked(clientIp) || (mayBeProxied && this.#isBlocked(socket.remoteAddress ?? null));
+      if (isBlocked) this.#cut(tracked, CLIENT_BLOCKED);
+      else connection?.forEachRequest?.((request) => request.endIfBlocked());
+    }
+  }
+
+  #isBlocked(ip: string | null): boolean {
+    return ip !== null && this.#environment.context.blocks?.has(ip) === true;
   }
 
   #cut({ connection, socket }: Tracked, reason: string): void {
@@ -220,7 +212,7 @@ export class StreamListener implements ListenerHandle {
       return;
     }
     const isProxy = this.#table.trustsProxyProtocol(peerIp);
-    if (!isProxy && !this.#admitOrReset(socket, peerIp)) return;
+    if (!this.#admitOrReset(socket, peerIp, isProxy)) return;
     this.stats.accepted++;
     if (this.#environment.context.memory.pressure === 'refusing') return this.#refuse(socket, 'overload');
     this.#queue.serve();
@@ -274,10 +266,12 @@ export class StreamListener implements ListenerHandle {
     if (socket.isPaused()) socket.resume();
   }
 
-  #admitOrReset(socket: Wire, clientIp: string): boolean {
-    this.#environment.context.busiest.countConnection(clientIp, this.#table);
-    if (this.#access.admits(clientIp)) return true;
-    this.stats.error(CLIENT_DENIED);
+  /** The lists of the listener apply to the clients of a proxy, whereas a forced block also refuses the proxy itself. */
+  #admitOrReset(socket: Wire, ip: string, isProxy = false): boolean {
+    if (!isProxy) this.#environment.context.busiest.countConnection(ip, this.#table);
+    const isBlocked = this.#isBlocked(ip);
+    if (!isBlocked && (isProxy || this.#access.admits(ip))) return true;
+    this.stats.error(isBlocked ? CLIENT_BLOCKED : CLIENT_DENIED);
     socket.resetAndDestroy();
     return false;
   }
@@ -288,8 +282,9 @@ export class StreamListener implements ListenerHandle {
     this.stats.open--;
     const { accepted } = tracked;
     const isUnused = accepted?.isUsed === false && accepted.tls !== null && this.#table.spec.protocol === 'https';
-    // A drain or an access list closes connections that have nothing wrong with them.
-    if (isUnused && !this.closing() && this.#access.admits(accepted.endpoints.clientIp)) this.stats.unused++;
+    // A drain, an access list or a block closes connections that have nothing wrong with them.
+    const ip = isUnused && !this.closing() ? accepted.endpoints.clientIp : null;
+    if (ip !== null && this.#access.admits(ip) && !this.#isBlocked(ip)) this.stats.unused++;
     tracked.age?.cancel();
     if (tracked.hasSlot) admission.leaveListener(this.name);
     if (tracked.client !== null) admission.leaveClient(this.name, tracked.client);
@@ -367,23 +362,7 @@ export class StreamListener implements ListenerHandle {
     tracked.connection = protocols[isPassedThrough ? 'tls' : spec.protocol](tracked.accepted);
     tracked.startedMs = context.timers.nowMs;
     this.#endIfOutdated(tracked);
-    this.#limitAge(tracked);
-  }
-
-  #limitAge(tracked: Tracked): void {
-    const { context } = this.#environment;
-    const { maxConnectionAgeMs } = this.#table.spec;
-    const { connection } = tracked;
-    tracked.age?.cancel();
-    if (connection === null || maxConnectionAgeMs <= 0) return;
-    const jitter = 1 + (context.random() * 2 - 1) * CONNECTION_AGE_JITTER_RATIO;
-    const leftMs = tracked.startedMs + maxConnectionAgeMs * jitter - context.timers.nowMs;
-    // Connections that are already older than a new limit must not all end at the same moment.
-    const delayMs = leftMs > 0 ? leftMs : maxConnectionAgeMs * CONNECTION_AGE_JITTER_RATIO * context.random();
-    tracked.age = context.timers.after(delayMs, () => {
-      if (connection.expire === undefined) connection.close();
-      else connection.expire();
-    });
+    limitAge(tracked, spec.maxConnectionAgeMs, context);
   }
 
   #reject(socket: Wire, reason: string): void {

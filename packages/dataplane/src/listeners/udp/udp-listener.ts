@@ -7,6 +7,7 @@
  * share one socket per backend.
  */
 import { AccessList, CLIENT_DENIED } from '../../base/access-list.ts';
+import { CLIENT_BLOCKED } from '../../base/blocks.ts';
 import type { DataplaneContext } from '../../base/context.ts';
 import type { Timer } from '../../base/timers.ts';
 import type { DropReason, ListenerStats } from '../../metrics/stats-recorder.ts';
@@ -95,6 +96,14 @@ export class UdpListener {
     return '';
   }
 
+  closeBlocked(): void {
+    for (const session of this.#sessions) {
+      if (this.#context.blocks?.has(session.client) !== true) continue;
+      this.stats.error(CLIENT_BLOCKED);
+      this.#end(session, CLIENT_BLOCKED);
+    }
+  }
+
   table(): ListenerTable {
     return this.#table;
   }
@@ -131,6 +140,7 @@ export class UdpListener {
   accept(datagram: Buffer, peer: DatagramPeer, port: number, onEnd: () => void): UdpSession | null {
     if (this.#removed) return this.#drop('no-listener');
     const client = canonicalAddress(peer.ip);
+    if (this.#context.blocks?.has(client) === true) return this.#refuse(client, CLIENT_BLOCKED, null);
     if (!this.#access.admits(client)) return this.#refuse(client, CLIENT_DENIED, null);
     const { maxConnections, timeouts, udp } = this.#table.spec;
     if (udp?.responses === 0) return this.#forwardOneWay(datagram, { client, port });

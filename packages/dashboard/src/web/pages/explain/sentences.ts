@@ -14,11 +14,13 @@ function conditionsSentence(match: Explanation['match']): string {
   return conditions.length === 0 ? 'It matches all requests.' : `Conditions: ${conditions.join(', ')}.`;
 }
 
-export function outcomeOf({ route, refusal, match, pools }: Explanation): {
+export function outcomeOf({ route, refusal, match, pools, block }: Explanation): {
   tone: Tone;
   headline: string;
   detail: string;
 } {
+  if (block !== undefined)
+    return { tone: 'bad', headline: 'This client is blocked.', detail: `The block is on ${block.address}.` };
   if (refusal === 'client-denied') return { tone: 'bad', headline: 'The listener refuses this client.', detail: '' };
   if (refusal === 'ambiguous-path')
     return { tone: 'bad', headline: 'The path is ambiguous.', detail: 'The client gets status 400.' };
