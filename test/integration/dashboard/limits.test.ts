@@ -74,9 +74,20 @@ async function showTotalsToViewer(): Promise<void> {
   expect(await page.locator('td.col-count').allTextContents()).toEqual(['4', '2']);
 }
 
+/** Lists a block, and shows its reason as text. */
+async function listBlockedClient(): Promise<void> {
+  const body = { addresses: ['203.0.113.7'], ttlMs: 60_000, reason: MARKUP };
+  await dashboard.call('POST', '/v1/blocks', { body });
+  const page = await dashboard.open('limits', 'operator');
+  const row = page.getByRole('table', { name: 'Blocked clients' }).locator('tbody tr', { hasText: '203.0.113.7' });
+  expect(await row.textContent()).toContain(MARKUP);
+  await dashboard.expectAccessible();
+}
+
 it.runIf(hasBrowser)('lists limited clients for an operator, and only their totals for a viewer', async () => {
   await listLimitedClients();
   await showTotalsToViewer();
+  await listBlockedClient();
 });
 
 /** Finds a failed request by a pasted header line, and explains a missing ID. */

@@ -26,6 +26,7 @@ const OPERATORS = new Set([
   'post /v1/leases/{name}',
   'put /v1/leases/{name}',
   'delete /v1/leases/{name}',
+  ...['get /v1/blocks', 'post /v1/blocks', 'post /v1/blocks/lift', 'get /v1/blocks/applied'],
   // A hold is a lease, which an operator can also take and release directly.
   'post /v1/upgrade/hold',
   'post /v1/upgrade/finish',

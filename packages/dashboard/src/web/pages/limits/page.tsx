@@ -6,6 +6,7 @@ import { parameter } from '../../shell/location.ts';
 import { duration, figure } from '../../ui/format.ts';
 import { Empty, LoadState, matcher, MissingNodes, PageHeader, SearchField } from '../../ui/page.tsx';
 import { Table } from '../../ui/table.tsx';
+import { BlockedClients } from './blocks.tsx';
 import { keyColumns, limitColumns } from './columns.tsx';
 import { type KeyRow, selectRows } from './rows.ts';
 
@@ -28,6 +29,7 @@ export function LimitsPage() {
         </Empty>
       )}
       {data !== undefined && data.total > 0 && <Tables data={data} search={parameter('q')} />}
+      <BlockedClients />
     </>
   );
 }
