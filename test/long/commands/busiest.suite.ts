@@ -2,7 +2,7 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, connect } from 'node:net';
 import { join } from 'node:path';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import type { ApiResponse } from '@flotilla/shared';
@@ -42,6 +42,7 @@ it('finds a flooding client, a slow path and a failing one on all nodes, and a s
     await send(node, '10.0.0.1', 'shop.test', `/orders/${at}?token=secret`);
     await send(node, '10.0.0.1', 'shop.test', '/pay');
     await send(node, '10.0.0.2', 'blog.test', '/post');
+    await connect({ host: '127.0.0.1', port: node.webPort, localAddress: '127.0.0.77' }).end().toArray();
     const flood = Array.from({ length: FLOOD_COUNT }, (_, sent) => `fd00:0:0:9::${sent + 1}`);
     await Promise.all(flood.map((client) => send(node, client, 'shop.test', '/login')));
   }
@@ -61,6 +62,8 @@ it('finds a flooding client, a slow path and a failing one on all nodes, and a s
   expect(await top('--host', 'shop.test')).toMatch(/Most failing\n.*\n.* 3 +100 % +server-error +shop\.test\/pay\n/);
   expect(await top('--clients', '--host', 'blog.test')).toMatch(/EXAMPLE\n10\.0\.0\.2 .* blog\.test\/post\n\n/);
   expect(await top('--clients')).toMatch(/fd00:0:0:9::\/64 .* shop\.test\/login/);
+  const all = JSON.parse(await top('--clients', '--limit', '100', '--output', 'json'));
+  expect(all.clients).toContainEqual(expect.objectContaining({ client: '127.0.0.77', connectionsCount: 3 }));
   await send(cluster.node('n3'), '10.0.0.2', 'blog.test', '/post');
   expect(await top('--every', '100')).toMatch(/^busiest client \S+ \(.* req\/s\), path /m);
 });

@@ -41,7 +41,7 @@ function Tables({ data, host }: { data: Busiest; host: string }) {
   return (
     <>
       <p class="hint">
-        {figure(data.requestsPerSecond)} per second now, and {count(data.requestsCount, 'request')} in {period}.
+        {count(data.requestsCount, 'request')} in {period}, and {figure(data.requestsPerSecond)} per second now.
         {data.isEstimate && ' Counts are estimates.'} In a path, <code>*</code> stands for an ID.
       </p>
       <h2>Busiest clients</h2>
