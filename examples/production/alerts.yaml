@@ -106,6 +106,18 @@ groups:
           summary: More than 1% of the requests of route {{ $labels.listener }}/{{ $labels.route }} fail
           description: '`flotilla failures` lists the failed requests, and `flotilla history` the latest changes.'
 
+      # The cluster's own rules also notice a quiet site and a lasting overload. The other critical codes have rules here.
+      - alert: FlotillaClientsFailing
+        expr: |
+          max by (job) (
+            flotilla_problems{severity="critical", code=~"site-failing|pool-overloaded|node-overloaded|memory-low"}
+          ) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: A site is failing, or clients are refused because of an overload
+          description: '`flotilla problems` names it, and the command to type next (docs/problems.md).'
+
       # Every node reports the count of the whole cluster. increase() would also fire for a node that is catching up.
       - alert: FlotillaUndoFailed
         expr: |

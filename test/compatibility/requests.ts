@@ -103,6 +103,7 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ['GET', '/v1/failures', 200],
   ['GET', '/v1/journal', 200],
   ['GET', '/v1/problems', 200],
+  ['GET', '/v1/problems/own', 200],
   ['GET', '/v1/rate-limits', 200],
   ['GET', '/v1/busiest', 200],
   ['GET', '/v1/events', 200],

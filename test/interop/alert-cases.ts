@@ -148,6 +148,10 @@ export const CASES: Readonly<Record<string, readonly Case[]>> = {
     },
     silent('15m', { [ofRoute('requests', 'shop')]: rises(1), [ofRoute('errors', 'shop')]: eachMinute }),
   ],
+  FlotillaClientsFailing: [
+    { series: { 'flotilla_problems{code="site-failing",severity="critical"}': always(1) }, at: '2m', fires: [{}] },
+    silent('2m', { 'flotilla_problems{code="pool-overloaded",severity="warning"}': always(1) }),
+  ],
   FlotillaUndoFailed: [
     { series: { [guards('undo-failed', 'errors')]: once }, at: '6m', fires: [{ cause: 'errors' }] },
     silent('6m', { [guards('undo-failed', 'errors')]: always(1), [guards('undone', 'errors')]: once }),

@@ -17,6 +17,8 @@ const MINUTES_COUNT = 62;
  */
 const INTERVAL = `${MINUTES_COUNT / 2}m`;
 const POLL = { timeout: 60_000, interval: 500 };
+/** Its metric follows the failures by several real seconds, so it is compared only where a test waits for it. */
+const REAL_TIME_ALERT = 'ClientsFailing';
 /** The labels that name the subject of an alert. */
 const SUBJECTS = ['instance', 'listener', 'route', 'pool', 'backend', 'name', 'site', 'cause'];
 
@@ -38,7 +40,8 @@ export async function expectFiring(
   const firing = async (): Promise<string[]> => {
     const before = await scrapeAll(targets);
     await minute?.();
-    return evaluate(before, minute === undefined ? before : await scrapeAll(targets));
+    const found = await evaluate(before, minute === undefined ? before : await scrapeAll(targets));
+    return found.filter((alert) => alert !== REAL_TIME_ALERT || alerts.includes(alert));
   };
   await expect.poll(firing, POLL).toEqual(alerts.toSorted());
 }

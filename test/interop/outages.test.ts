@@ -132,7 +132,7 @@ describe.skipIf(!has('promtool') || !has('curl') || !canMakeNetworks())('the exa
       pools: [pool('db', UNCHECKED, at(idle))],
     });
     const reopened = await listen({ host: '127.0.0.1', port: idle });
-    await expectFiring(targets, ['ListenerErrors full'], connectMany).finally(() => reopened.close());
+    await expectFiring(targets, ['ListenerErrors full', 'ClientsFailing'], connectMany).finally(() => reopened.close());
 
     await using client = createSocket('udp4');
     for (const [name, metric, options] of [

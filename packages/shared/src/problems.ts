@@ -12,6 +12,7 @@ export const PROBLEM_CODES = [
   'node-removed',
   'site-failing',
   'address-without-holder',
+  'name-without-site',
   'pool-down',
   'pool-overloaded',
   'node-overloaded',
@@ -21,8 +22,8 @@ export const PROBLEM_CODES = [
   'disk-stalled',
   'disk-full',
   'store-failing',
-  'remote-site-down',
-  'site-degraded',
+  'dns-site-down',
+  'dns-site-degraded',
   'bgp-session-down',
   'steering-failing',
   'listener-failing',
@@ -30,6 +31,7 @@ export const PROBLEM_CODES = [
   'backend-avoided',
   'certificate-expiring',
   'certificate-order-failed',
+  'certificate-incomplete',
   'credentials-expiring',
   'credentials-incomplete',
   'change-undone',
@@ -44,9 +46,10 @@ export const PROBLEM_CODES = [
   'not-configured',
   'node-drained',
   'node-restarting',
-  'site-drained',
+  'dns-site-drained',
   'backend-drained',
   'backend-starting',
+  'change-unconfirmed',
   'upgrade-held',
 ] as const;
 
@@ -78,7 +81,7 @@ export interface Problem {
   readonly effect: string;
   /** One command that can be typed as it is. */
   readonly next: string;
-  /** The id of the problem that explains this one: a pool explains a failing site, and a backend its pool. */
+  /** The id of the problem under which this one is grouped, such as the pool that is down for its sites and backends. */
   readonly causeId: string | null;
 }
 

@@ -65,6 +65,8 @@ export interface ApiContext {
   callMember(id: string, call: MemberCall): Promise<unknown>;
   /** The latest traffic sample of this node, or null if there is none yet. */
   recentLoad(): RecentLoad | null;
+  /** A digest of this node's own problems, or undefined while it starts. */
+  problemsDigest(): string | undefined;
   /** Stops all threads of this node, and then restarts them or exits the process. */
   end(how: 'restart' | 'stop'): void;
   /** Encrypts private keys before they are proposed. */

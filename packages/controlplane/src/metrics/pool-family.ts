@@ -9,6 +9,8 @@ import {
   routeSplit,
   type RoutingSnapshot,
 } from '@flotilla/shared';
+import { activeSteering } from '../features/configuration/state/index.ts';
+import type { ReadonlyState } from '../state-machine/index.ts';
 import { type Family, sample } from './exposition.ts';
 
 /**
@@ -37,7 +39,12 @@ export function poolFamily(
   return { name, type: 'gauge', help: 'Backends that can take new requests from this node, for pools in use.', lines };
 }
 
-function poolsOf({ filters, routes }: ListenerSpec): string[] {
+export function dnsPools(state: ReadonlyState): string[] {
+  const zones = activeSteering(state).dns?.zones ?? [];
+  return zones.flatMap(({ records }) => records.flatMap(({ pool }) => pool ?? []));
+}
+
+export function poolsOf({ filters, routes }: ListenerSpec): string[] {
   const routed = routes.flatMap(routeSplit).flatMap(({ pool, weight }) => (weight > 0 ? pool : []));
   return [...routed, ...authPools(filters), ...routes.flatMap((route) => authPools(route.filters))];
 }

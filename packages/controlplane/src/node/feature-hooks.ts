@@ -6,6 +6,7 @@ import type { FastifyInstance } from 'fastify';
 import type { Family } from '../metrics/exposition.ts';
 import type { RecentLoad } from '../rpc/peers.ts';
 import type { ReadonlyState } from '../state-machine/index.ts';
+import type { Finding } from './finding.ts';
 import type { MemberHooks } from './member-hooks.ts';
 import type { Member } from './member.ts';
 
@@ -13,8 +14,10 @@ export interface FeatureHooks {
   readonly routes?: (app: FastifyInstance) => void;
   /** Families for `GET /metrics`. `member` is null until the state is complete. */
   readonly metrics?: (member: Member | null) => readonly Family[];
-  /** Warnings about the cluster, for `GET /v1/status`. */
-  readonly clusterWarnings?: (state: ReadonlyState) => readonly string[];
+  /** What is wrong with the cluster. Every node can find it by itself. Called only on demand and after changes. */
+  readonly clusterFindings?: (state: ReadonlyState) => readonly Finding[];
+  /** Changes with this node's own problems. Peers see it in their readiness checks, and then fetch the problems. */
+  readonly problemsDigest?: () => string | undefined;
   /** The latest traffic sample, which peers fetch with their readiness checks. */
   readonly recentLoad?: () => RecentLoad | null;
   /** Called once the log store is open, before any entry is applied. Creates the feature's background tasks. */

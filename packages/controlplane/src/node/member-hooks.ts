@@ -3,6 +3,7 @@ import type { ProxyStats, RemovedNames, RoutingSnapshot, WatchChange } from '@fl
 import type { Caller } from '../rpc/delegated-call.ts';
 import type { Changes, DrainRow } from '../state-machine/index.ts';
 import type { ReadinessFacts } from '../views/readiness.ts';
+import type { Finding } from './finding.ts';
 
 /** Objects that features share through `Member.provide`. Each feature adds its own by declaration merging. */
 export interface MemberServices {}
@@ -62,8 +63,8 @@ export interface MemberHooks {
   readonly checkAvailable?: () => void;
   /** Throws CONFLICT if draining the node `id` would be unsafe. Not called for forced drains. */
   readonly checkDrain?: (id: string, caller: Caller) => Promise<void>;
-  /** Warnings about this node, for `GET /v1/status`. */
-  readonly warnings?: () => readonly string[];
+  /** What only this node can find. It reports that to its peers. Called every few seconds, so it must be cheap. */
+  readonly findings?: () => readonly Finding[];
   /** Counters of traffic that does not pass through the proxy threads. */
   readonly trafficStats?: () => readonly ProxyStats[];
 

@@ -53,6 +53,7 @@ export function createNodeServices(options: NodeContextOptions): NodeServices {
     metrics: () => scrape.text(gate.member, status.traffic()),
     loads: () => scrape.loads(gate.member),
     recentLoad: () => features().flatMap((feature) => feature.recentLoad?.() ?? [])[0] ?? null,
+    problemsDigest: () => features().flatMap((feature) => feature.problemsDigest?.() ?? [])[0],
     callMember: (id, call) => peerClient.call(id, call),
     end: (how) => links.onEnd?.(how),
   };

@@ -14,6 +14,7 @@ import { Readiness, type ReadyView, servicesCount, trafficView, unknownBackends 
 import { leaderView, memberViews, ownRole } from '../views/status.ts';
 import { storeErrorText } from '../views/store-error.ts';
 import type { FeatureHooks } from './feature-hooks.ts';
+import { warningsOf } from './finding.ts';
 import type { StartupGate } from './startup-gate.ts';
 import { ownDrain } from './own-drain.ts';
 
@@ -203,8 +204,8 @@ export class NodeStatusReader implements NodeViews {
     const provided = servedNames(state, 'listeners').slice(state.order.get('listeners')?.length);
     return [
       ...this.#options.publisher.listenerErrors(provided).slice(0, LISTENER_WARNINGS_MAX_COUNT),
-      ...member.hooks.flatMap((hooks) => hooks.warnings?.() ?? []),
-      ...this.#options.features().flatMap((feature) => feature.clusterWarnings?.(state) ?? []),
+      ...warningsOf(member.hooks.flatMap((hooks) => hooks.findings?.() ?? [])),
+      ...warningsOf(this.#options.features().flatMap((feature) => feature.clusterFindings?.(state) ?? [])),
     ];
   }
 

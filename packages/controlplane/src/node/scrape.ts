@@ -2,7 +2,6 @@
  * Builds the response to `GET /metrics` from the counters of the proxy threads, the backends, the features and Raft.
  */
 import type { BackendLoad, ProxyStats, ReadyResponse } from '@flotilla/shared';
-import { activeSteering } from '../features/configuration/state/index.ts';
 import { nameOf } from '../host/cluster-host.ts';
 import { COLLECT_TIMEOUT_MS, SHARE_FIRST_SAMPLE_MS } from '../limits.ts';
 import { backendFamilies, backendLoads } from '../metrics/backend-families.ts';
@@ -12,7 +11,7 @@ import { currentStats } from '../metrics/current-stats.ts';
 import { trafficFamilies } from '../metrics/exposition.ts';
 import { freeBytesOf } from '../metrics/free-space.ts';
 import { nodeFamilies, type NodeGauges } from '../metrics/node-families.ts';
-import { poolFamily } from '../metrics/pool-family.ts';
+import { dnsPools, poolFamily } from '../metrics/pool-family.ts';
 import { Shares } from '../metrics/shares.ts';
 import type { ControlLinks, ControlSettings } from '../ports.ts';
 import type { Publisher } from '../publish/publisher.ts';
@@ -57,7 +56,11 @@ export class Scrape {
     const snapshot = member?.feed.current() ?? null;
     const backends = backendFamilies(snapshot, links.memory, this.#shares, publisher.overlay);
     const state = member?.host.state;
-    const pools = poolFamily(settings.witness === true ? null : snapshot, publisher.overlay, dnsPools(member));
+    const pools = poolFamily(
+      settings.witness === true ? null : snapshot,
+      publisher.overlay,
+      member === null ? [] : dnsPools(member.host.state),
+    );
     const traffic = trafficFamilies(state === undefined ? stats : stats.map((thread) => currentStats(thread, state)));
     const latencies = this.#latencies.families(stats, (key) => state?.backends.has(key) ?? true);
     const node = nodeFamilies({
@@ -74,11 +77,6 @@ export class Scrape {
     const families = [...traffic, ...backends, ...latencies, pools, ...features];
     return metrics.text(raftGauges(member), [...node, ...families]);
   }
-}
-
-function dnsPools(member: Member | null): string[] {
-  const zones = member === null ? [] : (activeSteering(member.host.state).dns?.zones ?? []);
-  return zones.flatMap(({ records }) => records.flatMap(({ pool }) => pool ?? []));
 }
 
 function isStoreUp(member: Member | null): boolean | null {

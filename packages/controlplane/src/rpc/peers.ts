@@ -34,6 +34,8 @@ export interface PeerView {
   readonly reasons: readonly string[];
   /** The peer's latest traffic sample, or null if it sent none. */
   readonly load: RecentLoad | null;
+  /** A digest of the peer's own problems, '' if it has none, or null if it is starting or its version sends none. */
+  readonly problems: string | null;
   /** When the response arrived, as a value of `performance.now()`. */
   readonly atMs: number;
 }
@@ -68,6 +70,7 @@ const UNREACHABLE: PeerView = {
   drained: false,
   reasons: ['does not respond'],
   load: null,
+  problems: null,
   atMs: 0,
 };
 
@@ -229,6 +232,7 @@ function parseView(text: string): PeerView {
     drained: body.drained === true,
     reasons: Array.isArray(body.reasons) ? body.reasons.slice(0, REASONS_MAX_COUNT).map(String) : [],
     load: parseLoad(body.load),
+    problems: typeof body.problems === 'string' ? body.problems : null,
     atMs: performance.now(),
   };
 }

@@ -52,6 +52,11 @@ export class CredentialStore {
 
   /** Returns the expiry of every certificate, starting with the node's own. */
   ages(nowMs: number): CertificateAge[] {
+    return [...this.ownAges(nowMs), ...this.configuredAges(nowMs)];
+  }
+
+  /** Returns the expiry of the certificates in the files of this node. */
+  ownAges(nowMs: number): CertificateAge[] {
     const { raftTls, apiTls } = this.#current;
     const spans = new Map<string, readonly Validity[]>();
     const read = (pem: string): readonly Validity[] => {
@@ -73,14 +78,14 @@ export class CredentialStore {
     if (apiTls !== null) addChain('api', apiTls.certPem);
     for (const authority of raftTls === null ? [] : read(raftTls.caPem)) add('authority', authority.subject, authority);
     this.#spans = spans;
-    return [...ages, ...this.#configuredAges(nowMs)];
+    return ages;
   }
 
   /**
    * Returns the expiry of the configured certificates. Verifying a chain takes about a millisecond, so each call
    * verifies only a limited number.
    */
-  #configuredAges(nowMs: number): CertificateAge[] {
+  configuredAges(nowMs: number): CertificateAge[] {
     const configured = [...this.#configured()];
     const among = configured.reduce((all, { certPem, keyPem }) => (keyPem === '' ? all + certPem : all), '');
     let authorities: X509Certificate[] | undefined;
@@ -129,7 +134,7 @@ export function certificateWarnings(age: CertificateAge): string[] {
 }
 
 /** Returns a warning if the certificate has expired or expires soon, otherwise null. */
-function expiryWarning({ use, name, validTo, daysLeft }: CertificateAge): string | null {
+export function expiryWarning({ use, name, validTo, daysLeft }: CertificateAge): string | null {
   if (daysLeft * DAY_MS >= CERTIFICATE_WARN_MS) return null;
   const when = daysLeft < 0 ? 'expired on' : `expires in ${daysLeft} days, on`;
   return `the ${use} certificate ${name} ${when} ${validTo}: ${REMEDY[use]}`;

@@ -31,6 +31,7 @@ export const ReadySchema = object({
       'Only with `load=true`, for calls between nodes: the latest traffic sample.',
     ),
   ),
+  problems: optional(string('Only with `load=true`: a digest of the problems that this node finds. Empty if none.')),
 });
 
 const CertificateAgeSchema = object({

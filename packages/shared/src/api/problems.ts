@@ -2,7 +2,7 @@
 import Type from 'typebox';
 import { PROBLEM_SEVERITIES, type ProblemCode } from '../problems.ts';
 import { oneOf } from '../schema/index.ts';
-import { array, boolean, integer, nullable, object, string } from './fields.ts';
+import { array, boolean, integer, nullable, object, string, strings } from './fields.ts';
 import { peerResults } from './traffic.ts';
 
 export const problemFields = {
@@ -17,7 +17,7 @@ export const problemFields = {
   summary: string('What is wrong.'),
   effect: string('What clients get.'),
   next: string('The command to type next.'),
-  causeId: nullable(string(), 'The `id` of the problem that explains this one.'),
+  causeId: nullable(string(), 'The `id` of the problem that explains or includes this one.'),
 };
 
 export const PROBLEM_RESPONSES = {
@@ -26,5 +26,10 @@ export const PROBLEM_RESPONSES = {
     omittedCount: integer('The number of further problems, none of which is worse than the last item.'),
     isComplete: boolean('False while the node starts, or if a live node has not reported. Problems may be missing.'),
     nodes: peerResults,
+  }),
+  'GET /v1/problems/own': object({
+    digest: string('The value of `problems` in `GET /ready`.'),
+    items: array(object({ ...problemFields, causeIds: strings('The problems that would explain this one.') })),
+    omittedCount: integer(),
   }),
 };

@@ -86,7 +86,11 @@ function publicRoutes(app: FastifyInstance, context: ApiContext): void {
       // Peers poll this route every second with `load=true`. Other parameters, which external load balancers may add,
       // are ignored.
       const isPeer = String((request.query as { readonly load?: string }).load).toLowerCase() === 'true';
-      return reply.code(view.ready ? 200 : 503).send(isPeer ? { ...view, load: context.recentLoad() } : view);
+      void reply.code(view.ready ? 200 : 503);
+      if (!isPeer) return reply.send(view);
+      // This route needs no token, so it must not have the problems themselves.
+      const problems = context.problemsDigest();
+      return reply.send({ ...view, load: context.recentLoad(), ...(problems !== undefined && { problems }) });
     },
   );
 

@@ -8,7 +8,7 @@ import { Issuer } from './issuer.ts';
 import type { JobServices } from './job.ts';
 import { acmeRoutes } from './routes.ts';
 import { requireSharedKey, whenServedEverywhere } from './served.ts';
-import { acmeFamilies, acmeWarnings } from './views.ts';
+import { acmeFamilies, acmeFindings } from './views.ts';
 
 export { resealDrafts } from './keys.ts';
 export { acmeViewOf } from './views.ts';
@@ -21,7 +21,7 @@ export const acme: Feature = (node) => {
       accountRoutes(app, node.api, () => current);
     },
     metrics: (member) => (member === null ? [] : acmeFamilies(member.host.state)),
-    clusterWarnings: acmeWarnings,
+    clusterFindings: acmeFindings,
     attach(member) {
       const { host } = member;
       const { api, log } = node;

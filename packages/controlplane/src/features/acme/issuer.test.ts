@@ -2,13 +2,14 @@
 import { RaftError } from '@flotilla/raft';
 import { rounds, waitFor } from '@flotilla/shared/testing';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { warningsOf } from '../../node/finding.ts';
 import { Keyring } from '../../secrets/keyring.ts';
 import { JOBS_MAX_COUNT, WARNINGS_MAX_COUNT } from './limits.ts';
 import { initialSchedule } from './renewal.ts';
 import { pendingChallenges } from './state/reads.ts';
 import { AcmeFixture } from './testing/fixture.ts';
 import { LIFETIME_MS, problem, type StubCa, type StubReply } from './testing/stub-ca.ts';
-import { acmeFamilies, acmeWarnings } from './views.ts';
+import { acmeFamilies, acmeFindings } from './views.ts';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -189,8 +190,10 @@ it('downloads the same certificate again if the log rejects it once', async () =
 it('reports an overdue renewal, although no attempt has failed', async () => {
   await acme.after();
   const { state } = acme.log;
-  expect(acmeWarnings(state, ca.nowMs + 63 * DAY_MS)).toEqual([]);
-  expect(acmeWarnings(state, ca.nowMs + 64 * DAY_MS)).toEqual([expect.stringContaining('its renewal is overdue')]);
+  expect(warningsOf(acmeFindings(state, ca.nowMs + 63 * DAY_MS))).toEqual([]);
+  expect(warningsOf(acmeFindings(state, ca.nowMs + 64 * DAY_MS))).toEqual([
+    expect.stringContaining('its renewal is overdue'),
+  ]);
   expect(acmeFamilies(state, ca.nowMs + 64 * DAY_MS)[0]?.lines.join()).toContain('{name="shop"} 1');
 });
 
@@ -220,7 +223,7 @@ it('rejects a certificate for another key, and reports the failure while it serv
   const { validTo } = acme.view()!;
   refuse('certificate', { body: ca.orders[0]!.certPem });
   await acme.after(61 * DAY_MS);
-  expect(acmeWarnings(acme.log.state)).toEqual([
+  expect(warningsOf(acmeFindings(acme.log.state))).toEqual([
     expect.stringContaining(
       `is valid until ${validTo} and cannot be renewed: the CA sent a certificate for another key`,
     ),
@@ -268,7 +271,9 @@ it('limits concurrent orders, registers one account, and pauses all orders at a 
   await acme.after();
   await acme.after(35_000);
   expect([ca.received('account').length, ca.received('new').length]).toEqual([1, JOBS_MAX_COUNT]);
-  expect(acmeWarnings(acme.log.state).at(-1)).toContain(`${count + 1 - WARNINGS_MAX_COUNT} more certificates`);
+  expect(warningsOf(acmeFindings(acme.log.state)).at(-1)).toContain(
+    `${count + 1 - WARNINGS_MAX_COUNT} more certificates`,
+  );
 });
 
 function failedAuthorization(status: string): StubReply {

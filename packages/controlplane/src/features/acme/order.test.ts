@@ -1,10 +1,11 @@
 /** Tests orders whose completion is delayed, or whose result must not be used. */
 import { X509Certificate } from 'node:crypto';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { warningsOf } from '../../node/finding.ts';
 import { issuedCertificate, storedKeys } from './state/reads.ts';
 import { AcmeFixture } from './testing/fixture.ts';
 import { LIFETIME_MS, type StubCa, type StubReply } from './testing/stub-ca.ts';
-import { acmeWarnings } from './views.ts';
+import { acmeFindings } from './views.ts';
 
 const HOUR_MS = 3_600_000;
 
@@ -50,7 +51,7 @@ it('keeps a valid certificate if the CA sends an expired one, and later reports 
   acme.log.run({ type: 'acme.renew', name: 'shop' });
   await acme.after();
   expect(acme.view()).toMatchObject({ status: 'failing', validTo });
-  expect(acmeWarnings(acme.log.state, Date.now() + 2 * LIFETIME_MS)[0]).toContain(`expired on ${validTo}`);
+  expect(warningsOf(acmeFindings(acme.log.state, Date.now() + 2 * LIFETIME_MS))[0]).toContain(`expired on ${validTo}`);
 });
 
 it('does not use the key of a failed attempt for a requested renewal', async () => {

@@ -3,6 +3,7 @@ import type { AcmeCertificate } from '@flotilla/shared';
 import { certificateFacts } from '@flotilla/shared/runtime';
 import { acmeDomains } from '@flotilla/shared/schema';
 import { type Family, sample } from '../../metrics/exposition.ts';
+import { type Finding, WORK_GRACE_MS } from '../../node/finding.ts';
 import { type Keyring, sealedWith } from '../../secrets/keyring.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { servedCertificate } from '../configuration/state/index.ts';
@@ -84,14 +85,21 @@ export function acmeViewOf(
   return acme && { acme, isOrdering: acme.isAttempting === true || (row.isRequested && row.fault === '') };
 }
 
-export function acmeWarnings(state: ReadonlyState, nowMs = Date.now()): string[] {
+export function acmeFindings(state: ReadonlyState, nowMs = Date.now()): Finding[] {
   const all = entriesOf(state, nowMs);
   const failing = all.filter(([, { fault }]) => fault !== '');
   const affected = [...failing, ...all.filter(([, { fault, issued }]) => fault === '' && issued === null)];
-  const shown = affected.slice(0, WARNINGS_MAX_COUNT).flatMap(([name, row]) => viewOf(state, name, row));
-  const moreCount = affected.length - shown.length;
-  const rest = `${moreCount} more certificates are failing or not issued yet (flotilla certs list)`;
-  return [...shown.map((view) => warningOf(view, nowMs)), ...(moreCount > 0 ? [rest] : [])];
+  const rest = `${affected.length - WARNINGS_MAX_COUNT} more certificates are failing or not issued yet (flotilla certs list)`;
+  return affected
+    .flatMap(([name, row]) => viewOf(state, name, row))
+    .map((view, at): Finding => {
+      const summary = warningOf(view, nowMs);
+      const warnings = at < WARNINGS_MAX_COUNT ? [summary] : at === WARNINGS_MAX_COUNT ? [rest] : [];
+      const finding = { code: 'certificate-order-failed', subject: view.name, summary, warnings } as const;
+      if (Date.parse(view.validTo ?? '') > nowMs) return { ...finding, graceMs: view.fault === '' ? WORK_GRACE_MS : 0 };
+      const effect = 'Clients get no valid certificate for its names.';
+      return { ...finding, effect, ...(view.fault === '' ? { graceMs: WORK_GRACE_MS } : { severity: 'critical' }) };
+    });
 }
 
 function warningOf({ name, status, validTo, fault, nextAttemptAt }: AcmeCertificate, nowMs: number): string {

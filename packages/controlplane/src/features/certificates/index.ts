@@ -3,6 +3,7 @@
  * @dependsOn acme, configuration
  */
 import type { Feature } from '../../node/feature.ts';
+import { configuredFindings, ownFindings } from './findings.ts';
 import { chainFamily, expiryFamily } from './metrics.ts';
 import { StatusList } from './status-list.ts';
 import { statusRoutes } from './status-routes.ts';
@@ -15,6 +16,8 @@ export const certificates: Feature = ({ api, credentials }) => {
       const ages = credentials.ages(Date.now());
       return [expiryFamily(ages), chainFamily(ages)];
     },
+    clusterFindings: (state) => configuredFindings(state, credentials.configuredAges(Date.now())),
+    attach: () => ({ findings: () => ownFindings(api.nodeId, credentials.ownAges(Date.now())) }),
     close: () => statusList.clear(),
   };
 };

@@ -4,11 +4,12 @@
  */
 import { sample } from '../../metrics/exposition.ts';
 import type { Feature } from '../../node/feature.ts';
+import { findingOf, WORK_GRACE_MS } from '../../node/finding.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { surveyOf } from './members.ts';
 import { OwnCredentials } from './own-credentials.ts';
 import { credentialRoutes } from './routes.ts';
-import { unfinishedRotation, unfinishedText } from './state/rotation.ts';
+import { rotateCommand, unfinishedRotation, unfinishedText } from './state/rotation.ts';
 
 export { readArchives } from './archives.ts';
 
@@ -29,13 +30,20 @@ export const credentials: Feature = (node) => {
         lines: [sample(RELOAD_METRIC, {}, node.credentials.current.reloadError ? 0 : 1)],
       },
     ],
-    clusterWarnings(state) {
-      const rotation = unfinishedRotation(state);
+    clusterFindings(state) {
+      const code = 'credentials-incomplete';
       // This node's own error must also appear without a quorum.
       const failed = [[nodeId, node.credentials.current] as const, ...peerReports(state)].flatMap(
-        ([id, { reloadError }]) => (reloadError ? `${id} could not reload its credentials: ${reloadError}` : []),
+        ([id, { reloadError }]) =>
+          findingOf(reloadError ? [`${id} could not reload its credentials: ${reloadError}`] : [], {
+            code,
+            subject: id,
+          }),
       );
-      return rotation === undefined ? failed : [...failed, unfinishedText(rotation)];
+      const rotation = unfinishedRotation(state);
+      if (rotation === undefined) return failed;
+      const fields = { subject: 'rotation', effect: 'Clients notice nothing.', graceMs: WORK_GRACE_MS };
+      return [...failed, ...findingOf([unfinishedText(rotation)], { code, ...fields, next: rotateCommand(rotation) })];
     },
     attach({ host }) {
       node.api.sealing.keyring.peerIds = () => peerReports(host.state).map(([, { keyIds }]) => keyIds);

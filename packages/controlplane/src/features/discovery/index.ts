@@ -8,11 +8,12 @@ import { DnsProvider } from './dns-provider.ts';
 import { DnsStore } from './dns-store.ts';
 import { discoveryFamilies } from './metrics.ts';
 import { discoveryRoutes } from './routes.ts';
-import { discoveryWarnings } from './views.ts';
+import { discoveryFindings } from './views.ts';
 
-export const discovery: Feature = ({ api, log }) => ({
+export const discovery: Feature = ({ api, gate, log }) => ({
   routes: (app) => discoveryRoutes(app, api),
   metrics: (member) => discoveryFamilies(member?.host),
+  clusterFindings: () => (gate.member === null ? [] : discoveryFindings(gate.member.host)),
   attach({ host }) {
     const provider = new DnsProvider(host);
     const store = new DnsStore(host, log);
@@ -24,7 +25,6 @@ export const discovery: Feature = ({ api, log }) => ({
     };
     return {
       leaderTasks: [{ phase: 'providers', run }],
-      warnings: () => discoveryWarnings(host),
       watchEvents: ({ notices: { discovered = [] } }) => discovered.map((data) => ({ type: 'discovery', data })),
       close: () => runner.stop(),
     };

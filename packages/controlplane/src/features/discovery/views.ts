@@ -1,6 +1,7 @@
 /** Builds the API views and warnings of DNS discovery from the replicated state. */
-import type { BackendConfig, DiscoveryStatus } from '@flotilla/shared';
+import { type BackendConfig, type DiscoveryStatus, problemId } from '@flotilla/shared';
 import type { ClusterHost } from '../../host/cluster-host.ts';
+import { type Finding, findingOf, RESTART_GRACE_MS } from '../../node/finding.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { readBackend, readDiscover } from '../configuration/state/index.ts';
 
@@ -32,6 +33,16 @@ function discoveredBackends(state: ReadonlyState, pool: string): BackendConfig[]
   return (state.discoveries.get(pool)?.backends ?? []).flatMap((id) => readBackend(state, pool, id) ?? []);
 }
 
-export function discoveryWarnings(host: ClusterHost): string[] {
-  return [...discoveryFaults(host)].flatMap(([pool, fault]) => (fault === '' ? [] : [`pool ${pool}: ${fault}`]));
+export function discoveryFindings(host: ClusterHost): Finding[] {
+  if (host.state.discoveries.size === 0) return [];
+  return [...discoveryFaults(host)].flatMap(([pool, fault]) =>
+    findingOf(fault === '' ? [] : [`pool ${pool}: ${fault}`], {
+      code: 'discovery-failing',
+      subject: pool,
+      // Every election interrupts the quorum.
+      ...(fault === NO_QUORUM_FAULT
+        ? { graceMs: RESTART_GRACE_MS, causeIds: [problemId('no-quorum', 'cluster')] }
+        : { sinceLogMs: host.state.discoveries.get(pool)?.sinceMs ?? 0 }),
+    }),
+  );
 }

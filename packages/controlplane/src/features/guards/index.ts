@@ -6,6 +6,7 @@ import { HARM_KINDS } from '@flotilla/shared/schema';
 import { type Family, sample } from '../../metrics/exposition.ts';
 import type { Feature } from '../../node/feature.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
+import { guardFindings } from './findings.ts';
 import { GuardLoop } from './guard-loop.ts';
 import { FAILURE_COLLECT_MS } from './state/limits.ts';
 import { ReportLog } from './report-log.ts';
@@ -39,15 +40,7 @@ export const guards: Feature = (node) => {
   return {
     routes: (app) => guardRoutes(app, node.api, readOwn),
     metrics: (member) => families(member?.host.state),
-    clusterWarnings: (state) => [
-      ...undoWarnings(state),
-      ...[...state.guards.entries()].flatMap(([revision, { confirmUntilMs }]) => {
-        const seconds = Math.max(0, Math.round(((confirmUntilMs ?? 0) - state.meta.logTimeMs) / 1_000));
-        return confirmUntilMs === null
-          ? []
-          : `revision ${revision} will be undone in ${seconds} s unless you run: flotilla confirm ${revision}`;
-      }),
-    ],
+    clusterFindings: guardFindings,
     attach({ host }) {
       const loop = new GuardLoop(node, host, readOwn);
       const reconcile = (): void => loop.reconcile();
@@ -55,16 +48,6 @@ export const guards: Feature = (node) => {
     },
   };
 };
-
-/** Nobody may have waited for the verdict, so these stay until the configuration changes again. */
-function undoWarnings({ guards: rows, history, meta }: ReadonlyState): string[] {
-  const changedMs = history.get(String(meta.revision))?.timeMs ?? 0;
-  return [...rows.entries()].flatMap(([revision, { status, endedAt, evidence, reopened }]) => {
-    if ((endedAt ?? 0) < changedMs) return [];
-    if (status === 'undo-failed') return `revision ${revision} could not be undone: ${evidence.at(-1)}`;
-    return reopened ? `the undo of revision ${revision} may have given access back: ${reopened.join(', ')}` : [];
-  });
-}
 
 function families(state: ReadonlyState | undefined): Family[] {
   const [active, total] = ['flotilla_guards_active', 'flotilla_guards_total'];

@@ -10,6 +10,7 @@ import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import { nameOf } from '../../host/cluster-host.ts';
 import { OVERLAY_REST_MAX_MS, OVERLAY_REST_RATIO } from '../../limits.ts';
 import type { Feature, NodeServices } from '../../node/feature.ts';
+import { findingOf } from '../../node/finding.ts';
 import type { Member } from '../../node/member.ts';
 import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import { CheckPlan } from './check-plan.ts';
@@ -74,7 +75,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
       probeRoute(app, node, { probe: probeHere, secret });
     },
     metrics: (member) => [failureFamily(member?.host.state)],
-    clusterWarnings: machineWarnings,
+    clusterFindings: (state) => findingOf(machineWarnings(state), { code: 'backend-down', subject: 'machines' }),
     attach(member) {
       const { host } = member;
       const machines = new MachineWatch(host, log);

@@ -9,6 +9,7 @@ import { errorText, type HostPort, parseHostPort } from '@flotilla/shared';
 import { alignedInterval, logFailure, type Logger } from '@flotilla/shared/runtime';
 import { type ClusterHost, replicasOf } from '../../host/cluster-host.ts';
 import { HEALING_CHECK_MS, INCARNATION_BYTES, INSPECTION_SENT_MS, INSPECTIONS_SENT_COUNT } from '../../limits.ts';
+import type { Finding } from '../../node/finding.ts';
 import { forgetSuccessor, readSuccessor, type Successor, writeSuccessor } from '../../recovery/successor.ts';
 import { clusterLevel, commandLevel, type FenceRow, type ReadonlyState } from '../../state-machine/index.ts';
 import { awaitedNodes, isUndecided } from './replacement.ts';
@@ -16,13 +17,15 @@ import { fenceText, readFence } from './state/fence.ts';
 import { healingObstacle, recentlyHealed } from './state/healing.ts';
 
 /** Returns a warning for one day after a node has healed itself, so that an operator investigates the cause. */
-export function healedWarnings(state: ReadonlyState, id: string): string[] {
+export function healedFindings(state: ReadonlyState, id: string): Finding[] {
   const healed = recentlyHealed(state, id);
   if (healed === null) return [];
   const since = new Date(healed.atMs).toISOString();
-  return [
+  const summary = `Node ${id} has replaced a state that differed from the others; please report this as a bug`;
+  const warnings = [
     `the state of this node differed at index ${healed.index}; it healed itself on ${since}. Report this with the log; the old data is in the data directory, in raft.fenced-…`,
   ];
+  return [{ code: 'node-healed', subject: id, summary, sinceLogMs: healed.atMs, warnings }];
 }
 
 export interface HealingOptions {

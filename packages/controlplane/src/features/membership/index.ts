@@ -10,7 +10,7 @@ import type { Member } from '../../node/member.ts';
 import { ClusterSearch } from './cluster-search.ts';
 import { Fencing } from './fencing.ts';
 import { LeaderHandover } from './handover.ts';
-import { healedWarnings, Healing } from './healing.ts';
+import { healedFindings, Healing } from './healing.ts';
 import { membershipLeaderTasks } from './leader-tasks.ts';
 import { leave, leavingObstacle } from './leaving.ts';
 import { MemberChanges } from './member-changes.ts';
@@ -122,7 +122,7 @@ function attach(node: NodeServices, member: Member): MemberHooks {
     checkAvailable() {
       if (healing.fence !== null) throw new FlotillaError('QUARANTINED', healing.text);
     },
-    warnings: () => healedWarnings(host.state, settings.nodeId),
+    findings: () => healedFindings(host.state, settings.nodeId),
     close() {
       search.close();
       stopReturning();

@@ -7,6 +7,7 @@ import { alignedInterval, readMemory } from '@flotilla/shared/runtime';
 import { sample } from '../../metrics/exposition.ts';
 import { gauge } from '../../metrics/node-families.ts';
 import type { Feature } from '../../node/feature.ts';
+import type { Finding } from '../../node/finding.ts';
 
 /** A proxy thread keeps each step for longer than this. */
 const POLL_MS = 500;
@@ -47,7 +48,15 @@ export const memory: Feature = ({ publisher, links, log }) => {
         },
       ];
     },
-    attach: () => ({ warnings: () => (step === 0 ? [] : [describe(step)]) }),
+    attach: ({ host: { nodeId } }) => ({
+      findings(): Finding[] {
+        if (step === 0) return [];
+        const summary = `Node ${nodeId} is low on memory; raise its memory limit or add nodes`;
+        const effect = `There, ${EFFECTS.slice(0, step).join(', ')}.`;
+        const severity = step === STEPS.length ? 'critical' : 'warning';
+        return [{ code: 'memory-low', subject: nodeId, summary, effect, severity, warnings: [describe(step)] }];
+      },
+    }),
     close,
   };
 };

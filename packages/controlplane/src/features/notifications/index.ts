@@ -7,6 +7,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LEVEL_OF } from '@flotilla/shared';
 import type { Feature } from '../../node/feature.ts';
+import { findingOf } from '../../node/finding.ts';
 import type { MemberHooks } from '../../node/member-hooks.ts';
 import type { Member } from '../../node/member.ts';
 import { logTaskFailure } from '../../node/task-failure.ts';
@@ -41,9 +42,17 @@ export const notifications: Feature = ({ api, settings }) => {
   return {
     attach: (member) => attach(member, sender),
     routes: (app) => addNotificationRoutes(app, api, sender),
+    clusterFindings: ({ webhooks }) =>
+      [...webhooks.entries()].flatMap(([name, { error }]) => webhookFinding(name, error)),
     close: () => sender.close(),
   };
 };
+
+const webhookFinding = (subject: string, error: string | null) =>
+  findingOf(error === null ? [] : [`webhook ${subject} is failing: ${error}`], {
+    code: 'notification-failing',
+    subject,
+  });
 
 function attach(member: Member, sender: Sender): MemberHooks {
   const { host } = member;
@@ -69,7 +78,7 @@ function attach(member: Member, sender: Sender): MemberHooks {
       if (items.secrets.size > 0) courier.retryNow();
     },
     leaderTasks: [{ run: recordingTask(member) }, { run: deliver }],
-    warnings: () => Array.from(outages.errors, ([name, error]) => `webhook ${name} is failing: ${error}`),
+    findings: () => [...outages.errors].flatMap(([name, error]) => webhookFinding(name, error)),
     async stop() {
       isStopping = true;
       const settled = Promise.all([courier.settled(), outages.courier.settled()]).then(() => outages.saved());

@@ -8,6 +8,7 @@ import type { Feature } from '../../node/feature.ts';
 import { AdaptivePools } from './adaptive-pools.ts';
 import { affectedFamilies, findAffected, isInUse } from './affected.ts';
 import { conditionOf, type Conditions } from './condition.ts';
+import { overloadFindings } from './findings.ts';
 import { logEvent, logOverload } from './log-lines.ts';
 import { type CheckEnd, TICK_MS, Watcher } from './watcher.ts';
 
@@ -21,6 +22,9 @@ declare module '../../node/member-hooks.ts' {
 
 /** A check that times out leaves the backlog unknown, so these wait longer than the scheduled ones usually do. */
 const CHECK_TIMEOUT_MS = 60_000;
+
+/** Every condition begins with an event, so a calm node need not read the conditions of all backends. */
+const CALM_AFTER_MS = 60_000;
 
 const nowMs = (): number => sharedClockMs(performance.now());
 
@@ -57,8 +61,10 @@ export const overload: Feature = ({ publisher, links, log, settings }) => {
         const backend = pools.get(pool, id);
         if (backend !== undefined) watcher.noteScheduledCheck(backend, latencyMs);
       };
+      let activeMs = -Infinity;
       publisher.subscribe({
         onBackendEvent(event) {
+          activeMs = nowMs();
           const backend = pools.get(event.pool, event.backend);
           if (event.event !== 'strained') logEvent(log, event);
           else if (backend?.isMeasurable === true) {
@@ -77,6 +83,12 @@ export const overload: Feature = ({ publisher, links, log, settings }) => {
       });
       return {
         onRouting: (snapshot, removed) => pools.update(snapshot.pools, removed?.pools),
+        findings() {
+          if (nowMs() - activeMs > CALM_AFTER_MS && timerMs === null) return [];
+          const affected = member.service('conditions').affected();
+          if (affected.length > 0) activeMs = nowMs();
+          return overloadFindings(member.host.state, affected);
+        },
         close() {
           pools.update([]);
           clearTimeout(timer);

@@ -5,6 +5,7 @@
 import { BACKEND_SLOTS_MAX, LEVEL_OF, type Quotas, type RemovedNames, type RoutingSnapshot } from '@flotilla/shared';
 import { nameOf } from '../../host/cluster-host.ts';
 import type { Feature, NodeServices } from '../../node/feature.ts';
+import { findingOf, RESTART_GRACE_MS, WORK_GRACE_MS } from '../../node/finding.ts';
 import type { MemberHooks } from '../../node/member-hooks.ts';
 import type { Member } from '../../node/member.ts';
 import { supportedLevel } from '../../state/held-version.ts';
@@ -61,13 +62,22 @@ class PermitService {
         const isWaiting = this.#driver?.participant.hasStarted === false && performance.now() < this.#unreadyUntilMs;
         return { listenerErrors: isWaiting ? ['waiting for its share of the connection limits'] : [] };
       },
-      warnings: () => {
-        const { members } = this.#member.host.state;
-        const absent = this.#driver?.participant.absent.filter((id) => members.get(id)?.alive === true) ?? [];
+      findings: () => {
+        const { state, nodeId } = this.#member.host;
+        const absent = this.#driver?.participant.absent.filter((id) => state.members.get(id)?.alive === true) ?? [];
         const hint = 'check that the nodes can reach the API ports of each other';
+        const code = 'limit-degraded';
         return [
-          ...(absent.length > 0 ? [`cannot share connection limits with ${absent.join(', ')}: ${hint}`] : []),
-          ...upgradeWarnings(this.#pools, this.#membership),
+          ...findingOf(absent.length > 0 ? [`cannot share connection limits with ${absent.join(', ')}: ${hint}`] : [], {
+            code,
+            subject: `${nodeId}/permits`,
+            graceMs: RESTART_GRACE_MS,
+          }),
+          ...findingOf(upgradeWarnings(this.#pools, this.#membership), {
+            code,
+            subject: 'upgrade',
+            graceMs: WORK_GRACE_MS,
+          }),
         ];
       },
       close: () => {

@@ -1,60 +1,76 @@
-/** Lists the current problems of the cluster. It has no replicated state, and needs no quorum. */
-import { type Problem, problemId } from '@flotilla/shared';
-import { NoQuery } from '../../api/exchange.ts';
+/**
+ * Lists the current problems of the cluster, from the replicated state and from what each node finds. It has no
+ * replicated state of its own, and needs no quorum.
+ * @dependsOn configuration, health, locks
+ */
+import { type Problem, PROBLEM_CODES } from '@flotilla/shared';
+import { callerOf, NoQuery } from '../../api/exchange.ts';
 import { addRoute } from '../../api/route.ts';
+import { type Family, sample } from '../../metrics/exposition.ts';
 import type { Feature } from '../../node/feature.ts';
-
-export interface ProblemList {
-  /** The worst come first. */
-  readonly items: readonly Problem[];
-  /** If false, a problem that is not listed may still exist. */
-  readonly isComplete: boolean;
-}
+import { DEFAULTS } from './defaults.ts';
+import { NO_PROBLEMS } from './own-report.ts';
+import { type ProblemList, ProblemMonitor, UNKNOWN } from './problem-monitor.ts';
 
 declare module '../../node/member-hooks.ts' {
   interface MemberServices {
-    problems: { list(): ProblemList };
+    readonly problems: { list(): Pick<ProblemList, 'items' | 'isComplete' | 'omittedCount'> };
   }
 }
 
-export const problems: Feature = ({ gate, status }) => ({
-  attach(member) {
-    const since = new Date().toISOString();
-    const problem = (code: 'no-quorum' | 'node-down', subject: string, summary: string): Problem => ({
-      id: problemId(code, subject),
-      code,
-      severity: code === 'no-quorum' ? 'critical' : 'warning',
-      subject,
-      since,
-      summary,
-      effect: code === 'no-quorum' ? 'Changes are refused.' : 'The other nodes handle the traffic.',
-      next: 'flotilla status',
-      causeId: null,
-    });
-    member.provide('problems', {
-      list: () => ({
-        items: [
-          ...(member.host.status().quorum ? [] : [problem('no-quorum', 'cluster', 'The cluster has no quorum.')]),
-          ...status.members().flatMap(({ id, alive }) => (alive ? [] : [problem('node-down', id, `${id} is down.`)])),
-        ],
-        isComplete: member.opened,
-      }),
-    });
-    return {};
-  },
-  routes(app) {
-    addRoute(
-      app,
-      'GET /v1/problems',
-      {
-        config: { role: 'viewer' },
-        schema: { tags: ['cluster'], summary: 'List the current problems', querystring: NoQuery },
-      },
-      async () => ({
-        ...(gate.member?.service('problems').list() ?? { items: [], isComplete: false }),
-        omittedCount: 0,
-        nodes: [],
-      }),
-    );
-  },
-});
+const config = { role: 'viewer' } as const;
+const tags = ['observation'];
+
+export const problems: Feature = (node) => {
+  let attached: ProblemMonitor | undefined;
+  const monitor = (): ProblemMonitor | undefined => (node.gate.member === null ? undefined : attached);
+  node.publisher.subscribe({
+    onFailure: (line) => monitor()?.traffic.addFailure(line, Date.now()),
+    onRouteCounts: (counts) => monitor()?.traffic.addCounts(counts),
+  });
+  return {
+    attach(member) {
+      const created = (attached = new ProblemMonitor(node, member));
+      member.provide('problems', created);
+      return {
+        onNodeRound: () => created.onRound(),
+        onNotWorking: () => created.onNotWorking(),
+        onChange: (changes) => created.onChange(changes),
+        onRouting: (snapshot, removed) => created.onRouting(snapshot, removed),
+        onRestore: () => created.onRestore(),
+      };
+    },
+    problemsDigest: () => monitor()?.own().digest,
+    metrics: () => [problemFamily(monitor()?.list().items ?? [])],
+    routes(app) {
+      addRoute(
+        app,
+        'GET /v1/problems',
+        { config, schema: { tags, summary: 'List the current problems of the cluster', querystring: NoQuery } },
+        async (request) => (await monitor()?.refreshedList(callerOf(request))) ?? UNKNOWN,
+      );
+      addRoute(
+        app,
+        'GET /v1/problems/own',
+        {
+          config,
+          schema: { tags, summary: 'Internal: list the problems that only this node finds', querystring: NoQuery },
+        },
+        () => monitor()?.own() ?? NO_PROBLEMS,
+      );
+    },
+  };
+};
+
+/** Each code always has a series with its usual severity, so that a dashboard can tell zero from no data. */
+function problemFamily(items: readonly Problem[]): Family {
+  const name = 'flotilla_problems';
+  const counts = new Map(PROBLEM_CODES.map((code) => [`${code} ${DEFAULTS[code].severity}`, 0]));
+  for (const { code, severity } of items)
+    counts.set(`${code} ${severity}`, (counts.get(`${code} ${severity}`) ?? 0) + 1);
+  const lines = Array.from(counts, ([key, count]) => {
+    const [code = '', severity = ''] = key.split(' ');
+    return sample(name, { code, severity }, count);
+  });
+  return { name, type: 'gauge', help: 'Current problems of the whole cluster, as this node knows them.', lines };
+}

@@ -4,6 +4,7 @@
  */
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { Feature } from '../../node/feature.ts';
+import { findingOf, RESTART_GRACE_MS } from '../../node/finding.ts';
 import { clusterLevel } from '../../state-machine/index.ts';
 import type { ProviderDefinition } from './definition.ts';
 import { EndpointTrust } from './endpoint-trust.ts';
@@ -17,7 +18,7 @@ import { withdrawStaleReports } from './stale-reports.ts';
 import type { Source } from './state/commands.ts';
 import { sourceKey } from './state/reports.ts';
 import type { Resource } from './state/resources.ts';
-import { providerFamilies, providerWarnings, routeConflicts } from './views.ts';
+import { providerFamilies, providerFindings, routeConflicts } from './views.ts';
 
 export type { ProviderDefinition } from './definition.ts';
 export { resourceName } from './names.ts';
@@ -28,10 +29,14 @@ export type { Batch, ResourceStore } from './resource-store.ts';
 export const providers: Feature = ({ api, links, log, publisher, settings, status }) => ({
   routes: (app) => providerRoutes(app, api),
   metrics: (member) => (member === null ? [] : providerFamilies(member.host, status.members())),
-  clusterWarnings: (state) => [
-    ...providerWarnings(state, status.members()),
-    ...lostProtection(state),
-    ...routeConflicts(state),
+  clusterFindings: (state) => [
+    ...(state.providerReports.size === 0 ? [] : providerFindings(state, status.members())),
+    ...findingOf(lostProtection(state), { code: 'route-unprotected', subject: 'providers' }),
+    ...findingOf(routeConflicts(state), {
+      code: 'provider-failing',
+      subject: 'conflicts',
+      effect: 'One of the two gets no requests.',
+    }),
   ],
   attach(member) {
     const { host } = member;
@@ -72,7 +77,13 @@ export const providers: Feature = ({ api, links, log, publisher, settings, statu
         member.service('checkPlan').require(trust.unwatchedPools());
       },
       conditions: () => ({ listenerErrors: trust.unreadyReasons() }),
-      warnings: () => trust.warnings(),
+      findings: () =>
+        findingOf(trust.warnings(), {
+          code: 'provider-failing',
+          subject: `${settings.nodeId}/unconfirmed`,
+          effect: 'That node sends their requests to the other backends.',
+          graceMs: RESTART_GRACE_MS,
+        }),
       leaderTasks: [
         ...leader.map((definition) => ({ phase: 'providers' as const, run: taskOf(definition) })),
         { run: () => withdrawStaleReports(host, log) },

@@ -1,7 +1,8 @@
 /** Builds the API view, the metrics and the warnings of providers from the replicated state. */
-import type { MemberStatus, ProviderStatus } from '@flotilla/shared';
+import { type MemberStatus, problemId, type ProviderStatus } from '@flotilla/shared';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { type Family, sample } from '../../metrics/exposition.ts';
+import { type Finding, findingOf, RESTART_GRACE_MS, WORK_GRACE_MS } from '../../node/finding.ts';
 import { isFullMesh } from '../../state/full-mesh.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { CONFLICT_WARNINGS_MAX_COUNT, LISTED_REJECTIONS_MAX_COUNT } from './limits.ts';
@@ -65,20 +66,34 @@ export function sourceText({ provider, node }: Source): string {
   return `provider ${provider}${node === undefined ? '' : ` on ${node}`}`;
 }
 
-export function providerWarnings(state: ReadonlyState, members: readonly MemberStatus[]): string[] {
+export function providerFindings(state: ReadonlyState, members: readonly MemberStatus[]): Finding[] {
   const rejections = Map.groupBy(readRejections(state), sourceKey);
   return sortedReports(state, members).flatMap((report) => {
-    const { provider, node, condition, error, problems } = report;
-    const warnings: string[] = [];
+    const { provider, node, condition, error, problems, sinceMs } = report;
+    const [code, source] = ['provider-failing', sourceText(report)] as const;
+    const subject = node === undefined ? provider : `${node}/${provider}`;
     const removal = `flotilla providers remove ${provider}${node === undefined ? '' : ` --node ${node}`}`;
     const advice = condition === 'disabled' ? `. Add the settings, or run: ${removal}` : '';
     const effect = node === undefined ? 'its resources stay in use but may be stale' : 'its last report is out of date';
-    if (condition !== 'running') warnings.push(`${error}; ${effect}${advice}`);
     const rejected = [...problems, ...(rejections.get(sourceKey(report)) ?? [])];
     const [first] = rejected;
     const more = rejected.length > 1 ? ` (and ${rejected.length - 1} more; see flotilla providers)` : '';
-    if (first !== undefined) warnings.push(`${first.object} is rejected: ${first.reason}${more}`);
-    return warnings.map((warning) => `${sourceText(report)}: ${warning}`);
+    return [
+      ...findingOf(condition === 'running' ? [] : [`${source}: ${error}; ${effect}${advice}`], {
+        code,
+        subject,
+        sinceLogMs: sinceMs,
+        graceMs: node === undefined ? RESTART_GRACE_MS : WORK_GRACE_MS,
+        causeIds: node === undefined ? [] : [problemId('node-down', node)],
+      }),
+      ...findingOf(first === undefined ? [] : [`${source}: ${first.object} is rejected: ${first.reason}${more}`], {
+        code,
+        subject: `${subject}/rejected`,
+        effect: 'What is rejected is not served as it was defined.',
+        // Objects that refer to each other arrive one by one.
+        graceMs: RESTART_GRACE_MS,
+      }),
+    ];
   });
 }
 

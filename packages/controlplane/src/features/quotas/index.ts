@@ -7,6 +7,7 @@ import type { FastifyInstance } from 'fastify';
 import { nameOf, replicasOf } from '../../host/cluster-host.ts';
 import { type Family, sample } from '../../metrics/exposition.ts';
 import type { Feature, NodeServices } from '../../node/feature.ts';
+import { findingOf, RESTART_GRACE_MS } from '../../node/finding.ts';
 import type { MemberHooks } from '../../node/member-hooks.ts';
 import type { Member } from '../../node/member.ts';
 import { clusterLevel } from '../../state/feature-level.ts';
@@ -99,9 +100,17 @@ class QuotaService {
       conditions: () => ({
         listenerErrors: this.#isStarting() ? ['waiting for the state of the limits from other nodes'] : [],
       }),
-      warnings: () => [
-        ...(this.#sharing?.warnings ?? []),
-        ...(this.#limits.isEmpty ? [] : lostShareWarnings(member.host.state)),
+      findings: () => [
+        ...findingOf(this.#sharing?.warnings ?? [], {
+          code: 'limit-degraded',
+          subject: `${member.host.nodeId}/quotas`,
+          graceMs: RESTART_GRACE_MS,
+        }),
+        ...findingOf(this.#limits.isEmpty ? [] : lostShareWarnings(member.host.state), {
+          code: 'limit-degraded',
+          subject: 'reserved',
+          graceMs: RESTART_GRACE_MS,
+        }),
       ],
       withdraw: async () => {
         isShuttingDown = true;

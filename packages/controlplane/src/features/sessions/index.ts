@@ -5,6 +5,7 @@
 import { PIN_PROPOSAL_WORDS } from '@flotilla/shared';
 import { alignedInterval } from '@flotilla/shared/runtime';
 import type { Feature } from '../../node/feature.ts';
+import { findingOf } from '../../node/finding.ts';
 import { sessionName } from '../../secrets/session-names.ts';
 import { clusterLevel, commandLevel } from '../../state-machine/index.ts';
 import { fullTableWarnings, pinFamily, usageFamily } from './metrics.ts';
@@ -25,7 +26,7 @@ export const sessions: Feature = ({ api, publisher, metrics }) => {
       pinFamily(member?.feed.current() ?? null, (pool) => member?.host.state.pins.countOf(pool) ?? 0),
       usageFamily(member?.host.state ?? null),
     ],
-    clusterWarnings: fullTableWarnings,
+    clusterFindings: (state) => findingOf(fullTableWarnings(state), { code: 'sessions-full', subject: 'cluster' }),
     attach({ host, learnerFlush }) {
       pending = new PendingPins({
         state: () => host.state,

@@ -44,7 +44,7 @@ export const sites: Feature = (node) => {
         leaderTasks: [{ run: () => service.retryOrders() }],
         onNodeRound: () => void service.watcher(),
         nodeTasks: [() => service.store()],
-        warnings: () => service.warnings(),
+        findings: () => service.findings(),
         stop: () => service.close(),
       };
     },

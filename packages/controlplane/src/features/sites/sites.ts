@@ -1,17 +1,19 @@
 /** Starts and stops the watcher as the configuration changes, and connects it to the DNS server and the log. */
 import { canonicalIp, type DnsChallenge } from '@flotilla/shared';
 import type { NodeServices } from '../../node/feature.ts';
+import { type Finding, findingOf } from '../../node/finding.ts';
 import type { Member } from '../../node/member.ts';
 import { failedFirstOrders } from '../acme/state/index.ts';
 import { steeringOf } from '../configuration/state/index.ts';
 import { dnsConfig, ownNameServers, sharedDigest, type SiteAnswers, type SiteSource } from '../steering/index.ts';
 import { ClientPaths } from './client-paths.ts';
+import { siteFindings } from './findings.ts';
 import { secretLines, type SiteKey, siteKeys } from './keys.ts';
 import { CHALLENGE_WAIT_MAX_MS, SECRET_MIN_CHARS } from './limits.ts';
 import { addressWarnings, poolWarnings } from './path-warnings.ts';
 import { type SitePlan, sitePlan } from './plan.ts';
 import { isNewerDrain } from './state/index.ts';
-import { sitesStatus, siteWarnings } from './status.ts';
+import { sitesStatus } from './status.ts';
 import { SiteWatcher } from './watcher.ts';
 
 export class Sites implements SiteSource {
@@ -105,21 +107,24 @@ export class Sites implements SiteSource {
     retried.add(failed.key);
   }
 
-  warnings(): string[] {
+  findings(): Finding[] {
     const watcher = this.watcher();
     if (watcher === null) return [];
     const { secret } = watcher.knowledge.plan;
     const isWeak =
       this.#currentKeys().length === 0 ||
       secretLines(this.#keys.secret).some(({ length }) => length < SECRET_MIN_CHARS);
-    return [
+    const own = [
       ...(isWeak ? [`secret ${secret} can be guessed: give each line at least ${SECRET_MIN_CHARS} characters`] : []),
       ...(watcher.server.error === '' ? [] : [`cannot serve the report: ${watcher.server.error}`]),
       ...this.#bindWarnings(),
       ...poolWarnings(watcher.knowledge.plan, this.paths),
       ...addressWarnings(this.#member.host.state),
-      ...siteWarnings(sitesStatus(watcher, this.#member.host.nodeId)),
     ].map((warning) => `sites: ${warning}`);
+    return [
+      ...findingOf(own, { code: 'dns-site-degraded', subject: 'settings' }),
+      ...siteFindings(sitesStatus(watcher, this.#member.host.nodeId)),
+    ];
   }
 
   async close(): Promise<void> {

@@ -1,4 +1,4 @@
-/** Describes the sites for the API, the warnings of `status`, the metrics and `explain`. */
+/** Describes the sites for the API, the metrics and `explain`. */
 import type { ClientRegion, SiteChoice, SiteNameStatus, SitesStatus, SiteStatus } from '@flotilla/shared';
 import { type Family, sample } from '../../metrics/exposition.ts';
 import { gauge } from '../../metrics/node-families.ts';
@@ -70,23 +70,8 @@ function doubtsOf({ names }: SiteReport): string[] {
   return moreCount > 0 ? [...doubts.slice(0, NAME_WARNINGS_MAX_COUNT), `and ${moreCount} more of its names`] : doubts;
 }
 
-const canServe = ({ state }: SiteNameStatus['targets'][number]): boolean => state === 'serving' || state === 'standby';
-
-export function siteWarnings({ isCutOff, sites, names }: SitesStatus): string[] {
-  const unserved = names.filter(({ targets }) => !targets.some(canServe)).slice(0, NAME_WARNINGS_MAX_COUNT);
-  return [
-    ...(isCutOff ? ['this site is cut off from the others; if they are really down, drain them here'] : []),
-    // A drained site is expected to be switched off.
-    ...sites.flatMap(({ name, problems, drain, contact }) =>
-      drain !== null && contact === 'none' ? [] : problems.map((problem) => `${name}: ${problem}`),
-    ),
-    ...unserved.map(({ name, answers, targets }) => {
-      const drained = targets.flatMap(({ site, state }) => (state === 'drained' ? site : []));
-      const advice = drained.length === 0 ? '' : `; undrain ${drained.join(' or ')} if it can take the traffic`;
-      return `no site can serve ${name}; the answers have ${answers.join(', ')}${advice}`;
-    }),
-  ];
-}
+export const canServe = ({ state }: SiteNameStatus['targets'][number]): boolean =>
+  state === 'serving' || state === 'standby';
 
 export function siteFamilies({ site: own, isCutOff, sites, names }: SitesStatus): Family[] {
   const family = (name: string, help: string, rows: readonly (readonly [Record<string, string>, boolean])[]) => ({

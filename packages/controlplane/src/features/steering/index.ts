@@ -9,6 +9,7 @@ import type { Changes, ReadonlyState } from '../../state-machine/index.ts';
 import { activeSteering } from '../configuration/state/index.ts';
 import { LocalDns } from './dns/local.ts';
 import { dnsNames } from './dns/name-status.ts';
+import { AddressFindings, ownFindings } from './findings.ts';
 import { kernelStats } from './kernel-stats.ts';
 import { rejectLastRouteDrain } from './last-route.ts';
 import { steeringFamilies } from './metrics.ts';
@@ -29,6 +30,7 @@ export { steeringStatus } from './status.ts';
 declare module '../../node/member-hooks.ts' {
   interface MemberServices {
     readonly steering: Steering;
+    readonly addressFindings: AddressFindings;
   }
 }
 
@@ -46,10 +48,13 @@ export const steering: Feature = (node) => ({
       isWitness: node.settings.witness === true,
     });
   },
+  clusterFindings: () => node.gate.member?.service('addressFindings').list() ?? [],
   attach(member) {
     const { host } = member;
     const controller = createSteering(node, member);
     member.provide('steering', controller);
+    const addressFindings = new AddressFindings(member, { ...node.api, steering: () => controller }, node.log);
+    member.provide('addressFindings', addressFindings);
     return {
       onChange(changes) {
         if (changes.config) controller.portFeed.invalidate();
@@ -64,6 +69,7 @@ export const steering: Feature = (node) => ({
       onNotWorking() {
         // The handover must begin while the evidence that the log commits is fresh.
         if (member.work.isWithdrawn) controller.reconcile();
+        addressFindings.observe();
       },
       watchEvents: ({ notices }) => watchEvents(host.state, notices),
       onRouting({ acmeChallenges }, removed) {
@@ -72,7 +78,7 @@ export const steering: Feature = (node) => ({
       },
       conditions: () => ({ listenerErrors: controller.listenerErrors, stopping: controller.isLeaving }),
       checkDrain: (id, caller) => rejectLastRouteDrain(node.api, controller.status?.neighbors ?? [], id, caller),
-      warnings: () => controller.status?.faults.map((error) => `steering: ${error}`) ?? [],
+      findings: () => ownFindings(host.state, host.nodeId, controller.status),
       trafficStats() {
         const counts = controller.status?.counts ?? [];
         return counts.length === 0 ? [] : [kernelStats(host.state, counts)];

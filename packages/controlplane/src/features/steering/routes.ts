@@ -5,11 +5,12 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { type ApiResponse, FlotillaError, type OwnAddress } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
-import type { FastifyInstance, FastifyRequest } from 'fastify';
+import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
 import { callerOf, fresh, idParameter, NoQuery, ReadQuery } from '../../api/exchange.ts';
 import { addRoute } from '../../api/route.ts';
+import type { Caller } from '../../rpc/delegated-call.ts';
 import { NO_OVERLAY } from './dns/endpoints.ts';
 import { FAILING_NODES_PATH } from './dns/failing-nodes.ts';
 import { type Observations, observedPlacement } from './observed-holders.ts';
@@ -52,7 +53,7 @@ export function steeringRoutes(app: FastifyInstance, context: SteeringContext): 
       const sessions = (steering?.status?.neighbors ?? []).map((neighbor) => ({ node: context.nodeId, ...neighbor }));
       const status = { ...steeringStatus(state, steering?.dns.overlay ?? NO_OVERLAY), sessions };
       if (status.addresses.length === 0 || !context.views.ready().stale) return status;
-      const observations = await observe(context, request);
+      const observations = await observeAddresses(context, callerOf(request));
       const addresses = status.addresses.map((stored) => observedPlacement(stored, observations));
       return { ...status, addresses, isObserved: true };
     },
@@ -120,10 +121,11 @@ function ownAddresses(context: SteeringContext): OwnAddress[] {
   return addresses.map(({ name, held, foreign, interface: device }) => ({ name, held, foreign, interface: device }));
 }
 
-async function observe(context: SteeringContext, request: FastifyRequest): Promise<Observations> {
+/** Queries all members for the addresses that are on their machines. */
+export async function observeAddresses(context: SteeringContext, caller: Caller): Promise<Observations> {
   const { nodeId } = context;
   const members = await context.views.polledMembers();
-  const call = { method: 'GET', path: OWN_PATH, caller: callerOf(request), timeoutMs: OWN_TIMEOUT_MS } as const;
+  const call = { method: 'GET', path: OWN_PATH, caller, timeoutMs: OWN_TIMEOUT_MS } as const;
   const query = async (id: string): Promise<[string, readonly OwnAddress[]][]> => {
     // A peer that does not respond, or whose version lacks the route, is reported as unknown.
     const response = await context.callMember(id, { ...call, keepAlive: true }).catch(() => null);

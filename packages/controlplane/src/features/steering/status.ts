@@ -18,7 +18,19 @@ const NO_PODS_REASON =
 export type SteeringStatus = Omit<ApiResponse<'GET /v1/steering'>, 'sessions'>;
 
 export function steeringStatus(state: ReadonlyState, overlay = NO_OVERLAY): SteeringStatus {
-  const { addresses, leaseMs } = activeSteering(state);
+  return {
+    leaseMs: activeSteering(state).leaseMs,
+    addresses: addressPlacements(state),
+    ranges: rangeUsage(state),
+    dns: dnsNames(state, overlay),
+    nodes: [...state.steerers.entries()]
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([id, row]) => agentView(state, id, row)),
+  };
+}
+
+export function addressPlacements(state: ReadonlyState): AddressPlacement[] {
+  const { addresses } = activeSteering(state);
   const plan = planAddresses(state);
   const placements = addresses.map(({ name, address, mode, prefer }): AddressPlacement => {
     if (mode === 'anycast') return anycastView(state, { name, address });
@@ -37,15 +49,7 @@ export function steeringStatus(state: ReadonlyState, overlay = NO_OVERLAY): Stee
       reason: reasonOf(state, { name, holder, next, prefer }),
     };
   });
-  return {
-    leaseMs,
-    addresses: placements.map((item) => withProblem(state, item)),
-    ranges: rangeUsage(state),
-    dns: dnsNames(state, overlay),
-    nodes: [...state.steerers.entries()]
-      .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([id, row]) => agentView(state, id, row)),
-  };
+  return placements.map((item) => withProblem(state, item));
 }
 
 function withProblem(state: ReadonlyState, placement: AddressPlacement): AddressPlacement {

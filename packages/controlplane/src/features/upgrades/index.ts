@@ -7,6 +7,7 @@ import { closed, oneOf } from '@flotilla/shared/schema';
 import { fresh, NoQuery, originOf, ReadQuery } from '../../api/exchange.ts';
 import { addRoute } from '../../api/route.ts';
 import type { Feature } from '../../node/feature.ts';
+import { findingOf } from '../../node/finding.ts';
 import { holdWarning, settingWarning, upgradeView } from './hold.ts';
 import { finishUpgrade, holdUpgrade, renewHold } from './operations.ts';
 
@@ -18,7 +19,13 @@ const HoldBody = closed({
 });
 
 export const upgrades: Feature = ({ api, settings, log }) => ({
-  clusterWarnings: (state) => [holdWarning(state, settings) ?? [], settingWarning(state, settings) ?? []].flat(),
+  clusterFindings(state) {
+    const [held, unheld] = [holdWarning(state, settings), settingWarning(state, settings)];
+    return [
+      ...findingOf(held === null ? [] : [held], { code: 'upgrade-held', subject: 'cluster' }),
+      ...findingOf(unheld === null ? [] : [unheld], { code: 'node-warning', subject: 'holdUpgrade' }),
+    ];
+  },
   attach({ host }) {
     let logged: string | null = null;
     const maintainHold = (): Promise<void> => {

@@ -32,10 +32,12 @@ export function unfinishedRotation(state: ReadonlyState): RotationRow | undefine
   return row === undefined || hasEnded(row) ? undefined : row;
 }
 
-export function unfinishedText({ items }: RotationRow): string {
-  const names = items.map(({ kind }) => CREDENTIAL_NAMES[kind]).join(', ');
-  const argument = items.length > 1 ? 'all' : items[0]?.kind;
-  return `the rotation of the ${names} is not finished; to continue it, run: flotilla rotate ${argument}`;
+export const rotateCommand = ({ items }: RotationRow): string =>
+  `flotilla rotate ${items.length > 1 ? 'all' : items[0]?.kind}`;
+
+export function unfinishedText(rotation: RotationRow): string {
+  const names = rotation.items.map(({ kind }) => CREDENTIAL_NAMES[kind]).join(', ');
+  return `the rotation of the ${names} is not finished; to continue it, run: ${rotateCommand(rotation)}`;
 }
 
 const kindsOf = ({ items }: Pick<RotationRow, 'items'>): string => items.map(({ kind }) => kind).join(', ');

@@ -1,0 +1,38 @@
+/** Reports certificates that expire soon or lack an intermediate. The status has its own warnings about them. */
+import type { CertificateAge } from '@flotilla/shared';
+import { CERTIFICATE_WARN_MS } from '@flotilla/shared/runtime';
+import type { Finding } from '../../node/finding.ts';
+import { certificateWarnings, expiryWarning } from '../../secrets/credential-store.ts';
+import type { ReadonlyState } from '../../state-machine/index.ts';
+
+const sinceMsOf = ({ validTo }: CertificateAge): number => Date.parse(validTo) - CERTIFICATE_WARN_MS;
+
+/** For the certificates in the configuration. */
+export function configuredFindings(state: ReadonlyState, ages: readonly CertificateAge[]): Finding[] {
+  const isServed = (name: string): boolean =>
+    [...state.listeners.entries()].some(([, { tls }]) => tls?.certificates.includes(name) === true);
+  return ages.flatMap((age) => {
+    const { name: subject, daysLeft, missingIssuer = null } = age;
+    const found: Finding[] = [];
+    const expiry = expiryWarning(age);
+    if (expiry !== null) {
+      const isFailing = daysLeft < 0 && isServed(subject);
+      const outage = isFailing && ({ severity: 'critical', effect: 'Clients reject it.' } as const);
+      found.push({ code: 'certificate-expiring', subject, summary: expiry, sinceMs: sinceMsOf(age), ...outage });
+    }
+    if (missingIssuer !== null)
+      found.push({ code: 'certificate-incomplete', subject, summary: certificateWarnings(age).at(-1) ?? '' });
+    return found;
+  });
+}
+
+/** For the certificates in the files of this node. All nodes have the same CA. */
+export function ownFindings(nodeId: string, ages: readonly CertificateAge[]): Finding[] {
+  return ages.flatMap((age): Finding[] => {
+    const summary = expiryWarning(age);
+    if (summary === null) return [];
+    const subject = age.use === 'authority' ? age.name : `${nodeId}/${age.use}`;
+    const severity = age.daysLeft < 0 && age.use !== 'authority' ? 'critical' : 'warning';
+    return [{ code: 'credentials-expiring', subject, summary, severity, sinceMs: sinceMsOf(age) }];
+  });
+}

@@ -1,0 +1,67 @@
+/** Keeps track of the pools that may have a problem, so that a healthy configuration costs nothing, whatever its size. */
+import { type HealthOverlay, overlayVerdicts } from '@flotilla/shared';
+import { dnsPools } from '../../metrics/pool-family.ts';
+import type { Finding } from '../../node/finding.ts';
+import { backendKey, type Changes, type ReadonlyState } from '../../state-machine/index.ts';
+import { backendIds } from '../configuration/state/index.ts';
+import { isUnusual, type LocalVerdicts, poolFindings } from './pool-rules.ts';
+import type { RouteIndex } from './route-index.ts';
+
+export class PoolWatch {
+  readonly #state: () => ReadonlyState;
+  readonly #routes: () => RouteIndex;
+  /** Null if all pools must be read. */
+  #suspects: Set<string> | null = null;
+
+  constructor(state: () => ReadonlyState, routes: () => RouteIndex) {
+    this.#state = state;
+    this.#routes = routes;
+  }
+
+  reset(): void {
+    this.#suspects = null;
+  }
+
+  /** Returns true if the changes can affect the findings. */
+  note({ config, items, backends }: Changes): boolean {
+    const suspects = this.#suspects;
+    if (suspects === null) return true;
+    if (config) for (const pool of items.pools) suspects.add(pool);
+    let isAffected = config;
+    for (const { pool, id } of backends) {
+      if (isUnusual(this.#state(), backendKey(pool, id))) suspects.add(pool);
+      isAffected ||= suspects.has(pool);
+    }
+    return isAffected;
+  }
+
+  /** With an overlay, this node's own checks replace the verdicts, as they do without a quorum. */
+  findings(overlay: HealthOverlay | null): Finding[] {
+    const state = this.#state();
+    const suspects = (this.#suspects ??= new Set(state.pools.keys()));
+    for (const name of suspects) {
+      const row = state.pools.get(name);
+      const ids = row === undefined ? null : backendIds(state, row);
+      const isSuspect = ids?.length === 0 || ids?.some((id) => isUnusual(state, backendKey(name, id))) === true;
+      if (!isSuspect) suspects.delete(name);
+    }
+    return this.#evaluate(suspects, overlay === null ? undefined : overlayVerdicts(overlay));
+  }
+
+  /** Returns the findings of the pools in which this node avoids backends that the cluster uses. */
+  localFindings(overlay: HealthOverlay): Finding[] {
+    if (overlay.down.length === 0) return [];
+    return this.#evaluate(new Set(overlay.down.map(({ pool }) => pool)), overlayVerdicts(overlay));
+  }
+
+  #evaluate(names: ReadonlySet<string>, local: LocalVerdicts | undefined): Finding[] {
+    if (names.size === 0) return [];
+    const state = this.#state();
+    const inDns = new Set(dnsPools(state));
+    return [...names].flatMap((name) => {
+      const row = state.pools.get(name);
+      const found = row === undefined ? [] : poolFindings(state, row, local);
+      return found.length > 0 && (inDns.has(name) || this.#routes().usesPool(name)) ? found : [];
+    });
+  }
+}
