@@ -7,7 +7,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LEVEL_OF } from '@flotilla/shared';
 import type { Feature } from '../../node/feature.ts';
-import { findingOf } from '../../node/finding.ts';
+import { type Finding, findingOf } from '../../node/finding.ts';
 import type { MemberHooks } from '../../node/member-hooks.ts';
 import type { Member } from '../../node/member.ts';
 import { logTaskFailure } from '../../node/task-failure.ts';
@@ -18,7 +18,7 @@ import { Planner } from './planner.ts';
 import { addNotificationRoutes } from './routes.ts';
 import { Sender } from './sender.ts';
 import { queueOf } from './state/outbox.ts';
-import type { ProblemChange } from './state/tables.ts';
+import type { ProblemChange, WebhookRow } from './state/tables.ts';
 
 /** Rounds are 500 ms apart and not exact, so this selects every second one. */
 const PLAN_INTERVAL_MS = 750;
@@ -42,17 +42,19 @@ export const notifications: Feature = ({ api, settings }) => {
   return {
     attach: (member) => attach(member, sender),
     routes: (app) => addNotificationRoutes(app, api, sender),
-    clusterFindings: ({ webhooks }) =>
-      [...webhooks.entries()].flatMap(([name, { error }]) => webhookFinding(name, error)),
+    clusterFindings: ({ webhooks }) => [...webhooks.entries()].flatMap(([name, row]) => webhookFinding(name, row)),
     close: () => sender.close(),
   };
 };
 
-const webhookFinding = (subject: string, error: string | null) =>
-  findingOf(error === null ? [] : [`webhook ${subject} is failing: ${error}`], {
-    code: 'notification-failing',
-    subject,
-  });
+function webhookFinding(subject: string, { error, droppedCount }: WebhookRow): Finding[] {
+  const parts = [
+    ...(error === null ? [] : [`is failing: ${error}`]),
+    ...(droppedCount === 0 ? [] : [`has missed ${droppedCount} ${droppedCount === 1 ? 'message' : 'messages'}`]),
+  ];
+  const warnings = parts.length === 0 ? [] : [`webhook ${subject} ${parts.join(', and ')}`];
+  return findingOf(warnings, { code: 'notification-failing', subject });
+}
 
 function attach(member: Member, sender: Sender): MemberHooks {
   const { host } = member;
@@ -78,7 +80,7 @@ function attach(member: Member, sender: Sender): MemberHooks {
       if (items.secrets.size > 0) courier.retryNow();
     },
     leaderTasks: [{ run: recordingTask(member) }, { run: deliver }],
-    findings: () => [...outages.errors].flatMap(([name, error]) => webhookFinding(name, error)),
+    findings: () => [...outages.errors].flatMap(([name, error]) => webhookFinding(name, { error, droppedCount: 0 })),
     async stop() {
       isStopping = true;
       const settled = Promise.all([courier.settled(), outages.courier.settled()]).then(() => outages.saved());
@@ -96,10 +98,12 @@ function recordingTask(member: Member): (leaderSinceMs: number) => Promise<void>
     if (nowMs - plannedMs < PLAN_INTERVAL_MS || clusterLevel(host.state) < LEVEL_OF.notifications) return;
     plannedMs = nowMs;
     if (term?.sinceMs !== sinceMs) term = { sinceMs, planner: new Planner() };
-    const { items, isComplete } = member.service('problems').list();
+    const { items, isComplete, omittedCount } = member.service('problems').list();
+    // A problem that did not fit into the list has not ended. The worst come first, so planned work is omitted first.
+    const isTruncated = omittedCount > 0 && items.at(-1)?.severity !== 'planned';
     const update = term.planner.plan({
       items: items.filter(({ code }) => code !== 'no-quorum'),
-      isComplete,
+      isComplete: isComplete && !isTruncated,
       recorded: host.state.problems,
       nowMs,
       wallMs: Date.now(),

@@ -21,6 +21,11 @@ it.each([
   ['is alone', { n1: DOWN, n3: DOWN }, 'n2 reaches no other node: either they are down, or n2 is cut off.'],
   ['has the first name', { n1: DOWN, n3: survivor(7) }, NO_QUORUM.summary],
   ['has the newest state', { n1: survivor(6), n3: DOWN }, NO_QUORUM.summary],
+  [
+    'is in a minority',
+    { n1: DOWN, n3: survivor(7), n4: DOWN, n5: DOWN },
+    'n2 reaches only n3: either the other nodes are down, or these are cut off.',
+  ],
   ['has a later name', { n1: survivor(7), n3: DOWN }, undefined],
   ['has an older state', { n1: DOWN, n3: survivor(8) }, undefined],
   ['reaches a node with a quorum', { n1: DOWN, n3: { ...survivor(7), current: true } }, undefined],

@@ -5,7 +5,9 @@
  * |---|---|
  * | a peer that has a quorum | nothing, because the leader reports this node |
  * | peers without one | if it has the newest state among them, and in a tie the first name |
- * | no peer | that it is alone, since it cannot know whether the others have failed or it is cut off |
+ * | no peer | always |
+ *
+ * A minority cannot know whether the others have failed or it is cut off, so its message names both.
  */
 import type { Problem } from '@flotilla/shared';
 import type { PeerView } from '../../rpc/peers.ts';
@@ -97,10 +99,17 @@ function describe({ problem, self: { id }, peers }: Loss): Problem {
       summary: `${id} has no contact with the quorum.`,
       effect: `${id} applies no changes; the other nodes do.`,
     });
-  if (peers.length === 0 || peers.some(([, { reachable }]) => reachable)) return plainProblem(problem);
+  const reached = peers.flatMap(([name, { reachable }]) => (reachable ? name : []));
+  // The missing nodes are too few to have a quorum of their own.
+  if (peers.length === 0 || (reached.length > 0 && 2 * (reached.length + 1) > peers.length))
+    return plainProblem(problem);
+  const summary =
+    reached.length === 0
+      ? `${id} reaches no other node: either they are down, or ${id} is cut off.`
+      : `${id} reaches only ${reached.join(', ')}: either the other nodes are down, or these are cut off.`;
   return plainProblem({
     ...problem,
-    summary: `${id} reaches no other node: either they are down, or ${id} is cut off.`,
+    summary,
     effect: `${id} refuses changes; if the others are down, so does the cluster.`,
   });
 }
