@@ -1,12 +1,15 @@
 /** The clients that `flotilla block` refuses on all listeners. */
-import { addressBytes, BlockTable, type Network, sharedClockMs } from '@flotilla/shared';
+import { BlockTable, type Network, sharedClockMs } from '@flotilla/shared';
 
 /** The error reason for a blocked client. */
 export const CLIENT_BLOCKED = 'client-blocked';
 
-const MAPPED_PREFIX = '::ffff:';
+const GROUPS_COUNT = 8;
 const DOT = 0x2e;
 const ZERO = 0x30;
+const COLON = 0x3a;
+const LETTER_A = 0x61;
+const LOWER_CASE_BIT = 0x20;
 
 const clockMs = (): number => sharedClockMs(performance.now());
 
@@ -27,24 +30,48 @@ export class Blocks {
   }
 }
 
-/** Unlike `parseNetwork`, this does not validate, and needs no buffer for IPv4, because it runs for each request. */
+/** This runs for each request from a trusted proxy, so unlike `parseNetwork` it neither validates nor splits the text. */
 function networkOf(ip: string): Network {
-  if (!ip.includes(':')) return ipv4Network(ip, 0);
-  if (ip.startsWith(MAPPED_PREFIX) && !ip.includes(':', MAPPED_PREFIX.length) && ip.includes('.'))
-    return ipv4Network(ip, MAPPED_PREFIX.length);
-  const bytes = addressBytes(ip);
-  const words = [bytes.readInt32BE(0), bytes.readInt32BE(4), bytes.readInt32BE(8), bytes.readInt32BE(12)];
+  if (!ip.includes(':')) return { words: [ipv4Word(ip, 0, ip.length)], prefixBits: 32 };
+  const words = ipv6Words(ip, ip.includes('%') ? ip.indexOf('%') : ip.length);
   const isMapped = words[0] === 0 && words[1] === 0 && words[2] === 0xffff;
-  return isMapped ? { words: words.slice(3), prefixBits: 32 } : { words, prefixBits: 128 };
+  return isMapped ? { words: [words[3] as number], prefixBits: 32 } : { words, prefixBits: 128 };
 }
 
-function ipv4Network(ip: string, start: number): Network {
+function ipv4Word(ip: string, start: number, end: number): number {
   let word = 0;
   let byte = 0;
-  for (let at = start; at < ip.length; at++) {
+  for (let at = start; at < end; at++) {
     const code = ip.charCodeAt(at);
     if (code === DOT) word = (word << 8) | byte;
     byte = code === DOT ? 0 : byte * 10 + code - ZERO;
   }
-  return { words: [(word << 8) | byte], prefixBits: 32 };
+  return (word << 8) | byte;
+}
+
+function ipv6Words(ip: string, end: number): number[] {
+  const groups = [0, 0, 0, 0, 0, 0, 0, 0];
+  let count = 0;
+  let gapAt = GROUPS_COUNT;
+  for (let at = 0, start = 0, group = 0; at <= end; at++) {
+    const code = at < end ? ip.charCodeAt(at) : COLON;
+    if (code === DOT) {
+      const word = ipv4Word(ip, start, end);
+      groups[count++] = word >>> 16;
+      groups[count++] = word & 0xffff;
+      break;
+    }
+    if (code === COLON) {
+      if (at > start) groups[count++] = group;
+      else gapAt = count;
+      start = at + 1;
+      group = 0;
+    } else group = (group << 4) | (code < COLON ? code - ZERO : (code | LOWER_CASE_BIT) - LETTER_A + 10);
+  }
+  const words = [0, 0, 0, 0];
+  for (let nth = 0; nth < count; nth++) {
+    const position = nth < gapAt ? nth : nth + GROUPS_COUNT - count;
+    (words[position >> 1] as number) |= (groups[nth] as number) << (position % 2 === 0 ? 16 : 0);
+  }
+  return words;
 }

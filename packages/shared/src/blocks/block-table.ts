@@ -1,6 +1,7 @@
 /**
  * The blocked networks of a node, as a hash table in shared memory. The control thread writes it, and the proxy threads
- * read it without locks. A lookup costs one probe for each prefix length in use, whatever the number of blocks.
+ * read it without locks. A lookup costs one probe for each prefix length in use, whatever the number of blocks. The slots
+ * of a large table do not fit the CPU's cache, so a Bloom filter behind them answers most probes.
  *
  * A slot never changes its key, and its tag is written last, so a reader cannot see half a key. A block that has ended
  * keeps its slot until the table is full and is replaced by a copy.
@@ -10,8 +11,10 @@ import { maskWord, type Network } from '../net/index.ts';
 const MIN_SLOTS_COUNT = 256;
 /** Most lookups find nothing, and need few probes only while at least half of the slots are empty. */
 const FULL_RATIO = 0.5;
-/** A new table has room for half as many blocks again, so that copies are rare. */
-const GROWTH_RATIO = 1.5;
+/** A new table has room for a quarter more blocks, so that copies are rare. */
+const GROWTH_RATIO = 1.25;
+/** The filter has one hash function, and eight bits for each slot. */
+const FILTER_WORDS_PER_SLOT = 0.25;
 
 /** The header begins with the clock, a Float64. Each family has the number of its prefix lengths, followed by them. */
 const HEADER = { seed: 2, usedCount: 3, ipv4Prefixes: 4, ipv6Prefixes: 38, words: 168 } as const;
@@ -20,6 +23,7 @@ const SLOT = { tag: 0, untilS: 1, key: 2, words: 6 } as const;
 const IPV6_TAG = 256;
 
 const tagOf = (wordsCount: number, prefixBits: number): number => 1 + prefixBits + (wordsCount === 1 ? 0 : IPV6_TAG);
+const filterBit = (hash: number): number => 1 << (hash >>> 27);
 const prefixesAt = (wordsCount: number): number => (wordsCount === 1 ? HEADER.ipv4Prefixes : HEADER.ipv6Prefixes);
 
 export class BlockTable {
@@ -27,19 +31,22 @@ export class BlockTable {
   readonly #words: Int32Array;
   readonly #clock: Float64Array;
   readonly #slotsCount: number;
+  readonly #filter: Int32Array;
 
   constructor(memory: SharedArrayBuffer) {
     this.memory = memory;
     this.#words = new Int32Array(memory);
     this.#clock = new Float64Array(memory, 0, 1);
-    this.#slotsCount = (this.#words.length - HEADER.words) / SLOT.words;
+    this.#slotsCount = (this.#words.length - HEADER.words) / (SLOT.words + FILTER_WORDS_PER_SLOT);
+    this.#filter = this.#words.subarray(HEADER.words + this.#slotsCount * SLOT.words);
   }
 
   /** Clients influence which addresses are blocked, so `seed` must be random, or they could cause collisions. */
   static allocate(blocksCount: number, seed: number): BlockTable {
     let slotsCount = MIN_SLOTS_COUNT;
     while (slotsCount * FULL_RATIO < blocksCount * GROWTH_RATIO) slotsCount *= 2;
-    const table = new BlockTable(new SharedArrayBuffer(4 * (HEADER.words + slotsCount * SLOT.words)));
+    const wordsCount = HEADER.words + slotsCount * (SLOT.words + FILTER_WORDS_PER_SLOT);
+    const table = new BlockTable(new SharedArrayBuffer(wordsCount * Int32Array.BYTES_PER_ELEMENT));
     table.#words[HEADER.seed] = seed;
     return table;
   }
@@ -61,7 +68,9 @@ export class BlockTable {
     const list = prefixesAt(words.length);
     for (let nth = Atomics.load(this.#words, list); nth > 0; nth--) {
       const bits = this.#words[list + nth] as number;
-      const at = bits <= prefixBits ? this.#find(words, bits) : -1;
+      const hash = this.#hash(words, bits);
+      if (bits > prefixBits || ((this.#filter[this.#filterAt(hash)] as number) & filterBit(hash)) === 0) continue;
+      const at = this.#find(words, bits, hash);
       if (at > 0 && this.#untilMs(at) > clockMs() + this.clockOffsetMs) return bits;
     }
     return -1;
@@ -70,7 +79,8 @@ export class BlockTable {
   /** Sets the end of a block, in whole seconds of log time. 0 lifts it. Returns false if the table is full. */
   set({ words, prefixBits }: Network, untilMs: number): boolean {
     const all = this.#words;
-    const found = this.#find(words, prefixBits);
+    const hash = this.#hash(words, prefixBits);
+    const found = this.#find(words, prefixBits, hash);
     if (found > 0) Atomics.store(all, found + SLOT.untilS, untilMs / 1_000);
     if (found > 0 || untilMs === 0) return true;
     if ((all[HEADER.usedCount] as number) >= this.#slotsCount * FULL_RATIO) return false;
@@ -78,6 +88,7 @@ export class BlockTable {
     all.set(words, at + SLOT.key);
     all[at + SLOT.untilS] = untilMs / 1_000;
     Atomics.store(all, at + SLOT.tag, tagOf(words.length, prefixBits));
+    Atomics.or(this.#filter, this.#filterAt(hash), filterBit(hash));
     Atomics.add(all, HEADER.usedCount, 1);
     this.#addPrefix(prefixesAt(words.length), prefixBits);
     return true;
@@ -87,7 +98,7 @@ export class BlockTable {
   copy(logTimeMs: number): BlockTable {
     const all = this.#words;
     const live: number[] = [];
-    for (let at: number = HEADER.words; at < all.length; at += SLOT.words)
+    for (let at: number = HEADER.words; at < all.length - this.#filter.length; at += SLOT.words)
       if (this.#untilMs(at) > logTimeMs) live.push(at);
     const table = BlockTable.allocate(live.length, all[HEADER.seed] as number);
     table.clockOffsetMs = this.clockOffsetMs;
@@ -110,14 +121,22 @@ export class BlockTable {
     Atomics.store(this.#words, list, count + 1);
   }
 
+  #hash(words: readonly number[], prefixBits: number): number {
+    let hash = mix((this.#words[HEADER.seed] as number) ^ tagOf(words.length, prefixBits));
+    for (let nth = 0; nth < words.length; nth++) hash = mix(hash ^ maskWord(words[nth] as number, nth, prefixBits));
+    return hash;
+  }
+
+  #filterAt(hash: number): number {
+    return hash & (this.#filter.length - 1);
+  }
+
   /** Returns the position of the network's slot, or the negated position of the empty slot that it would get. */
-  #find(words: readonly number[], prefixBits: number): number {
+  #find(words: readonly number[], prefixBits: number, hash: number): number {
     const all = this.#words;
     const tag = tagOf(words.length, prefixBits);
-    let hash = mix((all[HEADER.seed] as number) ^ tag);
-    for (let nth = 0; nth < words.length; nth++) hash = mix(hash ^ maskWord(words[nth] as number, nth, prefixBits));
-    for (; ; hash++) {
-      const at = HEADER.words + (hash & (this.#slotsCount - 1)) * SLOT.words;
+    for (let slot = hash; ; slot++) {
+      const at = HEADER.words + (slot & (this.#slotsCount - 1)) * SLOT.words;
       const found = Atomics.load(all, at + SLOT.tag);
       if (found === 0) return -at;
       let isSame = found === tag;
