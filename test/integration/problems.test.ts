@@ -93,10 +93,18 @@ it('shows drains and a rolling restart as planned, and a pool without backends a
   expect([...seen]).toEqual(expect.arrayContaining(cluster.ids.map((id) => `node-drained:${id}`)));
 }, 240_000);
 
-it('reports a dead node with the same start on all nodes, and then the lost quorum', async () => {
+it('tells a stopped node from a dead one, dates the latter alike on all nodes, and reports the lost quorum', async () => {
   const cluster = await freshCluster();
   await whenHealthy(cluster);
   const [[first, second], leader] = [await cluster.followers(), await cluster.leader()];
+  await second!.process.end('SIGTERM');
+  await waitFor('the node to count as down', async () =>
+    (await listOf(first!)).items[0]?.summary.includes('was stopped'),
+  );
+  await whenListed(first!, [`planned node-restarting:${second!.id}`]);
+  await cluster.recover();
+  await whenHealthy(cluster);
+
   await leader.process.end('SIGKILL');
   const expected = [`warning node-down:${leader.id}`];
   expect(await whenListed(first!, expected)).toEqual(await whenListed(second!, expected));

@@ -15,7 +15,7 @@ import { membershipLeaderTasks } from './leader-tasks.ts';
 import { leave, leavingObstacle } from './leaving.ts';
 import { MemberChanges } from './member-changes.ts';
 import { rejoin } from './member-expiry.ts';
-import { announceMember, reportReadiness, stallReporter } from './node-tasks.ts';
+import { announceMember, reportReadiness, reportStop, stallReporter } from './node-tasks.ts';
 import { Removal } from './removal.ts';
 import { acceptReturns, cancelDeparture, requestReturns } from './returning.ts';
 import { membershipRoutes } from './routes.ts';
@@ -30,22 +30,13 @@ export const membership: Feature = (node) => {
 };
 
 function attach(node: NodeServices, member: Member): MemberHooks {
-  const { settings, links, publisher, status, log } = node;
+  const { settings, publisher, status, log } = node;
   const { host, peers } = member;
-  const { contacts, membersBy, recovered, successor } = member.options;
+  const { contacts, membersBy } = member.options;
   const fencing = new Fencing(host, log);
   const handover = new LeaderHandover(host, peers, log);
   const search = searchCluster(node, member);
-  const healing = new Healing({
-    host,
-    dataDir: settings.dataDir,
-    initialConf: recovered.initialConf,
-    successor,
-    membersBy,
-    isOpen: () => member.opened,
-    restart: () => links.onEnd?.('restart'),
-    log,
-  });
+  const healing = createHealing(node, member);
   let isRefused = false;
   const removal = new Removal({
     host,
@@ -72,7 +63,7 @@ function attach(node: NodeServices, member: Member): MemberHooks {
   acceptReturns(member, log);
   const founders = settings.peers.filter(({ id }) => id !== host.nodeId);
   const stopReturning = requestReturns(member, () => [...search.found, ...founders]);
-  let isLeaving = false;
+  let [isLeaving, isShuttingDown] = [false, false];
   const self = () => ({ connections: status.connections, drained: publisher.drained });
   return {
     nodeTasks: [
@@ -85,6 +76,7 @@ function attach(node: NodeServices, member: Member): MemberHooks {
     ],
     leaderTasks: membershipLeaderTasks({ host, peers, fencing, self, forgetAfterMs: settings.forgetAfterMs ?? 0, log }),
     async withdraw(onWait, leaveDrainMs) {
+      isShuttingDown = true;
       if (leaveDrainMs === undefined) return undefined;
       const reason = leavingObstacle(host);
       if (reason !== null) return log.warn({ reason }, 'this node stops without leaving the cluster');
@@ -122,6 +114,8 @@ function attach(node: NodeServices, member: Member): MemberHooks {
     checkAvailable() {
       if (healing.fence !== null) throw new FlotillaError('QUARANTINED', healing.text);
     },
+    // If only the control thread restarts, the proxy threads keep serving.
+    stop: async () => (isShuttingDown ? reportStop(host, log) : undefined),
     findings: () => healedFindings(host.state, settings.nodeId),
     close() {
       search.close();
@@ -144,6 +138,20 @@ function searchCluster(node: NodeServices, member: Member): ClusterSearch {
     joinToken: settings.joinToken ?? null,
     tls: node.tls,
     onFound: (addresses) => member.learnAddresses(addresses),
+    log,
+  });
+}
+
+function createHealing({ settings, links, log }: NodeServices, member: Member): Healing {
+  const { membersBy, recovered, successor } = member.options;
+  return new Healing({
+    host: member.host,
+    dataDir: settings.dataDir,
+    initialConf: recovered.initialConf,
+    successor,
+    membersBy,
+    isOpen: () => member.opened,
+    restart: () => links.onEnd?.('restart'),
     log,
   });
 }

@@ -1,6 +1,6 @@
 /** The tasks by which each member keeps its own row in the member table up to date. */
-import { LEVEL_OF, STALLED_REASON } from '@flotilla/shared';
-import { logFailure } from '@flotilla/shared/runtime';
+import { LEVEL_OF, STALLED_REASON, STOPPING_REASON } from '@flotilla/shared';
+import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { REASONS_MAX_COUNT } from '../../limits.ts';
 import type { NodeServices } from '../../node/feature.ts';
@@ -12,6 +12,8 @@ import { announcedRelease } from '../upgrades/index.ts';
 import { commandsForReport } from './transitions.ts';
 
 const STALL_REPORT_EVERY_MS = 1_000;
+/** If the other nodes stop at the same time, nothing is committed, and the shutdown must not wait long for that. */
+const STOP_REPORT_TIMEOUT_MS = 500;
 
 /** Announces the addresses, version and feature level of this node, unless the cluster already has them. */
 export async function announceMember({ settings, identity }: NodeServices, member: Member): Promise<void> {
@@ -35,6 +37,19 @@ export async function reportReadiness(host: ClusterHost, view: ReadyView): Promi
   if (view.stalled === true || row === undefined) return;
   const commands = commandsForReport(row, { ready: view.ready, reasons: view.reasons.slice(0, REASONS_MAX_COUNT) });
   await Promise.all(commands.map((command) => host.proposeOwn(command)));
+}
+
+/**
+ * Records that this node no longer serves, which its peers could otherwise not tell from a failure. They then take over
+ * its share of the limits, and list its absence as planned.
+ */
+export async function reportStop(host: ClusterHost, log: Logger): Promise<void> {
+  const { state, nodeId: id } = host;
+  const hasPeers = state.members.has(id) && state.members.size > 1;
+  if (!hasPeers || !host.status().quorum || clusterLevel(state) < LEVEL_OF.limitTakeover) return;
+  await host
+    .proposeOwn({ type: 'member.status', id, ready: false, reasons: [STOPPING_REASON] }, STOP_REPORT_TIMEOUT_MS)
+    .catch((error: unknown) => logFailure(log, error, 'cannot announce that this node stops'));
 }
 
 /**

@@ -106,7 +106,7 @@ export class TrafficWatch {
       ? (['pool-overloaded', pool] as const)
       : (['node-overloaded', this.#nodeId] as const);
     const refusals = this.#refusals.getOrInsertComputed(problemId(code, subject), () => {
-      const summary = `${isOfPool ? 'Pool' : 'Node'} ${subject} is overloaded: ${explain(outcome)}`;
+      const summary = `${isOfPool ? 'Pool' : 'Node'} ${subject} is overloaded (${outcome}): ${explain(outcome)}`;
       const effect = 'Some clients are refused.';
       return { finding: { code, subject, summary, effect, severity: 'critical', sinceMs: nowMs }, count: 0, lastMs: 0 };
     });
@@ -117,7 +117,7 @@ export class TrafficWatch {
 
 function explain(outcome: OutcomeName): string {
   const meaning = OUTCOMES[outcome].meaning.replaceAll('`', '');
-  return `${meaning.charAt(0).toLowerCase()}${meaning.slice(1, -1)} (${outcome})`;
+  return `${meaning.charAt(0).toLowerCase()}${meaning.slice(1)}`;
 }
 
 function siteFinding(part: SitePart, { sinceMs, ratio, outcome }: Failing, nodeId: string): Finding {
@@ -126,15 +126,15 @@ function siteFinding(part: SitePart, { sinceMs, ratio, outcome }: Failing, nodeI
   const [pool] = pools;
   const via = pool === undefined ? '' : ` (pool ${pools.join(', ')})`;
   // A coarse figure keeps the text, and with it the digest for the peers, from changing all the time.
-  const share = ratio >= 0.95 ? 'Nearly all of its' : `Up to ${Math.max(10, Math.round(ratio * 10) * 10)} % of its`;
+  const share = ratio >= 0.95 ? 'Nearly all' : `Up to ${Math.max(10, Math.round(ratio * 10) * 10)} %`;
   const what = isStream ? 'connections' : 'requests';
   const isExactHost = host !== null && /^[\w.-]+$/.test(host);
   const filter = isExactHost ? ` --host ${host}` : pools.length === 1 && hasPool(outcome) ? ` --pool ${pool}` : '';
   return {
     code: 'site-failing',
     subject: host ?? listener,
-    summary: `${isStream ? 'Connections' : 'Requests'} to ${site}${via} fail${outcome === null ? '' : `: ${explain(outcome)}`}`,
-    effect: `${share} ${what} fail.`,
+    summary: `${isStream ? 'Connections' : 'Requests'} to ${site}${via} fail${outcome === null ? '' : ` with ${outcome}: ${explain(outcome)}`}`,
+    effect: `${share} of these ${what} fail.`,
     next: `flotilla failures${filter}`,
     sinceMs,
     causeIds: [

@@ -16,7 +16,7 @@ import { limitHolders } from '../../state/limit-holders.ts';
 import { ConfiguredLimits } from './configured-limits.ts';
 import type { UsageListener } from './fixed-claims.ts';
 import { HubReportSchema } from './hub/messages.ts';
-import { handOverShare, lostShareWarnings } from './lost-shares.ts';
+import { lostShareWarnings } from './lost-shares.ts';
 import { ReportSchema } from './messages.ts';
 import { HUB_REPORT_PATH, REPORT_PATH, REPORT_ROLE } from './peer-calls.ts';
 import { nowMs, Sharing } from './sharing.ts';
@@ -81,7 +81,6 @@ class QuotaService {
   attach(member: Member): MemberHooks {
     member.provide('connectionTable', this.#quotas.connections);
     member.provide('followOlderUsage', (listener) => void (this.#onUsage = listener));
-    let isShuttingDown = false;
     return {
       onRouting: (snapshot, removed) => {
         this.#limits.update(snapshot, removed);
@@ -112,13 +111,6 @@ class QuotaService {
           graceMs: RESTART_GRACE_MS,
         }),
       ],
-      withdraw: async () => {
-        isShuttingDown = true;
-      },
-      stop: async () => {
-        // If only the control thread restarts, the proxy threads keep using the share.
-        if (isShuttingDown && !this.#limits.isEmpty) await handOverShare(member.host, this.#node.log);
-      },
       close: () => {
         this.#isClosed = true;
         this.#sharing?.close();
