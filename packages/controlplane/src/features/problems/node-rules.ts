@@ -135,5 +135,5 @@ function quorumAdvice({ nodeId, members }: ClusterFacts, { storeName, isBlocked 
   const neededCount = majorityOf(voters.length) - (voters.length - gone.length);
   if (neededCount <= 0) return 'enough voters are running; check their disks, and the Raft port between them';
   const which = neededCount < gone.length ? `${neededCount} of them` : gone.length === 1 ? 'it' : 'them';
-  return `${nodeId} cannot reach ${gone.join(', ')}; start ${which}, or repair the network`;
+  return `${nodeId} cannot reach ${gone.toSorted().join(', ')}; start ${which}, or repair the network`;
 }

@@ -80,7 +80,7 @@ function addressFinding(state: ReadonlyState, placement: AddressPlacement): Find
   const finding = {
     code: 'address-without-holder',
     subject: address,
-    summary: [`No node holds the address ${address} (${name}): ${reason}.`, fix ?? []].flat().join(' '),
+    summary: [`No node holds the address ${address} (${name}): ${reason}.`, fix?.split('\n') ?? []].flat().join(' '),
     // A provider allocates an address before it adds the listeners.
     graceMs: allocatedIp(state, name) === undefined ? MOVE_GRACE_MS : RESTART_GRACE_MS,
     causeIds: [problemId('no-quorum', 'cluster')],
