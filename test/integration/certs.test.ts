@@ -95,7 +95,7 @@ async function uploadWithoutIntermediate(): Promise<void> {
 
   const advice = 'certificate of its issuer "CN=intermediate"';
   expect((await flotilla(['status', '--server', api])).stdout).toContain(
-    `warning: the listener certificate shop comes without the ${advice}`,
+    `listener certificate shop comes without the ${advice}`,
   );
   const listed = await certs('list');
   expect(listed.stdout).toMatch(/shop +shop\.example +\d{4}-.* 89 +secure/);

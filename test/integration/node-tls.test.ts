@@ -286,8 +286,8 @@ async function rejoin(): Promise<void> {
 /** Reports expiring certificates in the status, the log and a metric. */
 async function expectExpiryWarnings(): Promise<void> {
   const { stdout } = await run('status');
-  expect(stdout).toMatch(/the node certificate CN=n\d expires in 2 days, on .*SIGHUP/);
-  expect(stdout).toMatch(/the api certificate CN=n\d expires in 2 days/);
+  expect(stdout).toMatch(/the node certificate CN=n\d expires in 2 days, on .*SIGHUP/i);
+  expect(stdout).toMatch(/the api certificate CN=n\d expires in 2 days/i);
   expect(cluster.node('n1').process.output).toContain('the node certificate CN=n1 expires in 2 days');
   const { text: metrics } = await call(cluster.node('n1'), 'GET', '/metrics');
   const end = /flotilla_certificate_expiry_timestamp_seconds\{use="node",name="CN=n1"\} (\d+)/.exec(metrics)?.[1];

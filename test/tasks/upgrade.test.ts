@@ -26,7 +26,7 @@ const POLL = { timeoutMs: 60_000, everyMs: 250 };
 const HOLDABLE_RELEASES = CHOSEN_RELEASES.filter(({ version }) => HOLDABLE_VERSIONS.has(version));
 
 const held = ({ level, version }: Release): string =>
-  `the upgrade is held at feature level ${level}, so nodes can return to ${version}`;
+  `upgrade is held at feature level ${level}, so nodes can return to ${version}`;
 
 const runUpgrade: typeof runTask = (cluster, steps) => runTask(cluster, steps, SPARSE_PAUSE_MS);
 

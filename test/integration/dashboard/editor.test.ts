@@ -366,7 +366,7 @@ describe.runIf(hasBrowser)('the configuration editor', () => {
     node.process.start();
     await Promise.all([backend.start(), fresh.leader()]);
     await dashboard.page.goto(`http://${node.api}/`);
-    await find('#state', 'No configuration yet').waitFor();
+    await find('#state', 'The cluster has no configuration yet').waitFor();
     await find('main a', 'Open the configuration').click();
     await find('#config-changes', 'Listeners opened: web').waitFor();
     await edit((text) => text.replaceAll(/127\.0\.0\.1:\d+/g, `127.0.0.1:${backend.port}`));

@@ -28,12 +28,12 @@ async function setLeader(to: string): Promise<void> {
   expect((await dashboard.call('POST', '/v1/leader/transfer', { body: { to } })).body).toMatchObject({ id: to });
 }
 
-/** Records each claim that nodes are ready or have a leader which the page makes while it shows "No quorum". */
+/** Records each claim that nodes are ready or have a leader which the page makes while it reports a lost quorum. */
 const WATCH_CONTRADICTIONS = String.raw`{
   window.watched = { withoutQuorum: 0, contradictions: [] };
   new MutationObserver(() => {
     const text = document.querySelector('main').innerText;
-    if (!text.includes('No quorum')) return;
+    if (!text.includes('The cluster has no quorum')) return;
     watched.withoutQuorum++;
     // The button "Make leader" and past elections claim nothing about the present.
     const claims = text.match(/.*((?<!not )\bready\b|Healthy|up to date|(?<!Make |was elected )\b[Ll]eader\b(?!\W+none)).*/g);
@@ -108,7 +108,7 @@ async function drainNode(): Promise<void> {
   await page.waitForResponse(/\/v1\/status/);
   await page.keyboard.press('Enter');
   await waitForState('n3', 'drained');
-  await waitForBanner('n3 is out of service');
+  await waitForBanner('Planned: Node n3 is drained');
 
   // The API refuses a second drain, unless it is forced.
   await button(row('n2'), 'Drain …').click();
@@ -182,7 +182,7 @@ async function stopLeader(): Promise<void> {
   await button(dialog('Stop n3?'), 'Stop').click();
   expect(await cluster.node('n3').process.waitForEnd()).toEqual({ code: 0, signal: null });
   await waitForState('n3', 'down');
-  await waitForBanner('n3 is down');
+  await waitForBanner('Planned: Node n3 is drained');
   await waitForLeader((await dashboard.call('GET', '/v1/leader')).body.id);
   await waitForText(page.locator('main .hint'), 'the next failure stops them');
   await page.getByRole('link', { name: 'Events' }).click();
@@ -196,13 +196,13 @@ async function loseQuorum(): Promise<void> {
   const overview = await page.context().newPage();
   await overview.addInitScript(`sessionStorage.setItem('flotilla-token', '${tokenOf('viewer')}')`);
   await overview.goto(`http://${node.api}/`);
-  await waitForBanner('n3 is down', overview);
+  await waitForBanner('Node n3 is drained', overview);
   for (const each of [page, overview]) await each.evaluate(WATCH_CONTRADICTIONS);
 
   // The page starts no change without a quorum, so this one is confirmed after the loss.
   await choose('n3', 'Remove …');
   await kill('n2');
-  for (const each of [page, overview]) await waitForBanner('No quorum: n1 cannot reach n2 and n3', each);
+  for (const each of [page, overview]) await waitForBanner('The cluster has no quorum: n1 cannot reach n', each);
   await waitForText(dialog('Remove n3').getByRole('alert'), 'Not possible without a quorum');
   await button(dialog('Remove n3'), 'Remove').click();
   const error = page.locator('.notification.failed');

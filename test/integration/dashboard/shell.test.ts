@@ -77,18 +77,26 @@ it.runIf(hasBrowser)('hides pages that the role may not read, and explains a lin
 
 it.runIf(hasBrowser)('reports a pool that is down without moving the page, and whether its requests fail', async () => {
   const { call } = dashboard;
+  await dashboard.restoreConfigAfterTest();
   const page = await dashboard.open('events');
+  await page.locator('#state.good-state').waitFor();
   const heading = page.getByRole('heading', { level: 1 });
   const before = await heading.boundingBox();
   const [port] = await freePorts(1);
   const backends = [{ id: 'x', address: `127.0.0.1:${port}` }];
   await call('PUT', '/v1/pools/dead', { body: { health: { intervalMs: 500, timeoutMs: 500 }, backends } });
-  await page.locator('#state', { hasText: 'pool dead are down; its requests fail with 503' }).waitFor();
+  const routeTo = (pool: string) => call('PATCH', '/v1/listeners/web', { body: { routes: [{ pool }] } });
+  await routeTo('dead');
+  await page
+    .locator('#state', {
+      hasText: /No backend of pool dead is up.*Its requests get 503.*Since \d.*Next: flotilla health/,
+    })
+    .waitFor();
   expect(await heading.boundingBox()).toEqual(before);
   await call('PATCH', '/v1/pools/dead', { body: { failOpen: true } });
   await page.getByRole('button', { name: 'Details' }).click();
-  await page.locator('#state.open', { hasText: 'still sent to them because failOpen is set' }).waitFor();
-  expect((await call('DELETE', '/v1/pools/dead')).status).toBe(200);
+  await page.locator('#state.open', { hasText: 'still go to these backends because of failOpen' }).waitFor();
+  expect((await routeTo('api')).status).toBe(200);
   await page.locator('#state.good-state').waitFor();
 });
 

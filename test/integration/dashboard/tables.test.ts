@@ -239,7 +239,7 @@ describe.runIf(hasBrowser)('tables', () => {
     await page.getByLabel('State of api/b2').selectOption('draining');
     await dialog('New requests will fail with 503').waitFor();
     await dashboard.press('Drain');
-    await page.locator('#state', { hasText: 'Pool api has no backend in service' }).waitFor();
+    await page.locator('#state', { hasText: 'No backend of pool api is in service' }).waitFor();
     await setState('b2', 'maintenance');
     await dashboard.undo('api/b2 is draining');
     await dashboard.notification('has since been changed to maintenance').waitFor();

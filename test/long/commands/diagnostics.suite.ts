@@ -46,6 +46,9 @@ async function run(...args: string[]) {
   return done;
 }
 
+const untilStatus = (pattern: RegExp) =>
+  waitFor(String(pattern), async () => pattern.test((await run('status')).stdout));
+
 /** Opens a new connection. `fetch` could reuse one that belongs to the removed listener of an earlier suite. */
 const get = (node: ClusterNode, path: string, headers: Record<string, string> = {}) =>
   apiOf(`http://127.0.0.1:${node.webPort}`)('GET', path, { headers });
@@ -102,9 +105,10 @@ async function applyFailingHealthCheck(): Promise<void> {
   };
   const warning = /warning: no backend of pool plain is up, so its requests get 503: b1: status 404\. .*health\.path/;
   expect(await apply({})).toMatchObject({ code: 1, stderr: expect.stringMatching(warning) });
-  expect((await run('status')).stdout).toMatch(warning);
+  await untilStatus(/critical: No backend of pool plain is up \(b1: status 404\).*health\.path/);
+  expect((await flotilla(['problems', '--server', cluster.nodes[1]!.api])).code).toBe(2);
   expect(await apply({ path: '/' })).toMatchObject({ code: 0, stderr: '' });
-  expect((await run('status')).stdout).not.toContain('warning');
+  await waitFor('no problems', async () => !/warning|critical/.test((await run('status')).stdout));
   expect((await get(cluster.nodes[0]!, '/')).status).toBe(200);
 }
 
@@ -133,7 +137,7 @@ async function explainWithTwoListeners(): Promise<void> {
 async function toggleMaintenance(): Promise<void> {
   expect((await run('maintenance', 'plain/b1')).stdout).toContain('--end');
   expect((await run('health')).stdout).toMatch(/STATE[^]*plain +b1 +up +maintenance/);
-  expect((await run('status')).stdout).toContain('b1: maintenance');
+  await untilStatus(/Backend plain\/b1 is in maintenance/);
   await run('maintenance', 'plain/b1', '--end');
   expect((await run('health')).stdout).not.toContain('STATE');
 }

@@ -110,8 +110,8 @@ async function drainAndRestartWithoutDns(): Promise<void> {
   expect(explained.stdout).toContain(idOf(1));
   await waitFor('the warning', async () => (await run('status')).stdout.includes(`${NAME} has no answer`));
   await waitFor(
-    'doctor to give its advice once',
-    async () => (await run('doctor')).stdout.match(/Correct the DNS records/g)?.length === 1,
+    'doctor to report it once',
+    async () => (await run('doctor')).stdout.match(/has no answer/g)?.length === 1,
   );
 }
 

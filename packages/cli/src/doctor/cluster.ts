@@ -15,7 +15,7 @@ import { countVotes, type MemberFacts } from '@flotilla/shared/spare';
 import { type ApiClient, ApiError, LOCAL_READ, type MayLack } from '../client/index.ts';
 import type { ApiContext } from '../command-base/index.ts';
 import { FLOTILLA } from '../invocation.ts';
-import { describePoolsDown, findPoolsDown, STEERING_FIX, summarizeAddresses } from '../output/index.ts';
+import { findProblems, isQuoted, STEERING_FIX, summarizeAddresses } from '../output/index.ts';
 import {
   type Finding,
   findings,
@@ -25,25 +25,12 @@ import {
   rateFsync,
   rateOpenFiles,
 } from './finding.ts';
+import { fixFor, LOG_FIX, PORT_FIX } from './fixes.ts';
 import { findLeaseLimit, rateLease } from './lease.ts';
 import { checkLocalPaths } from './local-paths.ts';
-import { CAPABILITIES_FIX } from './machine.ts';
+import { rateProblems } from './problems.ts';
 
-const PORT_FIX = 'Stop the program that has the port (sudo ss -ltnup). Ports below 1024 need CAP_NET_BIND_SERVICE.';
-
-const CREDENTIAL_WARNING = /could not reload its credentials|^the rotation of/;
-const DISCOVERY_WARNING = /^pool \S+: \S+ (has no answer|resolves only in part|has \d+ more addresses)/;
-const HOLD_WARNING = /^the (next )?upgrade is held/;
-const DISCOVERY_FIX = "Correct the DNS records or the pool's discover setting. Every node must reach the DNS servers.";
-
-/** Selects advice for a problem that a node reports as text. */
-function fixFor(text: string, otherwise: string): string {
-  if (HOLD_WARNING.test(text)) return 'Finish the upgrade once you trust the new version, or go back.';
-  if (DISCOVERY_WARNING.test(text)) return DISCOVERY_FIX;
-  if (/CAP_NET_(ADMIN|RAW)/.test(text)) return CAPABILITIES_FIX;
-  if (text.includes('nft is missing')) return 'Install nftables on that node.';
-  return /EADDRINUSE|EACCES|cannot open port/.test(text) ? PORT_FIX : otherwise;
-}
+const DRAINED = 'is drained';
 
 export async function checkCluster(context: ApiContext, status: NodeStatus): Promise<Finding[]> {
   const { client } = context;
@@ -57,22 +44,20 @@ export async function checkCluster(context: ApiContext, status: NodeStatus): Pro
     const perMember = (
       await Promise.all(members.map((member) => checkMember(context, member, status, { stallsMs, running })))
     ).flat();
-    // Every member repeats the warnings about pools and upgrades, and those about credentials, which name their node.
-    const isRepeated = ({ message, node }: Finding): boolean =>
-      [CREDENTIAL_WARNING, DISCOVERY_WARNING, HOLD_WARNING].some((pattern) => pattern.test(message)) &&
-      node !== status.node.id &&
-      status.warnings.includes(message);
+    const problems = await findProblems(client);
+    // The warnings of a node are normally among the problems. Those of an older version are not, and its peers repeat them.
+    const isRepeated = ({ check, status: rating, message, node }: Finding): boolean =>
+      check === 'node' &&
+      rating === 'warning' &&
+      message !== DRAINED &&
+      (isQuoted(message, problems.list?.items ?? []) || (node !== status.node.id && status.warnings.includes(message)));
     found.push(...perMember.filter((finding) => !isRepeated(finding)));
     found.push(...(await checkRestart(client)), ...(await checkLocalPaths(client)));
     found.push(
       ...(await checkPorts(client, members, status.quorum)),
       ...(await checkAddresses(client, members, stallsMs, status.quorum)),
     );
-    const { warning } = findings('backends');
-    for (const text of await describePoolsDown(client, await findPoolsDown(client)))
-      found.push(
-        warning(text, `Start the backends, return them to service, or correct their addresses. See ${FLOTILLA} health`),
-      );
+    found.push(...(await rateProblems(client, problems)));
   } catch (error) {
     const fix = 'Solve the problems above, or wait until the node has started. Then run this command again.';
     found.push(findings('node', status.node.id).failure(`cannot read the cluster: ${reasonOf(error)}`, fix));
@@ -172,16 +157,14 @@ export function rateStatus(
   member: MemberStatus,
 ): Finding[] {
   const { ok, warning, failure } = findings('node', node.id);
-  const logs = 'The log of the node has details: journalctl -u flotilla';
   const state = (): Finding => {
     if (member.witness) return ok(`runs ${node.version} as a witness`);
-    if (draining && !member.drain?.fence)
-      return warning('is drained', `When it is ready: ${FLOTILLA} undrain ${node.id}`);
+    if (draining && !member.drain?.fence) return warning(DRAINED, `When it is ready: ${FLOTILLA} undrain ${node.id}`);
     return operational
       ? ok(`runs ${node.version}`)
-      : failure(`is not ready: ${reasons.join('; ')}`, fixFor(reasons.join(), logs));
+      : failure(`is not ready: ${reasons.join('; ')}`, fixFor(reasons.join(), LOG_FIX));
   };
-  return [state(), ...warnings.map((text) => warning(text, fixFor(text, logs)))];
+  return [state(), ...warnings.map((text) => warning(text, fixFor(text, LOG_FIX)))];
 }
 
 interface Exchange {

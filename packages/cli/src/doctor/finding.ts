@@ -12,7 +12,8 @@ export type CheckName =
   | 'lease'
   | 'restart'
   | 'paths'
-  | 'backends';
+  | 'backends'
+  | 'problems';
 
 export interface Finding {
   readonly check: CheckName;
@@ -22,6 +23,8 @@ export interface Finding {
   readonly message: string;
   /** Null unless the status is `warning` or `failure`. */
   readonly fix: string | null;
+  /** Set if the finding is one of the problems that the cluster lists. */
+  readonly problemId?: string;
 }
 
 export interface Findings {

@@ -1,4 +1,4 @@
-/** Tests which pools `status`, `doctor` and `apply` warn about. */
+/** Tests which pools `apply` warns about, and also `status` and `doctor` with an older node. */
 import { expect, it } from 'vitest';
 import { apiCommand, apiContext } from '../command-base/index.ts';
 import { serveLists } from '../testing/stub-api.ts';
@@ -16,19 +16,4 @@ it.each([
   });
   const { client } = apiContext(apiCommand('status', '').parse(['--server', server], { from: 'user' }));
   expect(await describePoolsDown(client, await findPoolsDown(client))).toEqual(warnings);
-});
-
-it('reports empty pools on request', async () => {
-  const server = await serveLists({
-    health: [
-      { pool: 'discovered', verdict: 'up' },
-      { pool: 'new', verdict: 'unknown', observers: [] },
-      { pool: 'idle', verdict: 'up', weight: 0 },
-    ],
-    pools: ['discovered', 'empty'].map((name) => ({ name, backends: [] })),
-  });
-  const { client } = apiContext(apiCommand('status', '').parse(['--server', server], { from: 'user' }));
-  const down = await findPoolsDown(client, { includesEmpty: true });
-  expect(await describePoolsDown(client, down)).toEqual(['pool empty has no backends, so its requests get 503']);
-  expect([...down.keys()]).toEqual(['new', 'idle', 'empty']);
 });

@@ -12,12 +12,10 @@ export type PoolsDown = ReadonlyMap<string, readonly Health[]>;
 
 export const isInService = ({ state = 'enabled', weight }: Health): boolean => state === 'enabled' && weight !== 0;
 
-export async function findPoolsDown(client: ApiClient, { includesEmpty = false } = {}): Promise<PoolsDown> {
+/** For versions up to 0.6.0, which do not list their problems. */
+export async function findPoolsDown(client: ApiClient): Promise<PoolsDown> {
   const { items } = await client.get('GET /v1/health', { query: LOCAL_READ });
   const pools = Map.groupBy(items, ({ pool }) => pool);
-  if (includesEmpty)
-    for (const { name, backends } of (await client.get('GET /v1/pools', { query: LOCAL_READ })).items)
-      if (!pools.has(name) && backends.length === 0) pools.set(name, []);
   const isServing = (item: Health): boolean => item.verdict === 'up' && isInService(item);
   return new Map([...pools].filter(([, backends]) => !backends.some(isServing)));
 }

@@ -56,7 +56,7 @@ export async function findProblems(client: ApiClient): Promise<FoundProblems> {
 }
 
 /** A problem may shorten the warning of a node that it quotes. */
-const COMPARED_CHARS = 60;
+const COMPARED_CHARS = 400;
 
 /** Returns true if a problem already reports this warning of a node. */
 export function isQuoted(warning: string, problems: readonly Problem[]): boolean {

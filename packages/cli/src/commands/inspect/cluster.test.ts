@@ -15,7 +15,9 @@ it('shows the same role for the queried node in the summary and in the table', a
   const server = await serve(({ url = '' }, response) =>
     response.end(
       JSON.stringify(
-        url.includes('status') ? status : { live: true, addresses: [], items: url.includes('members') ? members : [] },
+        url.includes('status')
+          ? status
+          : { live: true, isComplete: true, addresses: [], items: url.includes('members') ? members : [] },
       ),
     ),
   );
@@ -52,7 +54,9 @@ it.each([
   const server = await serve(({ url = '' }, response) =>
     response.end(
       JSON.stringify(
-        url.includes('status') ? status : { live: true, addresses: [], items: url.includes('members') ? members : [] },
+        url.includes('status')
+          ? status
+          : { live: true, isComplete: true, addresses: [], items: url.includes('members') ? members : [] },
       ),
     ),
   );
@@ -66,13 +70,13 @@ it.each([
 });
 
 it.each([
-  ['a holder', true, { holders: ['n1'] }, /^addresses +10.0.0.100\/24 on n1$(?![^]*warning)/m],
+  ['a holder', true, { holders: ['n1'] }, /^addresses +10.0.0.100\/24 on n1$(?![^]*repair)/m],
   ['a holder that cannot serve', true, { holders: ['n2'], isUnserved: true }, /on no node$[^]*cannot connect: why$/m],
   ['the last holder that an older node knew', false, { holders: ['n1'] }, /on an unknown node$[^]*may be unable/m],
 ])('shows an address with %s in the status', async (_, quorum, placement, expected) => {
   const status = { node: { id: 'n1' }, quorum, ready: true, leader: null, warnings: [], proxyThreads: [] };
   const addresses = [{ name: 'web', address: '10.0.0.100/24', reason: 'why', ...placement }];
-  const others = { live: true, items: [], addresses, nodes: [{ id: 'n1', can: ['web'] }] };
+  const others = { live: true, isComplete: true, items: [], addresses, nodes: [{ id: 'n1', can: ['web'] }] };
   const server = await serve(({ url = '' }, response) =>
     response.end(JSON.stringify(url.includes('status') ? status : others)),
   );

@@ -1,12 +1,13 @@
 /** Commands that show the state of the cluster: `status`, `members`, `leader`, `health` and `sessions`. */
 import type { Command } from 'commander';
-import type {
-  ApiResponse,
-  BackendHealth,
-  DrainStatus,
-  MemberStatus,
-  NodeStatus,
-  StickySession,
+import {
+  type ApiResponse,
+  type BackendHealth,
+  type DrainStatus,
+  type MemberStatus,
+  type NodeStatus,
+  oneLine,
+  type StickySession,
 } from '@flotilla/shared';
 import { type ApiClient, ApiError, LOCAL_READ, type MayLack, type Query } from '../../client/index.ts';
 import { apiCommand, apiContext, numberBetween } from '../../command-base/index.ts';
@@ -19,7 +20,11 @@ import {
   describePoolsDown,
   duration,
   findPoolsDown,
+  findProblems,
+  type FoundProblems,
+  isQuoted,
   observersText,
+  problemText,
   renderList,
   renderRecord,
   show,
@@ -163,12 +168,30 @@ function addressesRow(addresses: readonly AddressSummary[]): [string, unknown][]
   return [['addresses', texts.join('; ')]];
 }
 
-function showAddressProblems(addresses: readonly AddressSummary[]): void {
+/** More problems would push the summary off the screen. */
+const LISTED_PROBLEMS_COUNT = 5;
+
+async function showProblems(client: ApiClient, { list, gap }: FoundProblems, { warnings }: NodeStatus): Promise<void> {
+  const { items = [], omittedCount = 0 } = list ?? {};
+  const listed = items.slice(0, LISTED_PROBLEMS_COUNT);
+  for (const problem of listed) show(problemText(problem));
+  const restCount = items.length - listed.length + omittedCount;
+  if (restCount > 0) show(`… and ${restCount} more. To list them: ${FLOTILLA} problems`);
+  const others = [
+    ...warnings.filter((warning) => !isQuoted(warning, listed)),
+    ...(list === null ? await describePoolsDown(client, await findPoolsDown(client)) : []),
+  ];
+  for (const warning of others) show(colors.yellow(`warning: ${warning}`));
+  if (gap !== null) show(colors.dim(oneLine(`problems may be missing: ${gap}`)));
+}
+
+/** Restoring an address can take several steps, for which the one command of a problem has no room. */
+function showAddressRepairs(addresses: readonly AddressSummary[]): void {
   const problems = addresses.flatMap(({ problem }) => problem ?? []);
   for (const { message, fix } of problems.slice(0, LISTED_ADDRESSES_COUNT))
-    show(colors.red(`warning: ${message}\n${fix.replace(/^/gm, '  ')}`));
+    show(`${colors.red(`repair ${message}`)}\n${fix.replace(/^/gm, '  ')}`);
   const omitted = problems.length - LISTED_ADDRESSES_COUNT;
-  if (omitted > 0) show(colors.red(`warning: ${omitted} more addresses have problems: ${FLOTILLA} steering --local`));
+  if (omitted > 0) show(colors.red(`${omitted} more addresses need a repair: ${FLOTILLA} steering --local`));
 }
 
 function statusCommand(): Command {
@@ -179,12 +202,17 @@ function statusCommand(): Command {
       const members = await client.get('GET /v1/members', { query: LOCAL_READ });
       const sites = await readSites(client);
       const steering = await readSteering(client);
+      const found = await findProblems(client);
       if (format !== 'table') {
-        const more = { ...(sites && { sites }), ...(steering && { addresses: steering.addresses }) };
+        const more = {
+          ...(sites && { sites }),
+          ...(steering && { addresses: steering.addresses }),
+          ...(found.list && { problems: found.list }),
+        };
         return show(renderRecord(format, { ...status, members: members.items, ...more }, []));
       }
       const addresses = steering === null ? [] : summarizeAddresses(steering, status.quorum);
-      const { node, leader, warnings } = status;
+      const { node, leader } = status;
       const { rows, totals } = summarizeMembers<MemberRow>(
         members.items.map((member) => (member.id === node.id ? { ...member, role: status.role } : member)),
       );
@@ -207,9 +235,8 @@ function statusCommand(): Command {
           ...sitesRow(sites),
         ]),
       );
-      showAddressProblems(addresses);
-      const down = await describePoolsDown(client, await findPoolsDown(client, { includesEmpty: true }));
-      for (const warning of [...warnings, ...down]) show(colors.yellow(`warning: ${warning}`));
+      await showProblems(client, found, status);
+      showAddressRepairs(addresses);
       const omitted = members.items.length - rows.length;
       const rest = omitted === 0 ? '' : colors.dim(`\n… and ${omitted} more. To list all: ${FLOTILLA} members`);
       return show(`\n${renderList(format, { value: members, rows, columns: MEMBER_COLUMNS })}${rest}`);

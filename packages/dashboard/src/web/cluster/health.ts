@@ -1,4 +1,4 @@
-/** How the states of nodes and backends are named, so that all pages agree with each other and with the banner. */
+/** How the states of nodes and backends are named, so that all pages agree with each other. */
 import type { BackendHealth, ClusterCondition, MemberStatus, TopologyBackend } from '@flotilla/shared/api';
 import { compareNames } from '../ui/format.ts';
 import type { Tone } from '../ui/labels.tsx';
@@ -33,12 +33,6 @@ export const CONDITION_EFFECTS: Readonly<Record<ClusterCondition['state'], strin
   overloaded:
     'It has no free worker. Above the limit of a node, requests wait in its queue, at first only those of heavy users.',
 };
-
-/** Returns the names of the pools in which all backends are down. */
-export function poolsDown(health: readonly BackendHealth[]): string[] {
-  const alive = new Set(health.filter((item) => !isDown(item)).map(({ pool }) => pool));
-  return [...new Set(health.map(({ pool }) => pool))].filter((pool) => !alive.has(pool));
-}
 
 /** Returns the state of a node. Without a quorum, nodes still carry traffic, but none is presented as healthy. */
 export function nodeState({ alive, drain, witness, ready, operational }: MemberStatus, hasQuorum: boolean): State {

@@ -1,26 +1,27 @@
-/** Tests the advice of the banner. */
+/** Tests that the banner claims only the health that the nodes have reported. */
 import { expect, it } from 'vitest';
 import { summary } from './summary.ts';
 
+const problem = (severity: string, code = 'pool-down') => ({ severity, code, summary: `${code} summary` });
+const list = (items: object[], isComplete = true) => ({ items, isComplete, omittedCount: 0, nodes: [] });
+
 it.each([
-  [[], 'No quorum'],
-  [['removed from the cluster: stop this node'], 'n3 was removed from the cluster'],
-])('describes a node without a quorum and with the reasons %j as "%s"', (reasons, title) => {
-  const status = { node: { id: 'n3' }, quorum: false, store: null, warnings: [], reasons };
-  expect(summary({ status: status as never, members: [], health: [] }, []).title).toBe(title);
-});
-
-it('warns about virtual addresses if there is no quorum', () => {
-  const status = { node: { id: 'n3' }, quorum: false, store: null, warnings: [], reasons: [] };
-  const { details } = summary({ status: status as never, members: [], health: [] }, []);
-  expect(details.join()).toMatch(/virtual addresses, they may be unable to connect/);
-});
-
-it('does not call a cluster with an avoided backend healthy', () => {
-  const status = { node: { id: 'n1' }, revision: 1, quorum: true, store: null, warnings: [], reasons: [] };
-  const conditions = new Map([['api/b1', { state: 'avoided', reason: 'why', nodes: [] } as const]]);
-  expect(summary({ status: status as never, members: [], health: [] }, [], [], conditions)).toMatchObject({
-    title: 'Needs attention',
-    details: ['api/b1 is avoided: why'],
-  });
+  ['no problems', true, list([]), [], 'good Healthy: 0 nodes ready, 0 backends up'],
+  ['no list yet', true, undefined, [], 'quiet Checking for problems …'],
+  ['a failed request', true, list([]), ['stale'], 'warn Health is unknown'],
+  ['an incomplete list', true, list([], false), [], 'warn Health is unknown'],
+  ['a list from before the quorum was lost', false, list([]), [], 'warn Health is unknown'],
+  ['planned work', true, list([problem('planned')]), [], 'quiet pool-down summary'],
+  ['planned work in an incomplete list', true, list([problem('planned')], false), [], 'warn Health is unknown'],
+  ['a lost quorum', false, list([problem('critical', 'no-quorum')], false), [], 'bad no-quorum summary'],
+  [
+    'a quorum that is back',
+    true,
+    list([problem('critical', 'no-quorum'), problem('warning')]),
+    [],
+    'warn pool-down summary',
+  ],
+])('summarizes a cluster with %s', (...[, quorum, found, errors, expected]) => {
+  const { tone, title } = summary({ status: { quorum } as never, members: [], health: [] }, found as never, errors);
+  expect(`${tone} ${title}`).toBe(expected);
 });

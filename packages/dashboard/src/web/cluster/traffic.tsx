@@ -44,8 +44,8 @@ export function useTraffic(): TrafficIndex {
 }
 
 /** Returns the avoided and overloaded backends by their keys. The result keeps its identity while their reasons stay. */
-export function useConditions(options: { readonly everyMs?: number } = {}): ReadonlyMap<string, ClusterCondition> {
-  const { data } = usePoll('GET /v1/traffic', options);
+export function useConditions(): ReadonlyMap<string, ClusterCondition> {
+  const { data } = usePoll('GET /v1/traffic');
   const entries = (data?.backends ?? []).flatMap(({ pool, backend, condition }) =>
     condition === undefined ? [] : [[backendKey(pool, backend), condition] as const],
   );

@@ -1,0 +1,39 @@
+/** Adds the cluster's own list of problems to the findings of `flotilla doctor`. */
+import type { Problem, ProblemCode } from '@flotilla/shared';
+import type { ApiClient } from '../client/index.ts';
+import { FLOTILLA } from '../invocation.ts';
+import { describePoolsDown, findPoolsDown, type FoundProblems, nextCommand } from '../output/index.ts';
+import { type Finding, findings } from './finding.ts';
+import { fixFor, LOG_FIX } from './fixes.ts';
+
+/** `doctor` tests these itself, which decides its exit code. It is also meant to run before there is a configuration. */
+const TESTED_CODES: ReadonlySet<ProblemCode> = new Set([
+  'no-quorum',
+  'node-down',
+  'node-not-ready',
+  'node-drained',
+  'disk-stalled',
+  'address-without-holder',
+  'not-configured',
+]);
+
+export async function rateProblems(client: ApiClient, { list, gap }: FoundProblems): Promise<Finding[]> {
+  const { ok, skipped, warning } = findings('problems');
+  const found = (list?.items ?? []).filter(({ code }) => !TESTED_CODES.has(code)).map(findingOf);
+  if (list === null)
+    for (const text of await describePoolsDown(client, await findPoolsDown(client)))
+      found.push(findings('backends').warning(text, `${FLOTILLA} health`));
+  else if (list.omittedCount > 0) found.push(warning(`${list.omittedCount} more problems`, 'Solve those above first.'));
+  if (gap !== null) found.push(skipped(`problems may be missing: ${gap}`));
+  else if (list?.items.every(({ code }) => code === 'not-configured')) found.push(ok('the cluster reports none'));
+  return found;
+}
+
+/** Even a critical problem is only a warning here, because scripts rely on the exit code of `doctor`. */
+function findingOf(problem: Problem): Finding {
+  const { id, code, severity, summary, effect } = problem;
+  const { warning } = findings(/^(pool|backend)-/.test(code) ? 'backends' : 'problems');
+  const prefix = severity === 'warning' ? '' : `${severity}: `;
+  const fix = fixFor(summary, problem.next === 'flotilla doctor' ? LOG_FIX : nextCommand(problem));
+  return { ...warning(`${prefix}${summary} ${effect}`, fix), problemId: id };
+}
