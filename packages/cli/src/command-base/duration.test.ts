@@ -24,7 +24,7 @@ it.each([
   [5, '22:00', '06:00', [14, 22], [15, 6]],
   [23, '22:00', '23:00', [15, 22], [15, 23]],
   [9, '12h', '08:00:00', [14, 21], [15, 8]],
-])("at %i o'clock, reads the period from %s to %s in the local zone", (hour, since, until, from, to) => {
+])("at %i o'clock, reads the period from %s to %s in the local zone", (...[hour, since, until, from, to]) => {
   const at = ([day, hours]: number[]) => new Date(2026, 0, day, hours);
   expect(periodOf({ since, until }, at([15, hour]).getTime())).toEqual({
     since: at(from).toISOString(),

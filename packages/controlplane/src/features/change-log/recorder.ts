@@ -8,6 +8,8 @@ export class Recorder {
   readonly #journal: Pick<Journal, 'add'>;
   readonly #nodeId: string;
   readonly #peersDown = new Set<string>();
+  /** The backends for which this node's own verdict has been recorded. */
+  readonly #overridden = new Set<string>();
   #hasBeenReady = false;
   #quorumLoss: Problem | null = null;
 
@@ -39,6 +41,12 @@ export class Recorder {
     if (event === 'peer-ready' || event === 'peer-not-ready') {
       if (this.#peersDown.delete(subject))
         this.#add({ ...line, event: 'peer-up', text: `node ${subject} responds again`, reason: '' });
+      return;
+    }
+    // With a quorum, a node's own verdict precedes that of the cluster by a moment, and would repeat it for each node.
+    if (event.startsWith('local-')) {
+      if (line.isWarning) this.#overridden.add(subject);
+      if (line.isWarning || this.#overridden.delete(subject)) this.#add(line);
       return;
     }
     this.#hasBeenReady ||= event === 'node-ready';

@@ -1,5 +1,5 @@
 /** Lists what has happened. The journals are not replicated, so the receiving node queries its peers. */
-import type { ApiResponse, JournalEntry } from '@flotilla/shared';
+import type { ApiResponse, AuditEntry, JournalEntry } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
@@ -75,13 +75,18 @@ export function journalRoutes(app: FastifyInstance, context: JournalContext): vo
   );
 }
 
-/** Leaves out what the nodes do by themselves without changing the configuration, because the events cover it. */
+/** Most of what nodes do by themselves is routine, or is also an event. */
+function isNotable({ author, action, revision, index }: AuditEntry): boolean {
+  const isByUser = author !== '' && !author.startsWith('node:');
+  return isByUser || revision === index || /^(guard|features|fence|drain)\./.test(action);
+}
+
 function auditPart(state: ReadonlyState): JournalPart {
   const rows = readAudit(state);
   const oldest = rows.length < AUDIT_MAX_COUNT ? undefined : rows.at(-1);
   return {
     items: rows
-      .filter(({ author, revision, index }) => author !== '' || revision === index)
+      .filter(isNotable)
       .map((row) => entryOfAudit({ ...row, target: auditTarget(state, row.target) }))
       .reverse(),
     coverage: oldest === undefined ? [] : [{ topic: 'changes', since: new Date(oldest.timeMs).toISOString() }],
