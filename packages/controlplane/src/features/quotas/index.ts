@@ -1,6 +1,6 @@
 /**
  * Shares cluster-wide rate limits between the nodes. Nothing of it is in the log.
- * @dependsOn membership, topology
+ * @dependsOn topology
  */
 import { allocateQuotas, FlotillaError, isQuotaMemory, LEVEL_OF, openQuotas, type Quotas } from '@flotilla/shared';
 import type { FastifyInstance } from 'fastify';
