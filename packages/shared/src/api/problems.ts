@@ -5,7 +5,7 @@ import { oneOf } from '../schema/index.ts';
 import { array, boolean, integer, nullable, object, string, strings } from './fields.ts';
 import { peerResults } from './traffic.ts';
 
-export const problemFields = {
+const problemFields = {
   id: string('The code and the subject. It is the same on every node while the problem lasts.'),
   code: Type.Unsafe<ProblemCode>(string('A stable code, such as `pool-down`. Later versions add codes.')),
   severity: oneOf(
