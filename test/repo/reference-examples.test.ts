@@ -32,6 +32,7 @@ secrets:
   - { name: eab-key, value: (kept) }
   - { name: oidc-client, value: (kept) }
   - { name: oidc-session, value: (kept) }
+  - { name: pager, value: (kept) }
 settings: {}
 steering:
   site: paris

@@ -98,3 +98,8 @@ settings: |
 settings.guard: |
   # Watch each change for a minute, and undo it if it causes errors or slow responses.
   guard: { watchMs: 1m, maxLatencyMs: 500 }
+
+settings.notify[]: |
+  # Report problems to the Slack webhook whose URL is in the secret "pager".
+  notify:
+    - { format: slack, urlSecret: pager }

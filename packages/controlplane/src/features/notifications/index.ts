@@ -2,7 +2,7 @@
  * Records the problems that have lasted, and sends messages about them to webhooks. The leader commits a problem
  * together with its message, and commits again once a webhook has accepted it. So a change of the leader loses no
  * message, and repeats one only if it falls between the two. A lost quorum is reported without the log.
- * @dependsOn problems
+ * @dependsOn configuration, problems
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LEVEL_OF } from '@flotilla/shared';
