@@ -116,6 +116,8 @@ async function filterFailedRequests(): Promise<void> {
   const page = await dashboard.open('failures?pool=app&backend=b1&host=127.0.0.1', 'operator');
   await waitForCount(page.locator('tbody tr'), 2);
   await dashboard.expectAccessible();
+  await page.getByLabel('Until').fill('2020-01-31T22:00');
+  await page.getByText('No failed request matches the filters').waitFor();
   await page.getByRole('button', { name: 'Clear filters' }).press('Enter');
   await waitForCount(page.locator('tbody tr'), 3);
   const row = page.getByRole('button', { name: '/nowhere' });
