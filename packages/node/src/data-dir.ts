@@ -26,7 +26,7 @@ const OTHERS = 0o077;
  * The node's own entries: the Raft storage, directories from recoveries, and a restored backup awaiting the first
  * start.
  */
-const OWN_ENTRIES = /^(raft(\.(recovering|restoring|before-recovery-\d+))?|restored-state|journal)$/;
+const OWN_ENTRIES = /^(raft(\.(recovering|restoring|before-recovery-\d+))?|restored-state|journal|outage(\.new)?)$/;
 /** Deep enough for the database directory inside the Raft storage. */
 const DEPTH_MAX = 3;
 
