@@ -34,7 +34,7 @@ it('restores configuration, history, sessions and audit log into a new cluster, 
   }
   await expectRefusedIfModified(file);
   const data = join(directory, 'restored');
-  mkdirSync(join(data, 'lost+found'), { recursive: true });
+  for (const name of ['lost+found', 'journal']) mkdirSync(join(data, name), { recursive: true });
   const restored = await flotilla(['restore', file], { env: { FLOTILLA_DATA_DIR: data } });
   expect(restored.code, restored.stderr).toBe(0);
   expect((await flotilla(['restore', file, '--data', data])).code, 'must not overwrite existing data').toBe(78);

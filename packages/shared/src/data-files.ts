@@ -3,6 +3,8 @@
 export const DATA_FILES = {
   /** Written by `flotilla init`, and removed by the node once it belongs to a cluster. */
   newCluster: 'new-cluster',
+  /** The directory with the events of the last week. */
+  journal: 'journal',
   /** A lost quorum whose end this node has not reported yet, and its undelivered messages. */
   outage: 'outage',
   /** Written by `flotilla restore`, and turned into a store at the next start. */

@@ -39,7 +39,7 @@ function setEnvironment(name: string, value: string): void {
 it.each([
   ['wei', 'weight'],
   ['weight', 'weight'],
-  ['help un', 'undrain'],
+  ['help und', 'undrain'],
   ['certs is', 'issue'],
   ['members --local rem', 'remove'],
   ['apply --y', '--yes'],

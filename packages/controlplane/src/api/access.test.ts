@@ -37,6 +37,7 @@ const OPERATORS = new Set([
   'post /v1/traces/{id}/end',
   'get /v1/failures',
   'get /v1/busiest',
+  'post /v1/notifications/test',
 ]);
 /** Reads that require the admin role. */
 const ADMIN_READS = new Set(['/v1/backup', '/v1/credentials', '/v1/ports']);

@@ -102,12 +102,12 @@ async function restore(file: string, options: { dataDir?: string; config?: strin
   show(isConfigured && fromInit !== undefined ? stepsAfterInit(fromInit) : stepsForAnyNode(data, isConfigured));
 }
 
-/** A new file system that is mounted as the data directory already contains `lost+found`. */
+/** These entries hold no state of the cluster. A new file system already contains `lost+found`. */
+const HARMLESS_ENTRIES = new Set([DATA_FILES.newCluster, DATA_FILES.journal, DATA_FILES.outage, 'lost+found']);
+
 function isUnused(data: string): boolean {
   try {
-    return (
-      !existsSync(data) || readdirSync(data).every((name) => name === DATA_FILES.newCluster || name === 'lost+found')
-    );
+    return !existsSync(data) || readdirSync(data).every((name) => HARMLESS_ENTRIES.has(name));
   } catch (error) {
     throw new CliError(EXIT.configuration, `cannot use ${data} as the data directory: ${errorText(error)}`);
   }

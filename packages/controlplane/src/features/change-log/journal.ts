@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ApiResponse, errorText, type JournalEntry } from '@flotilla/shared';
+import { type ApiResponse, DATA_FILES, errorText, type JournalEntry } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import { type Contents, JournalFile, KEPT_MS, lastMsOf } from './journal-file.ts';
 
@@ -37,7 +37,7 @@ export class Journal {
       if (!this.#hasWarned) log.warn({ reason: errorText(error) }, 'cannot use the journal; past events may be lost');
       this.#hasWarned = true;
     };
-    const fileOf = (topic: Topic) => new JournalFile(join(dataDir, 'journal', `${topic}.jsonl`), onError);
+    const fileOf = (topic: Topic) => new JournalFile(join(dataDir, DATA_FILES.journal, `${topic}.jsonl`), onError);
     this.#files = new Map(TOPICS.map((topic) => [topic, fileOf(topic)]));
   }
 
